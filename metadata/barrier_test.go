@@ -137,3 +137,20 @@ func TestBarrierIsSafeForSeveralReaders(t *testing.T) {
 	}
 	readers.Wait()
 }
+
+// A node that has been without a quorum for a while does not have every pull find that out anew.
+func TestCutOffNodeHardlyWaits(t *testing.T) {
+	s, log := troubledStore(t, StoreConfig{CutOff: func() bool { return true }})
+	noError(t, NewStore(log.machine, &log.localLog, StoreConfig{}).PutManifest(t.Context(), putOf("app", "m1", "v1")))
+	log.readIndex = func(ctx context.Context, _ int) error { <-ctx.Done(); return ctx.Err() }
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stale := WatchStale(t.Context())
+		begin := time.Now()
+		if _, err := s.Manifest(ctx, "app", digestOf("m1")); err != nil || !stale.Happened() || time.Since(begin) != cutOffWait {
+			t.Errorf("by digest: %v after %v, stale %v", err, time.Since(begin), stale.Happened())
+		}
+		if _, err := s.Manifest(ctx, "app", digestOf("other")); !errors.Is(err, ErrUnavailable) {
+			t.Errorf("absence: %v", err)
+		}
+	})
+}

@@ -42,6 +42,8 @@ type StoreConfig struct {
 	// LocalReadAfter is how long a read by digest waits for the read index before it uses this node's state. Default 2
 	// s.
 	LocalReadAfter time.Duration
+	// CutOff reports whether this node has had no quorum for a while. Such reads then wait only for cutOffWait. Nil for never.
+	CutOff func() bool
 	// AvailableReads makes reads of tags and lists do the same. WatchStale reports when they have.
 	AvailableReads bool
 	// UploadTTL is how long an upload may be idle. Default 24 h.
@@ -111,10 +113,17 @@ func (s *Store) read(ctx context.Context, read func(view) error) error {
 	return s.machine.view(read)
 }
 
+// cutOffWait leaves time for a quorum that has just returned.
+const cutOffWait = 50 * time.Millisecond
+
 // readContent is read for content named by its digest, which never changes. If the read index takes too long, the local
 // state is enough to prove that content exists, but not that it doesn't.
 func (s *Store) readContent(ctx context.Context, read func(view) error) error {
-	short, cancel := boundedWait(ctx, s.cfg.LocalReadAfter)
+	wait := s.cfg.LocalReadAfter
+	if s.cfg.CutOff != nil && s.cfg.CutOff() {
+		wait = min(wait, cutOffWait)
+	}
+	short, cancel := boundedWait(ctx, wait)
 	defer cancel()
 	indexErr := s.readIndex(short)
 	err := s.machine.view(read)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,8 @@ const (
 	// readinessGrace is how long the node stays ready after the last such read. It outlasts an
 	// election, during which requests wait, so that a balancer does not drop all nodes at once.
 	readinessGrace = 12 * time.Second
+	// cutOffAfter is how long after the last such read an election should be over.
+	cutOffAfter = 4 * time.Second
 )
 
 // readiness knows what this node can serve at the moment.
@@ -65,6 +68,14 @@ func (r *readiness) Run(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// isCutOff reports whether the node knows no leader, and has had no quorum for longer than an election takes.
+func (p *parts) isCutOff() bool {
+	if leader, _ := p.replica.Leader(); leader != "" {
+		return false
+	}
+	return time.Since(*cmp.Or(p.ready.lastRead.Load(), &p.began)) > cutOffAfter
 }
 
 // forReads returns an error if the node can't serve reads by digest, which need no quorum.
