@@ -89,6 +89,9 @@ func (c *change) apply(entry consensus.Entry) ([]byte, error) {
 		return nil, nil
 	}
 	command, err := decodeCommand(entry.Data)
+	if err == nil && !mayPend(command) {
+		err = c.writeThrough()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -180,14 +183,7 @@ func (c *change) putValue(b bucket, key, value []byte) error {
 		c.at.hash.remove(b, key, old)
 	}
 	c.at.hash.add(b, key, value)
-	in := c.tx.Bucket([]byte(b))
-	if b == bucketRequests || b == bucketRequestOrder || b == bucketExtentContents || b == bucketChanges {
-		in.FillPercent = 1 // Keys only grow here, so a split page would stay half empty.
-	}
-	if err := in.Put(key, seal(b, key, value)); err != nil {
-		return fmt.Errorf("put %q, key %q: %w", b, key, err)
-	}
-	return nil
+	return c.write(b, key, seal(b, key, value))
 }
 
 // remove deletes a record, if there is one.
@@ -199,10 +195,7 @@ func (c *change) remove(b bucket, key []byte) error {
 	c.undo = append(c.undo, overwritten{b, key, old, true})
 	c.work += 1 + len(old)>>10
 	c.at.hash.remove(b, key, old)
-	if err := c.tx.Bucket([]byte(b)).Delete(key); err != nil {
-		return fmt.Errorf("delete %q, key %q: %w", b, key, err)
-	}
-	return nil
+	return c.write(b, key, nil)
 }
 
 // count adds to a counter. It must not fall below zero.
@@ -222,9 +215,5 @@ func (c *change) count(b bucket, key string, difference int) error {
 // state hash.
 func (c *change) savePosition() error {
 	key := []byte(keyPosition)
-	err := c.tx.Bucket([]byte(bucketMachine)).Put(key, seal(bucketMachine, key, c.at.encode()))
-	if err != nil {
-		return fmt.Errorf("save position: %w", err)
-	}
-	return nil
+	return c.write(bucketMachine, key, seal(bucketMachine, key, c.at.encode()))
 }

@@ -94,11 +94,16 @@ func (n *namedChanges) read() error {
 	if n.before == (ChangePlace{}) {
 		n.before = lastPlace
 	}
-	runs := n.tx.Bucket([]byte(bucketChangeRuns)).Cursor()
 	named := n.repository != "" || n.account != ""
 	var last []byte
-	if key, sealed := runs.Last(); named && sealed != nil { // the empty bucket that createBucket puts into each bucket
-		last = key
+	if named {
+		err := n.scanBack(bucketChangeRuns, nil, lastPlace.key(), func(key, _ []byte) error {
+			last = key
+			return errStop
+		})
+		if err != nil {
+			return err
+		}
 	}
 	err := n.scanChangesBack(n.before, func(change RecordedChange) error {
 		if len(n.found) == n.limit || bytes.Compare(change.Place.key(), last) <= 0 {
@@ -111,8 +116,12 @@ func (n *namedChanges) read() error {
 		return err
 	}
 	behind := lastPlace.key()
-	if key, _ := runs.Seek(n.before.key()); key != nil {
+	err = n.scan(bucketChangeRuns, span{after: n.before.key()}, func(key, _ []byte) error {
 		behind = append(bytes.Clone(key), 0) // This run may have changes from before, too.
+		return errStop
+	})
+	if err != nil {
+		return err
 	}
 	return n.scanBack(bucketChangeRuns, nil, behind, func(_, run []byte) error {
 		if len(n.found) == n.limit {

@@ -153,17 +153,15 @@ func (v view) expiresChange(after ChangePlace, before int64) (expires bool, err 
 
 // lastSerial returns the serial number of the newest change, even if it was dropped; 0 if there was none.
 func (v view) lastSerial() (uint64, error) {
-	key, sealed := v.tx.Bucket([]byte(bucketChanges)).Cursor().Last()
-	if sealed == nil { // the empty bucket that createBucket puts into each bucket
-		return v.number(bucketCluster, keySerialDropped)
+	var last *proto.Change
+	err := v.scanChangesBack(lastPlace, func(change RecordedChange) error {
+		last = change.Change
+		return errStop
+	})
+	if err != nil || last != nil {
+		return last.GetSerial(), err
 	}
-	value, err := unseal(bucketChanges, key, sealed)
-	if err != nil {
-		return 0, err
-	}
-	var last proto.Change
-	err = decode(bucketChanges, key, value, &last)
-	return last.GetSerial(), err
+	return v.number(bucketCluster, keySerialDropped)
 }
 
 type accountKey struct{}

@@ -86,7 +86,7 @@ func TestDamageFoundByAReadEndsTheNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	var sealed []byte
-	err := log.machine.view(func(v view) error {
+	err := log.machine.viewWithFreeList(func(v view) error {
 		value := v.tx.Bucket([]byte(bucketTags)).Get(keyOf("app", "v1"))
 		sealed = append(sealed, value...)
 		return nil

@@ -376,7 +376,7 @@ func compacted(t testing.TB, m *Machine) *Machine {
 	dir := t.TempDir()
 	db, err := bolt.Open(filepath.Join(dir, stateFile), 0o600, &bolt.Options{PageSize: pageBytes})
 	if err == nil {
-		err = errors.Join(bolt.Compact(db, m.db, 0), db.Close())
+		err = errors.Join(m.Sync(), bolt.Compact(db, m.db, 0), db.Close())
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -84,6 +84,7 @@ func (m *limitsMeasure) timed(name string, run func()) {
 
 // sizes measures the database: as a file, and by what is in it.
 func (m *limitsMeasure) sizes(size int) {
+	m.must(m.machine().Sync())
 	info, err := os.Stat(filepath.Join(m.machine().cfg.Dir, stateFile))
 	m.must(err)
 	m.table.add("database file, MiB", mebibytes(info.Size()))

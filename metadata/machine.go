@@ -45,6 +45,8 @@ type Machine struct {
 	// database.
 	lock sync.RWMutex
 	db   *bolt.DB // nil once closed
+	// pending is what was applied since the database's last commit.
+	pending atomic.Pointer[pending]
 	// applying is held while a transaction is written, syncing during Sync.
 	applying, syncing sync.Mutex
 	anchor            *anchor.Anchor
@@ -129,7 +131,7 @@ func OpenMachine(cfg MachineConfig) (*Machine, error) {
 
 // publish copies from the database what readers need all the time. It must not overlap with Restore.
 func (m *Machine) publish() error {
-	err := viewDatabase(m.db, func(v view) error {
+	err := viewPending(m.db, m.pending.Load(), func(v view) error {
 		at, err := v.position()
 		if err != nil {
 			return err
@@ -222,19 +224,28 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 		}
 	}()
 	c := &change{at: *m.at.Load(), level: m.Level(), policy: m.access.policy.Load()}
+	c.pending = m.pending.Load().next()
 	err = guard(func() error {
 		return m.db.Update(func(tx *bolt.Tx) error {
 			c.tx, m.bytes = tx, tx.Size()
-			applied, err = c.applyAll(entries, results)
+			if applied, err = c.applyAll(entries, results); err == nil && c.pending != nil {
+				return errAllPending
+			}
 			return err
 		})
 	})
 	switch {
 	case errors.Is(err, errNoChange):
 		return applied, nil
-	case err != nil:
+	case err != nil && !errors.Is(err, errAllPending):
 		return 0, err
 	}
+	m.pending.Store(c.pending)
+	return applied, m.announce(c)
+}
+
+// announce tells those who wait for it what a transaction has done.
+func (m *Machine) announce(c *change) (err error) {
 	m.names.note(c.names)
 	if c.republish {
 		err = m.publish()
@@ -248,11 +259,14 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 	if err == nil && m.cfg.Dropped != nil && len(c.dropped) > 0 {
 		m.cfg.Dropped(c.dropped)
 	}
-	return applied, err
+	return err
 }
 
-// errNoChange ends a transaction without a commit, since nothing has changed.
-var errNoChange = errors.New("nothing to apply")
+// These end a transaction without a commit.
+var (
+	errNoChange   = errors.New("nothing to apply")
+	errAllPending = errors.New("all records are pending")
+)
 
 // applyAll carries out entries until the transaction has done enough work.
 func (c *change) applyAll(entries []consensus.Entry, results [][]byte) (applied int, err error) {
@@ -266,6 +280,11 @@ func (c *change) applyAll(entries []consensus.Entry, results [][]byte) (applied 
 			continue // replayed after a restart
 		}
 		result, err := c.apply(entry)
+		if err == nil && c.pending != nil {
+			if c.pending.work += c.work; c.pending.work > maxPendingWork {
+				err = c.writeThrough()
+			}
+		}
 		if err != nil {
 			return 0, fmt.Errorf("log index %d, term %d: %w", entry.Index, entry.Term, err)
 		}
@@ -307,7 +326,7 @@ func (m *Machine) StateHash() (logIndex uint64, hash []byte) {
 
 // view reads the current state. If it is damaged, the node has to stop.
 func (m *Machine) view(read func(view) error) error {
-	return m.runRead(func() error { return viewDatabase(m.db, read) })
+	return m.runRead(func() error { return viewPending(m.db, m.pending.Load(), read) })
 }
 
 // viewWithFreeList is view of a state with its free list, for a copy that another process is going to open.
@@ -319,7 +338,7 @@ func (m *Machine) viewWithFreeList(read func(view) error) error {
 				return err
 			}
 			defer func() { err = errors.Join(err, tx.Rollback()) }()
-			return read(view{tx})
+			return read(view{tx: tx})
 		})
 	})
 }
@@ -371,7 +390,7 @@ func (m *Machine) Close() error {
 	}
 	var err error
 	if m.failure.Load() == nil {
-		err = m.anchor.Drop(m.db)
+		err = m.dropAnchor()
 	}
 	err = errors.Join(err, m.anchor.Close(), m.db.Close())
 	m.db = nil

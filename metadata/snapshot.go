@@ -214,7 +214,7 @@ func (m *Machine) swapDatabase(db *bolt.DB) error {
 		return errors.Join(err, db.Close())
 	}
 	// The anchor belongs to the old file and must be gone before another file takes its name.
-	if err := m.anchor.Drop(m.db); err != nil {
+	if err := m.dropAnchor(); err != nil {
 		m.fail(err)
 		return errors.Join(err, db.Close())
 	}

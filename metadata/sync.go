@@ -68,12 +68,24 @@ func (m *Machine) moveAnchor(begun func()) error {
 	return err
 }
 
-// pauseApply runs f while nothing is applied. An error of f is final, and known before anything else is applied. Without
+// dropAnchor leaves a database that has everything, on the disk and without an anchor. m.lock is held for writing.
+func (m *Machine) dropAnchor() error {
+	if err := m.commitPending(); err != nil {
+		return err
+	}
+	return m.anchor.Drop(m.db)
+}
+
+// pauseApply runs f while nothing is applied or pending. An error of f is final, and known before anything else is applied. Without
 // one, pauseApply returns the machine's earlier failure, if any.
 func (m *Machine) pauseApply(f func() error) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
-	if err := f(); err != nil {
+	err := m.commitPending()
+	if err == nil {
+		err = f()
+	}
+	if err != nil {
 		m.fail(err)
 		return err
 	}

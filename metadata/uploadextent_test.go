@@ -21,13 +21,14 @@ func TestTooManyExtents(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		noError(t, log.machine.Sync())
 		// As if all but one had come.
 		record := &proto.UploadRecord{Repository: "app", ExtentCount: MaxExtents - 1}
 		if level < uploadExtentsLevel {
 			record.ExtentIds, record.ExtentCount = make([][]byte, MaxExtents-1), 0
 		}
 		err = log.machine.db.Update(func(tx *bolt.Tx) error {
-			c := &change{view: view{tx}, at: *log.machine.at.Load(), level: level}
+			c := &change{view: view{tx: tx}, at: *log.machine.at.Load(), level: level}
 			err := c.put(bucketUploads, keyOf(upload.GetId()), record)
 			log.machine.at.Store(&c.at)
 			return errors.Join(err, c.savePosition())

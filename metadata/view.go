@@ -15,12 +15,17 @@ import (
 // ends, decoded messages forever.
 type view struct {
 	tx *bolt.Tx
+	// pending hide the transaction's records with the same keys.
+	pending *pending
 }
 
-// viewDatabase runs read in a read transaction.
-func viewDatabase(db *bolt.DB, read func(view) error) error {
+// viewDatabase runs read in a read transaction of a database for which nothing is pending.
+func viewDatabase(db *bolt.DB, read func(view) error) error { return viewPending(db, nil, read) }
+
+// viewPending runs read in a read transaction.
+func viewPending(db *bolt.DB, p *pending, read func(view) error) error {
 	return guard(func() error {
-		return db.View(func(tx *bolt.Tx) error { return read(view{tx}) })
+		return db.View(func(tx *bolt.Tx) error { return read(p.over(tx)) })
 	})
 }
 
@@ -39,7 +44,13 @@ func guard(run func() error) (err error) {
 
 // value returns the bytes stored under key.
 func (v view) value(b bucket, key []byte) (value []byte, found bool, err error) {
-	sealed := v.tx.Bucket([]byte(b)).Get(key)
+	var sealed []byte
+	records := v.pending.of(b)
+	if at, isPending := findPending(records, key); isPending {
+		sealed = records[at].sealed
+	} else {
+		sealed = v.tx.Bucket([]byte(b)).Get(key)
+	}
 	if sealed == nil {
 		return nil, false, nil
 	}
@@ -117,33 +128,68 @@ func (v view) scan(b bucket, s span, visit func(rest, value []byte) error) error
 		start = append(bytes.Clone(s.prefix), s.after...)
 		start = append(start, 0) // the next possible key
 	}
-	cursor := v.tx.Bucket([]byte(b)).Cursor()
-	for key, sealed := cursor.Seek(start); key != nil && bytes.HasPrefix(key, s.prefix); key, sealed = cursor.Next() {
-		if sealed == nil {
-			continue // the empty bucket that createBucket puts into each bucket
-		}
-		value, err := unseal(b, key, sealed)
-		if err != nil {
-			return err
-		}
-		if err := visit(key[len(s.prefix):], value); err != nil {
-			if errors.Is(err, errStop) {
-				return nil
-			}
-			return err
-		}
-	}
-	return nil
+	records := v.pending.of(b)
+	at, _ := findPending(records, start)
+	c := cursor{stored: v.tx.Bucket([]byte(b)).Cursor(), pending: records, at: at, step: 1}
+	c.key, c.sealed = c.stored.Seek(start)
+	return c.visit(b, s.prefix, visit)
 }
 
 // scanBack is scan from the last key to the first, of those with the prefix that come before end.
 func (v view) scanBack(b bucket, prefix, end []byte, visit func(rest, value []byte) error) error {
-	cursor := v.tx.Bucket([]byte(b)).Cursor()
-	begin := cursor.Prev
-	if behind, _ := cursor.Seek(end); behind == nil {
-		begin = cursor.Last
+	records := v.pending.of(b)
+	at, _ := findPending(records, end)
+	c := cursor{stored: v.tx.Bucket([]byte(b)).Cursor(), pending: records, at: at - 1, step: -1}
+	if behind, _ := c.stored.Seek(end); behind == nil {
+		c.key, c.sealed = c.stored.Last()
+	} else {
+		c.advance()
 	}
-	for key, sealed := begin(); sealed != nil && bytes.HasPrefix(key, prefix); key, sealed = cursor.Prev() { // the empty bucket of createBucket is the first
+	return c.visit(b, prefix, visit)
+}
+
+// cursor goes through the stored and the pending records of a bucket at once.
+type cursor struct {
+	// key and sealed are the next of stored; key is nil at its end.
+	stored      *bolt.Cursor
+	key, sealed []byte
+	// at is the next of pending.
+	pending []*pendingRecord
+	at      int
+	// step is 1 for forwards, and -1 for backwards.
+	step int
+}
+
+// advance moves on among the stored records.
+func (c *cursor) advance() {
+	if c.step > 0 {
+		c.key, c.sealed = c.stored.Next()
+	} else {
+		c.key, c.sealed = c.stored.Prev()
+	}
+}
+
+// next returns the next record, or a nil key at the end.
+func (c *cursor) next() (key, sealed []byte) {
+	key, sealed = c.key, c.sealed
+	if c.at >= 0 && c.at < len(c.pending) {
+		if r := c.pending[c.at]; key == nil || bytes.Compare(r.key, key) != c.step {
+			key, sealed = r.key, r.sealed
+			c.at += c.step
+		}
+	}
+	if c.key != nil && bytes.Equal(key, c.key) {
+		c.advance()
+	}
+	return key, sealed
+}
+
+// visit calls a scan's function for as long as keys have the prefix.
+func (c *cursor) visit(b bucket, prefix []byte, visit func(rest, value []byte) error) error {
+	for key, sealed := c.next(); key != nil && bytes.HasPrefix(key, prefix); key, sealed = c.next() {
+		if sealed == nil {
+			continue // deleted, or the empty bucket that createBucket puts into each bucket
+		}
 		value, err := unseal(b, key, sealed)
 		if err != nil {
 			return err
