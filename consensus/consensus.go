@@ -87,13 +87,14 @@ type Replica struct {
 	// check is StateMachine.Check.
 	check func(command []byte) error
 
-	life     *life
-	storage  *storage
-	streams  *streams
-	raft     *raft.Raft
-	applied  *progress
-	lead     *leadership
-	election *signal
+	life        *life
+	storage     *storage
+	streams     *streams
+	raft        *raft.Raft
+	applied     *progress
+	lead        *leadership
+	election    *signal
+	leaderCalls leaderCalls
 	// inbox takes messages for this node's Raft.
 	inbox chan<- raft.RPC
 	// leaderGoneIn is the term whose leader this node finds gone; 0 for none.
@@ -132,7 +133,7 @@ func Open(cfg Config, sm StateMachine, network Network) (r *Replica, err error) 
 	}
 	r = &Replica{
 		cfg: cfg, log: cfg.Logger, network: network, life: newLife(cfg.Fatal), streams: newStreams(network, &cfg),
-		lead: newLeadership(), election: newSignal(), check: sm.Check,
+		lead: newLeadership(), election: newSignal(), leaderCalls: leaderCalls{to: map[*context.CancelFunc]string{}}, check: sm.Check,
 		proposals: make(chan struct{}, maxProposals), membership: make(chan struct{}, 1),
 	}
 	if r.storage, err = openStorage(&r.cfg, sm, r.life); err != nil {

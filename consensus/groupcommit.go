@@ -14,23 +14,32 @@ const (
 	// groupEnough is how many entries have to be in progress for others to wait. With fewer clients grouping gains
 	// nothing: each would wait for the others.
 	groupEnough = 4
+	// groupLinger is how long a group waits at most for the writers that have just been answered.
+	groupLinger = 3 * time.Millisecond
 )
 
 // groupCommit appends entries in groups: those that arrive while a group is in progress form the next one, of up to
 // maxAppendEntries, which the library appends at once. Whatever its size, a group costs every node one write to the log and
 // one transaction of the state. The library alone starts another group after each write to its log, and so makes several small
 // ones, in different stages at a time.
+//
+// A push is one command after the other, so writers that are answered come back at once. If the next group left without them,
+// writers would split into two halves that take turns, at twice the syncs. So it waits for them, but no longer than the last
+// group took.
 type groupCommit struct {
 	// append hands an entry to Raft. It blocks while Raft's queue is full.
 	append func(data []byte, timeout time.Duration) raft.ApplyFuture
-	// patience and enough are groupPatience and groupEnough, except in tests.
-	patience time.Duration
-	enough   int
+	// patience, linger and enough are the constants, except in tests.
+	patience, linger time.Duration
+	enough           int
 
 	mu      sync.Mutex
 	waiting []*pendingEntry
 	// inProgress counts the entries that others wait for.
 	inProgress int
+	// expected is how many entries the next group waits for until lingering fires; 0 for none.
+	expected  int
+	lingering *time.Timer
 }
 
 // pendingEntry is an entry that is not in the log yet.
@@ -49,7 +58,7 @@ type entryGroup struct {
 }
 
 func newGroupCommit(log *raft.Raft) *groupCommit {
-	return &groupCommit{append: log.Apply, patience: groupPatience, enough: groupEnough}
+	return &groupCommit{append: log.Apply, patience: groupPatience, linger: groupLinger, enough: groupEnough}
 }
 
 // add appends an entry with the next group.
@@ -60,10 +69,14 @@ func (g *groupCommit) add(e *pendingEntry) {
 	g.start()
 }
 
-// start starts the next group unless enough entries are in progress. g.mu is held.
+// start starts the next group unless enough entries are in progress, or more are expected. g.mu is held.
 func (g *groupCommit) start() {
-	if g.inProgress >= g.enough || len(g.waiting) == 0 {
+	if g.inProgress >= g.enough || len(g.waiting) < max(1, g.expected) {
 		return
+	}
+	if g.expected > 0 {
+		g.expected = 0
+		g.lingering.Stop()
 	}
 	next := min(len(g.waiting), maxAppendEntries)
 	group := &entryGroup{entries: g.waiting[:next:next]}
@@ -73,7 +86,8 @@ func (g *groupCommit) start() {
 
 // run appends a group and returns when Raft has answered for each entry.
 func (g *groupCommit) run(group *entryGroup) {
-	impatience := time.AfterFunc(g.patience, func() { g.release(group) })
+	began := time.Now()
+	impatience := time.AfterFunc(g.patience, func() { g.release(group, 0) })
 	defer impatience.Stop()
 	futures := make([]raft.ApplyFuture, len(group.entries))
 	for i, e := range group.entries {
@@ -83,22 +97,34 @@ func (g *groupCommit) run(group *entryGroup) {
 		}
 		futures[i] = g.append(e.data, enqueueTimeout(e.ctx))
 	}
-	for i, future := range futures {
+	for _, future := range futures {
 		_ = future.Error() // waits; answered asks for the error again
+	}
+	g.release(group, min(time.Since(began), g.linger)) // before a writer is back, and would count twice
+	for i, future := range futures {
 		group.entries[i].answered(future)
 	}
-	g.release(group)
 }
 
-// release lets the next group start. Only the first call for a group counts.
-func (g *groupCommit) release(group *entryGroup) {
+// release lets the next group start, when all writers are there or after linger. Only the first call for a group counts.
+func (g *groupCommit) release(group *entryGroup, linger time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if group.released {
 		return
 	}
 	group.released = true
+	if writers := g.inProgress + len(g.waiting); linger > 0 && writers > g.enough && g.expected == 0 {
+		g.expected, g.lingering = min(writers, maxAppendEntries), time.AfterFunc(linger, g.expectNoMore)
+	}
 	g.inProgress -= len(group.entries)
+	g.start()
+}
+
+func (g *groupCommit) expectNoMore() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.expected = 0
 	g.start()
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -106,13 +107,47 @@ func TestGroupCommitOfFew(t *testing.T) {
 	waitFor(t, 5, answered)
 }
 
+// The next group waits for writers that were just answered, but not for long, and a single writer for nobody.
+func TestGroupCommitAwaitsWriters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, g := newSlowLog(time.Hour)
+		g.linger = groupLinger
+		// step lets time pass after the writers have come, and answers what is in the log by then.
+		step := func(wait time.Duration, want string, writers ...string) {
+			t.Helper()
+			for _, name := range writers {
+				g.add(&pendingEntry{ctx: t.Context(), data: []byte(name), answered: func(raft.ApplyFuture) {}})
+			}
+			time.Sleep(wait)
+			synctest.Wait()
+			if got := fmt.Sprint(log.answer()); got != want {
+				t.Errorf("appended %s, not %s", got, want)
+			}
+			synctest.Wait()
+		}
+		step(time.Second, "[a]", "a")
+		step(0, "[a]", "a")
+		step(time.Second, "[a]", "a", "b")
+		step(groupLinger-1, "[]")
+		step(time.Second, "[b a]", "a")
+		step(groupLinger-1, "[]", "a") // b has left
+		step(1, "[a]")
+		step(time.Microsecond, "[a]", "a", "b") // a fast disk
+		step(time.Microsecond, "[b]")
+	})
+}
+
 // A group is no larger than what Raft appends at once, and who waits no more is told that nothing was appended.
 func TestGroupCommitLeavesOut(t *testing.T) {
 	log, g := newSlowLog(time.Hour)
 	gone, leave := context.WithCancel(context.Background())
-	answers := make(chan error, 2*maxAppendEntries)
+	type answer struct {
+		gone bool
+		err  error
+	}
+	answers := make(chan answer, 2*maxAppendEntries)
 	add := func(ctx context.Context) {
-		g.add(&pendingEntry{ctx: ctx, answered: func(f raft.ApplyFuture) { answers <- f.Error() }})
+		g.add(&pendingEntry{ctx: ctx, answered: func(f raft.ApplyFuture) { answers <- answer{ctx == gone, f.Error()} }})
 	}
 	add(context.Background())
 	waitFor(t, 1, log.came)
@@ -126,10 +161,9 @@ func TestGroupCommitLeavesOut(t *testing.T) {
 	log.answer()
 	waitFor(t, 1, log.came)
 	log.answer()
-	for i := range maxAppendEntries + 2 {
-		err := <-answers
-		if (i == 1) != (err != nil) || err != nil && !errors.Is(appendError(err), ErrNotLeader) {
-			t.Errorf("answer %d is %v", i, err)
+	for range maxAppendEntries + 2 {
+		if a := <-answers; a.gone != (a.err != nil) || a.gone && !errors.Is(appendError(a.err), ErrNotLeader) {
+			t.Errorf("answer is %+v", a)
 		}
 	}
 }

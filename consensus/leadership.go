@@ -174,34 +174,55 @@ func (r *Replica) watchElections() {
 			select {
 			case <-changes:
 				r.election.raise()
+				r.endLeaderCalls()
 			case <-r.life.over:
+				r.endLeaderCalls()
 				return
 			}
 		}
 	}()
 }
 
+// leaderCalls are the running calls to a leader. Safe for concurrent use.
+type leaderCalls struct {
+	mu sync.Mutex // guards to
+	// to has the id of the node that each call went to.
+	to map[*context.CancelFunc]string
+}
+
 // whileLedBy returns a context that ends when this node no longer considers that node the leader: calls to it will hardly be
 // answered.
 func (r *Replica) whileLedBy(ctx context.Context, id string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	go func() { // ends when the caller cancels
-		defer cancel()
-		for {
-			changed := r.election.wait()
-			if leader, _ := r.Leader(); leader != id {
-				return
-			}
-			select {
-			case <-changed:
-			case <-r.life.over:
-				return
-			case <-ctx.Done():
-				return
-			}
+	calls := &r.leaderCalls
+	calls.mu.Lock()
+	defer calls.mu.Unlock()
+	calls.to[&cancel] = id
+	if !r.isLedBy(id) {
+		cancel()
+	}
+	return ctx, func() {
+		cancel()
+		calls.mu.Lock()
+		defer calls.mu.Unlock()
+		delete(calls.to, &cancel)
+	}
+}
+
+// endLeaderCalls ends the calls to nodes that lead no more.
+func (r *Replica) endLeaderCalls() {
+	r.leaderCalls.mu.Lock()
+	defer r.leaderCalls.mu.Unlock()
+	for cancel, id := range r.leaderCalls.to {
+		if !r.isLedBy(id) {
+			(*cancel)()
 		}
-	}()
-	return ctx, cancel
+	}
+}
+
+func (r *Replica) isLedBy(id string) bool {
+	leader, _ := r.Leader()
+	return leader == id && !r.isOver()
 }
 
 // pause waits a moment, or until changed is closed. It returns an error when there is no point in trying again.
