@@ -33,5 +33,5 @@ func (h homes) Home(digest string, extents []*atoll.Extent) gateway.Home {
 	}
 	nodes := slices.DeleteFunc(h.nodes(), func(n blobstore.NodeInfo) bool { return n.ID != h.self && urls[n.ID] == "" })
 	id := blobstore.Home(nodes, digest, extents, h.self)
-	return gateway.Home{URL: urls[id], Self: id == h.self, AtHand: h.atHand(digest, extents), Keeps: h.keeps(extents)}
+	return gateway.Home{URL: urls[id], Self: id == h.self, AtHand: h.atHand(digest, extents), Keeps: h.keeps(extents), Nodes: len(nodes)}
 }

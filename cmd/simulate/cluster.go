@@ -48,7 +48,7 @@ func (c *cluster) redirects(at int, l *layer, now time.Duration, p policy) (to i
 	case l.size < redirectLeast, home == at, n.cache.has(l.digest), mirroredAt(l, n.info.ID):
 		return at, false
 	}
-	if p.hot && n.cache.takes(l.size) && n.popularity.Note(l.digest, time.Unix(0, 0).Add(now)) {
+	if p.hot && n.cache.takes(l.size) && n.popularity.NoteAmong(l.digest, l.size, len(c.nodes), time.Unix(0, 0).Add(now)) {
 		return at, true
 	}
 	return home, false

@@ -9,11 +9,13 @@ import (
 )
 
 const (
-	// hotAsks is how many requests for a blob within hotWindow are redirected to its home. Later ones are served here,
-	// and the blob is kept, so that all nodes share the load of a popular image. More would make the home the
-	// bottleneck of a roll-out; fewer would fill caches with the same blobs (docs/scale.md).
-	hotAsks   = 2
-	hotWindow = 10 * time.Minute
+	// A node redirects the first requests for a blob within hotWindow to its home. Later ones are served here, and the blob is
+	// kept, so that all nodes share the load of a popular image. That copy costs as much processor time as several pulls, so
+	// a home is left the first homeBytes of pulls: from each node between hotAsks and mostAsks of them. More would make
+	// the home the bottleneck of a roll-out (docs/scale.md).
+	hotAsks, mostAsks = 2, 8
+	homeBytes         = 1 << 30
+	hotWindow         = 10 * time.Minute
 	// maxHot limits the blobs that are counted.
 	maxHot = 4096
 )
@@ -39,8 +41,18 @@ func NewPopularity() *Popularity {
 	return &Popularity{asks: asks}
 }
 
-// Note counts a request for a blob, and reports whether the blob is hot: served here instead of redirected.
+// Note is NoteAmong for a blob or a cluster of unknown size.
 func (p *Popularity) Note(digest string, now time.Time) (hot bool) {
+	return p.NoteAmong(digest, 0, 0, now)
+}
+
+// NoteAmong counts a request for a blob at one of so many nodes, and reports whether the blob is hot: served here instead
+// of redirected.
+func (p *Popularity) NoteAmong(digest string, size uint64, nodes int, now time.Time) (hot bool) {
+	redirects := hotAsks
+	if size > 0 && nodes > 0 {
+		redirects = min(max(int(homeBytes/size)/nodes, hotAsks), mostAsks)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	a, ok := p.asks.Get(digest)
@@ -49,5 +61,5 @@ func (p *Popularity) Note(digest string, now time.Time) (hot bool) {
 		p.asks.Add(digest, a)
 	}
 	a.times++
-	return a.times > hotAsks
+	return a.times > redirects
 }

@@ -40,6 +40,8 @@ type Home struct {
 	AtHand bool
 	// Keeps says that this node could cache the whole blob.
 	Keeps bool
+	// Nodes is how many serve clients; 0 if that is not known.
+	Nodes int
 }
 
 // Decision is why a pull was redirected or not, as a label of metrics.
@@ -120,7 +122,7 @@ func (r *Redirects) Target(p Pull, blob *proto.Blob, now time.Time) (target stri
 	if why := whyNotFollowed(home.URL, p.Origin); why != "" {
 		return "", why, nil
 	}
-	if !always && home.Keeps && r.Popularity.Note(p.Digest, now) {
+	if !always && home.Keeps && r.Popularity.NoteAmong(p.Digest, blob.GetSize(), home.Nodes, now) {
 		return "", DecidedHot, nil
 	}
 	keys, err := r.Keys.SigningKeys()
