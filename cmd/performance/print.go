@@ -41,6 +41,9 @@ func printComparison(table io.Writer, r *result) {
 // printMemory tells of the largest node of some rows.
 func printMemory(w io.Writer, results []*result) error {
 	c, row := memoryCheck(results)
+	if row == "" { // none had nodes
+		return nil
+	}
 	_, err := fmt.Fprintf(w, "memory of a node in any of these rows: %s in %s, wanted is %s: %s\n", c.short, row, c.aim, verdict([]check{c}))
 	return err
 }

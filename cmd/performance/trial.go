@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// trial measures a running cluster against limits of its own, without a reference.
+// trial measures a running cluster against limits of its own, without a reference. A row without nodes has no cluster.
 type trial func(ctx context.Context, l *lab, c *cluster) ([]finding, error)
 
 // finding is one figure of a trial.
@@ -60,6 +60,11 @@ func (l *lab) try(ctx context.Context, r row, folder string) (_ *result, err err
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return nil, err
 	}
+	res := &result{row: r, Row: r.name, Machine: l.machine}
+	if r.nodes == 0 && !r.linked {
+		res.Findings, err = r.trial(ctx, l, nil)
+		return res, err
+	}
 	var hosts []nodeHost
 	if r.linked {
 		links := &network{folder: folder}
@@ -81,7 +86,6 @@ func (l *lab) try(ctx context.Context, r row, folder string) (_ *result, err err
 	if err := c.start(ctx); err != nil {
 		return nil, err
 	}
-	res := &result{row: r, Row: r.name, Machine: l.machine}
 	if res.Findings, err = r.trial(ctx, l, c); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"context"
+	"runtime"
+
+	"github.com/atollregistry/atoll/cmd/performance/floor"
+)
+
+// floorBytes is how much each piece moves in a turn.
+const floorBytes = 256 * mib
+
+// floorFigure is a piece of the floor, or a sum of them.
+type floorFigure struct {
+	what, unit string
+	value      float64
+}
+
+// measureFloor is a trial of the machine, without atoll.
+func measureFloor(ctx context.Context, l *lab, _ *cluster) (findings []finding, _ error) {
+	var figures []floorFigure
+	turns := map[string][]float64{}
+	for range l.options.turns {
+		pieces, err := floor.Measure(ctx, l.folder, floorBytes)
+		if err != nil {
+			return nil, err
+		}
+		figures = floorFigures(pieces, float64(runtime.NumCPU()))
+		for _, f := range figures {
+			turns[f.what] = append(turns[f.what], f.value)
+		}
+	}
+	for _, f := range figures {
+		findings = append(findings, bounds{}.judge(f.what, f.unit, turns[f.what]))
+	}
+	return findings, nil
+}
+
+// floorFigures adds the pieces up for two data shards and one of parity, of which the asked node has one.
+func floorFigures(p floor.Pieces, cores float64) []floorFigure {
+	const (
+		stored = 1.5
+		// An image of the row: four blobs of four requests and two commands each, and a manifest.
+		requests, commands = 17, 9
+		clients            = 8
+	)
+	push := p.Hash.CPU + p.Encode.CPU + p.TLS.CPU + stored*(p.Checksum.CPU+p.Write.CPU)
+	pull := p.Read.CPU + p.Checksum.CPU + p.TLS.CPU/2
+	// At best all clients share each round of Raft, and so wait for it together.
+	image := commands*p.Round.Wall/clients + requests*p.Request.CPU/cores
+	return []floorFigure{
+		{"SHA-256", "s/GB", p.Hash.CPU},
+		{"CRC32C", "s/GB", p.Checksum.CPU},
+		{"Reed-Solomon", "s/GB", p.Encode.CPU},
+		{"a plain connection, both ends", "s/GB", p.Socket.CPU},
+		{"a TLS connection, both ends", "s/GB", p.TLS.CPU},
+		{"writing and syncing files", "s/GB", p.Write.CPU},
+		{"the disk's speed at that", "GB/s", 1 / p.Write.Wall},
+		{"reading cold files", "s/GB", p.Read.CPU},
+		{"an empty HTTP request, both ends", "ms", 1e3 * p.Request.CPU},
+		{"a round of syncs: one log, then two at once", "ms", 1e3 * p.Round.Wall},
+		{"a push without the client's connection, at least", "s/GB", push},
+		{"pushes, at most", "GB/s", min(cores/(push+p.Socket.CPU), 1/(stored*p.Write.Wall))},
+		{"a cold pull without the client's connection, at least", "s/GB", pull},
+		{"cold pulls, at most", "GB/s", min(cores/(pull+p.Socket.CPU), 1/p.Read.Wall)},
+		{"small images, by requests and syncs alone", "a second", 1 / image},
+	}
+}

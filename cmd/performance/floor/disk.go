@@ -1,0 +1,70 @@
+package floor
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// syncBlocks is after how many blocks a file is synced, and its pages are freed for the next ones.
+	syncBlocks = 32
+	// roundBytes is what a round appends to each log: eight commands, every other one with a small blob.
+	roundBytes = 48 << 10
+)
+
+// withFile runs work on the file of a stream.
+func (b *bench) withFile(stream int, work func(*os.File) error) error {
+	file, err := os.OpenFile(filepath.Join(b.folder, strconv.Itoa(stream)), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return err
+	}
+	return errors.Join(work(file), file.Close())
+}
+
+// write leaves a file for each stream, on the disk and not in memory.
+func (b *bench) write() (Cost, error) {
+	return timed(b.gigabytes(), streams, func(stream int) error {
+		return b.withFile(stream, func(file *os.File) error {
+			return b.repeat(func(i int) error {
+				_, err := file.Write(b.block)
+				if left := b.blocks - 1 - i; left%syncBlocks == 0 {
+					err = errors.Join(err, file.Sync(), unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED))
+				}
+				return err
+			})
+		})
+	})
+}
+
+// read reads what write has left.
+func (b *bench) read() (Cost, error) {
+	return timed(b.gigabytes(), streams, func(stream int) error {
+		return b.withFile(stream, func(file *os.File) error {
+			into := make([]byte, blockBytes)
+			err := b.repeat(func(int) error { _, err := io.ReadFull(file, into); return err })
+			return errors.Join(err, unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED))
+		})
+	})
+}
+
+// round overwrites blocks of those files, as a journal does: first the leader's, then both followers'.
+func (b *bench) round() (Cost, error) {
+	return timed(float64(b.blocks), 1, func(int) error {
+		return b.repeat(func(i int) error {
+			sync := func(log int) error {
+				return b.withFile(log, func(file *os.File) error {
+					_, err := file.WriteAt(b.block[:roundBytes], int64(i)*roundBytes)
+					return errors.Join(err, unix.Fdatasync(int(file.Fd())))
+				})
+			}
+			err, other := sync(0), make(chan error)
+			go func() { other <- sync(1) }()
+			return errors.Join(err, sync(2), <-other)
+		})
+	})
+}
