@@ -45,6 +45,7 @@ import (
 	"github.com/atollregistry/atoll/node/space"
 	"github.com/atollregistry/atoll/node/tracing"
 	"github.com/atollregistry/atoll/node/transport"
+	"github.com/atollregistry/atoll/node/transport/line"
 	"github.com/atollregistry/atoll/node/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -197,6 +198,7 @@ type parts struct {
 	began      time.Time
 	self       *atoll.Node
 	rpc        *grpc.Server
+	lines      *line.Server
 	links      *blobstore.LinkServer
 	metrics    *prometheus.Registry
 	handler    http.Handler // of clients' requests
@@ -316,9 +318,9 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 		return p.replica.Close(ctx)
 	})
 	p.store = metadata.NewStore(p.machine, through(n.seams.Log, p.tracing.Log(p.replica)), metadata.StoreConfig{
+		CutOff: p.isCutOff,
 		Logger: p.component("metadata"), BlobGrace: p.cfg.Collect.Grace, UntaggedAge: p.cfg.Collect.UntaggedAge(), ChangeAge: p.cfg.Collect.EventAge(), ExpireInterval: p.cfg.Collect.Interval,
 		HistoryAge: p.cfg.Retention.History, TrailAge: p.cfg.Retention.Trail, Notice: p.cfg.Retention.Notice,
-		CutOff: p.isCutOff,
 		AvailableReads: p.cfg.Reads == settings.ReadsAvailable, Now: p.now, Passed: p.peersPassed,
 	})
 	return nil
@@ -431,14 +433,18 @@ func (p *parts) openServices(n *Node) (err error) {
 	p.metrics.MustRegister(newClusterMetrics(p), newRepairMetrics(known.Repair, p.blobs.ScrubStatus, p.component("metrics")), newCacheMetrics(p.blobs.Cache))
 
 	p.rpc = transport.NewServer(p.clusterID, p.gate.MayCall, p.tracing.Calls())
-	p.replica.Register(p.rpc)
+	p.lines = transport.NewLineServer(p.clusterID, p.gate.MayCall)
 	p.blobs.Register(p.rpc)
 	p.links = p.blobs.LinkServer(func(conn net.Conn, clusterID string) error { return p.gate.AdmitLink(conn, clusterID, p.clusterID()) })
 	p.links.Tracer = p.tracing.Tracer()
-	atoll.RegisterMembershipServer(p.rpc, &membership.Service{
+	members := &membership.Service{
 		Self: p.self, Store: p.store, Replica: p.replica, Peers: p.peers, Pool: p.pool, Log: p.component("membership"), ClusterID: p.clusterID,
 		Joining: &p.upgrades.Joining, Gate: p.gate, Lifetime: p.lifetime, Addresses: p.addresses,
-	})
+	}
+	for _, server := range []grpc.ServiceRegistrar{p.rpc, p.lines} {
+		p.replica.Register(server)
+		atoll.RegisterMembershipServer(server, members)
+	}
 	if p.credentials.ByToken() {
 		p.cluster.Enroll = identity.NewEnroller(p.store, p.clusterID, p.lifetime, p.component("enrolment")).Serve
 	}

@@ -72,6 +72,7 @@ func (p *parts) run(ctx context.Context) error {
 	group.Go(func() error { return p.gate.Run(work) })
 	group.Go(func() error { return p.cluster.Run(work) })
 	group.Go(func() error { return serveUntilClosed(p.rpc.Serve(&p.cluster.GRPC)) })
+	group.Go(func() error { return serveUntilClosed(p.lines.Serve(&p.cluster.Lines)) })
 	group.Go(func() error { return serveUntilClosed(p.links.Serve(&p.cluster.Shards)) })
 	group.Go(func() error { return p.replica.Run(work) })
 	group.Go(func() error { return p.peers.Run(work) })

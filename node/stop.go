@@ -102,6 +102,7 @@ func (p *parts) stopRPC() {
 	var links sync.WaitGroup
 	links.Go(func() { p.links.Shutdown(ctx) })
 	defer links.Wait()
+	defer p.lines.Shutdown(ctx) // after gRPC, whose end tells callers to leave their lines
 	stopped := make(chan struct{})
 	go func() { // ends with Stop at the latest
 		p.rpc.GracefulStop()

@@ -1822,6 +1822,115 @@ func (x *TaskFault) GetError() string {
 	return ""
 }
 
+// LineCall comes before the request of a call on a line (node/transport/line).
+type LineCall struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in gRPC: /atoll.v1.Consensus/Propose.
+	Method string `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`
+	// The caller's cluster.
+	ClusterId     string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LineCall) Reset() {
+	*x = LineCall{}
+	mi := &file_node_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LineCall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LineCall) ProtoMessage() {}
+
+func (x *LineCall) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LineCall.ProtoReflect.Descriptor instead.
+func (*LineCall) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *LineCall) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *LineCall) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+// LineAnswer comes before the response, or in its place.
+type LineAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A gRPC code; 0 if the response follows.
+	Code          uint32 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LineAnswer) Reset() {
+	*x = LineAnswer{}
+	mi := &file_node_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LineAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LineAnswer) ProtoMessage() {}
+
+func (x *LineAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LineAnswer.ProtoReflect.Descriptor instead.
+func (*LineAnswer) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *LineAnswer) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *LineAnswer) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 var File_node_proto protoreflect.FileDescriptor
 
 const file_node_proto_rawDesc = "" +
@@ -1978,7 +2087,15 @@ const file_node_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\"\n" +
 	"\frepositories\x18\x03 \x03(\tR\frepositories\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error2\x86\x02\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\"A\n" +
+	"\bLineCall\x12\x16\n" +
+	"\x06method\x18\x01 \x01(\tR\x06method\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x02 \x01(\tR\tclusterId\"6\n" +
+	"\n" +
+	"LineAnswer\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\rR\x04code\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error2\x86\x02\n" +
 	"\n" +
 	"Membership\x12A\n" +
 	"\bIdentify\x12\x19.atoll.v1.IdentifyRequest\x1a\x1a.atoll.v1.IdentifyResponse\x125\n" +
@@ -2004,7 +2121,7 @@ func file_node_proto_rawDescGZIP() []byte {
 	return file_node_proto_rawDescData
 }
 
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_node_proto_goTypes = []any{
 	(*IdentifyRequest)(nil),        // 0: atoll.v1.IdentifyRequest
 	(*IdentifyResponse)(nil),       // 1: atoll.v1.IdentifyResponse
@@ -2032,14 +2149,16 @@ var file_node_proto_goTypes = []any{
 	(*EndTaskResponse)(nil),        // 23: atoll.v1.EndTaskResponse
 	(*Task)(nil),                   // 24: atoll.v1.Task
 	(*TaskFault)(nil),              // 25: atoll.v1.TaskFault
-	nil,                            // 26: atoll.v1.RepairProgress.RunningEntry
-	nil,                            // 27: atoll.v1.RepairProgress.WaitingEntry
-	(*Recovery)(nil),               // 28: atoll.v1.Recovery
-	(*Node)(nil),                   // 29: atoll.v1.Node
+	(*LineCall)(nil),               // 26: atoll.v1.LineCall
+	(*LineAnswer)(nil),             // 27: atoll.v1.LineAnswer
+	nil,                            // 28: atoll.v1.RepairProgress.RunningEntry
+	nil,                            // 29: atoll.v1.RepairProgress.WaitingEntry
+	(*Recovery)(nil),               // 30: atoll.v1.Recovery
+	(*Node)(nil),                   // 31: atoll.v1.Node
 }
 var file_node_proto_depIdxs = []int32{
-	28, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
-	29, // 1: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
+	30, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
+	31, // 1: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
 	15, // 2: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
 	14, // 3: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
 	8,  // 4: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
@@ -2047,8 +2166,8 @@ var file_node_proto_depIdxs = []int32{
 	6,  // 6: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
 	11, // 7: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
 	11, // 8: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	26, // 9: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
-	27, // 10: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
+	28, // 9: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
+	29, // 10: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
 	24, // 11: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
 	25, // 12: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
 	0,  // 13: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
@@ -2086,7 +2205,7 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -201,9 +201,11 @@ func allowedImports() map[string]map[string]string {
 		},
 		"cmd/bench": {}, // a black box is measured from outside
 		"cmd/performance": {
-			"cmd/bench": "runs of several servers in turns",
+			"cmd/bench":             "runs of several servers in turns",
+			"cmd/performance/floor": "the work that they can't leave out",
 		},
-		"cmd/release": {}, // it asks the program that it packs
+		"cmd/performance/floor": {},
+		"cmd/release":           {}, // it asks the program that it packs
 		"cmd/screenshots": {
 			"cmd/atoll/dev":       "the cluster in the pictures is started by it",
 			"gateway/browsertest": "they are taken by a browser",
@@ -228,6 +230,7 @@ func allowedImports() map[string]map[string]string {
 			"gateway/api":          "the registry port has an API",
 			"gateway/web":          "and pages",
 			"node/transport":       "one port between the nodes",
+			"node/transport/line":  "and its server for frequent calls",
 			"node/peers":           "who of them is there",
 			"node/membership":      "how they come in",
 			"node/lineage":         "which cluster gives way",
@@ -262,10 +265,12 @@ func allowedImports() map[string]map[string]string {
 			"gateway/upstream":      "it caches other registries",
 			"gateway/api/upstreams": "which its API is told",
 		},
+		"node/transport/line": {"proto": "the heads of calls and answers"},
 		"node/transport": {
-			"node/identity": "every connection shows a certificate",
-			"blobstore":     "links carry its shards",
-			"proto":         "records of nodes, and the services between them",
+			"node/transport/line": "the most frequent calls take it",
+			"node/identity":       "every connection shows a certificate",
+			"blobstore":           "links carry its shards",
+			"proto":               "records of nodes, and the services between them",
 		},
 		"node/peers": {
 			"node/transport": "nodes are asked over the cluster port",

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/transport/line"
 	atoll "github.com/atollregistry/atoll/proto"
 	"github.com/atollregistry/atoll/proto/traces"
 )
@@ -208,10 +209,12 @@ func (p *Pool) ConnTo(to Target) (grpc.ClientConnInterface, error) {
 	if conn, ok := p.conns[to]; ok {
 		return conn, nil
 	}
-	conn, err := grpc.NewClient("passthrough:///"+to.Address, p.options(to.Node)...)
+	lines := line.NewClient(func(ctx context.Context) (net.Conn, error) { return p.dialDirect(ctx, protocolLines, to) })
+	conn, err := grpc.NewClient("passthrough:///"+to.Address, p.options(to.Node, lines)...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", to.Address, err)
 	}
+	go lines.Follow(conn) // ends when conn is closed
 	p.conns[to] = conn
 	return conn, nil
 }
@@ -257,7 +260,7 @@ func (p *Pool) Connected(address string) bool {
 	return ok && conn.GetState() == connectivity.Ready
 }
 
-func (p *Pool) options(expected identity.Certified) []grpc.DialOption {
+func (p *Pool) options(expected identity.Certified, lines *line.Client) []grpc.DialOption {
 	outgoing := func(ctx context.Context) context.Context {
 		return metadata.AppendToOutgoingContext(ctx, clusterHeader, p.ClusterID())
 	}
@@ -274,6 +277,8 @@ func (p *Pool) options(expected identity.Certified) []grpc.DialOption {
 			span := traces.Call(ctx, strings.TrimPrefix(method, "/"), expected.ID)
 			if parent := span.Parent(); parent != "" {
 				ctx = metadata.AppendToOutgoingContext(ctx, traces.Header, parent)
+			} else if made, err := p.callOnLine(ctx, lines, method, request, reply, opts); made {
+				return err
 			}
 			err := invoke(outgoing(ctx), method, request, reply, cc, opts...)
 			span.End(err)

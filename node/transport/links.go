@@ -14,8 +14,8 @@ import (
 const (
 	// shardLinks stands for links in MayCall, which otherwise takes gRPC methods.
 	shardLinks = "/atoll.v1.Shards/links"
-	// shardDialTimeout bounds opening a link, handshake included.
-	shardDialTimeout = 2 * time.Second
+	// directDialTimeout bounds opening a link or a line, handshake included.
+	directDialTimeout = 2 * time.Second
 )
 
 // linkKeepAlive detects a vanished peer in about 8 s. blobstore detects one whose process was stopped.
@@ -23,16 +23,21 @@ var linkKeepAlive = net.KeepAliveConfig{Enable: true, Idle: keepaliveTime, Inter
 
 // DialShards opens a link to the node at an address.
 func (p *Pool) DialShards(ctx context.Context, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, shardDialTimeout)
+	return p.dialDirect(ctx, protocolShards, Target{address, p.nodeAt(address)})
+}
+
+// dialDirect opens a connection that is not gRPC's.
+func (p *Pool) dialDirect(ctx context.Context, protocol string, to Target) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, directDialTimeout)
 	defer cancel()
-	conn, err := p.dial(ctx, "tcp", address)
+	conn, err := p.dial(ctx, "tcp", to.Address)
 	if err != nil {
 		return nil, err
 	}
 	keepAlive(conn)
-	secured := tls.Client(blobstore.NewCorkedConn(conn), p.tls.Client(protocolShards, p.nodeAt(address)))
+	secured := tls.Client(blobstore.NewCorkedConn(conn), p.tls.Client(protocol, to.Node))
 	if err := secured.HandshakeContext(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("secure connection to %s: %w", address, err), conn.Close())
+		return nil, errors.Join(fmt.Errorf("secure connection to %s: %w", to.Address, err), conn.Close())
 	}
 	return secured, nil
 }

@@ -1,5 +1,5 @@
-// Package transport is the cluster port: who may connect (gate.go), and what the connections carry: Raft, gRPC (grpc.go)
-// and links for shards (links.go).
+// Package transport is the cluster port: who may connect (gate.go), and what the connections carry: Raft, gRPC (grpc.go),
+// its most frequent calls (lines.go) and links for shards (links.go).
 package transport
 
 import (
@@ -46,12 +46,14 @@ const (
 	protocolGRPC = "h2"
 	// protocolShards is for links, over which nodes read and write each other's shards (blobstore/link/link.go).
 	protocolShards = "atoll-shards/1"
+	// protocolLines is for lines (line/line.go).
+	protocolLines = "atoll-lines/1"
 )
 
 // Dialer opens a TCP connection. Tests replace it to cut connections.
 type Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
-// Listener serves Raft, gRPC and links for shards on one port. No server sees a byte before
+// Listener serves Raft, gRPC, lines and links for shards on one port. No server sees a byte before
 // the connection has shown a valid certificate. Without one, a node can only enrol.
 type Listener struct {
 	tcp  net.Listener
@@ -64,9 +66,9 @@ type Listener struct {
 	// Gate decides what a node may do; nil to allow everything.
 	Gate *Gate
 
-	Raft, GRPC, Shards ProtocolListener
-	closing            chan struct{}
-	closeOnce          sync.Once
+	Raft, GRPC, Lines, Shards ProtocolListener
+	closing                   chan struct{}
+	closeOnce                 sync.Once
 
 	mu         sync.Mutex // guards the fields below
 	conns      map[*nodeConn]struct{}
@@ -108,6 +110,7 @@ func NewListener(tcp net.Listener, own *identity.TLS, dial Dialer, log zerolog.L
 	}
 	l.Raft = ProtocolListener{owner: l, conns: make(chan net.Conn, acceptBacklog)}
 	l.GRPC = ProtocolListener{owner: l, conns: make(chan net.Conn, acceptBacklog)}
+	l.Lines = ProtocolListener{owner: l, conns: make(chan net.Conn, acceptBacklog)}
 	l.Shards = ProtocolListener{owner: l, conns: make(chan net.Conn, acceptBacklog)}
 	return l
 }
@@ -119,7 +122,7 @@ func (l *Listener) Run(ctx context.Context) error {
 	enrollments := make(chan struct{}, maxEnrollments)
 	var running sync.WaitGroup
 	defer running.Wait()
-	config := l.tls.Server(protocolGRPC, protocolRaft, protocolShards)
+	config := l.tls.Server(protocolGRPC, protocolRaft, protocolLines, protocolShards)
 	for {
 		conn, err := l.tcp.Accept()
 		if err != nil {
@@ -204,6 +207,9 @@ func (l *Listener) admit(conn *tls.Conn, begun *newcomer, enrollments chan struc
 		target = &l.Raft
 	case protocolGRPC:
 		target = &l.GRPC
+	case protocolLines:
+		target = &l.Lines
+		keepAlive(conn.NetConn())
 	case protocolShards:
 		target = &l.Shards
 		keepAlive(conn.NetConn())
