@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -261,6 +262,7 @@ func (s *rounds) join(ctx context.Context) (uint64, error) {
 // run runs rounds as long as somebody waits.
 func (s *rounds) run() {
 	for {
+		runtime.Gosched() // Requests that have arrived together get to share the round.
 		s.mu.Lock()
 		current := s.next
 		s.next = nil
