@@ -23,6 +23,7 @@ func TestLullHoldsOnlyRepetitions(t *testing.T) {
 		{"until the log grows", func(l *lull) { time.AfterFunc(time.Second, func() { l.storing(8) }) }, told, time.Second},
 		{"the log has grown", func(l *lull) { l.storing(8) }, told, 0},
 		{"after a failure", func(l *lull) { l.sent("a", &told, false) }, told, 0},
+		{"until a heartbeat fails", func(l *lull) { time.AfterFunc(time.Second, func() { l.sent("a", &message{Term: 2}, false) }) }, told, time.Second},
 		{"a heartbeat", nothing, message{Term: 2}, 0},
 		{"entries", nothing, message{Term: 2, PrevLogEntry: 7, LeaderCommitIndex: 7, Entries: []*raft.Log{{}}}, 0},
 		{"a new commit index", func(l *lull) { l.storing(8) }, message{Term: 2, PrevLogEntry: 8, LeaderCommitIndex: 8}, 0},

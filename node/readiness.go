@@ -17,12 +17,14 @@ import (
 const (
 	// readinessInterval is the pause between two linearizable reads, which show that this node
 	// can serve everything.
-	readinessInterval = time.Second
+	readinessInterval = 2 * time.Second
+	// readinessRetry is the pause after one that failed.
+	readinessRetry = 100 * time.Millisecond
 	// readinessGrace is how long the node stays ready after the last such read. It outlasts an
 	// election, during which requests wait, so that a balancer does not drop all nodes at once.
 	readinessGrace = 12 * time.Second
 	// cutOffAfter is how long after the last such read an election should be over.
-	cutOffAfter = 4 * time.Second
+	cutOffAfter = readinessInterval + 3*time.Second
 )
 
 // readiness knows what this node can serve at the moment.
@@ -59,12 +61,14 @@ func (r *readiness) isWatched(lately time.Duration) bool {
 func (r *readiness) Run(ctx context.Context) error {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, readinessGrace)
+		rest := readinessRetry
 		if err := r.readIndex(attempt); err == nil {
 			now := time.Now()
+			rest = readinessInterval
 			r.lastRead.Store(&now)
 		}
 		cancel()
-		if pause.Sleep(ctx, readinessInterval) != nil {
+		if pause.Sleep(ctx, rest) != nil {
 			return nil
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // removalPoll is the pause between two checks whether this node was removed.
-const removalPoll = 500 * time.Millisecond
+const removalPoll = time.Second
 
 // isRemoved reports whether this node was removed, by its own state or another node's answer: a
 // node that was away then no longer gets it from the log.

@@ -21,7 +21,7 @@ import (
 const (
 	// gatePoll is how often connections are checked against the records without a change
 	// there: a removed node may have left the Raft group meanwhile.
-	gatePoll = 500 * time.Millisecond
+	gatePoll = time.Second
 	// formerGrace is how long calls may go on over existing connections after the authority
 	// of their certificate lost its trust. All nodes have new certificates by then, and
 	// connectionAge moves new calls to new connections.
