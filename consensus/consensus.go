@@ -167,10 +167,10 @@ func (r *Replica) start(sm StateMachine) error {
 	}
 	snapshots.installing.Store(true) // until the first entry is applied
 	machine := &fsm{sm: sm, applied: r.applied, snapshots: snapshots, logs: s.cache, life: r.life}
-	transport := newTransport(&r.cfg, r.streams)
+	transport := newTransport(&r.cfg, r.streams, s.disk)
 	r.inbox = transport.inbox
 	r.commitNotices = newCommitNotices(s.logs, r.inbox, r.life.over)
-	s.logs.storing, s.logs.stored = transport.lull.storing, r.commitNotices.stored
+	s.logs.storing, s.logs.stored, s.logs.mayOverlap = transport.lull.storing, r.commitNotices.stored, r.leadsOthers
 	go transport.forward(r.life.over)
 	// The library panics if it can't read an entry here.
 	err := unlessFailed(r.life, func() (err error) {

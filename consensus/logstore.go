@@ -30,11 +30,19 @@ type disk struct {
 	diskLog
 	timeout time.Duration
 	life    *life
+	// appending is the last append (overlap.go).
+	appending atomic.Pointer[runningAppend]
 }
 
-// write runs a write. It does not return after an error or past the deadline: a page that the kernel failed to write is lost, even
-// if the next fsync succeeds (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
+// write is writeNow after the running append.
 func (d *disk) write(what string, f func() error) {
+	d.awaitAppend()
+	d.writeNow(what, f)
+}
+
+// writeNow runs a write. It does not return after an error or past the deadline: a page that the kernel failed to write is lost, even
+// if the next fsync succeeds (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
+func (d *disk) writeNow(what string, f func() error) {
 	late := func() {
 		d.life.fail(fmt.Errorf("%s: %w: no answer in %s", what, ErrLogWriteTimeout, d.timeout))
 	}
@@ -61,6 +69,8 @@ type logStore struct {
 	storing func(last uint64)
 	// stored, if not nil, is called when entries were appended.
 	stored func()
+	// mayOverlap, if not nil, reports whether an append may return before it is durable.
+	mayOverlap func() bool
 }
 
 // IsMonotonic tells Raft that this log can't have gaps, so that it deletes the old log after it has installed a snapshot.
@@ -82,9 +92,12 @@ func (s *logStore) LastIndex() (uint64, error) {
 // StoreLog implements raft.LogStore.
 func (s *logStore) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
 
-// StoreLogs appends entries durably in one transaction. It returns nil or not at all.
+// StoreLogs appends entries in one transaction, durably unless this node leads (overlap.go). It returns nil or not at all.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
-	if s.storing != nil && len(logs) > 0 {
+	if len(logs) == 0 {
+		return nil
+	}
+	if s.storing != nil {
 		s.storing(logs[len(logs)-1].Index)
 	}
 	sealed := make([]*raft.Log, len(logs))
@@ -93,7 +106,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		entry.Data = seal(entryHeader(log), log.Data)
 		sealed[i] = &entry
 	}
-	s.disk.write("append to the Raft log", func() error { return s.disk.StoreLogs(sealed) })
+	s.disk.append(sealed, s.mayOverlap)
 	if s.stored != nil {
 		s.stored()
 	}

@@ -18,7 +18,8 @@ const (
 	raftConnPool = 3
 	// raftCallsInFlight of 1 turns off the library's pipelining. Pipelining brings no measurable gain and can deadlock: if a
 	// follower refuses a message, sender and receiver may wait for each other for ever, while heartbeats continue and nobody
-	// elects another leader (hashicorp/raft issue 612, grafana/pyroscope pull 5518).
+	// elects another leader (hashicorp/raft issue 612, grafana/pyroscope pull 5518). And overlap.go needs all answers to pass
+	// through AppendEntries.
 	raftCallsInFlight = 1
 	// snapshotBytesPerTimeout is how much of a snapshot a node must take within
 	// each Config.NetworkTimeout, on average.
@@ -36,6 +37,7 @@ type transport struct {
 	// inbox has the messages for Raft: those of other nodes, and those that this one makes itself.
 	inbox chan raft.RPC
 	lull  *lull
+	disk  *disk
 }
 
 var _ raft.WithPreVote = transport{}
@@ -58,6 +60,9 @@ func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, ar
 	t.lull.hold(id, args)
 	err := t.NetworkTransport.AppendEntries(id, nodeAt(id, target), args, resp)
 	t.lull.sent(id, args, err == nil && resp.Success)
+	if sent := len(args.Entries); err == nil && sent > 0 {
+		err = t.disk.awaitDurable(args.Entries[sent-1].Index) // see overlap.go
+	}
 	if now := t.streams.configured(string(id), string(target)); err == nil && len(args.Entries) > 0 && now != string(target) {
 		return fmt.Errorf("node %s is moving from %s to %s", id, target, now)
 	}
@@ -85,7 +90,7 @@ func (t transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args 
 }
 
 // newTransport starts the library's transports on the network.
-func newTransport(cfg *Config, streams *streams) transport {
+func newTransport(cfg *Config, streams *streams, log *disk) transport {
 	library := func(stream raft.StreamLayer, pool int, timeout time.Duration) *raft.NetworkTransport {
 		return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:                  stream,
@@ -101,7 +106,7 @@ func newTransport(cfg *Config, streams *streams) transport {
 	// A candidate waits for up to twice the timeout. Connections are not kept: most would be broken by the next election, and each
 	// would cost a vote.
 	prompt := library(promptStreams{streams, cfg.ElectionTimeout}, 0, 2*cfg.ElectionTimeout)
-	return transport{patient, prompt, streams, make(chan raft.RPC), newLull(cfg.HeartbeatTimeout, streams.closing)}
+	return transport{patient, prompt, streams, make(chan raft.RPC), newLull(lullTimeouts*cfg.HeartbeatTimeout, streams.closing), log}
 }
 
 // Close implements raft.WithClose.
