@@ -119,7 +119,6 @@ func (r *mirrorReader) sendPart(sender cache.Sender, w io.Writer) (written int64
 
 // sendFile sends a part from its shard's file until it is complete or the file proves damaged.
 func (r *mirrorReader) sendFile(sender cache.Sender, m *mirror) (written int64, err error) {
-	var pace cache.Pace
 	for m.part.length > 0 {
 		if r.ctx.Err() != nil {
 			return written, fmt.Errorf("read blob: %w", context.Cause(r.ctx))
@@ -127,7 +126,7 @@ func (r *mirrorReader) sendFile(sender cache.Sender, m *mirror) (written int64, 
 		bytes, damage := m.checks.Sendable(m.part.offset, m.part.offset+m.part.length)
 		var n int64
 		if damage == nil {
-			n, damage, err = pace.SendSome(sender, m.file, bytes)
+			n, damage, err = cache.SendSome(sender, m.file, bytes)
 		}
 		written += n
 		m.part.offset, m.part.length = m.part.offset+uint64(n), m.part.length-uint64(n)

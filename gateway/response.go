@@ -1,8 +1,10 @@
 package gateway
 
 import (
+	"errors"
 	"io"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
@@ -13,6 +15,8 @@ type response struct {
 	http.ResponseWriter
 	control *http.ResponseController
 	now     func() time.Time
+	// secured says that the connection has TLS.
+	secured bool
 	// idle is how long one write may take.
 	idle time.Duration
 	// armed is when the write deadline was last moved.
@@ -47,20 +51,29 @@ func (w *response) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// minSent is how much of a file a client must take within the idle time.
+const minSent = 64 << 10
+
 // sendFile sends a file. On a plain connection the kernel does so without copying.
-func (w *response) sendFile(file *io.LimitedReader) (int64, error) {
+func (w *response) sendFile(file *io.LimitedReader) (sent int64, err error) {
 	to, ok := w.ResponseWriter.(io.ReaderFrom)
-	if !ok { // HTTP/2
+	if !ok || w.secured {
 		return io.Copy(struct{ io.Writer }{w}, file)
 	}
-	w.arm()
-	n, err := to.ReadFrom(file)
-	w.written += uint64(n)
+	for size, again := file.N, true; again; {
+		w.arm()
+		var n int64
+		n, err = to.ReadFrom(file)
+		sent += n
+		// A slow client gets more time, unless bytes were read that it did not get.
+		again = errors.Is(err, os.ErrDeadlineExceeded) && n >= minSent && sent == size-file.N
+	}
+	w.written += uint64(sent)
 	// An error of the disk is not the client's.
 	if err != nil && w.err == nil && !blobstore.IsReadError(err) {
 		w.err = err
 	}
-	return n, err
+	return sent, err
 }
 
 // Unwrap lets http.ResponseController find the connection.

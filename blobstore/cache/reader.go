@@ -12,8 +12,32 @@ import (
 	"time"
 )
 
-// copyBytes is how much is copied at once if a connection can't take a file.
-const copyBytes = 64 << 10
+const (
+	// sendBytes is how much of a file goes to a connection at once. Each piece wakes both ends.
+	sendBytes = 2 << 20
+	// copyBytes is how much is copied at once if a connection can't take a file.
+	copyBytes = 64 << 10
+)
+
+// Sender takes bytes from a file without copying them through the process. It returns how many it took even if it
+// fails.
+type Sender interface {
+	SendFile(file *io.LimitedReader) (int64, error)
+}
+
+// SendSome passes the next bytes of a file to a Sender, at most as many as most. damage is set if the file gave fewer
+// bytes than it should, and err if the Sender failed to send them.
+func SendSome(to Sender, file *os.File, most uint64) (sent int64, damage, err error) {
+	part := &io.LimitedReader{R: file, N: int64(min(most, sendBytes))}
+	sent, err = to.SendFile(part)
+	switch {
+	case err == nil && part.N > 0:
+		return sent, io.ErrUnexpectedEOF, nil // The file is too short.
+	case err != nil && IsReadError(err):
+		return sent, err, nil
+	}
+	return sent, nil, err
+}
 
 var copyBuffers = sync.Pool{New: func() any { buffer := make([]byte, copyBytes); return &buffer }}
 
@@ -197,7 +221,6 @@ func (r *reader) WriteTo(w io.Writer) (written int64, err error) {
 		defer copyBuffers.Put(buffer)
 		return io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{r}, *buffer)
 	}
-	var pace Pace
 	for r.position < r.end {
 		bytes, err := r.ready()
 		if err != nil {
@@ -211,7 +234,7 @@ func (r *reader) WriteTo(w io.Writer) (written int64, err error) {
 			}
 			return written + n, err
 		}
-		n, damage, err := pace.SendSome(sender, r.file, bytes)
+		n, damage, err := SendSome(sender, r.file, bytes)
 		written += n
 		r.position += uint64(n)
 		if err == nil && damage != nil {
