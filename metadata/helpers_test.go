@@ -392,6 +392,7 @@ func copyState(t testing.TB, from *Machine, harm func(content []byte) []byte) (t
 	to = t.TempDir()
 	var content []byte
 	err := from.pauseApply(func() error { // nor synced meanwhile
+		noError(t, from.commitPending())
 		tx, err := from.anchor.BeginWithFreeList(from.db)
 		if err != nil {
 			return err

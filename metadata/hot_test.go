@@ -73,28 +73,28 @@ func hotApply(t testing.TB, c *crowd) []alloctest.Function {
 	image := crowdImage(0)
 	pushes := 0
 	return []alloctest.Function{
-		{Name: "apply 16 PutManifest, each moves a tag", Allocs: 3750, Call: apply(func(i int) *proto.Command {
+		{Name: "apply 16 PutManifest, each moves a tag", Allocs: 3950, Call: apply(func(i int) *proto.Command {
 			image.Tags = []string{crowdTag(i%2*crowdRepositories, i%tagsPerImage)}
 			return &proto.Command{Body: &proto.Command_PutManifest{PutManifest: image}}
 		})},
-		{Name: "apply 16 PutManifest of new manifests", Allocs: 8300, Call: apply(func(i int) *proto.Command {
+		{Name: "apply 16 PutManifest of new manifests", Allocs: 8600, Call: apply(func(i int) *proto.Command {
 			put := &proto.PutManifest{Repository: image.GetRepository(), Manifest: manifestOf(fmt.Sprint("new ", i)), Tags: []string{"latest"}}
 			put.Manifest.Blobs = image.GetManifest().GetBlobs()
 			return &proto.Command{Body: &proto.Command_PutManifest{PutManifest: put}}
 		})},
-		{Name: "apply 16 CommitBlob", Allocs: 4550, Call: apply(func(i int) *proto.Command {
+		{Name: "apply 16 CommitBlob", Allocs: 4800, Call: apply(func(i int) *proto.Command {
 			return &proto.Command{Body: &proto.Command_CommitBlob{CommitBlob: &proto.CommitBlob{
 				Repository: "app", Digest: crowdBlob(1e9 + i), Size: 30 << 20, Extents: []*proto.Extent{crowdExtent(1e9 + i)},
 			}}}
 		})},
-		{Name: "apply 16 ExtendUpload, each begins one", Allocs: 3550, Call: apply(func(int) *proto.Command {
+		{Name: "apply 16 ExtendUpload, each begins one", Allocs: 3800, Call: apply(func(int) *proto.Command {
 			pushes++
 			first := begin(uploadID(fmt.Sprint(pushes), "app", ""), "app", "", 0)
 			first.GetExtendUpload().Extents = []*proto.Extent{crowdExtent(2e9 + pushes)}
 			first.GetExtendUpload().HashStates = []*proto.HashState{{Algorithm: "sha256", State: make([]byte, 108)}}
 			return first
 		})},
-		{Name: "apply 16 MountBlob", Allocs: 2800, Call: apply(func(i int) *proto.Command {
+		{Name: "apply 16 MountBlob", Allocs: 3100, Call: apply(func(i int) *proto.Command {
 			return &proto.Command{Body: &proto.Command_MountBlob{MountBlob: &proto.MountBlob{
 				Repository: fmt.Sprint("app-", i), From: crowdRepository(0), Digest: crowdBlob(0),
 			}}}

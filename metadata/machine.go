@@ -60,13 +60,15 @@ type Machine struct {
 	syncAfter time.Duration
 	// bytes is the size of the database when the last transaction began.
 	bytes int64
+	// residentFrom is that size when its pages were last dropped from the resident memory.
+	residentFrom int64
 
 	// failure is the first error after which the state may not be used. bbolt itself would carry on after a failed
 	// fdatasync, with pages that the kernel has dropped.
 	failure   atomic.Pointer[error]
 	fatalOnce sync.Once
 
-	// What readers need all the time, published after each commit.
+	// What readers need all the time, published after each transaction.
 	at        atomic.Pointer[position]
 	nodes     atomic.Pointer[[]*proto.Node]
 	clusterID atomic.Pointer[string]
@@ -228,6 +230,10 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 	err = guard(func() error {
 		return m.db.Update(func(tx *bolt.Tx) error {
 			c.tx, m.bytes = tx, tx.Size()
+			if m.bytes-m.residentFrom > residentGrowth {
+				m.residentFrom = m.bytes
+				c.dropResident()
+			}
 			if applied, err = c.applyAll(entries, results); err == nil && c.pending != nil {
 				return errAllPending
 			}
@@ -280,11 +286,6 @@ func (c *change) applyAll(entries []consensus.Entry, results [][]byte) (applied 
 			continue // replayed after a restart
 		}
 		result, err := c.apply(entry)
-		if err == nil && c.pending != nil {
-			if c.pending.work += c.work; c.pending.work > maxPendingWork {
-				err = c.writeThrough()
-			}
-		}
 		if err != nil {
 			return 0, fmt.Errorf("log index %d, term %d: %w", entry.Index, entry.Term, err)
 		}

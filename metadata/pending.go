@@ -12,8 +12,7 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// maxPendingWork is the change.work after which pending records go into the database: about a hundred commands, and at most
-// 2 MiB before the last of them.
+// maxPendingWork is after how much work pending records go into the database: about a hundred commands, or 2 MiB.
 const maxPendingWork = 2048
 
 // pending are records that are applied, but not in the database yet. Views show them in place of the database's.
@@ -26,7 +25,10 @@ const maxPendingWork = 2048
 type pending struct {
 	buckets map[bucket]pendingBucket
 	version int
-	work    int
+	// work is one for each write, and one for each KiB of it.
+	work int
+	// scans counts those that Apply is in. Their cursors would not survive writeThrough.
+	scans int
 	// writtenBy is the id of the transaction that takes the last version into the database, set before it commits; 0 until
 	// then. All versions share it.
 	writtenBy *atomic.Int64
@@ -97,13 +99,11 @@ func (p *pending) set(b bucket, key, sealed []byte) {
 		in.records = slices.Insert(in.records, at, &pendingRecord{bytes.Clone(key), sealed})
 	}
 	p.buckets[b] = in
+	p.work += 1 + len(sealed)>>10
 }
 
 // writeTo writes the records in a transaction. If that is not committed, the machine must fail.
 func (p *pending) writeTo(tx *bolt.Tx) error {
-	if p == nil {
-		return nil
-	}
 	p.writtenBy.Store(int64(tx.ID()))
 	for b, in := range p.buckets {
 		for _, r := range in.records {
@@ -138,14 +138,21 @@ func (c *change) write(b bucket, key, sealed []byte) error {
 		return writeRecord(c.tx, b, key, sealed)
 	}
 	c.pending.set(b, key, sealed)
+	if c.pending.work > maxPendingWork && c.pending.scans == 0 {
+		return c.writeThrough()
+	}
 	return nil
 }
 
 // writeThrough moves the pending records into the transaction, which then has to be committed. Later ones go there at once.
 func (c *change) writeThrough() error {
-	p := c.pending
+	if c.pending == nil {
+		return nil
+	}
+	err := c.pending.writeTo(c.tx)
+	clear(c.pending.buckets) // for copies of the view
 	c.pending = nil
-	return p.writeTo(c.tx)
+	return err
 }
 
 // commitPending moves the pending records into the database. Nothing may be applied meanwhile, and an error is final.

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // Whichever records are stored, pending or deleted, each version of the state reads like a map.
@@ -109,5 +112,57 @@ func TestPendingRecordsAreHandedOn(t *testing.T) {
 		if got, err := dump(t, to), to.Verify(); got != want || err != nil {
 			t.Errorf("%s: %v:\n%s\nnot\n%s", name, err, got, want)
 		}
+	}
+}
+
+// A reader that began before the commit still needs the records that were pending then.
+func TestCommitTakesNothingFromAReader(t *testing.T) {
+	t.Parallel()
+	s, log := openStore(t, StoreConfig{})
+	m := log.machine
+	m.syncAfter = time.Hour
+	noError(t, s.PutManifest(t.Context(), putOf("app", "m1", "v1")))
+	p := m.pending.Load()
+	noError(t, m.db.View(func(tx *bolt.Tx) error {
+		noError(t, m.commitPending())
+		return p.over(tx).mustRecord(bucketTags, keyOf("app", "v1"), &proto.Tag{})
+	}))
+}
+
+// Each insertion moves the records behind it, so not even one command may have many pending.
+func TestPendingRecordsAreBounded(t *testing.T) {
+	t.Parallel()
+	noError(t, openMachine(t, t.TempDir()).db.Update(func(tx *bolt.Tx) error {
+		c := &change{view: view{tx, (*pending)(nil).next()}}
+		earlier := c.view
+		for i := range maxPendingWork + 2 {
+			noError(t, c.putValue(bucketTags, []byte("key"), fmt.Append(nil, i)))
+		}
+		value, _, err := earlier.value(bucketTags, []byte("key"))
+		if c.pending != nil || string(value) != fmt.Sprint(maxPendingWork+1) {
+			t.Errorf("pending: %v; a copy of the view reads %s", c.pending != nil, value)
+		}
+		return err
+	}))
+}
+
+// Nodes commit at different times.
+func TestCommitsMakeNoDifference(t *testing.T) {
+	t.Parallel()
+	late, early := openMachine(t, t.TempDir()), openMachine(t, t.TempDir())
+	for i := range uint64(300) {
+		command := &proto.Command{Body: &proto.Command_PutManifest{PutManifest: putOf("app", fmt.Sprint(i%7), fmt.Sprint(i%5))}}
+		if i == 0 {
+			command.Body = &proto.Command_RaiseLevel{RaiseLevel: &proto.RaiseLevel{Level: NewestLevel}}
+		}
+		command.RequestId, command.TimeUnixMs = requestID(i), int64(i)
+		for _, m := range []*Machine{late, early} {
+			_, err := m.Apply([]consensus.Entry{entryOf(t, 1+i*requestWindow/100, command)}) // so that answers are dropped
+			noError(t, err)
+		}
+		noError(t, early.pauseApply(early.commitPending))
+	}
+	if got, want := dump(t, late), dump(t, early); got != want || late.Level() != NewestLevel {
+		t.Errorf("at level %d:\n%s\nnot\n%s", late.Level(), got, want)
 	}
 }

@@ -249,6 +249,7 @@ func (m *Machine) Verify() error {
 }
 
 func verifyAll(v view) error {
+	defer v.dropResident()
 	at, err := v.position()
 	if err != nil {
 		return err

@@ -42,10 +42,10 @@ type StoreConfig struct {
 	// LocalReadAfter is how long a read by digest waits for the read index before it uses this node's state. Default 2
 	// s.
 	LocalReadAfter time.Duration
-	// CutOff reports whether this node has had no quorum for a while. Such reads then wait only for cutOffWait. Nil for never.
-	CutOff func() bool
 	// AvailableReads makes reads of tags and lists do the same. WatchStale reports when they have.
 	AvailableReads bool
+	// CutOff reports whether this node has had no quorum for a while. Such reads then wait only for cutOffWait. Nil for never.
+	CutOff func() bool
 	// UploadTTL is how long an upload may be idle. Default 24 h.
 	UploadTTL time.Duration
 	// FinishedTTL is how long finished and cancelled uploads are remembered, and how long after its beginning an

@@ -61,6 +61,9 @@ func (m *Machine) moveAnchor(begun func()) error {
 		return err
 	}
 	begun()
+	if err := m.pauseApply(m.commitPending); err != nil {
+		return err
+	}
 	err := guard(func() error { return m.anchor.Move(m.db, m.pauseApply) })
 	if err != nil {
 		m.fail(err)
@@ -76,16 +79,12 @@ func (m *Machine) dropAnchor() error {
 	return m.anchor.Drop(m.db)
 }
 
-// pauseApply runs f while nothing is applied or pending. An error of f is final, and known before anything else is applied. Without
+// pauseApply runs f while nothing is applied. An error of f is final, and known before anything else is applied. Without
 // one, pauseApply returns the machine's earlier failure, if any.
 func (m *Machine) pauseApply(f func() error) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
-	err := m.commitPending()
-	if err == nil {
-		err = f()
-	}
-	if err != nil {
+	if err := f(); err != nil {
 		m.fail(err)
 		return err
 	}
@@ -96,7 +95,9 @@ func (m *Machine) pauseApply(f func() error) error {
 // open. An error is final.
 func (m *Machine) beginWithFreeList() (tx *bolt.Tx, err error) {
 	err = m.pauseApply(func() error {
-		tx, err = m.anchor.BeginWithFreeList(m.db)
+		if err = m.commitPending(); err == nil {
+			tx, err = m.anchor.BeginWithFreeList(m.db)
+		}
 		return err
 	})
 	if err != nil && tx != nil {

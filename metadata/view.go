@@ -9,6 +9,8 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/consensus/linux"
 )
 
 // view reads one consistent state and verifies the checksum of every value. Slices are valid until the transaction
@@ -41,6 +43,13 @@ func guard(run func() error) (err error) {
 	}()
 	return run()
 }
+
+// residentGrowth is by how much the database grows between two calls of dropResident.
+const residentGrowth = 8 << 20
+
+// dropResident takes the database's pages out of the process's resident memory until they are read again. Otherwise every page
+// that was ever touched counts, and the node seems to leak. bbolt does not move its map during a transaction.
+func (v view) dropResident() { linux.DropMapped(v.tx.DB().Info().Data, v.tx.Size()) }
 
 // value returns the bytes stored under key.
 func (v view) value(b bucket, key []byte) (value []byte, found bool, err error) {
@@ -132,7 +141,7 @@ func (v view) scan(b bucket, s span, visit func(rest, value []byte) error) error
 	at, _ := findPending(records, start)
 	c := cursor{stored: v.tx.Bucket([]byte(b)).Cursor(), pending: records, at: at, step: 1}
 	c.key, c.sealed = c.stored.Seek(start)
-	return c.visit(b, s.prefix, visit)
+	return v.walk(&c, b, s.prefix, visit)
 }
 
 // scanBack is scan from the last key to the first, of those with the prefix that come before end.
@@ -145,7 +154,7 @@ func (v view) scanBack(b bucket, prefix, end []byte, visit func(rest, value []by
 	} else {
 		c.advance()
 	}
-	return c.visit(b, prefix, visit)
+	return v.walk(&c, b, prefix, visit)
 }
 
 // cursor goes through the stored and the pending records of a bucket at once.
@@ -184,8 +193,12 @@ func (c *cursor) next() (key, sealed []byte) {
 	return key, sealed
 }
 
-// visit calls a scan's function for as long as keys have the prefix.
-func (c *cursor) visit(b bucket, prefix []byte, visit func(rest, value []byte) error) error {
+// walk calls a scan's function for as long as keys have the prefix.
+func (v view) walk(c *cursor, b bucket, prefix []byte, visit func(rest, value []byte) error) error {
+	if v.pending != nil && v.tx.Writable() {
+		v.pending.scans++
+		defer func() { v.pending.scans-- }()
+	}
 	for key, sealed := c.next(); key != nil && bytes.HasPrefix(key, prefix); key, sealed = c.next() {
 		if sealed == nil {
 			continue // deleted, or the empty bucket that createBucket puts into each bucket

@@ -50,3 +50,8 @@ func FileLimit() (uint64, error) {
 	err := unix.Getrlimit(unix.RLIMIT_NOFILE, &files)
 	return files.Cur, err
 }
+
+// DropMapped takes pages of a shared mapping of a file out of the process's resident memory. They stay in the page cache.
+func DropMapped(address uintptr, bytes int64) {
+	_, _, _ = unix.Syscall(unix.SYS_MADVISE, address, uintptr(bytes), unix.MADV_DONTNEED) // It is only advice.
+}

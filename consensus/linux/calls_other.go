@@ -24,3 +24,6 @@ func Owner(fs.FileInfo) uint32 { return 0 }
 
 // FileLimit fails here.
 func FileLimit() (uint64, error) { return 0, ErrNeeded }
+
+// DropMapped does nothing here.
+func DropMapped(uintptr, int64) {}

@@ -20,7 +20,7 @@ func brokenCommands() []Mutant {
 			New: `	return s.readContent(ctx, read)`}},
 		Workloads: []string{"register", "listing", "quorumless"},
 		Nemesis:   "halves",
-		Catches:   "not linearizable: who is faithful to a node of the minority sees old tags, 2 s after each request",
+		Catches:   "not linearizable: who is faithful to a node of the minority sees old tags",
 	}, {
 		Name:   "upload-size-unchecked",
 		Breaks: "two writers may continue an upload at the same byte",
