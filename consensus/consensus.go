@@ -184,7 +184,7 @@ func (r *Replica) start(sm StateMachine) error {
 	r.streams.raft.Store(r.raft)
 	r.groupCommit = newGroupCommit(r.raft)
 	go r.commitNotices.run(r.raft) // ends with the replica
-	r.watchElections()
+	r.watchElections(transport.lull)
 	return r.life.arm(func() {
 		r.raft.Shutdown()
 		_ = r.streams.Close()

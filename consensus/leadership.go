@@ -162,8 +162,9 @@ func (s *signal) raise() {
 	s.next = make(chan struct{})
 }
 
-// watchElections raises r.election when Raft learns of a new leader or loses the old one.
-func (r *Replica) watchElections() {
+// watchElections raises r.election when Raft learns of a new leader or loses the old one. It ends the lull too: the
+// library goes on with a former leader's heartbeats for as long as one of its messages is held.
+func (r *Replica) watchElections(lull *lull) {
 	changes := make(chan raft.Observation, 1) // one wakes as many as ten
 	r.raft.RegisterObserver(raft.NewObserver(changes, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)
@@ -174,6 +175,7 @@ func (r *Replica) watchElections() {
 			select {
 			case <-changes:
 				r.election.raise()
+				lull.due.raise()
 				r.endLeaderCalls()
 			case <-r.life.over:
 				r.endLeaderCalls()

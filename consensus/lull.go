@@ -20,7 +20,7 @@ type lull struct {
 	closing  <-chan struct{}
 	// last is the index of the entry that was last handed to the log.
 	last atomic.Uint64
-	// due is raised when the log grows, or a message fails: a follower that has restarted has forgotten what it was told.
+	// due is raised when the log grows, the leader changes, or a message fails: a follower that has restarted has forgotten what it was told.
 	due *signal
 
 	mu sync.Mutex // guards told

@@ -32,7 +32,7 @@ type runningAppend struct {
 func (d *disk) append(entries []*raft.Log, mayOverlap func() bool) {
 	d.awaitAppend()
 	a := &runningAppend{first: entries[0].Index, done: make(chan struct{})}
-	d.appending.Store(a) // before mayOverlap is asked: a heartbeat may depose the leader at any time
+	d.appending.Store(a)
 	run := func() {
 		defer close(a.done)
 		d.writeNow("append to the Raft log", func() error { return d.StoreLogs(entries) })

@@ -69,6 +69,23 @@ func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, ar
 	return err
 }
 
+// SetHeartbeatHandler implements raft.Transport. The library handles heartbeats beside its main loop, so that a slow disk does
+// not delay them. But one that changes role or term there races with that loop: a leader may append an entry under its
+// successor's term, or an older term be written last. So these wait in line like any other message.
+func (t transport) SetHeartbeatHandler(atOnce func(raft.RPC)) {
+	t.NetworkTransport.SetHeartbeatHandler(func(heartbeat raft.RPC) {
+		r := t.streams.raft.Load()
+		if r != nil && r.State() == raft.Follower && heartbeat.Command.(*raft.AppendEntriesRequest).Term == r.CurrentTerm() {
+			atOnce(heartbeat)
+			return
+		}
+		select {
+		case t.inbox <- heartbeat:
+		case <-t.streams.closing:
+		}
+	})
+}
+
 // RequestVote implements raft.Transport.
 func (t transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	return t.prompt.RequestVote(id, nodeAt(id, target), args, resp)
