@@ -15,7 +15,7 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// takesLines reports whether a method is called so often that it is worth a line. All of these have deadlines at both ends.
+// takesLines reports whether a method is called so often that it is worth a line. All of these bound their own time.
 func takesLines(method string) bool {
 	switch method {
 	case atoll.Consensus_ReadIndex_FullMethodName, atoll.Consensus_ConfirmTerm_FullMethodName, atoll.Consensus_Propose_FullMethodName,

@@ -49,6 +49,7 @@ type linePair struct {
 	lines    *line.Server
 	client   atoll.ConsensusClient
 	held     chan struct{}
+	dials    atomic.Int32
 	// Only calls on lines are refused by these.
 	cluster atomic.Value
 	removed atomic.Bool
@@ -70,7 +71,11 @@ func startLinePair(t *testing.T) *linePair {
 	atoll.RegisterConsensusServer(p.lines, echo{way: byLine, held: p.held})
 	go func() { _ = server.Serve(&p.listener.GRPC) }() // both end with the listener
 	go func() { _ = p.lines.Serve(&p.listener.Lines) }()
-	pool := NewPool(nodes["n2"], (&net.Dialer{}).DialContext, cluster, func(string) identity.Certified { return identity.Certified{} })
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		p.dials.Add(1)
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	pool := NewPool(nodes["n2"], dial, cluster, func(string) identity.Certified { return identity.Certified{} })
 	t.Cleanup(func() {
 		pool.Close()
 		p.listener.Close()
@@ -197,4 +202,17 @@ func TestLinesEndWithTheirConnection(t *testing.T) {
 		return len(p.listener.conns) == 0
 	})
 	p.await("a new line", func() bool { return p.call(nil) == byLine })
+}
+
+// A node may close a line right after the handshake, as when it does not trust the certificate.
+func TestRefusedLinesCostNoCall(t *testing.T) {
+	t.Parallel()
+	p := startLinePair(t)
+	p.lines.Shutdown(t.Context())
+	p.await("the end of its lines", func() bool {
+		_, err := p.client.Propose(t.Context(), &atoll.ProposeRequest{})
+		return err != nil
+	})
+	before := p.dials.Load()
+	p.await("two attempts", func() bool { return p.call(nil) == byGRPC && p.dials.Load() >= before+2 })
 }

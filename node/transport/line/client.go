@@ -2,6 +2,7 @@ package line
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"time"
@@ -18,12 +19,16 @@ import (
 const (
 	// maxLines bounds the lines to one node. With more calls at once gRPC is no worse, since it writes them together.
 	maxLines = 16
-	// redialPause is how long no line is opened after one has broken, or could not be opened.
+	// redialPause is how long no line is opened after one has broken, or could not be opened. It grows by as much
+	// each time, up to maxFailures times.
 	redialPause = time.Second
+	maxFailures = 30
+	// greetingTimeout bounds the wait for the server's greeting.
+	greetingTimeout = 2 * time.Second
 )
 
-// Client has the lines to one node. They last as long as the gRPC connection beside them stays ready, so they end with it
-// when the node stops or vanishes, and when it is time for new certificates. Safe for concurrent use.
+// Client has the lines to one node. They last as long as the gRPC connection beside them stays ready, so they end with it,
+// or with their last call, when the node stops or vanishes, and when it is time for new certificates. Safe for concurrent use.
 type Client struct {
 	dial func(context.Context) (net.Conn, error)
 
@@ -31,7 +36,6 @@ type Client struct {
 	// ready is nil while the gRPC connection isn't.
 	ready    *bundle
 	dialling bool
-	broken   time.Time
 }
 
 // bundle are the lines that were opened while one gRPC connection was ready.
@@ -41,6 +45,17 @@ type bundle struct {
 	idle []*line
 	// count includes those in use.
 	count int
+	// No line is opened before redial.
+	redial   time.Time
+	failures int
+}
+
+// pause puts the next dial off. Failures during a pause count as one.
+func (b *bundle) pause() {
+	if now := time.Now(); now.After(b.redial) {
+		b.failures = min(b.failures+1, maxFailures)
+		b.redial = now.Add(time.Duration(b.failures) * redialPause)
+	}
 }
 
 // NewClient returns a client without lines. dial has a time-out of its own.
@@ -120,7 +135,7 @@ func (c *Client) take() (*bundle, *line) {
 		l := b.idle[len(b.idle)-1]
 		b.idle = b.idle[:len(b.idle)-1]
 		return b, l
-	case b.count < maxLines && !c.dialling && time.Since(c.broken) > redialPause:
+	case b.count < maxLines && !c.dialling && time.Now().After(b.redial):
 		c.dialling = true
 		go c.open(b) // ends with dial
 	}
@@ -128,18 +143,32 @@ func (c *Client) take() (*bundle, *line) {
 }
 
 func (c *Client) open(b *bundle) {
-	conn, err := c.dial(b.ctx)
+	l, err := c.connect(b.ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.dialling = false
 	switch {
 	case err != nil: // gRPC reports whatever is wrong with the node
-		c.broken = time.Now()
+		b.pause()
 	case c.ready != b:
-		newLine(conn).abort()
+		l.abort()
 	default:
-		b.idle, b.count = append(b.idle, newLine(conn)), b.count+1
+		b.idle, b.count = append(b.idle, l), b.count+1
 	}
+}
+
+// connect returns a line on which the server has greeted.
+func (c *Client) connect(ctx context.Context) (*line, error) {
+	conn, err := c.dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l := newLine(conn)
+	err = errors.Join(conn.SetReadDeadline(time.Now().Add(greetingTimeout)), l.receive(&proto.LineAnswer{}, maxHeadBytes), conn.SetReadDeadline(time.Time{}))
+	if err != nil {
+		l.abort()
+	}
+	return l, err
 }
 
 // put keeps a line for the next call.
@@ -153,13 +182,13 @@ func (c *Client) put(b *bundle, l *line) {
 	b.idle = append(b.idle, l)
 }
 
-// discard closes a line, and with all the idle ones too: what broke one has probably broken them.
+// discard closes a line and, if all is set, the idle ones: what broke one has probably broken them.
 func (c *Client) discard(b *bundle, l *line, all bool) {
 	l.abort()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	b.count--
-	c.broken = time.Now()
+	b.pause()
 	if all {
 		b.closeIdle()
 	}

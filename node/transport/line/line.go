@@ -4,6 +4,7 @@
 // and reads by itself, and one goroutine answers. Lines are only a short cut: a call that finds none free goes by gRPC, as do
 // all calls to the first release.
 //
+// The server greets with an empty proto.LineAnswer: TLS 1.3 alone does not tell a client that its certificate is accepted.
 // A call is a proto.LineCall and the request. Its answer is a proto.LineAnswer and, unless that has an error, the response.
 // Each message is preceded by its length as a varint. Deadlines don't travel, and the server does not notice that a caller has
 // left, so methods must bound their own time.

@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -13,6 +14,13 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// maxAge ends lines that their clients should have replaced long before.
+	maxAge = 15 * time.Minute
+	// maxServed bounds the lines of all clients; further ones are closed before the greeting.
+	maxServed = 512
 )
 
 // Admit returns the context for a call that has come on a connection, or an error with a gRPC code to refuse it.
@@ -88,11 +96,12 @@ func (s *Server) abort(all bool) {
 func (s *Server) begin(l *line) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.closing {
-		s.busy[l] = false
-		s.serving.Go(func() { s.serve(l) })
+	if s.closing || len(s.busy) >= maxServed {
+		return false
 	}
-	return !s.closing
+	s.busy[l] = false
+	s.serving.Go(func() { s.serve(l) })
+	return true
 }
 
 // setBusy returns false if the line is to be closed.
@@ -113,6 +122,9 @@ func (s *Server) end(l *line) {
 
 func (s *Server) serve(l *line) {
 	defer s.end(l)
+	if l.conn.SetDeadline(time.Now().Add(maxAge)) != nil || l.send(&proto.LineAnswer{}) != nil {
+		return
+	}
 	for {
 		var call proto.LineCall
 		if l.receive(&call, maxHeadBytes) != nil || !s.setBusy(l, true) || s.answer(l, &call) != nil || !s.setBusy(l, false) {
