@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,8 +22,8 @@ const (
 	// readinessGrace is how long the node stays ready after the last such read. It outlasts an
 	// election, during which requests wait, so that a balancer does not drop all nodes at once.
 	readinessGrace = 12 * time.Second
-	// cutOffAfter is how long after the last such read an election should be over.
-	cutOffAfter = readinessInterval + 3*time.Second
+	// cutOffAfter is how long such reads may go unanswered because of an election.
+	cutOffAfter = 3 * time.Second
 )
 
 // readiness knows what this node can serve at the moment.
@@ -38,6 +37,8 @@ type readiness struct {
 	// lastRead is when a linearizable read last succeeded; nil for never. Its monotonic reading
 	// makes it independent of changes to the clock.
 	lastRead atomic.Pointer[time.Time]
+	// asking is since when such reads have had no answer; nil after one.
+	asking atomic.Pointer[time.Time]
 	// lastProbe is when the operations port was last probed; nil for never.
 	lastProbe atomic.Pointer[time.Time]
 }
@@ -62,10 +63,12 @@ func (r *readiness) Run(ctx context.Context) error {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, readinessGrace)
 		rest := readinessRetry
+		r.asking.CompareAndSwap(nil, new(time.Now()))
 		if err := r.readIndex(attempt); err == nil {
 			now := time.Now()
 			rest = readinessInterval
 			r.lastRead.Store(&now)
+			r.asking.Store(nil)
 		}
 		cancel()
 		if pause.Sleep(ctx, rest) != nil {
@@ -76,10 +79,13 @@ func (r *readiness) Run(ctx context.Context) error {
 
 // isCutOff reports whether the node knows no leader, and has had no quorum for longer than an election takes.
 func (p *parts) isCutOff() bool {
-	if leader, _ := p.replica.Leader(); leader != "" {
-		return false
-	}
-	return time.Since(*cmp.Or(p.ready.lastRead.Load(), &p.began)) > cutOffAfter
+	leader, _ := p.replica.Leader()
+	return leader == "" && p.ready.isUnanswered()
+}
+
+func (r *readiness) isUnanswered() bool {
+	since := r.asking.Load()
+	return since != nil && time.Since(*since) > cutOffAfter
 }
 
 // forReads returns an error if the node can't serve reads by digest, which need no quorum.
