@@ -46,8 +46,8 @@ func floorFigures(p floor.Pieces, cores float64) []floorFigure {
 	)
 	push := p.Hash.CPU + p.Encode.CPU + p.TLS.CPU + stored*(p.Checksum.CPU+p.Write.CPU)
 	pull := p.Read.CPU + p.Checksum.CPU + p.TLS.CPU/2
-	// At best all clients share each round of Raft, and so wait for it together.
-	image := commands*p.Round.Wall/clients + requests*p.Request.CPU/cores
+	// At best all clients share each round of Raft.
+	image := max(commands*p.Round.Wall/clients, requests*p.Request.CPU/cores)
 	return []floorFigure{
 		{"SHA-256", "s/GB", p.Hash.CPU},
 		{"CRC32C", "s/GB", p.Checksum.CPU},
@@ -58,11 +58,11 @@ func floorFigures(p floor.Pieces, cores float64) []floorFigure {
 		{"the disk's speed at that", "GB/s", 1 / p.Write.Wall},
 		{"reading cold files", "s/GB", p.Read.CPU},
 		{"an empty HTTP request, both ends", "ms", 1e3 * p.Request.CPU},
-		{"a round of syncs: one log, then two at once", "ms", 1e3 * p.Round.Wall},
+		{"syncing three logs at once", "ms", 1e3 * p.Round.Wall},
 		{"a push without the client's connection, at least", "s/GB", push},
 		{"pushes, at most", "GB/s", min(cores/(push+p.Socket.CPU), 1/(stored*p.Write.Wall))},
 		{"a cold pull without the client's connection, at least", "s/GB", pull},
 		{"cold pulls, at most", "GB/s", min(cores/(pull+p.Socket.CPU), 1/p.Read.Wall)},
-		{"small images, by requests and syncs alone", "a second", 1 / image},
+		{"small images, at most", "a second", 1 / image},
 	}
 }

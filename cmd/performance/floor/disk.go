@@ -52,7 +52,7 @@ func (b *bench) read() (Cost, error) {
 	})
 }
 
-// round overwrites blocks of those files, as a journal does: first the leader's, then both followers'.
+// round overwrites blocks of those files, as the journals of three nodes do.
 func (b *bench) round() (Cost, error) {
 	return timed(float64(b.blocks), 1, func(int) error {
 		return b.repeat(func(i int) error {
@@ -62,9 +62,10 @@ func (b *bench) round() (Cost, error) {
 					return errors.Join(err, unix.Fdatasync(int(file.Fd())))
 				})
 			}
-			err, other := sync(0), make(chan error)
-			go func() { other <- sync(1) }()
-			return errors.Join(err, sync(2), <-other)
+			others := make(chan error)
+			go func() { others <- sync(1) }()
+			go func() { others <- sync(2) }()
+			return errors.Join(sync(0), <-others, <-others)
 		})
 	})
 }

@@ -1,4 +1,4 @@
-// Package floor measures, piece by piece, the work that no replicated registry can leave out. It uses none of atoll's code.
+// Package floor measures, piece by piece, what erasure coding, TLS between nodes and Raft cost at least. It uses none of atoll's code.
 package floor
 
 import (
