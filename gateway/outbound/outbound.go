@@ -112,16 +112,27 @@ func parseURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// trusted returns the system's authorities and those in ca; nil stands for the system's.
-func trusted(ca string) (roots *x509.CertPool, err error) {
-	if ca != "" {
-		if roots, err = x509.SystemCertPool(); err != nil {
-			roots = x509.NewCertPool()
-		}
-		if !roots.AppendCertsFromPEM([]byte(ca)) {
-			return nil, errors.New("the CA has no certificate: give one in PEM, from BEGIN CERTIFICATE to END CERTIFICATE")
-		}
+// CheckCA says what is wrong with authorities in PEM, which may be none.
+func CheckCA(ca string) error {
+	switch {
+	case strings.Contains(ca, "PRIVATE KEY"): // also in a block that is damaged
+		return errors.New("the CA has a private key, which must stay with you: give only the lines from BEGIN CERTIFICATE to END CERTIFICATE")
+	case ca != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(ca)):
+		return errors.New("the CA has no certificate: give one in PEM, from BEGIN CERTIFICATE to END CERTIFICATE")
 	}
+	return nil
+}
+
+// trusted returns the system's authorities and those in ca; nil stands for the system's.
+func trusted(ca string) (*x509.CertPool, error) {
+	if err := CheckCA(ca); err != nil || ca == "" {
+		return nil, err
+	}
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
+	}
+	roots.AppendCertsFromPEM([]byte(ca))
 	return roots, nil
 }
 

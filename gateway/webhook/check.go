@@ -2,7 +2,6 @@ package webhook
 
 import (
 	"cmp"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -62,8 +61,6 @@ func Check(hook *proto.Webhook, guard outbound.Guard) error {
 		return fmt.Errorf("a webhook names at most %d repositories: use patterns like team/**", maxPatterns)
 	case pb.Size(hook) > maxWebhookBytes:
 		return fmt.Errorf("URL, headers, secret and CA have more than %d KiB together: give only the CA of the endpoint's certificate", maxWebhookBytes>>10)
-	case hook.GetCa() != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(hook.GetCa())):
-		return errors.New("the CA has no certificate: give one in PEM, from BEGIN CERTIFICATE to END CERTIFICATE")
 	}
 	for _, pattern := range hook.GetRepositories() {
 		if pattern == "" {
@@ -78,7 +75,7 @@ func Check(hook *proto.Webhook, guard outbound.Guard) error {
 			return fmt.Errorf("action %q is unknown: use %s", action, strings.Join(actions, ", "))
 		}
 	}
-	return cmp.Or(checkURL(hook.GetUrl(), guard), checkHeaders(hook.GetHeaders()))
+	return cmp.Or(outbound.CheckCA(hook.GetCa()), checkURL(hook.GetUrl(), guard), checkHeaders(hook.GetHeaders()))
 }
 
 func checkURL(text string, guard outbound.Guard) error {
