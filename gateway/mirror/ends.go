@@ -84,7 +84,7 @@ func (t patientTarget) PutManifest(ctx context.Context, repository string, manif
 			return err
 		}
 		if now.Digest != manifest.Digest {
-			as = transfer.Tagging{}
+			return transfer.ErrOvertaken
 		}
 	}
 	return t.Registry.PutManifest(ctx, repository, manifest, as)

@@ -18,6 +18,8 @@ var (
 	ErrUnavailable = errors.New("unavailable")
 	// ErrChanged says that a tag is no longer what Tagging.Previous says.
 	ErrChanged = errors.New("the tag has changed meanwhile")
+	// ErrOvertaken says that a target leaves a tag as it is, since it knows that the source's has moved on.
+	ErrOvertaken = errors.New("the tag has moved on at the source")
 	// ErrBroken says that an end will do nothing more, which ends the copy.
 	ErrBroken = errors.New("broken")
 )

@@ -96,6 +96,10 @@ func (r *repository) setTag(ctx context.Context, j job, image *node, there Head)
 			}
 			return nil
 		}
+		if errors.Is(err, ErrOvertaken) {
+			r.count(func(n *Counts) { n.TagsUnchanged++ })
+			return r.put(ctx, image, Tagging{})
+		}
 		if !errors.Is(err, ErrChanged) || try == maxTries {
 			return fmt.Errorf("set the tag: %w", err)
 		}
