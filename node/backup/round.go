@@ -123,6 +123,9 @@ func (r *round) pass(ctx context.Context) (err error) {
 	if err := errors.Join(r.close(), r.removeLeftovers()); err != nil {
 		return err
 	}
+	if err := r.checkSnapshot(); err != nil {
+		return err
+	}
 	if r.summary, err = r.receiveState(ctx); err != nil {
 		return err
 	}
@@ -145,6 +148,18 @@ func (r *round) removeLeftovers() error {
 	return errors.Join(err, os.RemoveAll(r.scratch))
 }
 
+// checkSnapshot is checkWrite for the copy that the node makes beside its state before it sends that.
+func (r *round) checkSnapshot() error {
+	var size uint64
+	entries, _ := os.ReadDir(filepath.Join(r.dataDir, datafolder.StateDir)) // The node reports a state that can't be read.
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil {
+			size = max(size, uint64(info.Size()))
+		}
+	}
+	return r.checkWrite(r.dataDir, size)
+}
+
 // checkWrite refuses to go on without the lock, or to take the room that Raft's log needs.
 func (r *round) checkWrite(dir string, bytes uint64) error {
 	if err := r.lock.check(); err != nil || !isBeside(dir, r.cfg.Data) {
@@ -156,7 +171,7 @@ func (r *round) checkWrite(dir string, bytes uint64) error {
 		reserve = min(total/reserveShare, maxReserve)
 	}
 	if err == nil && free < reserve+bytes {
-		err = fmt.Errorf("%s: only the node's reserve is free: %w", dir, syscall.ENOSPC)
+		err = fmt.Errorf("%s has no room for %d bytes beside the node's reserve: %w", dir, bytes, syscall.ENOSPC)
 	}
 	return err
 }
