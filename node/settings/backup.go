@@ -66,6 +66,9 @@ func (c BackupConfig) validate(data []string) (faults []error) {
 	return faults
 }
 
+// BackupFolderError is how Config.Check reports a fault of the backups' folder. A node starts and reloads despite it.
+type BackupFolderError struct{ error }
+
 // CheckFolder says why this user can't make backups in the folder.
 func (c BackupConfig) CheckFolder() error {
 	if c.To == "" {

@@ -59,7 +59,9 @@ func (c *Config) checkFiles() error {
 	fault("registry.tls.acme.ca", err)
 	_, err = OpenAuthorities(c.Tracing.CA)
 	fault("tracing.ca", err)
-	fault("backup.to", c.Backup.CheckFolder())
+	if err := c.Backup.CheckFolder(); err != nil {
+		fault("backup.to", BackupFolderError{err})
+	}
 	for _, issuer := range c.Auth.Issuers {
 		_, err := OpenAuthorities(issuer.CA)
 		fault("auth.issuers: ca of "+issuer.Issuer, err)

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"errors"
 	"fmt"
 	"os"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/config"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // NewConfigCommand returns the command 'atoll config'.
@@ -16,6 +18,7 @@ func NewConfigCommand() *cobra.Command {
 }
 
 func newConfigCheckCommand() *cobra.Command {
+	var reload bool
 	cmd := &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Check a configuration without starting a node",
@@ -30,7 +33,9 @@ there are errors. Without any file, variable or flag, /etc/atoll.yaml is checked
 			if err := takeFile(cmd, args); err != nil {
 				return err
 			}
-			if err := config.Check(cmd.Context(), cmd.Flags(), os.Environ()); err != nil {
+			if err := config.Check(cmd.Context(), cmd.Flags(), os.Environ()); reload && isOnlyBackupFolder(err) {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err)
+			} else if err != nil {
 				return err
 			}
 			_, err := fmt.Fprintln(cmd.OutOrStdout(), "the configuration is valid")
@@ -38,5 +43,12 @@ there are errors. Without any file, variable or flag, /etc/atoll.yaml is checked
 		},
 	}
 	config.AddFlags(cmd.Flags())
+	cmd.Flags().BoolVar(&reload, "reload", false, "check for a reload: only warn if the folder of backup.to is missing or can't be written")
 	return cmd
+}
+
+// isOnlyBackupFolder reports whether a check has found that fault, and no other.
+func isOnlyBackupFolder(err error) bool {
+	var faults interface{ Unwrap() []error }
+	return errors.As(err, &faults) && len(faults.Unwrap()) == 1 && errors.As(err, &settings.BackupFolderError{})
 }
