@@ -56,7 +56,7 @@ func (p *parts) run(ctx context.Context) error {
 		},
 		Self: p.self, Machine: p.machine, Replica: p.replica, Blobs: p.blobs, Peers: p.peers, Ready: p.ready.forWrites, Upgrades: p.upgrades,
 		Registry: gateway.AsOperator(p.handler), Certificates: p.certificates, ProxyNotes: &p.proxyNotes, Followed: p.followed, Warnings: p.cfg.Warnings, ConfigFault: p.configFault, Counted: &operator.Counts{}, DownAfter: p.cfg.DownAfter,
-		Tasks: tasks, Logins: p.logins, Space: p.space, Upstreams: p.upstreams, TracingNotes: p.tracing.Notes,
+		Tasks: tasks, Logins: p.logins, Space: p.space, Upstreams: p.upstreams, TracingNotes: p.tracing.Notes, Join: p.cfg.Join,
 	}
 	a.Register(p.api)
 	a.RegisterOwn(p.api)

@@ -60,6 +60,8 @@ type Operations struct {
 	Warnings func() []error
 	// ConfigFault is set while the configuration file, changed since the start, can't be used.
 	ConfigFault *ConfigFault
+	// Join is the setting: the addresses of the nodes that this one is meant to be with.
+	Join []string
 	// DownAfter is how long a node may be unreachable before its shards are rebuilt elsewhere.
 	DownAfter time.Duration
 	// Logins are the directory and the issuers.
@@ -103,6 +105,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 	status.noteUpgrade(o.Upgrades.Plan(time.Now()))
 	status.judge(o.Ready(), o.DownAfter)
 	status.noteRecovery(o.Store.Recoveries())
+	status.noteAlone(o.Store.LocalNodes(), o.Join)
 	status.noteCollect(o.heartbeats())
 	if state := identity.RotationOf(o.Store.LocalAuthority()); state != identity.RotationSettled {
 		status.Notes = append(status.Notes, fmt.Sprintf("the nodes' certificate authority is being rotated (%s): 'atoll ca status' shows the progress", state))

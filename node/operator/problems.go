@@ -37,6 +37,19 @@ func (s *Status) judgeOwn(warnings []error, followed map[string]Follower, certif
 	}
 }
 
+// noteAlone notes that the cluster has never had a second node, although join names some. That is no problem, since every
+// cluster with join tokens begins so.
+func (s *Status) noteAlone(records []*atoll.Node, join []string) {
+	if len(records) != 1 {
+		return
+	}
+	others := slices.DeleteFunc(slices.Clone(join), func(address string) bool { return address == records[0].GetClusterAddress() })
+	if len(others) > 0 {
+		s.Notes = append(s.Notes, fmt.Sprintf("this node is a cluster of its own, although join names %s: if those are new, start them with a token from 'atoll token create'; "+
+			"if they have a cluster already, stop this node, move its data away, and start it with a token of theirs and without bootstrap", strings.Join(others, ", ")))
+	}
+}
+
 // OwnProblems returns this node's own problems, shortened for its heartbeats.
 func OwnProblems(configFault *ConfigFault, doubts []error, followed map[string]Follower, certificates gateway.Certificates, logins []LoginSource) (told []string) {
 	own := &Status{Health: HealthOK}
