@@ -21,6 +21,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/operator/remote"
@@ -138,7 +139,16 @@ func TestAlertsOfANode(t *testing.T) {
 	answer.Store(http.StatusOK)
 	endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(int(answer.Load())) }))
 	defer endpoint.Close()
-	check(t, remote.SendAPI(t.Context(), sound.Home(), "POST", "/webhooks", map[string]string{"name": "ci", "url": endpoint.URL}, &struct{}{}))
+	type fields = map[string]any
+	post := func(path string, body fields) {
+		check(t, remote.SendAPI(t.Context(), sound.Home(), "POST", path, body, &struct{}{}))
+	}
+	post("/webhooks", fields{"name": "ci", "url": endpoint.URL})
+	other := registrytest.New(t, registrytest.Options{})
+	other.Tag("base", "v2", other.Image("base", "v1").Digest)
+	post("/mirrors", fields{"name": "west", "from": other.URL, "repositories": []string{"base"}, "delete": true})
+	post("/upstreams", fields{"name": "hub", "url": other.URL})
+	pullUncached := func() { request("GET", "/v2/hub/base/manifests/"+rand.Text()) }
 	push(t, c, "v1")
 
 	p.clients = func() {
@@ -147,7 +157,9 @@ func TestAlertsOfANode(t *testing.T) {
 		}
 		request("GET", "/v2/app/manifests/v1")
 		request("GET", "/v2/app/manifests/missing")
+		pullUncached()
 	}
+	p.expectAnswers("the mirror has run", []string{"atoll_mirror_tags_total == 2"})
 	p.expect("all is well, and clients make mistakes")
 	p.expectAnswers("all metrics of rules and dashboard exist", metricName.FindAllString(read(t, rulesFile)+read(t, dashboardFile), -1))
 	p.expectAnswers("all panels show something", dashboardQueries(t))
@@ -164,6 +176,23 @@ func TestAlertsOfANode(t *testing.T) {
 	push(t, c, "v3")
 	p.expect("then it fails", "AtollWebhookRefused", "AtollWebhookBehind")
 	check(t, remote.AskAPI(t.Context(), sound.Home(), "DELETE", "/webhooks/ci", &struct{}{}))
+
+	mend := other.On(".", registrytest.Status(http.StatusServiceUnavailable))
+	post("/mirrors/west/run", fields{})
+	p.expect("a mirror's source is down", "AtollMirrorFailing")
+	post("/mirrors/west/pause", fields{})
+	p.clients = func() {
+		for range 4 {
+			pullUncached()
+		}
+	}
+	p.expect("the mirror is paused, and clients need the same registry as an upstream", "AtollUpstreamFailing")
+	p.clients = nil
+	mend()
+	other.Delete("base", "v2")
+	post("/mirrors/west/resume", fields{})
+	p.expect("it is back with half of its tags", "AtollMirrorHeld")
+	post("/mirrors/west/pause", fields{})
 
 	setPolicy("quotas: [{repositories: [app], tags: 3}]")
 	p.expect("a quota is used up", "AtollQuotaNearlyUsed")

@@ -39,11 +39,12 @@ groups:
           description: Start missing nodes with their data. If none is missing, 'atoll verify' lists what to push again.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/backup.md#verify
 
+      # 502 is the failure of an upstream or an issuer.
       - alert: AtollRequestsFailing
         expr: |-
-          sum by (namespace, job) (rate(atoll_gateway_requests_total{status=~"5.."}[5m]))
+          sum by (namespace, job) (rate(atoll_gateway_requests_total{status=~"5..",status!="502"}[5m]))
             / sum by (namespace, job) (rate(atoll_gateway_requests_total[5m])) > 0.05
-          and sum by (namespace, job) (increase(atoll_gateway_requests_total{status=~"5.."}[5m])) > 3
+          and sum by (namespace, job) (increase(atoll_gateway_requests_total{status=~"5..",status!="502"}[5m])) > 3
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -198,6 +199,36 @@ groups:
           summary: The endpoint of webhook {{ $labels.webhook }} has refused {{ $value }} events.
           description: Mend it, then run 'atoll webhook retry'.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/webhooks.md#when-the-endpoint-fails
+
+      - alert: AtollMirrorFailing
+        expr: max by (namespace, job, mirror) ((atoll_mirror_failed_runs and atoll_mirror_paused == 0) and on (namespace, job, instance) atoll_ready == 1) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The last {{ $value }} runs of mirror {{ $labels.mirror }} have failed.
+          description: "'atoll mirror show' says why."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/mirrors.md#when-something-fails
+
+      - alert: AtollMirrorHeld
+        expr: max by (namespace, job, mirror) ((atoll_mirror_held and atoll_mirror_paused == 0) and on (namespace, job, instance) atoll_ready == 1) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Mirror {{ $labels.mirror }} waits for a confirmation.
+          description: "'atoll mirror show' says for what. Check its source before you confirm."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/mirrors.md#deleting
+
+      # It waits longer than it looks back, so that one failure in a quiet hour is not enough.
+      - alert: AtollUpstreamFailing
+        expr: |-
+          sum by (namespace, job, upstream) (rate(atoll_upstream_requests_total{result=~"failed|limited"}[10m]))
+            / sum by (namespace, job, upstream) (rate(atoll_upstream_requests_total[10m])) > 0.25
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to upstream {{ $labels.upstream }} fail."
+          description: "'atoll upstream list' says why. What is cached can still be pulled."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/upstreams.md#when-something-fails
 
       - alert: AtollBackupFailing
         expr: atoll_backup_failing == 1

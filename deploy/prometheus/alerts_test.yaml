@@ -250,6 +250,53 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: 'ALERTS{alertname="AtollWebhookRefused",alertstate="firing",severity="warning",job="atoll",webhook="ci"}', value: 1}]
 
+  - name: AtollMirrorFailing
+    interval: 1m
+    input_series:
+      - {series: 'up{job="atoll",instance="n1"}', values: 1x26}
+      - {series: 'atoll_ready{job="atoll",instance="n1"}', values: 1x26}
+      - {series: 'atoll_mirror_failed_runs{job="atoll",instance="n1",mirror="west"}', values: 0x9 1x16}
+      - {series: 'atoll_mirror_paused{job="atoll",instance="n1",mirror="west"}', values: 0x26}
+      - {series: 'atoll_mirror_failed_runs{job="atoll",instance="n1",mirror="paused"}', values: 1x26}
+      - {series: 'atoll_mirror_paused{job="atoll",instance="n1",mirror="paused"}', values: 1x26}
+    alert_rule_test:
+      - {alertname: AtollMirrorFailing, eval_time: 24m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 25m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollMirrorFailing",alertstate="firing",severity="warning",job="atoll",mirror="west"}', value: 1}]
+
+  - name: AtollMirrorHeld
+    interval: 1m
+    input_series:
+      - {series: 'up{job="atoll",instance="n1"}', values: 1x16}
+      - {series: 'atoll_ready{job="atoll",instance="n1"}', values: 1x16}
+      - {series: 'atoll_mirror_held{job="atoll",instance="n1",mirror="west"}', values: 0x9 1x6}
+      - {series: 'atoll_mirror_paused{job="atoll",instance="n1",mirror="west"}', values: 0x16}
+      - {series: 'atoll_mirror_held{job="atoll",instance="n1",mirror="paused"}', values: 1x16}
+      - {series: 'atoll_mirror_paused{job="atoll",instance="n1",mirror="paused"}', values: 1x16}
+    alert_rule_test:
+      - {alertname: AtollMirrorHeld, eval_time: 14m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 15m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollMirrorHeld",alertstate="firing",severity="warning",job="atoll",mirror="west"}', value: 1}]
+
+  - name: AtollUpstreamFailing
+    interval: 1m
+    input_series:
+      - {series: 'up{job="atoll",instance="n1"}', values: 1x26}
+      - {series: 'atoll_upstream_requests_total{job="atoll",instance="n1",upstream="hub",result="missing"}', values: 0+9x26}
+      - {series: 'atoll_upstream_requests_total{job="atoll",instance="n1",upstream="hub",result="failed"}', values: 0+1x9 99+90x16}
+      - {series: 'atoll_upstream_requests_total{job="atoll",instance="n1",upstream="once",result="failed"}', values: 0x9 1x16}
+      - {series: 'atoll_gateway_requests_total{job="atoll",instance="n1",status="502"}', values: 0+1x9 99+90x16}
+    alert_rule_test:
+      - {alertname: AtollUpstreamFailing, eval_time: 24m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 25m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollUpstreamFailing",alertstate="firing",severity="warning",job="atoll",upstream="hub"}', value: 1}]
+
   - name: AtollBackupFailing
     interval: 1m
     input_series:

@@ -65,15 +65,20 @@ var metrics = []struct {
 	},
 }
 
-func held(p *proto.MirrorProgress) uint64 {
-	if p.GetHold() == nil {
-		return 0
+var pausedMetric = describe("paused", "1 while the mirror is paused.")
+
+func held(p *proto.MirrorProgress) uint64 { return oneIf(p.GetHold() != nil) }
+
+func oneIf(so bool) uint64 {
+	if so {
+		return 1
 	}
-	return 1
+	return 0
 }
 
 // Describe implements prometheus.Collector.
 func (m *Mirrors) Describe(descriptions chan<- *prometheus.Desc) {
+	descriptions <- pausedMetric
 	for _, metric := range metrics {
 		descriptions <- metric.Desc
 	}
@@ -87,6 +92,7 @@ func (m *Mirrors) Collect(values chan<- prometheus.Metric) {
 			m.Log.Warn().Err(err).Msg("no metrics of mirrors")
 			return
 		}
+		values <- prometheus.MustNewConstMetric(pausedMetric, prometheus.GaugeValue, float64(oneIf(mirror.GetPaused())), mirror.GetName())
 		for _, metric := range metrics {
 			values <- prometheus.MustNewConstMetric(metric.Desc, metric.kind, float64(metric.value(progress)), mirror.GetName())
 		}
