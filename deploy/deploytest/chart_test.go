@@ -33,12 +33,24 @@ func (k *kubernetes) awaitWhole() (cluster string) {
 	return cluster
 }
 
-// upgrade replaces each pod as soon as the one before is ready. That is sooner than minReadySeconds has it.
+// upgrade brings the next release. It replaces each pod as soon as the one before is ready. That is sooner than minReadySeconds has it.
 func (k *kubernetes) upgrade() {
 	for ordinal := k.set().Spec.Replicas - 1; ordinal >= 0; ordinal-- {
+		k.pods[ordinal].wantRelease(thisRelease)
 		k.pods[ordinal].terminate()()
 		k.create(ordinal)
 		k.awaitReady(ordinal)
+		k.pods[ordinal].wantRelease(nextRelease)
+	}
+}
+
+func (p *pod) wantRelease(release string) {
+	t := p.k.t
+	t.Helper()
+	status, err := node.FetchStatus(t.Context(), p.volumes["data"])
+	check(t, err)
+	if !slices.ContainsFunc(status.Nodes, func(n node.NodeStatus) bool { return n.ID == status.Node && n.Release == release }) {
+		t.Errorf("%s does not run %s: %+v", status.Node, release, status.Nodes)
 	}
 }
 
@@ -70,7 +82,7 @@ func TestPods(t *testing.T) {
 		t.Fatalf("cluster %s has become %s", cluster, got)
 	}
 
-	k.apply(strings.ReplaceAll(read(t, recordedFile), "Revision: 1", "Revision: 2"))
+	k.apply(strings.NewReplacer("atoll:dev", "atoll:next", "Revision: 1", "Revision: 2").Replace(read(t, recordedFile)))
 	c.during(k.upgrade)
 	k.awaitWhole()
 	check(t, c.pull(c.pushed...))
@@ -140,6 +152,7 @@ func TestHelmOperations(t *testing.T) {
 	if k.apply(render(t, "--set=config.reads=available")); reflect.DeepEqual(before, k.set().Spec.Template) {
 		t.Error("a new setting restarts no pod")
 	}
+	k.apply(render(t, "--set=config.reads=available,image.tag=next"))
 	c.during(k.upgrade)
 	intact("an upgrade")
 

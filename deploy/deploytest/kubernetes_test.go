@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -22,6 +21,9 @@ import (
 )
 
 const entrypoint = "/atoll"
+
+// thisRelease is that of the image atoll:dev, nextRelease that of atoll:next. They have the same length.
+const thisRelease, nextRelease = "v1.2.0-pods", "v1.3.0-pods"
 
 // kubernetes does for the release atoll what the StatefulSet's controller, DNS and kube-proxy do.
 type kubernetes struct {
@@ -50,10 +52,7 @@ func newKubernetes(t *testing.T) *kubernetes {
 	t.Cleanup(func() { check(t, os.RemoveAll(image)) })
 	check(t, os.Chmod(image, 0o755))
 	check(t, os.Mkdir(filepath.Join(image, "proc"), 0o755))
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", image+entrypoint, "../../cmd/atoll")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	_, err = output(build)
-	check(t, err)
+	buildPrograms(t, image)
 
 	k := &kubernetes{t: t, objects: map[string]object{}, image: image, claims: t.TempDir(), pods: map[int]*pod{}}
 	k.network, err = netlab.New(netip.MustParsePrefix("10.244.0.0/24"), 1)
@@ -63,6 +62,15 @@ func newKubernetes(t *testing.T) *kubernetes {
 	check(t, err)
 	k.kubelet = &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: k.outside.DialContext, DisableKeepAlives: true}}
 	return k
+}
+
+// buildPrograms writes the program of each image to a file of the image's name. They differ only in the release that they report.
+func buildPrograms(t *testing.T, dir string) {
+	this := filepath.Join(dir, "atoll:dev")
+	run(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-buildvcs=false", "-o", this,
+		"-ldflags=-s -w -X github.com/atollregistry/atoll/node/upgrade.given="+thisRelease, "../../cmd/atoll")
+	run(t, "sh", "-ec", `LC_ALL=C sed "s/$1/$2/g" "$3" > "$4"; chmod 755 "$3" "$4"`, "sh", thisRelease, nextRelease, this, filepath.Join(dir, "atoll:next"))
+	write(t, dir+entrypoint, "") // where a container has its own mounted
 }
 
 // apply stores objects. Secrets stay, as the chart has it when it can look them up.

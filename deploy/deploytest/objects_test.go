@@ -55,8 +55,9 @@ type podSpec struct {
 }
 
 type container struct {
-	Args []string
-	Env  []struct {
+	Image string
+	Args  []string
+	Env   []struct {
 		Name, Value string
 		ValueFrom   *struct{ FieldRef struct{ FieldPath string } }
 	}

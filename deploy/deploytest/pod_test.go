@@ -74,7 +74,7 @@ func (k *kubernetes) prepare(name string, from template) *pod {
 // command returns a command in a container. Its mounts end with it.
 func (p *pod) command(c container, argv []string) *exec.Cmd {
 	t, root := p.k.t, p.k.image
-	script := fmt.Sprintf("mount -t proc proc '%s/proc'\n", root)
+	script := fmt.Sprintf("mount -t proc proc '%s/proc'; mount --bind '%[1]s/%s' '%[1]s%[3]s'\n", root, c.Image, entrypoint)
 	for _, m := range c.VolumeMounts {
 		if p.volumes[m.Name] == "" {
 			t.Fatalf("pod %s has no volume %s", p.Metadata.Name, m.Name)
