@@ -39,7 +39,7 @@ func TestDockerfileMakesTheSameImage(t *testing.T) {
 
 // deploy/compose-production.yaml runs the release's image: one node, or with -machines three, each a project of its own.
 func TestComposeProduction(t *testing.T) {
-	needRelease(t, "docker", "docker-compose", "curl")
+	needRelease(t, "docker", "docker-compose", "curl", "skopeo")
 	if os.Getuid() != 0 {
 		t.Skip("only root can give a key to the image's user")
 	}
@@ -48,7 +48,7 @@ func TestComposeProduction(t *testing.T) {
 	t.Cleanup(func() { sh.run(`docker network rm ` + network + `; docker rmi ` + image) })
 	sh.run(`cp $TOP/deploy/compose-production.yaml docker-compose.yaml
 		echo 'networks: {default: {external: true, name: ` + network + `}}
-services: {atoll: {container_name: $ADDRESS}}' > docker-compose.override.yaml
+services: {atoll: {container_name: $ADDRESS, volumes: ["'$(ls $DIST/*_oci.tar)':/image.tar:ro"]}}' > docker-compose.override.yaml
 		install -d -o 65532 tls
 		docker run --rm --network none -v $PWD/tls:/certs ` + image + ` certs --registry --dir /certs 127.0.0.1`)
 	start := func(node, first string) (container string) {
@@ -71,7 +71,14 @@ services: {atoll: {container_name: $ADDRESS}}' > docker-compose.override.yaml
 	sh.refuse(atoll+`health --operations-listen :5000`, "not an operations port")
 	get := `curl --fail --no-progress-meter --cacert tls/ca.crt https://$(docker port ` + n1 + ` 5000)/v2/`
 	sh.refuse(get, "401")
-	sh.run(get + ` --user alice:$(` + atoll + `user add alice)`)
+	login := "alice:" + sh.run(atoll+`user add alice --group admins`)
+	sh.run(get + ` --user ` + login)
+
+	// The registry takes its own image from the release's file, and serves it as it is there.
+	sh.run(atoll + `import /image.tar`)
+	sh.run(`install -D tls/ca.crt trusted/ca.crt
+		skopeo --insecure-policy copy --all --src-cert-dir trusted --src-creds ` + login + ` docker://$(docker port ` + n1 + ` 5000)/` + image + ` oci:pulled
+		tar -xf $DIST/*_oci.tar blobs; diff -r blobs pulled/blobs`)
 	sh.await(`[ $(docker inspect --format '{{.State.Health.Status}}' ` + n1 + `) = healthy ]`)
 	if *withMachines {
 		token := "TOKEN=" + sh.run(atoll+`token create --uses 2 --data /data`)

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net/mail"
 	"os"
 	"os/signal"
 	"runtime"
@@ -18,6 +19,8 @@ import (
 const (
 	allPlatforms = "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64"
 	allFormats   = "deb,rpm,archive,image,chart"
+	// noMaintainer has the form that Debian asks for, and an address that can be nobody's.
+	noMaintainer = "Unknown <unknown@atoll.invalid>"
 )
 
 func main() {
@@ -36,6 +39,7 @@ func run(ctx context.Context, args []string, progress io.Writer) (err error) {
 	flags.StringVar(&r.out, "out", "dist", "`folder` for the files; it must be new or empty")
 	flags.StringVar(&r.version, "version", "", "`version` of the program and the files (default: the commit's tag)")
 	flags.StringVar(&r.native, "program", "", "`file` of atoll for this machine, if it is built already")
+	flags.StringVar(&r.maintainer, "maintainer", noMaintainer, "name and `address` of who answers for the packages")
 	platforms := flags.String("platforms", allPlatforms, "`list` of systems to build for")
 	formats := flags.String("formats", allFormats, "`list` of what to make; packages and images are for Linux")
 	if err := flags.Parse(args); err != nil {
@@ -55,6 +59,9 @@ func run(ctx context.Context, args []string, progress io.Writer) (err error) {
 	}
 	if r.version != "" && !semanticVersion.MatchString(r.version) {
 		return fmt.Errorf("-version: %q is not like 1.2.0 or 1.2.0-rc.1", r.version)
+	}
+	if who, err := mail.ParseAddress(r.maintainer); err != nil || who.Name == "" {
+		return fmt.Errorf("-maintainer: %q is not like 'Ann Lee <ann@example.net>'", r.maintainer)
 	}
 	if runtime.GOOS != "linux" {
 		return errors.New("run it on Linux: only there does atoll have all the commands that its manual is made of")

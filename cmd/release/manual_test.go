@@ -4,6 +4,7 @@ import "testing"
 
 const (
 	mainPID = `$(systemctl show atoll --value --property MainPID)`
+	running = `curl --silent 127.0.0.1:5200/metrics | grep ^atoll_build_info`
 	state   = `systemctl show atoll --property ActiveState,SubState,UnitFileState,StatusText,NRestarts,ExecMainStatus`
 )
 
@@ -28,12 +29,25 @@ func TestInstall(t *testing.T) {
 	n1.run(`cat /proc/`+mainPID+`/{status,mounts}`, "NoNewPrivs:\t1", "CapEff:\t0000000000000400", " /usr ")
 	n1.run(`curl --silent 127.0.0.1:5200/metrics | grep ^process_`, "process_start_time_seconds", "process_open_fds")
 
-	t.Log("reloads and upgrades restart nothing")
+	t.Log("reloads restart nothing")
 	pid := n1.run(`echo ` + mainPID)
 	n1.refuse(`echo 'colour: red' >> /etc/atoll.yaml; systemctl reload atoll`, "failed")
 	n1.await(`journalctl --unit atoll --priority err | grep 'keeping the old one'`)
 	n1.run(`sed -i /^colour/d /etc/atoll.yaml; systemctl reload atoll`)
-	n1.run(`dpkg --install *.deb 2>&1; [ `+mainPID+` = `+pid+` ]; `+state, "still runs", "SubState=running", "UnitFileState=enabled", "StatusText=ready")
+	n1.run(`echo 'backup.to: /mnt/unmounted' >> /etc/atoll.yaml; systemctl reload atoll; sed -i /^backup.to/d /etc/atoll.yaml`)
+
+	t.Log("nor does an upgrade to a release with other default settings, and it keeps settings, keys and data")
+	if err := runRelease("-out", dist+"/next", "-version", "1.2.0", "-formats", "deb,rpm"); err != nil {
+		t.Fatal(err)
+	}
+	n1.run(`dpkg-deb --raw-extract /dist/next/*.deb next; echo '# new' >> next/etc/atoll.yaml; dpkg-deb -Znone --build next /opt/next.deb`)
+	n1.run(`atoll import /dist/*_oci.tar; sha256sum /etc/atoll.yaml /etc/atoll/* /var/lib/atoll/node.json > before`)
+	n1.run(`apt install -y -o Dpkg::Options::=--force-confold /opt/next.deb 2>&1; [ `+mainPID+` = `+pid+` ]; `+state,
+		"1 upgraded", "still runs", "SubState=running", "UnitFileState=enabled", "StatusText=ready")
+	n1.run(`sha256sum --check before; tail -1 /etc/atoll.yaml.dpkg-dist; dpkg --status atoll`, "# new", "Maintainer: "+noMaintainer)
+	n1.run(running, `"v`+testVersion+`"`)
+	n1.run(`atoll upgrade check --wait 1m; systemctl restart atoll; `+running, `"v1.2.0"`)
+	n1.run(`atoll export atoll:`+testVersion+` --to kept.tar; atoll user list`, "bob")
 
 	t.Log("a log file is rotated")
 	n2.run(`echo 'log.file: /var/log/atoll/atoll.log' >> /etc/atoll.yaml; systemctl restart atoll; atoll health`)
@@ -72,7 +86,8 @@ func TestInstall(t *testing.T) {
 	t.Log("the rpm does the same")
 	n3.run(`userdel atoll; rpm --install --nodeps /dist/*.rpm; `+state, "ActiveState=inactive")
 	n3.run(`echo 'bootstrap: true' >> /etc/atoll.yaml; systemctl start atoll; atoll health`)
-	n3.run(`pid=` + mainPID + `; rpm --reinstall --nodeps /dist/*.rpm; [ $pid = ` + mainPID + ` ]`)
+	n3.run(`pid=` + mainPID + `; rpm --upgrade --nodeps /dist/next/*.rpm; [ $pid = ` + mainPID + ` ]; grep ^bootstrap /etc/atoll.yaml`)
+	n3.run(`echo 'join: [n2:5100]' >> /etc/atoll.yaml; systemctl restart atoll; atoll status; `+running, "although join names n2:5100", `"v1.2.0"`)
 	n3.run(`rpm --erase atoll; ls /var/lib/atoll/node.json; `+state, "ActiveState=inactive")
 }
 

@@ -22,7 +22,7 @@ func (r *release) addPackages(ctx context.Context, arch string, files tree) erro
 	if err := files.write(dir); err != nil {
 		return err
 	}
-	env := []string{"ARCH=" + arch, "VERSION=" + packageVersion(r.version), fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix())}
+	env := []string{"ARCH=" + arch, "MAINTAINER=" + r.maintainer, "VERSION=" + packageVersion(r.version), fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix())}
 	for _, format := range []string{"deb", "rpm"} {
 		if !r.wants(format) {
 			continue

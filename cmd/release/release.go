@@ -15,7 +15,7 @@ import (
 
 // release is one run. All that it writes follows from the commit, so two runs make the same bytes.
 type release struct {
-	out                string
+	out, maintainer    string
 	platforms, formats []string
 	progress           io.Writer
 

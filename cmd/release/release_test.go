@@ -17,7 +17,8 @@ import (
 var withMachines = flag.Bool("machines", false, "install the package on Debian with systemd, in containers; takes root, Docker and mmdebstrap")
 
 const (
-	testVersion = "1.2.0-test.1"
+	testVersion    = "1.2.0-test.1"
+	testMaintainer = "Ann Lee <ann@example.net>"
 	// scriptTimeout bounds a script, of which the longest makes a Debian system.
 	scriptTimeout = 15 * time.Minute
 	top           = "../.."
@@ -37,10 +38,14 @@ var makeRelease = sync.OnceValue(func() (err error) {
 	if dist, err = os.MkdirTemp("", "atoll-dist-"); err != nil {
 		return err
 	}
-	// Built without the race detector, which makes compression many times slower.
-	_, err = output(context.Background(), "", []string{"CGO_ENABLED=0"}, "go", "run", "-trimpath", ".", "-out", dist, "-version", testVersion, "-platforms", nativePlatform)
-	return err
+	return runRelease("-out", dist, "-version", testVersion, "-maintainer", testMaintainer)
 })
+
+// runRelease runs the command without the race detector, which makes compression many times slower.
+func runRelease(flags ...string) error {
+	_, err := output(context.Background(), "", []string{"CGO_ENABLED=0"}, append([]string{"go", "run", "-trimpath", ".", "-platforms", nativePlatform}, flags...)...)
+	return err
+}
 
 // needRelease fills dist, for a test that needs these programs.
 func needRelease(t *testing.T, programs ...string) {
@@ -49,7 +54,7 @@ func needRelease(t *testing.T, programs ...string) {
 		t.Skip("makes a release, which takes long")
 	}
 	for _, name := range programs {
-		if _, err := exec.LookPath(name); err != nil && (os.Getenv("CI") == "true" || *withMachines) {
+		if err := usable(t.Context(), name); err != nil && (os.Getenv("CI") == "true" || *withMachines) {
 			t.Fatal(err)
 		} else if err != nil {
 			t.Skip(err)
@@ -57,6 +62,22 @@ func needRelease(t *testing.T, programs ...string) {
 	}
 	if err := makeRelease(); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// usable says why a program can't be used.
+func usable(ctx context.Context, name string) error {
+	_, err := exec.LookPath(name)
+	if err == nil && name == "docker" {
+		_, err = output(ctx, "", nil, name, "version") // fails without an engine
+	}
+	return err
+}
+
+func TestDockerWithoutAnEngineIsOfNoUse(t *testing.T) {
+	t.Setenv("DOCKER_HOST", "unix://"+filepath.Join(t.TempDir(), "none"))
+	if usable(t.Context(), "docker") == nil {
+		t.Error("tests would fail instead of being skipped")
 	}
 }
 
@@ -125,7 +146,7 @@ func TestFiles(t *testing.T) {
 	sh.run(`cd $DIST; sha256sum --check SHA256SUMS`, ".deb: OK", ".rpm: OK", ".tar.gz: OK", "oci.tar: OK", ".tgz: OK")
 
 	sh.run(`dpkg-deb --raw-extract $DIST/*.deb deb; cat deb/DEBIAN/{control,conffiles,templates}`,
-		"Version: 1.2.0~test.1", "Architecture: "+runtime.GOARCH, "/etc/atoll.yaml", "atoll/purge-data")
+		"Version: 1.2.0~test.1", "Maintainer: "+testMaintainer, "Architecture: "+runtime.GOARCH, "/etc/atoll.yaml", "atoll/purge-data")
 	sh.run(`for script in deb/DEBIAN/{pre,post}{inst,rm}; do sh -n $script; done`)
 	sh.run(`rpm --dbpath $PWD/db -qp --scripts --qf '%{VERSION}\n[%{FILEMODES:perms} %{FILEGROUPNAME} %{FILENAMES} %{FILEFLAGS:fflags}\n]' $DIST/*.rpm`,
 		"1.2.0~test.1", "useradd", "-rwxr-xr-x root /usr/bin/atoll", "-rw-r----- atoll /etc/atoll.yaml cn", "/usr/lib/systemd/system/atoll.service")
@@ -162,6 +183,7 @@ func TestWrongFlags(t *testing.T) {
 		"-formats deb,":                        "is none of deb,",
 		"-formats deb -platforms darwin/arm64": "nothing to make",
 		"-version ../1":                        "is not like 1.2.0",
+		"-maintainer ann@example.net":          "is not like 'Ann Lee",
 		"deb":                                  "is not a flag",
 		"-out .":                               "has files already",
 		"-program main.go":                     "-program: ",

@@ -6,7 +6,7 @@ version: ${VERSION}
 version_schema: none
 section: net
 priority: optional
-maintainer: The atoll authors <atollregistry@users.noreply.github.com>
+maintainer: ${MAINTAINER}
 homepage: https://github.com/atollregistry/atoll
 license: Apache-2.0
 description: |
