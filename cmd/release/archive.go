@@ -16,7 +16,7 @@ func (r *release) addArchive(system, arch string, program []byte, common tree) {
 	if system == "windows" {
 		r.made[folder+".zip"] = r.zip(files.with(folder+"/atoll.exe", program))
 	} else {
-		r.made[folder+".tar.gz"] = compress(r.tar(files.with(folder+"/atoll", program)))
+		r.made[folder+".tar.gz"] = r.compress(r.tar(files.with(folder+"/atoll", program)))
 	}
 }
 
@@ -52,10 +52,11 @@ func (r *release) zip(files tree) []byte {
 	return archive.Bytes()
 }
 
-func compress(content []byte) []byte {
+func (r *release) compress(content []byte) []byte {
 	var compressed bytes.Buffer
-	w := gzip.NewWriter(&compressed)
-	_, err := w.Write(content)
+	w, err := gzip.NewWriterLevel(&compressed, r.gzipLevel)
+	inMemory(err)
+	_, err = w.Write(content)
 	inMemory(err)
 	inMemory(w.Close())
 	return compressed.Bytes()

@@ -19,6 +19,6 @@ func (r *release) addChart() error {
 	for name, content := range source {
 		files["atoll/"+name] = content
 	}
-	r.made["atoll-"+r.version+".tgz"] = compress(r.tar(files))
+	r.made["atoll-"+r.version+".tgz"] = r.compress(r.tar(files))
 	return nil
 }

@@ -39,7 +39,7 @@ func (r *release) commonFiles(ctx context.Context) (tree, error) {
 	}
 	pages, err := readTree(r.work, "man")
 	for name, page := range pages {
-		files[name+".gz"] = compress(page)
+		files[name+".gz"] = r.compress(page)
 	}
 	return files, err
 }

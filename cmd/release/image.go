@@ -61,7 +61,7 @@ func (r *release) newImage(arch string, program []byte) image {
 	}
 	layer, platform := r.tar(tree{"atoll": program}, folders...), oci.Platform{OS: "linux", Architecture: arch}
 	i := image{blobs: tree{}}
-	i.layer = i.blobs.addBlob(oci.MediaTypeImageLayerGzip, compress(layer))
+	i.layer = i.blobs.addBlob(oci.MediaTypeImageLayerGzip, r.compress(layer))
 	i.config = i.blobs.addBlob(oci.MediaTypeImageConfig, encode(struct {
 		oci.Image
 		Config imageConfig `json:"config"`

@@ -39,6 +39,7 @@ func TestDockerfileMakesTheSameImage(t *testing.T) {
 
 // deploy/compose-production.yaml runs the release's image: one node, or with -machines three, each a project of its own.
 func TestComposeProduction(t *testing.T) {
+	t.Parallel()
 	needRelease(t, "docker", "docker-compose", "curl", "skopeo")
 	if os.Getuid() != 0 {
 		t.Skip("only root can give a key to the image's user")

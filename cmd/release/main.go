@@ -2,6 +2,7 @@
 package main
 
 import (
+	"compress/gzip"
 	"context"
 	"errors"
 	"flag"
@@ -40,6 +41,7 @@ func run(ctx context.Context, args []string, progress io.Writer) (err error) {
 	flags.StringVar(&r.version, "version", "", "`version` of the program and the files (default: the commit's tag)")
 	flags.StringVar(&r.native, "program", "", "`file` of atoll for this machine, if it is built already")
 	flags.StringVar(&r.maintainer, "maintainer", noMaintainer, "name and `address` of who answers for the packages")
+	flags.IntVar(&r.gzipLevel, "gzip", 6, "`level` of compression, from 0 for a quick try to 9")
 	platforms := flags.String("platforms", allPlatforms, "`list` of systems to build for")
 	formats := flags.String("formats", allFormats, "`list` of what to make; packages and images are for Linux")
 	if err := flags.Parse(args); err != nil {
@@ -59,6 +61,9 @@ func run(ctx context.Context, args []string, progress io.Writer) (err error) {
 	}
 	if r.version != "" && !semanticVersion.MatchString(r.version) {
 		return fmt.Errorf("-version: %q is not like 1.2.0 or 1.2.0-rc.1", r.version)
+	}
+	if r.gzipLevel < gzip.NoCompression || r.gzipLevel > gzip.BestCompression {
+		return fmt.Errorf("-gzip: %d is not a level from 0 to 9", r.gzipLevel)
 	}
 	if who, err := mail.ParseAddress(r.maintainer); err != nil || who.Name == "" {
 		return fmt.Errorf("-maintainer: %q is not like 'Ann Lee <ann@example.net>'", r.maintainer)

@@ -37,7 +37,7 @@ func TestInstall(t *testing.T) {
 	n1.run(`echo 'backup.to: /mnt/unmounted' >> /etc/atoll.yaml; systemctl reload atoll; sed -i /^backup.to/d /etc/atoll.yaml`)
 
 	t.Log("nor does an upgrade to a release with other default settings, and it keeps settings, keys and data")
-	if err := runRelease("-out", dist+"/next", "-version", "1.2.0", "-formats", "deb,rpm"); err != nil {
+	if err := runRelease("-out", dist+"/next", "-version", "1.2.0", "-formats", "deb,rpm", "-gzip=0"); err != nil {
 		t.Fatal(err)
 	}
 	n1.run(`dpkg-deb --raw-extract /dist/next/*.deb next; echo '# new' >> next/etc/atoll.yaml; dpkg-deb -Znone --build next /opt/next.deb`)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -8,7 +9,9 @@ import (
 	"strings"
 )
 
-// addPackages has nfpm write what deploy/package/nfpm.yaml describes.
+const nfpmFile = "deploy/package/nfpm.yaml"
+
+// addPackages has nfpm write what nfpmFile describes.
 func (r *release) addPackages(ctx context.Context, arch string, files tree) error {
 	if !r.wants("deb") && !r.wants("rpm") {
 		return nil
@@ -19,7 +22,8 @@ func (r *release) addPackages(ctx context.Context, arch string, files tree) erro
 		return err
 	}
 	dir := filepath.Join(r.work, arch)
-	if err := files.write(dir); err != nil {
+	config := bytes.ReplaceAll(files[nfpmFile], []byte("${LEVEL}"), fmt.Append(nil, r.gzipLevel)) // nfpm expands no variable there
+	if err := files.with(nfpmFile, config).write(dir); err != nil {
 		return err
 	}
 	env := []string{"ARCH=" + arch, "MAINTAINER=" + r.maintainer, "VERSION=" + packageVersion(r.version), fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix())}
@@ -28,7 +32,7 @@ func (r *release) addPackages(ctx context.Context, arch string, files tree) erro
 			continue
 		}
 		name := r.name(arch + "." + format)
-		if _, err := output(ctx, dir, env, strings.TrimSpace(string(nfpm)), "package", "--config=deploy/package/nfpm.yaml", "--target="+name); err != nil {
+		if _, err := output(ctx, dir, env, strings.TrimSpace(string(nfpm)), "package", "--config="+nfpmFile, "--target="+name); err != nil {
 			return err
 		}
 		if r.made[name], err = os.ReadFile(filepath.Join(dir, name)); err != nil {

@@ -17,6 +17,7 @@ import (
 type release struct {
 	out, maintainer    string
 	platforms, formats []string
+	gzipLevel          int
 	progress           io.Writer
 
 	// top is the repository's folder, work a temporary one.

@@ -38,7 +38,11 @@ var makeRelease = sync.OnceValue(func() (err error) {
 	if dist, err = os.MkdirTemp("", "atoll-dist-"); err != nil {
 		return err
 	}
-	return runRelease("-out", dist, "-version", testVersion, "-maintainer", testMaintainer)
+	flags := []string{"-out", dist, "-version", testVersion, "-maintainer", testMaintainer}
+	if !*withMachines {
+		flags = append(flags, "-gzip=0") // The program is packed four times.
+	}
+	return runRelease(flags...)
 })
 
 // runRelease runs the command without the race detector, which makes compression many times slower.
@@ -141,6 +145,7 @@ func (s shell) await(script string) {
 
 // The files are read by the tools that they are for. Nothing is installed.
 func TestFiles(t *testing.T) {
+	t.Parallel()
 	needRelease(t, "dpkg-deb", "rpm", "groff", "skopeo", "systemd-analyze")
 	sh := newShell(t)
 	sh.run(`cd $DIST; sha256sum --check SHA256SUMS`, ".deb: OK", ".rpm: OK", ".tar.gz: OK", "oci.tar: OK", ".tgz: OK")
@@ -184,6 +189,7 @@ func TestWrongFlags(t *testing.T) {
 		"-formats deb -platforms darwin/arm64": "nothing to make",
 		"-version ../1":                        "is not like 1.2.0",
 		"-maintainer ann@example.net":          "is not like 'Ann Lee",
+		"-gzip 10":                             "from 0 to 9",
 		"deb":                                  "is not a flag",
 		"-out .":                               "has files already",
 		"-program main.go":                     "-program: ",

@@ -50,11 +50,11 @@ scripts:
   postremove: deploy/package/postremove
 
 deb:
-  compression: gzip
+  compression: gzip:${LEVEL}
   predepends: [passwd]
   scripts: {templates: deploy/package/templates}
 rpm:
-  compression: gzip
+  compression: gzip:${LEVEL}
   buildhost: atoll # not the machine's name, so that two builds are the same
 overrides:
   deb: {depends: [debconf | debconf-2.0]}
