@@ -101,28 +101,22 @@ func TestAlertsOfACluster(t *testing.T) {
 	p.expect("all are dead", "AtollDown")
 }
 
+func certify(t *testing.T, cfg *node.Config, lifetime time.Duration) {
+	files := registryCertificate(t, "localhost", lifetime)
+	cfg.Registry.PlainHTTP, cfg.Registry.TLS.Cert, cfg.Registry.TLS.Key = false, files.Cert, files.Key
+}
+
 func TestAlertsOfANode(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
-	certify := func(cfg *node.Config, lifetime time.Duration) {
-		files := registryCertificate(t, "localhost", lifetime)
-		cfg.Registry.PlainHTTP, cfg.Registry.TLS.Cert, cfg.Registry.TLS.Key = false, files.Cert, files.Key
-	}
 	c := nodetest.Start(t, 1, func(cfg *node.Config) {
-		certify(cfg, 15*day)
+		certify(t, cfg, 15*day)
 		cfg.Capacity, cfg.CacheBytes, cfg.Limits.Connections, cfg.Auth.Enabled = capacity, capacity, 8, true
 		cfg.Audit.File, cfg.ShutdownTimeout = filepath.Join(t.TempDir(), "audit"), time.Second
 		cfg.Backup.To = t.TempDir()
 	})
 	p, m := watch(t, c), c.Members[0]
 	sound := m.Config
-	restart := func(change func(*node.Config)) {
-		m.Stop()
-		m.Config = sound
-		change(&m.Config)
-		m.Start()
-		m.WaitReady()
-	}
 	request := func(method, path string) {
 		_, _, err := m.Do(method, path, nil, nil)
 		check(t, err)
@@ -218,8 +212,27 @@ func TestAlertsOfANode(t *testing.T) {
 	write(t, sound.Registry.TLS.Key, key[:len(key)/2])
 	p.expect("a key was copied in part", "AtollNodeProblem")
 	write(t, sound.Registry.TLS.Key, key)
+	p.expect("all is mended")
+}
 
-	restart(func(cfg *node.Config) { certify(cfg, 13*day) })
+func TestAlertsOfSettingsAndDisks(t *testing.T) {
+	runsNodes(t)
+	needPromtool(t)
+	c := nodetest.Start(t, 1, func(cfg *node.Config) {
+		cfg.Capacity, cfg.ShutdownTimeout, cfg.Backup.To = capacity, time.Second, t.TempDir()
+	})
+	p, m := watch(t, c), c.Members[0]
+	sound := m.Config
+	restart := func(change func(*node.Config)) {
+		m.Stop()
+		m.Config = sound
+		change(&m.Config)
+		m.Start()
+		m.WaitReady()
+	}
+	push(t, c, "v1")
+
+	restart(func(cfg *node.Config) { certify(t, cfg, 13*day) })
 	p.expect("the registry's certificate ends", "AtollCertificateExpiring")
 	restart(func(cfg *node.Config) {
 		made, err := node.MakeCertificates(node.CertificatesConfig{Dir: authority(t, "atoll", 13*day), Nodes: []string{cfg.Name}})

@@ -3,6 +3,7 @@
 package deploytest
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -18,6 +19,10 @@ import (
 const patience = 2 * time.Minute
 
 func TestMain(m *testing.M) {
+	// The tests wait for nodes more than they compute. The command line, which is read later, may say otherwise.
+	if err := flag.Set("test.parallel", "5"); err != nil {
+		panic(err)
+	}
 	ramdisk.Use()
 	m.Run()
 }

@@ -57,6 +57,7 @@ func needPromtool(t *testing.T) {
 }
 
 func TestRules(t *testing.T) {
+	t.Parallel()
 	needPromtool(t)
 	run(t, "promtool", "test", "rules", "../prometheus/alerts_test.yaml", "../prometheus/alerts_slow_test.yaml")
 	deploy, err := filepath.Abs("..")
