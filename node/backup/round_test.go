@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/linux"
 	"github.com/atollregistry/atoll/node/datafolder"
 )
 
@@ -20,13 +20,13 @@ func TestNodeIsNotAskedForACopyThatTakesItsReserve(t *testing.T) {
 	cfg := ScheduleConfig{Data: []string{home}, ReserveBytes: 1, Now: time.Now}
 	cfg.To = t.TempDir()
 	state := filepath.Join(home, datafolder.StateDir, "state.db")
-	_, total, spaceErr := linux.Space(home)
+	var disk syscall.Statfs_t
 	lock, err := lockFolder(cfg.To)
-	if err := errors.Join(spaceErr, err, os.Mkdir(filepath.Dir(state), 0o700), os.WriteFile(state, nil, 0o600)); err != nil {
+	if err := errors.Join(err, syscall.Statfs(home, &disk), os.Mkdir(filepath.Dir(state), 0o700), os.WriteFile(state, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	defer lock.release()
-	for size, want := range map[uint64]string{1: "no node answers", total: "the node's reserve"} {
+	for size, want := range map[uint64]string{1: "no node answers", disk.Blocks * uint64(disk.Bsize): "the node's reserve"} {
 		if err := os.Truncate(state, int64(size)); err != nil { // which takes no room
 			t.Fatal(err)
 		}
