@@ -105,6 +105,13 @@ func (l *localLog) Propose(_ context.Context, command []byte) ([]byte, uint64, e
 
 func (l *localLog) ReadIndex(context.Context) error { return nil }
 
+// update writes to the state without a command. Like Apply, it excludes the machine's background sync.
+func (l *localLog) update(write func(*bolt.Tx) error) error {
+	l.machine.applying.Lock()
+	defer l.machine.applying.Unlock()
+	return l.machine.db.Update(write)
+}
+
 // openStore returns a store on a cluster of one node.
 func openStore(t testing.TB, cfg StoreConfig) (*Store, *localLog) {
 	t.Helper()

@@ -143,7 +143,7 @@ func TestChangesAreBounded(t *testing.T) {
 	tag("first") // three changes
 	noError(t, log.machine.Sync())
 	// As if as many had come meanwhile as are kept.
-	err := log.machine.db.Update(func(tx *bolt.Tx) error {
+	err := log.update(func(tx *bolt.Tx) error {
 		c := &change{view: view{tx: tx}, at: *log.machine.at.Load(), level: changesLevel}
 		err := c.put(bucketChanges, binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, log.last), 9), &proto.Change{Serial: maxChanges})
 		log.machine.at.Store(&c.at)

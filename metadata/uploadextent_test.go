@@ -27,7 +27,7 @@ func TestTooManyExtents(t *testing.T) {
 		if level < uploadExtentsLevel {
 			record.ExtentIds, record.ExtentCount = make([][]byte, MaxExtents-1), 0
 		}
-		err = log.machine.db.Update(func(tx *bolt.Tx) error {
+		err = log.update(func(tx *bolt.Tx) error {
 			c := &change{view: view{tx: tx}, at: *log.machine.at.Load(), level: level}
 			err := c.put(bucketUploads, keyOf(upload.GetId()), record)
 			log.machine.at.Store(&c.at)
