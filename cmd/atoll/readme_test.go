@@ -17,9 +17,8 @@ func TestReadmeHasTheTestCommand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, found := strings.Cut(string(readme), "\ngo test ")
-	arguments, _, _ := strings.Cut(rest, "\n")
-	if !found || !strings.Contains(string(script), " go test "+arguments+"\n") {
-		t.Errorf("README.md has \"go test %s\", .ci/run does not", arguments)
+	const command = ".ci/test"
+	if !strings.Contains(string(readme), "\n"+command+"\n") || !strings.Contains(string(script), " "+command+"\n") {
+		t.Errorf("README.md and .ci/run must both run %s, without arguments", command)
 	}
 }
