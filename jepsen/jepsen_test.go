@@ -326,7 +326,7 @@ func TestRunOnLoopback(t *testing.T) {
 	}
 	dir := t.TempDir()
 	program := filepath.Join(dir, "atoll")
-	build := exec.Command("go", "build", "-trimpath", "-o", program, "github.com/atollregistry/atoll/cmd/atoll")
+	build := exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", program, "github.com/atollregistry/atoll/cmd/atoll")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build: %v: %s", err, out)

@@ -60,7 +60,7 @@ func build(ctx context.Context, root, out, pkg string, patches []Patch) (err err
 	if err != nil {
 		return fmt.Errorf("build %s of %s: %w", pkg, root, err)
 	}
-	if said, err := run(ctx, root, "build", "-trimpath", "-overlay", overlay, "-o", out, pkg); err != nil {
+	if said, err := run(ctx, root, "build", "-trimpath", "-ldflags=-w", "-overlay", overlay, "-o", out, pkg); err != nil {
 		return fmt.Errorf("build %s of %s with %d patches: %w: %s", pkg, root, len(patches), err, said)
 	}
 	return nil

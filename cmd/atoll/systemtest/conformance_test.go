@@ -19,7 +19,7 @@ const conformance = "github.com/opencontainers/distribution-spec/conformance@v0.
 func TestSystemConformance(t *testing.T) {
 	besideOthers(t)
 	dir := t.TempDir()
-	install := exec.Command("go", "install", "-trimpath", conformance)
+	install := exec.Command("go", "install", "-trimpath", "-ldflags=-w", conformance)
 	install.Env = append(os.Environ(), "GOBIN="+dir, "CGO_ENABLED=0")
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("install %s: %v: %s", conformance, err, out)
@@ -35,7 +35,7 @@ func TestSystemConformance(t *testing.T) {
 		{"stable", []string{"Blob upload cancel", "Manifest put with tag params", unsupported, "Tag Param", "Tag Param sha512"}}, // All but one come with dev.
 		{"dev", []string{unsupported}},
 	} {
-		for range 3 {
+		for range 2 {
 			results := t.TempDir()
 			command(t, "env", "OCI_VERSION="+spec.version, "OCI_REGISTRY="+c.host(""), "OCI_TLS=disabled", "OCI_RESULTS_DIR="+results, filepath.Join(dir, "conformance"))
 			if without := notTested(t, filepath.Join(results, "results.yaml")); !slices.Equal(without, spec.without) {

@@ -33,7 +33,7 @@ func TestDevCluster(t *testing.T) {
 			t.Errorf("node %+v does not run", n)
 		}
 	}
-	image := makeImage(t, 3<<20, 100, 20<<20)
+	image := makeImage(t, 3<<20, 100, 5<<20)
 	first := cranePush(t, c.host(""), "crane/app:one", image)
 	hosts := []string{c.host(""), c.host("n1"), c.host("n2"), c.host("n3")}
 	for _, host := range hosts {

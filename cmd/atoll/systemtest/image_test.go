@@ -2,14 +2,13 @@ package systemtest
 
 import (
 	"archive/tar"
-	"bytes"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"io"
 	"math"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -24,28 +23,23 @@ import (
 
 // randomBytes can't be compressed, so that a layer is as large on the wire.
 func randomBytes(size int) []byte {
-	seed := sha256.Sum256([]byte(time.Now().String()))
 	content := make([]byte, size)
-	_, _ = rand.NewChaCha8(seed).Read(content) // never fails
+	_, _ = rand.Read(content) // never fails
 	return content
 }
 
 // writeLayer writes a tar file with one file of random bytes.
 func writeLayer(t *testing.T, path, name string, size int) {
 	t.Helper()
-	var layer bytes.Buffer
-	w := tar.NewWriter(&layer)
-	content := randomBytes(size)
-	if err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(size), ModTime: time.Unix(0, 0)}); err != nil {
+	layer, err := os.Create(path)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.Write(content); err != nil {
-		t.Fatal(err)
+	w := tar.NewWriter(layer)
+	if err = w.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(size), ModTime: time.Unix(0, 0)}); err == nil {
+		_, err = io.CopyN(w, rand.Reader, int64(size))
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, layer.Bytes(), 0o600); err != nil {
+	if err := errors.Join(err, w.Close(), layer.Close()); err != nil {
 		t.Fatal(err)
 	}
 }

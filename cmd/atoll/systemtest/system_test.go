@@ -41,11 +41,22 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
+	giveWay()
 	code := m.Run()
 	if err := removeBuiltPrograms(); err != nil {
 		panic(err)
 	}
 	os.Exit(code)
+}
+
+// giveWay lowers the priority of this process and all that it starts. Its dozens of processes would starve
+// the tests of other packages, whose clusters share one.
+func giveWay() {
+	threads, _ := os.ReadDir("/proc/self/task") // Linux has a priority for each thread.
+	for _, thread := range threads {
+		id, _ := strconv.Atoi(thread.Name())
+		_ = syscall.Setpriority(syscall.PRIO_PROCESS, id, 5) // The tests work without it.
+	}
 }
 
 // besideOthers has a test run beside others, and skips it with -short.
@@ -123,7 +134,7 @@ func program(t *testing.T, name string) string {
 			return
 		}
 		for _, pkg := range []string{module + "/cmd/atoll", "github.com/google/go-containerregistry/cmd/crane"} {
-			build := exec.Command("go", "build", "-trimpath", "-o", b.dir, pkg)
+			build := exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", b.dir, pkg)
 			build.Env = append(os.Environ(), "CGO_ENABLED=0")
 			if out, err := build.CombinedOutput(); err != nil {
 				b.err = fmt.Errorf("build %s: %w: %s", pkg, err, out)

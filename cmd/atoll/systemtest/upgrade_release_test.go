@@ -61,7 +61,7 @@ func buildRelease(commit, path string) error {
 	for _, argv := range [][]string{
 		{"git", "-C", top, "archive", "--format=tar", "--output=" + archive, commit},
 		{"tar", "-xf", archive, "-C", source},
-		{"go", "-C", source, "build", "-trimpath", "-buildvcs=false", "-o", path, "./cmd/atoll"},
+		{"go", "-C", source, "build", "-trimpath", "-ldflags=-w", "-buildvcs=false", "-o", path, "./cmd/atoll"},
 	} {
 		step := exec.Command(argv[0], argv[1:]...)
 		step.Env = append(os.Environ(), "CGO_ENABLED=0")
