@@ -417,6 +417,9 @@ func TestAppendCancelled(t *testing.T) {
 
 // TestAppendManyAtOnce has far more writers than the budget has stripes.
 func TestAppendManyAtOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("moves 100 MB by 200 writers")
+	}
 	c := startCluster(t, 3, func(cfg *Config) {
 		cfg.CellBytes = 256 << 10
 		cfg.SmallBlobBytes = 128 << 10

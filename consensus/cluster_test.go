@@ -3,12 +3,14 @@ package consensus
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,8 +25,22 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if flag.Parse(); testing.Short() { // These tests wait for elections most of the time.
+		if err := flag.Set("test.parallel", "4"); err != nil {
+			panic(err)
+		}
+		flag.Parse() // again, so that -parallel counts if it is given
+	}
 	ramdisk.Use()
 	os.Exit(m.Run())
+}
+
+// parallelIfShort is for tests that need a steady leader. Beside the long tests, a busy machine would depose it.
+func parallelIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Parallel()
+	}
 }
 
 // testTimeout is how long a test waits for anything.
@@ -105,6 +121,15 @@ func (c *cluster) config(id string) Config {
 	return cfg
 }
 
+// addresses counts the calls of ownAddress.
+var addresses atomic.Uint32
+
+// ownAddress returns any port of a loopback address for one node alone, so that no other test gets its port while it is down.
+func ownAddress() string {
+	n := addresses.Add(1)
+	return fmt.Sprintf("127.200.%d.%d:0", n/250%250, 1+n%250)
+}
+
 // open starts a node on what its folder holds.
 func (c *cluster) open(id string) (*testNode, error) {
 	n := &testNode{id: id}
@@ -117,7 +142,7 @@ func (c *cluster) open(id string) (*testNode, error) {
 		c.wrapMachine(machine)
 	}
 	old := c.nodes[id]
-	listen := "127.0.0.1:0"
+	listen := ownAddress()
 	if old != nil {
 		listen = old.address
 	}

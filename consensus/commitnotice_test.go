@@ -13,6 +13,7 @@ func taciturn(cfg *Config) { cfg.CommitTimeout = 2 * testTimeout }
 
 // A read on a follower does not wait for the leader to tell what is committed: the answer to the read says it.
 func TestReadsBringCommitIndex(t *testing.T) {
+	parallelIfShort(t)
 	for _, voters := range []int{3, 5} {
 		c := form(t, voters, taciturn)
 		for i, node := range c.followers() {

@@ -10,7 +10,7 @@ import (
 // move starts a node, which must have been killed, at another address.
 func (c *cluster) move(id string) *testNode {
 	c.t.Helper()
-	c.nodes[id].address = "127.0.0.1:0"
+	c.nodes[id].address = ownAddress()
 	return c.start(id)
 }
 

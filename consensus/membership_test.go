@@ -89,6 +89,7 @@ func TestAddAndRemoveNodes(t *testing.T) {
 // Autopilot decides on what it saw a moment ago, and must not undo what happened
 // since.
 func TestAutopilotCantUndo(t *testing.T) {
+	parallelIfShort(t)
 	c := form(t, 3, nil)
 	leader, follower := c.leader(), c.followers()[0]
 	guard := guardedRaft{leader.Replica}

@@ -12,6 +12,7 @@ import (
 )
 
 func TestProposeFromEveryNode(t *testing.T) {
+	parallelIfShort(t)
 	c := form(t, 3, nil)
 	for i, id := range c.ids() {
 		result, index, err := c.nodes[id].Propose(c.ctx(), []byte("add x"))
@@ -56,6 +57,7 @@ func TestConcurrentProposers(t *testing.T) {
 }
 
 func TestProposeRefusesWhatCantBeACommand(t *testing.T) {
+	parallelIfShort(t)
 	c := form(t, 1, nil)
 	for _, command := range [][]byte{nil, make([]byte, maxCommandBytes+1)} {
 		if _, _, err := c.nodes["n1"].Propose(c.ctx(), command); !errors.Is(err, ErrCommandRefused) {
@@ -67,6 +69,7 @@ func TestProposeRefusesWhatCantBeACommand(t *testing.T) {
 // What the state machine does not know does not get into the log, whoever proposes it:
 // it would end every node.
 func TestForwardedCommandsAreChecked(t *testing.T) {
+	parallelIfShort(t)
 	c := form(t, 3, nil)
 	for _, node := range append(c.followers(), c.leader()) {
 		if _, _, err := node.Propose(c.ctx(), []byte(noCommand)); !errors.Is(err, ErrCommandRefused) {
@@ -141,6 +144,7 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 
 // A leader that is dead and known to be so was definitely not asked.
 func TestProposeWaitsForALeader(t *testing.T) {
+	parallelIfShort(t)
 	c := form(t, 3, nil)
 	leader, follower := c.leader(), c.followers()[0]
 	leader.kill()

@@ -67,6 +67,7 @@ func TestStaleLeaderServesNoReads(t *testing.T) {
 
 // A voter that answers under another id, or from another term, does not confirm.
 func TestConfirmNeedsAMajorityOfTheTerm(t *testing.T) {
+	parallelIfShort(t)
 	c := form(t, 3, nil)
 	leader := c.leader()
 	term := leader.raft.CurrentTerm()
@@ -93,6 +94,7 @@ func TestConfirmNeedsAMajorityOfTheTerm(t *testing.T) {
 
 // A voter that asks confirms the term that it was in, where that makes a majority, and nobody else does.
 func TestWitnessedIndex(t *testing.T) {
+	parallelIfShort(t)
 	c := form(t, 3, nil)
 	leader, follower := c.leader(), c.followers()[0]
 	c.propose(leader, "add x")
@@ -140,6 +142,7 @@ func TestConfirmAsksAnother(t *testing.T) {
 }
 
 func TestReadsGoOnThroughAnElection(t *testing.T) {
+	parallelIfShort(t)
 	c := form(t, 3, nil)
 	survivor := c.followers()[0]
 	leader := c.leader()
@@ -228,6 +231,7 @@ func TestProgress(t *testing.T) {
 
 // A leader that is about to open its term answers then, and sends no reader away.
 func TestReadsWaitForTheTermToOpen(t *testing.T) {
+	parallelIfShort(t)
 	c := form(t, 2, func(cfg *Config) { cfg.MaxVoters, cfg.ConfirmTimeout = 1, testTimeout })
 	leader := c.leader()
 	c.withoutHeartbeatTimeout(c.followers())

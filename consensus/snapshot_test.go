@@ -46,6 +46,7 @@ func (c *cluster) leaveBehind(id string) {
 }
 
 func TestSnapshotCostsNothing(t *testing.T) {
+	parallelIfShort(t)
 	c := form(t, 1, eager)
 	node := c.nodes["n1"]
 	for range 50 {

@@ -136,7 +136,11 @@ func (r *feedReader) read(t *testing.T, s *Store, random *rand.Rand) (gone bool)
 // TestFeedHasEveryChangeOnce has readers go from node to node, of which some are behind, while random commands change the state. Each
 // reader sees what the commands must have changed, in order and once.
 func TestFeedHasEveryChangeOnce(t *testing.T) {
-	for range 20 {
+	histories := 20
+	if testing.Short() {
+		histories = 3
+	}
+	for range histories {
 		seed := rand.Uint64()
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { testFeed(t, rand.New(rand.NewPCG(seed, 0))) })
 	}

@@ -4,12 +4,19 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/ramdisk"
 )
+
+func TestMain(m *testing.M) {
+	ramdisk.Use()
+	os.Exit(m.Run())
+}
 
 func runCommand(t *testing.T, args ...string) (stdout string, err error) {
 	t.Helper()

@@ -105,6 +105,7 @@ func startOffered(t *testing.T) *offeredNode {
 			"serve", "--name=n1", "--bootstrap", "--data=" + n.data, "--audit-file=" + n.audit, "--audit-pulls",
 			"--registry-listen=" + n.registry, "--cluster-listen=" + address(1), "--cluster-address=" + address(1), "--operations-listen=" + n.operations,
 			"--registry-tls-cert=" + certificate.Cert, "--registry-tls-key=" + certificate.Key,
+			"--shutdown-timeout=5s", // A node that stops waits a tenth of it for clients.
 		}, log, log)
 	}()
 	t.Cleanup(func() {

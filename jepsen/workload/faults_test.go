@@ -162,6 +162,9 @@ func TestHealthyRegistryHasNoAnomalies(t *testing.T) {
 
 // TestLegalTroubleIsNoAnomaly has requests fail in all ways that are allowed.
 func TestLegalTroubleIsNoAnomaly(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs each workload with each trouble")
+	}
 	for name, newWorkload := range constructors() {
 		for trouble, newFault := range map[string]func(f *fake) func(c fakeCall) *fakeReply{
 			"done late": func(f *fake) func(c fakeCall) *fakeReply {

@@ -35,14 +35,21 @@ const crashSweepInterval = time.Second
 
 // sideBySide is how many tests run at once unless -parallel says otherwise: most of the
 // time they wait, for elections and silences, so that the number of cores would be too few.
-const sideBySide = "4"
+// The short tests are light, so that more of them fit.
+const sideBySide, shortSideBySide = "4", "8"
 
 func TestMain(m *testing.M) {
 	file := os.Getenv(crashChild)
 	if file == "" {
-		if err := flag.Set("test.parallel", sideBySide); err != nil {
+		flag.Parse()
+		parallel := sideBySide
+		if testing.Short() {
+			parallel = shortSideBySide
+		}
+		if err := flag.Set("test.parallel", parallel); err != nil {
 			panic(err) // the testing package has had this flag since Go 1.0
 		}
+		flag.Parse() // again, so that -parallel counts if it is given
 		ramdisk.Use()
 		os.Exit(m.Run())
 	}

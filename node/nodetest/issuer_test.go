@@ -42,6 +42,7 @@ func (v *visitor) allowRequestsTo(address string) {
 
 // TestLogInAtIssuer has somebody log in at an issuer with a real browser, behind a balancer: every request may meet another node.
 func TestLogInAtIssuer(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes a browser and a cluster")
 	}

@@ -42,6 +42,7 @@ func TestStopCheck(t *testing.T) {
 
 // TestUpgradeIsHeld through any node, and shown by all at once.
 func TestUpgradeIsHeld(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster for a few requests")
 	}
