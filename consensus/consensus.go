@@ -202,6 +202,7 @@ func (r *Replica) Bootstrap() error {
 	if err := future.Error(); err != nil {
 		return fmt.Errorf("bootstrap cluster: %w", err)
 	}
+	r.stand() // There is no leader to wait for.
 	return nil
 }
 

@@ -322,12 +322,17 @@ func (j *journal) readArea(content []byte) (turn areaTurn, err error) {
 		}
 		end = roundUp(begin+int64(len(record)), recordAlign)
 	}
-	for at := end; at+recordHeaderBytes <= journalAreaBytes; at += recordAlign {
-		if epoch, _, ok := j.recordAt(content[at:]); ok {
+	magic := binary.BigEndian.AppendUint32(nil, recordMagicNumber)
+	for rest := content[end:]; ; rest = rest[len(magic):] {
+		at := bytes.Index(rest, magic)
+		if at < 0 || len(rest)-at < recordHeaderBytes {
+			return turn, nil
+		}
+		rest = rest[at:]
+		if epoch, _, ok := j.recordAt(rest); ok {
 			turn.stray = max(turn.stray, epoch)
 		}
 	}
-	return turn, nil
 }
 
 // nextRecord returns the record that follows the one ending at end, and where it begins: right there, or at the next block. All
