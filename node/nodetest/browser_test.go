@@ -132,6 +132,12 @@ func (v *visitor) press(button string) int64 {
 	return v.follow(chromedp.Click(chromedp.CSS(button)))
 }
 
+// pressLive is press on a page that renews itself, which may replace the button between finding it and a click.
+func (v *visitor) pressLive(button string) int64 {
+	v.t.Helper()
+	return v.follow(chromedp.Evaluate[chromedp.Void](fmt.Sprintf("document.querySelector(%q).click()", button)))
+}
+
 // fill types into fields, given as selector and text in turn.
 func (v *visitor) fill(pairs ...string) {
 	v.t.Helper()
