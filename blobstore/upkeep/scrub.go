@@ -243,14 +243,19 @@ func (c *Scrub) pass(ctx context.Context) error {
 		}
 		c.count(started, ScrubPass{Missing: missing})
 	}
-	for ; folder < disk.ShardFolders; folder++ {
+	for saved := uint64(0); folder < disk.ShardFolders; folder++ {
 		c.limiter.SetLimit(c.pace(fast))
 		if err := c.readFolders(ctx, started, byte(folder)); err != nil {
 			return err
 		}
-		if err := c.editProgress(started, func(p *scrubProgress) { p.Folder = folder + 1 }); err != nil {
+		var read uint64
+		if err := c.editProgress(started, func(p *scrubProgress) { p.Folder, read = folder+1, p.Current.Shards }); err != nil {
 			return err
 		}
+		if read == saved && folder > 0 {
+			continue // An empty folder is read again sooner than that is saved.
+		}
+		saved = read
 		if err := c.save(); err != nil {
 			return err
 		}

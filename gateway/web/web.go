@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -41,7 +42,7 @@ type Pages struct {
 
 // New returns the pages of an API.
 func New(api http.Handler) *Pages {
-	p := &Pages{mux: &routes{}, api: api, templates: parseTemplates()}
+	p := &Pages{mux: &routes{}, api: api, templates: pageTemplates()}
 	p.addStatic()
 	p.mux.HandleFunc("GET "+Prefix+"{$}", p.showHome)
 	p.addRepository()
@@ -71,6 +72,9 @@ func New(api http.Handler) *Pages {
 
 // Connect tells the pages where the registry answers, which has them: a login is a request to it.
 func (p *Pages) Connect(registry http.Handler) { p.registry = registry }
+
+// pageTemplates are parsed once for all nodes of a process.
+var pageTemplates = sync.OnceValue(parseTemplates)
 
 // parseTemplates reads the templates, each with the layout around it.
 func parseTemplates() map[string]*template.Template {
