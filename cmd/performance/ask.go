@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -62,4 +64,21 @@ func ask(ctx context.Context, url string) (body []byte, err error) {
 		return nil, fmt.Errorf("GET %s answers %s", url, response.Status)
 	}
 	return body, nil
+}
+
+// seriesValue returns the value of a series, which is a name with labels, on a page of
+// metrics in Prometheus's text form.
+func seriesValue(page, series string) (float64, error) {
+	for line := range strings.Lines(page) {
+		text, found := strings.CutPrefix(line, series+" ")
+		if !found {
+			continue
+		}
+		value, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
+		if err != nil {
+			return 0, fmt.Errorf("value of %s: %w", series, err)
+		}
+		return value, nil
+	}
+	return 0, fmt.Errorf("there is no series %s", series)
 }
