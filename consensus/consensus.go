@@ -224,6 +224,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	defer cancel()
 	running.Go(func() { r.watchLeadership(ctx) })
 	running.Go(func() { r.watchLeader(ctx) })
+	running.Go(func() { r.watchCandidacy(ctx) })
 	running.Go(func() { r.autopilot.run(ctx) })
 	select {
 	case <-ctx.Done():

@@ -84,6 +84,31 @@ func (r *Replica) succeed(ctx context.Context, leader string, term uint64) {
 	}
 }
 
+// watchCandidacy has a candidate forget a leader that has fallen silent, until ctx ends. One that was told to stand stays a
+// candidate when it hears of its term's leader. The library has only followers forget theirs, so if that leader dies too, this
+// node would refuse every pre-vote for good. Standing again clears the leader.
+func (r *Replica) watchCandidacy(ctx context.Context) {
+	var again <-chan time.Time
+	for {
+		changed := r.election.wait()
+		if id, _ := r.Leader(); id == "" || r.raft.State() != raft.Candidate {
+			again = nil
+		} else {
+			// Not at first sight: the library notes the leader before the contact.
+			if again != nil && r.lastContact() > r.cfg.HeartbeatTimeout {
+				r.stand()
+			}
+			again = time.After(r.cfg.HeartbeatTimeout)
+		}
+		select {
+		case <-changed:
+		case <-again:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // heir returns the voter that all of these would vote for. It returns nobody if too few find the leader of the term gone, or if an
 // election has begun.
 func heir(voters map[raft.ServerID]*proto.RaftStatsResponse, term uint64, needed int) string {

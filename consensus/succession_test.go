@@ -78,3 +78,21 @@ func TestHeir(t *testing.T) {
 		}
 	}
 }
+
+// An heir that lost to another node, which then died too, would refuse all pre-votes for ever.
+func TestCandidateForgetsASilentLeader(t *testing.T) {
+	t.Parallel()
+	c := form(t, 2, nil)
+	dead, heir := c.leader(), c.followers()[0]
+	dead.kill()
+	eventually(t, "a candidate that knows a leader", func() bool {
+		heir.stand()
+		answer := make(chan raft.RPCResponse, 1)
+		heir.inbox <- raft.RPC{RespChan: answer, Command: &raft.AppendEntriesRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(dead.id), Addr: []byte(dead.address)}, Term: heir.raft.CurrentTerm(),
+		}}
+		<-answer
+		return heir.raft.State() == raft.Candidate && heir.isLedBy(dead.id)
+	})
+	eventually(t, "it forgets him", func() bool { return !heir.isLedBy(dead.id) })
+}
