@@ -63,7 +63,7 @@ func rows() []row {
 		{name: "kill-leader", what: "kill -9 of the leader under load, three nodes", nodes: 3, trial: killing(true, bounds{median: 0.7, each: 1.5}, bounds{each: 0.2})},
 		{name: "kill-other", what: "kill -9 of another node under load, three nodes", nodes: 3, trial: killing(false, bounds{each: 0.2}, bounds{each: 0.2})},
 		{name: "idle", what: "share of a core without clients, three nodes", nodes: 3, trial: idling(bounds{median: 1})},
-		{name: "floor", what: "work that three nodes can't leave out, each piece alone", trial: measureFloor},
+		{name: "floor", what: "work that three nodes can't leave out, each piece alone; s/GB is CPU time", trial: measureFloor},
 	}
 }
 
