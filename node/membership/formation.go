@@ -263,7 +263,8 @@ func (f *Formation) tryBecomeMember(ctx context.Context) error {
 	if transport.WasRemoved(f.Store.LocalNodes(), f.Self.Id) {
 		return metadata.ErrNodeRemoved
 	}
-	if f.Replica.IsLeader() && f.Store.ClusterID() == "" {
+	leads := f.Replica.IsLeader() // once: a founder that is elected in between would become a member of a cluster without an id
+	if leads && f.Store.ClusterID() == "" {
 		if err := f.nameCluster(ctx); err != nil {
 			return err
 		}
@@ -274,7 +275,7 @@ func (f *Formation) tryBecomeMember(ctx context.Context) error {
 	if f.isMember() {
 		return nil
 	}
-	if f.Replica.IsLeader() {
+	if leads {
 		if err := f.Store.PutNode(ctx, f.Self, ""); err != nil {
 			return err
 		}
