@@ -9,7 +9,7 @@ import (
 )
 
 // The library sends entries only when the leader's log has them, so a command would wait for two syncs, one after the other.
-// Raft allows them to overlap (Ongaro's thesis, section 10.2.1): a leader's append returns at once here, and the library sends
+// Raft allows them to overlap: a leader's append returns at once here, and the library sends
 // the entries from its cache. It then counts the leader among those who have them, which two rules make true in time:
 //
 //   - A follower's answer reaches the library only when the entries are durable here too. With another voter in the group,

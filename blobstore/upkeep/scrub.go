@@ -253,7 +253,7 @@ func (c *Scrub) pass(ctx context.Context) error {
 			return err
 		}
 		if read == saved && folder > 0 {
-			continue // An empty folder is read again sooner than that is saved.
+			continue // Reading an empty folder again costs less than saving.
 		}
 		saved = read
 		if err := c.save(); err != nil {

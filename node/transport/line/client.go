@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxLines bounds the lines to one node. With more calls at once gRPC is no worse, since it writes them together.
+	// maxLines bounds the lines to one node. Further calls go by gRPC, which writes them together.
 	maxLines = 16
 	// redialPause is how long no line is opened after one has broken, or could not be opened. It grows by as much
 	// each time, up to maxFailures times.

@@ -1,6 +1,6 @@
-// Package line carries small and frequent gRPC calls on plain connections, one call after the other.
+// Package line carries small and frequent gRPC calls on connections of their own, one call after the other.
 //
-// gRPC passes a call through six goroutines, which is a third of the work of a linearizable read. On a line the caller writes
+// gRPC passes a call from goroutine to goroutine, which is much of the work of a linearizable read. On a line the caller writes
 // and reads by itself, and one goroutine answers. Lines are only a short cut: a call that finds none free goes by gRPC, as do
 // all calls to the first release.
 //
