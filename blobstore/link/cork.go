@@ -3,6 +3,8 @@ package link
 import (
 	"net"
 	"sync"
+
+	"github.com/atollregistry/atoll/blobstore/buffer"
 )
 
 // corkBytes is how much a CorkedConn holds back at most.
@@ -10,9 +12,11 @@ const corkBytes = 128 << 10
 
 // CorkedConn is the connection below a link's TLS. TLS writes each record of 16 KiB separately. While a message with
 // much bulk is sent, a CorkedConn combines several records into one write, so that the kernel sends fewer packets and
-// wakes the other end less often.
+// wakes the other end less often. For the same reason it reads several records at once.
 type CorkedConn struct {
 	net.Conn
+	// in is read by TLS alone, under its lock.
+	in *buffer.ReadAhead
 
 	mu sync.Mutex // needed because TLS also writes while it reads, if the other end asks for new keys
 	// held has the bytes that were not written yet. It is nil unless corked.
@@ -20,7 +24,18 @@ type CorkedConn struct {
 }
 
 // NewCorkedConn returns a connection that is not corked.
-func NewCorkedConn(conn net.Conn) *CorkedConn { return &CorkedConn{Conn: conn} }
+func NewCorkedConn(conn net.Conn) *CorkedConn {
+	return &CorkedConn{Conn: conn, in: buffer.NewReadAhead(conn)}
+}
+
+// Read implements net.Conn.
+func (c *CorkedConn) Read(p []byte) (int, error) { return c.in.Read(p) }
+
+// Close implements net.Conn.
+func (c *CorkedConn) Close() error {
+	defer c.in.Release()
+	return c.Conn.Close()
+}
 
 var corkMemory = sync.Pool{New: func() any {
 	memory := make([]byte, 0, corkBytes)

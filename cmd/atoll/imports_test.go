@@ -641,7 +641,7 @@ func allowedImports() map[string]map[string]string {
 			"proto":             "the record of a precondition",
 		},
 		"gateway/proxies":     {},
-		"gateway/connection":  {"gateway/proxies": "whose connection it is"},
+		"gateway/connection":  {"gateway/proxies": "whose connection it is", "blobstore/buffer": "bodies are read in large pieces"},
 		"gateway/audit":       {"metadata": "what is a secret"},
 		"gateway/acmetest":    {},
 		"gateway/gatewaytest": {}, // for the tests of the rooms

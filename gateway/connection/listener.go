@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/blobstore/buffer"
 	"github.com/atollregistry/atoll/gateway/proxies"
 )
 
@@ -87,9 +88,10 @@ func (l *boundListener) Accept() (net.Conn, error) {
 }
 
 func (l *boundListener) bind(conn *net.TCPConn) *boundConn {
-	bound := &boundConn{TCPConn: conn, listener: l}
+	bound := &boundConn{TCPConn: conn, listener: l, in: buffer.NewReadAhead(conn)}
 	if proxies.IsTrusted(bound.peer(), l.cfg.TrustedProxies) {
 		bound.header = proxies.NewHeader(conn, headerTimeout)
+		bound.in = buffer.NewReadAhead(bound.header)
 	}
 	return bound
 }
@@ -119,6 +121,7 @@ type boundConn struct {
 	listener *boundListener
 	// header is the PROXY header of a trusted proxy; nil for other peers.
 	header *proxies.Header
+	in     *buffer.ReadAhead
 	// checked is only used by net/http's reader, one goroutine at a time.
 	checked bool
 	closed  sync.Once
@@ -126,11 +129,7 @@ type boundConn struct {
 
 // Read implements net.Conn.
 func (c *boundConn) Read(p []byte) (n int, err error) {
-	if c.header != nil {
-		n, err = c.header.Read(p)
-	} else {
-		n, err = c.TCPConn.Read(p)
-	}
+	n, err = c.in.Read(p)
 	if !c.checked && (n > 0 || err != nil) {
 		c.checked = true
 		c.warnOfMismatch(p[:n])
@@ -184,6 +183,7 @@ func (c *boundConn) LocalAddr() net.Addr {
 // Close implements net.Conn.
 func (c *boundConn) Close() error {
 	c.closed.Do(func() { c.listener.open.Add(-1) })
+	defer c.in.Release()
 	return c.TCPConn.Close()
 }
 
