@@ -249,6 +249,7 @@ func (l *journaledLog) move(entries []*raft.Log, moved chan struct{}) {
 	l.mu.Lock()
 	l.before = nil
 	l.mu.Unlock()
+	dropResident(l.BoltStore)
 }
 
 // await waits for move. l.writing is held.
@@ -296,6 +297,7 @@ func (l *journaledLog) DeleteRange(from, to uint64) error {
 		if err != nil {
 			return err
 		}
+		defer dropResident(l.BoltStore)
 		return l.BoltStore.DeleteRange(from, to)
 	})
 }

@@ -60,8 +60,8 @@ type Machine struct {
 	syncAfter time.Duration
 	// bytes is the size of the database when the last transaction began.
 	bytes int64
-	// residentFrom is that size when its pages were last dropped from the resident memory.
-	residentFrom int64
+	// resident is guarded by syncing.
+	resident residentPages
 
 	// failure is the first error after which the state may not be used. bbolt itself would carry on after a failed
 	// fdatasync, with pages that the kernel has dropped.
@@ -230,10 +230,6 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 	err = guard(func() error {
 		return m.db.Update(func(tx *bolt.Tx) error {
 			c.tx, m.bytes = tx, tx.Size()
-			if m.bytes-m.residentFrom > residentGrowth {
-				m.residentFrom = m.bytes
-				c.dropResident()
-			}
 			if applied, err = c.applyAll(entries, results); err == nil && c.pending != nil {
 				return errAllPending
 			}

@@ -1,10 +1,13 @@
 package metadata
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
+
+	bolt "go.etcd.io/bbolt"
 )
 
 // residentBytes returns how much of the machine's database counts as the process's memory.
@@ -27,5 +30,30 @@ func TestVerifiedStateIsNotResident(t *testing.T) {
 	noError(t, m.Verify())
 	if after := residentBytes(t, m); after >= before {
 		t.Errorf("%d bytes are resident, and %d were before", after, before)
+	}
+}
+
+// A state that is read all over leaves the memory at a sync, whether or not it has grown.
+// Not parallel: what other tests unmap counts against the limit.
+func TestBusyStateIsNotResident(t *testing.T) {
+	const records, recordBytes = 40, 1 << 20
+	m := openMachine(t, t.TempDir())
+	key := func(i int) []byte { return fmt.Append(nil, i) }
+	noError(t, m.db.Update(func(tx *bolt.Tx) (err error) {
+		for i := range records {
+			err = errors.Join(err, writeRecord(tx, bucketManifestContents, key(i), seal(bucketManifestContents, key(i), make([]byte, recordBytes))))
+		}
+		return err
+	}))
+	noError(t, m.view(func(v view) (err error) {
+		for i := 0; i < records && err == nil; i++ {
+			_, err = v.has(bucketManifestContents, key(i))
+		}
+		return err
+	}))
+	before := residentBytes(t, m)
+	noError(t, m.Sync())
+	if after := residentBytes(t, m); before < records*recordBytes || after > residentGrowth {
+		t.Errorf("%d bytes are resident before a sync, and %d after it", before, after)
 	}
 }

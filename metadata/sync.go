@@ -65,6 +65,9 @@ func (m *Machine) moveAnchor(begun func()) error {
 		return err
 	}
 	err := guard(func() error { return m.anchor.Move(m.db, m.pauseApply) })
+	if err == nil {
+		err = viewDatabase(m.db, m.resident.limit)
+	}
 	if err != nil {
 		m.fail(err)
 	}

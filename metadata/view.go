@@ -9,8 +9,6 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	pb "google.golang.org/protobuf/proto"
-
-	"github.com/atollregistry/atoll/consensus/linux"
 )
 
 // view reads one consistent state and verifies the checksum of every value. Slices are valid until the transaction
@@ -43,13 +41,6 @@ func guard(run func() error) (err error) {
 	}()
 	return run()
 }
-
-// residentGrowth is by how much the database grows between two calls of dropResident.
-const residentGrowth = 8 << 20
-
-// dropResident takes the database's pages out of the process's resident memory until they are read again. Otherwise every page
-// that was ever touched counts, and the node seems to leak. bbolt does not move its map during a transaction.
-func (v view) dropResident() { linux.DropMapped(v.tx.DB().Info().Data, v.tx.Size()) }
 
 // value returns the bytes stored under key.
 func (v view) value(b bucket, key []byte) (value []byte, found bool, err error) {

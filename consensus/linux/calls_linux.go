@@ -2,6 +2,7 @@ package linux
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"syscall"
@@ -54,4 +55,12 @@ func FileLimit() (uint64, error) {
 // DropMapped takes pages of a shared mapping of a file out of the process's resident memory. They stay in the page cache.
 func DropMapped(address uintptr, bytes int64) {
 	_, _, _ = unix.Syscall(unix.SYS_MADVISE, address, uintptr(bytes), unix.MADV_DONTNEED) // It is only advice.
+}
+
+// Mapped returns how many bytes of files count as the process's resident memory; 0 if that is unknown.
+func Mapped() int64 {
+	text, _ := os.ReadFile("/proc/self/statm")
+	var size, resident, pages int64
+	_, _ = fmt.Sscan(string(text), &size, &resident, &pages)
+	return pages * int64(os.Getpagesize())
 }

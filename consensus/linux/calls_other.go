@@ -27,3 +27,6 @@ func FileLimit() (uint64, error) { return 0, ErrNeeded }
 
 // DropMapped does nothing here.
 func DropMapped(uintptr, int64) {}
+
+// Mapped knows nothing here.
+func Mapped() int64 { return 0 }
