@@ -113,7 +113,7 @@ func (g *gateway) catchUp(ctx context.Context, x *exchange) (context.Context, er
 	case reading && (x.operation == opManifest || x.operation == opTags || x.operation == opReferrers || x.operation == opCatalog):
 		catchUp = g.auth.Accounts.CatchUpForNames
 	}
-	if isReading(x.r.Method) {
+	if isReading(x.r.Method) || x.operation == opUploads || x.operation == opUpload {
 		ctx = metadata.WithBarrier(ctx)
 	}
 	watched, stale := metadata.WatchStale(ctx)

@@ -14,6 +14,8 @@ import (
 // the request's beginning and its end, never older than the read before, which is what linearizable means (Herlihy
 // and Wing 1990, section 2.3).
 //
+// It ends with the answer to a command of the request: that may come from a state which this node has not reached yet.
+//
 // So a barrier must not outlive its request, a request that waits for changes by others must not have one,
 // and it means nothing to another node.
 type barrier struct {
@@ -22,19 +24,34 @@ type barrier struct {
 	// begun is when the first read began to wait; nil before. All reads share one time-out: otherwise,
 	// without a quorum, a request with two reads would take twice as long.
 	begun atomic.Pointer[time.Time]
+	// ended is set once a command has been answered.
+	ended atomic.Bool
 }
 
 type barrierKey struct{}
 
-// WithBarrier returns a context in which the first linearizable read also covers all later ones. Use it for a
-// single request that only reads.
+// WithBarrier returns a context in which the first linearizable read also covers all later ones, until a command
+// is answered. Use it for a single request.
 func WithBarrier(ctx context.Context) context.Context {
 	return context.WithValue(ctx, barrierKey{}, &barrier{})
 }
 
+// barrierOf returns the barrier that is in force in ctx.
+func barrierOf(ctx context.Context) (b *barrier, has bool) {
+	b, has = ctx.Value(barrierKey{}).(*barrier)
+	return b, has && !b.ended.Load()
+}
+
+// endBarrier has all further reads in ctx ask for a read index of their own.
+func endBarrier(ctx context.Context) {
+	if b, has := barrierOf(ctx); has {
+		b.ended.Store(true)
+	}
+}
+
 // boundedWait is context.WithTimeout, counted from the first wait under the barrier if ctx has one.
 func boundedWait(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
-	b, has := ctx.Value(barrierKey{}).(*barrier)
+	b, has := barrierOf(ctx)
 	if !has {
 		return context.WithTimeout(ctx, timeout)
 	}
@@ -48,7 +65,7 @@ func boundedWait(ctx context.Context, timeout time.Duration) (context.Context, c
 // readIndex returns once the local state has everything that was acknowledged before the call, or before the
 // request whose barrier is in ctx began.
 func (s *Store) readIndex(ctx context.Context) error {
-	b, has := ctx.Value(barrierKey{}).(*barrier)
+	b, has := barrierOf(ctx)
 	if has && b.passed.Load() == s {
 		return nil
 	}

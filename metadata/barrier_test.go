@@ -54,6 +54,30 @@ func TestReadsOfOneRequestShareOneRound(t *testing.T) {
 	}
 }
 
+// The answer to a command may tell of writes that this node has not applied. Reads that follow it must find them.
+func TestBarrierEndsWithACommand(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		command func(context.Context, *Store) error
+		answer  error
+	}{
+		"carried out": {func(ctx context.Context, s *Store) error { return s.PutManifest(ctx, putOf("app", "m1", "v1")) }, nil},
+		"refused":     {func(ctx context.Context, s *Store) error { return s.CancelUpload(ctx, "app", "none", "") }, ErrUploadUnknown},
+	} {
+		s, log := troubledStore(t, StoreConfig{})
+		log.propose = func(_ context.Context, _ int, deliver func() ([]byte, error)) ([]byte, error) { return deliver() }
+		ctx := WithBarrier(t.Context())
+		noError(t, errors.Join(s.CatchUp(ctx), s.CatchUp(ctx)))
+		if err := test.command(ctx, s); !errors.Is(err, test.answer) {
+			t.Fatalf("%s: %v", name, err)
+		}
+		noError(t, errors.Join(s.CatchUp(ctx), s.CatchUp(ctx)))
+		if log.reads != 3 {
+			t.Errorf("%s: %d rounds, want one before the command and two after it", name, log.reads)
+		}
+	}
+}
+
 // A round that failed is not one: the next read asks again.
 func TestBarrierIsNotPassedByAFailure(t *testing.T) {
 	t.Parallel()

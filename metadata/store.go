@@ -202,6 +202,7 @@ func (s *Store) proposeOnce(ctx context.Context, command *proto.Command) (*proto
 		}
 		answer, _, err := s.log.Propose(ctx, data)
 		if err == nil {
+			endBarrier(ctx)
 			return knownResult(answer, unknown)
 		}
 		if errors.Is(err, consensus.ErrCommandRefused) && !unknown {

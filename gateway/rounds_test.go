@@ -1,0 +1,80 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// countedLog counts read indexes. It takes no commands.
+type countedLog struct {
+	metadata.Log
+	rounds int
+}
+
+func (l *countedLog) ReadIndex(context.Context) error {
+	l.rounds++
+	return nil
+}
+
+// askingAccounts and askingMetadata have a real store decide whether a read takes a round.
+type askingAccounts struct {
+	*memoryAccounts
+	store *metadata.Store
+}
+
+func (a askingAccounts) CatchUp(ctx context.Context) error { return a.store.CatchUp(ctx) }
+
+type askingMetadata struct {
+	Metadata
+	store *metadata.Store
+}
+
+func (m askingMetadata) NewUpload(ctx context.Context, repository, owner string, limit int) (string, error) {
+	if err := m.store.CatchUp(ctx); err != nil {
+		return "", err
+	}
+	return m.Metadata.NewUpload(ctx, repository, owner, limit)
+}
+
+func (m askingMetadata) Upload(ctx context.Context, repository, id, owner string) (*proto.Upload, error) {
+	if err := m.store.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	return m.Metadata.Upload(ctx, repository, id, owner)
+}
+
+// One read index covers both the rights and the upload.
+func TestStepsOfAnUploadTakeOneRound(t *testing.T) {
+	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer machine.Close()
+	log := &countedLog{}
+	store := metadata.NewStore(machine, log, metadata.StoreConfig{})
+	accounts := askingAccounts{newMemoryAccounts(t, testPolicy), store}
+	accounts.addUser(t, "alice", "password of alice", "team-a")
+	handler := New(Config{Logger: zerolog.Nop(), Auth: &AuthConfig{Accounts: accounts}}, askingMetadata{newMemoryMetadata(), store}, newMemoryBlobs())
+	step := func(method, target, body string, status int) (location string) {
+		request, response := httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader(body)), httptest.NewRecorder()
+		user("alice")(request)
+		log.rounds = 0
+		handler.ServeHTTP(response, request)
+		if response.Code != status || log.rounds != 1 {
+			t.Fatalf("%s: status %d after %d rounds, want %d after one", method, response.Code, log.rounds, status)
+		}
+		return response.Header().Get("Location")
+	}
+	location := step(http.MethodPost, "/v2/a/app/blobs/uploads/", "", http.StatusAccepted)
+	location = step(http.MethodPatch, location, "layer", http.StatusAccepted)
+	step(http.MethodPut, location+"&digest="+reference.DigestOf(reference.SHA256, []byte("layer")), "", http.StatusCreated)
+}
