@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 )
 
@@ -24,7 +25,9 @@ const (
 // goroutine.
 type intake struct {
 	source io.Reader
-	memory []byte
+	// memory is the beginning of borrowed.
+	memory   []byte
+	borrowed *[intakeBytes]byte
 	// from and to bound the bytes in memory that have not been taken yet.
 	from, to int
 	// ended is set when the source has no more bytes than that.
@@ -41,9 +44,12 @@ type intakeResult struct {
 	err   error
 }
 
+var intakeMemory = sync.Pool{New: func() any { return new([intakeBytes]byte) }}
+
 // newIntake returns an intake for a source. It has room for a cell at most, since that is all that a small stripe has.
 func newIntake(source io.Reader, cellBytes int) *intake {
-	return &intake{source: source, memory: make([]byte, min(intakeBytes, cellBytes)), results: make(chan intakeResult, 1)}
+	borrowed := intakeMemory.Get().(*[intakeBytes]byte)
+	return &intake{source: source, borrowed: borrowed, memory: borrowed[:min(intakeBytes, cellBytes)], results: make(chan intakeResult, 1)}
 }
 
 // exhausted reports whether the source has ended and all its bytes were taken.
@@ -123,10 +129,11 @@ func (i *intake) take(p []byte) int {
 	return n
 }
 
-// close waits for the running read, since the source may not be used after that.
+// close waits for the running read, since the source may not be used after that, and gives the memory back. Call it once.
 func (i *intake) close() {
 	if i.reading {
 		<-i.results
 		i.reading = false
 	}
+	intakeMemory.Put(i.borrowed)
 }

@@ -21,9 +21,10 @@ const maxCommandBytes = 512 << 10
 
 // encodeCommand returns the bytes to propose. Error: ErrInvalid, if the command is too large.
 func encodeCommand(command *proto.Command) ([]byte, error) {
-	encoded, err := encode(command)
+	room := make([]byte, 0, pb.Size(command)+crc32.Size)
+	encoded, err := pb.MarshalOptions{Deterministic: true}.MarshalAppend(room, command)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("encode command: %w", err)
 	}
 	if len(encoded) > maxCommandBytes {
 		return nil, fmt.Errorf("%w: it has %d bytes, and the log takes at most %d", ErrInvalid, len(encoded), maxCommandBytes)
