@@ -11,8 +11,8 @@ import (
 const (
 	// A node redirects the first requests for a blob within hotWindow to its home. Later ones are served here, and the blob is
 	// kept, so that all nodes share the load of a popular image. That copy costs as much processor time as several pulls, so
-	// a home is left the first homeBytes of pulls: from each node between hotAsks and mostAsks of them. More would make
-	// the home the bottleneck of a roll-out (docs/scale.md).
+	// a home is left the first homeBytes of pulls: from each node between one and mostAsks of them, or hotAsks if sizes are
+	// unknown. More would make the home the bottleneck of a roll-out (docs/scale.md).
 	hotAsks, mostAsks = 2, 8
 	homeBytes         = 1 << 30
 	hotWindow         = 10 * time.Minute
@@ -51,7 +51,7 @@ func (p *Popularity) Note(digest string, now time.Time) (hot bool) {
 func (p *Popularity) NoteAmong(digest string, size uint64, nodes int, now time.Time) (hot bool) {
 	redirects := hotAsks
 	if size > 0 && nodes > 0 {
-		redirects = min(max(int(homeBytes/size)/nodes, hotAsks), mostAsks)
+		redirects = min(max(int(homeBytes/size)/nodes, 1), mostAsks)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -31,7 +31,7 @@ func TestSmallClustersRedirectMore(t *testing.T) {
 	for _, test := range []struct {
 		size             uint64
 		nodes, redirects int
-	}{{1 << 20, 3, 8}, {64 << 20, 3, 5}, {64 << 20, 10, 2}, {4 << 30, 3, 2}, {64 << 20, 0, 2}, {0, 3, 2}} {
+	}{{1 << 20, 3, 8}, {64 << 20, 3, 5}, {50 << 20, 10, 2}, {64 << 20, 10, 1}, {4 << 30, 3, 1}, {64 << 20, 0, 2}, {0, 3, 2}} {
 		p, redirects := NewPopularity(), 0
 		for !p.NoteAmong("a", test.size, test.nodes, time.Time{}) {
 			redirects++
