@@ -1,4 +1,5 @@
-// Package buffer provides memory, within one budget, for data in transit between clients, disks and nodes.
+// Package buffer provides memory for data in transit between clients, disks and nodes: for stripes within one budget,
+// and for reading connections ahead.
 package buffer
 
 import (

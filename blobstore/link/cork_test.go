@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/iotest"
 
 	"github.com/atollregistry/atoll/proto"
 )
@@ -112,4 +113,25 @@ func randomBytes(size int, seed uint64) []byte {
 	content := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{byte(seed)}).Read(content)
 	return content
+}
+
+// pendingConn has bytes that have all arrived.
+type pendingConn struct {
+	net.Conn
+	pending *bytes.Reader
+}
+
+func (c pendingConn) Read(p []byte) (int, error) { return c.pending.Read(p) }
+func (c pendingConn) Close() error               { return nil }
+
+// Only a few dozen connections may read ahead at once, so those that are closed with bytes left must stop counting.
+func TestClosedLinksMakeRoomToReadAhead(t *testing.T) {
+	for i := range 100 {
+		pending := bytes.NewReader([]byte("three"))
+		conn := NewCorkedConn(pendingConn{pending: pending})
+		_, err := io.CopyN(io.Discard, iotest.OneByteReader(conn), 2)
+		if err := errors.Join(err, conn.Close()); err != nil || pending.Len() > 0 {
+			t.Fatalf("connection %d has not read %d bytes ahead (%v)", i, pending.Len(), err)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -168,5 +169,31 @@ func TestPlainConnKeepsReadFrom(t *testing.T) {
 	defer conn.Close()
 	if _, ok := conn.(io.ReaderFrom); !ok {
 		t.Error("no ReadFrom")
+	}
+}
+
+// Only a few dozen connections may read ahead at once, so those that are closed with bytes left must stop counting.
+func TestClosedConnectionsMakeRoomToReadAhead(t *testing.T) {
+	plain, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	listener := NewListener(plain, ListenerConfig{MaxConnections: 1})
+	defer listener.Close()
+	for i := range 100 {
+		client, err := net.Dial("tcp", listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, sendErr := io.WriteString(client, "three")
+		conn, err := listener.Accept()
+		if err := errors.Join(sendErr, err, client.Close()); err != nil {
+			t.Fatal(err)
+		}
+		_, err = io.CopyN(io.Discard, iotest.OneByteReader(conn), 2)
+		left, leftErr := io.ReadAll(conn.(*boundConn).TCPConn)
+		if err := errors.Join(err, leftErr, conn.Close()); err != nil || len(left) > 0 {
+			t.Fatalf("connection %d has not read %q ahead (%v)", i, left, err)
+		}
 	}
 }

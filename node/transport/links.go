@@ -35,7 +35,8 @@ func (p *Pool) dialDirect(ctx context.Context, protocol string, to Target) (net.
 		return nil, err
 	}
 	keepAlive(conn)
-	secured := tls.Client(blobstore.NewCorkedConn(conn), p.tls.Client(protocol, to.Node))
+	conn = blobstore.NewCorkedConn(conn)
+	secured := tls.Client(conn, p.tls.Client(protocol, to.Node))
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("secure connection to %s: %w", to.Address, err), conn.Close())
 	}
