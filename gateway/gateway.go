@@ -152,7 +152,7 @@ type gateway struct {
 	pushes    *push.Receiver
 }
 
-// copyBytes is the size of the buffer that each running pull holds, so it must be small.
+// copyBytes is the size of the buffer that a running pull may hold, so it must be small.
 const copyBytes = 64 << 10
 
 // New returns the registry's HTTP handler. It starts nothing. Zero fields of cfg take the defaults.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/proto"
@@ -53,15 +54,13 @@ func (g *gateway) sendExtents(ctx context.Context, x *exchange, s sending) error
 		return err
 	}
 	defer release()
-	buffer := g.buffers.Get().(*[]byte)
-	defer g.buffers.Put(buffer)
 	for len(s.spans) > 0 {
 		n, whole := s.contiguous()
 		reader, err := g.openSpan(ctx, &s, whole)
 		if err != nil {
 			return fmt.Errorf("open %s: %w", x.reference, err)
 		}
-		if err := s.copyFrom(x, reader, n, *buffer); err != nil {
+		if err := s.copyFrom(x, reader, n, &g.buffers); err != nil {
 			return err
 		}
 	}
@@ -79,17 +78,17 @@ func (g *gateway) openSpan(ctx context.Context, s *sending, span headers.Span) (
 }
 
 // copyFrom is copySpans, and closes the reader.
-func (s *sending) copyFrom(x *exchange, reader io.ReadCloser, n int, buffer []byte) error {
+func (s *sending) copyFrom(x *exchange, reader io.ReadCloser, n int, buffers *sync.Pool) error {
 	defer func() { _ = reader.Close() }() // errors of Close say nothing about what was read
-	return s.copySpans(x, reader, n, buffer)
+	return s.copySpans(x, reader, n, buffers)
 }
 
 // copySpans sends the next n spans from a reader that begins at the first, and removes them from the list.
-func (s *sending) copySpans(x *exchange, reader io.Reader, n int, buffer []byte) error {
+func (s *sending) copySpans(x *exchange, reader io.Reader, n int, buffers *sync.Pool) error {
 	position := s.spans[0].Offset
 	for _, next := range s.spans[:n] {
 		if gap := int64(next.Offset - position); gap > 0 {
-			if _, err := io.CopyBuffer(discardWriter{}, io.LimitReader(reader, gap), buffer); err != nil {
+			if _, err := copyPooled(discardWriter{}, io.LimitReader(reader, gap), buffers); err != nil {
 				return fmt.Errorf("read %s: %w", x.reference, err)
 			}
 		}
@@ -101,7 +100,7 @@ func (s *sending) copySpans(x *exchange, reader io.Reader, n int, buffer []byte)
 		if n > 1 { // a single span may use the reader's own WriteTo
 			source = io.LimitReader(reader, int64(next.Length))
 		}
-		sent, err := io.CopyBuffer(w, source, buffer)
+		sent, err := copyPooled(w, source, buffers)
 		switch {
 		case x.w.err != nil:
 			return fmt.Errorf("send %s: %w", x.reference, x.w.err)
@@ -114,6 +113,16 @@ func (s *sending) copySpans(x *exchange, reader io.Reader, n int, buffer []byte)
 	}
 	s.spans = s.spans[n:]
 	return nil
+}
+
+// copyPooled is io.Copy with a buffer from a pool, for readers that need one. Most don't, and a crowd's pulls last minutes.
+func copyPooled(w io.Writer, r io.Reader, buffers *sync.Pool) (int64, error) {
+	if direct, ok := r.(io.WriterTo); ok {
+		return direct.WriteTo(w)
+	}
+	buffer := buffers.Get().(*[]byte)
+	defer buffers.Put(buffer)
+	return io.CopyBuffer(w, r, *buffer)
 }
 
 // contentWriter writes the header before the first bytes of content, and what precedes the span. It has no ReadFrom on
