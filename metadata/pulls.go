@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,8 +20,8 @@ import (
 const (
 	// maxGathered bounds the different tags and digests that a node remembers. Pulls of others are not counted.
 	maxGathered = 100_000
-	// pullBatchBytes bounds one command, to some 2,500 tags and digests.
-	pullBatchBytes = maxCommandBytes / 2
+	// pullBatchBytes bounds one command, to some 300 tags and digests: requests wait while it is applied.
+	pullBatchBytes = 32 << 10
 	// creditedIndexes bounds the image indexes for which the pull of a part counts.
 	creditedIndexes = 16
 )
@@ -50,13 +51,15 @@ func (g *gatheredPulls) add(key pullKey, count uint32) {
 	g.counts[key] = &proto.PullCount{Repository: key.repository, Tag: key.tag, Digest: key.digest, Count: count}
 }
 
-// take returns the pulls by repository, and forgets them.
+// take returns the pulls and forgets them. They are in the order of their records, so that a command rewrites few pages.
 func (g *gatheredPulls) take() []*proto.PullCount {
 	g.mu.Lock()
 	counts := g.counts
 	g.counts = nil
 	g.mu.Unlock()
-	return slices.SortedFunc(maps.Values(counts), func(a, b *proto.PullCount) int { return strings.Compare(a.GetRepository(), b.GetRepository()) })
+	return slices.SortedFunc(maps.Values(counts), func(a, b *proto.PullCount) int {
+		return cmp.Or(strings.Compare(a.GetRepository(), b.GetRepository()), strings.Compare(a.GetTag(), b.GetTag()), strings.Compare(a.GetDigest(), b.GetDigest()))
+	})
 }
 
 // CountPull notes in memory that a manifest was pulled, by a tag or, if that is empty, by its digest.
