@@ -82,9 +82,8 @@ func brokenReads() []Mutant {
 	}
 `, New: ""}},
 		Workloads: []string{"register", "quorumless"},
-		Nemesis:   "pause-leader",
-		Catches: "not linearizable, not in every run: a leader that was paused serves the reads that wait for it until its lease is looked at, " +
-			"for some milliseconds; so clients that are faithful to it must have asked while it was paused",
+		Nemesis:   "strand-leader",
+		Catches:   "not linearizable: a leader that waits for its disk does not look at its lease, and serves reads beside its successor",
 	}, {
 		Name:   "joined-round",
 		Breaks: "a read takes the answer of a round that began before it",

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/jepsen/cluster"
+	"github.com/atollregistry/atoll/jepsen/netlab"
 )
 
 // disks are faults of disks that lose no durable data.
@@ -16,6 +17,10 @@ func disks() []Nemesis {
 			delay := f.between(100*time.Millisecond, time.Second)
 			return f.traceOne(ctx, "slow-disk", "fsync,fdatasync", fmt.Sprintf("delay_enter=%d", delay.Microseconds()))
 		}},
+		{
+			Name: "strand-leader", Does: "the leader's fsyncs take 6 s longer, and it reaches nobody", Group: Disks,
+			Needs: []Need{NeedTrace, NeedNetwork}, Exits: true, Unmixed: true, Strike: onLeader(strand),
+		},
 		{Name: "eio-read", Does: "every third pread of one node fails with EIO", Group: Disks, Needs: []Need{NeedTrace}, Exits: true, Strike: func(ctx context.Context, f *Field) error {
 			return f.traceOne(ctx, "eio-read", "pread64,preadv", "error=EIO:when=2+3")
 		}},
@@ -44,6 +49,18 @@ func (f *Field) traceOne(ctx context.Context, kind, calls, how string) error {
 	t := f.begin(kind, n)
 	defer t.end()
 	return f.trace(ctx, t, n, calls, how)
+}
+
+// strand makes two leaders at once, for seconds. A leader that is cut off steps down before the others elect, but not while it
+// waits for its log.
+func strand(ctx context.Context, f *Field, leader *cluster.Node) error {
+	t := f.begin("strand-leader", leader)
+	defer t.end()
+	defer t.sawPackets(f.Network.Counters())
+	defer f.Network.Heal()
+	return f.traceWith(ctx, t, leader, "fsync,fdatasync", "delay_enter=6000000", func() error {
+		return f.both([]*cluster.Node{leader}, f.others(leader), netlab.Link{Cut: true})
+	})
 }
 
 func power(ctx context.Context, f *Field, kind string, nodes ...*cluster.Node) error {

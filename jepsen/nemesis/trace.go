@@ -122,6 +122,11 @@ func (t *tracer) forget() error {
 
 // trace makes system calls of a node fail, or take longer, for a while, and reports their number.
 func (f *Field) trace(ctx context.Context, t *fault, n *cluster.Node, calls, how string) error {
+	return f.traceWith(ctx, t, n, calls, how, func() error { return nil })
+}
+
+// traceWith is trace, and calls attached once the fault has begun.
+func (f *Field) traceWith(ctx context.Context, t *fault, n *cluster.Node, calls, how string, attached func() error) error {
 	before := ends(n)
 	var traced int
 	var s *tracer
@@ -134,6 +139,9 @@ func (f *Field) trace(ctx context.Context, t *fault, n *cluster.Node, calls, how
 	})
 	if s == nil {
 		return err
+	}
+	if err == nil {
+		err = attached()
 	}
 	early := false
 	if err == nil {
