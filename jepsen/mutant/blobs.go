@@ -89,8 +89,8 @@ func brokenExtents() []Mutant {
 			Old: `if slices.Contains(e.GetHolders(), "") || len(e.GetDamagedShards()) > 0 {`,
 			New: `if len(e.GetDamagedShards()) > 0 {`}},
 		Workloads: []string{"images", "uploads"},
-		Nemesis:   "kill",
-		Catches:   "redundancy not restored: blobs pushed while a node died stay a shard short, and can't be read in the end without two nodes",
+		Nemesis:   "late-holder",
+		Catches:   "redundancy not restored: blobs pushed while a holder was late stay a shard short, and can't be read in the end without two nodes",
 	}}
 }
 

@@ -25,7 +25,7 @@ func TestMutantsAreWholeAndDiffer(t *testing.T) {
 	workloads := []string{"register", "images", "uploads", "collect", "listing", "multitag", "quorumless", "retention", "feed"}
 	nemeses := []string{
 		"none", "kill", "kill-leader", "kill-all", "pause", "pause-leader", "halves", "isolate-leader", "one-way", "bridge", "flap",
-		"latency", "loss", "reorder", "bandwidth", "slow-disk", "strand-leader", "full-disk", "eio-read", "eio-sync", "power-one", "power-some", "power-all",
+		"latency", "loss", "reorder", "bandwidth", "slow-disk", "late-holder", "strand-leader", "full-disk", "eio-read", "eio-sync", "power-one", "power-some", "power-all",
 		"rot-shards", "rot-log", "rot-state", "rot-snapshot", "wipe", "clock", "membership", "drain", "replace", "rolling", "mixed-versions",
 	}
 	seen := make(map[string]bool)

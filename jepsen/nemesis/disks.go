@@ -18,6 +18,12 @@ func disks() []Nemesis {
 			return f.traceOne(ctx, "slow-disk", "fsync,fdatasync", fmt.Sprintf("delay_enter=%d", delay.Microseconds()))
 		}},
 		{
+			Name: "late-holder", Does: "each fsync of one node takes 2 s longer, so that pushes go on without its shards", Group: Disks,
+			Needs: []Need{NeedTrace}, Exits: true, Unmixed: true, Strike: func(ctx context.Context, f *Field) error {
+				return f.traceOne(ctx, "late-holder", "fsync,fdatasync", "delay_enter=2000000")
+			},
+		},
+		{
 			Name: "strand-leader", Does: "the leader's fsyncs take 6 s longer, and it reaches nobody", Group: Disks,
 			Needs: []Need{NeedTrace, NeedNetwork}, Exits: true, Unmixed: true, Strike: onLeader(strand),
 		},

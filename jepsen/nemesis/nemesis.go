@@ -85,7 +85,7 @@ type Nemesis struct {
 	// Destroys is true if a node's data is lost or damaged. All blobs must have all their shards before such a fault, and
 	// before the next one.
 	Destroys bool
-	// Unmixed excludes it from mixes, since its effect outlasts the fault, or it is of two groups.
+	// Unmixed excludes it from mixes, since its effect outlasts the fault, or it is an extreme of others that are in them.
 	Unmixed bool
 	// Strike injects the fault, records its visible effect, and heals it before it returns, even after the end of ctx. It fails
 	// if it can't inject or heal the fault.
