@@ -38,11 +38,13 @@ type registryClient struct {
 	repeated *atomic.Int64
 	// anyBreak also does those steps again that broke off later, as clients do when a node has died.
 	anyBreak func() bool
+	// backOff stands for the pause before a step is done again.
+	backOff func()
 }
 
 func newRegistryClient(host, name, secret string) *registryClient {
 	return &registryClient{
-		host: host, name: name, secret: secret, repeated: &atomic.Int64{}, anyBreak: func() bool { return false },
+		host: host, name: name, secret: secret, repeated: &atomic.Int64{}, anyBreak: func() bool { return false }, backOff: func() {},
 		http: http.Client{Timeout: clientPatience, Transport: &http.Transport{DisableCompression: true}},
 	}
 }
@@ -140,6 +142,7 @@ func (c *registryClient) step(do func() error) error {
 	err := do()
 	if errors.Is(err, errNoAnswer) || err != nil && statusOf(err) == 0 && c.anyBreak() {
 		c.repeated.Add(1)
+		c.backOff()
 		if again := do(); again != nil {
 			return fmt.Errorf("%w; and before: %w", again, err)
 		}

@@ -30,6 +30,9 @@ type clientLoad struct {
 	dying            atomic.Bool
 	repeated, served atomic.Int64
 
+	// killing is held until a killed process is gone. It resets its connections one by one, and may take new ones meanwhile.
+	killing sync.RWMutex
+
 	mu      sync.Mutex // guards longest
 	longest wait
 
@@ -60,6 +63,10 @@ func (c *releasedCluster) startLoad(content *releasedContent) *clientLoad {
 func (l *clientLoad) client() *registryClient {
 	client := newRegistryClient(l.registry, "ci", l.content.secret)
 	client.repeated, client.anyBreak = &l.repeated, l.dying.Load
+	client.backOff = func() {
+		l.killing.RLock()
+		defer l.killing.RUnlock()
+	}
 	return client
 }
 

@@ -57,7 +57,11 @@ func (c *releasedCluster) killLeader(load *clientLoad) wait {
 	leader := c.leader()
 	load.lap()
 	load.dying.Store(true)
-	c.kill(leader)
+	func() {
+		load.killing.Lock()
+		defer load.killing.Unlock()
+		c.kill(leader)
+	}()
 	load.waitServed(4 * loadClients)
 	c.start(leader, leader.program)
 	c.waitReady(leader)
