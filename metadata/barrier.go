@@ -14,10 +14,9 @@ import (
 // the request's beginning and its end, never older than the read before, which is what linearizable means (Herlihy
 // and Wing 1990, section 2.3).
 //
-// It ends with the answer to a command of the request: that may come from a state which this node has not reached yet.
-//
 // So a barrier must not outlive its request, a request that waits for changes by others must not have one,
-// and it means nothing to another node.
+// and it means nothing to another node. It ends with the answer to a command of the request: that may come from a
+// state which this node has not reached yet.
 type barrier struct {
 	// passed is the store that has had a read index; nil before.
 	passed atomic.Pointer[Store]

@@ -51,7 +51,7 @@ func (g *gatheredPulls) add(key pullKey, count uint32) {
 	g.counts[key] = &proto.PullCount{Repository: key.repository, Tag: key.tag, Digest: key.digest, Count: count}
 }
 
-// take returns the pulls and forgets them. They are in the order of their records, so that a command rewrites few pages.
+// take returns the pulls and forgets them. They are in the order of their tags' records, so that a command rewrites fewer pages.
 func (g *gatheredPulls) take() []*proto.PullCount {
 	g.mu.Lock()
 	counts := g.counts
