@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
 )
@@ -38,10 +39,7 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		header.Set("Server", g.cfg.Server)
 	}
 	g.ownHeaders(header)
-	if r.ProtoMajor == 1 && len(r.TransferEncoding) > 0 {
-		// A request with both chunked encoding and Content-Length has two possible ends, which a proxy can be tricked
-		// with. The connection must be closed after it (RFC 9112 section 6.1). net/http drops the length without a
-		// trace, so close after every chunked request.
+	if connection.MustClose(r) {
 		header.Set("Connection", "close")
 	}
 

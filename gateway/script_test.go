@@ -143,6 +143,7 @@ func startServer(t *testing.T, handler http.Handler) *httptest.Server {
 	t.Helper()
 	server := httptest.NewUnstartedServer(nil)
 	server.Config = connection.NewServer(handler, nil, zerolog.Nop())
+	server.Listener = connection.NewListener(server.Listener, connection.ListenerConfig{MaxConnections: 1 << 16, PlainHTTP: true})
 	server.Start()
 	t.Cleanup(server.Close)
 	return server

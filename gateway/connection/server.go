@@ -27,12 +27,12 @@ const (
 // how long a client may be silent, and a large layer takes as long as it takes.
 func NewServer(handler http.Handler, config *tls.Config, logger zerolog.Logger) *http.Server {
 	return &http.Server{
-		Handler:           handler,
+		Handler:           followFraming(handler),
 		TLSConfig:         config,
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    MaxHeaderBytes,
-		ConnContext:       withProxyHeader,
+		ConnContext:       withConnection,
 		// The handler answers "OPTIONS *" too.
 		DisableGeneralOptionsHandler: true,
 
@@ -40,8 +40,11 @@ func NewServer(handler http.Handler, config *tls.Config, logger zerolog.Logger) 
 	}
 }
 
-// withProxyHeader adds the connection's PROXY header to the context of its requests.
-func withProxyHeader(ctx context.Context, conn net.Conn) context.Context {
+// withConnection adds the connection's framing and PROXY header to the context of its requests.
+func withConnection(ctx context.Context, conn net.Conn) context.Context {
+	if plain, ok := conn.(*boundConn); ok && plain.framing != nil {
+		ctx = plain.framing.within(ctx)
+	}
 	if secured, ok := conn.(*tls.Conn); ok {
 		conn = secured.NetConn()
 	}
