@@ -2,10 +2,13 @@ package consensus
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/proto"
 )
 
 // taciturn leaders tell their followers only with the next entries what is committed, or after longer than a test takes.
@@ -29,6 +32,31 @@ func TestReadsBringCommitIndex(t *testing.T) {
 				t.Errorf("%s counts %d, want %d", node.id, count, 5*(i+1))
 			}
 		}
+	}
+}
+
+// Followers apply a large group without a read, and without more entries.
+func TestLeaderTellsOfLargeGroups(t *testing.T) {
+	c := form(t, 3, taciturn)
+	leader := c.leader()
+	c.propose(leader, "add x")
+	var last raft.Log
+	if err := leader.storage.cache.GetLog(leader.raft.LastIndex(), &last); err != nil {
+		t.Fatal(err)
+	}
+	for _, node := range c.followers() {
+		for _, wrong := range []*proto.ConfirmTermRequest{{Term: last.Term, LeaderId: node.id}, {Term: last.Term - 1, LeaderId: leader.id}} {
+			wrong.CommittedIndex = last.Index
+			node.hearCommitted(wrong)
+			eventually(t, "the notice is forgotten", func() bool { return node.commitNotices.index() == 0 })
+		}
+		if node.raft.CommitIndex() >= last.Index {
+			t.Fatalf("%s knows what is committed before its leader has told it", node.id)
+		}
+	}
+	leader.tellCommitted(slices.Repeat([]*raft.Log{&last}, groupEnough))
+	for _, node := range c.followers() {
+		eventually(t, "the entry is applied", func() bool { return node.machine.count("x") == 1 })
 	}
 }
 

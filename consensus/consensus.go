@@ -110,6 +110,8 @@ type Replica struct {
 	// groupCommit hands them to Raft.
 	groupCommit   *groupCommit
 	commitNotices *commitNotices
+	// telling has the ids of the voters that tellCommitted is waiting for.
+	telling sync.Map
 	// membership is a lock for changes of the configuration.
 	membership chan struct{}
 	handover   handover
@@ -166,7 +168,7 @@ func (r *Replica) start(sm StateMachine) error {
 		stall: stallTimeouts * r.cfg.NetworkTimeout, onStall: r.streams.breakIncoming, awaited: r.awaitLagging,
 	}
 	snapshots.installing.Store(true) // until the first entry is applied
-	machine := &fsm{sm: sm, applied: r.applied, snapshots: snapshots, logs: s.cache, life: r.life}
+	machine := &fsm{sm: sm, applied: r.applied, snapshots: snapshots, logs: s.cache, life: r.life, committed: r.tellCommitted}
 	transport := newTransport(&r.cfg, r.streams, s.disk)
 	r.inbox = transport.inbox
 	r.commitNotices = newCommitNotices(s.logs, r.inbox, r.life.over)

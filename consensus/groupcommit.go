@@ -15,7 +15,7 @@ const (
 	// nothing: each would wait for the others.
 	groupEnough = 4
 	// groupLinger is how long a group waits at most for the writers that have just been answered.
-	groupLinger = 5 * time.Millisecond
+	groupLinger = 10 * time.Millisecond
 )
 
 // groupCommit appends entries in groups: those that arrive while a group is in progress form the next one, of up to
@@ -24,7 +24,7 @@ const (
 // ones, in different stages at a time.
 //
 // A push is one command after the other, so writers that are answered come back at once. If the next group left without them,
-// writers would split into two halves that take turns, at twice the syncs. So it waits for them, but at most twice as long as
+// writers would split into two halves that take turns, at twice the syncs. So it waits for them, but at most four times as long as
 // the last group took.
 type groupCommit struct {
 	// append hands an entry to Raft. It blocks while Raft's queue is full.
@@ -100,7 +100,7 @@ func (g *groupCommit) run(group *entryGroup) {
 	for _, future := range futures {
 		_ = future.Error() // waits; answered asks for the error again
 	}
-	g.release(group, min(2*time.Since(began), g.linger)) // before a writer is back, and would count twice
+	g.release(group, min(4*time.Since(began), g.linger)) // before a writer is back, and would count twice
 	for i, future := range futures {
 		group.entries[i].answered(future)
 	}

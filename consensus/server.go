@@ -55,10 +55,11 @@ func (s *service) ReadIndex(ctx context.Context, request *proto.ReadIndexRequest
 }
 
 // ConfirmTerm returns this node's term. Raft makes a new term durable before it acts on it.
-func (s *service) ConfirmTerm(context.Context, *proto.ConfirmTermRequest) (*proto.ConfirmTermResponse, error) {
+func (s *service) ConfirmTerm(_ context.Context, request *proto.ConfirmTermRequest) (*proto.ConfirmTermResponse, error) {
 	if s.replica.isOver() {
 		return nil, toStatus(ErrClosed)
 	}
+	s.replica.hearCommitted(request)
 	return &proto.ConfirmTermResponse{Term: s.replica.raft.CurrentTerm(), NodeId: s.replica.cfg.NodeID}, nil
 }
 

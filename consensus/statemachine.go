@@ -15,6 +15,8 @@ type fsm struct {
 	// logs is the log with its cache on top: what is deleted must leave the cache, too.
 	logs raft.LogStore
 	life *life
+	// committed is called with each batch before it is applied.
+	committed func([]*raft.Log)
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -30,6 +32,7 @@ type outcome struct {
 // ApplyBatch applies committed commands and configurations. Raft does not pass on its own no-ops, so the state's log index
 // may be behind Raft's.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
+	f.committed(logs)
 	index, term := f.sm.Applied()
 	entries := make([]Entry, len(logs))
 	for i, log := range logs {

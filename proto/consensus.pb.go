@@ -228,9 +228,12 @@ func (x *ReadIndexResponse) GetTerm() uint64 {
 type ConfirmTermRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The term in which the asking node believes it is the leader.
-	Term          uint64 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Term uint64 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	// If not 0, an entry of that term which is committed, and the id of the leader that says so.
+	CommittedIndex uint64 `protobuf:"varint,2,opt,name=committed_index,json=committedIndex,proto3" json:"committed_index,omitempty"`
+	LeaderId       string `protobuf:"bytes,3,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ConfirmTermRequest) Reset() {
@@ -268,6 +271,20 @@ func (x *ConfirmTermRequest) GetTerm() uint64 {
 		return x.Term
 	}
 	return 0
+}
+
+func (x *ConfirmTermRequest) GetCommittedIndex() uint64 {
+	if x != nil {
+		return x.CommittedIndex
+	}
+	return 0
+}
+
+func (x *ConfirmTermRequest) GetLeaderId() string {
+	if x != nil {
+		return x.LeaderId
+	}
+	return ""
 }
 
 type ConfirmTermResponse struct {
@@ -468,9 +485,11 @@ const file_consensus_proto_rawDesc = "" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\"=\n" +
 	"\x11ReadIndexResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\"(\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\"n\n" +
 	"\x12ConfirmTermRequest\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\"B\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\x12'\n" +
+	"\x0fcommitted_index\x18\x02 \x01(\x04R\x0ecommittedIndex\x12\x1b\n" +
+	"\tleader_id\x18\x03 \x01(\tR\bleaderId\"B\n" +
 	"\x13ConfirmTermResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\"\x12\n" +

@@ -35,7 +35,7 @@ type ConsensusClient interface {
 	Propose(ctx context.Context, in *ProposeRequest, opts ...grpc.CallOption) (*ProposeResponse, error)
 	// ReadIndex asks the leader up to which log index a state must be applied for linearizable reads.
 	ReadIndex(ctx context.Context, in *ReadIndexRequest, opts ...grpc.CallOption) (*ReadIndexResponse, error)
-	// ConfirmTerm asks a voter which term it is in.
+	// ConfirmTerm asks a voter which term it is in, and may tell it what is committed.
 	ConfirmTerm(ctx context.Context, in *ConfirmTermRequest, opts ...grpc.CallOption) (*ConfirmTermResponse, error)
 	// RaftStats asks a node for the positions of its log and state machine.
 	RaftStats(ctx context.Context, in *RaftStatsRequest, opts ...grpc.CallOption) (*RaftStatsResponse, error)
@@ -97,7 +97,7 @@ type ConsensusServer interface {
 	Propose(context.Context, *ProposeRequest) (*ProposeResponse, error)
 	// ReadIndex asks the leader up to which log index a state must be applied for linearizable reads.
 	ReadIndex(context.Context, *ReadIndexRequest) (*ReadIndexResponse, error)
-	// ConfirmTerm asks a voter which term it is in.
+	// ConfirmTerm asks a voter which term it is in, and may tell it what is committed.
 	ConfirmTerm(context.Context, *ConfirmTermRequest) (*ConfirmTermResponse, error)
 	// RaftStats asks a node for the positions of its log and state machine.
 	RaftStats(context.Context, *RaftStatsRequest) (*RaftStatsResponse, error)
