@@ -30,6 +30,12 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 	return stats
 }
 
+// room returns the heartbeat's FreeBytes and Closing.
+func (p *parts) room() (freeBytes uint64, closing bool) {
+	freeBytes, _ = p.blobs.Space()
+	return freeBytes, p.ready.closing.Load()
+}
+
 // hear adopts another node's decision to hold an upgrade.
 func (p *parts) hear(answer *atoll.HeartbeatResponse) {
 	if err := p.upgrades.Hold.Hear(answer.UpgradeHold); err != nil {

@@ -400,7 +400,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	p.fullness = &fullness{taken: p.places.Taken, elsewhere: func() bool { return p.peers.HavePlaces() }}
 	p.ready = &readiness{readIndex: p.replica.ReadIndex, crowded: p.fullness.isCrowded}
 	p.peers = peers.New(p.self.Id, p.pool, p.members, p.component("peers"))
-	p.peers.OwnHeartbeat, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.lineage, p.hear
+	p.peers.OwnHeartbeat, p.peers.OwnRoom, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.room, p.lineage, p.hear
 	hold, err := upgrade.OpenHold(p.folder.Path)
 	if err != nil {
 		return err

@@ -48,6 +48,8 @@ type Watcher struct {
 	Members func() []*atoll.Node
 	// OwnHeartbeat returns this node's own heartbeat.
 	OwnHeartbeat func() *atoll.HeartbeatResponse
+	// OwnRoom returns what Nodes needs of that, which is asked for each blob.
+	OwnRoom func() (freeBytes uint64, closing bool)
 	// Lineage returns that of this node's cluster.
 	Lineage func() lineage.Lineage
 	// OnAnswer is called with each answer.
@@ -271,7 +273,7 @@ func (p *Watcher) Self() string { return p.id }
 // Nodes implements blobstore.Cluster: all members with their latest state.
 func (p *Watcher) Nodes() []blobstore.NodeInfo {
 	members := p.Members()
-	own := p.OwnHeartbeat()
+	free, closing := p.OwnRoom()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
@@ -285,7 +287,7 @@ func (p *Watcher) Nodes() []blobstore.NodeInfo {
 			CapacityBytes: member.CapacityBytes,
 		}
 		if member.Id == p.id {
-			info.Healthy, info.FreeBytes = !own.Closing, own.FreeBytes
+			info.Healthy, info.FreeBytes = !closing, free
 		} else if known := p.known[member.Id]; known != nil && known.stats != nil {
 			info.Healthy, info.FreeBytes = known.isHealthy(now), known.stats.FreeBytes
 		}
