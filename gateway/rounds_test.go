@@ -78,3 +78,51 @@ func TestStepsOfAnUploadTakeOneRound(t *testing.T) {
 	location = step(http.MethodPatch, location, "layer", http.StatusAccepted)
 	step(http.MethodPut, location+"&digest="+reference.DigestOf(reference.SHA256, []byte("layer")), "", http.StatusCreated)
 }
+
+// laggingMetadata shows an old record of an upload, once.
+type laggingMetadata struct {
+	Metadata
+	old *proto.Upload
+}
+
+func (m *laggingMetadata) Upload(ctx context.Context, repository, id, owner string) (*proto.Upload, error) {
+	if old := m.old; old != nil {
+		m.old = nil
+		return old, nil
+	}
+	return m.Metadata.Upload(ctx, repository, id, owner)
+}
+
+// A node that is one chunk behind answers the last step of an upload as the others do.
+func TestWrongGuessChangesNoAnswer(t *testing.T) {
+	for name, test := range map[string]struct {
+		chunks  [2]string
+		content string
+		status  int
+	}{
+		"the digest of both chunks":     {[2]string{"one", "two"}, "onetwo", http.StatusCreated},
+		"the digest of the first chunk": {[2]string{"one", "two"}, "one", http.StatusBadRequest},
+		"a chunk that was sent again":   {[2]string{"one", "one"}, "one", http.StatusCreated},
+	} {
+		records := &laggingMetadata{Metadata: newMemoryMetadata()}
+		handler := New(Config{}, records, newMemoryBlobs())
+		step := func(method, target, body string, status int) http.Header {
+			response := httptest.NewRecorder()
+			handler.ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader(body)))
+			if response.Code != status {
+				t.Fatalf("%s: %s: status %d, want %d: %s", name, method, response.Code, status, response.Body)
+			}
+			return response.Header()
+		}
+		begun := step(http.MethodPost, "/v2/app/blobs/uploads/", "", http.StatusAccepted)
+		location := begun.Get("Location")
+		step(http.MethodPatch, location, test.chunks[0], http.StatusAccepted)
+		old, err := records.Upload(t.Context(), "app", begun.Get("Docker-Upload-UUID"), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		location = step(http.MethodPatch, location, test.chunks[1], http.StatusAccepted).Get("Location")
+		records.old = old
+		step(http.MethodPut, location+"&digest="+reference.DigestOf(reference.SHA256, []byte(test.content)), "", test.status)
+	}
+}

@@ -239,10 +239,24 @@ func (g *gateway) finishUpload(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
+	// This node's state will do if it shows all the bytes, since the command checks that no more have come.
+	if g.auth == nil && x.body.ended() && x.r.Header.Get("Content-Range") == "" {
+		ctx = metadata.WithBarrier(ctx)
+		if upload, err := g.findUpload(metadata.WithGuess(ctx), x); err == nil && push.HasAll(upload, digest) {
+			if err := g.finishFound(ctx, x, upload, digest); !errors.Is(err, metadata.ErrUploadSize) {
+				return err
+			}
+		}
+	}
 	upload, err := g.findUpload(ctx, x)
 	if err != nil {
 		return err
 	}
+	return g.explainSize(x, g.finishFound(ctx, x, upload, digest))
+}
+
+// finishFound is finishUpload with the upload's record.
+func (g *gateway) finishFound(ctx context.Context, x *exchange, upload *proto.Upload, digest string) error {
 	if finished := upload.GetFinishedDigest(); finished != "" {
 		return g.finishAgain(ctx, x, finished == digest)
 	}
@@ -263,7 +277,7 @@ func (g *gateway) finishUpload(ctx context.Context, x *exchange) error {
 			// Nobody can continue an upload that has wrong bytes or lost some.
 			g.pushes.Abandon(ctx, x.repository, x.reference, p.Owner)
 		}
-		return g.explainSize(x, err)
+		return err
 	}
 	return x.replyCreated(blobPath(x.repository, digest), digest)
 }

@@ -68,9 +68,13 @@ func (s *Store) readIndex(ctx context.Context) error {
 	if has && b.passed.Load() == s {
 		return nil
 	}
+	if s.mayGuess(ctx) {
+		return nil
+	}
 	if err := s.log.ReadIndex(ctx); err != nil {
 		return err
 	}
+	s.noteQuorum()
 	if has {
 		b.passed.Store(s)
 	}

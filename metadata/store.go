@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -73,6 +74,8 @@ type Store struct {
 	log     Log
 	cfg     StoreConfig
 	pulls   gatheredPulls
+	// quorumSeen is when a read index or the answer to a command last came; nil before.
+	quorumSeen atomic.Pointer[time.Time]
 }
 
 // NewStore returns a Store for m, whose commands log replicates. It starts nothing.
@@ -203,6 +206,7 @@ func (s *Store) proposeOnce(ctx context.Context, command *proto.Command) (*proto
 		answer, _, err := s.log.Propose(ctx, data)
 		if err == nil {
 			endBarrier(ctx)
+			s.noteQuorum()
 			return knownResult(answer, unknown)
 		}
 		if errors.Is(err, consensus.ErrCommandRefused) && !unknown {

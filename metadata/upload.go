@@ -222,6 +222,9 @@ func (c *change) forgetUploadTime(id string, record *proto.UploadRecord) error {
 // empty if nobody logs in. An owner with ownerLimit uploads on record gets no more, unless one has been idle for
 // UploadRest and gives way; 0 means no limit. Errors: ErrTooManyUploads, ErrUnavailable.
 func (s *Store) NewUpload(ctx context.Context, repository, owner string, ownerLimit int) (id string, err error) {
+	if owner == "" {
+		ctx = WithGuess(ctx) // There is nothing to count, and the upload's first command checks its age.
+	}
 	now := s.cfg.Now()
 	err = s.read(ctx, func(v view) error {
 		clock, err := v.clock()

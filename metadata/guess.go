@@ -1,0 +1,30 @@
+package metadata
+
+import (
+	"context"
+	"time"
+)
+
+// guessWithin is for how long after a majority has answered a node guesses. So only busy nodes do, and one that has lost its quorum
+// says so at the first step of a push.
+const guessWithin = 10 * time.Millisecond
+
+type guessKey struct{}
+
+// WithGuess returns a context in which reads may return this node's state without a read index. They are not linearizable:
+// what they return is only good for making a command that checks it.
+func WithGuess(ctx context.Context) context.Context {
+	return context.WithValue(ctx, guessKey{}, true)
+}
+
+// mayGuess reports whether a read needs no read index.
+func (s *Store) mayGuess(ctx context.Context) bool {
+	seen := s.quorumSeen.Load()
+	return ctx.Value(guessKey{}) != nil && seen != nil && time.Since(*seen) < guessWithin
+}
+
+// noteQuorum records that a majority has answered.
+func (s *Store) noteQuorum() {
+	now := time.Now()
+	s.quorumSeen.Store(&now)
+}
