@@ -60,7 +60,7 @@ type Machine struct {
 	syncAfter time.Duration
 	// bytes is the size of the database when the last transaction began.
 	bytes int64
-	// resident is guarded by syncing.
+
 	resident residentPages
 
 	// failure is the first error after which the state may not be used. bbolt itself would carry on after a failed
@@ -229,10 +229,11 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 	c.pending = m.pending.Load().next()
 	err = guard(func() error {
 		return m.db.Update(func(tx *bolt.Tx) error {
-			c.tx, m.bytes = tx, tx.Size()
+			c.tx, c.finders, m.bytes = tx, map[bucket]*bolt.Cursor{}, tx.Size()
 			if applied, err = c.applyAll(entries, results); err == nil && c.pending != nil {
 				return errAllPending
 			}
+			m.resident.limit(c.view)
 			return err
 		})
 	})
@@ -323,7 +324,12 @@ func (m *Machine) StateHash() (logIndex uint64, hash []byte) {
 
 // view reads the current state. If it is damaged, the node has to stop.
 func (m *Machine) view(read func(view) error) error {
-	return m.runRead(func() error { return viewPending(m.db, m.pending.Load(), read) })
+	return m.runRead(func() error {
+		return viewPending(m.db, m.pending.Load(), func(v view) error {
+			m.resident.read(v)
+			return read(v)
+		})
+	})
 }
 
 // viewWithFreeList is view of a state with its free list, for a copy that another process is going to open.

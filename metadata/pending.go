@@ -12,8 +12,8 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// maxPendingWork is after how much work pending records go into the database: about a hundred commands, or 2 MiB.
-const maxPendingWork = 2048
+// maxPendingWork is after how much work pending records go into the database: some four hundred commands, or 8 MiB.
+const maxPendingWork = 8192
 
 // pending are records that are applied, but not in the database yet. Views show them in place of the database's.
 //
@@ -67,7 +67,7 @@ func (p *pending) next() *pending {
 func (p *pending) over(tx *bolt.Tx) view {
 	if p != nil {
 		if by := p.writtenBy.Load(); by == 0 || by > int64(tx.ID()) {
-			return view{tx, p}
+			return view{tx: tx, pending: p}
 		}
 	}
 	return view{tx: tx}

@@ -1,16 +1,14 @@
 package metadata
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
-
-	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/proto"
 )
@@ -30,36 +28,53 @@ type pullKey struct{ repository, tag, digest string }
 
 // gatheredPulls is safe for concurrent use.
 type gatheredPulls struct {
-	mu     sync.Mutex
-	counts map[pullKey]*proto.PullCount
+	mu sync.Mutex
+	// counts are by the parts of a pullKey, joined by zeros: that takes half the memory of messages.
+	counts map[string]*uint32
 }
 
 func (g *gatheredPulls) add(key pullKey, count uint32) {
+	joined := make([]byte, 0, 256)
+	for _, part := range [...]string{key.repository, key.tag, key.digest} {
+		joined = append(append(joined, part...), 0)
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if known := g.counts[key]; known != nil {
-		known.Count += count
+	if known := g.counts[string(joined)]; known != nil {
+		*known += count
 		return
 	}
 	if len(g.counts) == maxGathered || !isName(key.repository) || !isName(key.digest) || key.tag != "" && !isName(key.tag) {
 		return
 	}
 	if g.counts == nil {
-		g.counts = map[pullKey]*proto.PullCount{}
+		g.counts = map[string]*uint32{}
 	}
-	key = pullKey{strings.Clone(key.repository), strings.Clone(key.tag), strings.Clone(key.digest)} // They are parts of a request.
-	g.counts[key] = &proto.PullCount{Repository: key.repository, Tag: key.tag, Digest: key.digest, Count: count}
+	g.counts[string(joined)] = new(count)
 }
 
-// take returns the pulls and forgets them. They are in the order of their tags' records, so that a command rewrites fewer pages.
-func (g *gatheredPulls) take() []*proto.PullCount {
+// take returns the pulls in batches of about pullBatchBytes, and forgets them. They are in the order of their tags' records, so that a command
+// rewrites fewer pages.
+func (g *gatheredPulls) take() iter.Seq[[]*proto.PullCount] {
 	g.mu.Lock()
 	counts := g.counts
 	g.counts = nil
 	g.mu.Unlock()
-	return slices.SortedFunc(maps.Values(counts), func(a, b *proto.PullCount) int {
-		return cmp.Or(strings.Compare(a.GetRepository(), b.GetRepository()), strings.Compare(a.GetTag(), b.GetTag()), strings.Compare(a.GetDigest(), b.GetDigest()))
-	})
+	return func(yield func([]*proto.PullCount) bool) {
+		var batch []*proto.PullCount
+		size := 0
+		for i, joined := range slices.Sorted(maps.Keys(counts)) {
+			parts := strings.Split(joined, "\x00")
+			batch = append(batch, &proto.PullCount{Repository: parts[0], Tag: parts[1], Digest: parts[2], Count: *counts[joined]})
+			if size += len(joined); size < pullBatchBytes && i < len(counts)-1 {
+				continue
+			}
+			if !yield(batch) {
+				return
+			}
+			batch, size = nil, 0
+		}
+	}
 }
 
 // CountPull notes in memory that a manifest was pulled, by a tag or, if that is empty, by its digest.
@@ -85,25 +100,33 @@ func (s *Store) gather(account string, key pullKey, count uint32) {
 
 // FlushPulls puts what this node has gathered on record. What fails is kept for the next call. Errors: ErrUnavailable,
 // ErrOutcomeUnknown.
-func (s *Store) FlushPulls(ctx context.Context) error {
-	for pulls := s.pulls.take(); len(pulls) > 0; {
-		n := 0
-		for size := 0; n < len(pulls) && size < pullBatchBytes; n++ {
-			size += pb.Size(pulls[n])
+func (s *Store) FlushPulls(ctx context.Context) (err error) {
+	for pulls := range s.pulls.take() {
+		if err == nil {
+			pulls, err = s.recordPulls(ctx, pulls)
 		}
-		result, err := s.propose(ctx, &proto.Command{Body: &proto.Command_CountPulls{CountPulls: &proto.CountPulls{Pulls: pulls[:n]}}})
-		if err != nil {
-			for i, pull := range pulls {
-				if i < n && errors.Is(err, ErrOutcomeUnknown) {
-					pull.Count = 0 // Retention needs the time, and nothing may count twice.
-				}
-				s.pulls.add(pullKey{pull.GetRepository(), pull.GetTag(), pull.GetDigest()}, pull.GetCount())
+		for _, pull := range pulls {
+			s.pulls.add(pullKey{pull.GetRepository(), pull.GetTag(), pull.GetDigest()}, pull.GetCount())
+		}
+	}
+	return err
+}
+
+// recordPulls puts a batch on record, and returns what is left of it after an error.
+func (s *Store) recordPulls(ctx context.Context, pulls []*proto.PullCount) (left []*proto.PullCount, _ error) {
+	for len(pulls) > 0 {
+		result, err := s.propose(ctx, &proto.Command{Body: &proto.Command_CountPulls{CountPulls: &proto.CountPulls{Pulls: pulls}}})
+		if errors.Is(err, ErrOutcomeUnknown) {
+			for _, pull := range pulls {
+				pull.Count = 0 // Retention needs the time, and nothing may count twice.
 			}
-			return fmt.Errorf("record pulls: %w", err)
+		}
+		if err != nil {
+			return pulls, fmt.Errorf("record pulls: %w", err)
 		}
 		pulls = pulls[result.GetHandled():]
 	}
-	return nil
+	return nil, nil
 }
 
 func (c *change) countPulls(command *proto.CountPulls) error {

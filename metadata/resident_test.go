@@ -33,7 +33,7 @@ func TestVerifiedStateIsNotResident(t *testing.T) {
 	}
 }
 
-// A state that is read all over leaves the memory at a sync, whether or not it has grown.
+// A state that is read all over leaves the memory at a sync, whether or not it has grown, and after more reads without one.
 // Not parallel: what other tests unmap counts against the limit.
 func TestBusyStateIsNotResident(t *testing.T) {
 	const records, recordBytes = 40, 1 << 20
@@ -45,15 +45,25 @@ func TestBusyStateIsNotResident(t *testing.T) {
 		}
 		return err
 	}))
-	noError(t, m.view(func(v view) (err error) {
-		for i := 0; i < records && err == nil; i++ {
-			_, err = v.has(bucketManifestContents, key(i))
+	for name, then := range map[string]func() error{
+		"a sync": m.Sync,
+		"more reads": func() (err error) {
+			for range residentReads {
+				err = errors.Join(err, m.view(func(view) error { return nil }))
+			}
+			return err
+		},
+	} {
+		noError(t, m.view(func(v view) (err error) {
+			for i := 0; i < records && err == nil; i++ {
+				_, err = v.has(bucketManifestContents, key(i))
+			}
+			return err
+		}))
+		before := residentBytes(t, m)
+		noError(t, then())
+		if after := residentBytes(t, m); before < records*recordBytes || after > residentGrowth {
+			t.Errorf("%d bytes are resident before %s, and %d afterwards", before, name, after)
 		}
-		return err
-	}))
-	before := residentBytes(t, m)
-	noError(t, m.Sync())
-	if after := residentBytes(t, m); before < records*recordBytes || after > residentGrowth {
-		t.Errorf("%d bytes are resident before a sync, and %d after it", before, after)
 	}
 }

@@ -66,7 +66,10 @@ func (m *Machine) moveAnchor(begun func()) error {
 	}
 	err := guard(func() error { return m.anchor.Move(m.db, m.pauseApply) })
 	if err == nil {
-		err = viewDatabase(m.db, m.resident.limit)
+		err = viewDatabase(m.db, func(v view) error {
+			m.resident.limit(v)
+			return nil
+		})
 	}
 	if err != nil {
 		m.fail(err)

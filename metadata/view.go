@@ -17,6 +17,8 @@ type view struct {
 	tx *bolt.Tx
 	// pending hide the transaction's records with the same keys.
 	pending *pending
+	// finders has a cursor for each bucket that value has looked into, if it is not nil: a new one allocates its path.
+	finders map[bucket]*bolt.Cursor
 }
 
 // viewDatabase runs read in a read transaction of a database for which nothing is pending.
@@ -49,13 +51,29 @@ func (v view) value(b bucket, key []byte) (value []byte, found bool, err error) 
 	if at, isPending := findPending(records, key); isPending {
 		sealed = records[at].sealed
 	} else {
-		sealed = v.tx.Bucket([]byte(b)).Get(key)
+		sealed = v.stored(b, key)
 	}
 	if sealed == nil {
 		return nil, false, nil
 	}
 	value, err = unseal(b, key, sealed)
 	return value, err == nil, err
+}
+
+// stored returns the sealed value that the database has under key, or nil.
+func (v view) stored(b bucket, key []byte) []byte {
+	if v.finders == nil {
+		return v.tx.Bucket([]byte(b)).Get(key)
+	}
+	finder := v.finders[b]
+	if finder == nil {
+		finder = v.tx.Bucket([]byte(b)).Cursor()
+		v.finders[b] = finder
+	}
+	if found, sealed := finder.Seek(key); bytes.Equal(found, key) {
+		return sealed
+	}
+	return nil
 }
 
 // has reports whether there is a record under key.
