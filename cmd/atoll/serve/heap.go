@@ -8,15 +8,21 @@ import (
 )
 
 const (
-	// heapRoom is how much garbage a node may have at least before it is collected. A node keeps little in memory, and with Go's
-	// 100 % of that a busy one would collect all the time; a fixed higher share would multiply the buffers of large uploads.
+	// heapRoom is how much garbage a node may have before it is collected. A node keeps little in memory, and with Go's
+	// 100 % of that a busy one would collect all the time.
 	heapRoom = 32 << 20
+	// heapAim is the size to which that room may let a heap grow.
+	heapAim = 72 << 20
 	// minHeap is what the runtime takes a smaller heap for.
 	minHeap = 4 << 20
 )
 
-// gcPercent returns GOGC for a heap with so many bytes in use.
-func gcPercent(live uint64) int { return int(max(100, 100*heapRoom/max(live, minHeap))) }
+// gcPercent returns GOGC for a heap with so many bytes in use, of which so many have pointers. Only those make a collection take longer, so
+// only they may double: most of a large heap is buffers.
+func gcPercent(live, scanned int64) int {
+	room := max(min(heapRoom, heapAim-live), min(scanned, live), live/8)
+	return int(100 * room / max(live, minHeap))
+}
 
 // paceGC sets the collector's percentage after each of its runs, for as long as the process lives, unless the operator has set GOGC.
 // The runtime itself keeps to GOMEMLIMIT.
@@ -24,8 +30,8 @@ func paceGC() {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
-	debug.SetGCPercent(gcPercent(live[0].Value.Uint64()))
+	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
+	metrics.Read(heap)
+	debug.SetGCPercent(gcPercent(int64(heap[0].Value.Uint64()), int64(heap[1].Value.Uint64())))
 	runtime.AddCleanup(new(*byte), func(struct{}) { paceGC() }, struct{}{}) // garbage, which the next run finds
 }

@@ -18,8 +18,11 @@ func TestCollectorFollowsTheHeap(t *testing.T) {
 		return sample[0].Value.Uint64()
 	}
 	paceGC()
-	large := make([]byte, heapRoom)
-	proctest.Eventually(t, time.Minute, "a large heap may only double", func() bool { return percent() == 100 })
-	runtime.KeepAlive(large)
+	buffers := make([]byte, 2*heapAim)
+	proctest.Eventually(t, time.Minute, "a heap of buffers may grow only a little", func() bool { return percent() < 20 })
+	runtime.KeepAlive(buffers)
+	pointers := make([]*byte, heapAim/8)
+	proctest.Eventually(t, time.Minute, "a heap of pointers may double", func() bool { now := percent(); return now > 80 && now <= 100 })
+	runtime.KeepAlive(pointers)
 	proctest.Eventually(t, time.Minute, "a small heap has more room", func() bool { return percent() > 200 })
 }
