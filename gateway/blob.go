@@ -76,7 +76,10 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 		x.w.WriteHeader(s.status)
 		return nil
 	}
-	s.worthy, s.arriving = x.redirected == redirect.DecidedHot, arriving
+	s.worthy, s.arriving = x.redirected == redirect.DecidedHot || x.redirected == redirect.DecidedCrowd, arriving
+	if s.status == http.StatusOK {
+		defer g.redirects.Crowds.Join(x.reference, size)()
+	}
 	return g.sendExtents(ctx, x, s)
 }
 

@@ -159,7 +159,10 @@ const copyBytes = 64 << 10
 func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 	cfg = cfg.withDefaults()
 	g := &gateway{cfg: cfg, metadata: metadata, blobs: blobs, metrics: newMetrics(cfg.Metrics, cfg.Logger), now: time.Now}
-	g.redirects = &redirect.Redirects{Homes: cfg.Homes, Mode: cfg.Redirect, MinBytes: cfg.RedirectMinBytes, Life: cfg.RedirectTTL, Keys: metadata, Popularity: redirect.NewPopularity()}
+	g.redirects = &redirect.Redirects{
+		Homes: cfg.Homes, Mode: cfg.Redirect, MinBytes: cfg.RedirectMinBytes, Life: cfg.RedirectTTL, Keys: metadata,
+		Popularity: redirect.NewPopularity(), Crowds: &redirect.Crowds{},
+	}
 	g.uploads = limit.New(int64(cfg.MaxConcurrentUploads), cfg.LimitWait, limit.Busy(refusal.ErrUploadsBusy, "%d uploads", cfg.MaxConcurrentUploads), g.metrics.limit("uploads"))
 	if cfg.Places != nil {
 		cfg.Places.WatchUploads(g.uploads)

@@ -35,3 +35,18 @@ func (h homes) Home(digest string, extents []*atoll.Extent) gateway.Home {
 	id := blobstore.Home(nodes, digest, extents, h.self)
 	return gateway.Home{URL: urls[id], Self: id == h.self, AtHand: h.atHand(digest, extents), Keeps: h.keeps(extents), Nodes: len(nodes)}
 }
+
+// Neighbours returns the URLs of the other nodes in this one's zone that serve clients. Another zone may be far from them.
+func (h homes) Neighbours() (urls []string) {
+	members := h.members()
+	self := slices.IndexFunc(members, func(member *atoll.Node) bool { return member.Id == h.self })
+	if self < 0 {
+		return nil
+	}
+	for _, member := range slices.Concat(members[self+1:], members[:self]) {
+		if member.Zone == members[self].Zone && member.RedirectUrl != "" && h.serves(member) {
+			urls = append(urls, member.RedirectUrl)
+		}
+	}
+	return urls
+}

@@ -56,3 +56,20 @@ func TestHomes(t *testing.T) {
 		t.Errorf("home is %+v, which was removed", got)
 	}
 }
+
+func TestNeighbours(t *testing.T) {
+	members := []*atoll.Node{
+		{Id: "a", RedirectUrl: "http://a"},
+		{Id: "far", RedirectUrl: "http://far", Zone: "far"},
+		{Id: "self", RedirectUrl: "http://self"},
+		{Id: "hidden"},
+		{Id: "silent", RedirectUrl: "http://silent"},
+		{Id: "z", RedirectUrl: "http://z"},
+	}
+	for self, want := range map[string][]string{"self": {"http://z", "http://a"}, "a": {"http://self", "http://z"}, "far": nil, "removed": nil} {
+		h := homes{self: self, members: func() []*atoll.Node { return members }, serves: func(member *atoll.Node) bool { return member.Id != "silent" }}
+		if got := h.Neighbours(); !slices.Equal(got, want) {
+			t.Errorf("those of %s are %q, want %q", self, got, want)
+		}
+	}
+}

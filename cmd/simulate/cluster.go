@@ -6,6 +6,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/redirect"
 )
 
 // redirectLeast is the default of registry.redirect-min-bytes: below it, a pull is served where it arrives.
@@ -21,6 +22,7 @@ type node struct {
 	info       blobstore.NodeInfo
 	cache      *cacheModel
 	popularity *gateway.Popularity
+	crowds     redirect.Crowds
 	load       load
 }
 
@@ -40,10 +42,14 @@ func newCluster(count int, cacheBytes uint64) *cluster {
 	return c
 }
 
-// redirects returns the node that serves a pull: the one that is asked, or the blob's home. hot says that the one that
+// redirects returns the node that serves a pull: the one that is asked, the blob's home, or the next for a crowd. hot says that the one that
 // is asked keeps it. The order of the questions is the gateway's.
 func (c *cluster) redirects(at int, l *layer, now time.Duration, p policy) (to int, hot bool) {
 	n, home := c.nodes[at], c.home(at, l)
+	if turn, crowded := n.crowds.Next(l.digest); crowded && p.hot && n.cache.takes(l.size) {
+		count := len(c.nodes) // The others come first, from the next one on.
+		return (at + 1 + redirect.Deal(turn, count, (home-at+count)%count-1)) % count, true
+	}
 	switch {
 	case l.size < redirectLeast, home == at, n.cache.has(l.digest), mirroredAt(l, n.info.ID):
 		return at, false

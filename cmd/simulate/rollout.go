@@ -106,13 +106,18 @@ func (r *rollout) client() {
 }
 
 // pull has a client get a layer through its link.
-func (r *rollout) pull(l *layer, in *link, done func()) {
+func (r *rollout) pull(l *layer, in *link, next func()) {
 	at := r.random.IntN(len(r.nodes))
 	now := time.Duration(r.world.now * float64(time.Second))
 	if r.policy.redirect {
 		at, _ = r.redirects(at, l, now, r.policy)
 	}
 	r.nodes[at].load.toClients += l.size
+	leave := r.nodes[at].crowds.Join(l.digest, l.size)
+	done := func() {
+		leave()
+		next()
+	}
 	if mirroredAt(l, r.nodes[at].info.ID) {
 		r.world.start(l.size, done, r.disks[at], r.out[at], in)
 		return

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +29,13 @@ const (
 type Homes interface {
 	// Home returns the blob's home among the healthy nodes, for clients of this node.
 	Home(digest string, extents []*proto.Extent) Home
+}
+
+// neighbourhood is implemented by Homes that know which nodes can share a crowd.
+type neighbourhood interface {
+	// Neighbours returns the URLs of the nodes that serve clients beside this one. Their order is steady, and begins
+	// elsewhere at each node, so that not all deal to the same one first.
+	Neighbours() []string
 }
 
 // Home is the best node to read a blob from.
@@ -60,6 +68,7 @@ const (
 	DecidedAtHand   Decision = "at-hand"  // all of it is on this node's disk
 	DecidedSelf     Decision = "self"     // this is the home
 	DecidedHot      Decision = "hot"      // popular enough for every node to keep
+	DecidedCrowd    Decision = "crowd"    // it is this node's turn for one of a crowd
 	DecidedNoHome   Decision = "no-home"  // no other healthy node has a URL
 	DecidedProxy    Decision = "proxy"    // a proxy hides the client's scheme
 	DecidedScheme   Decision = "scheme"   // the scheme would change
@@ -99,6 +108,8 @@ type Redirects struct {
 	Keys SigningKeys
 	// Popularity counts the pulls that would be redirected.
 	Popularity *Popularity
+	// Crowds counts the pulls that this node serves; nil for not dealing any out.
+	Crowds *Crowds
 }
 
 // Target decides whether a pull is redirected, and where to.
@@ -111,6 +122,14 @@ func (r *Redirects) Target(p Pull, blob *proto.Blob, now time.Time) (target stri
 		return "", DecidedSmall, nil
 	}
 	home := r.Homes.Home(p.Digest, blob.GetExtents())
+	if !always && home.Keeps {
+		switch to, crowded := r.deal(p, home); {
+		case to != "":
+			return r.signed(to, p, now)
+		case crowded:
+			return "", DecidedCrowd, nil
+		}
+	}
 	switch {
 	case home.Self:
 		return "", DecidedSelf, nil
@@ -125,6 +144,26 @@ func (r *Redirects) Target(p Pull, blob *proto.Blob, now time.Time) (target stri
 	if !always && home.Keeps && r.Popularity.NoteAmong(p.Digest, blob.GetSize(), home.Nodes, now) {
 		return "", DecidedHot, nil
 	}
+	return r.signed(home.URL, p, now)
+}
+
+// deal reports whether a pull is one of a crowd, and returns the URL of the node whose turn it is; empty for this one.
+func (r *Redirects) deal(p Pull, home Home) (to string, crowded bool) {
+	around, known := r.Homes.(neighbourhood)
+	if !known || r.Crowds == nil {
+		return "", false
+	}
+	turn, crowded := r.Crowds.Next(p.Digest)
+	if !crowded {
+		return "", false
+	}
+	urls := slices.DeleteFunc(around.Neighbours(), func(to string) bool { return whyNotFollowed(to, p.Origin) != "" })
+	node := Deal(turn, len(urls)+1, slices.Index(urls, home.URL))
+	return append(urls, "")[node], len(urls) > 0
+}
+
+// signed is Target for a pull that goes to the node with a URL.
+func (r *Redirects) signed(to string, p Pull, now time.Time) (target string, why Decision, err error) {
 	keys, err := r.Keys.SigningKeys()
 	if err != nil {
 		return "", DecidedNoKey, fmt.Errorf("look for a signing key: %w", err)
@@ -133,7 +172,7 @@ func (r *Redirects) Target(p Pull, blob *proto.Blob, now time.Time) (target stri
 		return "", DecidedNoKey, nil
 	}
 	query := SignBlob(keys[0], p.Repository, p.Digest, now.Add(r.Life))
-	return strings.TrimSuffix(home.URL, "/") + p.Path + "?" + query, DecidedRedirect, nil
+	return strings.TrimSuffix(to, "/") + p.Path + "?" + query, DecidedRedirect, nil
 }
 
 // optedOut returns why a pull is served here whatever the blob; empty if nothing speaks against a redirect.

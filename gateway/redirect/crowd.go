@@ -1,0 +1,73 @@
+package redirect
+
+import "sync"
+
+// A roll-out lasts as long as its busiest node needs, and a balancer does not know that one request is for 500 MB and the next for
+// a manifest: by chance one of ten nodes gets a fifth more than its share. Heartbeats would tell too late, since all clients come
+// within a second. So each node deals the clients of a blob out to all nodes in turn, and nobody needs to know more.
+
+const (
+	// crowdFrom is how many clients a node sends a blob before it deals out further ones.
+	crowdFrom = 8
+	// crowdBytes is the smallest blob for which that is worth another request.
+	crowdBytes = 16 << 20
+)
+
+// Crowds counts the clients to whom a node is sending each blob. Safe for concurrent use; the zero value is empty.
+type Crowds struct {
+	mu    sync.Mutex // guards blobs
+	blobs map[string]*crowd
+}
+
+// crowd is those of one blob.
+type crowd struct {
+	clients int
+	// turn counts those who were dealt out.
+	turn int
+}
+
+// Join counts a client until leave is called.
+func (c *Crowds) Join(digest string, size uint64) (leave func()) {
+	if size < crowdBytes {
+		return func() {}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.blobs == nil {
+		c.blobs = map[string]*crowd{}
+	}
+	its := c.blobs[digest]
+	if its == nil {
+		its = &crowd{}
+		c.blobs[digest] = its
+	}
+	its.clients++
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if its.clients--; its.clients == 0 {
+			delete(c.blobs, digest)
+		}
+	}
+}
+
+// Next returns how many of a blob's clients were dealt out before the next one, or false if there is no crowd.
+func (c *Crowds) Next(digest string) (turn int, crowded bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	its := c.blobs[digest]
+	if its == nil || its.clients < crowdFrom {
+		return 0, false
+	}
+	its.turn++
+	return its.turn - 1, true
+}
+
+// Deal returns which of so many nodes has a turn. The first round leaves out the home, which has had clients before; it is -1 if
+// it is not among the others.
+func Deal(turn, nodes, home int) int {
+	if home >= 0 && turn >= home {
+		turn++
+	}
+	return turn % nodes
+}
