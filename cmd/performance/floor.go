@@ -45,6 +45,7 @@ func floorFigures(p floor.Pieces, cores float64) []floorFigure {
 		clients            = 8
 	)
 	push := p.Hash.CPU + p.Encode.CPU + p.TLS.CPU + stored*(p.Checksum.CPU+p.Write.CPU)
+	unseen := stored * max(0, p.BusyWrite.CPU-p.Write.CPU)
 	pull := p.Read.CPU + p.Checksum.CPU + p.TLS.CPU/2
 	// At best all clients share each round of Raft.
 	image := max(commands*p.Round.Wall/clients, requests*p.Request.CPU/cores)
@@ -55,12 +56,14 @@ func floorFigures(p floor.Pieces, cores float64) []floorFigure {
 		{"a plain connection, both ends", "s/GB", p.Socket.CPU},
 		{"a TLS connection, both ends", "s/GB", p.TLS.CPU},
 		{"writing and syncing files", "s/GB", p.Write.CPU},
+		{"the same, with what the kernel and a virtual machine's host take from other work", "s/GB", p.BusyWrite.CPU},
 		{"the disk's speed at that", "GB/s", 1 / p.Write.Wall},
 		{"reading cold files", "s/GB", p.Read.CPU},
 		{"an empty HTTP request, both ends", "ms", 1e3 * p.Request.CPU},
 		{"syncing three logs at once", "ms", 1e3 * p.Round.Wall},
 		{"a push without the client's connection, at least", "s/GB", push},
-		{"pushes, at most", "GB/s", min(cores/(push+p.Socket.CPU), 1/(stored*p.Write.Wall))},
+		{"pushes, at most", "GB/s", min(cores/(push+p.Socket.CPU+unseen), 1/(stored*p.Write.Wall))},
+		{"pushes by a bare program that does those pieces together, and nothing else", "GB/s", 1 / p.Push.Wall},
 		{"a cold pull without the client's connection, at least", "s/GB", pull},
 		{"cold pulls, at most", "GB/s", min(cores/(pull+p.Socket.CPU), 1/p.Read.Wall)},
 		{"small images, at most", "a second", 1 / image},

@@ -1,11 +1,16 @@
 package floor
 
 import (
+	"context"
+	"crypto/sha256"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
+	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 )
@@ -41,6 +46,34 @@ func (b *bench) write() (Cost, error) {
 	})
 }
 
+// writeBusy is write while all processors hash. Its CPU time is what the hashing has lost. Unlike the process's own
+// time, that includes the kernel's threads and, in a virtual machine, what the host does for the disk on the same processors.
+func (b *bench) writeBusy(hash Cost) (Cost, error) {
+	fresh := *b // New files, as for a push.
+	fresh.folder = filepath.Join(b.folder, "busy")
+	if err := os.Mkdir(fresh.folder, 0o700); err != nil {
+		return Cost{}, err
+	}
+	var hashed atomic.Int64
+	var hashers sync.WaitGroup
+	ctx, stop := context.WithCancel(b.ctx)
+	cores := runtime.GOMAXPROCS(0)
+	for range cores {
+		hashers.Go(func() {
+			for ctx.Err() == nil {
+				sha256.Sum256(b.block)
+				hashed.Add(blockBytes)
+				runtime.Gosched() // The writers go first.
+			}
+		})
+	}
+	cost, err := fresh.write()
+	cost.CPU = cost.Wall*float64(cores) - hash.CPU*float64(hashed.Load())/1e9/b.gigabytes()
+	stop()
+	hashers.Wait()
+	return cost, err
+}
+
 // read reads what write has left.
 func (b *bench) read() (Cost, error) {
 	return timed(b.gigabytes(), streams, func(stream int) error {
@@ -56,16 +89,16 @@ func (b *bench) read() (Cost, error) {
 func (b *bench) round() (Cost, error) {
 	return timed(float64(b.blocks), 1, func(int) error {
 		return b.repeat(func(i int) error {
-			sync := func(log int) error {
+			syncLog := func(log int) error {
 				return b.withFile(log, func(file *os.File) error {
 					_, err := file.WriteAt(b.block[:roundBytes], int64(i)*roundBytes)
 					return errors.Join(err, unix.Fdatasync(int(file.Fd())))
 				})
 			}
 			others := make(chan error)
-			go func() { others <- sync(1) }()
-			go func() { others <- sync(2) }()
-			return errors.Join(sync(0), <-others, <-others)
+			go func() { others <- syncLog(1) }()
+			go func() { others <- syncLog(2) }()
+			return errors.Join(syncLog(0), <-others, <-others)
 		})
 	})
 }

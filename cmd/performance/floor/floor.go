@@ -29,6 +29,10 @@ type Cost struct{ CPU, Wall float64 }
 type Pieces struct {
 	// These are for a GB. Connections are on loopback, and count both ends.
 	Hash, Checksum, Encode, Socket, TLS, Write, Read Cost
+	// BusyWrite is Write with all that it takes from other work.
+	BusyWrite Cost
+	// Push is the pieces of a push together, with its client.
+	Push Cost
 	// Request is an empty one by HTTP. Round is the syncs of a round of Raft among three logs on one disk.
 	Request, Round Cost
 }
@@ -56,6 +60,7 @@ func Measure(ctx context.Context, folder string, bytes int) (p Pieces, err error
 	}{
 		{&p.Hash, b.hash}, {&p.Checksum, b.checksum}, {&p.Encode, b.encode}, {&p.Socket, b.plain}, {&p.TLS, b.secured},
 		{&p.Write, b.write}, {&p.Read, b.read}, {&p.Request, b.request}, {&p.Round, b.round},
+		{&p.BusyWrite, func() (Cost, error) { return b.writeBusy(p.Hash) }}, {&p.Push, b.push},
 	} {
 		if *piece.cost, err = piece.measure(); err != nil {
 			return p, fmt.Errorf("measure the floor: %w", err)

@@ -13,7 +13,8 @@ func TestEveryPieceIsMeasured(t *testing.T) {
 		t.Fatal(err)
 	}
 	for field, value := range reflect.ValueOf(pieces).Fields() {
-		if cost := value.Interface().(Cost); cost.CPU <= 0 || cost.Wall <= 0 {
+		// BusyWrite's CPU time is a difference, which is noise with so few bytes.
+		if cost := value.Interface().(Cost); cost.CPU <= 0 && field.Name != "BusyWrite" || cost.Wall <= 0 {
 			t.Errorf("%s costs %+v", field.Name, cost)
 		}
 	}

@@ -63,6 +63,9 @@ func (b *bench) get(server *httptest.Server) (*http.Response, error) {
 	return server.Client().Do(request)
 }
 
+// joinBytes is how much of TLS records is written at once.
+const joinBytes = 128 << 10
+
 // joiningListener has connections that join whole TLS records into larger writes, as links between nodes do.
 type joiningListener struct{ net.Listener }
 
@@ -72,7 +75,7 @@ func (l joiningListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return joiningConn{conn, bufio.NewWriterSize(conn, 128<<10)}, nil
+	return joiningConn{conn, bufio.NewWriterSize(conn, joinBytes)}, nil
 }
 
 type joiningConn struct {
