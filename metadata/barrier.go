@@ -62,7 +62,7 @@ func boundedWait(ctx context.Context, timeout time.Duration) (context.Context, c
 }
 
 // readIndex returns once the local state has everything that was acknowledged before the call, or before the
-// request whose barrier is in ctx began.
+// request whose barrier is in ctx began. A guess may get less.
 func (s *Store) readIndex(ctx context.Context) error {
 	b, has := barrierOf(ctx)
 	if has && b.passed.Load() == s {
@@ -74,7 +74,7 @@ func (s *Store) readIndex(ctx context.Context) error {
 	if err := s.log.ReadIndex(ctx); err != nil {
 		return err
 	}
-	s.noteQuorum()
+	s.caughtUp.Store(new(time.Now()))
 	if has {
 		b.passed.Store(s)
 	}

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// guessWithin is for how long after a majority has answered a node guesses. So only busy nodes do, and one that has lost its quorum
+// guessWithin is for how long after a read index a node guesses. So only busy nodes do, and one that has lost its quorum
 // says so at the first step of a push.
-const guessWithin = 10 * time.Millisecond
+const guessWithin = 20 * time.Millisecond
 
 type guessKey struct{}
 
@@ -19,12 +19,6 @@ func WithGuess(ctx context.Context) context.Context {
 
 // mayGuess reports whether a read needs no read index.
 func (s *Store) mayGuess(ctx context.Context) bool {
-	seen := s.quorumSeen.Load()
+	seen := s.caughtUp.Load()
 	return ctx.Value(guessKey{}) != nil && seen != nil && time.Since(*seen) < guessWithin
-}
-
-// noteQuorum records that a majority has answered.
-func (s *Store) noteQuorum() {
-	now := time.Now()
-	s.quorumSeen.Store(&now)
 }

@@ -9,9 +9,9 @@ import (
 )
 
 func TestOnlyBusyNodesGuess(t *testing.T) {
-	s, log := troubledStore(t, StoreConfig{})
-	log.propose = func(_ context.Context, _ int, deliver func() ([]byte, error)) ([]byte, error) { return deliver() }
 	synctest.Test(t, func(t *testing.T) {
+		s, log := troubledStore(t, StoreConfig{})
+		log.propose = func(_ context.Context, _ int, deliver func() ([]byte, error)) ([]byte, error) { return deliver() }
 		guess := func() error { return s.CatchUp(WithGuess(t.Context())) }
 		begin := func(owner string) func() error {
 			return func() error { _, err := s.NewUpload(t.Context(), "app", owner, 1); return err }
@@ -29,7 +29,8 @@ func TestOnlyBusyNodesGuess(t *testing.T) {
 			{"a read", 0, func() error { return s.CatchUp(t.Context()) }, 1},
 			{"a read after a guess of the same request", 0, func() error { return errors.Join(s.CatchUp(WithGuess(barrier)), s.CatchUp(barrier)) }, 1},
 			{"a command", time.Second, func() error { return s.PutManifest(t.Context(), putOf("app", "m1", "v1")) }, 0},
-			{"nobody's upload after it", 0, begin(""), 0},
+			{"a guess after it, since this node may be far behind", 0, guess, 1},
+			{"nobody's upload", 0, begin(""), 0},
 			{"somebody's upload", 0, begin("user:alice"), 1},
 		} {
 			time.Sleep(step.after)

@@ -75,11 +75,11 @@ func TestPushesShareCommits(t *testing.T) {
 	m := log.machine
 	m.syncAfter, m.anchorGrowth = time.Hour, anchorGrowth
 	before := transactions(t, m)
-	const pushes = 600
+	const pushes = 2000
 	for i := range pushes {
 		noError(t, s.PutManifest(t.Context(), putOf("app", fmt.Sprint(i), "latest")))
 	}
-	if made := transactions(t, m) - before; made < 2 || made > pushes/50 {
+	if made := transactions(t, m) - before; made < 2 || made > pushes/200 {
 		t.Errorf("%d pushes took %d commits", pushes, made)
 	}
 	checkInvariants(t, m)
@@ -133,7 +133,7 @@ func TestCommitTakesNothingFromAReader(t *testing.T) {
 func TestPendingRecordsAreBounded(t *testing.T) {
 	t.Parallel()
 	noError(t, openMachine(t, t.TempDir()).db.Update(func(tx *bolt.Tx) error {
-		c := &change{view: view{tx, (*pending)(nil).next()}}
+		c := &change{view: view{tx: tx, pending: (*pending)(nil).next()}}
 		earlier := c.view
 		for i := range maxPendingWork + 2 {
 			noError(t, c.putValue(bucketTags, []byte("key"), fmt.Append(nil, i)))

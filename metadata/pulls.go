@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 
+	pb "google.golang.org/protobuf/proto"
+
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -66,7 +68,7 @@ func (g *gatheredPulls) take() iter.Seq[[]*proto.PullCount] {
 		for i, joined := range slices.Sorted(maps.Keys(counts)) {
 			parts := strings.Split(joined, "\x00")
 			batch = append(batch, &proto.PullCount{Repository: parts[0], Tag: parts[1], Digest: parts[2], Count: *counts[joined]})
-			if size += len(joined); size < pullBatchBytes && i < len(counts)-1 {
+			if size += pb.Size(batch[len(batch)-1]); size < pullBatchBytes && i < len(counts)-1 {
 				continue
 			}
 			if !yield(batch) {

@@ -74,8 +74,8 @@ type Store struct {
 	log     Log
 	cfg     StoreConfig
 	pulls   gatheredPulls
-	// quorumSeen is when a read index or the answer to a command last came; nil before.
-	quorumSeen atomic.Pointer[time.Time]
+	// caughtUp is when a read index was last applied; nil before.
+	caughtUp atomic.Pointer[time.Time]
 }
 
 // NewStore returns a Store for m, whose commands log replicates. It starts nothing.
@@ -106,7 +106,7 @@ func NewStore(m *Machine, log Log, cfg StoreConfig) *Store {
 	return &Store{machine: m, log: log, cfg: cfg}
 }
 
-// read calls read with a state that has everything acknowledged on any node before the call.
+// read calls read with a state that has everything acknowledged on any node before the call, unless it is a guess.
 func (s *Store) read(ctx context.Context, read func(view) error) error {
 	bounded, cancel := boundedWait(ctx, s.cfg.ReadTimeout)
 	defer cancel()
@@ -206,7 +206,6 @@ func (s *Store) proposeOnce(ctx context.Context, command *proto.Command) (*proto
 		answer, _, err := s.log.Propose(ctx, data)
 		if err == nil {
 			endBarrier(ctx)
-			s.noteQuorum()
 			return knownResult(answer, unknown)
 		}
 		if errors.Is(err, consensus.ErrCommandRefused) && !unknown {
