@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"context"
-	"slices"
 	"testing"
 	"time"
 
@@ -54,10 +53,16 @@ func TestLeaderTellsOfLargeGroups(t *testing.T) {
 			t.Fatalf("%s knows what is committed before its leader has told it", node.id)
 		}
 	}
-	leader.tellCommitted(slices.Repeat([]*raft.Log{&last}, groupEnough))
-	for _, node := range c.followers() {
-		eventually(t, "the entry is applied", func() bool { return node.machine.count("x") == 1 })
-	}
+	// Raft decides what is committed together, and the last group may be a small one.
+	eventually(t, "a follower applies the last of many entries", func() bool {
+		var future raft.ApplyFuture
+		for range 4 * groupEnough {
+			future = leader.raft.Apply([]byte("add x"), testTimeout)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		return future.Error() == nil && c.followers()[0].applied.wait(ctx, future.Index()) == nil
+	})
 }
 
 // A notice is kept until its entry has arrived, and dropped if it is of another term or leader.

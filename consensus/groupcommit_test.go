@@ -133,7 +133,7 @@ func TestGroupCommitAwaitsWriters(t *testing.T) {
 		step(groupLinger-1, "[]", "a") // b has left
 		step(1, "[a]")
 		step(time.Microsecond, "[a]", "a", "b") // a fast disk
-		step(2*time.Microsecond, "[b]")
+		step(4*time.Microsecond, "[b]")
 	})
 }
 

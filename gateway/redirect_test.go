@@ -3,11 +3,13 @@ package gateway
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -319,4 +321,49 @@ func FuzzSignature(f *testing.F) {
 			t.Errorf("status %d", w.Code)
 		}
 	})
+}
+
+// crowdedHome has one neighbour, and every blob.
+type crowdedHome struct{ oneHome }
+
+func (crowdedHome) Neighbours() []string { return []string{"http://n2.test"} }
+
+// stalledClient takes no bytes until it is let go.
+type stalledClient struct {
+	*httptest.ResponseRecorder
+	stalled chan<- struct{}
+	letGo   <-chan struct{}
+}
+
+func (c stalledClient) Write([]byte) (int, error) {
+	c.stalled <- struct{}{}
+	<-c.letGo
+	return 0, io.ErrClosedPipe
+}
+
+func TestRunningPullsMakeACrowd(t *testing.T) {
+	r, content := newRedirecting(t), make([]byte, 16<<20)
+	digest := reference.DigestOf(reference.SHA256, content)
+	handler := New(Config{Homes: crowdedHome{oneHome{Self: true, Keeps: true}}}, r.metadata, r.blobs)
+	handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v2/app/blobs/uploads/?digest="+digest, bytes.NewReader(content)))
+	pull := func(w http.ResponseWriter) {
+		handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://n1.test/v2/app/blobs/"+digest, nil))
+	}
+	stalled, letGo := make(chan struct{}), make(chan struct{})
+	var crowd sync.WaitGroup
+	for range 8 {
+		crowd.Go(func() {
+			defer func() { _ = recover() }() // The gateway cuts the connection.
+			pull(stalledClient{httptest.NewRecorder(), stalled, letGo})
+		})
+		<-stalled
+	}
+	during, after := httptest.NewRecorder(), httptest.NewRecorder()
+	pull(during)
+	close(letGo)
+	crowd.Wait()
+	pull(after)
+	if to := during.Header().Get("Location"); !strings.HasPrefix(to, "http://n2.test/") || after.Code != http.StatusOK {
+		t.Errorf("the ninth client goes to %q, and one after the crowd gets %d", to, after.Code)
+	}
 }

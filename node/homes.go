@@ -5,6 +5,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/redirect"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -22,6 +23,8 @@ type homes struct {
 	keeps func(extents []*atoll.Extent) bool
 }
 
+var _ redirect.Neighbourhood = homes{}
+
 // Home implements gateway.Homes. A holder that clients can't reach, or that might be dead, is
 // no home, unless it is this node, which the client has reached.
 func (h homes) Home(digest string, extents []*atoll.Extent) gateway.Home {
@@ -36,7 +39,7 @@ func (h homes) Home(digest string, extents []*atoll.Extent) gateway.Home {
 	return gateway.Home{URL: urls[id], Self: id == h.self, AtHand: h.atHand(digest, extents), Keeps: h.keeps(extents), Nodes: len(nodes)}
 }
 
-// Neighbours returns the URLs of the other nodes in this one's zone that serve clients. Another zone may be far from them.
+// Neighbours implements redirect.Neighbourhood with the nodes of this one's zone. Another zone may be far from them.
 func (h homes) Neighbours() (urls []string) {
 	members := h.members()
 	self := slices.IndexFunc(members, func(member *atoll.Node) bool { return member.Id == h.self })

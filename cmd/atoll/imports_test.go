@@ -211,12 +211,14 @@ func allowedImports() map[string]map[string]string {
 			"gateway/browsertest": "they are taken by a browser",
 		},
 		"cmd/simulate": {
-			"blobstore":       "where shards go, and who repairs them, is its decision",
-			"gateway":         "and what is hot, the gateway's",
-			"blobstore/cache": "the model of the cache is compared with it",
-			"proto":           "extents",
+			"gateway/redirect": "how crowds are dealt out",
+			"blobstore":        "where shards go, and who repairs them, is its decision",
+			"gateway":          "and what is hot, the gateway's",
+			"blobstore/cache":  "the model of the cache is compared with it",
+			"proto":            "extents",
 		},
 		"node": {
+			"gateway/redirect":    "tells it which nodes can share a crowd",
 			"gateway/mirror":      "the leader runs mirrors",
 			"gateway/api/mirrors": "which operators manage",
 			"gateway/api/copies":  "a node copies for its callers",

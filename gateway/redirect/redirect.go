@@ -31,8 +31,8 @@ type Homes interface {
 	Home(digest string, extents []*proto.Extent) Home
 }
 
-// neighbourhood is implemented by Homes that know which nodes can share a crowd.
-type neighbourhood interface {
+// Neighbourhood is implemented by Homes that know which nodes can share a crowd.
+type Neighbourhood interface {
 	// Neighbours returns the URLs of the nodes that serve clients beside this one. Their order is steady, and begins
 	// elsewhere at each node, so that not all deal to the same one first.
 	Neighbours() []string
@@ -149,7 +149,7 @@ func (r *Redirects) Target(p Pull, blob *proto.Blob, now time.Time) (target stri
 
 // deal reports whether a pull is one of a crowd, and returns the URL of the node whose turn it is; empty for this one.
 func (r *Redirects) deal(p Pull, home Home) (to string, crowded bool) {
-	around, known := r.Homes.(neighbourhood)
+	around, known := r.Homes.(Neighbourhood)
 	if !known || r.Crowds == nil {
 		return "", false
 	}

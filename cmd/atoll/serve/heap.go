@@ -17,8 +17,8 @@ const (
 	minHeap = 4 << 20
 )
 
-// gcPercent returns GOGC for a heap with so many bytes in use, of which so many have pointers. Only those make a collection take longer, so
-// only they may double: most of a large heap is buffers.
+// gcPercent returns GOGC for a heap with so many bytes in use, of which so many have pointers. Bytes without them cost a collection nothing, so
+// only the others may double: most of a large heap is buffers.
 func gcPercent(live, scanned int64) int {
 	room := max(min(heapRoom, heapAim-live), min(scanned, live), live/8)
 	return int(100 * room / max(live, minHeap))

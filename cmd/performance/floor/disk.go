@@ -68,7 +68,8 @@ func (b *bench) writeBusy(hash Cost) (Cost, error) {
 		})
 	}
 	cost, err := fresh.write()
-	cost.CPU = cost.Wall*float64(cores) - hash.CPU*float64(hashed.Load())/1e9/b.gigabytes()
+	lost := cost.Wall*float64(cores) - hash.CPU*float64(hashed.Load())/1e9/b.gigabytes()
+	cost.CPU = max(0, lost)
 	stop()
 	hashers.Wait()
 	return cost, err
