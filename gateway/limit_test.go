@@ -126,7 +126,8 @@ func TestAccessLog(t *testing.T) {
 	r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil, "X-Request-Id", "from-the-balancer.1", "User-Agent", "test/1")
 	r.want(http.StatusAccepted, http.MethodPatch, "/v2/a/blobs/uploads/upload-1", strings.NewReader("hello"), "X-Request-Id", "evil\tid")
 	r.want(http.StatusNotFound, http.MethodGet, "/v2/a/manifests/latest", nil)
-	gatewaytest.Eventually(t, gatewaytest.Patience, func() bool { return strings.Count(log.String(), "\n") == 3 })
+	r.want(http.StatusNoContent, http.MethodDelete, "/v2/a/blobs/uploads/upload-1", nil)
+	gatewaytest.Eventually(t, gatewaytest.Patience, func() bool { return strings.Count(log.String(), "\n") == 4 })
 	type line struct {
 		Level, Message, Method, Path, Operation, Repository, Reference, Upload, Agent, Error string
 
@@ -150,6 +151,9 @@ func TestAccessLog(t *testing.T) {
 	}
 	if l := lines[2]; l.Status != 404 || !strings.Contains(l.Error, "repository unknown") {
 		t.Errorf("third line: %+v", l)
+	}
+	if l := lines[3]; l.Upload != "upload-1" {
+		t.Errorf("fourth line: %+v", l)
 	}
 }
 

@@ -39,8 +39,9 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		header.Set("Server", g.cfg.Server)
 	}
 	g.ownHeaders(header)
-	if connection.MustClose(r) {
+	if connection.MayHideMore(r) && header.Get("Connection") == "" {
 		header.Set("Connection", "close")
+		x.w.mayStayOpen = func() bool { return x.body.ended() && connection.EndedPlainly(r) }
 	}
 
 	err := g.run(r.Context(), x)
@@ -53,6 +54,9 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.metrics.observe(x, status, err, took)
 	g.audit(x, status, err)
 	g.checkProxies(x, status)
+	if x.upload == "" && x.operation == opUpload {
+		x.upload = clipText(x.reference)
+	}
 	event := g.logLevel(status, cut)
 	if span := trace.SpanFromContext(r.Context()); span.IsRecording() {
 		x.describeSpan(span, status, cut)

@@ -20,17 +20,21 @@ const (
 
 	lengthWord, chunkedWord = "length", "chunked"
 	// usualChunked is the only spelling that every proxy is sure to understand.
-	usualChunked = "\nTransfer-Encoding: chunked\r"
+	usualChunked = "\r\nTransfer-Encoding: chunked\r\n"
+	// bareEnd ends the chunks for net/http, and begins a trailer for a proxy that wants a carriage return.
+	bareEnd = "0\r\n\n"
 )
 
 // framing knows whether a connection's requests can have only one end. It parses nothing: it counts words wherever they
 // stand, so a word in a body or in a later request makes it doubt too often, and never too rarely.
 type framing struct {
-	// doubts counts each lengthWord but those of requests whose length has counted, and each unusual chunkedWord.
+	// doubts counts each lengthWord but those of requests whose length has counted, each unusual chunkedWord, and each bareEnd.
 	doubts atomic.Int64
 	// sinceRequest counts the bytes since the last request began. Once they exceed framingBytes, skipped is set for good.
 	sinceRequest atomic.Int64
 	skipped      atomic.Bool
+	// request is the one being served. Copies of it don't get its trailer.
+	request atomic.Pointer[http.Request]
 	// tail is the end of what was read, since a word may span reads.
 	tail []byte
 }
@@ -52,11 +56,11 @@ func (f *framing) read(p []byte) {
 
 // doubtsIn counts the words in text, which it overwrites.
 func doubtsIn(text []byte) int {
-	usual := bytes.Count(text, []byte(usualChunked))
+	doubts := bytes.Count(text, []byte(bareEnd)) - bytes.Count(text, []byte(usualChunked))
 	for i := range text {
 		text[i] |= 'a' - 'A'
 	}
-	return bytes.Count(text, []byte(lengthWord)) + bytes.Count(text, []byte(chunkedWord)) - usual
+	return doubts + bytes.Count(text, []byte(lengthWord)) + bytes.Count(text, []byte(chunkedWord))
 }
 
 type framingKey struct{}
@@ -74,16 +78,19 @@ func followFraming(next http.Handler) http.Handler {
 				f.doubts.Add(-1)
 			}
 			f.sinceRequest.Store(0)
+			f.request.Store(r)
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-// MustClose reports whether the connection must close after a request, since a proxy may take it to end elsewhere.
-func MustClose(r *http.Request) bool {
-	if r.ProtoMajor != 1 || len(r.TransferEncoding) == 0 {
-		return false
-	}
+// MayHideMore reports whether a proxy may take a request to end elsewhere. In HTTP/1.0 net/http drops even the Transfer-Encoding.
+func MayHideMore(r *http.Request) bool {
+	return r.ProtoMajor == 1 && (r.ProtoMinor == 0 || len(r.TransferEncoding) > 0)
+}
+
+// EndedPlainly reports whether such a request had only one end after all. Its body must have been read to the end.
+func EndedPlainly(r *http.Request) bool {
 	f, ok := r.Context().Value(framingKey{}).(*framing)
-	return !ok || f.skipped.Load() || f.doubts.Load() != 0
+	return ok && r.ProtoMinor > 0 && !f.skipped.Load() && f.doubts.Load() == 0 && len(f.request.Load().Trailer) == 0
 }
