@@ -142,7 +142,7 @@ func connect() (near, far net.Conn, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	defer listener.Close()
+	defer func() { _ = listener.Close() }() // Its connections stay.
 	if near, err = net.DialTCP("tcp", nil, listener.Addr().(*net.TCPAddr)); err != nil {
 		return nil, nil, err
 	}
