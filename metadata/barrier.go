@@ -71,10 +71,11 @@ func (s *Store) readIndex(ctx context.Context) error {
 	if s.mayGuess(ctx) {
 		return nil
 	}
+	asked := time.Now()
 	if err := s.log.ReadIndex(ctx); err != nil {
 		return err
 	}
-	s.caughtUp.Store(new(time.Now()))
+	s.caughtUp.Store(&asked)
 	if has {
 		b.passed.Store(s)
 	}

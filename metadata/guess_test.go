@@ -32,6 +32,10 @@ func TestOnlyBusyNodesGuess(t *testing.T) {
 			{"a guess after it, since this node may be far behind", 0, guess, 1},
 			{"nobody's upload", 0, begin(""), 0},
 			{"somebody's upload", 0, begin("user:alice"), 1},
+			{"a slow read, and a guess after its old answer", time.Second, func() error {
+				log.readIndex = func(context.Context, int) error { time.Sleep(guessWithin); return nil }
+				return errors.Join(s.CatchUp(t.Context()), guess())
+			}, 2},
 		} {
 			time.Sleep(step.after)
 			log.reads = 0

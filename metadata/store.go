@@ -74,7 +74,7 @@ type Store struct {
 	log     Log
 	cfg     StoreConfig
 	pulls   gatheredPulls
-	// caughtUp is when a read index was last applied; nil before.
+	// caughtUp is when the last read index that is applied was asked for; nil before.
 	caughtUp atomic.Pointer[time.Time]
 }
 
