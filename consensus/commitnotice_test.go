@@ -49,9 +49,10 @@ func TestLeaderTellsOfLargeGroups(t *testing.T) {
 			node.hearCommitted(wrong)
 			eventually(t, "the notice is forgotten", func() bool { return node.commitNotices.index() == 0 })
 		}
-		if node.raft.CommitIndex() >= last.Index {
-			t.Fatalf("%s knows what is committed before its leader has told it", node.id)
-		}
+	}
+	// The slower follower may get the entry together with the news that it is committed.
+	if min(c.followers()[0].raft.CommitIndex(), c.followers()[1].raft.CommitIndex()) >= last.Index {
+		t.Fatal("both followers know what is committed before their leader has told them")
 	}
 	// Raft decides what is committed together, and the last group may be a small one.
 	eventually(t, "a follower applies the last of many entries", func() bool {
