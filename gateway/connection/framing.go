@@ -26,7 +26,8 @@ const (
 )
 
 // framing knows whether a connection's requests can have only one end. It parses nothing: it counts words wherever they
-// stand, so a word in a body or in a later request makes it doubt too often, and never too rarely.
+// stand, so a word in a body or in a later request makes it doubt needlessly. It does not notice chunk extensions, which a
+// faulty proxy may misread.
 type framing struct {
 	// doubts counts each lengthWord but those of requests whose length has counted, each unusual chunkedWord, and each bareEnd.
 	doubts atomic.Int64

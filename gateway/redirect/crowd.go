@@ -3,8 +3,8 @@ package redirect
 import "sync"
 
 // A roll-out lasts as long as its busiest node needs, and a balancer does not know that one request is for 500 MB and the next for
-// a manifest: by chance one of ten nodes gets a fifth more than its share. Heartbeats would tell too late, since all clients come
-// within a second. So each node deals the clients of a blob out to all nodes in turn, and nobody needs to know more.
+// a manifest: by chance one of ten nodes gets a seventh more than its share. Heartbeats would tell too late, since all clients come
+// within a second. So each node deals the clients of a blob out to its neighbours in turn, and nobody needs to know more.
 
 const (
 	// crowdFrom is how many clients a node sends a blob before it deals out further ones.
