@@ -33,9 +33,11 @@ func (r *residentPages) read(v view) {
 	}
 }
 
-// limit drops the pages if there are too many. It is called at each commit and sync.
+// limit drops the pages if there are too many. It is called at each commit and sync, and does not wait for another caller.
 func (r *residentPages) limit(v view) {
-	r.mu.Lock()
+	if !r.mu.TryLock() {
+		return
+	}
 	defer r.mu.Unlock()
 	mapped := linux.Mapped()
 	if r.least = min(r.least, mapped); mapped-r.least > residentGrowth {
