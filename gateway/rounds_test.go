@@ -126,3 +126,42 @@ func TestWrongGuessChangesNoAnswer(t *testing.T) {
 		step(http.MethodPut, location+"&digest="+reference.DigestOf(reference.SHA256, []byte(test.content)), "", test.status)
 	}
 }
+
+// A node that has not heard of an upload's end answers its last step as the others do, and makes no blob of it.
+func TestGuessMeetsAnEndedUpload(t *testing.T) {
+	digestOf := func(content string) string { return reference.DigestOf(reference.SHA256, []byte(content)) }
+	for name, test := range map[string]struct {
+		method, query, body string // what ends the upload
+		put, head           int
+	}{
+		"cancelled":                {http.MethodDelete, "", "", http.StatusNotFound, http.StatusNotFound},
+		"finished":                 {http.MethodPut, "&digest=" + digestOf("one"), "", http.StatusCreated, http.StatusOK},
+		"finished with more bytes": {http.MethodPut, "&digest=" + digestOf("onetwo"), "two", http.StatusNotFound, http.StatusNotFound},
+	} {
+		for _, lags := range []bool{false, true} {
+			records := &laggingMetadata{Metadata: newMemoryMetadata()}
+			handler := New(Config{}, records, newMemoryBlobs())
+			step := func(method, target, body string) *httptest.ResponseRecorder {
+				response := httptest.NewRecorder()
+				handler.ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader(body)))
+				return response
+			}
+			begun := step(http.MethodPost, "/v2/app/blobs/uploads/", "").Header()
+			location := step(http.MethodPatch, begun.Get("Location"), "one").Header().Get("Location")
+			old, err := records.Upload(t.Context(), "app", begun.Get("Docker-Upload-UUID"), "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if ended := step(test.method, location+test.query, test.body); ended.Code >= http.StatusMultipleChoices {
+				t.Fatalf("%s: %s: status %d: %s", name, test.method, ended.Code, ended.Body)
+			}
+			if lags {
+				records.old = old
+			}
+			put, head := step(http.MethodPut, location+"&digest="+digestOf("one"), ""), step(http.MethodHead, "/v2/app/blobs/"+digestOf("one"), "")
+			if put.Code != test.put || head.Code != test.head {
+				t.Errorf("%s, lagging %v: PUT has status %d and HEAD %d, want %d and %d: %s", name, lags, put.Code, head.Code, test.put, test.head, put.Body)
+			}
+		}
+	}
+}
