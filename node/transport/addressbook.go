@@ -22,8 +22,10 @@ type AddressBook struct {
 	// nodes returns all nodes in the records, removed ones included.
 	nodes func() []*atoll.Node
 
-	mu    sync.Mutex // guards found
+	mu    sync.Mutex // guards what follows
 	found map[string]place
+	// recorded has each node's address in the records, as last read.
+	recorded map[string]string
 }
 
 // place is where a node was found.
@@ -31,50 +33,38 @@ type place struct {
 	address string
 	node    identity.Certified
 	until   time.Time // when it stops counting
-	// recorded is the node's address in the records, as last seen.
-	recorded string
 }
 
 // NewAddressBook returns addresses from the records, until nodes are found elsewhere.
 func NewAddressBook(nodes func() []*atoll.Node) *AddressBook {
-	return &AddressBook{nodes: nodes, found: make(map[string]place)}
+	return &AddressBook{nodes: nodes, found: make(map[string]place), recorded: make(map[string]string)}
 }
 
-// NoteFound records that a node has answered at its address, which no other node has then.
+// NoteFound records that a node has answered at its address.
 func (w *AddressBook) NoteFound(node *atoll.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	maps.DeleteFunc(w.found, func(_ string, other place) bool { return other.address == node.ClusterAddress })
-	w.found[node.Id] = place{
-		address: node.ClusterAddress, node: identity.Certified{ID: node.Id, Name: node.Name},
-		until: time.Now().Add(foundFor), recorded: recordedAddress(w.nodes(), node.Id),
-	}
+	w.readRecords()
+	w.forgetContrary(node)
+	w.found[node.Id] = place{node.ClusterAddress, identity.Certified{ID: node.Id, Name: node.Name}, time.Now().Add(foundFor)}
 }
 
-// forgetOutdated drops places that are too old, and those of nodes whose record has changed to another address: a node that
-// moves on while there is a leader tells nobody else. It returns the records. The caller holds mu.
-func (w *AddressBook) forgetOutdated() []*atoll.Node {
+// readRecords returns the records. An address that has changed in them outranks what was found before, since a node that moves
+// while there is a leader tells nobody else. w.mu is held.
+func (w *AddressBook) readRecords() []*atoll.Node {
 	nodes := w.nodes()
-	for id, found := range w.found {
-		recorded := recordedAddress(nodes, id)
-		if !time.Now().Before(found.until) || recorded != found.recorded && recorded != found.address {
-			delete(w.found, id)
-			continue
+	for _, node := range nodes {
+		if w.recorded[node.Id] != node.ClusterAddress && node.State != atoll.NodeState_NODE_STATE_REMOVED {
+			w.recorded[node.Id] = node.ClusterAddress
+			w.forgetContrary(node)
 		}
-		found.recorded = recorded
-		w.found[id] = found
 	}
 	return nodes
 }
 
-// recordedAddress returns a node's address in the records; empty if they have none.
-func recordedAddress(nodes []*atoll.Node, id string) string {
-	for _, node := range nodes {
-		if node.Id == id {
-			return node.ClusterAddress
-		}
-	}
-	return ""
+// forgetContrary forgets that the node was found elsewhere, or another one at its address. w.mu is held.
+func (w *AddressBook) forgetContrary(node *atoll.Node) {
+	maps.DeleteFunc(w.found, func(id string, found place) bool { return (id == node.Id) != (found.address == node.ClusterAddress) })
 }
 
 // AddressesOf returns the addresses at which a node may be, likeliest first. configured is the one in Raft's configuration. The
@@ -82,11 +72,11 @@ func recordedAddress(nodes []*atoll.Node, id string) string {
 func (w *AddressBook) AddressesOf(id, configured string) (addresses []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	recorded := recordedAddress(w.forgetOutdated(), id)
-	if found, ok := w.found[id]; ok {
+	w.readRecords()
+	if found := w.found[id]; time.Now().Before(found.until) {
 		addresses = append(addresses, found.address)
 	}
-	if recorded != "" && !slices.Contains(addresses, recorded) {
+	if recorded := w.recorded[id]; recorded != "" && !slices.Contains(addresses, recorded) {
 		addresses = append(addresses, recorded)
 	}
 	if !slices.Contains(addresses, configured) {
@@ -99,9 +89,9 @@ func (w *AddressBook) AddressesOf(id, configured string) (addresses []string) {
 func (w *AddressBook) NodeAt(address string) identity.Certified {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	nodes := w.forgetOutdated()
+	nodes := w.readRecords()
 	for _, found := range w.found {
-		if found.address == address {
+		if found.address == address && time.Now().Before(found.until) {
 			return found.node
 		}
 	}

@@ -50,6 +50,7 @@ func TestAddressBookFollowsNewerRecords(t *testing.T) {
 		"recorded":                {[][2]string{{"b:1", "c:1"}}, "b:1", n1},
 		"moved on":                {[][2]string{{"b:1", "c:1"}, {"c:1", "b:1"}}, "c:1", n2},
 		"moved on, seen in one":   {[][2]string{{"c:1", "b:1"}}, "c:1", n2},
+		"another has its place":   {[][2]string{{"a:1", "c:1"}, {"a:1", "b:1"}}, "a:1", n2},
 		"moved back where it was": {[][2]string{{"b:1", "a:1"}, {"a:1", "b:1"}}, "a:1", n2},
 	} {
 		records := []*atoll.Node{{Id: "1", Name: "n1", ClusterAddress: "a:1"}, {Id: "2", Name: "n2", ClusterAddress: "b:1"}}
