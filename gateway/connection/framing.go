@@ -21,13 +21,13 @@ const (
 	lengthWord, chunkedWord = "length", "chunked"
 	// usualChunked is the only spelling that every proxy is sure to understand.
 	usualChunked = "\r\nTransfer-Encoding: chunked\r\n"
-	// bareEnd ends the chunks for net/http, and begins a trailer for a proxy that wants a carriage return.
-	bareEnd = "0\r\n\n"
+	// bareEnd, after the last chunk's size, ends the request for net/http, and begins a trailer for a proxy that wants a carriage return.
+	bareEnd = "\r\n\n"
 )
 
 // framing knows whether a connection's requests can have only one end. It parses nothing: it counts words wherever they
-// stand, so a word in a body or in a later request makes it doubt needlessly. It does not notice chunk extensions, which a
-// faulty proxy may misread.
+// stand, so a word in a body or in a later request makes it doubt needlessly. It does not notice chunk extensions, or
+// header lines that end in a bare line feed, which a faulty proxy may misread.
 type framing struct {
 	// doubts counts each lengthWord but those of requests whose length has counted, each unusual chunkedWord, and each bareEnd.
 	doubts atomic.Int64

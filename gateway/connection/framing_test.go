@@ -83,6 +83,7 @@ func TestWhichConnectionsMustClose(t *testing.T) {
 		"odd chunks after usual words":  {[]string{request(chunks, usualChunked), request("Transfer-Encoding:\r\n Chunked", "ab")}, true},
 		"chunks after a bare line feed": {[]string{request("X: a\n"+chunks, "ab")}, true},
 		"a bare line feed at the end":   {[]string{strings.TrimSuffix(plain, "\r\n") + "\nGET / HTTP/1.1\r\nHost: a\r\n\r\n"}, true},
+		"the same after a blank":        {[]string{strings.TrimSuffix(plain, "\r\n\r\n") + " \r\n\nGET / HTTP/1.1\r\nHost: a\r\n\r\n"}, true},
 		"a trailer":                     {[]string{strings.TrimSuffix(plain, "\r\n") + "X: a\r\n\r\n"}, true},
 		"the old protocol":              {[]string{"GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n"}, true},
 		"after bytes that are unseen":   {[]string{request(fmt.Sprint("Content-Length: ", len(large)), large), sized, plain}, true},
