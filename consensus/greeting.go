@@ -26,7 +26,7 @@ const greetingTimeout = 5 * time.Second
 
 var (
 	// errOtherNode means that the address belongs to another node.
-	errOtherNode = errors.New("another node answers at this address: the expected one was replaced or lost its data")
+	errOtherNode = errors.New("another node answers at this address: the expected one has moved, was replaced or lost its data")
 	// errOtherGroup means that the node belongs to another group.
 	errOtherGroup = errors.New("the node at this address belongs to another Raft group: one of the two was recovered after a loss of quorum, without the other")
 	// errImpostor means that the other node does not accept this node's identity.

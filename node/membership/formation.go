@@ -275,6 +275,11 @@ func (f *Formation) tryBecomeMember(ctx context.Context) error {
 	if f.isMember() {
 		return nil
 	}
+	return f.announce(ctx, leads)
+}
+
+// announce has the leader put this node on record as configured.
+func (f *Formation) announce(ctx context.Context, leads bool) error {
 	if leads {
 		if err := f.Store.PutNode(ctx, f.Self, ""); err != nil {
 			return err

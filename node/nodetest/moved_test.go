@@ -1,8 +1,15 @@
 package nodetest
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"testing"
+
+	"github.com/atollregistry/atoll/node/datafolder"
+	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // Nodes come back at other addresses. They are known by their ids, and nobody but they have to be told.
@@ -64,6 +71,42 @@ func TestNodesMove(t *testing.T) {
 			push(t, c, "app", fmt.Sprintf("v%d", i), uint64(i), c.Members...)
 		})
 	}
+	c.Check()
+}
+
+// A crash takes a node's state back to its last sync. If the node has just moved and now moves back, that state says that
+// all is well, while the others look for it elsewhere.
+func TestNodeMovesBackAfterACrash(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a node again and again")
+	}
+	t.Parallel()
+	c := Start(t, 3)
+	stays, moves := c.Members[0], c.Members[2]
+	startAt := func(address string) {
+		moves.Config.Cluster.Listen, moves.Config.Cluster.Address = address, address
+		moves.Start()
+		moves.WaitReady()
+		c.Eventually(FormTimeout, "the records have the address", func() error {
+			nodes, err := stays.running().Metadata().Nodes(t.Context())
+			if err == nil && !slices.ContainsFunc(nodes, func(n *atoll.Node) bool { return n.ClusterAddress == address }) {
+				err = fmt.Errorf("no node is at %s", address)
+			}
+			return err
+		})
+	}
+	first, state, synced := moves.Config.Cluster.Address, filepath.Join(moves.Config.Home(), datafolder.StateDir), t.TempDir()
+	moves.Stop()
+	if err := os.CopyFS(synced, os.DirFS(state)); err != nil {
+		t.Fatal(err)
+	}
+	startAt(freeAddresses(t, clusterHost(), 1)[0])
+	moves.Stop()
+	if err := errors.Join(os.RemoveAll(state), os.CopyFS(state, os.DirFS(synced))); err != nil {
+		t.Fatal(err)
+	}
+	startAt(first)
+	push(t, c, "app", "v1", 1, c.Members...)
 	c.Check()
 }
 
