@@ -8,7 +8,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/atollregistry/atoll/node/datafolder"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -95,7 +94,7 @@ func TestNodeMovesBackAfterACrash(t *testing.T) {
 			return err
 		})
 	}
-	first, state, synced := moves.Config.Cluster.Address, filepath.Join(moves.Config.Home(), datafolder.StateDir), t.TempDir()
+	first, state, synced := moves.Config.Cluster.Address, filepath.Join(moves.Config.Home(), "state"), t.TempDir()
 	moves.Stop()
 	if err := os.CopyFS(synced, os.DirFS(state)); err != nil {
 		t.Fatal(err)
