@@ -15,11 +15,13 @@ const (
 	residentGrowth = 24 << 20
 	// residentReads is after how many reads that is looked at. Each may map a few times 64 KiB.
 	residentReads = 64
+	// residentScan is after how many bytes of one long scan it is looked at.
+	residentScan = 128 << 10
 )
 
 // residentPages keeps the database from filling the process's resident memory. Safe for concurrent use.
 type residentPages struct {
-	reads atomic.Uint64
+	reads, bytes atomic.Uint64
 
 	mu sync.Mutex
 	// least is the least that the process has had mapped since the last drop.
@@ -29,6 +31,14 @@ type residentPages struct {
 // read is called with each read, since a state that is only read is never synced.
 func (r *residentPages) read(v view) {
 	if r.reads.Add(1)%residentReads == 0 {
+		r.limit(v)
+	}
+}
+
+// scanned is called with each record of a read that goes through the whole state.
+func (r *residentPages) scanned(v view, bytes int) {
+	if r.bytes.Add(uint64(bytes)) >= residentScan {
+		r.bytes.Store(0)
 		r.limit(v)
 	}
 }

@@ -33,20 +33,25 @@ func TestVerifiedStateIsNotResident(t *testing.T) {
 	}
 }
 
-// A state that is read all over leaves the memory at a sync, whether or not it has grown, and after more reads without one.
+// A state that is read all over leaves the memory at a sync, whether or not it has grown, after more reads without one, and while it is verified.
 // Not parallel: what other tests unmap counts against the limit.
 func TestBusyStateIsNotResident(t *testing.T) {
 	const records, recordBytes = 40, 1 << 20
 	m := openMachine(t, t.TempDir())
 	key := func(i int) []byte { return fmt.Append(nil, i) }
+	at := *m.at.Load()
 	noError(t, m.db.Update(func(tx *bolt.Tx) (err error) {
 		for i := range records {
+			at.hash.add(bucketManifestContents, key(i), make([]byte, recordBytes))
 			err = errors.Join(err, writeRecord(tx, bucketManifestContents, key(i), seal(bucketManifestContents, key(i), make([]byte, recordBytes))))
 		}
-		return err
+		return errors.Join(err, writeRecord(tx, bucketMachine, []byte(keyPosition), seal(bucketMachine, []byte(keyPosition), at.encode())))
 	}))
 	for name, then := range map[string]func() error{
 		"a sync": m.Sync,
+		"the last record of a check": func() error {
+			return viewDatabase(m.db, func(v view) error { return verify(v, snapshotHeader{logIndex: at.logIndex, term: at.term}) })
+		},
 		"more reads": func() (err error) {
 			for range residentReads {
 				err = errors.Join(err, m.view(func(view) error { return nil }))

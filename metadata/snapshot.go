@@ -273,9 +273,11 @@ func verify(v view, header snapshotHeader) error {
 		return err
 	}
 	var hash stateHash
+	var resident residentPages
 	for _, b := range stateBuckets(level) {
 		err := v.scan(b, span{}, func(key, value []byte) error {
 			hash.add(b, key, value)
+			resident.scanned(v, len(key)+len(value))
 			return nil
 		})
 		if err != nil {
