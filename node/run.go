@@ -155,7 +155,7 @@ func (p *parts) join(ctx, work context.Context) error {
 			Lifetime: p.lifetime, Log: p.component("cluster"),
 		})
 	})
-	group.Go(func() error { f.Confirm(work); return nil })
+	group.Go(func() error { return f.Confirm(work, p.machine.Sync) })
 	group.Go(func() error { return p.blobs.Run(work) })
 	group.Go(func() error { return p.backups.Run(work) })
 	group.Go(func() error { return p.space.ReportPulls(work) })

@@ -46,6 +46,9 @@ type Identity struct {
 	// Rejoining says that log and state were given up for those of a recovered cluster,
 	// which have not arrived yet. Only then may a member's log be empty.
 	Rejoining bool `json:"rejoining,omitempty"`
+	// Announcing says that the node has asked for a change of its record, which its state may not
+	// have. The first release ignores it.
+	Announcing bool `json:"announcing,omitempty"`
 }
 
 // Recovering describes an unfinished recovery.
@@ -140,8 +143,17 @@ func (f *Folder) create(name string) error {
 
 // SetCluster records which cluster the folder belongs to, and ends a recovery or rejoin.
 func (f *Folder) SetCluster(clusterID string) error {
-	next := Identity{Format: identityFormat, ID: f.Identity.ID, Name: f.Identity.Name, ClusterID: clusterID}
+	next := Identity{Format: identityFormat, ID: f.Identity.ID, Name: f.Identity.Name, ClusterID: clusterID, Announcing: f.Identity.Announcing}
 	if f.Identity == next {
+		return nil
+	}
+	return f.WriteIdentity(next)
+}
+
+// SetAnnouncing records Identity.Announcing.
+func (f *Folder) SetAnnouncing(announcing bool) error {
+	next := f.Identity
+	if next.Announcing = announcing; f.Identity == next {
 		return nil
 	}
 	return f.WriteIdentity(next)

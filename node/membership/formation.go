@@ -275,6 +275,11 @@ func (f *Formation) tryBecomeMember(ctx context.Context) error {
 	if f.isMember() {
 		return nil
 	}
+	if f.Folder.Identity.ClusterID != "" { // see Confirm
+		if err := f.Folder.SetAnnouncing(true); err != nil {
+			return err
+		}
+	}
 	return f.announce(ctx, leads)
 }
 

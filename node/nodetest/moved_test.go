@@ -1,14 +1,12 @@
 package nodetest
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
-
-	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // Nodes come back at other addresses. They are known by their ids, and nobody but they have to be told.
@@ -81,32 +79,81 @@ func TestNodeMovesBackAfterACrash(t *testing.T) {
 	}
 	t.Parallel()
 	c := Start(t, 3)
-	stays, moves := c.Members[0], c.Members[2]
-	startAt := func(address string) {
-		moves.Config.Cluster.Listen, moves.Config.Cluster.Address = address, address
-		moves.Start()
-		moves.WaitReady()
-		c.Eventually(FormTimeout, "the records have the address", func() error {
-			nodes, err := stays.running().Metadata().Nodes(t.Context())
-			if err == nil && !slices.ContainsFunc(nodes, func(n *atoll.Node) bool { return n.ClusterAddress == address }) {
-				err = fmt.Errorf("no node is at %s", address)
+	m := c.Members[2]
+	first, state, identity := m.Config.Cluster.Address, filepath.Join(m.Config.Home(), "state"), filepath.Join(m.Config.Home(), "node.json")
+	awaitAnnouncing := func(want bool) (content []byte) {
+		c.Eventually(FormTimeout, fmt.Sprint("node.json says announcing: ", want), func() (err error) {
+			if content, err = os.ReadFile(identity); err == nil && bytes.Contains(content, []byte("announcing")) != want {
+				err = errors.New(string(content))
 			}
 			return err
 		})
+		return content
 	}
-	first, state, synced := moves.Config.Cluster.Address, filepath.Join(moves.Config.Home(), "state"), t.TempDir()
-	moves.Stop()
-	if err := os.CopyFS(synced, os.DirFS(state)); err != nil {
+	m.Stop()
+	synced := filepath.Join(t.TempDir(), "state")
+	if err := copyFolder(state, synced); err != nil {
 		t.Fatal(err)
 	}
-	startAt(freeAddresses(t, clusterHost(), 1)[0])
-	moves.Stop()
-	if err := errors.Join(os.RemoveAll(state), os.CopyFS(state, os.DirFS(synced))); err != nil {
+
+	m.Config.Cluster.Address = freeAddresses(t, clusterHost(), 1)[0]
+	m.Config.Cluster.Listen = m.Config.Cluster.Address
+	c.Isolate(m) // until the test has seen what it writes first
+	m.Start()
+	announcing := awaitAnnouncing(true)
+	c.Rejoin(m)
+	awaitAnnouncing(false)
+	m.Stop()
+	if err := errors.Join(os.RemoveAll(state), os.Rename(synced, state), os.WriteFile(identity, announcing, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	startAt(first)
+
+	m.Config.Cluster.Listen, m.Config.Cluster.Address = first, first
+	m.Start()
+	awaitAnnouncing(false)
+	m.WaitReady()
 	push(t, c, "app", "v1", 1, c.Members...)
 	c.Check()
+}
+
+// A folder was copied to another machine, and the old one starts again. Its log lacks what the node has acknowledged since.
+func TestCopyLeftBehindStaysOut(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a node in vain")
+	}
+	t.Parallel()
+	c := Start(t, 3)
+	m := c.Members[2]
+	m.Stop()
+	log := &logBook{}
+	left := &Member{cluster: c, Config: m.Config, Log: log}
+	left.Config.Data = []string{filepath.Join(t.TempDir(), "copy")}
+	if err := copyFolder(m.Config.Home(), left.Config.Home()); err != nil {
+		t.Fatal(err)
+	}
+	addresses, cfg := freeAddresses(t, clusterHost(), 3), &m.Config
+	cfg.Registry.Listen, cfg.Operations.Listen, cfg.Cluster.Listen, cfg.Cluster.Address = addresses[0], addresses[1], addresses[2], addresses[2]
+	m.Start()
+	m.WaitReady()
+
+	left.Start()
+	defer left.Crash()
+	c.Eventually(FormTimeout, "the copy takes itself for a member", func() error {
+		if !log.has("node is a member of the cluster") {
+			return errors.New("it has not said so")
+		}
+		return nil
+	})
+	if err := left.running().Metadata().CatchUp(t.Context()); err == nil { // gives up long after it would have announced itself
+		t.Error("the copy has caught up")
+	}
+	status, err := c.Members[0].Status()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if at := status.Nodes[2].Cluster; at != cfg.Cluster.Address {
+		t.Errorf("n3 is on record at %s, want %s; its copy is at %s", at, cfg.Cluster.Address, left.Config.Cluster.Address)
+	}
 }
 
 // A node that gives an address at which the others can't reach it is not let in, and both sides say so.
