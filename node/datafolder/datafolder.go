@@ -150,13 +150,17 @@ func (f *Folder) SetCluster(clusterID string) error {
 	return f.WriteIdentity(next)
 }
 
-// SetAnnouncing records Identity.Announcing.
+// SetAnnouncing records Identity.Announcing. The other fields may be read meanwhile.
 func (f *Folder) SetAnnouncing(announcing bool) error {
 	next := f.Identity
 	if next.Announcing = announcing; f.Identity == next {
 		return nil
 	}
-	return f.WriteIdentity(next)
+	if err := f.saveIdentity(next); err != nil {
+		return err
+	}
+	f.Identity.Announcing = announcing
+	return nil
 }
 
 // CheckRecovered returns an error if a recovery of this folder was interrupted.
@@ -178,15 +182,19 @@ func (r *Recovering) command() string {
 
 // WriteIdentity replaces node.json.
 func (f *Folder) WriteIdentity(id Identity) error {
-	content, err := json.MarshalIndent(id, "", "  ")
-	if err != nil {
-		return fmt.Errorf("encode identity: %w", err)
-	}
-	if err := durable.WriteFile(filepath.Join(f.Path, IdentityFile), append(content, '\n')); err != nil {
+	if err := f.saveIdentity(id); err != nil {
 		return err
 	}
 	f.Identity = id
 	return nil
+}
+
+func (f *Folder) saveIdentity(id Identity) error {
+	content, err := json.MarshalIndent(id, "", "  ")
+	if err != nil {
+		return fmt.Errorf("encode identity: %w", err)
+	}
+	return durable.WriteFile(filepath.Join(f.Path, IdentityFile), append(content, '\n'))
 }
 
 // Close releases the lock on the folder.
