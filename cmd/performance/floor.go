@@ -42,13 +42,21 @@ func floorFigures(p floor.Pieces, cores float64) []floorFigure {
 		stored = 1.5
 		// An image of the row: four blobs of four requests and two commands each, and a manifest.
 		requests, commands = 17, 9
-		clients            = 8
+		imageBytes         = 50 << 10
+		// Each HEAD of a blob needs the leader's word, and two of three commands have to be sent there.
+		imageCalls                = 4 + commands*2.0/3
+		imageClients, headClients = 8.0, 16.0
 	)
 	push := p.Hash.CPU + p.Encode.CPU + p.TLS.CPU + stored*(p.Checksum.CPU+p.Write.CPU)
 	unseen := stored * max(0, p.BusyWrite.CPU-p.Write.CPU)
 	pull := p.Read.CPU + p.Checksum.CPU + p.TLS.CPU/2
-	// At best all clients share each round of Raft.
-	image := max(commands*p.Round.Wall/clients, requests*p.Request.CPU/cores)
+	// At best all clients share each round of Raft, with its calls to two followers. The bytes are hashed by the gateway and for
+	// three states, travel to the leader and from there, and go into each node's log and state.
+	const rounds = commands / imageClients
+	bytes := imageBytes / 1e9 * (4*p.Hash.CPU + p.Socket.CPU + (2+2.0/3)*p.TLS.CPU + 3*2*p.Write.CPU)
+	image := requests*p.Request.CPU + (imageCalls+2*rounds)*p.Call.CPU + rounds*p.Round.CPU + bytes
+	// At best all clients of a node share each question to the leader.
+	head := p.Request.CPU + p.Call.CPU*3/headClients
 	return []floorFigure{
 		{"SHA-256", "s/GB", p.Hash.CPU},
 		{"CRC32C", "s/GB", p.Checksum.CPU},
@@ -60,12 +68,16 @@ func floorFigures(p floor.Pieces, cores float64) []floorFigure {
 		{"the disk's speed at that", "GB/s", 1 / p.Write.Wall},
 		{"reading cold files", "s/GB", p.Read.CPU},
 		{"an empty HTTP request, both ends", "ms", 1e3 * p.Request.CPU},
+		{"a small call by TLS, both ends", "ms", 1e3 * p.Call.CPU},
 		{"syncing three logs at once", "ms", 1e3 * p.Round.Wall},
 		{"a push without the client's connection, at least", "s/GB", push},
 		{"pushes, at most", "GB/s", min(cores/(push+p.Socket.CPU+unseen), 1/(stored*p.Write.Wall))},
 		{"pushes by a bare program that does those pieces together, and nothing else", "GB/s", 1 / p.Push.Wall},
+		{"its CPU time, less half a plain connection for its client", "s/GB", p.Push.CPU - p.Socket.CPU/2},
 		{"a cold pull without the client's connection, at least", "s/GB", pull},
 		{"cold pulls, at most", "GB/s", min(cores/(pull+p.Socket.CPU), 1/p.Read.Wall)},
-		{"small images, at most", "a second", 1 / image},
+		{"a small image with its client, before any record is made, at least", "ms", 1e3 * image},
+		{"small images, at most", "a second", min(cores/image, 1/(rounds*p.Round.Wall))},
+		{"HEADs by tag, at most", "a second", cores / head},
 	}
 }

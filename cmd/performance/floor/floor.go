@@ -33,8 +33,8 @@ type Pieces struct {
 	BusyWrite Cost
 	// Push is the pieces of a push together, with its client.
 	Push Cost
-	// Request is an empty one by HTTP. Round is the syncs of a round of Raft among three logs on one disk.
-	Request, Round Cost
+	// Request is an empty one by HTTP, Call one of a few bytes on a TLS connection. Round is the syncs of a round of Raft among three logs on one disk.
+	Request, Call, Round Cost
 }
 
 // bench has what pieces work on.
@@ -59,7 +59,7 @@ func Measure(ctx context.Context, folder string, bytes int) (p Pieces, err error
 		measure func() (Cost, error)
 	}{
 		{&p.Hash, b.hash}, {&p.Checksum, b.checksum}, {&p.Encode, b.encode}, {&p.Socket, b.plain}, {&p.TLS, b.secured},
-		{&p.Write, b.write}, {&p.Read, b.read}, {&p.Request, b.request}, {&p.Round, b.round},
+		{&p.Write, b.write}, {&p.Read, b.read}, {&p.Request, b.request}, {&p.Call, b.call}, {&p.Round, b.round},
 		{&p.BusyWrite, func() (Cost, error) { return b.writeBusy(p.Hash) }}, {&p.Push, b.push},
 	} {
 		if *piece.cost, err = piece.measure(); err != nil {

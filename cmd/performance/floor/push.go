@@ -30,14 +30,13 @@ const (
 // push does the pieces of a push together, in one process and without any records: a client sends blobs by HTTP in chunks; they are
 // hashed and coded; one shard goes to a file, and two by TLS to other files.
 func (b *bench) push() (Cost, error) {
-	certified := httptest.NewTLSServer(nil)
-	certified.Close() // Only its certificate is needed.
+	config := serverTLS()
 	blocks := min(b.blocks, blobBlocks)
 	blobs := pushRounds * b.blocks / blocks
 	return timed(float64(streams*blobs*blocks)*blockBytes/1e9, streams, func(int) error {
 		failed := make(chan error, 1)
 		server := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			failed <- b.store(r.Body, blocks, certified.TLS)
+			failed <- b.store(r.Body, blocks, config)
 		}))
 		server.Listener = aheadListener{server.Listener}
 		server.Start()
