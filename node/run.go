@@ -130,6 +130,9 @@ func (p *parts) serveClients(work context.Context, group *errgroup.Group) *conne
 
 // join makes the node a member of its cluster, then starts what only members do.
 func (p *parts) join(ctx, work context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(work, cancel)() // a part has failed, which ends the node
 	f := &membership.Formation{
 		Config: &p.cfg, Folder: p.folder, Self: p.self,
 		Store: p.store, Replica: p.replica, Pool: p.pool, Addresses: p.addresses, Credentials: p.credentials, Log: p.component("formation"),

@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/datafolder"
 )
 
 // openRecovery opens the data folder of a stopped member.
@@ -238,6 +239,31 @@ func TestRecoverTwoOfFive(t *testing.T) {
 	}
 	push(t, c, "a/image", "v1", 1, c.Members...)
 	c.Check()
+}
+
+// A node with another URL waits for a quorum to record it. It ends like any other when its cluster is recovered without it.
+func TestNodeThatWaitsToJoinIsSuperseded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("loses a whole cluster")
+	}
+	t.Parallel()
+	c := Start(t, 3)
+	chosen, waiting := c.Members[0], c.Members[1]
+	for _, m := range c.Members {
+		m.Crash()
+	}
+	chosen.recoverCluster(anyStep)
+	waiting.Config.Registry.URL = "http://moved.test"
+	waiting.Start()
+	c.Eventually(FormTimeout, "the node to announce its URL", func() error {
+		identity, err := os.ReadFile(filepath.Join(waiting.Config.Home(), datafolder.IdentityFile))
+		if err == nil && !strings.Contains(string(identity), "announcing") {
+			err = fmt.Errorf("its folder says %s", identity)
+		}
+		return err
+	})
+	chosen.Start()
+	waiting.wantSuperseded()
 }
 
 // A node is recovered while the others, which it does not reach, have a quorum. As soon as
