@@ -41,22 +41,25 @@ func floorFigures(p floor.Pieces, cores float64) []floorFigure {
 	const (
 		stored = 1.5
 		// An image of the row: four blobs of four requests and two commands each, and a manifest.
-		requests, commands = 17, 9
-		imageBytes         = 50 << 10
-		// Each HEAD of a blob needs the leader's word, and two of three commands have to be sent there.
-		imageCalls                = 4 + commands*2.0/3
+		requests, commands        = 17, 9
+		imageBytes                = 50 << 10
 		imageClients, headClients = 8.0, 16.0
+		nodes                     = 3
 	)
 	push := p.Hash.CPU + p.Encode.CPU + p.TLS.CPU + stored*(p.Checksum.CPU+p.Write.CPU)
 	unseen := stored * max(0, p.BusyWrite.CPU-p.Write.CPU)
 	pull := p.Read.CPU + p.Checksum.CPU + p.TLS.CPU/2
-	// At best all clients share each round of Raft, with its calls to two followers. The bytes are hashed by the gateway and for
-	// three states, travel to the leader and from there, and go into each node's log and state.
-	const rounds = commands / imageClients
-	bytes := imageBytes / 1e9 * (4*p.Hash.CPU + p.Socket.CPU + (2+2.0/3)*p.TLS.CPU + 3*2*p.Write.CPU)
-	image := requests*p.Request.CPU + (imageCalls+2*rounds)*p.Call.CPU + rounds*p.Round.CPU + bytes
-	// At best all clients of a node share each question to the leader.
-	head := p.Request.CPU + p.Call.CPU*3/headClients
+	// At best all clients share each round of Raft, and those of one node each question to the leader.
+	const (
+		rounds = commands / imageClients
+		// Followers forward their commands, each round goes to both of them, and each HEAD of a blob needs a question.
+		forwarded = (nodes - 1.0) / nodes
+		calls     = commands*forwarded + (nodes-1)*rounds + 4*nodes/imageClients
+	)
+	// The gateway hashes the bytes, and each node for its state, which it writes. The rounds include the logs.
+	bytes := imageBytes / 1e9 * (p.Socket.CPU + (forwarded+nodes-1)*p.TLS.CPU + (1+nodes)*p.Hash.CPU + nodes*p.Write.CPU)
+	image := requests*p.Request.CPU + calls*p.Call.CPU + rounds*p.Round.CPU + bytes
+	head := p.Request.CPU + p.Call.CPU*nodes/headClients
 	return []floorFigure{
 		{"SHA-256", "s/GB", p.Hash.CPU},
 		{"CRC32C", "s/GB", p.Checksum.CPU},
