@@ -17,7 +17,7 @@ import (
 type boltLog struct {
 	*raftboltdb.BoltStore
 	db *bbolt.DB
-	// encoded is the memory for the entries of a transaction.
+	// encoded is the memory for the entries of a transaction. bbolt has one writer at a time.
 	encoded []byte
 }
 
@@ -37,7 +37,7 @@ func newBoltLog(store *raftboltdb.BoltStore) (*boltLog, error) {
 }
 
 // StoreLogs writes the same records as raft-boltdb's (TestEntriesAreStoredAsByRaftBoltDB), which makes a new encoder for each
-// entry, and garbage of four times its size. Calls must not overlap.
+// entry, and garbage of four times its size.
 func (b *boltLog) StoreLogs(entries []*raft.Log) error {
 	return b.db.Update(func(tx *bbolt.Tx) error {
 		bucket := tx.Bucket([]byte(entriesBucket))

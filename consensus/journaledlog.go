@@ -28,7 +28,7 @@ const saltKey = "JournalSalt"
 //     raft-boltdb and emptied first.
 //   - An area begins a new turn only when raft-boltdb has all entries of its last one.
 type journaledLog struct {
-	*boltLog // for the stable store, which has no journal
+	*boltLog // also the stable store, which has no journal
 	journal  *journal
 
 	// writing is held while entries are appended or deleted.
