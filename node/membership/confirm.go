@@ -14,7 +14,7 @@ import (
 // notes in its folder that it is asking for another record, until its state durably has the cluster's.
 //
 // Without that note a node must not announce itself: it may be the copy that was left behind when the folder moved, and would take
-// the vote of the real one with an older log.
+// the vote of the real one with an older log. A copy with the note, or with other settings, is not kept out (docs/operations.md).
 
 // confirmTimeout is how long a node waits to hear from its cluster before it says where it is.
 const confirmTimeout = 2 * time.Second
