@@ -16,7 +16,8 @@ import (
 // boltLog is raft-boltdb with two things that take a transaction of its database, which it does not offer.
 type boltLog struct {
 	*raftboltdb.BoltStore
-	db *bbolt.DB
+	db       *bbolt.DB
+	encoding codec.MsgpackHandle
 	// encoded is the memory for the entries of a transaction. bbolt has one writer at a time.
 	encoded []byte
 }
@@ -24,16 +25,15 @@ type boltLog struct {
 // entriesBucket is where raft-boltdb has its entries, under their log indexes.
 const entriesBucket = "logs"
 
-// entryEncoding is that of raft-boltdb.
-var entryEncoding = &codec.MsgpackHandle{BasicHandle: codec.BasicHandle{TimeNotBuiltin: true}}
-
 // newBoltLog fails only with a version of raft-boltdb that keeps its database elsewhere, and every test with it.
 func newBoltLog(store *raftboltdb.BoltStore) (*boltLog, error) {
 	field := reflect.ValueOf(store).Elem().FieldByName("conn")
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*bbolt.DB]() {
 		return nil, errors.New("this program was built with a version of raft-boltdb that does not fit; build it with the one in go.mod")
 	}
-	return &boltLog{BoltStore: store, db: (*bbolt.DB)(field.UnsafePointer())}, nil
+	b := &boltLog{BoltStore: store, db: (*bbolt.DB)(field.UnsafePointer())}
+	b.encoding.TimeNotBuiltin = true // as in raft-boltdb
+	return b, nil
 }
 
 // StoreLogs writes the same records as raft-boltdb's (TestEntriesAreStoredAsByRaftBoltDB), which makes a new encoder for each
@@ -43,7 +43,7 @@ func (b *boltLog) StoreLogs(entries []*raft.Log) error {
 		bucket := tx.Bucket([]byte(entriesBucket))
 		bucket.FillPercent = 1 // Keys only grow, so a split page would stay half empty.
 		free := b.room(entries)
-		encoder := codec.NewEncoderBytes(&free, entryEncoding)
+		encoder := codec.NewEncoderBytes(&free, &b.encoding)
 		for _, entry := range entries {
 			value := free[:0]
 			encoder.ResetBytes(&value)
