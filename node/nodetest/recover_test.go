@@ -15,7 +15,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/node"
-	"github.com/atollregistry/atoll/node/datafolder"
 )
 
 // openRecovery opens the data folder of a stopped member.
@@ -256,7 +255,7 @@ func TestNodeThatWaitsToJoinIsSuperseded(t *testing.T) {
 	waiting.Config.Registry.URL = "http://moved.test"
 	waiting.Start()
 	c.Eventually(FormTimeout, "the node to announce its URL", func() error {
-		identity, err := os.ReadFile(filepath.Join(waiting.Config.Home(), datafolder.IdentityFile))
+		identity, err := os.ReadFile(filepath.Join(waiting.Config.Home(), "node.json"))
 		if err == nil && !strings.Contains(string(identity), "announcing") {
 			err = fmt.Errorf("its folder says %s", identity)
 		}
