@@ -1,33 +1,41 @@
 package web
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
 	"io/fs"
 	"net/http"
+	"time"
 )
 
-//go:embed static
+//go:embed static styles
 var embedded embed.FS
 
-// staticVersion names the content of all files of the pages together.
-var staticVersion = versionOf(embedded)
+// styleSheet is all styles as one file, so that a page needs one request for them.
+var styleSheet = contentOf("styles")
 
-func versionOf(files fs.FS) string {
-	sum := sha256.New()
-	err := fs.WalkDir(files, ".", func(path string, entry fs.DirEntry, err error) error {
+// staticVersion names the content of all files of the pages together.
+var staticVersion = func() string {
+	sum := sha256.Sum256(contentOf("."))
+	return hex.EncodeToString(sum[:8])
+}()
+
+// contentOf joins the embedded files below a folder, in the order of their names.
+func contentOf(folder string) (all []byte) {
+	err := fs.WalkDir(embedded, folder, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
-		content, err := fs.ReadFile(files, path)
-		_, _ = sum.Write(content) // never fails
+		content, err := embedded.ReadFile(path)
+		all = append(all, content...)
 		return err
 	})
 	if err != nil {
 		panic(err) // the files are part of the program
 	}
-	return hex.EncodeToString(sum.Sum(nil)[:8])
+	return all
 }
 
 // fileAddress is where pages find a file. A browser keeps what it has from there.
@@ -41,6 +49,10 @@ func (p *Pages) addStatic() {
 			w.Header().Set("Cache-Control", "no-cache")
 		}
 		w.Header().Set("Etag", `"`+staticVersion+`"`)
+		if r.URL.Path == Prefix+"static/style.css" {
+			http.ServeContent(w, r, "style.css", time.Time{}, bytes.NewReader(styleSheet))
+			return
+		}
 		served.ServeHTTP(w, r)
 	})
 }

@@ -24,7 +24,7 @@ const Prefix = "/ui/"
 // maxFormBytes bounds what a form can send: the text of a policy is the largest.
 const maxFormBytes = 1 << 20
 
-//go:embed templates/*.html
+//go:embed templates
 var templates embed.FS
 
 // contentPolicy lets pages load nothing from elsewhere, run no script but ours, and be shown in no frame.
@@ -83,7 +83,7 @@ var pageTemplates = sync.OnceValue(parseTemplates)
 
 // parseTemplates reads the templates, each with the layout around it.
 func parseTemplates() map[string]*template.Template {
-	layout := template.Must(template.New("layout.html").Funcs(wording.Functions).Funcs(template.FuncMap{"file": fileAddress}).ParseFS(templates, "templates/layout.html"))
+	layout := template.Must(template.New("layout.html").Funcs(wording.Functions).Funcs(template.FuncMap{"file": fileAddress}).ParseFS(templates, "templates/layout.html", "templates/parts/*.html"))
 	names, err := fs.Glob(templates, "templates/*.html")
 	if err != nil {
 		panic(err) // the pattern is ours

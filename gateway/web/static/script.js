@@ -13,6 +13,19 @@ document.addEventListener("click", async (event) => {
   }
 });
 
+// A menu closes when one clicks beside it or presses Escape.
+document.addEventListener("click", (event) => {
+  for (const menu of document.querySelectorAll(".menu[open]")) {
+    if (!menu.contains(event.target)) menu.open = false;
+  }
+});
+document.addEventListener("keydown", (event) => {
+  const menu = document.querySelector(".menu[open]");
+  if (event.key !== "Escape" || !menu || document.querySelector(":popover-open")) return;
+  menu.open = false;
+  menu.querySelector("summary").focus();
+});
+
 // dress shows what needs a script.
 function dress(part) {
   for (const button of part.querySelectorAll("[data-copy]")) button.hidden = false;
@@ -31,7 +44,7 @@ const live = document.querySelector("[data-live]");
 if (live) {
   const pause = 3000, burst = 5; // After some looks in a row there is one for each pause, however much happens.
   let news = false, loading = false, looked = -Infinity, polling, source;
-  const busy = () => document.hidden || live.querySelector(":focus-visible, details[open]") || !getSelection().isCollapsed;
+  const busy = () => document.hidden || live.querySelector(":focus-visible, details[open], :popover-open") || !getSelection().isCollapsed;
   setInterval(async () => {
     if (!news || loading || busy() || performance.now() - looked < pause) return;
     news = false;

@@ -13,7 +13,7 @@ import (
 // Functions are what templates have for numbers and times.
 var Functions = template.FuncMap{
 	"bytes": sizeWord, "ago": Ago, "date": dateWord, "percent": percent, "join": strings.Join, "short": shortDigest, "person": personWord,
-	"sentence": Sentence, "kind": kindWord, "age": ageWord, "count": func(n int, noun string) string { return Count(n, noun) },
+	"fullness": fullness, "sentence": Sentence, "kind": kindWord, "age": ageWord, "count": func(n int, noun string) string { return Count(n, noun) },
 	"is":    func(known *bool) bool { return known != nil && *known },
 	"text":  func(known *string) string { return *cmp.Or(known, new("")) },
 	"stamp": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
@@ -100,4 +100,15 @@ func percent(part, whole uint64) uint64 {
 func shortDigest(digest string) string {
 	_, hex, _ := strings.Cut(digest, ":")
 	return hex[:min(len(hex), 12)]
+}
+
+// fullness is the class of a meter that shows how many percent are in use: it warns where quotas do unless told otherwise.
+func fullness(percent uint64) string {
+	switch {
+	case percent >= 100:
+		return "bad"
+	case percent >= 85:
+		return "warn"
+	}
+	return ""
 }
