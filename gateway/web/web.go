@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/web/internal/markdown"
 	"github.com/atollregistry/atoll/gateway/web/wording"
 )
 
@@ -83,7 +84,7 @@ var pageTemplates = sync.OnceValue(parseTemplates)
 
 // parseTemplates reads the templates, each with the layout around it.
 func parseTemplates() map[string]*template.Template {
-	layout := template.Must(template.New("layout.html").Funcs(wording.Functions).Funcs(template.FuncMap{"file": fileAddress}).ParseFS(templates, "templates/layout.html", "templates/parts/*.html"))
+	layout := template.Must(template.New("layout.html").Funcs(wording.Functions).Funcs(template.FuncMap{"file": fileAddress, "markdown": markdown.Render}).ParseFS(templates, "templates/layout.html", "templates/parts/*.html"))
 	names, err := fs.Glob(templates, "templates/*.html")
 	if err != nil {
 		panic(err) // the pattern is ours
