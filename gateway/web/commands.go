@@ -2,12 +2,14 @@ package web
 
 import (
 	"net/http"
+	"regexp"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/contents"
 )
 
-// command is a line by which a program gets an image.
+// command is a line by which a program gets an artifact. A test runs each with its program, so pages show none for other programs.
 type command struct{ Program, Line string }
 
 // hostLetters are what names and addresses of hosts are made of.
@@ -23,25 +25,52 @@ func plainHost(r *http.Request) string {
 	return host
 }
 
-// chartType is the type of a Helm chart.
-const chartType = "application/vnd.cncf.helm.config.v1+json"
+// endpoint is how the reader's programs reach the registry.
+type endpoint struct {
+	// host is empty if no command can name it.
+	host string
+	// plainHTTP says that there is no TLS, which most programs must be told.
+	plainHTTP bool
+}
 
-// commandsFor are the lines by which programs get an image or another artifact.
-func commandsFor(host, repository, reference, artifactType string) []command {
-	if host == "" {
+func endpointOf(r *http.Request) endpoint {
+	return endpoint{plainHost(r), strings.HasPrefix(api.ClientOf(r.Context()).Registry(), "http://")}
+}
+
+// withoutTLS returns a flag with a space before it, if programs need it.
+func (e endpoint) withoutTLS(flag string) string {
+	if e.plainHTTP {
+		return " " + flag
+	}
+	return ""
+}
+
+// chartVersion matches the tags that helm takes for versions. In a tag, _ stands for +.
+var chartVersion = regexp.MustCompile(`^(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)(-[0-9A-Za-z.-]+)?(_[0-9A-Za-z.-]+)?$`)
+
+// pullCommands are the lines by which programs get what a tag points at, the most usual one first. A tag without a name stands for
+// its digest. Besides these two, it needs its Kind and Titled.
+func (e endpoint) pullCommands(repository string, tag contents.Tag) []command {
+	if e.host == "" {
 		return nil
 	}
-	name := host + "/" + nameOf(repository, reference)
-	switch {
-	case artifactType == "":
-		return []command{
-			{"docker", "docker pull " + name}, {"podman", "podman pull " + name}, {"crictl", "crictl pull " + name},
-			{"oras", "oras copy " + name + " --to-oci-layout ."},
-		}
-	case artifactType == chartType && !strings.Contains(reference, ":"): // helm asks for versions, which tags stand for
-		line := "helm pull oci://" + host + "/" + repository + " --version " + strings.ReplaceAll(reference, "_", "+")
-		return []command{{"helm", line}, {"oras", "oras pull " + name}}
-	default:
-		return []command{{"oras", "oras pull " + name}}
+	name := e.host + "/" + repository + "@" + tag.Digest
+	byDigest := name
+	if tag.Name != "" {
+		name = e.host + "/" + repository + ":" + tag.Name
 	}
+	switch {
+	case tag.Kind == "image": // docker has no flag for plain HTTP: its daemon decides.
+		return []command{{"docker", "docker pull " + name}, {"podman", "podman pull " + name + e.withoutTLS("--tls-verify=false")}}
+	case tag.Kind == "chart" && chartVersion.MatchString(tag.Name):
+		version := strings.ReplaceAll(tag.Name, "_", "+")
+		return []command{{"helm", "helm pull oci://" + e.host + "/" + repository + " --version " + version + e.withoutTLS("--plain-http")}}
+	case tag.Kind == "chart":
+		return []command{{"helm", "helm pull oci://" + byDigest + e.withoutTLS("--plain-http")}}
+	case tag.Titled:
+		return []command{{"oras", "oras pull " + name + e.withoutTLS("--plain-http")}}
+	}
+	// Of these, oras pull would save nothing.
+	folder := repository[strings.LastIndexByte(repository, '/')+1:]
+	return []command{{"oras", "oras copy " + name + " --to-oci-layout " + folder + e.withoutTLS("--from-plain-http")}}
 }

@@ -160,7 +160,11 @@ func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
 	}
 	shown.Others = slices.DeleteFunc(others.Items, func(tag contents.Tag) bool { return tag.Name == shown.Reference })
 	shown.MayDelete = slices.Contains(about.Rights, "delete")
-	shown.Commands = commandsFor(plainHost(r), repository, shown.Reference, shown.Image.ArtifactType)
+	pulled := contents.Tag{Digest: shown.Image.Digest, Kind: shown.Image.Kind, Titled: shown.Image.Titled}
+	if shown.Reference != pulled.Digest {
+		pulled.Name = shown.Reference
+	}
+	shown.Commands = endpointOf(r).pullCommands(repository, pulled)
 	p.showAfter(w, r, "image", view{Title: nameOf(repository, shown.Reference), Section: "home", Page: shown}, fault)
 }
 

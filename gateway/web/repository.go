@@ -18,8 +18,8 @@ type repositoryView struct {
 	Prefix     string
 	Tags       api.List[contents.Tag]
 	// Note says why the tags are in another order than was asked for.
-	Note string
-	host string
+	Note     string
+	endpoint endpoint
 }
 
 // Orders of tags.
@@ -34,7 +34,7 @@ func (v repositoryView) May(right string) bool { return slices.Contains(v.Reposi
 
 // Commands are the lines by which programs get a tag's image.
 func (v repositoryView) Commands(tag contents.Tag) []command {
-	return commandsFor(v.host, v.Repository.Name, tag.Name, tag.ArtifactType)
+	return v.endpoint.pullCommands(v.Repository.Name, tag)
 }
 
 func (p *Pages) addRepository() {
@@ -45,7 +45,7 @@ func (p *Pages) addRepository() {
 func (p *Pages) showRepository(w http.ResponseWriter, r *http.Request, fault error) {
 	asked := r.URL.Query()
 	name, after := asked.Get("name"), asked.Get("after")
-	shown := repositoryView{Order: asked.Get("order"), Prefix: asked.Get("prefix"), host: plainHost(r)}
+	shown := repositoryView{Order: asked.Get("order"), Prefix: asked.Get("prefix"), endpoint: endpointOf(r)}
 	switch {
 	case shown.Prefix != "":
 		shown.Order = byName

@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
@@ -17,6 +18,8 @@ type Image struct {
 	Digest        string `json:"digest"`
 	MediaType     string `json:"media_type"`
 	ArtifactType  string `json:"artifact_type,omitempty" doc:"The type of the artifact, if it is not a runnable image."`
+	Kind          string `json:"kind" enum:"image,chart,model,sbom,files,signature,attestation" doc:"What it is, according to its manifest."`
+	Titled        bool   `json:"titled,omitempty" doc:"It is no image, and each of its layers has a title under which oras pull saves it."`
 	ManifestBytes uint64 `json:"manifest_bytes"`
 	Bytes         uint64 `json:"bytes" doc:"The size of all its platforms, with each blob counted once."`
 	// Created is when the manifest was first pushed to the repository.
@@ -114,6 +117,7 @@ func (c *Contents) image(ctx context.Context, repository, named string) (*Image,
 		return nil, fmt.Errorf("read manifest %s: %w", manifest.GetDigest(), err)
 	}
 	image.Annotations = parsed.Annotations
+	image.Kind, image.Titled = kindAndTitled(artifact.Parse(content))
 	if !isIndex(manifest.GetMediaType()) {
 		only := Platform{Digest: manifest.GetDigest(), MediaType: manifest.GetMediaType()}
 		err := r.describe(ctx, &only, records, &parsed)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -75,6 +76,12 @@ func artifactType(manifest *proto.Manifest) string {
 		return ""
 	}
 	return manifest.GetArtifactType()
+}
+
+// kindAndTitled returns Kind and Titled of a tag or an image.
+func kindAndTitled(manifest *artifact.Manifest) (kind string, titled bool) {
+	is := manifest.Kind()
+	return string(is), is != artifact.Image && manifest.Titled()
 }
 
 // platformsOf returns the platforms of an image as far as the state alone knows them, never nil.

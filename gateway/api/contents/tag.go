@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -25,6 +26,8 @@ type Tag struct {
 	Digest       string `json:"digest"`
 	MediaType    string `json:"media_type" doc:"The manifest's."`
 	ArtifactType string `json:"artifact_type,omitempty" doc:"The type of the artifact, if it is not a runnable image."`
+	Kind         string `json:"kind" enum:"image,chart,model,sbom,files,signature,attestation" doc:"What it is, according to its manifest."`
+	Titled       bool   `json:"titled,omitempty" doc:"It is no image, and each of its layers has a title under which oras pull saves it."`
 	// Bytes counts each blob once, of all platforms.
 	Bytes     uint64   `json:"bytes" doc:"The size of all its platforms, with each blob counted once."`
 	Platforms []string `json:"platforms" doc:"Such as linux/arm64/v8. Empty if it is not known, or if this is not a runnable image."`
@@ -98,6 +101,7 @@ func (c *Contents) listTags(ctx context.Context, in *struct {
 			Pushed: timeOf(tag.Tag.GetUpdatedUnixMs()), By: tag.Tag.GetAccount(), Immutable: rules.Immutable(in.Repository, tag.Name),
 			Origin: originOf(tag.Tag),
 		}
+		item.Kind, item.Titled = kindAndTitled(artifact.FromRecord(manifest))
 		if attachment.NamedAfter(tag.Name) != "" {
 			item.AttachedTo = &tag.Subject
 		}

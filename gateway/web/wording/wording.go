@@ -79,9 +79,11 @@ func ageWord(age string) string {
 // personWord is a subject as people write it: ann for user:ann. Robots keep their kind.
 func personWord(subject string) string { return strings.TrimPrefix(subject, "user:") }
 
-// kindWord says what a referrer seems to be.
+// kindWord says what an artifact seems to be.
 func kindWord(kind string) string {
-	word := map[string]string{"signature": "Signature", "sbom": "SBOM", "attestation": "Attestation", "chart": "Helm chart"}[kind]
+	word := map[string]string{
+		"image": "Image", "chart": "Helm chart", "model": "Model", "sbom": "SBOM", "files": "Files", "signature": "Signature", "attestation": "Attestation",
+	}[kind]
 	if word == "" {
 		return "Other"
 	}
