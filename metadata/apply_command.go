@@ -203,6 +203,10 @@ func (c *commandTx) runAccess(command *proto.Command) error {
 		return c.putProject(body.PutProject)
 	case *proto.Command_DeleteProject:
 		return c.deleteProject(body.DeleteProject)
+	case *proto.Command_PutSigner:
+		return c.putSigner(body.PutSigner)
+	case *proto.Command_DeleteSigner:
+		return c.deleteSigner(body.DeleteSigner)
 	case *proto.Command_PutTokenKey:
 		return c.putTokenKey(body.PutTokenKey)
 	case *proto.Command_PutSession:

@@ -91,6 +91,11 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Mirror.platforms":               3,
 	"atoll.v1.MirrorRun.paused_until_unix_ms": MirrorPauseLevel,
 
+	"atoll.v1.Command.put_signer":           SignersLevel,
+	"atoll.v1.Command.delete_signer":        SignersLevel,
+	"atoll.v1.CHANGE_ACTION_SIGNER_CHANGED": SignersLevel,
+	"atoll.v1.CHANGE_ACTION_SIGNER_DELETED": SignersLevel,
+
 	"atoll.v1.Command.put_upstream":      upstreamsLevel,
 	"atoll.v1.Command.delete_upstream":   upstreamsLevel,
 	"atoll.v1.Command.upstream_revision": upstreamsLevel,

@@ -20,6 +20,7 @@ type Definition struct {
 // The kinds of definitions, with the types of their records.
 const (
 	DefinesProject  = "project"  // proto.Project
+	DefinesSigner   = "signer"   // proto.Signer
 	DefinesUpstream = "upstream" // proto.Upstream
 	DefinesMirror   = "mirror"   // proto.PutMirror, which also says which cluster the source was
 	DefinesWebhook  = "webhook"  // proto.Webhook
@@ -30,6 +31,9 @@ func (s *Store) Definitions() (all []Definition, err error) {
 	define := func(kind, name string, record pb.Message) {
 		encoded, encodeErr := pb.Marshal(record)
 		all, err = append(all, Definition{kind, name, encoded}), errors.Join(err, encodeErr)
+	}
+	for _, signer := range s.LocalSigners() {
+		define(DefinesSigner, signer.GetName(), signer)
 	}
 	if err := s.VisitLocalProjects(func(p *proto.Project) { define(DefinesProject, p.GetName(), p) }); err != nil {
 		return nil, fmt.Errorf("read projects: %w", err)

@@ -38,6 +38,10 @@ func (c *commandTx) recordOperation(collected []collectedRecord) error {
 		return record(proto.ChangeAction_CHANGE_ACTION_PROJECT_CHANGED, body.PutProject.GetProject().GetName())
 	case *proto.Command_DeleteProject:
 		return record(proto.ChangeAction_CHANGE_ACTION_PROJECT_DELETED, body.DeleteProject.GetName())
+	case *proto.Command_PutSigner:
+		return record(proto.ChangeAction_CHANGE_ACTION_SIGNER_CHANGED, body.PutSigner.GetSigner().GetName())
+	case *proto.Command_DeleteSigner:
+		return record(proto.ChangeAction_CHANGE_ACTION_SIGNER_DELETED, body.DeleteSigner.GetName())
 	case *proto.Command_PutUpstream:
 		return record(proto.ChangeAction_CHANGE_ACTION_UPSTREAM_CHANGED, body.PutUpstream.GetUpstream().GetName())
 	case *proto.Command_DeleteUpstream:

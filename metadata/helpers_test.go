@@ -254,6 +254,8 @@ func formatValue(t testing.TB, b bucket, key, value []byte) string {
 		m = &proto.Project{}
 	case bucketAccountUse:
 		m = &proto.AccountUse{}
+	case bucketSigners:
+		m = &proto.Signer{}
 	case bucketMirrors:
 		m = &proto.Mirror{}
 	case bucketMirrorProgress:

@@ -74,6 +74,7 @@ type Machine struct {
 	webhooks    atomic.Pointer[[]*proto.Webhook]
 	webhookBell changeBell
 	mirrors     publishedMirrors
+	signers     publishedSigners
 
 	recoveries atomic.Pointer[[]*proto.Recovery]
 	access     access
@@ -166,7 +167,7 @@ func (m *Machine) publish(known *policy.Compiled) error {
 		if err != nil {
 			return err
 		}
-		err = errors.Join(m.access.publish(v, settings, known), m.mirrors.publish(v, level))
+		err = errors.Join(m.access.publish(v, settings, known), m.mirrors.publish(v, level), m.signers.publish(v, level))
 		if err == nil && known == nil { // Otherwise announce has seen to them.
 			err = m.publishWebhooks(v, level)
 		}

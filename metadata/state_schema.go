@@ -99,6 +99,8 @@ const (
 
 	bucketAccountUse bucket = "account-use" // name
 
+	bucketSigners bucket = "signers" // name
+
 	bucketMirrors        bucket = "mirrors"         // name
 	bucketMirrorProgress bucket = "mirror-progress" // name
 
@@ -124,6 +126,9 @@ func stateBuckets(level uint32) []bucket {
 	}
 	if level >= ProjectsLevel {
 		buckets = append(buckets, bucketProjects)
+	}
+	if level >= SignersLevel {
+		buckets = append(buckets, bucketSigners)
 	}
 	if level >= mirrorsLevel {
 		buckets = append(buckets, bucketMirrors, bucketMirrorProgress)

@@ -255,6 +255,8 @@ type Command struct {
 	//	*Command_PutSession
 	//	*Command_DeleteSession
 	//	*Command_PutLogin
+	//	*Command_PutSigner
+	//	*Command_DeleteSigner
 	//	*Command_PutAuthority
 	//	*Command_PutJoinToken
 	//	*Command_RedeemJoinToken
@@ -771,6 +773,24 @@ func (x *Command) GetPutLogin() *PutLogin {
 	return nil
 }
 
+func (x *Command) GetPutSigner() *PutSigner {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutSigner); ok {
+			return x.PutSigner
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDeleteSigner() *DeleteSigner {
+	if x != nil {
+		if x, ok := x.Body.(*Command_DeleteSigner); ok {
+			return x.DeleteSigner
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetPutAuthority() *PutAuthority {
 	if x != nil {
 		if x, ok := x.Body.(*Command_PutAuthority); ok {
@@ -1114,6 +1134,14 @@ type Command_PutLogin struct {
 	PutLogin *PutLogin `protobuf:"bytes,66,opt,name=put_login,json=putLogin,proto3,oneof"`
 }
 
+type Command_PutSigner struct {
+	PutSigner *PutSigner `protobuf:"bytes,180,opt,name=put_signer,json=putSigner,proto3,oneof"`
+}
+
+type Command_DeleteSigner struct {
+	DeleteSigner *DeleteSigner `protobuf:"bytes,181,opt,name=delete_signer,json=deleteSigner,proto3,oneof"`
+}
+
 type Command_PutAuthority struct {
 	PutAuthority *PutAuthority `protobuf:"bytes,70,opt,name=put_authority,json=putAuthority,proto3,oneof"`
 }
@@ -1273,6 +1301,10 @@ func (*Command_PutSession) isCommand_Body() {}
 func (*Command_DeleteSession) isCommand_Body() {}
 
 func (*Command_PutLogin) isCommand_Body() {}
+
+func (*Command_PutSigner) isCommand_Body() {}
+
+func (*Command_DeleteSigner) isCommand_Body() {}
 
 func (*Command_PutAuthority) isCommand_Body() {}
 
@@ -5308,7 +5340,7 @@ var File_command_proto protoreflect.FileDescriptor
 
 const file_command_proto_rawDesc = "" +
 	"\n" +
-	"\rcommand.proto\x12\batoll.v1\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xcd \n" +
+	"\rcommand.proto\x12\batoll.v1\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xc4!\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -5383,7 +5415,10 @@ const file_command_proto_rawDesc = "" +
 	"\vput_session\x18@ \x01(\v2\x14.atoll.v1.PutSessionH\x00R\n" +
 	"putSession\x12@\n" +
 	"\x0edelete_session\x18A \x01(\v2\x17.atoll.v1.DeleteSessionH\x00R\rdeleteSession\x121\n" +
-	"\tput_login\x18B \x01(\v2\x12.atoll.v1.PutLoginH\x00R\bputLogin\x12=\n" +
+	"\tput_login\x18B \x01(\v2\x12.atoll.v1.PutLoginH\x00R\bputLogin\x125\n" +
+	"\n" +
+	"put_signer\x18\xb4\x01 \x01(\v2\x13.atoll.v1.PutSignerH\x00R\tputSigner\x12>\n" +
+	"\rdelete_signer\x18\xb5\x01 \x01(\v2\x16.atoll.v1.DeleteSignerH\x00R\fdeleteSigner\x12=\n" +
 	"\rput_authority\x18F \x01(\v2\x16.atoll.v1.PutAuthorityH\x00R\fputAuthority\x12>\n" +
 	"\x0eput_join_token\x18G \x01(\v2\x16.atoll.v1.PutJoinTokenH\x00R\fputJoinToken\x12G\n" +
 	"\x11redeem_join_token\x18H \x01(\v2\x19.atoll.v1.RedeemJoinTokenH\x00R\x0fredeemJoinToken\x12G\n" +
@@ -5857,44 +5892,46 @@ var file_command_proto_goTypes = []any{
 	(*QuotaExcess)(nil),            // 62: atoll.v1.QuotaExcess
 	(*Result)(nil),                 // 63: atoll.v1.Result
 	(*ClientRequest)(nil),          // 64: atoll.v1.ClientRequest
-	(*PutMirror)(nil),              // 65: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 66: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 67: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 68: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 69: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 70: atoll.v1.AdvanceWebhooks
-	(*SetEventAside)(nil),          // 71: atoll.v1.SetEventAside
-	(*PutUpstream)(nil),            // 72: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 73: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 74: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 75: atoll.v1.DeleteProject
-	(*Recovery)(nil),               // 76: atoll.v1.Recovery
-	(*Node)(nil),                   // 77: atoll.v1.Node
-	(NodeState)(0),                 // 78: atoll.v1.NodeState
-	(*Extent)(nil),                 // 79: atoll.v1.Extent
-	(*HashState)(nil),              // 80: atoll.v1.HashState
-	(*Manifest)(nil),               // 81: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 82: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 83: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 84: atoll.v1.Tag
-	(*Change)(nil),                 // 85: atoll.v1.Change
-	(*Settings)(nil),               // 86: atoll.v1.Settings
-	(*Activity)(nil),               // 87: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 88: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 89: atoll.v1.Usage
-	(*SigningKey)(nil),             // 90: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 91: atoll.v1.ShardRef
-	(Liveness)(0),                  // 92: atoll.v1.Liveness
-	(*Account)(nil),                // 93: atoll.v1.Account
-	(*AccountUse)(nil),             // 94: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 95: atoll.v1.Policy
-	(*Session)(nil),                // 96: atoll.v1.Session
-	(*LoginRecord)(nil),            // 97: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 98: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 99: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 100: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 101: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 102: atoll.v1.RegistryCertificate
+	(*PutSigner)(nil),              // 65: atoll.v1.PutSigner
+	(*DeleteSigner)(nil),           // 66: atoll.v1.DeleteSigner
+	(*PutMirror)(nil),              // 67: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 68: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 69: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 70: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 71: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 72: atoll.v1.AdvanceWebhooks
+	(*SetEventAside)(nil),          // 73: atoll.v1.SetEventAside
+	(*PutUpstream)(nil),            // 74: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 75: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 76: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 77: atoll.v1.DeleteProject
+	(*Recovery)(nil),               // 78: atoll.v1.Recovery
+	(*Node)(nil),                   // 79: atoll.v1.Node
+	(NodeState)(0),                 // 80: atoll.v1.NodeState
+	(*Extent)(nil),                 // 81: atoll.v1.Extent
+	(*HashState)(nil),              // 82: atoll.v1.HashState
+	(*Manifest)(nil),               // 83: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 84: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 85: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 86: atoll.v1.Tag
+	(*Change)(nil),                 // 87: atoll.v1.Change
+	(*Settings)(nil),               // 88: atoll.v1.Settings
+	(*Activity)(nil),               // 89: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 90: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 91: atoll.v1.Usage
+	(*SigningKey)(nil),             // 92: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 93: atoll.v1.ShardRef
+	(Liveness)(0),                  // 94: atoll.v1.Liveness
+	(*Account)(nil),                // 95: atoll.v1.Account
+	(*AccountUse)(nil),             // 96: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 97: atoll.v1.Policy
+	(*Session)(nil),                // 98: atoll.v1.Session
+	(*LoginRecord)(nil),            // 99: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 100: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 101: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 102: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 103: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 104: atoll.v1.RegistryCertificate
 }
 var file_command_proto_depIdxs = []int32{
 	64,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -5940,84 +5977,86 @@ var file_command_proto_depIdxs = []int32{
 	51,  // 40: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
 	52,  // 41: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
 	53,  // 42: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
-	55,  // 43: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
-	56,  // 44: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
-	57,  // 45: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
-	58,  // 46: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
-	59,  // 47: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
-	3,   // 48: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	65,  // 49: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	66,  // 50: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	67,  // 51: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	68,  // 52: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	69,  // 53: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	70,  // 54: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
-	71,  // 55: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	72,  // 56: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	73,  // 57: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
-	17,  // 58: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	74,  // 59: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	75,  // 60: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
-	49,  // 61: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	76,  // 62: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	77,  // 63: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	78,  // 64: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	79,  // 65: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	80,  // 66: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	7,   // 67: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	79,  // 68: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	7,   // 69: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	81,  // 70: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	79,  // 71: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	14,  // 72: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	18,  // 73: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	82,  // 74: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	16,  // 75: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	83,  // 76: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	14,  // 77: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	14,  // 78: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	14,  // 79: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	14,  // 80: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	84,  // 81: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	84,  // 82: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	25,  // 83: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	25,  // 84: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	28,  // 85: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	34,  // 86: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	85,  // 87: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	36,  // 88: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	37,  // 89: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	86,  // 90: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	25,  // 91: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	87,  // 92: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	88,  // 93: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	89,  // 94: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	90,  // 95: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	40,  // 96: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	79,  // 97: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	91,  // 98: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	92,  // 99: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	86,  // 100: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	86,  // 101: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	93,  // 102: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	93,  // 103: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	93,  // 104: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	94,  // 105: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	95,  // 106: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	96,  // 107: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	97,  // 108: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	98,  // 109: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	99,  // 110: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	100, // 111: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	101, // 112: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	102, // 113: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	0,   // 114: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	62,  // 115: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	116, // [116:116] is the sub-list for method output_type
-	116, // [116:116] is the sub-list for method input_type
-	116, // [116:116] is the sub-list for extension type_name
-	116, // [116:116] is the sub-list for extension extendee
-	0,   // [0:116] is the sub-list for field type_name
+	65,  // 43: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
+	66,  // 44: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
+	55,  // 45: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
+	56,  // 46: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
+	57,  // 47: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
+	58,  // 48: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
+	59,  // 49: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
+	3,   // 50: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
+	67,  // 51: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	68,  // 52: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	69,  // 53: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	70,  // 54: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	71,  // 55: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	72,  // 56: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	73,  // 57: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
+	74,  // 58: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	75,  // 59: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	17,  // 60: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
+	76,  // 61: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	77,  // 62: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	49,  // 63: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
+	78,  // 64: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	79,  // 65: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	80,  // 66: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	81,  // 67: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	82,  // 68: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	7,   // 69: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	81,  // 70: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	7,   // 71: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	83,  // 72: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	81,  // 73: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	14,  // 74: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	18,  // 75: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	84,  // 76: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	16,  // 77: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	85,  // 78: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	14,  // 79: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	14,  // 80: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	14,  // 81: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	14,  // 82: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	86,  // 83: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	86,  // 84: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	25,  // 85: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	25,  // 86: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	28,  // 87: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	34,  // 88: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	87,  // 89: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	36,  // 90: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	37,  // 91: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	88,  // 92: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	25,  // 93: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	89,  // 94: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	90,  // 95: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	91,  // 96: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	92,  // 97: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	40,  // 98: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	81,  // 99: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	93,  // 100: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	94,  // 101: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	88,  // 102: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	88,  // 103: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	95,  // 104: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	95,  // 105: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	95,  // 106: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	96,  // 107: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	97,  // 108: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	98,  // 109: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	99,  // 110: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	100, // 111: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	101, // 112: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	102, // 113: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	103, // 114: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	104, // 115: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	0,   // 116: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	62,  // 117: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	118, // [118:118] is the sub-list for method output_type
+	118, // [118:118] is the sub-list for method input_type
+	118, // [118:118] is the sub-list for extension type_name
+	118, // [118:118] is the sub-list for extension extendee
+	0,   // [0:118] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -6028,6 +6067,7 @@ func file_command_proto_init() {
 	file_mirror_proto_init()
 	file_project_proto_init()
 	file_records_proto_init()
+	file_signer_proto_init()
 	file_upstream_proto_init()
 	file_webhook_proto_init()
 	file_command_proto_msgTypes[0].OneofWrappers = []any{
@@ -6073,6 +6113,8 @@ func file_command_proto_init() {
 		(*Command_PutSession)(nil),
 		(*Command_DeleteSession)(nil),
 		(*Command_PutLogin)(nil),
+		(*Command_PutSigner)(nil),
+		(*Command_DeleteSigner)(nil),
 		(*Command_PutAuthority)(nil),
 		(*Command_PutJoinToken)(nil),
 		(*Command_RedeemJoinToken)(nil),
