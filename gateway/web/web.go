@@ -161,23 +161,6 @@ func (v view) Sent(field string) string { return v.form.Get(field) }
 // Failed says whether the form that does something has failed.
 func (v view) Failed(do string) bool { return v.Fault != "" && v.form.Get("do") == do }
 
-// Tabs are the pages of the section, if it has several.
-func (v view) Tabs() []tab {
-	if v.Section == "access" && !v.Me.Operates {
-		return nil // for them there are only robots
-	}
-	return tabs[v.Section]
-}
-
-type tab struct{ Page, Title string }
-
-var tabs = map[string][]tab{
-	"cluster":    {{"cluster", "Nodes"}, {"upgrade", "Upgrade"}, {"garbage", "Garbage"}, {"tokens", "Join tokens"}, {"tasks", "Tasks"}, {"settings", "Settings"}, {"apply", "Dump and apply"}},
-	"registries": {{"upstreams", "Upstreams"}, {"mirrors", "Mirrors"}, {"import", "Import"}},
-	"storage":    {{"usage", "Usage"}, {"retention", "Retention"}, {"log", "Log"}},
-	"access":     {{"accounts", "Users"}, {"robots", "Robots"}, {"groups", "Groups"}, {"policy", "Policy"}, {"check", "Check access"}},
-}
-
 // show writes a page.
 func (p *Pages) show(w http.ResponseWriter, r *http.Request, status int, name string, v view) {
 	v.Name = name

@@ -21,7 +21,7 @@ func (p *Pages) showWebhooks(w http.ResponseWriter, r *http.Request, fault error
 		p.fail(w, r, err)
 		return
 	}
-	p.showAfter(w, r, "webhooks", view{Title: "Webhooks", Section: "webhooks", Page: list}, fault)
+	p.showAfter(w, r, "webhooks", view{Title: "Webhooks", Section: "activity", Page: list}, fault)
 }
 
 // webhookSettings reads the fields of the template of that name.
@@ -52,7 +52,7 @@ func (p *Pages) showWebhook(w http.ResponseWriter, r *http.Request, fault error)
 		p.fail(w, r, err)
 		return
 	}
-	p.showAfter(w, r, "webhook", view{Title: "Webhook " + hook.Name, Section: "webhooks", Live: true, Page: hook}, fault)
+	p.showAfter(w, r, "webhook", view{Title: "Webhook " + hook.Name, Section: "activity", Live: true, Page: hook}, fault)
 }
 
 func (p *Pages) controlWebhook(w http.ResponseWriter, r *http.Request) {

@@ -132,10 +132,32 @@ func (v *visitor) press(button string) int64 {
 	return v.follow(v.click(button))
 }
 
+// revealScript opens the menus and dialogs around an element, by the buttons that people have for that.
+const revealScript = `(function reveal(e) {
+	const around = e?.parentElement.closest("[popover]:not(:popover-open, [open]), details:not([open])");
+	if (!around) return;
+	if (e.closest("summary")?.parentElement === around) return reveal(around);
+	const opener = around.querySelector(":scope > summary") ?? document.querySelector("[popovertarget='" + around.id + "']:not([popovertargetaction=hide])");
+	if (!opener) throw new Error("no button opens " + around.id);
+	reveal(opener);
+	opener.click();
+	reveal(around);
+})(document.querySelector(%q))`
+
+// reveal opens the menus and dialogs that hide something of the open page. click and press do that by themselves.
+func (v *visitor) reveal(selector string) {
+	v.t.Helper()
+	v.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf(revealScript, selector)))
+}
+
+// rowWith is a selector for the row of a table whose menu has a label.
+func rowWith(label string) string { return "tr:has([aria-label='" + label + "'])" }
+
 // click clicks on something of the open page once it is visible. A page that renews itself may replace it between finding it and a
 // click of the mouse, so there a script does both at once.
 func (v *visitor) click(selector string) chromedp.Action[chromedp.Void] {
 	v.t.Helper()
+	v.reveal(selector)
 	if !evaluate[bool](v, `document.querySelector("[data-live]") !== null`) {
 		return chromedp.Click(chromedp.CSS(selector))
 	}
@@ -225,14 +247,14 @@ const faultsOfPage = `(() => {
 		if (!e.labels.length && e.checkVisibility()) faults.push("no label: " + name(e));
 	}
 	for (const e of document.querySelectorAll("button, a, summary")) {
-		if (!e.textContent.trim()) faults.push("no name: " + e.outerHTML);
+		if (!e.textContent.trim() && !e.ariaLabel) faults.push("no name: " + e.outerHTML);
 	}
 	for (const e of document.querySelectorAll("[id]")) {
 		if (document.querySelectorAll("#" + CSS.escape(e.id)).length > 1) faults.push("not the only one: " + e.id);
 	}
 	if (document.querySelectorAll("h1").length !== 1) faults.push("not one heading");
 	if (document.documentElement.scrollWidth > innerWidth) {
-		const wide = [...document.querySelectorAll("main *, header *")].find((e) => !e.closest(".scroll") && e.getBoundingClientRect().right > innerWidth + 1);
+		const wide = [...document.querySelectorAll("main *, header *")].find((e) => e.getBoundingClientRect().right > innerWidth + 1);
 		faults.push("wider than the window: " + (wide ? wide.outerHTML.slice(0, 100) : ""));
 	}
 	return faults;

@@ -13,10 +13,15 @@ document.addEventListener("click", async (event) => {
   }
 });
 
-// A menu closes when one clicks beside it or presses Escape.
+// A menu closes when one clicks beside it, opens a dialog from it, or presses Escape.
 document.addEventListener("click", (event) => {
   for (const menu of document.querySelectorAll(".menu[open]")) {
-    if (!menu.contains(event.target)) menu.open = false;
+    if (!menu.contains(event.target)) {
+      menu.open = false;
+    } else if (event.target.closest("[popovertarget]")) {
+      menu.open = false;
+      menu.querySelector("summary").focus(); // The dialog gives the focus back to where it was.
+    }
   }
 });
 document.addEventListener("keydown", (event) => {
@@ -44,7 +49,7 @@ const live = document.querySelector("[data-live]");
 if (live) {
   const pause = 3000, burst = 5; // After some looks in a row there is one for each pause, however much happens.
   let news = false, loading = false, looked = -Infinity, polling, source;
-  const busy = () => document.hidden || live.querySelector(":focus-visible, details[open], :popover-open") || !getSelection().isCollapsed;
+  const busy = () => document.hidden || live.querySelector(":focus-visible, details[open], dialog[open], :popover-open") || !getSelection().isCollapsed;
   setInterval(async () => {
     if (!news || loading || busy() || performance.now() - looked < pause) return;
     news = false;

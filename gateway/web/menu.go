@@ -1,0 +1,85 @@
+package web
+
+import "slices"
+
+// menuLink is an entry of the menu, or a tab.
+type menuLink struct {
+	Address, Title string
+	Current        bool
+}
+
+// menuSection is an entry of the menu. It leads to the first of its tabs that the reader is shown.
+type menuSection struct {
+	name, title string
+	tabs        []tab
+}
+
+// tab is a page of a section. Hiding it protects nothing: the API decides who may see what.
+type tab struct {
+	page, title string
+	shownTo     func(me) bool
+}
+
+func toEverybody(me) bool     { return true }
+func toUsers(who me) bool     { return who.Name != "" || who.Open || who.Operates }
+func toAdmins(who me) bool    { return who.Operates || who.Administers }
+func toOperators(who me) bool { return who.Operates }
+
+var menuSections = []menuSection{
+	{"home", "Home", []tab{{"./", "Home", toEverybody}}},
+	{"projects", "Projects", []tab{{"projects", "Projects", toEverybody}}},
+	{"activity", "Activity", []tab{{"activity", "Activity", toUsers}, {"webhooks", "Webhooks", toAdmins}}},
+	{"storage", "Storage", []tab{{"usage", "Usage", toUsers}, {"retention", "Retention", toUsers}}},
+	{"security", "Security", []tab{
+		{"find", "Find packages", toEverybody},
+		{"signers", "Signers", toUsers},
+		{"gates", "Gates", toUsers},
+		{"advisories", "Advisories", toOperators},
+	}},
+	{"cluster", "Cluster", []tab{
+		{"cluster", "Nodes", toOperators}, {"upgrade", "Upgrade", toOperators}, {"garbage", "Garbage", toOperators}, {"tokens", "Join tokens", toOperators},
+		{"tasks", "Tasks", toOperators}, {"settings", "Settings", toOperators}, {"apply", "Dump and apply", toOperators},
+	}},
+	{"access", "Access", []tab{
+		{"accounts", "Users", toOperators}, {"robots", "Robots", toAdmins}, {"groups", "Groups", toOperators}, {"policy", "Policy", toOperators},
+		{"check", "Check access", toOperators},
+	}},
+	{"registries", "Registries", []tab{{"upstreams", "Upstreams", toOperators}, {"mirrors", "Mirrors", toOperators}, {"import", "Import", toOperators}}},
+}
+
+// linksFor returns the tabs that the reader of a page is shown.
+func (s menuSection) linksFor(v view) (links []menuLink) {
+	for _, t := range s.tabs {
+		if t.shownTo(v.Me) {
+			links = append(links, menuLink{t.page, t.title, t.page == v.Name})
+		}
+	}
+	return links
+}
+
+// Menu has the sections with a page for the reader. If they are shown only a later tab of one, the entry has the name of that tab.
+func (v view) Menu() (menu []menuLink) {
+	for _, s := range menuSections {
+		links := s.linksFor(v)
+		if len(links) == 0 {
+			continue
+		}
+		entry := menuLink{links[0].Address, s.title, s.name == v.Section}
+		if links[0].Address != s.tabs[0].page && len(links) == 1 {
+			entry.Title = links[0].Title
+		}
+		menu = append(menu, entry)
+	}
+	return menu
+}
+
+// Tabs are the pages of the section, if it has several and this page is one of them.
+func (v view) Tabs() []menuLink {
+	for _, s := range menuSections {
+		links := s.linksFor(v)
+		if s.name == v.Section && len(links) > 1 && slices.ContainsFunc(links, func(l menuLink) bool { return l.Current }) {
+			return links
+		}
+	}
+	return nil
+}
