@@ -20,8 +20,6 @@ type cluster struct {
 	cmd *exec.Cmd
 	// address is the balancer's, password that of the user admin.
 	address, password string
-	// authority is the file of the authority that clients must trust.
-	authority string
 }
 
 // stopWait is how long the cluster has to stop.
@@ -34,8 +32,8 @@ func startCluster(ctx context.Context, folder, address string) (*cluster, error)
 	if out, err := build.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build atoll: %w: %s", err, out)
 	}
-	c := &cluster{address: address, authority: filepath.Join(data, "registry", "trust", "ca.crt")}
-	c.cmd = exec.CommandContext(ctx, program, "dev", "--auth", "--json", "--data", data, "--listen", address)
+	c := &cluster{address: address}
+	c.cmd = exec.CommandContext(ctx, program, "dev", "--demo", "--json", "--data", data, "--listen", address)
 	c.cmd.Cancel = func() error { return c.cmd.Process.Signal(syscall.SIGTERM) }
 	c.cmd.WaitDelay = stopWait
 	out, err := c.cmd.StdoutPipe()

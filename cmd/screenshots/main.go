@@ -1,5 +1,5 @@
-// Command screenshots makes the pictures of the pages in the manual. It starts a cluster on this machine by 'atoll dev', has some people
-// push images, and takes the pictures with Chromium, which must be installed.
+// Command screenshots makes the pictures of the pages in the manual. It starts a cluster on this machine by 'atoll dev --demo',
+// and takes the pictures with Chromium, which must be installed.
 package main
 
 import (
@@ -49,9 +49,6 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.stop()) }()
-	if err := c.fill(ctx); err != nil {
-		return fmt.Errorf("push what the pictures show: %w", err)
-	}
 	b, err := openBrowser(ctx, c)
 	if err != nil {
 		return err

@@ -42,6 +42,8 @@ type options struct {
 	data string
 	// auth turns on TLS and login; nil for the previous choice, or false in a new folder.
 	auth *bool
+	// demo fills a new cluster with made-up contents.
+	demo bool
 	// set are settings for all nodes, KEY=VALUE.
 	set []string
 	// json prints JSON lines, including the nodes' full logs.
@@ -64,8 +66,12 @@ Running transfers get 10s to finish, or the time of --set shutdown-timeout=DURAT
 
 By default, anyone who can reach the balancer may do everything. With --auth, clients
 use TLS and log in: the first start creates a certificate authority in DIR, and a user
-named admin.`,
+named admin.
+
+With --demo, a new cluster is filled with made-up projects, users, images, a chart,
+models and signatures. That turns on --auth, unless you give --auth=false.`,
 		Example: `  atoll dev
+  atoll dev --demo --data /tmp/atoll-demo
   atoll dev --nodes 5 --auth --data /tmp/atoll`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -91,6 +97,7 @@ named admin.`,
 	flags.StringVar(&cfg.listen, "listen", "", "listen address of the balancer; node i uses the ports i, 100+i and 200+i above it (default: as before, or "+defaultListen+")")
 	flags.StringVar(&cfg.data, "data", "./atoll-data", "data folder `DIR`, created if missing")
 	flags.BoolVar(&auth, "auth", false, "use TLS and require login (default: as before, or off)")
+	flags.BoolVar(&cfg.demo, "demo", false, "fill a new cluster with made-up contents to look at")
 	flags.StringArrayVar(&cfg.set, "set", nil, "`KEY=VALUE` of a setting of 'atoll serve', for all nodes; repeatable")
 	flags.BoolVar(&cfg.json, "json", false, "print JSON lines, including the nodes' full logs")
 	return cmd

@@ -19,10 +19,10 @@ const (
 	doorTimeout = 30 * time.Second
 )
 
-// openDoor creates the first user if login is required, and returns instructions.
-func (d *cluster) openDoor(ctx context.Context) (text string) {
+// openDoor creates the first user if login is required, and returns instructions, and the password if it is new.
+func (d *cluster) openDoor(ctx context.Context) (text, password string) {
 	if !d.plan.auth {
-		return "\nLogin is off: anyone who can reach the balancer may push, pull and delete. Use --auth to require login.\n"
+		return "\nLogin is off: anyone who can reach the balancer may push, pull and delete. Use --auth to require login.\n", ""
 	}
 	host, folder := d.plan.host(), shellLine([]string{d.plan.dir})
 	program := programName(d.cfg.executable)
@@ -41,7 +41,7 @@ func (d *cluster) openDoor(ctx context.Context) (text string) {
 		fmt.Fprintf(&b, "\nUser %s has all permissions. Its password, shown only once:\n\n  %s\n", adminName, password)
 	}
 	fmt.Fprintf(&b, "\n  docker login --username %s %s\n", adminName, host)
-	return b.String()
+	return b.String(), password
 }
 
 // makeAdmin creates the user unless it exists, and returns its password, which is stored nowhere.

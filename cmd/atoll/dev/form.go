@@ -29,8 +29,7 @@ func (d *cluster) form(ctx context.Context) error {
 		}
 		patience := !firstReady.IsZero() && time.Since(firstReady) > formingPatience
 		if progress.ready > 0 && progress.ready+progress.dead == len(d.nodes) || patience {
-			d.formed(ctx, time.Since(began))
-			return nil
+			return d.formed(ctx, began)
 		}
 		text := progress.text
 		if d.report.terminal {
@@ -80,16 +79,27 @@ func (d *cluster) formation() formation {
 }
 
 // formed prints the addresses of the cluster and what to try next.
-func (d *cluster) formed(ctx context.Context, took time.Duration) {
+func (d *cluster) formed(ctx context.Context, began time.Time) error {
 	d.report.quiet.Store(false)
-	login := d.openDoor(ctx)
-	d.report.event(zerolog.InfoLevel, "", fmt.Sprintf("the cluster is ready after %.1f s", took.Seconds()))
+	login, password := d.openDoor(ctx)
+	if d.cfg.demo {
+		if err := d.fillDemo(ctx, password); ctx.Err() != nil {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("fill the cluster with the demo: %w\ndelete %s, and try again", err, d.plan.dir)
+		}
+	}
+	d.report.event(zerolog.InfoLevel, "", fmt.Sprintf("the cluster is ready after %.1f s", time.Since(began).Seconds()))
 	host, program, first := d.plan.host(), programName(d.cfg.executable), d.nodes[0]
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n  registry  %s   balances requests over the nodes\n", d.plan.url)
 	fmt.Fprintf(&b, "  web UI    %s/ui/\n", d.plan.url)
 	for _, n := range d.nodes {
 		fmt.Fprintf(&b, "  %-8s  %s://%s   pid %d, log %s\n", n.plan.name, d.plan.scheme(), n.plan.registry, n.pid, n.logPath())
+	}
+	if d.cfg.demo {
+		d.report.text(b.String() + login + d.demoTour())
+		return nil
 	}
 	skopeo := "--dest-tls-verify=false"
 	if d.plan.auth {
@@ -113,4 +123,5 @@ The last line starts the node again. Ctrl-C stops the cluster.
 
 `, host, program, shellLine([]string{d.plan.dir}), first.pid, shellLine(first.argv), login, skopeo)
 	d.report.text(b.String())
+	return nil
 }

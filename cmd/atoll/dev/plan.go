@@ -73,6 +73,12 @@ func (c options) plan() (clusterPlan, error) {
 	}
 	before, auth := strings.CutPrefix(last.Registry, "https://")
 	before = strings.TrimPrefix(before, "http://")
+	switch isNew := len(last.Nodes) == 0; {
+	case c.demo && isNew:
+		auth = true
+	case c.demo && !hasDemo(c.data):
+		return clusterPlan{}, fmt.Errorf("--demo: %s has a cluster already, and the demo fills only a new one: choose another --data", c.data)
+	}
 	if c.auth != nil {
 		auth = *c.auth
 	}

@@ -1,0 +1,3 @@
+apiVersion: v2
+name: postgres
+version: 2.1.0
