@@ -203,6 +203,8 @@ func (c *commandTx) runAccess(command *proto.Command) error {
 		return c.putProject(body.PutProject)
 	case *proto.Command_DeleteProject:
 		return c.deleteProject(body.DeleteProject)
+	case *proto.Command_Admit, *proto.Command_NoteExemptRead, *proto.Command_PutRuling, *proto.Command_DeleteRuling:
+		return c.runGates(command)
 	case *proto.Command_PutSigner:
 		return c.putSigner(body.PutSigner)
 	case *proto.Command_DeleteSigner:

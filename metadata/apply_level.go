@@ -80,6 +80,17 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 
 	"atoll.v1.Command.put_name_check": ProjectsLevel,
 
+	"atoll.v1.Policy.gates":                    GatesLevel,
+	"atoll.v1.Command.admit":                   GatesLevel,
+	"atoll.v1.Command.note_exempt_read":        GatesLevel,
+	"atoll.v1.Command.put_ruling":              GatesLevel,
+	"atoll.v1.Command.delete_ruling":           GatesLevel,
+	"atoll.v1.CHANGE_ACTION_MANIFEST_ADMITTED": GatesLevel,
+	"atoll.v1.CHANGE_ACTION_BAN_ADDED":         GatesLevel,
+	"atoll.v1.CHANGE_ACTION_BAN_REMOVED":       GatesLevel,
+	"atoll.v1.CHANGE_ACTION_EXCEPTION_ADDED":   GatesLevel,
+	"atoll.v1.CHANGE_ACTION_EXCEPTION_REMOVED": GatesLevel,
+
 	"atoll.v1.Account.created_by":           AccountOriginLevel,
 	"atoll.v1.Account.invitation":           AccountOriginLevel,
 	"atoll.v1.AccountSecret.seen_by":        AccountOriginLevel,
@@ -267,6 +278,9 @@ func checkLevel(command *proto.Command, level uint32) error {
 	}
 	if policy.HasPrefixedPatterns(command.GetPutPolicy().GetPolicy()) {
 		needed = max(needed, patternsLevel)
+	}
+	if policy.HasBypass(command.GetPutPolicy().GetPolicy()) {
+		needed = max(needed, GatesLevel)
 	}
 	if needed > level {
 		return fmt.Errorf("%w: this needs level %d, and the cluster has level %d: 'atoll upgrade' shows what it is waiting for", ErrLevel, needed, level)

@@ -52,6 +52,8 @@ type commandTx struct {
 	republish bool
 	// webhooks are the names of those that may have changed.
 	webhooks []string
+	// rulings is set when bans or exceptions may have changed.
+	rulings bool
 	// names are the repositories that the transaction creates or deletes, in order.
 	names []nameChange
 	// policy is the one in force for the current command.

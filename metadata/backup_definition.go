@@ -41,6 +41,9 @@ func (s *Store) Definitions() (all []Definition, err error) {
 	for _, upstream := range s.LocalUpstreams() {
 		define(DefinesUpstream, upstream.GetName(), upstream)
 	}
+	if err := s.defineGates(define); err != nil {
+		return nil, fmt.Errorf("read admissions: %w", err)
+	}
 	for _, mirror := range s.LocalMirrors() {
 		progress, err := s.MirrorProgress(mirror)
 		if err != nil {

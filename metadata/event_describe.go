@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -30,6 +31,8 @@ func (s *Store) describe(command *proto.Command) (details []string, err error) {
 		if details = policy.DiffProjects(current, body.PutProject.GetProject()); current == nil {
 			details = slices.Insert(details, 0, "created")
 		}
+	case *proto.Command_PutRuling:
+		details = []string{gate.Describe(body.PutRuling.GetRuling())}
 	case *proto.Command_PutAccount:
 		details = diffAccounts(body.PutAccount.GetPrevious(), body.PutAccount.GetAccount())
 	}

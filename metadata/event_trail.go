@@ -17,7 +17,8 @@ import (
 
 func isEvent(change *proto.Change) bool {
 	action := change.GetAction()
-	return !change.GetImported() && (action < proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED || action == proto.ChangeAction_CHANGE_ACTION_BLOB_MOUNTED)
+	return !change.GetImported() && (action < proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED || action == proto.ChangeAction_CHANGE_ACTION_BLOB_MOUNTED ||
+		action == proto.ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED)
 }
 
 // recordOperation puts a command that has succeeded on the trail, if it is one that changes no tag or manifest.

@@ -260,6 +260,10 @@ func formatValue(t testing.TB, b bucket, key, value []byte) string {
 		m = &proto.Mirror{}
 	case bucketMirrorProgress:
 		m = &proto.MirrorProgress{}
+	case bucketAdmissions:
+		m = &proto.Admission{}
+	case bucketRulings:
+		m = &proto.Ruling{}
 	case bucketWebhooks:
 		m = &proto.Webhook{}
 	case bucketUpstreams:

@@ -74,7 +74,7 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 		}
 	}
 	if !known {
-		if err := c.enterManifest(repository, header); err != nil {
+		if err := errors.Join(c.enterManifest(repository, header), c.notePusher(repository, header.GetDigest())); err != nil {
 			return err
 		}
 	}
@@ -270,7 +270,7 @@ func (c *commandTx) dropManifest(repository string, deleted *proto.DeletedManife
 	if err := c.remove(bucketManifests, keyOf(repository, digest)); err != nil {
 		return err
 	}
-	if err := errors.Join(c.unindexDigest(repository, digest), c.countManifest(repository, manifest, -1)); err != nil {
+	if err := errors.Join(c.unindexDigest(repository, digest), c.countManifest(repository, manifest, -1), c.dropAdmission(repository, digest)); err != nil {
 		return err
 	}
 	if _, err := c.deleteTagsOf(repository, digest, math.MaxInt); err != nil {

@@ -121,7 +121,7 @@ func (c *commandTx) deleteProject(command *proto.DeleteProject) error {
 		return err
 	}
 	others, err := c.endRolesOf(name, robots)
-	if err := cmp.Or(err, c.deleteWebhooksOf(name), c.remove(bucketProjects, keyOf(name))); err != nil {
+	if err := cmp.Or(err, c.deleteWebhooksOf(name), c.deleteRulingsOf(name), c.remove(bucketProjects, keyOf(name))); err != nil {
 		return err
 	}
 	c.adoptProjects(others)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/anchor"
+	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -74,6 +75,7 @@ type Machine struct {
 	webhooks    atomic.Pointer[[]*proto.Webhook]
 	webhookBell changeBell
 	mirrors     publishedMirrors
+	rulings     atomic.Pointer[gate.Rulings]
 	signers     publishedSigners
 
 	recoveries atomic.Pointer[[]*proto.Recovery]
@@ -169,7 +171,7 @@ func (m *Machine) publish(known *policy.Compiled) error {
 		}
 		err = errors.Join(m.access.publish(v, settings, known), m.mirrors.publish(v, level), m.signers.publish(v, level))
 		if err == nil && known == nil { // Otherwise announce has seen to them.
-			err = m.publishWebhooks(v, level)
+			err = errors.Join(m.publishWebhooks(v, level), m.publishRulings(v))
 		}
 		if err != nil {
 			return err
@@ -252,6 +254,11 @@ func (m *Machine) announce(c *commandTx) (err error) {
 	m.names.note(c.names)
 	if err := m.republishWebhooks(c.webhooks); err != nil {
 		return err
+	}
+	if c.rulings {
+		if err := viewPending(m.db, m.pending.Load(), m.publishRulings); err != nil {
+			return err
+		}
 	}
 	if c.republish {
 		err = m.publish(c.policy)

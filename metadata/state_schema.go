@@ -101,6 +101,9 @@ const (
 
 	bucketSigners bucket = "signers" // name
 
+	bucketAdmissions bucket = "admissions" // repository 0 digest
+	bucketRulings    bucket = "rulings"    // id
+
 	bucketMirrors        bucket = "mirrors"         // name
 	bucketMirrorProgress bucket = "mirror-progress" // name
 
@@ -132,6 +135,9 @@ func stateBuckets(level uint32) []bucket {
 	}
 	if level >= mirrorsLevel {
 		buckets = append(buckets, bucketMirrors, bucketMirrorProgress)
+	}
+	if level >= GatesLevel {
+		buckets = append(buckets, bucketAdmissions, bucketRulings)
 	}
 	if level >= webhooksLevel {
 		buckets = append(buckets, bucketWebhooks, bucketWebhookProgress, bucketRefusedEvents)

@@ -263,6 +263,10 @@ type Command struct {
 	//	*Command_DeleteJoinToken
 	//	*Command_PutRegistryCertificate
 	//	*Command_RaiseLevel
+	//	*Command_Admit
+	//	*Command_NoteExemptRead
+	//	*Command_PutRuling
+	//	*Command_DeleteRuling
 	//	*Command_PutMirror
 	//	*Command_DeleteMirror
 	//	*Command_AdvanceMirror
@@ -845,6 +849,42 @@ func (x *Command) GetRaiseLevel() *RaiseLevel {
 	return nil
 }
 
+func (x *Command) GetAdmit() *Admit {
+	if x != nil {
+		if x, ok := x.Body.(*Command_Admit); ok {
+			return x.Admit
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetNoteExemptRead() *NoteExemptRead {
+	if x != nil {
+		if x, ok := x.Body.(*Command_NoteExemptRead); ok {
+			return x.NoteExemptRead
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPutRuling() *PutRuling {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutRuling); ok {
+			return x.PutRuling
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDeleteRuling() *DeleteRuling {
+	if x != nil {
+		if x, ok := x.Body.(*Command_DeleteRuling); ok {
+			return x.DeleteRuling
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetPutMirror() *PutMirror {
 	if x != nil {
 		if x, ok := x.Body.(*Command_PutMirror); ok {
@@ -1166,6 +1206,22 @@ type Command_RaiseLevel struct {
 	RaiseLevel *RaiseLevel `protobuf:"bytes,90,opt,name=raise_level,json=raiseLevel,proto3,oneof"`
 }
 
+type Command_Admit struct {
+	Admit *Admit `protobuf:"bytes,190,opt,name=admit,proto3,oneof"`
+}
+
+type Command_NoteExemptRead struct {
+	NoteExemptRead *NoteExemptRead `protobuf:"bytes,191,opt,name=note_exempt_read,json=noteExemptRead,proto3,oneof"`
+}
+
+type Command_PutRuling struct {
+	PutRuling *PutRuling `protobuf:"bytes,192,opt,name=put_ruling,json=putRuling,proto3,oneof"`
+}
+
+type Command_DeleteRuling struct {
+	DeleteRuling *DeleteRuling `protobuf:"bytes,193,opt,name=delete_ruling,json=deleteRuling,proto3,oneof"`
+}
+
 type Command_PutMirror struct {
 	PutMirror *PutMirror `protobuf:"bytes,125,opt,name=put_mirror,json=putMirror,proto3,oneof"`
 }
@@ -1317,6 +1373,14 @@ func (*Command_DeleteJoinToken) isCommand_Body() {}
 func (*Command_PutRegistryCertificate) isCommand_Body() {}
 
 func (*Command_RaiseLevel) isCommand_Body() {}
+
+func (*Command_Admit) isCommand_Body() {}
+
+func (*Command_NoteExemptRead) isCommand_Body() {}
+
+func (*Command_PutRuling) isCommand_Body() {}
+
+func (*Command_DeleteRuling) isCommand_Body() {}
 
 func (*Command_PutMirror) isCommand_Body() {}
 
@@ -5340,7 +5404,8 @@ var File_command_proto protoreflect.FileDescriptor
 
 const file_command_proto_rawDesc = "" +
 	"\n" +
-	"\rcommand.proto\x12\batoll.v1\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xc4!\n" +
+	"\rcommand.proto\x12\batoll.v1\x1a\n" +
+	"gate.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xac#\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -5425,7 +5490,12 @@ const file_command_proto_rawDesc = "" +
 	"\x11delete_join_token\x18I \x01(\v2\x19.atoll.v1.DeleteJoinTokenH\x00R\x0fdeleteJoinToken\x12\\\n" +
 	"\x18put_registry_certificate\x18P \x01(\v2 .atoll.v1.PutRegistryCertificateH\x00R\x16putRegistryCertificate\x127\n" +
 	"\vraise_level\x18Z \x01(\v2\x14.atoll.v1.RaiseLevelH\x00R\n" +
-	"raiseLevel\x124\n" +
+	"raiseLevel\x12(\n" +
+	"\x05admit\x18\xbe\x01 \x01(\v2\x0f.atoll.v1.AdmitH\x00R\x05admit\x12E\n" +
+	"\x10note_exempt_read\x18\xbf\x01 \x01(\v2\x18.atoll.v1.NoteExemptReadH\x00R\x0enoteExemptRead\x125\n" +
+	"\n" +
+	"put_ruling\x18\xc0\x01 \x01(\v2\x13.atoll.v1.PutRulingH\x00R\tputRuling\x12>\n" +
+	"\rdelete_ruling\x18\xc1\x01 \x01(\v2\x16.atoll.v1.DeleteRulingH\x00R\fdeleteRuling\x124\n" +
 	"\n" +
 	"put_mirror\x18} \x01(\v2\x13.atoll.v1.PutMirrorH\x00R\tputMirror\x12=\n" +
 	"\rdelete_mirror\x18~ \x01(\v2\x16.atoll.v1.DeleteMirrorH\x00R\fdeleteMirror\x12@\n" +
@@ -5894,44 +5964,48 @@ var file_command_proto_goTypes = []any{
 	(*ClientRequest)(nil),          // 64: atoll.v1.ClientRequest
 	(*PutSigner)(nil),              // 65: atoll.v1.PutSigner
 	(*DeleteSigner)(nil),           // 66: atoll.v1.DeleteSigner
-	(*PutMirror)(nil),              // 67: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 68: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 69: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 70: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 71: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 72: atoll.v1.AdvanceWebhooks
-	(*SetEventAside)(nil),          // 73: atoll.v1.SetEventAside
-	(*PutUpstream)(nil),            // 74: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 75: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 76: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 77: atoll.v1.DeleteProject
-	(*Recovery)(nil),               // 78: atoll.v1.Recovery
-	(*Node)(nil),                   // 79: atoll.v1.Node
-	(NodeState)(0),                 // 80: atoll.v1.NodeState
-	(*Extent)(nil),                 // 81: atoll.v1.Extent
-	(*HashState)(nil),              // 82: atoll.v1.HashState
-	(*Manifest)(nil),               // 83: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 84: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 85: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 86: atoll.v1.Tag
-	(*Change)(nil),                 // 87: atoll.v1.Change
-	(*Settings)(nil),               // 88: atoll.v1.Settings
-	(*Activity)(nil),               // 89: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 90: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 91: atoll.v1.Usage
-	(*SigningKey)(nil),             // 92: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 93: atoll.v1.ShardRef
-	(Liveness)(0),                  // 94: atoll.v1.Liveness
-	(*Account)(nil),                // 95: atoll.v1.Account
-	(*AccountUse)(nil),             // 96: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 97: atoll.v1.Policy
-	(*Session)(nil),                // 98: atoll.v1.Session
-	(*LoginRecord)(nil),            // 99: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 100: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 101: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 102: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 103: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 104: atoll.v1.RegistryCertificate
+	(*Admit)(nil),                  // 67: atoll.v1.Admit
+	(*NoteExemptRead)(nil),         // 68: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),              // 69: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),           // 70: atoll.v1.DeleteRuling
+	(*PutMirror)(nil),              // 71: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 72: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 73: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 74: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 75: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 76: atoll.v1.AdvanceWebhooks
+	(*SetEventAside)(nil),          // 77: atoll.v1.SetEventAside
+	(*PutUpstream)(nil),            // 78: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 79: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 80: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 81: atoll.v1.DeleteProject
+	(*Recovery)(nil),               // 82: atoll.v1.Recovery
+	(*Node)(nil),                   // 83: atoll.v1.Node
+	(NodeState)(0),                 // 84: atoll.v1.NodeState
+	(*Extent)(nil),                 // 85: atoll.v1.Extent
+	(*HashState)(nil),              // 86: atoll.v1.HashState
+	(*Manifest)(nil),               // 87: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 88: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 89: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 90: atoll.v1.Tag
+	(*Change)(nil),                 // 91: atoll.v1.Change
+	(*Settings)(nil),               // 92: atoll.v1.Settings
+	(*Activity)(nil),               // 93: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 94: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 95: atoll.v1.Usage
+	(*SigningKey)(nil),             // 96: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 97: atoll.v1.ShardRef
+	(Liveness)(0),                  // 98: atoll.v1.Liveness
+	(*Account)(nil),                // 99: atoll.v1.Account
+	(*AccountUse)(nil),             // 100: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 101: atoll.v1.Policy
+	(*Session)(nil),                // 102: atoll.v1.Session
+	(*LoginRecord)(nil),            // 103: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 104: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 105: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 106: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 107: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 108: atoll.v1.RegistryCertificate
 }
 var file_command_proto_depIdxs = []int32{
 	64,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -5985,78 +6059,82 @@ var file_command_proto_depIdxs = []int32{
 	58,  // 48: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
 	59,  // 49: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
 	3,   // 50: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	67,  // 51: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	68,  // 52: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	69,  // 53: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	70,  // 54: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	71,  // 55: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	72,  // 56: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
-	73,  // 57: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	74,  // 58: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	75,  // 59: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
-	17,  // 60: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	76,  // 61: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	77,  // 62: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
-	49,  // 63: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	78,  // 64: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	79,  // 65: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	80,  // 66: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	81,  // 67: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	82,  // 68: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	7,   // 69: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	81,  // 70: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	7,   // 71: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	83,  // 72: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	81,  // 73: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	14,  // 74: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	18,  // 75: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	84,  // 76: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	16,  // 77: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	85,  // 78: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	14,  // 79: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	14,  // 80: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	14,  // 81: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	14,  // 82: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	86,  // 83: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	86,  // 84: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	25,  // 85: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	25,  // 86: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	28,  // 87: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	34,  // 88: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	87,  // 89: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	36,  // 90: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	37,  // 91: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	88,  // 92: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	25,  // 93: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	89,  // 94: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	90,  // 95: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	91,  // 96: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	92,  // 97: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	40,  // 98: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	81,  // 99: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	93,  // 100: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	94,  // 101: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	88,  // 102: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	88,  // 103: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	95,  // 104: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	95,  // 105: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	95,  // 106: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	96,  // 107: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	97,  // 108: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	98,  // 109: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	99,  // 110: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	100, // 111: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	101, // 112: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	102, // 113: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	103, // 114: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	104, // 115: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	0,   // 116: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	62,  // 117: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	118, // [118:118] is the sub-list for method output_type
-	118, // [118:118] is the sub-list for method input_type
-	118, // [118:118] is the sub-list for extension type_name
-	118, // [118:118] is the sub-list for extension extendee
-	0,   // [0:118] is the sub-list for field type_name
+	67,  // 51: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
+	68,  // 52: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
+	69,  // 53: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
+	70,  // 54: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
+	71,  // 55: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	72,  // 56: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	73,  // 57: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	74,  // 58: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	75,  // 59: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	76,  // 60: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	77,  // 61: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
+	78,  // 62: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	79,  // 63: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	17,  // 64: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
+	80,  // 65: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	81,  // 66: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	49,  // 67: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
+	82,  // 68: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	83,  // 69: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	84,  // 70: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	85,  // 71: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	86,  // 72: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	7,   // 73: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	85,  // 74: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	7,   // 75: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	87,  // 76: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	85,  // 77: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	14,  // 78: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	18,  // 79: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	88,  // 80: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	16,  // 81: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	89,  // 82: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	14,  // 83: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	14,  // 84: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	14,  // 85: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	14,  // 86: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	90,  // 87: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	90,  // 88: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	25,  // 89: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	25,  // 90: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	28,  // 91: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	34,  // 92: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	91,  // 93: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	36,  // 94: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	37,  // 95: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	92,  // 96: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	25,  // 97: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	93,  // 98: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	94,  // 99: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	95,  // 100: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	96,  // 101: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	40,  // 102: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	85,  // 103: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	97,  // 104: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	98,  // 105: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	92,  // 106: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	92,  // 107: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	99,  // 108: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	99,  // 109: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	99,  // 110: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	100, // 111: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	101, // 112: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	102, // 113: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	103, // 114: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	104, // 115: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	105, // 116: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	106, // 117: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	107, // 118: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	108, // 119: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	0,   // 120: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	62,  // 121: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	122, // [122:122] is the sub-list for method output_type
+	122, // [122:122] is the sub-list for method input_type
+	122, // [122:122] is the sub-list for extension type_name
+	122, // [122:122] is the sub-list for extension extendee
+	0,   // [0:122] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -6064,6 +6142,7 @@ func file_command_proto_init() {
 	if File_command_proto != nil {
 		return
 	}
+	file_gate_proto_init()
 	file_mirror_proto_init()
 	file_project_proto_init()
 	file_records_proto_init()
@@ -6121,6 +6200,10 @@ func file_command_proto_init() {
 		(*Command_DeleteJoinToken)(nil),
 		(*Command_PutRegistryCertificate)(nil),
 		(*Command_RaiseLevel)(nil),
+		(*Command_Admit)(nil),
+		(*Command_NoteExemptRead)(nil),
+		(*Command_PutRuling)(nil),
+		(*Command_DeleteRuling)(nil),
 		(*Command_PutMirror)(nil),
 		(*Command_DeleteMirror)(nil),
 		(*Command_AdvanceMirror)(nil),

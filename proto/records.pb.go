@@ -43,6 +43,8 @@ const (
 	ChangeAction_CHANGE_ACTION_REPOSITORY_DELETED ChangeAction = 7
 	// A blob of another repository is new in this one.
 	ChangeAction_CHANGE_ACTION_BLOB_MOUNTED ChangeAction = 20
+	// A gate has admitted the manifest.
+	ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED ChangeAction = 190
 	// History no longer keeps the deleted manifest, or what the tag pointed at.
 	ChangeAction_CHANGE_ACTION_HISTORY_DROPPED ChangeAction = 8
 	ChangeAction_CHANGE_ACTION_BLOB_DELETED    ChangeAction = 9
@@ -57,13 +59,17 @@ const (
 	ChangeAction_CHANGE_ACTION_SIGNER_CHANGED   ChangeAction = 180
 	ChangeAction_CHANGE_ACTION_SIGNER_DELETED   ChangeAction = 181
 	// A node is drained, active again, or removed.
-	ChangeAction_CHANGE_ACTION_NODE_CHANGED    ChangeAction = 15
-	ChangeAction_CHANGE_ACTION_WEBHOOK_CHANGED ChangeAction = 16
-	ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED ChangeAction = 17
-	ChangeAction_CHANGE_ACTION_MIRROR_CHANGED  ChangeAction = 125
-	ChangeAction_CHANGE_ACTION_MIRROR_DELETED  ChangeAction = 126
-	ChangeAction_CHANGE_ACTION_PROJECT_CHANGED ChangeAction = 130
-	ChangeAction_CHANGE_ACTION_PROJECT_DELETED ChangeAction = 131
+	ChangeAction_CHANGE_ACTION_NODE_CHANGED      ChangeAction = 15
+	ChangeAction_CHANGE_ACTION_WEBHOOK_CHANGED   ChangeAction = 16
+	ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED   ChangeAction = 17
+	ChangeAction_CHANGE_ACTION_BAN_ADDED         ChangeAction = 191
+	ChangeAction_CHANGE_ACTION_BAN_REMOVED       ChangeAction = 192
+	ChangeAction_CHANGE_ACTION_EXCEPTION_ADDED   ChangeAction = 193
+	ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED ChangeAction = 194
+	ChangeAction_CHANGE_ACTION_MIRROR_CHANGED    ChangeAction = 125
+	ChangeAction_CHANGE_ACTION_MIRROR_DELETED    ChangeAction = 126
+	ChangeAction_CHANGE_ACTION_PROJECT_CHANGED   ChangeAction = 130
+	ChangeAction_CHANGE_ACTION_PROJECT_DELETED   ChangeAction = 131
 )
 
 // Enum value maps for ChangeAction.
@@ -78,6 +84,7 @@ var (
 		6:   "CHANGE_ACTION_TAG_DELETED",
 		7:   "CHANGE_ACTION_REPOSITORY_DELETED",
 		20:  "CHANGE_ACTION_BLOB_MOUNTED",
+		190: "CHANGE_ACTION_MANIFEST_ADMITTED",
 		8:   "CHANGE_ACTION_HISTORY_DROPPED",
 		9:   "CHANGE_ACTION_BLOB_DELETED",
 		10:  "CHANGE_ACTION_COLLECTED",
@@ -92,6 +99,10 @@ var (
 		15:  "CHANGE_ACTION_NODE_CHANGED",
 		16:  "CHANGE_ACTION_WEBHOOK_CHANGED",
 		17:  "CHANGE_ACTION_WEBHOOK_DELETED",
+		191: "CHANGE_ACTION_BAN_ADDED",
+		192: "CHANGE_ACTION_BAN_REMOVED",
+		193: "CHANGE_ACTION_EXCEPTION_ADDED",
+		194: "CHANGE_ACTION_EXCEPTION_REMOVED",
 		125: "CHANGE_ACTION_MIRROR_CHANGED",
 		126: "CHANGE_ACTION_MIRROR_DELETED",
 		130: "CHANGE_ACTION_PROJECT_CHANGED",
@@ -107,6 +118,7 @@ var (
 		"CHANGE_ACTION_TAG_DELETED":        6,
 		"CHANGE_ACTION_REPOSITORY_DELETED": 7,
 		"CHANGE_ACTION_BLOB_MOUNTED":       20,
+		"CHANGE_ACTION_MANIFEST_ADMITTED":  190,
 		"CHANGE_ACTION_HISTORY_DROPPED":    8,
 		"CHANGE_ACTION_BLOB_DELETED":       9,
 		"CHANGE_ACTION_COLLECTED":          10,
@@ -121,6 +133,10 @@ var (
 		"CHANGE_ACTION_NODE_CHANGED":       15,
 		"CHANGE_ACTION_WEBHOOK_CHANGED":    16,
 		"CHANGE_ACTION_WEBHOOK_DELETED":    17,
+		"CHANGE_ACTION_BAN_ADDED":          191,
+		"CHANGE_ACTION_BAN_REMOVED":        192,
+		"CHANGE_ACTION_EXCEPTION_ADDED":    193,
+		"CHANGE_ACTION_EXCEPTION_REMOVED":  194,
 		"CHANGE_ACTION_MIRROR_CHANGED":     125,
 		"CHANGE_ACTION_MIRROR_DELETED":     126,
 		"CHANGE_ACTION_PROJECT_CHANGED":    130,
@@ -3713,8 +3729,10 @@ type Policy struct {
 	Quotas    []*Quota         `protobuf:"bytes,7,rep,name=quotas,proto3" json:"quotas,omitempty"`
 	// When what retention may take last changed. Set by the state machine.
 	RetentionChangedUnixMs int64 `protobuf:"varint,8,opt,name=retention_changed_unix_ms,json=retentionChangedUnixMs,proto3" json:"retention_changed_unix_ms,omitempty"`
-	unknownFields          protoimpl.UnknownFields
-	sizeCache              protoimpl.SizeCache
+	// From level 3 on.
+	Gates         []*Gate `protobuf:"bytes,190,rep,name=gates,proto3" json:"gates,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Policy) Reset() {
@@ -3803,6 +3821,13 @@ func (x *Policy) GetRetentionChangedUnixMs() int64 {
 	return 0
 }
 
+func (x *Policy) GetGates() []*Gate {
+	if x != nil {
+		return x.Gates
+	}
+	return nil
+}
+
 // PolicyRule gives rights. Nobody has any others.
 type PolicyRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3810,7 +3835,7 @@ type PolicyRule struct {
 	Repositories []string `protobuf:"bytes,1,rep,name=repositories,proto3" json:"repositories,omitempty"`
 	// Who: "anonymous", "authenticated", "user:NAME", "robot:NAME", "group:NAME".
 	Subjects []string `protobuf:"bytes,2,rep,name=subjects,proto3" json:"subjects,omitempty"`
-	// "pull", "push", "delete", "admin"; from level 2 on "operate".
+	// "pull", "push", "delete", "admin"; from level 2 on "operate"; from level 3 on "bypass-gates".
 	Rights        []string `protobuf:"bytes,3,rep,name=rights,proto3" json:"rights,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3867,6 +3892,150 @@ func (x *PolicyRule) GetRights() []string {
 	return nil
 }
 
+// Gate says what an image needs to be pulled from some repositories.
+type Gate struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Repositories []string               `protobuf:"bytes,1,rep,name=repositories,proto3" json:"repositories,omitempty"`
+	// Names of signers, of which one must have signed it.
+	SignedBy []string `protobuf:"bytes,2,rep,name=signed_by,json=signedBy,proto3" json:"signed_by,omitempty"`
+	// Predicate types, each of which one of those signers must have attested; any signer, if the gate names none.
+	Attestations    []string            `protobuf:"bytes,3,rep,name=attestations,proto3" json:"attestations,omitempty"`
+	Vulnerabilities *VulnerabilityLimit `protobuf:"bytes,4,opt,name=vulnerabilities,proto3" json:"vulnerabilities,omitempty"`
+	// Otherwise the gate only reports.
+	Enforce       bool `protobuf:"varint,5,opt,name=enforce,proto3" json:"enforce,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Gate) Reset() {
+	*x = Gate{}
+	mi := &file_records_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gate) ProtoMessage() {}
+
+func (x *Gate) ProtoReflect() protoreflect.Message {
+	mi := &file_records_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gate.ProtoReflect.Descriptor instead.
+func (*Gate) Descriptor() ([]byte, []int) {
+	return file_records_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *Gate) GetRepositories() []string {
+	if x != nil {
+		return x.Repositories
+	}
+	return nil
+}
+
+func (x *Gate) GetSignedBy() []string {
+	if x != nil {
+		return x.SignedBy
+	}
+	return nil
+}
+
+func (x *Gate) GetAttestations() []string {
+	if x != nil {
+		return x.Attestations
+	}
+	return nil
+}
+
+func (x *Gate) GetVulnerabilities() *VulnerabilityLimit {
+	if x != nil {
+		return x.Vulnerabilities
+	}
+	return nil
+}
+
+func (x *Gate) GetEnforce() bool {
+	if x != nil {
+		return x.Enforce
+	}
+	return false
+}
+
+// VulnerabilityLimit says which findings keep an image out.
+type VulnerabilityLimit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "low", "medium", "high" or "critical": findings of this severity and above count.
+	Severity string `protobuf:"bytes,1,opt,name=severity,proto3" json:"severity,omitempty"`
+	// Only findings with a fix count.
+	Fixed bool `protobuf:"varint,2,opt,name=fixed,proto3" json:"fixed,omitempty"`
+	// Findings without a severity don't count.
+	IgnoreUnrated bool `protobuf:"varint,3,opt,name=ignore_unrated,json=ignoreUnrated,proto3" json:"ignore_unrated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VulnerabilityLimit) Reset() {
+	*x = VulnerabilityLimit{}
+	mi := &file_records_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VulnerabilityLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VulnerabilityLimit) ProtoMessage() {}
+
+func (x *VulnerabilityLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_records_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VulnerabilityLimit.ProtoReflect.Descriptor instead.
+func (*VulnerabilityLimit) Descriptor() ([]byte, []int) {
+	return file_records_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *VulnerabilityLimit) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
+func (x *VulnerabilityLimit) GetFixed() bool {
+	if x != nil {
+		return x.Fixed
+	}
+	return false
+}
+
+func (x *VulnerabilityLimit) GetIgnoreUnrated() bool {
+	if x != nil {
+		return x.IgnoreUnrated
+	}
+	return false
+}
+
 // ImmutableTags are tags that can be created, but neither moved nor deleted.
 type ImmutableTags struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3878,7 +4047,7 @@ type ImmutableTags struct {
 
 func (x *ImmutableTags) Reset() {
 	*x = ImmutableTags{}
-	mi := &file_records_proto_msgTypes[37]
+	mi := &file_records_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3890,7 +4059,7 @@ func (x *ImmutableTags) String() string {
 func (*ImmutableTags) ProtoMessage() {}
 
 func (x *ImmutableTags) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[37]
+	mi := &file_records_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3903,7 +4072,7 @@ func (x *ImmutableTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImmutableTags.ProtoReflect.Descriptor instead.
 func (*ImmutableTags) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{37}
+	return file_records_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ImmutableTags) GetRepositories() []string {
@@ -3938,7 +4107,7 @@ type RetentionRule struct {
 
 func (x *RetentionRule) Reset() {
 	*x = RetentionRule{}
-	mi := &file_records_proto_msgTypes[38]
+	mi := &file_records_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3950,7 +4119,7 @@ func (x *RetentionRule) String() string {
 func (*RetentionRule) ProtoMessage() {}
 
 func (x *RetentionRule) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[38]
+	mi := &file_records_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3963,7 +4132,7 @@ func (x *RetentionRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRule.ProtoReflect.Descriptor instead.
 func (*RetentionRule) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{38}
+	return file_records_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RetentionRule) GetRepositories() []string {
@@ -4020,7 +4189,7 @@ type KeepTags struct {
 
 func (x *KeepTags) Reset() {
 	*x = KeepTags{}
-	mi := &file_records_proto_msgTypes[39]
+	mi := &file_records_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4032,7 +4201,7 @@ func (x *KeepTags) String() string {
 func (*KeepTags) ProtoMessage() {}
 
 func (x *KeepTags) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[39]
+	mi := &file_records_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4045,7 +4214,7 @@ func (x *KeepTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepTags.ProtoReflect.Descriptor instead.
 func (*KeepTags) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{39}
+	return file_records_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeepTags) GetNewest() uint32 {
@@ -4108,7 +4277,7 @@ type NewestOf struct {
 
 func (x *NewestOf) Reset() {
 	*x = NewestOf{}
-	mi := &file_records_proto_msgTypes[40]
+	mi := &file_records_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4120,7 +4289,7 @@ func (x *NewestOf) String() string {
 func (*NewestOf) ProtoMessage() {}
 
 func (x *NewestOf) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[40]
+	mi := &file_records_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4133,7 +4302,7 @@ func (x *NewestOf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewestOf.ProtoReflect.Descriptor instead.
 func (*NewestOf) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{40}
+	return file_records_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *NewestOf) GetTags() []string {
@@ -4163,7 +4332,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_records_proto_msgTypes[41]
+	mi := &file_records_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4175,7 +4344,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[41]
+	mi := &file_records_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4188,7 +4357,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{41}
+	return file_records_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Quota) GetRepositories() []string {
@@ -4233,7 +4402,7 @@ type TokenKey struct {
 
 func (x *TokenKey) Reset() {
 	*x = TokenKey{}
-	mi := &file_records_proto_msgTypes[42]
+	mi := &file_records_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4245,7 +4414,7 @@ func (x *TokenKey) String() string {
 func (*TokenKey) ProtoMessage() {}
 
 func (x *TokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[42]
+	mi := &file_records_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4258,7 +4427,7 @@ func (x *TokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenKey.ProtoReflect.Descriptor instead.
 func (*TokenKey) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{42}
+	return file_records_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TokenKey) GetId() uint32 {
@@ -4295,7 +4464,7 @@ type ClusterAuthority struct {
 
 func (x *ClusterAuthority) Reset() {
 	*x = ClusterAuthority{}
-	mi := &file_records_proto_msgTypes[43]
+	mi := &file_records_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4307,7 +4476,7 @@ func (x *ClusterAuthority) String() string {
 func (*ClusterAuthority) ProtoMessage() {}
 
 func (x *ClusterAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[43]
+	mi := &file_records_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4320,7 +4489,7 @@ func (x *ClusterAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterAuthority.ProtoReflect.Descriptor instead.
 func (*ClusterAuthority) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{43}
+	return file_records_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ClusterAuthority) GetRevision() uint64 {
@@ -4350,7 +4519,7 @@ type AuthorityCertificate struct {
 
 func (x *AuthorityCertificate) Reset() {
 	*x = AuthorityCertificate{}
-	mi := &file_records_proto_msgTypes[44]
+	mi := &file_records_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4362,7 +4531,7 @@ func (x *AuthorityCertificate) String() string {
 func (*AuthorityCertificate) ProtoMessage() {}
 
 func (x *AuthorityCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[44]
+	mi := &file_records_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4375,7 +4544,7 @@ func (x *AuthorityCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityCertificate.ProtoReflect.Descriptor instead.
 func (*AuthorityCertificate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{44}
+	return file_records_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AuthorityCertificate) GetDer() []byte {
@@ -4421,7 +4590,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_records_proto_msgTypes[45]
+	mi := &file_records_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4433,7 +4602,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[45]
+	mi := &file_records_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4446,7 +4615,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{45}
+	return file_records_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *JoinToken) GetId() string {
@@ -4518,7 +4687,7 @@ type JoinTokenUse struct {
 
 func (x *JoinTokenUse) Reset() {
 	*x = JoinTokenUse{}
-	mi := &file_records_proto_msgTypes[46]
+	mi := &file_records_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4530,7 +4699,7 @@ func (x *JoinTokenUse) String() string {
 func (*JoinTokenUse) ProtoMessage() {}
 
 func (x *JoinTokenUse) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[46]
+	mi := &file_records_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4543,7 +4712,7 @@ func (x *JoinTokenUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinTokenUse.ProtoReflect.Descriptor instead.
 func (*JoinTokenUse) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{46}
+	return file_records_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *JoinTokenUse) GetNodeId() string {
@@ -4598,7 +4767,7 @@ type RegistryCertificate struct {
 
 func (x *RegistryCertificate) Reset() {
 	*x = RegistryCertificate{}
-	mi := &file_records_proto_msgTypes[47]
+	mi := &file_records_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4610,7 +4779,7 @@ func (x *RegistryCertificate) String() string {
 func (*RegistryCertificate) ProtoMessage() {}
 
 func (x *RegistryCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[47]
+	mi := &file_records_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4623,7 +4792,7 @@ func (x *RegistryCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryCertificate.ProtoReflect.Descriptor instead.
 func (*RegistryCertificate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{47}
+	return file_records_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RegistryCertificate) GetRevision() uint64 {
@@ -4700,7 +4869,7 @@ type ACMEChallenge struct {
 
 func (x *ACMEChallenge) Reset() {
 	*x = ACMEChallenge{}
-	mi := &file_records_proto_msgTypes[48]
+	mi := &file_records_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4712,7 +4881,7 @@ func (x *ACMEChallenge) String() string {
 func (*ACMEChallenge) ProtoMessage() {}
 
 func (x *ACMEChallenge) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[48]
+	mi := &file_records_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4725,7 +4894,7 @@ func (x *ACMEChallenge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ACMEChallenge.ProtoReflect.Descriptor instead.
 func (*ACMEChallenge) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{48}
+	return file_records_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ACMEChallenge) GetDomain() string {
@@ -5071,7 +5240,7 @@ const file_records_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\x12\x16\n" +
 	"\x06remark\x18\x05 \x01(\tR\x06remark\x12(\n" +
 	"\x10recorded_unix_ms\x18\x06 \x01(\x03R\x0erecordedUnixMs\x12&\n" +
-	"\x0fexpires_unix_ms\x18\a \x01(\x03R\rexpiresUnixMs\"\xde\x02\n" +
+	"\x0fexpires_unix_ms\x18\a \x01(\x03R\rexpiresUnixMs\"\x85\x03\n" +
 	"\x06Policy\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12*\n" +
 	"\x05rules\x18\x02 \x03(\v2\x14.atoll.v1.PolicyRuleR\x05rules\x125\n" +
@@ -5080,12 +5249,23 @@ const file_records_proto_rawDesc = "" +
 	"\x0fupdated_unix_ms\x18\x05 \x01(\x03R\rupdatedUnixMs\x125\n" +
 	"\tretention\x18\x06 \x03(\v2\x17.atoll.v1.RetentionRuleR\tretention\x12'\n" +
 	"\x06quotas\x18\a \x03(\v2\x0f.atoll.v1.QuotaR\x06quotas\x129\n" +
-	"\x19retention_changed_unix_ms\x18\b \x01(\x03R\x16retentionChangedUnixMs\"d\n" +
+	"\x19retention_changed_unix_ms\x18\b \x01(\x03R\x16retentionChangedUnixMs\x12%\n" +
+	"\x05gates\x18\xbe\x01 \x03(\v2\x0e.atoll.v1.GateR\x05gates\"d\n" +
 	"\n" +
 	"PolicyRule\x12\"\n" +
 	"\frepositories\x18\x01 \x03(\tR\frepositories\x12\x1a\n" +
 	"\bsubjects\x18\x02 \x03(\tR\bsubjects\x12\x16\n" +
-	"\x06rights\x18\x03 \x03(\tR\x06rights\"G\n" +
+	"\x06rights\x18\x03 \x03(\tR\x06rights\"\xcd\x01\n" +
+	"\x04Gate\x12\"\n" +
+	"\frepositories\x18\x01 \x03(\tR\frepositories\x12\x1b\n" +
+	"\tsigned_by\x18\x02 \x03(\tR\bsignedBy\x12\"\n" +
+	"\fattestations\x18\x03 \x03(\tR\fattestations\x12F\n" +
+	"\x0fvulnerabilities\x18\x04 \x01(\v2\x1c.atoll.v1.VulnerabilityLimitR\x0fvulnerabilities\x12\x18\n" +
+	"\aenforce\x18\x05 \x01(\bR\aenforce\"m\n" +
+	"\x12VulnerabilityLimit\x12\x1a\n" +
+	"\bseverity\x18\x01 \x01(\tR\bseverity\x12\x14\n" +
+	"\x05fixed\x18\x02 \x01(\bR\x05fixed\x12%\n" +
+	"\x0eignore_unrated\x18\x03 \x01(\bR\rignoreUnrated\"G\n" +
 	"\rImmutableTags\x12\"\n" +
 	"\frepositories\x18\x01 \x03(\tR\frepositories\x12\x12\n" +
 	"\x04tags\x18\x02 \x03(\tR\x04tags\"\xd8\x01\n" +
@@ -5153,7 +5333,7 @@ const file_records_proto_rawDesc = "" +
 	"\aproblem\x18\t \x01(\tR\aproblem\"=\n" +
 	"\rACMEChallenge\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\tR\x05token*\xac\a\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token*\xda\b\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
@@ -5163,7 +5343,8 @@ const file_records_proto_rawDesc = "" +
 	"\x17CHANGE_ACTION_TAG_MOVED\x10\x05\x12\x1d\n" +
 	"\x19CHANGE_ACTION_TAG_DELETED\x10\x06\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_DELETED\x10\a\x12\x1e\n" +
-	"\x1aCHANGE_ACTION_BLOB_MOUNTED\x10\x14\x12!\n" +
+	"\x1aCHANGE_ACTION_BLOB_MOUNTED\x10\x14\x12$\n" +
+	"\x1fCHANGE_ACTION_MANIFEST_ADMITTED\x10\xbe\x01\x12!\n" +
 	"\x1dCHANGE_ACTION_HISTORY_DROPPED\x10\b\x12\x1e\n" +
 	"\x1aCHANGE_ACTION_BLOB_DELETED\x10\t\x12\x1b\n" +
 	"\x17CHANGE_ACTION_COLLECTED\x10\n" +
@@ -5178,7 +5359,11 @@ const file_records_proto_rawDesc = "" +
 	"\x1cCHANGE_ACTION_SIGNER_DELETED\x10\xb5\x01\x12\x1e\n" +
 	"\x1aCHANGE_ACTION_NODE_CHANGED\x10\x0f\x12!\n" +
 	"\x1dCHANGE_ACTION_WEBHOOK_CHANGED\x10\x10\x12!\n" +
-	"\x1dCHANGE_ACTION_WEBHOOK_DELETED\x10\x11\x12 \n" +
+	"\x1dCHANGE_ACTION_WEBHOOK_DELETED\x10\x11\x12\x1c\n" +
+	"\x17CHANGE_ACTION_BAN_ADDED\x10\xbf\x01\x12\x1e\n" +
+	"\x19CHANGE_ACTION_BAN_REMOVED\x10\xc0\x01\x12\"\n" +
+	"\x1dCHANGE_ACTION_EXCEPTION_ADDED\x10\xc1\x01\x12$\n" +
+	"\x1fCHANGE_ACTION_EXCEPTION_REMOVED\x10\xc2\x01\x12 \n" +
 	"\x1cCHANGE_ACTION_MIRROR_CHANGED\x10}\x12 \n" +
 	"\x1cCHANGE_ACTION_MIRROR_DELETED\x10~\x12\"\n" +
 	"\x1dCHANGE_ACTION_PROJECT_CHANGED\x10\x82\x01\x12\"\n" +
@@ -5220,7 +5405,7 @@ func file_records_proto_rawDescGZIP() []byte {
 }
 
 var file_records_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_records_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_records_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_records_proto_goTypes = []any{
 	(ChangeAction)(0),            // 0: atoll.v1.ChangeAction
 	(ChangeCause)(0),             // 1: atoll.v1.ChangeCause
@@ -5265,19 +5450,21 @@ var file_records_proto_goTypes = []any{
 	(*LoginRecord)(nil),          // 40: atoll.v1.LoginRecord
 	(*Policy)(nil),               // 41: atoll.v1.Policy
 	(*PolicyRule)(nil),           // 42: atoll.v1.PolicyRule
-	(*ImmutableTags)(nil),        // 43: atoll.v1.ImmutableTags
-	(*RetentionRule)(nil),        // 44: atoll.v1.RetentionRule
-	(*KeepTags)(nil),             // 45: atoll.v1.KeepTags
-	(*NewestOf)(nil),             // 46: atoll.v1.NewestOf
-	(*Quota)(nil),                // 47: atoll.v1.Quota
-	(*TokenKey)(nil),             // 48: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),     // 49: atoll.v1.ClusterAuthority
-	(*AuthorityCertificate)(nil), // 50: atoll.v1.AuthorityCertificate
-	(*JoinToken)(nil),            // 51: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),         // 52: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),  // 53: atoll.v1.RegistryCertificate
-	(*ACMEChallenge)(nil),        // 54: atoll.v1.ACMEChallenge
-	nil,                          // 55: atoll.v1.Manifest.AnnotationsEntry
+	(*Gate)(nil),                 // 43: atoll.v1.Gate
+	(*VulnerabilityLimit)(nil),   // 44: atoll.v1.VulnerabilityLimit
+	(*ImmutableTags)(nil),        // 45: atoll.v1.ImmutableTags
+	(*RetentionRule)(nil),        // 46: atoll.v1.RetentionRule
+	(*KeepTags)(nil),             // 47: atoll.v1.KeepTags
+	(*NewestOf)(nil),             // 48: atoll.v1.NewestOf
+	(*Quota)(nil),                // 49: atoll.v1.Quota
+	(*TokenKey)(nil),             // 50: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),     // 51: atoll.v1.ClusterAuthority
+	(*AuthorityCertificate)(nil), // 52: atoll.v1.AuthorityCertificate
+	(*JoinToken)(nil),            // 53: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),         // 54: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),  // 55: atoll.v1.RegistryCertificate
+	(*ACMEChallenge)(nil),        // 56: atoll.v1.ACMEChallenge
+	nil,                          // 57: atoll.v1.Manifest.AnnotationsEntry
 }
 var file_records_proto_depIdxs = []int32{
 	6,  // 0: atoll.v1.Extent.layout:type_name -> atoll.v1.Layout
@@ -5289,7 +5476,7 @@ var file_records_proto_depIdxs = []int32{
 	16, // 6: atoll.v1.UploadRecord.hash_states:type_name -> atoll.v1.HashState
 	19, // 7: atoll.v1.Manifest.blobs:type_name -> atoll.v1.Descriptor
 	19, // 8: atoll.v1.Manifest.manifests:type_name -> atoll.v1.Descriptor
-	55, // 9: atoll.v1.Manifest.annotations:type_name -> atoll.v1.Manifest.AnnotationsEntry
+	57, // 9: atoll.v1.Manifest.annotations:type_name -> atoll.v1.Manifest.AnnotationsEntry
 	19, // 10: atoll.v1.Manifest.optional_blobs:type_name -> atoll.v1.Descriptor
 	22, // 11: atoll.v1.Tag.origin:type_name -> atoll.v1.TagOrigin
 	23, // 12: atoll.v1.Tag.restoration:type_name -> atoll.v1.TagRestoration
@@ -5308,19 +5495,21 @@ var file_records_proto_depIdxs = []int32{
 	42, // 25: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
 	36, // 26: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
 	42, // 27: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
-	43, // 28: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
-	44, // 29: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
-	47, // 30: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
-	45, // 31: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
-	46, // 32: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
-	50, // 33: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
-	52, // 34: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
-	54, // 35: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	45, // 28: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
+	46, // 29: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
+	49, // 30: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
+	43, // 31: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
+	44, // 32: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
+	47, // 33: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
+	48, // 34: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
+	52, // 35: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
+	54, // 36: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
+	56, // 37: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_records_proto_init() }
@@ -5339,7 +5528,7 @@ func file_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_records_proto_rawDesc), len(file_records_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   50,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -33,6 +33,7 @@ func Check(p *proto.Policy) error {
 	f.checkCount(0, "entries of immutable tags", len(p.GetImmutable()))
 	f.checkCount(0, "rules of retention", len(p.GetRetention()))
 	f.checkCount(0, "quotas", len(p.GetQuotas()))
+	f.checkCount(0, keyGates, len(p.GetGates()))
 	bytes := 0
 	list := func(where, key string, values []string, check func(string) error) {
 		f.checkList(0, where, key, len(values))
@@ -71,6 +72,11 @@ func Check(p *proto.Policy) error {
 		where := fmt.Sprintf("quota %d: ", i+1)
 		list(where, keyRepositories, quota.GetRepositories(), checkScope)
 		f.at(0, where, checkQuota(quota))
+	}
+	for i, gate := range p.GetGates() {
+		where := fmt.Sprintf("gate %d: ", i+1)
+		list(where, keyRepositories, gate.GetRepositories(), checkRepositories)
+		f.at(0, where, checkGate(gate))
 	}
 	if len(p.GetText()) > MaxTextBytes || bytes > maxBytes {
 		f.add(0, "policy is larger than %d bytes", MaxTextBytes)

@@ -14,6 +14,7 @@ type Compiled struct {
 	immutable       []compiledTags
 	retention       []compiledRetention
 	quotas          map[Scope]Quota
+	gates           []Gate
 	upstreams       []string
 	projects        Projects
 	publicForbidden bool
@@ -49,11 +50,12 @@ type compiledRule struct {
 	repositories []repositoryPattern
 	rights       Rights // in these repositories: without Operate
 	operates     bool
+	bypasses     bool
 }
 
 // Compile prepares a policy. It must have passed Check: invalid parts of it give no rights. The caller must not change it afterwards.
 func Compile(p *proto.Policy) *Compiled {
-	c := &Compiled{source: p, immutable: compileImmutable(p.GetImmutable())}
+	c := &Compiled{source: p, immutable: compileImmutable(p.GetImmutable()), gates: compileGates("", p.GetGates())}
 	for i, rule := range p.GetRules() {
 		compiled := compileRule(i+1, rule)
 		for _, subject := range rule.GetSubjects() {
@@ -78,6 +80,7 @@ func compileRule(number int, rule *proto.PolicyRule) compiledRule {
 		}
 	}
 	compiled.operates = compiled.rights&(Admin|Operate) != 0 && slices.Contains(rule.GetRepositories(), allRepositories)
+	compiled.bypasses = slices.Contains(rule.GetRights(), RightBypass)
 	compiled.rights &= All
 	return compiled
 }

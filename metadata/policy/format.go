@@ -26,6 +26,7 @@ func Format(p *proto.Policy) []byte {
 	root := mappingNode(keyRules, rules, keyImmutable, immutable)
 	addSection(root, keyRetention, p.GetRetention(), retentionNode)
 	addSection(root, keyQuotas, p.GetQuotas(), quotaNode)
+	addSection(root, keyGates, p.GetGates(), gateNode)
 	return marshal(root)
 }
 
@@ -138,6 +139,9 @@ func describeRules(p *proto.Policy) (lines []string) {
 	}
 	for _, quota := range p.GetQuotas() {
 		lines = append(lines, "quota "+oneLine(quotaNode(quota)))
+	}
+	for _, gate := range p.GetGates() {
+		lines = append(lines, "gate "+oneLine(gateNode(gate)))
 	}
 	return lines
 }

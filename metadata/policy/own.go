@@ -63,8 +63,8 @@ func CheckOwn(rules []*proto.PolicyRule) error {
 		for _, name := range rule.GetRights() {
 			right, err := rightOf(name)
 			f.at(0, "", err)
-			if right == Operate {
-				f.add(0, "a robot can get the right operate only by the policy")
+			if right == Operate || name == RightBypass {
+				f.add(0, "a robot can get the right %s only by the policy", name)
 			}
 		}
 		if len(rule.GetSubjects()) > 0 || len(rule.GetRights()) > len(rightNames) {

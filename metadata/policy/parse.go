@@ -85,7 +85,7 @@ func (r *reader) document(root *yaml.Node, p *proto.Policy) {
 		r.at(root.Line, "", errEmpty)
 		return
 	}
-	fields := r.mapping(root, "the policy", []string{keyRules}, keyRules, keyImmutable, keyRetention, keyQuotas)
+	fields := r.mapping(root, "the policy", []string{keyRules}, keyRules, keyImmutable, keyRetention, keyQuotas, keyGates)
 	rules := r.sequence(fields[keyRules], keyRules)
 	r.checkCount(lineOf(fields[keyRules]), "rules", len(rules))
 	for _, node := range rules {
@@ -103,7 +103,7 @@ func (r *reader) document(root *yaml.Node, p *proto.Policy) {
 	}
 }
 
-// protections reads the immutable tags and the retention rules.
+// protections reads the immutable tags, the retention rules and the gates.
 func (r *reader) protections(fields map[string]*yaml.Node, p *proto.Policy) {
 	entries := r.sequence(fields[keyImmutable], keyImmutable)
 	r.checkCount(lineOf(fields[keyImmutable]), "entries of immutable tags", len(entries))
@@ -117,6 +117,9 @@ func (r *reader) protections(fields map[string]*yaml.Node, p *proto.Policy) {
 	}
 	for _, node := range r.sequence(fields[keyRetention], keyRetention) {
 		p.Retention = append(p.Retention, r.retention(node))
+	}
+	for _, node := range r.sequence(fields[keyGates], keyGates) {
+		p.Gates = append(p.Gates, r.gate(node))
 	}
 }
 

@@ -61,6 +61,9 @@ func (r Rights) String() string {
 
 // rightOf returns what a right in a policy gives, including what it implies.
 func rightOf(name string) (Rights, error) {
+	if name == RightBypass {
+		return Pull, nil
+	}
 	for _, known := range rightNames {
 		switch {
 		case known.name != name:
@@ -72,7 +75,7 @@ func rightOf(name string) (Rights, error) {
 			return known.right | Pull, nil
 		}
 	}
-	return 0, fmt.Errorf("unknown right %q: the rights are pull, push, delete, admin and operate", name)
+	return 0, fmt.Errorf("unknown right %q: the rights are pull, push, delete, admin, operate and bypass-gates", name)
 }
 
 // Default returns the policy of a new cluster, revision 0. Comments in its text explain it. It makes no tag immutable:

@@ -27,6 +27,7 @@ type Project struct {
 	exact, caseless map[principal]proto.Role
 	immutable       []compiledTags
 	retention       []compiledRetention
+	gates           []Gate
 	quota           Quota
 }
 
@@ -37,6 +38,7 @@ func CompileProject(record *proto.Project) *Project {
 		CreatedUnixMs: record.GetCreatedUnixMs(), visibility: record.GetVisibility(), immutable: compileImmutable(record.GetRules().GetImmutable()),
 		exact: compileMembers(record.GetMembers(), false), caseless: compileMembers(record.GetMembers(), true),
 		quota: Quota{Scope{record.GetName(), true}, record.GetQuotaBytes(), record.GetQuotaTags(), defaultWarnPercent},
+		gates: compileGates(record.GetName(), record.GetRules().GetGates()),
 	}
 	if maps.Equal(p.exact, p.caseless) { // as it mostly is: this halves the memory
 		p.caseless = p.exact

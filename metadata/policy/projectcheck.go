@@ -17,7 +17,7 @@ import (
 const (
 	// MaxMembers bounds the members of a project.
 	MaxMembers = 1000
-	// MaxProjectRules bounds its entries of immutable tags, and likewise its retention rules.
+	// MaxProjectRules bounds its entries of immutable tags, and likewise its retention rules and its gates.
 	MaxProjectRules = 100
 	// MaxProjectRulesBytes bounds the text of these.
 	MaxProjectRulesBytes = 32 << 10
@@ -68,8 +68,8 @@ func checkProjectRules(project string, rules *proto.Policy) error {
 	switch {
 	case len(rules.GetRules())+len(rules.GetQuotas()) > 0:
 		return errors.New("a project's rules give no permissions and set no quotas")
-	case max(len(rules.GetImmutable()), len(rules.GetRetention())) > MaxProjectRules:
-		return fmt.Errorf("a project has at most %d entries of immutable tags and %[1]d retention rules: use patterns", MaxProjectRules)
+	case max(len(rules.GetImmutable()), len(rules.GetRetention()), len(rules.GetGates())) > MaxProjectRules:
+		return fmt.Errorf("a project has at most %d entries of immutable tags, %[1]d retention rules and %[1]d gates: use patterns", MaxProjectRules)
 	case len(rules.GetText()) > MaxProjectRulesBytes:
 		return fmt.Errorf("a project's rules have at most %d bytes: use patterns", MaxProjectRulesBytes)
 	}
@@ -85,6 +85,9 @@ func checkProjectRules(project string, rules *proto.Policy) error {
 	for _, rule := range rules.GetRetention() {
 		check(rule.GetRepositories())
 	}
+	for _, gate := range rules.GetGates() {
+		check(gate.GetRepositories())
+	}
 	return errors.Join(Check(rules), f.err())
 }
 
@@ -96,7 +99,7 @@ func checkProjectPattern(project, pattern string) error {
 	return nil
 }
 
-// ParseProjectRules reads a project's immutable tags and retention rules, which are written as in a policy. An entry without
+// ParseProjectRules reads a project's immutable tags, retention rules and gates, which are written as in a policy. An entry without
 // repositories is for the whole project, and an empty text has no rules. The error lists everything that is wrong, with line numbers.
 func ParseProjectRules(project string, text []byte) (*proto.Policy, error) {
 	if len(text) > MaxProjectRulesBytes {
@@ -109,7 +112,7 @@ func ParseProjectRules(project string, text []byte) (*proto.Policy, error) {
 	}
 	if err == nil {
 		r := &reader{project: project}
-		r.protections(r.mapping(root, "a project's rules", nil, keyImmutable, keyRetention), rules)
+		r.protections(r.mapping(root, "a project's rules", nil, keyImmutable, keyRetention, keyGates), rules)
 		err = r.err()
 	}
 	if err != nil {
@@ -123,13 +126,14 @@ func FormatProjectRules(rules *proto.Policy) []byte {
 	root := mappingNode()
 	addSection(root, keyImmutable, rules.GetImmutable(), immutableNode)
 	addSection(root, keyRetention, rules.GetRetention(), retentionNode)
+	addSection(root, keyGates, rules.GetGates(), gateNode)
 	if len(root.Content) == 0 {
 		return nil
 	}
 	return marshal(root)
 }
 
-// repositories reads the patterns of an entry of immutable tags or of a retention rule.
+// repositories reads the patterns of an entry of immutable tags, of a retention rule or of a gate.
 func (r *reader) repositories(entry *yaml.Node, fields map[string]*yaml.Node, what string) []string {
 	switch {
 	case fields == nil: // It is no mapping, which has been reported.

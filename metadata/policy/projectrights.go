@@ -228,6 +228,9 @@ func (c *Compiled) Reserves(project string) bool {
 	for _, rule := range c.source.GetRetention() {
 		patterns = append(patterns, rule.GetRepositories()...)
 	}
+	for _, gate := range c.gates {
+		patterns = append(patterns, gate.GetRepositories()...)
+	}
 	for _, quota := range c.source.GetQuotas() {
 		patterns = append(patterns, quota.GetRepositories()...)
 	}

@@ -24,7 +24,7 @@ type RulesEdit struct {
 func EditProjectRules(project string, rules *proto.Policy, edit RulesEdit) (*proto.Policy, error) {
 	immutable, immutableErr := editEntries(rules.GetImmutable(), edit.RemoveImmutable, edit.Add.GetImmutable(), "entry of immutable tags")
 	retention, retentionErr := editEntries(rules.GetRetention(), edit.RemoveRetention, edit.Add.GetRetention(), "retention rule")
-	wanted := &proto.Policy{Immutable: immutable, Retention: retention}
+	wanted := &proto.Policy{Immutable: immutable, Retention: retention, Gates: rules.GetGates()}
 	if err := errors.Join(immutableErr, retentionErr, checkProjectRules(project, wanted)); err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 type Event struct {
 	Cursor     string    `json:"cursor" doc:"The event's place in the feed. Pass it as after to get the events that follow."`
 	Time       time.Time `json:"time"`
-	Action     string    `json:"action" doc:"repository_created, repository_deleted, manifest_pushed, manifest_deleted, manifest_expired, blob_mounted, tag_moved or tag_deleted." example:"tag_moved"`
+	Action     string    `json:"action" doc:"repository_created, repository_deleted, manifest_pushed, manifest_deleted, manifest_expired, manifest_admitted, blob_mounted, tag_moved or tag_deleted." example:"tag_moved"`
 	Repository string    `json:"repository"`
 	Tag        string    `json:"tag,omitempty"`
 	OldDigest  string    `json:"old_digest,omitempty" doc:"What the tag pointed at, or the manifest that went. A new tag has none."`
@@ -28,7 +28,7 @@ type Event struct {
 
 // WithActions has a request say what must have happened.
 type WithActions struct {
-	Action []string `query:"action,explode" enum:"repository_created,repository_deleted,manifest_pushed,manifest_deleted,manifest_expired,blob_mounted,tag_moved,tag_deleted" doc:"Only events with this action. There can be several."`
+	Action []string `query:"action,explode" enum:"repository_created,repository_deleted,manifest_pushed,manifest_deleted,manifest_expired,manifest_admitted,blob_mounted,tag_moved,tag_deleted" doc:"Only events with this action. There can be several."`
 }
 
 func (w WithActions) wants(change metadata.RecordedChange) bool {

@@ -49,7 +49,7 @@ func dumpProject(record *proto.Project, settings *proto.Settings) configfile.Pro
 		project.Members[member.GetSubject()] = policy.RoleName(member.GetRole())
 	}
 	project.Rules = configfile.NoRules
-	if rules := record.GetRules(); len(rules.GetImmutable())+len(rules.GetRetention()) > 0 {
+	if rules := record.GetRules(); len(rules.GetImmutable())+len(rules.GetRetention())+len(rules.GetGates()) > 0 {
 		project.Rules = configfile.Rules(cmp.Or(string(rules.GetText()), string(policy.FormatProjectRules(rules))))
 	}
 	return project

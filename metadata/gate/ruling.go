@@ -1,0 +1,111 @@
+package gate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// Rulings are all bans and exceptions of a cluster, prepared for fast decisions. They never change, so goroutines can share them.
+type Rulings struct {
+	all  []*proto.Ruling
+	byID map[string]*proto.Ruling
+	// byDigest has those for all manifests under the empty digest.
+	byDigest map[string][]scoped
+}
+
+type scoped struct {
+	*proto.Ruling
+	scope policy.Repositories
+}
+
+// NewRulings prepares rulings. The caller must not change them afterwards.
+func NewRulings(all []*proto.Ruling) *Rulings {
+	r := &Rulings{all: all, byID: map[string]*proto.Ruling{}, byDigest: map[string][]scoped{}}
+	for _, ruling := range all {
+		scope, err := policy.ParseRepositories(ruling.GetRepositories())
+		if err != nil { // The state machine lets no such ruling in.
+			continue
+		}
+		r.byID[ruling.GetId()] = ruling
+		for _, digest := range append([]string{ruling.GetDigest()}, ruling.GetParts()...) {
+			r.byDigest[digest] = append(r.byDigest[digest], scoped{ruling, scope})
+		}
+	}
+	return r
+}
+
+// All returns them by id, also those that have ended. Callers must not change them.
+func (r *Rulings) All() []*proto.Ruling { return r.all }
+
+// Find returns the ruling with an id, or nil.
+func (r *Rulings) Find(id string) *proto.Ruling { return r.byID[id] }
+
+// InForce reports whether a ruling has not ended.
+func InForce(ruling *proto.Ruling, now time.Time) bool {
+	return ruling.GetUntilUnixMs() == 0 || now.UnixMilli() < ruling.GetUntilUnixMs()
+}
+
+// Ban returns a ban of a manifest, or nil.
+func (r *Rulings) Ban(repository, digest string, now time.Time) *proto.Ruling {
+	for _, ruling := range r.byDigest[digest] {
+		if ruling.GetBan() && InForce(ruling.Ruling, now) && ruling.scope.Has(repository) {
+			return ruling.Ruling
+		}
+	}
+	return nil
+}
+
+// lifts reports whether there is an exception with this id that counts at a gate.
+func (r *Rulings) lifts(id string, g *policy.Gate, now time.Time) bool {
+	ruling := r.byID[id]
+	return ruling != nil && !ruling.GetBan() && InForce(ruling, now) && (ruling.GetProject() == "" || ruling.GetProject() == g.Project)
+}
+
+// exception returns an exception of the manifest at a gate for one of the advisories, or nil. The empty id stands for the whole gate.
+func (c *Case) exception(g *policy.Gate, advisories ...string) *proto.Ruling {
+	for _, digest := range []string{c.Digest, ""} {
+		for _, ruling := range c.Rulings.byDigest[digest] {
+			named := slices.ContainsFunc(advisories, func(id string) bool { return strings.EqualFold(id, ruling.GetVulnerability()) })
+			if named && ruling.scope.Has(c.Repository) && c.Rulings.lifts(ruling.GetId(), g, c.Now) {
+				return ruling.Ruling
+			}
+		}
+	}
+	return nil
+}
+
+// Describe says in a line what a ruling is about, until when, and why.
+func Describe(ruling *proto.Ruling) string {
+	text := ruling.GetRepositories()
+	if ruling.GetDigest() != "" {
+		text += "@" + ruling.GetDigest()
+	}
+	if ruling.GetVulnerability() != "" {
+		text = ruling.GetVulnerability() + " in " + text
+	}
+	return fmt.Sprintf("%s%s: %s", text, until(ruling), ruling.GetReason())
+}
+
+func until(ruling *proto.Ruling) string {
+	if ruling.GetUntilUnixMs() == 0 {
+		return ""
+	}
+	return " until " + time.UnixMilli(ruling.GetUntilUnixMs()).UTC().Format("2006-01-02 15:04 MST")
+}
+
+// ExplainBan returns the sentence with which a banned manifest is refused.
+func ExplainBan(repository, digest string, ban *proto.Ruling) string {
+	return fmt.Sprintf("%s@%s is banned%s (%s): use another image, or ask %s, who made the ban %s", repository, digest, until(ban), ban.GetReason(), authorOf(ban), ban.GetId())
+}
+
+func authorOf(ruling *proto.Ruling) string {
+	if author := ruling.GetAuthor(); author != "" && author != "operator" {
+		return author
+	}
+	return "the operator"
+}

@@ -1,0 +1,253 @@
+package metadata
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// metadata/gate/DESIGN.md explains admissions, bans and exceptions.
+
+const (
+	// GatesLevel is the level from which there are gates.
+	GatesLevel = 3
+	// maxProofs, maxExaminations and maxExemptReads bound an admission. The oldest proofs and examinations give way.
+	maxProofs       = 64
+	maxExaminations = 8
+	maxExemptReads  = 16
+	// maxIndexesAbove bounds the indexes in which a part looks for proofs.
+	maxIndexesAbove = 1024
+	// admissionBatchBytes is about how much of a backup's admissions one command restores.
+	admissionBatchBytes = 64 << 10
+)
+
+// The kinds of definitions about gates, with the types of their records.
+const (
+	DefinesAdmissions = "admissions" // proto.Admit
+	DefinesRuling     = "ruling"     // proto.Ruling
+)
+
+// runGates dispatches the commands about gates.
+func (c *commandTx) runGates(command *proto.Command) error {
+	switch body := command.GetBody().(type) {
+	case *proto.Command_Admit:
+		return c.admitManifests(body.Admit.GetAdmissions())
+	case *proto.Command_NoteExemptRead:
+		return c.noteExemptRead(body.NoteExemptRead)
+	case *proto.Command_PutRuling:
+		return c.putRuling(body.PutRuling.GetRuling())
+	case *proto.Command_DeleteRuling:
+		return c.deleteRuling(body.DeleteRuling.GetId())
+	default:
+		return fmt.Errorf("%w: %T", ErrUnknownCommand, body)
+	}
+}
+
+// admitManifests refuses the command if its image is gone, and leaves out parts that are.
+func (c *commandTx) admitManifests(all []*proto.Admission) error {
+	for i, facts := range all {
+		repository, digest := facts.GetRepository(), facts.GetDigest()
+		admission, present, err := c.admissionToChange(repository, digest)
+		switch restored := c.command.GetFromBackup(); {
+		case err != nil:
+			return err
+		case !present && !restored && i == 0:
+			return refuse(proto.Refusal_REFUSAL_MANIFEST_UNKNOWN, "%s in repository %q", digest, repository)
+		case !present && !restored:
+			continue
+		case restored && pb.Size(admission) == 0:
+			admission.ExemptReads, _ = addNew(nil, facts.GetExemptReads(), maxExemptReads)
+		}
+		var proven, examined bool
+		admission.Proofs, proven = addNew(admission.GetProofs(), facts.GetProofs(), maxProofs)
+		admission.Examinations, examined = addNew(admission.GetExaminations(), facts.GetExaminations(), maxExaminations)
+		if !proven && !examined && !c.command.GetFromBackup() {
+			continue
+		}
+		if admission.AdmittedUnixMs = c.now; c.command.GetFromBackup() {
+			admission.AdmittedUnixMs = facts.GetAdmittedUnixMs()
+		}
+		err = c.put(bucketAdmissions, keyOf(repository, digest), admission)
+		if err == nil && i == 0 {
+			err = c.recordChange(&proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED, Repository: repository, NewDigest: digest})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addNew appends the messages that a list lacks, and keeps the last ones up to a limit.
+func addNew[M pb.Message](list, more []M, limit int) (_ []M, added bool) {
+	for _, m := range more {
+		if !slices.ContainsFunc(list, func(known M) bool { return pb.Equal(known, m) }) {
+			list, added = append(list, m), true
+			list = list[max(0, len(list)-limit):]
+		}
+	}
+	return list, added
+}
+
+// admissionToChange returns an admission, empty if there is none, and whether its manifest is present.
+func (c *commandTx) admissionToChange(repository, digest string) (admission *proto.Admission, present bool, err error) {
+	if !isName(repository) || !isName(digest) {
+		return nil, false, invalid("repository %q, digest %q", repository, digest)
+	}
+	admission = &proto.Admission{}
+	_, recordErr := c.record(bucketAdmissions, keyOf(repository, digest), admission)
+	present, err = c.has(bucketManifestAges, keyOf(repository, digest))
+	return admission, present, errors.Join(recordErr, err)
+}
+
+// notePusher records who has pushed a manifest that is new in a repository with a gate.
+func (c *commandTx) notePusher(repository, digest string) error {
+	if c.level < GatesLevel || c.account == "" || c.command.GetFromBackup() || c.policy.Cached(repository) || len(c.policy.Gates(repository)) == 0 {
+		return nil
+	}
+	admission, _, err := c.admissionToChange(repository, digest)
+	if err != nil {
+		return err
+	}
+	admission.Pusher, admission.PushedUnixMs = c.account, c.now
+	return c.put(bucketAdmissions, keyOf(repository, digest), admission)
+}
+
+func (c *commandTx) noteExemptRead(command *proto.NoteExemptRead) error {
+	repository, digest := command.GetRepository(), command.GetDigest()
+	admission, present, err := c.admissionToChange(repository, digest)
+	if err != nil || !present || !lacksExemptRead(admission, c.account, command.GetByRight()) {
+		return err
+	}
+	admission.ExemptReads = append(admission.ExemptReads, &proto.ExemptRead{Account: c.account, TimeUnixMs: c.now, ByRight: command.GetByRight()})
+	return c.put(bucketAdmissions, keyOf(repository, digest), admission)
+}
+
+// lacksExemptRead reports whether an account's read is yet to be recorded. The first pusher's always has room.
+func lacksExemptRead(admission *proto.Admission, account string, byRight bool) bool {
+	reads := admission.GetExemptReads()
+	return (!byRight || len(reads) < maxExemptReads-1) && len(reads) < maxExemptReads &&
+		!slices.ContainsFunc(reads, func(read *proto.ExemptRead) bool { return read.GetAccount() == account })
+}
+
+func (c *commandTx) dropAdmission(repository, digest string) error {
+	if c.level < GatesLevel {
+		return nil
+	}
+	return c.remove(bucketAdmissions, keyOf(repository, digest))
+}
+
+// LocalCase returns what this node's state says about a manifest, without asking other nodes. It looks at the indexes that list the
+// manifest only until enough is true.
+func (s *Store) LocalCase(repository, digest string, enough func(*gate.Case) bool) (*gate.Case, error) {
+	c := &gate.Case{Repository: repository, Digest: digest, Signer: s.LocalSigner, Rulings: s.LocalRulings(), Now: s.cfg.Now()}
+	if s.Level() < GatesLevel {
+		return c, nil
+	}
+	return c, s.machine.view(func(v view) error {
+		c.Admission = &proto.Admission{}
+		if _, err := v.record(bucketAdmissions, keyOf(repository, digest), c.Admission); err != nil || enough(c) {
+			return err
+		}
+		return v.eachIndexAbove(c, func(index string) error {
+			var above proto.Admission
+			if _, err := v.record(bucketAdmissions, keyOf(repository, index), &above); err != nil || len(above.GetProofs()) == 0 {
+				return err
+			}
+			if c.Inherited = append(c.Inherited, above.GetProofs()...); enough(c) {
+				return errStop
+			}
+			return nil
+		})
+	})
+}
+
+// LocalIndexesAbove returns the indexes from which a manifest would inherit proofs, the nearest first.
+func (s *Store) LocalIndexesAbove(c *gate.Case) (indexes []string, err error) {
+	err = s.machine.view(func(v view) error {
+		return v.eachIndexAbove(c, func(index string) error {
+			indexes = append(indexes, index)
+			return nil
+		})
+	})
+	return indexes, err
+}
+
+// eachIndexAbove visits the indexes that list a manifest, directly or through others, and are not banned. visit can return errStop.
+func (v view) eachIndexAbove(c *gate.Case, visit func(index string) error) error {
+	queue, stopped := []string{c.Digest}, false
+	for i := 0; i < len(queue) && !stopped; i++ {
+		err := v.scan(bucketManifestParents, span{prefix: keyOf(c.Repository, queue[i], "")}, func(rest, _ []byte) error {
+			index := string(rest)
+			if slices.Contains(queue, index) || c.Rulings.Ban(c.Repository, index, c.Now) != nil {
+				return nil
+			}
+			queue = append(queue, index)
+			err := visit(index)
+			if stopped = errors.Is(err, errStop) || err == nil && len(queue) > maxIndexesAbove; stopped {
+				return errStop
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Admit adds facts to the admissions of an image and its parts. Errors: ErrManifestUnknown, ErrInvalid, ErrLevel, ErrUnavailable,
+// ErrOutcomeUnknown.
+func (s *Store) Admit(ctx context.Context, facts []*proto.Admission) error {
+	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_Admit{Admit: &proto.Admit{Admissions: facts}}})
+	return err
+}
+
+// NoteExemptRead records that an account reads a manifest which a gate refuses, unless that is on record. Errors: ErrLevel,
+// ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) NoteExemptRead(ctx context.Context, c *gate.Case, account string, byRight bool) error {
+	if !lacksExemptRead(c.Admission, account, byRight) {
+		return nil
+	}
+	_, err := s.propose(WithAccount(ctx, account), &proto.Command{Body: &proto.Command_NoteExemptRead{NoteExemptRead: &proto.NoteExemptRead{
+		Repository: c.Repository, Digest: c.Digest, ByRight: byRight,
+	}}})
+	return err
+}
+
+// defineGates adds the rulings and admissions to a backup's definitions.
+func (s *Store) defineGates(define func(kind, name string, record pb.Message)) error {
+	if s.Level() < GatesLevel {
+		return nil
+	}
+	for _, ruling := range s.LocalRulings().All() {
+		define(DefinesRuling, ruling.GetId(), ruling)
+	}
+	batch, size := &proto.Admit{}, 0
+	flush := func() {
+		if size > 0 {
+			define(DefinesAdmissions, "from "+batch.GetAdmissions()[0].GetRepository(), batch)
+		}
+		batch, size = &proto.Admit{}, 0
+	}
+	defer flush()
+	return s.machine.view(func(v view) error {
+		return v.scan(bucketAdmissions, span{}, func(key, value []byte) error {
+			admission := &proto.Admission{}
+			if err := decode(bucketAdmissions, key, value, admission); err != nil || len(admission.GetProofs())+len(admission.GetExaminations())+len(admission.GetExemptReads()) == 0 {
+				return err
+			}
+			admission.Repository, admission.Digest = splitRepositoryKey(string(key))
+			if batch.Admissions, size = append(batch.Admissions, admission), size+len(key)+len(value); size > admissionBatchBytes {
+				flush()
+			}
+			return nil
+		})
+	})
+}

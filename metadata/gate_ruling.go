@@ -1,0 +1,150 @@
+package metadata
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// maxRulings bounds the bans and exceptions of operators, and likewise those of all projects together: every node has them in
+	// memory. maxProjectRulings bounds those of one project.
+	maxRulings        = 2000
+	maxProjectRulings = 100
+	// MaxRulingParts bounds the parts of an index that a ruling is about.
+	MaxRulingParts = 256
+	// maxReasonBytes bounds a ruling's reason.
+	maxReasonBytes = 500
+)
+
+// putRuling adds a ban or an exception, and drops those that have ended.
+func (c *commandTx) putRuling(ruling *proto.Ruling) error {
+	if err := cmp.Or(checkRuling(ruling), c.checkProject(ruling.GetProject(), 0)); err != nil {
+		return err
+	}
+	if taken, err := c.has(bucketRulings, keyOf(ruling.GetId())); err != nil || taken {
+		return cmp.Or(err, refuse(proto.Refusal_REFUSAL_CHANGED, "ruling %s", ruling.GetId()))
+	}
+	left, err := c.dropRulings(func(old *proto.Ruling) bool { return !gate.InForce(old, timeOf(c.now)) })
+	if err != nil {
+		return err
+	}
+	left = slices.DeleteFunc(left, func(old *proto.Ruling) bool { return (old.GetProject() == "") != (ruling.GetProject() == "") })
+	if len(left) >= maxRulings {
+		return invalid("the cluster has %d such bans and exceptions, its limit: remove one", maxRulings)
+	}
+	left = slices.DeleteFunc(left, func(old *proto.Ruling) bool { return old.GetProject() != ruling.GetProject() })
+	if ruling.GetProject() != "" && len(left) >= maxProjectRulings {
+		return invalid("project %s has %d bans and exceptions, its limit: remove one", ruling.GetProject(), maxProjectRulings)
+	}
+	next := pb.CloneOf(ruling)
+	if !c.command.GetFromBackup() {
+		next.Author, next.CreatedUnixMs = c.account, c.now
+	}
+	return errors.Join(c.put(bucketRulings, keyOf(next.GetId()), next),
+		c.recordRuling(next, proto.ChangeAction_CHANGE_ACTION_BAN_ADDED, proto.ChangeAction_CHANGE_ACTION_EXCEPTION_ADDED))
+}
+
+func checkRuling(r *proto.Ruling) error {
+	isBad := func(name string) bool { return !isName(name) }
+	switch _, err := policy.ParseRepositories(r.GetRepositories()); {
+	case err != nil:
+		return invalid("%v", err)
+	case !isName(r.GetId()) || r.GetDigest() != "" && !isName(r.GetDigest()) || slices.ContainsFunc(r.GetParts(), isBad):
+		return invalid("ruling %.80q about %.80q", r.GetId(), r.GetDigest())
+	case len(r.GetParts()) > MaxRulingParts:
+		return invalid("the index has more than %d parts: name the parts one by one", MaxRulingParts)
+	case r.GetVulnerability() != "" && !isName(r.GetVulnerability()):
+		return invalid("%.80q is not the id of a vulnerability: write one like CVE-2024-3094", r.GetVulnerability())
+	case r.GetProject() != "" && !policy.InProject(r.GetRepositories(), r.GetProject()):
+		return invalid("%s is outside project %s", r.GetRepositories(), r.GetProject())
+	case r.GetBan() && (r.GetDigest() == "" || r.GetVulnerability() != ""):
+		return invalid("a ban is about one digest: name an image or a digest, and no vulnerability")
+	case !r.GetBan() && r.GetUntilUnixMs() == 0:
+		return invalid("an exception needs an end: say how long it lasts")
+	case strings.Trim(r.GetReason(), " ") == "" || len(r.GetReason()) > maxReasonBytes || strings.ContainsFunc(r.GetReason(), func(c rune) bool { return c < ' ' || c == 0x7f }):
+		return invalid("give a reason, in one line of at most %d bytes", maxReasonBytes)
+	}
+	return nil
+}
+
+func (c *commandTx) deleteRuling(id string) error {
+	ruling := &proto.Ruling{}
+	if found, err := c.record(bucketRulings, keyOf(id), ruling); err != nil || !found {
+		return cmp.Or(err, refuse(proto.Refusal_REFUSAL_CHANGED, "ruling %.80s", id))
+	}
+	c.rulings = true
+	return errors.Join(c.remove(bucketRulings, keyOf(id)),
+		c.recordRuling(ruling, proto.ChangeAction_CHANGE_ACTION_BAN_REMOVED, proto.ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED))
+}
+
+// recordRuling puts a change on the trail, with the action for the ruling's kind.
+func (c *commandTx) recordRuling(ruling *proto.Ruling, ofBan, ofException proto.ChangeAction) error {
+	change := &proto.Change{Action: ofException, Subject: ruling.GetId(), Details: c.command.GetDetails(), Project: ruling.GetProject()}
+	if ruling.GetBan() {
+		change.Action = ofBan
+	}
+	return c.recordChange(change)
+}
+
+// deleteRulingsOf deletes a project's rulings, so that none gets into a later project of that name.
+func (c *commandTx) deleteRulingsOf(project string) error {
+	_, err := c.dropRulings(func(ruling *proto.Ruling) bool { return ruling.GetProject() == project })
+	return err
+}
+
+// dropRulings removes some rulings, and returns the others.
+func (c *commandTx) dropRulings(goes func(*proto.Ruling) bool) (left []*proto.Ruling, _ error) {
+	c.rulings = true
+	all, err := c.allRulings()
+	for _, ruling := range all {
+		if goes(ruling) {
+			err = cmp.Or(err, c.remove(bucketRulings, keyOf(ruling.GetId())))
+		} else {
+			left = append(left, ruling)
+		}
+	}
+	return left, err
+}
+
+func (v view) allRulings() (all []*proto.Ruling, _ error) {
+	if level, err := v.level(); err != nil || level < GatesLevel {
+		return nil, err
+	}
+	err := v.scan(bucketRulings, span{}, func(key, value []byte) error {
+		all = append(all, &proto.Ruling{})
+		return decode(bucketRulings, key, value, all[len(all)-1])
+	})
+	return all, err
+}
+
+func (m *Machine) publishRulings(v view) error {
+	all, err := v.allRulings()
+	if err == nil {
+		m.rulings.Store(gate.NewRulings(all))
+	}
+	return err
+}
+
+// LocalRulings returns the bans and exceptions, without asking other nodes. It is never nil.
+func (s *Store) LocalRulings() *gate.Rulings { return s.machine.rulings.Load() }
+
+// PutRuling adds a ban or an exception. Errors: ErrChanged if its id is taken, ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) PutRuling(ctx context.Context, ruling *proto.Ruling) error {
+	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutRuling{PutRuling: &proto.PutRuling{Ruling: ruling}}})
+	return err
+}
+
+// DeleteRuling removes a ban or an exception. Errors: ErrChanged if it is gone, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) DeleteRuling(ctx context.Context, id string) error {
+	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteRuling{DeleteRuling: &proto.DeleteRuling{Id: id}}})
+	return err
+}
