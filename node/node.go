@@ -38,6 +38,7 @@ import (
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/internal/trust"
 	"github.com/atollregistry/atoll/node/internal/upkeepmetrics"
 	"github.com/atollregistry/atoll/node/lineage"
 	"github.com/atollregistry/atoll/node/membership"
@@ -209,6 +210,7 @@ type parts struct {
 	metrics    *prometheus.Registry
 	handler    http.Handler // of clients' requests
 	upstreams  *upstream.Upstreams
+	verifier   *trust.Verifier
 	// api answers below /api/; run adds its routes.
 	api      *api.API
 	events   *events.Events
@@ -426,6 +428,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	}
 	p.upgrades = &upgrade.Tracker{Store: p.store, Peers: p.peers, Hold: hold}
 	p.space = space.New(p.store, p.component("space"))
+	p.verifier = trust.New(p.store, p.blobs)
 	p.openBackups()
 
 	cfg := blobstore.DefaultConfig()
