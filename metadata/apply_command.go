@@ -241,6 +241,8 @@ func (c *commandTx) runOutbound(command *proto.Command) error {
 		return c.putNameCheck(body.PutNameCheck)
 	case *proto.Command_DeleteUpstream:
 		return c.deleteUpstream(body.DeleteUpstream.GetName())
+	case *proto.Command_ActivateFeed, *proto.Command_NoteFeedRefresh, *proto.Command_AnnounceFindings:
+		return c.runAdvisories(command)
 	case *proto.Command_PutMirror:
 		return c.putMirror(body.PutMirror)
 	case *proto.Command_DeleteMirror:

@@ -97,6 +97,17 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.AccountSecret.seen_by_others": AccountOriginLevel,
 	"atoll.v1.Command.record_account_use":   AccountOriginLevel,
 
+	"atoll.v1.Command.activate_feed":               AdvisoriesLevel,
+	"atoll.v1.Command.note_feed_refresh":           AdvisoriesLevel,
+	"atoll.v1.Command.announce_findings":           AdvisoriesLevel,
+	"atoll.v1.Change.findings":                     AdvisoriesLevel,
+	"atoll.v1.Settings.advisories_source":          AdvisoriesLevel,
+	"atoll.v1.Settings.advisories_ecosystems":      AdvisoriesLevel,
+	"atoll.v1.Settings.advisories_every_ms":        AdvisoriesLevel,
+	"atoll.v1.Settings.advisories_max_age_ms":      AdvisoriesLevel,
+	"atoll.v1.CHANGE_ACTION_VULNERABILITIES_FOUND": AdvisoriesLevel,
+	"atoll.v1.CHANGE_ACTION_ADVISORIES_CHANGED":    AdvisoriesLevel,
+
 	"atoll.v1.Upstream.password_file":         3,
 	"atoll.v1.Mirror.password_file":           3,
 	"atoll.v1.Mirror.platforms":               3,
@@ -269,6 +280,9 @@ func checkLevel(command *proto.Command, level uint32) error {
 	eachName(command.ProtoReflect(), func(name protoreflect.FullName) { needed = max(needed, fieldLevels[name]) })
 	if hasNewNames(command) {
 		needed = max(needed, accountNamesLevel)
+	}
+	if wantsFindings(command) {
+		needed = max(needed, AdvisoriesLevel)
 	}
 	if hasPersonalSecrets(command) {
 		needed = max(needed, personalSecretsLevel)

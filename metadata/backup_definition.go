@@ -22,6 +22,7 @@ const (
 	DefinesProject  = "project"  // proto.Project
 	DefinesSigner   = "signer"   // proto.Signer
 	DefinesUpstream = "upstream" // proto.Upstream
+	DefinesFeed     = "feed"     // proto.AdvisoryFeed
 	DefinesMirror   = "mirror"   // proto.PutMirror, which also says which cluster the source was
 	DefinesWebhook  = "webhook"  // proto.Webhook
 )
@@ -50,6 +51,11 @@ func (s *Store) Definitions() (all []Definition, err error) {
 			return nil, fmt.Errorf("read mirror %s: %w", mirror.GetName(), err)
 		}
 		define(DefinesMirror, mirror.GetName(), &proto.PutMirror{Mirror: mirror, Source: progress.GetSource()})
+	}
+	if state, err := s.LocalAdvisories(); err != nil {
+		return nil, fmt.Errorf("read the feed of advisories: %w", err)
+	} else if feed := state.GetActive(); feed != nil {
+		define(DefinesFeed, feed.GetDigest(), feed)
 	}
 	for _, hook := range s.LocalWebhooks() {
 		define(DefinesWebhook, hook.GetName(), hook)

@@ -61,6 +61,8 @@ func settingOfLevel3(s *proto.Settings) string {
 	switch {
 	case s.GetRedundancy() != proto.Redundancy_REDUNDANCY_UNSPECIFIED:
 		return "redundancy"
+	case s.GetAdvisoriesSource() != "" || len(s.GetAdvisoriesEcosystems()) > 0 || s.GetAdvisoriesEveryMs() != 0 || s.GetAdvisoriesMaxAgeMs() != 0:
+		return "advisories.*"
 	case s.GetPublicProjectsForbidden():
 		return "projects.public"
 	case s.GetSelfService():
@@ -107,6 +109,12 @@ func (c *commandTx) importSettings(old *proto.Settings) error {
 	if len(settings.GetUncountedAccounts()) == 0 {
 		settings.UncountedAccounts = old.GetUncountedAccounts()
 	}
+	if len(settings.GetAdvisoriesEcosystems()) == 0 {
+		settings.AdvisoriesEcosystems = old.GetAdvisoriesEcosystems()
+	}
+	settings.AdvisoriesSource = cmp.Or(settings.GetAdvisoriesSource(), old.GetAdvisoriesSource())
+	settings.AdvisoriesEveryMs = cmp.Or(settings.AdvisoriesEveryMs, old.AdvisoriesEveryMs)
+	settings.AdvisoriesMaxAgeMs = cmp.Or(settings.AdvisoriesMaxAgeMs, old.AdvisoriesMaxAgeMs)
 	if len(settings.GetUsageMetrics()) == 0 {
 		settings.UsageMetrics = old.GetUsageMetrics()
 	}

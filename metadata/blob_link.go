@@ -190,6 +190,9 @@ func (c *commandTx) unlinkBlob(command *proto.UnlinkBlob) error {
 	if err := c.requireLink(command.GetRepository(), command.GetDigest(), &link); err != nil {
 		return err
 	}
+	if err := c.spareFeed(command.GetRepository(), command.GetDigest()); err != nil {
+		return err
+	}
 	if err := c.checkUnlinkable(command.GetRepository(), command.GetDigest()); err != nil {
 		return err
 	}

@@ -98,6 +98,9 @@ func (j pruneJudge) goes(target *proto.Target) (bool, error) {
 		goes, err := j.leavesHistory(target.GetDigest())
 		return goes && target.GetTag() == "", err
 	}
+	if inUse, err := j.isFeedInUse(j.GetRepository(), target.GetDigest()); err != nil || inUse {
+		return false, err
+	}
 	if j.GetBasis() != nil {
 		activity, err := j.activity(j.GetRepository(), target.GetDigest())
 		if err != nil || activity.GetPulledLogIndex() > j.GetBasis().GetLogIndex() {

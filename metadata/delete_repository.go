@@ -17,6 +17,9 @@ func (c *commandTx) deleteRepository(command *proto.DeleteRepository) error {
 	if err := c.requireRepository(repository); err != nil {
 		return err
 	}
+	if err := c.spareFeed(repository, ""); err != nil {
+		return err
+	}
 	c.cause = proto.ChangeCause_CHANGE_CAUSE_REPOSITORY
 	for _, part := range []struct {
 		bucket bucket

@@ -185,6 +185,8 @@ func refusalSentinel(refusal proto.Refusal) error {
 		return ErrNotInHistory
 	case proto.Refusal_REFUSAL_RETENTION_PAUSED:
 		return ErrRetentionPaused
+	case proto.Refusal_REFUSAL_FEED_IN_USE:
+		return ErrFeedInUse
 	case proto.Refusal_REFUSAL_CACHED:
 		return ErrCached
 	case proto.Refusal_REFUSAL_JOIN_TOKEN:

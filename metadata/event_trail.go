@@ -18,7 +18,7 @@ import (
 func isEvent(change *proto.Change) bool {
 	action := change.GetAction()
 	return !change.GetImported() && (action < proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED || action == proto.ChangeAction_CHANGE_ACTION_BLOB_MOUNTED ||
-		action == proto.ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED)
+		action == proto.ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED || action == proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND)
 }
 
 // recordOperation puts a command that has succeeded on the trail, if it is one that changes no tag or manifest.
@@ -53,6 +53,8 @@ func (c *commandTx) recordOperation(collected []collectedRecord) error {
 			return err
 		}
 		return record(proto.ChangeAction_CHANGE_ACTION_NODE_CHANGED, node.GetName())
+	case *proto.Command_ActivateFeed:
+		return record(proto.ChangeAction_CHANGE_ACTION_ADVISORIES_CHANGED, body.ActivateFeed.GetFeed().GetDigest())
 	case *proto.Command_PutMirror:
 		return record(proto.ChangeAction_CHANGE_ACTION_MIRROR_CHANGED, body.PutMirror.GetMirror().GetName())
 	case *proto.Command_DeleteMirror:
@@ -93,6 +95,10 @@ func changedSettings(old, next *proto.Settings) string {
 	note("projects.self-service", old.GetSelfService() != next.GetSelfService())
 	note("projects.default-quota", old.GetSelfServiceQuotaBytes() != next.GetSelfServiceQuotaBytes())
 	note("repair", old.GetRepairBytesPerSecond() != next.GetRepairBytesPerSecond() || old.GetRepairConcurrency() != next.GetRepairConcurrency())
+	note("advisories.source", old.GetAdvisoriesSource() != next.GetAdvisoriesSource())
+	note("advisories.ecosystems", !slices.Equal(old.GetAdvisoriesEcosystems(), next.GetAdvisoriesEcosystems()))
+	note("advisories.every", old.GetAdvisoriesEveryMs() != next.GetAdvisoriesEveryMs())
+	note("advisories.max-age", old.GetAdvisoriesMaxAgeMs() != next.GetAdvisoriesMaxAgeMs())
 	note("rebalance", old.GetRebalancePaused() != next.GetRebalancePaused())
 	note("reencode", old.GetReencode() != next.GetReencode())
 	note("upgrade", old.GetUpgradeHeld() != next.GetUpgradeHeld())

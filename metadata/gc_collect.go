@@ -45,7 +45,7 @@ func (c *commandTx) expireManifests(before int64, limit int) (dropped int, err e
 		if err := c.mustRecord(bucketManifests, keyOf(repository, digest), &manifest); err != nil {
 			return 0, err
 		}
-		kept, err := c.isKeptBySubject(repository, &manifest)
+		kept, err := c.staysUntagged(repository, &manifest)
 		if err != nil {
 			return 0, err
 		}
@@ -66,6 +66,14 @@ func (c *commandTx) expireManifests(before int64, limit int) (dropped int, err e
 		}
 	}
 	return dropped, nil
+}
+
+// staysUntagged reports whether a manifest is kept although no tag or index names it.
+func (v view) staysUntagged(repository string, manifest *proto.Manifest) (bool, error) {
+	if inUse, err := v.isFeedInUse(repository, manifest.GetDigest()); err != nil || inUse {
+		return inUse, err
+	}
+	return v.isKeptBySubject(repository, manifest)
 }
 
 // expireLinks drops links that no manifest has referred to since a time. Their blobs get no further grace.

@@ -128,7 +128,7 @@ func (s *Store) garbageManifest(v view, key string) (name string, bytes uint64, 
 	if err := v.mustRecord(bucketManifests, keyOf(repository, digest), &manifest); err != nil {
 		return "", 0, err
 	}
-	kept, err := v.isKeptBySubject(repository, &manifest)
+	kept, err := v.staysUntagged(repository, &manifest)
 	if err != nil || kept || s.LocalPolicy().UntaggedAfter(repository) > 0 {
 		return "", 0, err
 	}

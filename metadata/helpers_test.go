@@ -313,6 +313,10 @@ func formatValue(t testing.TB, b bucket, key, value []byte) string {
 			m = &proto.Settings{}
 			break
 		}
+		if string(key) == keyAdvisories {
+			m = &proto.Advisories{}
+			break
+		}
 		if string(key) == keyAuthority {
 			m = &proto.ClusterAuthority{}
 			break

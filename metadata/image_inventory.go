@@ -73,7 +73,11 @@ func (s *Store) Inventory(ctx context.Context, repository string) (*Inventory, e
 	}
 	in := &Inventory{Repository: repository, Now: now}
 	var counting int64
+	var feeds []string // Rules don't see them, so that no plan lists them.
 	err := s.read(ctx, atLevel(historyLevel, func(v view) (err error) {
+		if feeds, err = v.feedsInUse(repository); err != nil {
+			return err
+		}
 		if counting, err = v.countingSince(); err != nil {
 			return err
 		}
@@ -85,7 +89,7 @@ func (s *Store) Inventory(ctx context.Context, repository string) (*Inventory, e
 	}
 	err = s.eachRecord(ctx, bucketTags, keyOf(repository, ""), func(v view, name string, value []byte) error {
 		var tag proto.Tag
-		if err := decode(bucketTags, []byte(name), value, &tag); err != nil {
+		if err := decode(bucketTags, []byte(name), value, &tag); err != nil || slices.Contains(feeds, tag.GetDigest()) {
 			return err
 		}
 		facts, err := v.tagFacts(repository, name, &tag, counting)
@@ -97,7 +101,7 @@ func (s *Store) Inventory(ctx context.Context, repository string) (*Inventory, e
 	}
 	return in, s.eachRecord(ctx, bucketManifests, keyOf(repository, ""), func(v view, digest string, value []byte) error {
 		var manifest proto.Manifest
-		if err := decode(bucketManifests, []byte(digest), value, &manifest); err != nil {
+		if err := decode(bucketManifests, []byte(digest), value, &manifest); err != nil || slices.Contains(feeds, digest) {
 			return err
 		}
 		facts, err := v.imageFacts(repository, &manifest, counting)

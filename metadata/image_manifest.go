@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/sha512"
@@ -250,7 +251,7 @@ func (c *commandTx) deleteManifest(command *proto.DeleteManifest) error {
 	if !found {
 		return refuse(proto.Refusal_REFUSAL_MANIFEST_UNKNOWN, "%s in repository %q", digest, repository)
 	}
-	if err := c.checkDeletable(repository, digest); err != nil {
+	if err := cmp.Or(c.spareFeed(repository, digest), c.checkDeletable(repository, digest)); err != nil {
 		return err
 	}
 	return c.dropManifest(repository, &proto.DeletedManifest{Manifest: &manifest, SinceUnixMs: c.now, SingledOut: true}, proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED)

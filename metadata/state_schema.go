@@ -203,6 +203,9 @@ const (
 	keyAuthority  = "authority"  // in bucketCluster
 	keyPolicy     = "policy"     // in bucketCluster
 
+	// keyAdvisories says which feed of advisories is active.
+	keyAdvisories = "advisories" // in bucketCluster
+
 	keyRegistryCertificate = "registry-certificate" // in bucketCluster
 )
 

@@ -111,6 +111,9 @@ func (c *commandTx) deleteManyTags(command *proto.DeleteTagsOf) error {
 	if err := c.checkManifestPrecondition(command.GetPrecondition(), repository, digest); err != nil {
 		return err
 	}
+	if err := c.spareFeed(repository, digest); err != nil {
+		return err
+	}
 	if err := c.checkDeletable(repository, digest); err != nil {
 		return err
 	}

@@ -78,6 +78,8 @@ const (
 	// History does not have the manifest, or not all of its parts.
 	Refusal_REFUSAL_NOT_IN_HISTORY   Refusal = 29
 	Refusal_REFUSAL_RETENTION_PAUSED Refusal = 30
+	// The manifest or blob is part of a feed of advisories that is in use.
+	Refusal_REFUSAL_FEED_IN_USE Refusal = 210
 	// The repository is filled from an upstream.
 	Refusal_REFUSAL_CACHED Refusal = 115
 )
@@ -116,6 +118,7 @@ var (
 		28:  "REFUSAL_QUOTA",
 		29:  "REFUSAL_NOT_IN_HISTORY",
 		30:  "REFUSAL_RETENTION_PAUSED",
+		210: "REFUSAL_FEED_IN_USE",
 		115: "REFUSAL_CACHED",
 	}
 	Refusal_value = map[string]int32{
@@ -150,6 +153,7 @@ var (
 		"REFUSAL_QUOTA":              28,
 		"REFUSAL_NOT_IN_HISTORY":     29,
 		"REFUSAL_RETENTION_PAUSED":   30,
+		"REFUSAL_FEED_IN_USE":        210,
 		"REFUSAL_CACHED":             115,
 	}
 )
@@ -263,6 +267,9 @@ type Command struct {
 	//	*Command_DeleteJoinToken
 	//	*Command_PutRegistryCertificate
 	//	*Command_RaiseLevel
+	//	*Command_ActivateFeed
+	//	*Command_NoteFeedRefresh
+	//	*Command_AnnounceFindings
 	//	*Command_Admit
 	//	*Command_NoteExemptRead
 	//	*Command_PutRuling
@@ -849,6 +856,33 @@ func (x *Command) GetRaiseLevel() *RaiseLevel {
 	return nil
 }
 
+func (x *Command) GetActivateFeed() *ActivateFeed {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ActivateFeed); ok {
+			return x.ActivateFeed
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetNoteFeedRefresh() *NoteFeedRefresh {
+	if x != nil {
+		if x, ok := x.Body.(*Command_NoteFeedRefresh); ok {
+			return x.NoteFeedRefresh
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAnnounceFindings() *AnnounceFindings {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AnnounceFindings); ok {
+			return x.AnnounceFindings
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAdmit() *Admit {
 	if x != nil {
 		if x, ok := x.Body.(*Command_Admit); ok {
@@ -1206,6 +1240,18 @@ type Command_RaiseLevel struct {
 	RaiseLevel *RaiseLevel `protobuf:"bytes,90,opt,name=raise_level,json=raiseLevel,proto3,oneof"`
 }
 
+type Command_ActivateFeed struct {
+	ActivateFeed *ActivateFeed `protobuf:"bytes,210,opt,name=activate_feed,json=activateFeed,proto3,oneof"`
+}
+
+type Command_NoteFeedRefresh struct {
+	NoteFeedRefresh *NoteFeedRefresh `protobuf:"bytes,211,opt,name=note_feed_refresh,json=noteFeedRefresh,proto3,oneof"`
+}
+
+type Command_AnnounceFindings struct {
+	AnnounceFindings *AnnounceFindings `protobuf:"bytes,212,opt,name=announce_findings,json=announceFindings,proto3,oneof"`
+}
+
 type Command_Admit struct {
 	Admit *Admit `protobuf:"bytes,190,opt,name=admit,proto3,oneof"`
 }
@@ -1373,6 +1419,12 @@ func (*Command_DeleteJoinToken) isCommand_Body() {}
 func (*Command_PutRegistryCertificate) isCommand_Body() {}
 
 func (*Command_RaiseLevel) isCommand_Body() {}
+
+func (*Command_ActivateFeed) isCommand_Body() {}
+
+func (*Command_NoteFeedRefresh) isCommand_Body() {}
+
+func (*Command_AnnounceFindings) isCommand_Body() {}
 
 func (*Command_Admit) isCommand_Body() {}
 
@@ -5404,8 +5456,8 @@ var File_command_proto protoreflect.FileDescriptor
 
 const file_command_proto_rawDesc = "" +
 	"\n" +
-	"\rcommand.proto\x12\batoll.v1\x1a\n" +
-	"gate.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xac#\n" +
+	"\rcommand.proto\x12\batoll.v1\x1a\x0eadvisory.proto\x1a\n" +
+	"gate.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x82%\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -5490,7 +5542,10 @@ const file_command_proto_rawDesc = "" +
 	"\x11delete_join_token\x18I \x01(\v2\x19.atoll.v1.DeleteJoinTokenH\x00R\x0fdeleteJoinToken\x12\\\n" +
 	"\x18put_registry_certificate\x18P \x01(\v2 .atoll.v1.PutRegistryCertificateH\x00R\x16putRegistryCertificate\x127\n" +
 	"\vraise_level\x18Z \x01(\v2\x14.atoll.v1.RaiseLevelH\x00R\n" +
-	"raiseLevel\x12(\n" +
+	"raiseLevel\x12>\n" +
+	"\ractivate_feed\x18\xd2\x01 \x01(\v2\x16.atoll.v1.ActivateFeedH\x00R\factivateFeed\x12H\n" +
+	"\x11note_feed_refresh\x18\xd3\x01 \x01(\v2\x19.atoll.v1.NoteFeedRefreshH\x00R\x0fnoteFeedRefresh\x12J\n" +
+	"\x11announce_findings\x18\xd4\x01 \x01(\v2\x1a.atoll.v1.AnnounceFindingsH\x00R\x10announceFindings\x12(\n" +
 	"\x05admit\x18\xbe\x01 \x01(\v2\x0f.atoll.v1.AdmitH\x00R\x05admit\x12E\n" +
 	"\x10note_exempt_read\x18\xbf\x01 \x01(\v2\x18.atoll.v1.NoteExemptReadH\x00R\x0enoteExemptRead\x125\n" +
 	"\n" +
@@ -5846,7 +5901,7 @@ const file_command_proto_rawDesc = "" +
 	"\x05bytes\x18\x10 \x01(\x04R\x05bytes\x12\x1f\n" +
 	"\vshard_bytes\x18\x11 \x01(\x04R\n" +
 	"shardBytes\x12\x12\n" +
-	"\x04next\x18\x12 \x01(\fR\x04next*\xc5\x06\n" +
+	"\x04next\x18\x12 \x01(\fR\x04next*\xdf\x06\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aREFUSAL_REPOSITORY_UNKNOWN\x10\x01\x12\x18\n" +
@@ -5879,7 +5934,8 @@ const file_command_proto_rawDesc = "" +
 	"\rREFUSAL_LEVEL\x10\x1b\x12\x11\n" +
 	"\rREFUSAL_QUOTA\x10\x1c\x12\x1a\n" +
 	"\x16REFUSAL_NOT_IN_HISTORY\x10\x1d\x12\x1c\n" +
-	"\x18REFUSAL_RETENTION_PAUSED\x10\x1e\x12\x12\n" +
+	"\x18REFUSAL_RETENTION_PAUSED\x10\x1e\x12\x18\n" +
+	"\x13REFUSAL_FEED_IN_USE\x10\xd2\x01\x12\x12\n" +
 	"\x0eREFUSAL_CACHED\x10sB&Z$github.com/atollregistry/atoll/protob\x06proto3"
 
 var (
@@ -5964,48 +6020,51 @@ var file_command_proto_goTypes = []any{
 	(*ClientRequest)(nil),          // 64: atoll.v1.ClientRequest
 	(*PutSigner)(nil),              // 65: atoll.v1.PutSigner
 	(*DeleteSigner)(nil),           // 66: atoll.v1.DeleteSigner
-	(*Admit)(nil),                  // 67: atoll.v1.Admit
-	(*NoteExemptRead)(nil),         // 68: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),              // 69: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),           // 70: atoll.v1.DeleteRuling
-	(*PutMirror)(nil),              // 71: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 72: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 73: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 74: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 75: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 76: atoll.v1.AdvanceWebhooks
-	(*SetEventAside)(nil),          // 77: atoll.v1.SetEventAside
-	(*PutUpstream)(nil),            // 78: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 79: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 80: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 81: atoll.v1.DeleteProject
-	(*Recovery)(nil),               // 82: atoll.v1.Recovery
-	(*Node)(nil),                   // 83: atoll.v1.Node
-	(NodeState)(0),                 // 84: atoll.v1.NodeState
-	(*Extent)(nil),                 // 85: atoll.v1.Extent
-	(*HashState)(nil),              // 86: atoll.v1.HashState
-	(*Manifest)(nil),               // 87: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 88: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 89: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 90: atoll.v1.Tag
-	(*Change)(nil),                 // 91: atoll.v1.Change
-	(*Settings)(nil),               // 92: atoll.v1.Settings
-	(*Activity)(nil),               // 93: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 94: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 95: atoll.v1.Usage
-	(*SigningKey)(nil),             // 96: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 97: atoll.v1.ShardRef
-	(Liveness)(0),                  // 98: atoll.v1.Liveness
-	(*Account)(nil),                // 99: atoll.v1.Account
-	(*AccountUse)(nil),             // 100: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 101: atoll.v1.Policy
-	(*Session)(nil),                // 102: atoll.v1.Session
-	(*LoginRecord)(nil),            // 103: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 104: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 105: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 106: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 107: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 108: atoll.v1.RegistryCertificate
+	(*ActivateFeed)(nil),           // 67: atoll.v1.ActivateFeed
+	(*NoteFeedRefresh)(nil),        // 68: atoll.v1.NoteFeedRefresh
+	(*AnnounceFindings)(nil),       // 69: atoll.v1.AnnounceFindings
+	(*Admit)(nil),                  // 70: atoll.v1.Admit
+	(*NoteExemptRead)(nil),         // 71: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),              // 72: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),           // 73: atoll.v1.DeleteRuling
+	(*PutMirror)(nil),              // 74: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 75: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 76: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 77: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 78: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 79: atoll.v1.AdvanceWebhooks
+	(*SetEventAside)(nil),          // 80: atoll.v1.SetEventAside
+	(*PutUpstream)(nil),            // 81: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 82: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 83: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 84: atoll.v1.DeleteProject
+	(*Recovery)(nil),               // 85: atoll.v1.Recovery
+	(*Node)(nil),                   // 86: atoll.v1.Node
+	(NodeState)(0),                 // 87: atoll.v1.NodeState
+	(*Extent)(nil),                 // 88: atoll.v1.Extent
+	(*HashState)(nil),              // 89: atoll.v1.HashState
+	(*Manifest)(nil),               // 90: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 91: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 92: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 93: atoll.v1.Tag
+	(*Change)(nil),                 // 94: atoll.v1.Change
+	(*Settings)(nil),               // 95: atoll.v1.Settings
+	(*Activity)(nil),               // 96: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 97: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 98: atoll.v1.Usage
+	(*SigningKey)(nil),             // 99: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 100: atoll.v1.ShardRef
+	(Liveness)(0),                  // 101: atoll.v1.Liveness
+	(*Account)(nil),                // 102: atoll.v1.Account
+	(*AccountUse)(nil),             // 103: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 104: atoll.v1.Policy
+	(*Session)(nil),                // 105: atoll.v1.Session
+	(*LoginRecord)(nil),            // 106: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 107: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 108: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 109: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 110: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 111: atoll.v1.RegistryCertificate
 }
 var file_command_proto_depIdxs = []int32{
 	64,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -6059,82 +6118,85 @@ var file_command_proto_depIdxs = []int32{
 	58,  // 48: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
 	59,  // 49: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
 	3,   // 50: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	67,  // 51: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
-	68,  // 52: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
-	69,  // 53: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
-	70,  // 54: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
-	71,  // 55: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	72,  // 56: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	73,  // 57: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	74,  // 58: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	75,  // 59: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	76,  // 60: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
-	77,  // 61: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	78,  // 62: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	79,  // 63: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
-	17,  // 64: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	80,  // 65: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	81,  // 66: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
-	49,  // 67: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	82,  // 68: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	83,  // 69: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	84,  // 70: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	85,  // 71: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	86,  // 72: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	7,   // 73: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	85,  // 74: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	7,   // 75: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	87,  // 76: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	85,  // 77: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	14,  // 78: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	18,  // 79: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	88,  // 80: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	16,  // 81: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	89,  // 82: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	14,  // 83: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	14,  // 84: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	14,  // 85: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	14,  // 86: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	90,  // 87: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	90,  // 88: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	25,  // 89: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	25,  // 90: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	28,  // 91: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	34,  // 92: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	91,  // 93: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	36,  // 94: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	37,  // 95: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	92,  // 96: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	25,  // 97: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	93,  // 98: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	94,  // 99: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	95,  // 100: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	96,  // 101: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	40,  // 102: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	85,  // 103: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	97,  // 104: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	98,  // 105: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	92,  // 106: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	92,  // 107: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	99,  // 108: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	99,  // 109: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	99,  // 110: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	100, // 111: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	101, // 112: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	102, // 113: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	103, // 114: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	104, // 115: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	105, // 116: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	106, // 117: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	107, // 118: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	108, // 119: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	0,   // 120: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	62,  // 121: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	122, // [122:122] is the sub-list for method output_type
-	122, // [122:122] is the sub-list for method input_type
-	122, // [122:122] is the sub-list for extension type_name
-	122, // [122:122] is the sub-list for extension extendee
-	0,   // [0:122] is the sub-list for field type_name
+	67,  // 51: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
+	68,  // 52: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
+	69,  // 53: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
+	70,  // 54: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
+	71,  // 55: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
+	72,  // 56: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
+	73,  // 57: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
+	74,  // 58: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	75,  // 59: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	76,  // 60: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	77,  // 61: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	78,  // 62: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	79,  // 63: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	80,  // 64: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
+	81,  // 65: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	82,  // 66: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	17,  // 67: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
+	83,  // 68: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	84,  // 69: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	49,  // 70: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
+	85,  // 71: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	86,  // 72: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	87,  // 73: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	88,  // 74: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	89,  // 75: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	7,   // 76: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	88,  // 77: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	7,   // 78: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	90,  // 79: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	88,  // 80: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	14,  // 81: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	18,  // 82: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	91,  // 83: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	16,  // 84: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	92,  // 85: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	14,  // 86: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	14,  // 87: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	14,  // 88: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	14,  // 89: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	93,  // 90: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	93,  // 91: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	25,  // 92: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	25,  // 93: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	28,  // 94: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	34,  // 95: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	94,  // 96: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	36,  // 97: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	37,  // 98: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	95,  // 99: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	25,  // 100: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	96,  // 101: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	97,  // 102: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	98,  // 103: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	99,  // 104: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	40,  // 105: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	88,  // 106: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	100, // 107: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	101, // 108: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	95,  // 109: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	95,  // 110: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	102, // 111: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	102, // 112: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	102, // 113: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	103, // 114: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	104, // 115: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	105, // 116: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	106, // 117: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	107, // 118: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	108, // 119: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	109, // 120: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	110, // 121: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	111, // 122: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	0,   // 123: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	62,  // 124: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	125, // [125:125] is the sub-list for method output_type
+	125, // [125:125] is the sub-list for method input_type
+	125, // [125:125] is the sub-list for extension type_name
+	125, // [125:125] is the sub-list for extension extendee
+	0,   // [0:125] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -6142,6 +6204,7 @@ func file_command_proto_init() {
 	if File_command_proto != nil {
 		return
 	}
+	file_advisory_proto_init()
 	file_gate_proto_init()
 	file_mirror_proto_init()
 	file_project_proto_init()
@@ -6200,6 +6263,9 @@ func file_command_proto_init() {
 		(*Command_DeleteJoinToken)(nil),
 		(*Command_PutRegistryCertificate)(nil),
 		(*Command_RaiseLevel)(nil),
+		(*Command_ActivateFeed)(nil),
+		(*Command_NoteFeedRefresh)(nil),
+		(*Command_AnnounceFindings)(nil),
 		(*Command_Admit)(nil),
 		(*Command_NoteExemptRead)(nil),
 		(*Command_PutRuling)(nil),

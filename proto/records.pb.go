@@ -45,6 +45,8 @@ const (
 	ChangeAction_CHANGE_ACTION_BLOB_MOUNTED ChangeAction = 20
 	// A gate has admitted the manifest.
 	ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED ChangeAction = 190
+	// A new feed of advisories has found something in an image that is in use. Only those who ask for it are told.
+	ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND ChangeAction = 210
 	// History no longer keeps the deleted manifest, or what the tag pointed at.
 	ChangeAction_CHANGE_ACTION_HISTORY_DROPPED ChangeAction = 8
 	ChangeAction_CHANGE_ACTION_BLOB_DELETED    ChangeAction = 9
@@ -59,17 +61,19 @@ const (
 	ChangeAction_CHANGE_ACTION_SIGNER_CHANGED   ChangeAction = 180
 	ChangeAction_CHANGE_ACTION_SIGNER_DELETED   ChangeAction = 181
 	// A node is drained, active again, or removed.
-	ChangeAction_CHANGE_ACTION_NODE_CHANGED      ChangeAction = 15
-	ChangeAction_CHANGE_ACTION_WEBHOOK_CHANGED   ChangeAction = 16
-	ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED   ChangeAction = 17
-	ChangeAction_CHANGE_ACTION_BAN_ADDED         ChangeAction = 191
-	ChangeAction_CHANGE_ACTION_BAN_REMOVED       ChangeAction = 192
-	ChangeAction_CHANGE_ACTION_EXCEPTION_ADDED   ChangeAction = 193
-	ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED ChangeAction = 194
-	ChangeAction_CHANGE_ACTION_MIRROR_CHANGED    ChangeAction = 125
-	ChangeAction_CHANGE_ACTION_MIRROR_DELETED    ChangeAction = 126
-	ChangeAction_CHANGE_ACTION_PROJECT_CHANGED   ChangeAction = 130
-	ChangeAction_CHANGE_ACTION_PROJECT_DELETED   ChangeAction = 131
+	ChangeAction_CHANGE_ACTION_NODE_CHANGED ChangeAction = 15
+	// Another feed of advisories is active, or none.
+	ChangeAction_CHANGE_ACTION_ADVISORIES_CHANGED ChangeAction = 211
+	ChangeAction_CHANGE_ACTION_WEBHOOK_CHANGED    ChangeAction = 16
+	ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED    ChangeAction = 17
+	ChangeAction_CHANGE_ACTION_BAN_ADDED          ChangeAction = 191
+	ChangeAction_CHANGE_ACTION_BAN_REMOVED        ChangeAction = 192
+	ChangeAction_CHANGE_ACTION_EXCEPTION_ADDED    ChangeAction = 193
+	ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED  ChangeAction = 194
+	ChangeAction_CHANGE_ACTION_MIRROR_CHANGED     ChangeAction = 125
+	ChangeAction_CHANGE_ACTION_MIRROR_DELETED     ChangeAction = 126
+	ChangeAction_CHANGE_ACTION_PROJECT_CHANGED    ChangeAction = 130
+	ChangeAction_CHANGE_ACTION_PROJECT_DELETED    ChangeAction = 131
 )
 
 // Enum value maps for ChangeAction.
@@ -85,6 +89,7 @@ var (
 		7:   "CHANGE_ACTION_REPOSITORY_DELETED",
 		20:  "CHANGE_ACTION_BLOB_MOUNTED",
 		190: "CHANGE_ACTION_MANIFEST_ADMITTED",
+		210: "CHANGE_ACTION_VULNERABILITIES_FOUND",
 		8:   "CHANGE_ACTION_HISTORY_DROPPED",
 		9:   "CHANGE_ACTION_BLOB_DELETED",
 		10:  "CHANGE_ACTION_COLLECTED",
@@ -97,6 +102,7 @@ var (
 		180: "CHANGE_ACTION_SIGNER_CHANGED",
 		181: "CHANGE_ACTION_SIGNER_DELETED",
 		15:  "CHANGE_ACTION_NODE_CHANGED",
+		211: "CHANGE_ACTION_ADVISORIES_CHANGED",
 		16:  "CHANGE_ACTION_WEBHOOK_CHANGED",
 		17:  "CHANGE_ACTION_WEBHOOK_DELETED",
 		191: "CHANGE_ACTION_BAN_ADDED",
@@ -109,38 +115,40 @@ var (
 		131: "CHANGE_ACTION_PROJECT_DELETED",
 	}
 	ChangeAction_value = map[string]int32{
-		"CHANGE_ACTION_UNSPECIFIED":        0,
-		"CHANGE_ACTION_REPOSITORY_CREATED": 1,
-		"CHANGE_ACTION_MANIFEST_PUSHED":    2,
-		"CHANGE_ACTION_MANIFEST_DELETED":   3,
-		"CHANGE_ACTION_MANIFEST_EXPIRED":   4,
-		"CHANGE_ACTION_TAG_MOVED":          5,
-		"CHANGE_ACTION_TAG_DELETED":        6,
-		"CHANGE_ACTION_REPOSITORY_DELETED": 7,
-		"CHANGE_ACTION_BLOB_MOUNTED":       20,
-		"CHANGE_ACTION_MANIFEST_ADMITTED":  190,
-		"CHANGE_ACTION_HISTORY_DROPPED":    8,
-		"CHANGE_ACTION_BLOB_DELETED":       9,
-		"CHANGE_ACTION_COLLECTED":          10,
-		"CHANGE_ACTION_POLICY_CHANGED":     11,
-		"CHANGE_ACTION_SETTINGS_CHANGED":   12,
-		"CHANGE_ACTION_ACCOUNT_CHANGED":    13,
-		"CHANGE_ACTION_ACCOUNT_DELETED":    14,
-		"CHANGE_ACTION_UPSTREAM_CHANGED":   115,
-		"CHANGE_ACTION_UPSTREAM_DELETED":   116,
-		"CHANGE_ACTION_SIGNER_CHANGED":     180,
-		"CHANGE_ACTION_SIGNER_DELETED":     181,
-		"CHANGE_ACTION_NODE_CHANGED":       15,
-		"CHANGE_ACTION_WEBHOOK_CHANGED":    16,
-		"CHANGE_ACTION_WEBHOOK_DELETED":    17,
-		"CHANGE_ACTION_BAN_ADDED":          191,
-		"CHANGE_ACTION_BAN_REMOVED":        192,
-		"CHANGE_ACTION_EXCEPTION_ADDED":    193,
-		"CHANGE_ACTION_EXCEPTION_REMOVED":  194,
-		"CHANGE_ACTION_MIRROR_CHANGED":     125,
-		"CHANGE_ACTION_MIRROR_DELETED":     126,
-		"CHANGE_ACTION_PROJECT_CHANGED":    130,
-		"CHANGE_ACTION_PROJECT_DELETED":    131,
+		"CHANGE_ACTION_UNSPECIFIED":           0,
+		"CHANGE_ACTION_REPOSITORY_CREATED":    1,
+		"CHANGE_ACTION_MANIFEST_PUSHED":       2,
+		"CHANGE_ACTION_MANIFEST_DELETED":      3,
+		"CHANGE_ACTION_MANIFEST_EXPIRED":      4,
+		"CHANGE_ACTION_TAG_MOVED":             5,
+		"CHANGE_ACTION_TAG_DELETED":           6,
+		"CHANGE_ACTION_REPOSITORY_DELETED":    7,
+		"CHANGE_ACTION_BLOB_MOUNTED":          20,
+		"CHANGE_ACTION_MANIFEST_ADMITTED":     190,
+		"CHANGE_ACTION_VULNERABILITIES_FOUND": 210,
+		"CHANGE_ACTION_HISTORY_DROPPED":       8,
+		"CHANGE_ACTION_BLOB_DELETED":          9,
+		"CHANGE_ACTION_COLLECTED":             10,
+		"CHANGE_ACTION_POLICY_CHANGED":        11,
+		"CHANGE_ACTION_SETTINGS_CHANGED":      12,
+		"CHANGE_ACTION_ACCOUNT_CHANGED":       13,
+		"CHANGE_ACTION_ACCOUNT_DELETED":       14,
+		"CHANGE_ACTION_UPSTREAM_CHANGED":      115,
+		"CHANGE_ACTION_UPSTREAM_DELETED":      116,
+		"CHANGE_ACTION_SIGNER_CHANGED":        180,
+		"CHANGE_ACTION_SIGNER_DELETED":        181,
+		"CHANGE_ACTION_NODE_CHANGED":          15,
+		"CHANGE_ACTION_ADVISORIES_CHANGED":    211,
+		"CHANGE_ACTION_WEBHOOK_CHANGED":       16,
+		"CHANGE_ACTION_WEBHOOK_DELETED":       17,
+		"CHANGE_ACTION_BAN_ADDED":             191,
+		"CHANGE_ACTION_BAN_REMOVED":           192,
+		"CHANGE_ACTION_EXCEPTION_ADDED":       193,
+		"CHANGE_ACTION_EXCEPTION_REMOVED":     194,
+		"CHANGE_ACTION_MIRROR_CHANGED":        125,
+		"CHANGE_ACTION_MIRROR_DELETED":        126,
+		"CHANGE_ACTION_PROJECT_CHANGED":       130,
+		"CHANGE_ACTION_PROJECT_DELETED":       131,
 	}
 )
 
@@ -2175,6 +2183,8 @@ type Change struct {
 	PushedUnixMs int64 `protobuf:"varint,14,opt,name=pushed_unix_ms,json=pushedUnixMs,proto3" json:"pushed_unix_ms,omitempty"`
 	// The record of the tag that was moved or deleted, without its digest. From level 3 on.
 	OldTag *Tag `protobuf:"bytes,15,opt,name=old_tag,json=oldTag,proto3" json:"old_tag,omitempty"`
+	// What was found in new_digest. From level 3 on.
+	Findings *NewFindings `protobuf:"bytes,210,opt,name=findings,proto3" json:"findings,omitempty"`
 	// The manifest came with tags, whose changes follow.
 	Tagged bool `protobuf:"varint,20,opt,name=tagged,proto3" json:"tagged,omitempty"`
 	// Where a blob was mounted from.
@@ -2324,6 +2334,13 @@ func (x *Change) GetPushedUnixMs() int64 {
 func (x *Change) GetOldTag() *Tag {
 	if x != nil {
 		return x.OldTag
+	}
+	return nil
+}
+
+func (x *Change) GetFindings() *NewFindings {
+	if x != nil {
+		return x.Findings
 	}
 	return nil
 }
@@ -2497,6 +2514,13 @@ type Settings struct {
 	UsageMetrics []string `protobuf:"bytes,18,rep,name=usage_metrics,json=usageMetrics,proto3" json:"usage_metrics,omitempty"`
 	// The failure that the layout of extents protects against. From level 3 on.
 	Redundancy Redundancy `protobuf:"varint,19,opt,name=redundancy,proto3,enum=atoll.v1.Redundancy" json:"redundancy,omitempty"`
+	// The URL or image from which the feed of advisories is refreshed; empty for none. From level 3 on, as are the next three.
+	AdvisoriesSource string `protobuf:"bytes,210,opt,name=advisories_source,json=advisoriesSource,proto3" json:"advisories_source,omitempty"`
+	// The ecosystems that are fetched from a URL; empty for all.
+	AdvisoriesEcosystems []string `protobuf:"bytes,211,rep,name=advisories_ecosystems,json=advisoriesEcosystems,proto3" json:"advisories_ecosystems,omitempty"`
+	// The time between refreshes, and the age from which the feed counts as old.
+	AdvisoriesEveryMs  *int64 `protobuf:"varint,212,opt,name=advisories_every_ms,json=advisoriesEveryMs,proto3,oneof" json:"advisories_every_ms,omitempty"`
+	AdvisoriesMaxAgeMs *int64 `protobuf:"varint,213,opt,name=advisories_max_age_ms,json=advisoriesMaxAgeMs,proto3,oneof" json:"advisories_max_age_ms,omitempty"`
 	// The rest is about projects, from level 3 on. While public projects are forbidden, those that exist count as internal.
 	PublicProjectsForbidden bool `protobuf:"varint,20,opt,name=public_projects_forbidden,json=publicProjectsForbidden,proto3" json:"public_projects_forbidden,omitempty"`
 	// Users may create projects.
@@ -2668,6 +2692,34 @@ func (x *Settings) GetRedundancy() Redundancy {
 		return x.Redundancy
 	}
 	return Redundancy_REDUNDANCY_UNSPECIFIED
+}
+
+func (x *Settings) GetAdvisoriesSource() string {
+	if x != nil {
+		return x.AdvisoriesSource
+	}
+	return ""
+}
+
+func (x *Settings) GetAdvisoriesEcosystems() []string {
+	if x != nil {
+		return x.AdvisoriesEcosystems
+	}
+	return nil
+}
+
+func (x *Settings) GetAdvisoriesEveryMs() int64 {
+	if x != nil && x.AdvisoriesEveryMs != nil {
+		return *x.AdvisoriesEveryMs
+	}
+	return 0
+}
+
+func (x *Settings) GetAdvisoriesMaxAgeMs() int64 {
+	if x != nil && x.AdvisoriesMaxAgeMs != nil {
+		return *x.AdvisoriesMaxAgeMs
+	}
+	return 0
 }
 
 func (x *Settings) GetPublicProjectsForbidden() bool {
@@ -4915,7 +4967,7 @@ var File_records_proto protoreflect.FileDescriptor
 
 const file_records_proto_rawDesc = "" +
 	"\n" +
-	"\rrecords.proto\x12\batoll.v1\"m\n" +
+	"\rrecords.proto\x12\batoll.v1\x1a\x0eadvisory.proto\"m\n" +
 	"\x06Layout\x12\x1f\n" +
 	"\vdata_shards\x18\x01 \x01(\rR\n" +
 	"dataShards\x12#\n" +
@@ -5067,7 +5119,7 @@ const file_records_proto_rawDesc = "" +
 	"\x06pushes\x18\x06 \x01(\x04R\x06pushes\x12\x14\n" +
 	"\x05pulls\x18\a \x01(\x04R\x05pulls\x12$\n" +
 	"\x0epushed_unix_ms\x18\b \x01(\x03R\fpushedUnixMs\x12$\n" +
-	"\x0epulled_unix_ms\x18\t \x01(\x03R\fpulledUnixMs\"\xe6\x05\n" +
+	"\x0epulled_unix_ms\x18\t \x01(\x03R\fpulledUnixMs\"\x9a\x06\n" +
 	"\x06Change\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12 \n" +
 	"\ftime_unix_ms\x18\x02 \x01(\x03R\n" +
@@ -5089,7 +5141,8 @@ const file_records_proto_rawDesc = "" +
 	"\x05bytes\x18\f \x01(\x04R\x05bytes\x12\x1a\n" +
 	"\bimported\x18\r \x01(\bR\bimported\x12$\n" +
 	"\x0epushed_unix_ms\x18\x0e \x01(\x03R\fpushedUnixMs\x12&\n" +
-	"\aold_tag\x18\x0f \x01(\v2\r.atoll.v1.TagR\x06oldTag\x12\x16\n" +
+	"\aold_tag\x18\x0f \x01(\v2\r.atoll.v1.TagR\x06oldTag\x122\n" +
+	"\bfindings\x18\xd2\x01 \x01(\v2\x15.atoll.v1.NewFindingsR\bfindings\x12\x16\n" +
 	"\x06tagged\x18\x14 \x01(\bR\x06tagged\x12'\n" +
 	"\x0ffrom_repository\x18\x15 \x01(\tR\x0efromRepository\x12\x1d\n" +
 	"\n" +
@@ -5105,7 +5158,8 @@ const file_records_proto_rawDesc = "" +
 	"\n" +
 	"user_agent\x18\x03 \x01(\tR\tuserAgent\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x1a\n" +
-	"\bregistry\x18\x05 \x01(\tR\bregistry\"\xf4\b\n" +
+	"\bregistry\x18\x05 \x01(\tR\bregistry\"\xf9\n" +
+	"\n" +
 	"\bSettings\x125\n" +
 	"\x17repair_bytes_per_second\x18\x01 \x01(\x04R\x14repairBytesPerSecond\x12-\n" +
 	"\x12repair_concurrency\x18\x02 \x01(\rR\x11repairConcurrency\x12)\n" +
@@ -5129,7 +5183,11 @@ const file_records_proto_rawDesc = "" +
 	"\rusage_metrics\x18\x12 \x03(\tR\fusageMetrics\x124\n" +
 	"\n" +
 	"redundancy\x18\x13 \x01(\x0e2\x14.atoll.v1.RedundancyR\n" +
-	"redundancy\x12:\n" +
+	"redundancy\x12,\n" +
+	"\x11advisories_source\x18\xd2\x01 \x01(\tR\x10advisoriesSource\x124\n" +
+	"\x15advisories_ecosystems\x18\xd3\x01 \x03(\tR\x14advisoriesEcosystems\x124\n" +
+	"\x13advisories_every_ms\x18\xd4\x01 \x01(\x03H\aR\x11advisoriesEveryMs\x88\x01\x01\x127\n" +
+	"\x15advisories_max_age_ms\x18\xd5\x01 \x01(\x03H\bR\x12advisoriesMaxAgeMs\x88\x01\x01\x12:\n" +
 	"\x19public_projects_forbidden\x18\x14 \x01(\bR\x17publicProjectsForbidden\x12!\n" +
 	"\fself_service\x18\x15 \x01(\bR\vselfService\x127\n" +
 	"\x18self_service_quota_bytes\x18\x16 \x01(\x04R\x15selfServiceQuotaBytesB\x13\n" +
@@ -5140,7 +5198,9 @@ const file_records_proto_rawDesc = "" +
 	"\v_history_msB\v\n" +
 	"\t_trail_msB\f\n" +
 	"\n" +
-	"_notice_ms\"\xa3\x01\n" +
+	"_notice_msB\x16\n" +
+	"\x14_advisories_every_msB\x18\n" +
+	"\x16_advisories_max_age_ms\"\xa3\x01\n" +
 	"\aRestore\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -5333,7 +5393,7 @@ const file_records_proto_rawDesc = "" +
 	"\aproblem\x18\t \x01(\tR\aproblem\"=\n" +
 	"\rACMEChallenge\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\tR\x05token*\xda\b\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token*\xab\t\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
@@ -5344,7 +5404,8 @@ const file_records_proto_rawDesc = "" +
 	"\x19CHANGE_ACTION_TAG_DELETED\x10\x06\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_DELETED\x10\a\x12\x1e\n" +
 	"\x1aCHANGE_ACTION_BLOB_MOUNTED\x10\x14\x12$\n" +
-	"\x1fCHANGE_ACTION_MANIFEST_ADMITTED\x10\xbe\x01\x12!\n" +
+	"\x1fCHANGE_ACTION_MANIFEST_ADMITTED\x10\xbe\x01\x12(\n" +
+	"#CHANGE_ACTION_VULNERABILITIES_FOUND\x10\xd2\x01\x12!\n" +
 	"\x1dCHANGE_ACTION_HISTORY_DROPPED\x10\b\x12\x1e\n" +
 	"\x1aCHANGE_ACTION_BLOB_DELETED\x10\t\x12\x1b\n" +
 	"\x17CHANGE_ACTION_COLLECTED\x10\n" +
@@ -5357,7 +5418,8 @@ const file_records_proto_rawDesc = "" +
 	"\x1eCHANGE_ACTION_UPSTREAM_DELETED\x10t\x12!\n" +
 	"\x1cCHANGE_ACTION_SIGNER_CHANGED\x10\xb4\x01\x12!\n" +
 	"\x1cCHANGE_ACTION_SIGNER_DELETED\x10\xb5\x01\x12\x1e\n" +
-	"\x1aCHANGE_ACTION_NODE_CHANGED\x10\x0f\x12!\n" +
+	"\x1aCHANGE_ACTION_NODE_CHANGED\x10\x0f\x12%\n" +
+	" CHANGE_ACTION_ADVISORIES_CHANGED\x10\xd3\x01\x12!\n" +
 	"\x1dCHANGE_ACTION_WEBHOOK_CHANGED\x10\x10\x12!\n" +
 	"\x1dCHANGE_ACTION_WEBHOOK_DELETED\x10\x11\x12\x1c\n" +
 	"\x17CHANGE_ACTION_BAN_ADDED\x10\xbf\x01\x12\x1e\n" +
@@ -5465,6 +5527,7 @@ var file_records_proto_goTypes = []any{
 	(*RegistryCertificate)(nil),  // 55: atoll.v1.RegistryCertificate
 	(*ACMEChallenge)(nil),        // 56: atoll.v1.ACMEChallenge
 	nil,                          // 57: atoll.v1.Manifest.AnnotationsEntry
+	(*NewFindings)(nil),          // 58: atoll.v1.NewFindings
 }
 var file_records_proto_depIdxs = []int32{
 	6,  // 0: atoll.v1.Extent.layout:type_name -> atoll.v1.Layout
@@ -5484,32 +5547,33 @@ var file_records_proto_depIdxs = []int32{
 	0,  // 14: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
 	1,  // 15: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
 	21, // 16: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	28, // 17: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	30, // 18: atoll.v1.Settings.restore:type_name -> atoll.v1.Restore
-	4,  // 19: atoll.v1.Settings.redundancy:type_name -> atoll.v1.Redundancy
-	2,  // 20: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
-	3,  // 21: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
-	32, // 22: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
-	5,  // 23: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
-	38, // 24: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
-	42, // 25: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
-	36, // 26: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
-	42, // 27: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
-	45, // 28: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
-	46, // 29: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
-	49, // 30: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
-	43, // 31: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
-	44, // 32: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
-	47, // 33: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
-	48, // 34: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
-	52, // 35: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
-	54, // 36: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
-	56, // 37: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	58, // 17: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	28, // 18: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	30, // 19: atoll.v1.Settings.restore:type_name -> atoll.v1.Restore
+	4,  // 20: atoll.v1.Settings.redundancy:type_name -> atoll.v1.Redundancy
+	2,  // 21: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
+	3,  // 22: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
+	32, // 23: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
+	5,  // 24: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
+	38, // 25: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
+	42, // 26: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
+	36, // 27: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
+	42, // 28: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
+	45, // 29: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
+	46, // 30: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
+	49, // 31: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
+	43, // 32: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
+	44, // 33: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
+	47, // 34: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
+	48, // 35: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
+	52, // 36: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
+	54, // 37: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
+	56, // 38: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_records_proto_init() }
@@ -5517,6 +5581,7 @@ func file_records_proto_init() {
 	if File_records_proto != nil {
 		return
 	}
+	file_advisory_proto_init()
 	file_records_proto_msgTypes[6].OneofWrappers = []any{
 		(*ExtentRecord_BlobDigest)(nil),
 		(*ExtentRecord_UploadId)(nil),

@@ -92,6 +92,7 @@ var known = []struct {
 	{metadata.ErrLevel, http.StatusConflict, "not_upgraded"},
 	{metadata.ErrCounting, http.StatusConflict, "counting"},
 	{metadata.ErrNotInHistory, http.StatusNotFound, "not_in_history"},
+	{metadata.ErrFeedInUse, http.StatusConflict, "feed_in_use"},
 	{metadata.ErrCached, http.StatusForbidden, "cached"},
 	{metadata.ErrQuota, http.StatusForbidden, "quota_exceeded"},
 	{metadata.ErrRetentionPaused, http.StatusConflict, "retention_paused"},

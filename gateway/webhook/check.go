@@ -38,7 +38,7 @@ const (
 var (
 	validName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
 	// actions are those that a webhook can ask for.
-	actions = []string{actionPush, actionTag, actionDelete, actionMount, actionPull}
+	actions = []string{actionPush, actionTag, actionDelete, actionMount, actionPull, actionVulnerability}
 	// ownHeaders can't be set by a webhook.
 	ownHeaders = []string{"Host", "Connection", "Content-Length", "Transfer-Encoding", "Upgrade", headerEvent, headerSignature, headerFluxSignature}
 )

@@ -22,6 +22,8 @@ const (
 	actionPull   = "pull"
 	// actionTag selects the pushes that have a tag.
 	actionTag = "tag"
+	// actionVulnerability is for new findings in an image that is in use.
+	actionVulnerability = "vulnerability"
 	// These two come unasked.
 	actionDropped = "dropped"
 	actionTest    = "test"
@@ -42,6 +44,8 @@ func actionOf(change *proto.Change) string {
 		return actionDelete
 	case proto.ChangeAction_CHANGE_ACTION_BLOB_MOUNTED:
 		return actionMount
+	case proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND:
+		return actionVulnerability
 	default:
 		return ""
 	}
@@ -96,6 +100,23 @@ func (w *Webhooks) eventOf(change metadata.RecordedChange, f filter) event {
 		e.from = change.GetFromRepository()
 	}
 	return e
+}
+
+// newFindings is what both formats say with actionVulnerability.
+type newFindings struct {
+	Count    uint32    `json:"count"`
+	IDs      []string  `json:"ids"`
+	Severity string    `json:"severity"`
+	Tags     []string  `json:"tags,omitempty"`
+	FeedDate time.Time `json:"feedDate"`
+}
+
+func (e event) findings() *newFindings {
+	f := e.GetFindings()
+	if f == nil {
+		return nil
+	}
+	return &newFindings{f.GetCount(), f.GetIds(), f.GetSeverity(), f.GetTags(), time.UnixMilli(f.GetFeedDateUnixMs()).UTC()}
 }
 
 func idOf(parts ...any) string { return uuid.NewSHA1(uuid.Nil, fmt.Appendln(nil, parts...)).String() }

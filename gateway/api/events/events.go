@@ -15,24 +15,44 @@ import (
 
 // Event is one acknowledged change.
 type Event struct {
-	Cursor     string    `json:"cursor" doc:"The event's place in the feed. Pass it as after to get the events that follow."`
-	Time       time.Time `json:"time"`
-	Action     string    `json:"action" doc:"repository_created, repository_deleted, manifest_pushed, manifest_deleted, manifest_expired, manifest_admitted, blob_mounted, tag_moved or tag_deleted." example:"tag_moved"`
-	Repository string    `json:"repository"`
-	Tag        string    `json:"tag,omitempty"`
-	OldDigest  string    `json:"old_digest,omitempty" doc:"What the tag pointed at, or the manifest that went. A new tag has none."`
-	NewDigest  string    `json:"new_digest,omitempty" doc:"What the tag points at now, or the new manifest or blob."`
-	Account    string    `json:"account,omitempty" doc:"Who did it, as in user:ann. Absent if the cluster did it automatically." example:"user:ann"`
-	Cause      string    `json:"cause,omitempty" doc:"restore, retention, or repository for what went with its repository."`
+	Cursor     string       `json:"cursor" doc:"The event's place in the feed. Pass it as after to get the events that follow."`
+	Time       time.Time    `json:"time"`
+	Action     string       `json:"action" doc:"repository_created, repository_deleted, manifest_pushed, manifest_deleted, manifest_expired, manifest_admitted, blob_mounted, tag_moved, tag_deleted or vulnerabilities_found." example:"tag_moved"`
+	Repository string       `json:"repository"`
+	Tag        string       `json:"tag,omitempty"`
+	OldDigest  string       `json:"old_digest,omitempty" doc:"What the tag pointed at, or the manifest that went. A new tag has none."`
+	NewDigest  string       `json:"new_digest,omitempty" doc:"What the tag points at now, or the new manifest or blob."`
+	Account    string       `json:"account,omitempty" doc:"Who did it, as in user:ann. Absent if the cluster did it automatically." example:"user:ann"`
+	Cause      string       `json:"cause,omitempty" doc:"restore, retention, or repository for what went with its repository."`
+	Findings   *NewFindings `json:"findings,omitempty" doc:"With vulnerabilities_found: what is new in the image new_digest."`
+}
+
+// NewFindings sums up what a feed of advisories has found in an image, and the feed before it had not.
+type NewFindings struct {
+	Count    uint32    `json:"count" doc:"The number of new vulnerabilities."`
+	IDs      []string  `json:"ids" doc:"The most severe of them."`
+	Severity string    `json:"severity" doc:"The highest severity."`
+	Tags     []string  `json:"tags,omitempty" doc:"Some of the image's tags."`
+	FeedDate time.Time `json:"feed_date"`
+}
+
+func findingsOf(f *proto.NewFindings) *NewFindings {
+	if f == nil {
+		return nil
+	}
+	return &NewFindings{f.GetCount(), f.GetIds(), f.GetSeverity(), f.GetTags(), time.UnixMilli(f.GetFeedDateUnixMs()).UTC()}
 }
 
 // WithActions has a request say what must have happened.
 type WithActions struct {
-	Action []string `query:"action,explode" enum:"repository_created,repository_deleted,manifest_pushed,manifest_deleted,manifest_expired,manifest_admitted,blob_mounted,tag_moved,tag_deleted" doc:"Only events with this action. There can be several."`
+	Action []string `query:"action,explode" enum:"repository_created,repository_deleted,manifest_pushed,manifest_deleted,manifest_expired,manifest_admitted,blob_mounted,tag_moved,tag_deleted,vulnerabilities_found" doc:"Only events with this action. There can be several. vulnerabilities_found is sent only if it is named here."`
 }
 
 func (w WithActions) wants(change metadata.RecordedChange) bool {
-	return len(w.Action) == 0 || slices.Contains(w.Action, actionName(change.GetAction()))
+	if len(w.Action) == 0 { // Readers of earlier releases expect only changes of content.
+		return change.GetAction() != proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND
+	}
+	return slices.Contains(w.Action, actionName(change.GetAction()))
 }
 
 // Events tells what has happened.
@@ -78,7 +98,7 @@ func (e *Events) eventOf(change metadata.RecordedChange) Event {
 	return Event{
 		Cursor: formatCursor(e.store.ClusterID(), change.Place), Time: time.UnixMilli(change.GetTimeUnixMs()).UTC(), Action: actionName(change.GetAction()),
 		Repository: change.GetRepository(), Tag: change.GetTag(), OldDigest: change.GetOldDigest(), NewDigest: change.GetNewDigest(), Account: change.GetAccount(),
-		Cause: causeName(change.GetCause()),
+		Cause: causeName(change.GetCause()), Findings: findingsOf(change.GetFindings()),
 	}
 }
 

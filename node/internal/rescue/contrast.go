@@ -140,6 +140,11 @@ func settingValues(s *proto.Settings) map[string]string {
 		"reencode":          fmt.Sprint(s.Reencode),
 		"upgrade":           fmt.Sprint("held ", s.UpgradeHeld),
 
+		"advisories.source":     cmp.Or(s.AdvisoriesSource, unset),
+		"advisories.ecosystems": cmp.Or(strings.Join(s.AdvisoriesEcosystems, ","), unset),
+		"advisories.every":      age(s.AdvisoriesEveryMs),
+		"advisories.max-age":    age(s.AdvisoriesMaxAgeMs),
+
 		"projects.public":        fmt.Sprint(!s.PublicProjectsForbidden),
 		"projects.self-service":  fmt.Sprint(s.SelfService),
 		"projects.default-quota": policy.FormatBytes(s.SelfServiceQuotaBytes),

@@ -1,0 +1,103 @@
+// Package vulnerabilities has what the API says about advisories and findings. The routes are in node/internal/findings.
+package vulnerabilities
+
+import (
+	"slices"
+	"time"
+)
+
+// Severity says how bad a vulnerability is.
+type Severity string
+
+// The severities. Unknown is for a vulnerability that nobody has rated, which may be of any severity.
+const (
+	Critical Severity = "critical"
+	High     Severity = "high"
+	Medium   Severity = "medium"
+	Low      Severity = "low"
+	Unknown  Severity = "unknown"
+)
+
+// Rank orders severities: 0 for Unknown, up to 4 for Critical.
+func (s Severity) Rank() int {
+	return max(0, slices.Index([]Severity{Unknown, Low, Medium, High, Critical}, s))
+}
+
+// Finding is one vulnerability in one package of an image.
+type Finding struct {
+	ID        string    `json:"id" doc:"The CVE if there is one, and otherwise the advisory's id." example:"CVE-2022-1292"`
+	Aliases   []string  `json:"aliases,omitempty" doc:"Its other ids, and those of the advisories that name it."`
+	Severity  Severity  `json:"severity" enum:"critical,high,medium,low,unknown"`
+	Summary   string    `json:"summary,omitempty"`
+	Published time.Time `json:"published,omitzero" doc:"When the first of its advisories was published."`
+
+	Package   string `json:"package"`
+	Version   string `json:"version"`
+	Source    string `json:"source,omitempty" doc:"The source package that the advisory names, if its name is another."`
+	Ecosystem string `json:"ecosystem" example:"Debian:12"`
+	Path      string `json:"path" doc:"The file that the package was found in."`
+	Layer     string `json:"layer" doc:"The digest of the layer that brought this version."`
+
+	Fix     string `json:"fix,omitempty" doc:"The version that fixes it. Absent if there is none."`
+	PaidFix string `json:"paid_fix,omitempty" doc:"The version that fixes it with a subscription, if no other does."`
+
+	Statement *Statement `json:"statement,omitempty" doc:"The latest OpenVEX statement about it by a trusted signer."`
+}
+
+// Suppressed reports whether a trusted signer has said that the finding does not apply.
+func (f Finding) Suppressed() bool {
+	return f.Statement != nil && (f.Statement.Status == "not_affected" || f.Statement.Status == "fixed")
+}
+
+// Statement is what a signer says about a vulnerability in an image.
+type Statement struct {
+	Status        string    `json:"status" enum:"not_affected,fixed,affected,under_investigation"`
+	Justification string    `json:"justification,omitempty"`
+	Signer        string    `json:"signer"`
+	Time          time.Time `json:"time"`
+}
+
+// Feed names the feed of advisories that an answer comes from.
+type Feed struct {
+	Digest string    `json:"digest"`
+	Date   time.Time `json:"date" doc:"The time of its newest record."`
+	Old    bool      `json:"old,omitempty" doc:"It is older than the setting advisories.max-age."`
+}
+
+// State says whether the findings of an image are known.
+type State string
+
+// The states.
+const (
+	// Complete says that all layers were examined and compared with the feed. That may still not cover every package.
+	Complete State = "complete"
+	// Waiting says that asking again later will help.
+	Waiting State = "waiting"
+	// Unavailable says that there is no feed, or that a layer can't be examined.
+	Unavailable State = "unavailable"
+)
+
+// Gap is a group of an image's packages that the feed says nothing about.
+type Gap struct {
+	Reason   string   `json:"reason"`
+	Packages int      `json:"packages"`
+	Examples []string `json:"examples" doc:"The names of the first of them."`
+	System   bool     `json:"system,omitempty" doc:"They are packages of the operating system."`
+}
+
+// Report has the findings of one platform's image. Unless its state is Complete, findings may be missing.
+type Report struct {
+	Repository string `json:"repository"`
+	Digest     string `json:"digest"`
+	Platform   string `json:"platform,omitempty"`
+	State      State  `json:"state" enum:"complete,waiting,unavailable"`
+	Reason     string `json:"reason,omitempty" doc:"Why it is not complete, and what to do."`
+	Feed       *Feed  `json:"feed,omitempty" doc:"Absent if no feed is loaded."`
+
+	Findings   []Finding `json:"findings" doc:"The most severe first."`
+	Suppressed []Finding `json:"suppressed" doc:"Findings that do not apply, according to a trusted signer."`
+
+	Compared   int   `json:"compared" doc:"The number of packages that were compared with the feed."`
+	Owned      int   `json:"owned,omitempty" doc:"The number of packages that are left to the advisories of the system's package that has installed them."`
+	NotCovered []Gap `json:"not_covered" doc:"The packages that could not be compared."`
+}

@@ -1,0 +1,220 @@
+package metadata
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// A feed of advisories is a manifest like any other. The state only says which one is active, and keeps that one from being deleted.
+
+const (
+	// AdvisoriesLevel is the level from which a feed can be active.
+	AdvisoriesLevel = 3
+	// FeedRepository has the active feed.
+	FeedRepository = "atoll/advisories"
+	// MaxAnnounced bounds the images of one AnnounceFindings.
+	MaxAnnounced = 100
+	// maxAdvisoryBytes bounds the description of a feed or a refresh, and what is announced of an image.
+	maxAdvisoryBytes = 4 << 10
+	// webhookActionVulnerability is what a webhook asks for to be told of new findings.
+	webhookActionVulnerability = "vulnerability"
+)
+
+// ErrFeedInUse says that something can't be deleted, because it is part of the active feed of advisories.
+var ErrFeedInUse = errors.New("this is part of the feed of advisories that is in use")
+
+// runAdvisories dispatches the commands about the feed of advisories.
+func (c *commandTx) runAdvisories(command *proto.Command) error {
+	state, err := c.advisories()
+	if err != nil {
+		return err
+	}
+	switch body := command.GetBody().(type) {
+	case *proto.Command_ActivateFeed:
+		err = c.activateFeed(state, body.ActivateFeed)
+	case *proto.Command_AnnounceFindings:
+		err = c.announceFindings(state, body.AnnounceFindings)
+	case *proto.Command_NoteFeedRefresh:
+		if state.Refresh = body.NoteFeedRefresh.GetRefresh(); pb.Size(state.GetRefresh()) > maxAdvisoryBytes {
+			err = invalid("the description of the refresh has more than %d bytes", maxAdvisoryBytes)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return c.put(bucketCluster, []byte(keyAdvisories), state)
+}
+
+func (c *commandTx) activateFeed(state *proto.Advisories, command *proto.ActivateFeed) error {
+	feed := pb.CloneOf(command.GetFeed())
+	switch {
+	case state.GetActive().GetDigest() != command.GetPrevious():
+		return refuse(proto.Refusal_REFUSAL_CHANGED, "the active feed of advisories")
+	case feed == nil:
+		state.Active, state.Announced, state.Announcing, state.Position = nil, "", "", ""
+		return nil
+	case !isName(feed.GetDigest()) || pb.Size(feed) > maxAdvisoryBytes:
+		return invalid("the feed has no digest, or its description has more than %d bytes", maxAdvisoryBytes)
+	}
+	if !command.GetRestored() {
+		if err := c.requireWholeFeed(feed.GetDigest()); err != nil {
+			return err
+		}
+		feed.LoadedUnixMs, feed.LoadedBy = c.now, c.account
+	}
+	if state.GetActive() == nil { // Everything in the first feed would be new, so nothing is.
+		state.Announced = feed.GetDigest()
+	}
+	if state.Active = feed; state.GetPosition() == "" { // A comparison that has begun is completed first.
+		beginAnnouncing(state)
+	}
+	return nil
+}
+
+// requireWholeFeed refuses a feed whose manifest or blobs have been deleted since its proposer read them.
+func (c *commandTx) requireWholeFeed(digest string) error {
+	var manifest proto.Manifest
+	found, err := c.record(bucketManifests, keyOf(FeedRepository, digest), &manifest)
+	if err != nil {
+		return err
+	}
+	missing, err := c.missingOf(bucketLinks, FeedRepository, manifest.GetBlobs())
+	if err == nil && (!found || len(missing) > 0) {
+		err = refuse(proto.Refusal_REFUSAL_MANIFEST_UNKNOWN, "%s in repository %q, or one of its blobs", digest, FeedRepository)
+	}
+	return err
+}
+
+// beginAnnouncing has the active feed compared with the announced one, if they differ.
+func beginAnnouncing(state *proto.Advisories) {
+	state.Announcing, state.Position = "", ""
+	if active := state.GetActive().GetDigest(); active != state.GetAnnounced() {
+		state.Announcing = active
+	}
+}
+
+func (c *commandTx) announceFindings(state *proto.Advisories, command *proto.AnnounceFindings) error {
+	switch {
+	case command.GetAnnouncing() == "" || len(command.GetImages()) > MaxAnnounced || len(command.GetTo()) > maxAdvisoryBytes:
+		return invalid("findings are announced for a feed, and for at most %d images at once", MaxAnnounced)
+	case command.GetAnnounced() != state.GetAnnounced() || command.GetAnnouncing() != state.GetAnnouncing() || command.GetFrom() != state.GetPosition():
+		return refuse(proto.Refusal_REFUSAL_CHANGED, "the comparison of feeds")
+	}
+	for _, image := range command.GetImages() {
+		if !isName(image.GetRepository()) || !isName(image.GetDigest()) || pb.Size(image.GetFindings()) > maxAdvisoryBytes {
+			return invalid("findings in repository %q, digest %q", image.GetRepository(), image.GetDigest())
+		}
+		there, err := c.has(bucketManifestAges, keyOf(image.GetRepository(), image.GetDigest()))
+		if err == nil && there {
+			err = c.recordChange(&proto.Change{
+				Action: proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND, Repository: image.GetRepository(), NewDigest: image.GetDigest(),
+				Findings: image.GetFindings(),
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if state.Position = command.GetTo(); state.GetPosition() == "" {
+		state.Announced = state.GetAnnouncing()
+		beginAnnouncing(state)
+	}
+	return nil
+}
+
+func (v view) advisories() (*proto.Advisories, error) {
+	state := &proto.Advisories{}
+	_, err := v.record(bucketCluster, []byte(keyAdvisories), state)
+	return state, err
+}
+
+// feedsInUse returns the digests of a repository's manifests that must stay: the active feed, and those that are being compared.
+func (v view) feedsInUse(repository string) ([]string, error) {
+	if repository != FeedRepository {
+		return nil, nil
+	}
+	state, err := v.advisories()
+	digests := []string{state.GetActive().GetDigest(), state.GetAnnounced(), state.GetAnnouncing()}
+	return slices.DeleteFunc(digests, func(digest string) bool { return digest == "" }), err
+}
+
+func (v view) isFeedInUse(repository, digest string) (bool, error) {
+	feeds, err := v.feedsInUse(repository)
+	return slices.Contains(feeds, digest), err
+}
+
+// spareFeed refuses to delete a feed in use, or one of its blobs. An empty digest stands for the whole repository.
+func (v view) spareFeed(repository, digest string) error {
+	feeds, err := v.feedsInUse(repository)
+	if err != nil {
+		return err
+	}
+	for _, feed := range feeds {
+		inFeed, err := v.has(bucketBlobReferences, keyOf(repository, digest, feed))
+		if err != nil {
+			return err
+		}
+		if inFeed || digest == feed || digest == "" {
+			return refuse(proto.Refusal_REFUSAL_FEED_IN_USE, "load another one first, or run 'atoll advisories unload'")
+		}
+	}
+	return nil
+}
+
+// wantsFindings reports whether a command has a webhook ask for new findings, which older releases would not send.
+func wantsFindings(command *proto.Command) bool {
+	return slices.Contains(command.GetPutWebhook().GetWebhook().GetActions(), webhookActionVulnerability)
+}
+
+// LocalAdvisories returns which feed is active by this node's state.
+func (s *Store) LocalAdvisories() (state *proto.Advisories, err error) {
+	err = s.machine.view(func(v view) error {
+		state, err = v.advisories()
+		return err
+	})
+	return state, err
+}
+
+// ActivateFeed makes a feed the active one, or none. Errors: ErrChanged, ErrManifestUnknown, ErrInvalid, ErrLevel, ErrUnavailable,
+// ErrOutcomeUnknown.
+func (s *Store) ActivateFeed(ctx context.Context, activate *proto.ActivateFeed) error {
+	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_ActivateFeed{ActivateFeed: activate}})
+	return err
+}
+
+// NoteFeedRefresh records how a scheduled refresh has ended. Errors: ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) NoteFeedRefresh(ctx context.Context, refresh *proto.AdvisoryRefresh) error {
+	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_NoteFeedRefresh{NoteFeedRefresh: &proto.NoteFeedRefresh{Refresh: refresh}}})
+	return err
+}
+
+// AnnounceFindings makes events of new findings. Errors: ErrChanged if somebody else has, and those of NoteFeedRefresh.
+func (s *Store) AnnounceFindings(ctx context.Context, announce *proto.AnnounceFindings) error {
+	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_AnnounceFindings{AnnounceFindings: announce}})
+	return err
+}
+
+// RetireFeeds deletes manifests of FeedRepository, except those that are in use or have a tag. History keeps them for its time.
+// Errors: ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) RetireFeeds(ctx context.Context, digests []string) error {
+	var targets []*proto.Target
+	for _, digest := range digests {
+		targets = append(targets, &proto.Target{Digest: digest})
+	}
+	p := pruning{store: s, command: &proto.Prune{Repository: FeedRepository}}
+	return p.run(ctx, targets)
+}
+
+// LocalFeedManifests returns the manifests of FeedRepository by this node's state, without their content.
+func (s *Store) LocalFeedManifests(ctx context.Context) (manifests []*proto.Manifest, err error) {
+	err = s.eachRecord(ctx, bucketManifests, keyOf(FeedRepository, ""), func(_ view, digest string, value []byte) error {
+		manifests = append(manifests, &proto.Manifest{})
+		return decode(bucketManifests, []byte(digest), value, manifests[len(manifests)-1])
+	})
+	return manifests, err
+}
