@@ -19,6 +19,7 @@ var backfills = []backfill{
 	{historyLevel, keyTagUsage, bucketTags, (*commandTx).countOldTag},
 	{historyLevel, keyManifestUsage, bucketManifestAges, (*commandTx).countOldManifest},
 	{historyLevel, keyBlobUsage, bucketLinks, (*commandTx).claimOldLink},
+	{listingsLevel, keyListings, bucketRepositories, (*commandTx).listOldRepository},
 }
 
 // beginBackfills starts those of the level that has just begun.

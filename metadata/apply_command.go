@@ -167,6 +167,10 @@ func (c *commandTx) runHistory(command *proto.Command) error {
 	switch body := command.GetBody().(type) {
 	case *proto.Command_RestoreTag:
 		return c.restoreTag(body.RestoreTag)
+	case *proto.Command_DescribeRepository:
+		return c.describeRepository(body.DescribeRepository)
+	case *proto.Command_PutSummaries:
+		return c.putSummaries(body.PutSummaries)
 	case *proto.Command_RestoreMissing:
 		return c.restoreMissing(body.RestoreMissing)
 	case *proto.Command_Prune:

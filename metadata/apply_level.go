@@ -78,6 +78,11 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.CHANGE_ACTION_PROJECT_CHANGED":      ProjectsLevel,
 	"atoll.v1.CHANGE_ACTION_PROJECT_DELETED":      ProjectsLevel,
 
+	"atoll.v1.Command.describe_repository":        listingsLevel,
+	"atoll.v1.Command.put_summaries":              listingsLevel,
+	"atoll.v1.Import.descriptions":                listingsLevel,
+	"atoll.v1.CHANGE_ACTION_REPOSITORY_DESCRIBED": listingsLevel,
+
 	"atoll.v1.Command.put_name_check": ProjectsLevel,
 
 	"atoll.v1.Policy.gates":                    GatesLevel,

@@ -46,7 +46,7 @@ func (a *Archive) ExportTrail(ctx context.Context, send func(*proto.Import) erro
 	return cmp.Or(err, e.flush(1))
 }
 
-// ExportTimes sends the times and counts of all tags, manifests and scopes, which a restore imports last.
+// ExportTimes sends the times and counts of all tags, manifests and scopes, and the descriptions of repositories, which a restore imports last.
 func (a *Archive) ExportTimes(ctx context.Context, send func(*proto.Import) error) error {
 	e := exporter{send: send}
 	for _, b := range []bucket{bucketTags, bucketManifests} {
@@ -74,7 +74,10 @@ func (a *Archive) ExportTimes(ctx context.Context, send func(*proto.Import) erro
 		e.part.Usage = append(e.part.Usage, usage)
 		return e.flush(exportPage)
 	})
-	return cmp.Or(err, e.flush(1))
+	if err := cmp.Or(err, e.flush(1)); err != nil {
+		return err
+	}
+	return a.exportDescriptions(ctx, send)
 }
 
 func (a *Archive) exportLive(v view, b bucket, key string, value []byte) (*proto.ImportedRecord, error) {

@@ -31,8 +31,9 @@ func (s *Store) Import(ctx context.Context, part *proto.Import) error {
 		for _, change := range part.GetChanges() {
 			change.OldTag, change.Project, change.Details, change.InPrivateProject = nil, "", nil, false
 		}
-		part.Changes = slices.DeleteFunc(part.Changes, func(change *proto.Change) bool { // These are about projects that are gone.
-			return change.GetAction() == proto.ChangeAction_CHANGE_ACTION_PROJECT_CHANGED || change.GetAction() == proto.ChangeAction_CHANGE_ACTION_PROJECT_DELETED
+		part.Changes = slices.DeleteFunc(part.Changes, func(change *proto.Change) bool { // Lower levels lack what these are about.
+			return change.GetAction() == proto.ChangeAction_CHANGE_ACTION_PROJECT_CHANGED || change.GetAction() == proto.ChangeAction_CHANGE_ACTION_PROJECT_DELETED ||
+				change.GetAction() == proto.ChangeAction_CHANGE_ACTION_REPOSITORY_DESCRIBED
 		})
 		for _, record := range part.GetRecords() {
 			if target := record.GetTarget(); target != nil {
@@ -49,6 +50,10 @@ func (s *Store) Import(ctx context.Context, part *proto.Import) error {
 			// After ErrLevel the restore would go on, without this setting and without any history.
 			return fmt.Errorf("%w: the backup has the setting %s, which requires level 3: "+
 				"finish the cluster's upgrade first; 'atoll upgrade' shows what it is waiting for", ErrInvalid, name)
+		}
+		if errors.Is(err, ErrLevel) && len(part.GetDescriptions()) > 0 {
+			return fmt.Errorf("%w: the backup has descriptions of repositories, which require level 3: "+
+				"finish the cluster's upgrade first; 'atoll upgrade' shows what it is waiting for", ErrInvalid)
 		}
 		if err != nil || !result.GetUnfinished() {
 			return err
@@ -91,6 +96,11 @@ func (c *commandTx) importPart(part *proto.Import) error {
 	}
 	for _, usage := range part.GetUsage() {
 		if err := c.importUsage(scopeOf(usage.GetScope()), usage.GetUsage()); err != nil {
+			return err
+		}
+	}
+	for _, description := range part.GetDescriptions() {
+		if err := c.importDescription(description); err != nil {
 			return err
 		}
 	}
@@ -206,7 +216,7 @@ func (c *commandTx) importUsage(scope policy.Scope, old *proto.Usage) error {
 	}
 	u.Pushes, u.PushedUnixMs = max(u.GetPushes(), old.GetPushes()), max(u.GetPushedUnixMs(), old.GetPushedUnixMs())
 	u.Pulls, u.PulledUnixMs = max(u.GetPulls(), old.GetPulls()), max(u.GetPulledUnixMs(), old.GetPulledUnixMs())
-	return c.put(bucketUsage, usageKey(scope), u)
+	return errors.Join(c.put(bucketUsage, usageKey(scope), u), c.relistUsage(scope, u))
 }
 
 func (c *commandTx) importDeletion(repository string) error {

@@ -33,7 +33,7 @@ func (c *commandTx) deleteRepository(command *proto.DeleteRepository) error {
 			return err
 		}
 	}
-	if err := c.remove(bucketRepositories, keyOf(repository)); err != nil {
+	if err := errors.Join(c.remove(bucketRepositories, keyOf(repository)), c.unlist(repository), c.deleteDescription(repository)); err != nil {
 		return err
 	}
 	c.names = append(c.names, nameChange{repository, false})

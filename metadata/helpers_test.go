@@ -221,6 +221,10 @@ func formatKey(b bucket, key []byte) string {
 	case bucketRefusedEvents:
 		name, place, _ := bytes.Cut(key, []byte{separator})
 		return string(name) + " " + formatKey(bucketChanges, place)
+	case bucketListingOrders:
+		if string(key[:1]) != queuePrefix {
+			return fmt.Sprintf("%s %d %s", key[:1], ^binary.BigEndian.Uint64(key[1:]), key[9:])
+		}
 	case bucketTagsByVersion:
 		parts := strings.Split(string(key), "\x00")
 		return parts[0] + " " + parts[2]
@@ -250,6 +254,10 @@ func formatValue(t testing.TB, b bucket, key, value []byte) string {
 	switch b {
 	case bucketRepositories:
 		m = &proto.Repository{}
+	case bucketListings:
+		m = &proto.Listing{}
+	case bucketDescriptions, bucketDeletedDescriptions:
+		m = &proto.Description{}
 	case bucketProjects:
 		m = &proto.Project{}
 	case bucketAccountUse:

@@ -139,7 +139,7 @@ func (c *commandTx) releaseDeleted(repository string, deleted *proto.DeletedMani
 			return err
 		}
 	}
-	return c.indexDeleted(repository, deleted, false)
+	return errors.Join(c.indexDeleted(repository, deleted, false), c.releaseDescription(repository))
 }
 
 // replaceDeleted takes a manifest that is pushed again out of history, if it is there.

@@ -106,8 +106,9 @@ func (r restorer) undelete(deleted *proto.DeletedManifest) error {
 	}
 	r.result.Manifests++
 	return errors.Join(
-		r.releaseDeleted(r.repository, deleted, r.now),
 		r.ensureRepository(r.repository),
+		r.restoreDescription(r.repository),
+		r.releaseDeleted(r.repository, deleted, r.now),
 		r.put(bucketManifests, keyOf(r.repository, digest), manifest),
 		r.recordChange(&proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_MANIFEST_PUSHED, Repository: r.repository, NewDigest: digest}),
 		r.enterManifest(r.repository, manifest),

@@ -40,7 +40,10 @@ type TagPage struct {
 	After string
 	// Prefix is what names begin with. It counts only in the order of names.
 	Prefix string
-	Limit  int
+	// Contains is a part of the names, in any case. Unattached leaves out the tags that only carry what is attached to an image.
+	Contains   string
+	Unattached bool
+	Limit      int
 	// Newest wants the tags that were pushed last first, Highest the highest versions. Otherwise they are in the order of names.
 	Newest, Highest bool
 }
@@ -56,8 +59,8 @@ const (
 	imageBytes = 8 << 20
 )
 
-// TagPage returns some tags, and where the next page begins; empty after the last tag. A page has at least one tag, and fewer than
-// wanted if their images are large. Errors: ErrRepositoryUnknown, ErrUnavailable; ErrLevel or ErrTagsUnsorted for the newest or
+// TagPage returns some tags, and where the next page begins; empty after the last tag. A page has fewer tags than wanted if their images
+// are large, or if very many were left out. Errors: ErrRepositoryUnknown, ErrUnavailable; ErrLevel or ErrTagsUnsorted for the newest or
 // highest tags of a cluster that was upgraded.
 func (s *Store) TagPage(ctx context.Context, repository string, page TagPage) (tags []TagRecords, next string, err error) {
 	if !isName(repository) {
@@ -65,8 +68,8 @@ func (s *Store) TagPage(ctx context.Context, repository string, page TagPage) (t
 	}
 	limit := max(1, pageLimit(page.Limit))
 	err = s.readNamed(ctx, func(v view) error {
-		places, more, err := v.tagPlaces(repository, page, limit)
-		if err == nil && len(places) == 0 {
+		places, after, err := v.tagPlaces(repository, page, limit)
+		if next = after; err == nil && len(places) == 0 {
 			err = v.notFound(repository, nil)
 		}
 		if err != nil {
@@ -75,18 +78,10 @@ func (s *Store) TagPage(ctx context.Context, repository string, page TagPage) (t
 		r := imageReader{view: v, repository: repository, left: tagPageBytes, known: map[string]*ImageRecords{}}
 		for i, place := range places {
 			if i > 0 && r.left <= 0 {
-				more = true
+				next = places[i-1]
 				break
 			}
-			tag := TagRecords{Name: place, Tag: &proto.Tag{}}
-			switch {
-			case page.Newest:
-				if _, tag.Name, err = splitTimeKey([]byte(place)); err != nil {
-					return err
-				}
-			case page.Highest:
-				_, tag.Name, _ = strings.Cut(place, "\x00")
-			}
+			tag := TagRecords{Name: string(page.tagAt([]byte(place))), Tag: &proto.Tag{}}
 			if err := v.mustRecord(bucketTags, keyOf(repository, tag.Name), tag.Tag); err != nil {
 				return err
 			}
@@ -96,35 +91,11 @@ func (s *Store) TagPage(ctx context.Context, repository string, page TagPage) (t
 			if tag.Subject, err = v.tagSubject(repository, tag.Name, tag.Tag.GetDigest()); err != nil {
 				return err
 			}
-			tags, next = append(tags, tag), place
-		}
-		if !more {
-			next = ""
+			tags = append(tags, tag)
 		}
 		return nil
 	})
 	return tags, next, err
-}
-
-// tagPlaces returns where tags are in the wanted order.
-func (v view) tagPlaces(repository string, page TagPage, limit int) (places []string, more bool, err error) {
-	switch {
-	case page.Newest:
-		return v.newestTags(repository, []byte(page.After), limit)
-	case page.Highest:
-		return v.highestTags(repository, []byte(page.After), limit)
-	}
-	s := span{prefix: keyOf(repository, page.Prefix)}
-	if rest, follows := strings.CutPrefix(page.After, page.Prefix); follows {
-		s.after = []byte(rest)
-	} else if page.After > page.Prefix {
-		return nil, false, nil
-	}
-	places, more, err = v.suffixes(bucketTags, s, limit)
-	for i := range places {
-		places[i] = page.Prefix + places[i]
-	}
-	return places, more, err
 }
 
 // ImageRecords returns the image that a tag or digest names, with the content of at most maxParts of its parts. With a tag, it

@@ -16,6 +16,9 @@ func (c *commandTx) ensureRepository(repository string) error {
 	if err := c.put(bucketRepositories, keyOf(repository), &proto.Repository{CreatedUnixMs: c.now}); err != nil {
 		return err
 	}
+	if err := c.list(repository); err != nil {
+		return err
+	}
 	c.names = append(c.names, nameChange{repository, true})
 	return c.recordChange(&proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_REPOSITORY_CREATED, Repository: repository})
 }

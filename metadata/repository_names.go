@@ -177,7 +177,7 @@ func (v view) repositoryInfo(name string, countTags int) (info RepositoryInfo, f
 		return info, false, err
 	}
 	info.Tags, info.MoreTags = len(tags), more
-	newest, _, err := v.newestTags(name, nil, 1)
+	newest, err := v.newestTags(name, 1)
 	if errors.Is(err, ErrLevel) || errors.Is(err, ErrTagsUnsorted) {
 		return info, true, nil
 	}

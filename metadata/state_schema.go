@@ -93,6 +93,11 @@ const (
 	bucketRepositoriesByTag      bucket = "repositories-by-tag"      // tag 0 repository
 	bucketRepositoriesByManifest bucket = "repositories-by-manifest" // digest 0 repository
 
+	bucketListings            bucket = "listings"             // repository
+	bucketListingOrders       bucket = "listing-orders"       // order, number, 8 bytes, repository; or "q" repository
+	bucketDescriptions        bucket = "descriptions"         // repository
+	bucketDeletedDescriptions bucket = "deleted-descriptions" // repository
+
 	bucketProjects     bucket = "projects"       // name
 	bucketLogins       bucket = "logins"         // subject 0 id
 	bucketLoginsByTime bucket = "logins-by-time" // time of the end, subject 0 id
@@ -132,6 +137,9 @@ func stateBuckets(level uint32) []bucket {
 	}
 	if level >= SignersLevel {
 		buckets = append(buckets, bucketSigners)
+	}
+	if level >= listingsLevel {
+		buckets = append(buckets, bucketListings, bucketListingOrders, bucketDescriptions, bucketDeletedDescriptions)
 	}
 	if level >= mirrorsLevel {
 		buckets = append(buckets, bucketMirrors, bucketMirrorProgress)
@@ -185,6 +193,7 @@ const (
 	// How far backfills have come.
 	keyTagTimes        = "tag-times"        // in bucketCluster
 	keyManifestDigests = "manifest-digests" // in bucketCluster
+	keyListings        = "listings"         // in bucketCluster
 	keyTagUsage        = "tag-usage"        // in bucketCluster
 	keyManifestUsage   = "manifest-usage"   // in bucketCluster
 	keyBlobUsage       = "blob-usage"       // in bucketCluster

@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"bytes"
 	"errors"
 
 	"github.com/atollregistry/atoll/proto"
@@ -35,7 +34,7 @@ func (c *commandTx) noteTagTime(repository, tag string, old, pushed *proto.Tag) 
 			return err
 		}
 	}
-	return c.putValue(bucketTagsByTime, tagTimeKey(repository, tag, pushed), nil)
+	return errors.Join(c.putValue(bucketTagsByTime, tagTimeKey(repository, tag, pushed), nil), c.queueSummary(repository))
 }
 
 func (c *commandTx) forgetTagTime(repository, tag string) error {
@@ -49,7 +48,7 @@ func (c *commandTx) forgetTagTime(repository, tag string) error {
 	if err := errors.Join(c.remove(bucketTagsByVersion, tagVersionKey(repository, tag)), c.remove(bucketRepositoriesByTag, keyOf(tag, repository))); err != nil {
 		return err
 	}
-	return c.remove(bucketTagsByTime, tagTimeKey(repository, tag, &old))
+	return errors.Join(c.remove(bucketTagsByTime, tagTimeKey(repository, tag, &old)), c.queueSummary(repository))
 }
 
 // sortTag sorts in a tag from before the level.
@@ -76,24 +75,26 @@ func (v view) checkTagsSorted() error {
 	return nil
 }
 
-// newestTags returns the tags that were pushed last, newest first, after a place in that order, which is a time key, and at most
-// limit. Errors: ErrLevel, ErrTagsUnsorted.
-func (v view) newestTags(repository string, after []byte, limit int) (places []string, more bool, err error) {
+// newestTags returns the tags that were pushed last, at most limit, as time keys with the newest first. Errors: ErrLevel, ErrTagsUnsorted.
+func (v view) newestTags(repository string, limit int) (places []string, err error) {
 	if err := v.checkTagsSorted(); err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	prefix := keyOf(repository, "")
-	end := append(bytes.Clone(prefix), after...)
-	if len(after) == 0 {
-		end[len(end)-1]++ // behind all that begin with the prefix
-	}
-	err = v.scanBack(bucketTagsByTime, prefix, end, func(place, _ []byte) error {
+	err = v.scanBack(bucketTagsByTime, keyOf(repository, ""), behindTags(repository, ""), func(place, _ []byte) error {
 		if len(places) == limit {
-			more = true
 			return errStop
 		}
 		places = append(places, string(place))
 		return nil
 	})
-	return places, more, err
+	return places, err
+}
+
+// behindTags returns the key of a place among a repository's tags; without one, a key behind them all.
+func behindTags(repository, place string) []byte {
+	end := keyOf(repository, place)
+	if place == "" {
+		end[len(end)-1]++
+	}
+	return end
 }

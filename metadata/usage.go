@@ -141,6 +141,9 @@ func (c *commandTx) saveGrowth() error {
 		} else {
 			err = c.put(bucketUsage, usageKey(scope), usage)
 		}
+		if err == nil {
+			err = c.relistUsage(scope, usage)
+		}
 		if err != nil {
 			return err
 		}
@@ -186,7 +189,7 @@ func (v view) scopeUsage(scope policy.Scope) (*proto.Usage, error) {
 // onceCounted makes a read fail with ErrLevel or ErrCounting until the counters are complete.
 func onceCounted(read func(view) error) func(view) error {
 	return atLevel(historyLevel, func(v view) error {
-		if pending, _, err := v.pendingBackfill(); err != nil || pending != nil {
+		if pending, _, err := v.pendingBackfill(); err != nil || pending != nil && pending.level <= historyLevel {
 			return cmp.Or(err, ErrCounting)
 		}
 		return read(v)

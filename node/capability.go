@@ -19,6 +19,7 @@ func (p *parts) capabilities(operations *operator.Operations) capabilities {
 	return capabilities{
 		p.backupCapability(operations),
 		p.retentionCapability(),
+		p.listingCapability(),
 		p.projectCapability(operations),
 		permissionCapability(operations),
 		p.upstreamCapability(operations),

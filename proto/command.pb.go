@@ -233,6 +233,8 @@ type Command struct {
 	//	*Command_RenewManifest
 	//	*Command_DeleteTagsOf
 	//	*Command_DeleteRepository
+	//	*Command_DescribeRepository
+	//	*Command_PutSummaries
 	//	*Command_RestoreTag
 	//	*Command_RestoreMissing
 	//	*Command_Prune
@@ -545,6 +547,24 @@ func (x *Command) GetDeleteRepository() *DeleteRepository {
 	if x != nil {
 		if x, ok := x.Body.(*Command_DeleteRepository); ok {
 			return x.DeleteRepository
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDescribeRepository() *DescribeRepository {
+	if x != nil {
+		if x, ok := x.Body.(*Command_DescribeRepository); ok {
+			return x.DescribeRepository
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPutSummaries() *PutSummaries {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutSummaries); ok {
+			return x.PutSummaries
 		}
 	}
 	return nil
@@ -1104,6 +1124,14 @@ type Command_DeleteRepository struct {
 	DeleteRepository *DeleteRepository `protobuf:"bytes,35,opt,name=delete_repository,json=deleteRepository,proto3,oneof"`
 }
 
+type Command_DescribeRepository struct {
+	DescribeRepository *DescribeRepository `protobuf:"bytes,140,opt,name=describe_repository,json=describeRepository,proto3,oneof"`
+}
+
+type Command_PutSummaries struct {
+	PutSummaries *PutSummaries `protobuf:"bytes,141,opt,name=put_summaries,json=putSummaries,proto3,oneof"`
+}
+
 type Command_RestoreTag struct {
 	RestoreTag *RestoreTag `protobuf:"bytes,36,opt,name=restore_tag,json=restoreTag,proto3,oneof"`
 }
@@ -1351,6 +1379,10 @@ func (*Command_RenewManifest) isCommand_Body() {}
 func (*Command_DeleteTagsOf) isCommand_Body() {}
 
 func (*Command_DeleteRepository) isCommand_Body() {}
+
+func (*Command_DescribeRepository) isCommand_Body() {}
+
+func (*Command_PutSummaries) isCommand_Body() {}
 
 func (*Command_RestoreTag) isCommand_Body() {}
 
@@ -3627,7 +3659,9 @@ type Import struct {
 	DeletedRepository string           `protobuf:"bytes,3,opt,name=deleted_repository,json=deletedRepository,proto3" json:"deleted_repository,omitempty"`
 	Usage             []*ImportedUsage `protobuf:"bytes,4,rep,name=usage,proto3" json:"usage,omitempty"`
 	// Of these, the ages count, and how pulls and usage are counted, where the cluster has set nothing itself.
-	Settings      *Settings `protobuf:"bytes,5,opt,name=settings,proto3" json:"settings,omitempty"`
+	Settings *Settings `protobuf:"bytes,5,opt,name=settings,proto3" json:"settings,omitempty"`
+	// From level 3 on.
+	Descriptions  []*ImportedDescription `protobuf:"bytes,140,rep,name=descriptions,proto3" json:"descriptions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3693,6 +3727,13 @@ func (x *Import) GetUsage() []*ImportedUsage {
 func (x *Import) GetSettings() *Settings {
 	if x != nil {
 		return x.Settings
+	}
+	return nil
+}
+
+func (x *Import) GetDescriptions() []*ImportedDescription {
+	if x != nil {
+		return x.Descriptions
 	}
 	return nil
 }
@@ -5457,7 +5498,7 @@ var File_command_proto protoreflect.FileDescriptor
 const file_command_proto_rawDesc = "" +
 	"\n" +
 	"\rcommand.proto\x12\batoll.v1\x1a\x0eadvisory.proto\x1a\n" +
-	"gate.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x82%\n" +
+	"gate.proto\x1a\rlisting.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x94&\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -5495,7 +5536,9 @@ const file_command_proto_rawDesc = "" +
 	"delete_tag\x18  \x01(\v2\x13.atoll.v1.DeleteTagH\x00R\tdeleteTag\x12@\n" +
 	"\x0erenew_manifest\x18! \x01(\v2\x17.atoll.v1.RenewManifestH\x00R\rrenewManifest\x12>\n" +
 	"\x0edelete_tags_of\x18\" \x01(\v2\x16.atoll.v1.DeleteTagsOfH\x00R\fdeleteTagsOf\x12I\n" +
-	"\x11delete_repository\x18# \x01(\v2\x1a.atoll.v1.DeleteRepositoryH\x00R\x10deleteRepository\x127\n" +
+	"\x11delete_repository\x18# \x01(\v2\x1a.atoll.v1.DeleteRepositoryH\x00R\x10deleteRepository\x12P\n" +
+	"\x13describe_repository\x18\x8c\x01 \x01(\v2\x1c.atoll.v1.DescribeRepositoryH\x00R\x12describeRepository\x12>\n" +
+	"\rput_summaries\x18\x8d\x01 \x01(\v2\x16.atoll.v1.PutSummariesH\x00R\fputSummaries\x127\n" +
 	"\vrestore_tag\x18$ \x01(\v2\x14.atoll.v1.RestoreTagH\x00R\n" +
 	"restoreTag\x12C\n" +
 	"\x0frestore_missing\x18% \x01(\v2\x18.atoll.v1.RestoreMissingH\x00R\x0erestoreMissing\x12'\n" +
@@ -5766,13 +5809,14 @@ const file_command_proto_rawDesc = "" +
 	"repository\x12\x10\n" +
 	"\x03tag\x18\x02 \x01(\tR\x03tag\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\rR\x05count\"\xf6\x01\n" +
+	"\x05count\x18\x04 \x01(\rR\x05count\"\xba\x02\n" +
 	"\x06Import\x12*\n" +
 	"\achanges\x18\x01 \x03(\v2\x10.atoll.v1.ChangeR\achanges\x122\n" +
 	"\arecords\x18\x02 \x03(\v2\x18.atoll.v1.ImportedRecordR\arecords\x12-\n" +
 	"\x12deleted_repository\x18\x03 \x01(\tR\x11deletedRepository\x12-\n" +
 	"\x05usage\x18\x04 \x03(\v2\x17.atoll.v1.ImportedUsageR\x05usage\x12.\n" +
-	"\bsettings\x18\x05 \x01(\v2\x12.atoll.v1.SettingsR\bsettings\"\xd9\x01\n" +
+	"\bsettings\x18\x05 \x01(\v2\x12.atoll.v1.SettingsR\bsettings\x12B\n" +
+	"\fdescriptions\x18\x8c\x01 \x03(\v2\x1d.atoll.v1.ImportedDescriptionR\fdescriptions\"\xd9\x01\n" +
 	"\x0eImportedRecord\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -6018,53 +6062,56 @@ var file_command_proto_goTypes = []any{
 	(*QuotaExcess)(nil),            // 62: atoll.v1.QuotaExcess
 	(*Result)(nil),                 // 63: atoll.v1.Result
 	(*ClientRequest)(nil),          // 64: atoll.v1.ClientRequest
-	(*PutSigner)(nil),              // 65: atoll.v1.PutSigner
-	(*DeleteSigner)(nil),           // 66: atoll.v1.DeleteSigner
-	(*ActivateFeed)(nil),           // 67: atoll.v1.ActivateFeed
-	(*NoteFeedRefresh)(nil),        // 68: atoll.v1.NoteFeedRefresh
-	(*AnnounceFindings)(nil),       // 69: atoll.v1.AnnounceFindings
-	(*Admit)(nil),                  // 70: atoll.v1.Admit
-	(*NoteExemptRead)(nil),         // 71: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),              // 72: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),           // 73: atoll.v1.DeleteRuling
-	(*PutMirror)(nil),              // 74: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 75: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 76: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 77: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 78: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 79: atoll.v1.AdvanceWebhooks
-	(*SetEventAside)(nil),          // 80: atoll.v1.SetEventAside
-	(*PutUpstream)(nil),            // 81: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 82: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 83: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 84: atoll.v1.DeleteProject
-	(*Recovery)(nil),               // 85: atoll.v1.Recovery
-	(*Node)(nil),                   // 86: atoll.v1.Node
-	(NodeState)(0),                 // 87: atoll.v1.NodeState
-	(*Extent)(nil),                 // 88: atoll.v1.Extent
-	(*HashState)(nil),              // 89: atoll.v1.HashState
-	(*Manifest)(nil),               // 90: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 91: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 92: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 93: atoll.v1.Tag
-	(*Change)(nil),                 // 94: atoll.v1.Change
-	(*Settings)(nil),               // 95: atoll.v1.Settings
-	(*Activity)(nil),               // 96: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 97: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 98: atoll.v1.Usage
-	(*SigningKey)(nil),             // 99: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 100: atoll.v1.ShardRef
-	(Liveness)(0),                  // 101: atoll.v1.Liveness
-	(*Account)(nil),                // 102: atoll.v1.Account
-	(*AccountUse)(nil),             // 103: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 104: atoll.v1.Policy
-	(*Session)(nil),                // 105: atoll.v1.Session
-	(*LoginRecord)(nil),            // 106: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 107: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 108: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 109: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 110: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 111: atoll.v1.RegistryCertificate
+	(*DescribeRepository)(nil),     // 65: atoll.v1.DescribeRepository
+	(*PutSummaries)(nil),           // 66: atoll.v1.PutSummaries
+	(*PutSigner)(nil),              // 67: atoll.v1.PutSigner
+	(*DeleteSigner)(nil),           // 68: atoll.v1.DeleteSigner
+	(*ActivateFeed)(nil),           // 69: atoll.v1.ActivateFeed
+	(*NoteFeedRefresh)(nil),        // 70: atoll.v1.NoteFeedRefresh
+	(*AnnounceFindings)(nil),       // 71: atoll.v1.AnnounceFindings
+	(*Admit)(nil),                  // 72: atoll.v1.Admit
+	(*NoteExemptRead)(nil),         // 73: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),              // 74: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),           // 75: atoll.v1.DeleteRuling
+	(*PutMirror)(nil),              // 76: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 77: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 78: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 79: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 80: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 81: atoll.v1.AdvanceWebhooks
+	(*SetEventAside)(nil),          // 82: atoll.v1.SetEventAside
+	(*PutUpstream)(nil),            // 83: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 84: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 85: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 86: atoll.v1.DeleteProject
+	(*Recovery)(nil),               // 87: atoll.v1.Recovery
+	(*Node)(nil),                   // 88: atoll.v1.Node
+	(NodeState)(0),                 // 89: atoll.v1.NodeState
+	(*Extent)(nil),                 // 90: atoll.v1.Extent
+	(*HashState)(nil),              // 91: atoll.v1.HashState
+	(*Manifest)(nil),               // 92: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 93: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 94: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 95: atoll.v1.Tag
+	(*Change)(nil),                 // 96: atoll.v1.Change
+	(*Settings)(nil),               // 97: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 98: atoll.v1.ImportedDescription
+	(*Activity)(nil),               // 99: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 100: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 101: atoll.v1.Usage
+	(*SigningKey)(nil),             // 102: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 103: atoll.v1.ShardRef
+	(Liveness)(0),                  // 104: atoll.v1.Liveness
+	(*Account)(nil),                // 105: atoll.v1.Account
+	(*AccountUse)(nil),             // 106: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 107: atoll.v1.Policy
+	(*Session)(nil),                // 108: atoll.v1.Session
+	(*LoginRecord)(nil),            // 109: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 110: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 111: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 112: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 113: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 114: atoll.v1.RegistryCertificate
 }
 var file_command_proto_depIdxs = []int32{
 	64,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -6084,119 +6131,122 @@ var file_command_proto_depIdxs = []int32{
 	23,  // 14: atoll.v1.Command.renew_manifest:type_name -> atoll.v1.RenewManifest
 	20,  // 15: atoll.v1.Command.delete_tags_of:type_name -> atoll.v1.DeleteTagsOf
 	21,  // 16: atoll.v1.Command.delete_repository:type_name -> atoll.v1.DeleteRepository
-	24,  // 17: atoll.v1.Command.restore_tag:type_name -> atoll.v1.RestoreTag
-	26,  // 18: atoll.v1.Command.restore_missing:type_name -> atoll.v1.RestoreMissing
-	27,  // 19: atoll.v1.Command.prune:type_name -> atoll.v1.Prune
-	30,  // 20: atoll.v1.Command.forget_tag:type_name -> atoll.v1.ForgetTag
-	60,  // 21: atoll.v1.Command.expire:type_name -> atoll.v1.Expire
-	61,  // 22: atoll.v1.Command.checkpoint:type_name -> atoll.v1.Checkpoint
-	38,  // 23: atoll.v1.Command.put_signing_key:type_name -> atoll.v1.PutSigningKey
-	29,  // 24: atoll.v1.Command.drop_history:type_name -> atoll.v1.DropHistory
-	31,  // 25: atoll.v1.Command.collect_now:type_name -> atoll.v1.CollectNow
-	33,  // 26: atoll.v1.Command.count_pulls:type_name -> atoll.v1.CountPulls
-	35,  // 27: atoll.v1.Command.import:type_name -> atoll.v1.Import
-	32,  // 28: atoll.v1.Command.drop_unfinished:type_name -> atoll.v1.DropUnfinished
-	39,  // 29: atoll.v1.Command.move_shards:type_name -> atoll.v1.MoveShards
-	41,  // 30: atoll.v1.Command.replace_extent:type_name -> atoll.v1.ReplaceExtent
-	42,  // 31: atoll.v1.Command.report_shards:type_name -> atoll.v1.ReportShards
-	43,  // 32: atoll.v1.Command.set_liveness:type_name -> atoll.v1.SetLiveness
-	45,  // 33: atoll.v1.Command.put_settings:type_name -> atoll.v1.PutSettings
-	46,  // 34: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
-	44,  // 35: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
-	47,  // 36: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
-	48,  // 37: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
-	50,  // 38: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
-	54,  // 39: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
-	51,  // 40: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
-	52,  // 41: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
-	53,  // 42: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
-	65,  // 43: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
-	66,  // 44: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
-	55,  // 45: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
-	56,  // 46: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
-	57,  // 47: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
-	58,  // 48: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
-	59,  // 49: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
-	3,   // 50: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	67,  // 51: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
-	68,  // 52: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
-	69,  // 53: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
-	70,  // 54: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
-	71,  // 55: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
-	72,  // 56: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
-	73,  // 57: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
-	74,  // 58: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	75,  // 59: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	76,  // 60: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	77,  // 61: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	78,  // 62: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	79,  // 63: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
-	80,  // 64: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	81,  // 65: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	82,  // 66: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
-	17,  // 67: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	83,  // 68: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	84,  // 69: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
-	49,  // 70: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	85,  // 71: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	86,  // 72: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	87,  // 73: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	88,  // 74: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	89,  // 75: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	7,   // 76: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	88,  // 77: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	7,   // 78: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	90,  // 79: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	88,  // 80: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	14,  // 81: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	18,  // 82: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	91,  // 83: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	16,  // 84: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	92,  // 85: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	14,  // 86: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	14,  // 87: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	14,  // 88: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	14,  // 89: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	93,  // 90: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	93,  // 91: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	25,  // 92: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	25,  // 93: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	28,  // 94: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	34,  // 95: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	94,  // 96: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	36,  // 97: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	37,  // 98: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	95,  // 99: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	25,  // 100: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	96,  // 101: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	97,  // 102: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	98,  // 103: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	99,  // 104: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	40,  // 105: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	88,  // 106: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	100, // 107: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	101, // 108: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	95,  // 109: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	95,  // 110: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	102, // 111: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	102, // 112: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	102, // 113: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	103, // 114: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	104, // 115: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	105, // 116: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	106, // 117: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	107, // 118: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	108, // 119: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	109, // 120: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	110, // 121: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	111, // 122: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	0,   // 123: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	62,  // 124: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	125, // [125:125] is the sub-list for method output_type
-	125, // [125:125] is the sub-list for method input_type
-	125, // [125:125] is the sub-list for extension type_name
-	125, // [125:125] is the sub-list for extension extendee
-	0,   // [0:125] is the sub-list for field type_name
+	65,  // 17: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
+	66,  // 18: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
+	24,  // 19: atoll.v1.Command.restore_tag:type_name -> atoll.v1.RestoreTag
+	26,  // 20: atoll.v1.Command.restore_missing:type_name -> atoll.v1.RestoreMissing
+	27,  // 21: atoll.v1.Command.prune:type_name -> atoll.v1.Prune
+	30,  // 22: atoll.v1.Command.forget_tag:type_name -> atoll.v1.ForgetTag
+	60,  // 23: atoll.v1.Command.expire:type_name -> atoll.v1.Expire
+	61,  // 24: atoll.v1.Command.checkpoint:type_name -> atoll.v1.Checkpoint
+	38,  // 25: atoll.v1.Command.put_signing_key:type_name -> atoll.v1.PutSigningKey
+	29,  // 26: atoll.v1.Command.drop_history:type_name -> atoll.v1.DropHistory
+	31,  // 27: atoll.v1.Command.collect_now:type_name -> atoll.v1.CollectNow
+	33,  // 28: atoll.v1.Command.count_pulls:type_name -> atoll.v1.CountPulls
+	35,  // 29: atoll.v1.Command.import:type_name -> atoll.v1.Import
+	32,  // 30: atoll.v1.Command.drop_unfinished:type_name -> atoll.v1.DropUnfinished
+	39,  // 31: atoll.v1.Command.move_shards:type_name -> atoll.v1.MoveShards
+	41,  // 32: atoll.v1.Command.replace_extent:type_name -> atoll.v1.ReplaceExtent
+	42,  // 33: atoll.v1.Command.report_shards:type_name -> atoll.v1.ReportShards
+	43,  // 34: atoll.v1.Command.set_liveness:type_name -> atoll.v1.SetLiveness
+	45,  // 35: atoll.v1.Command.put_settings:type_name -> atoll.v1.PutSettings
+	46,  // 36: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
+	44,  // 37: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
+	47,  // 38: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
+	48,  // 39: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
+	50,  // 40: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
+	54,  // 41: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
+	51,  // 42: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
+	52,  // 43: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
+	53,  // 44: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
+	67,  // 45: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
+	68,  // 46: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
+	55,  // 47: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
+	56,  // 48: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
+	57,  // 49: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
+	58,  // 50: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
+	59,  // 51: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
+	3,   // 52: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
+	69,  // 53: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
+	70,  // 54: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
+	71,  // 55: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
+	72,  // 56: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
+	73,  // 57: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
+	74,  // 58: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
+	75,  // 59: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
+	76,  // 60: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	77,  // 61: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	78,  // 62: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	79,  // 63: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	80,  // 64: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	81,  // 65: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	82,  // 66: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
+	83,  // 67: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	84,  // 68: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	17,  // 69: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
+	85,  // 70: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	86,  // 71: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	49,  // 72: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
+	87,  // 73: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	88,  // 74: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	89,  // 75: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	90,  // 76: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	91,  // 77: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	7,   // 78: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	90,  // 79: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	7,   // 80: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	92,  // 81: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	90,  // 82: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	14,  // 83: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	18,  // 84: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	93,  // 85: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	16,  // 86: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	94,  // 87: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	14,  // 88: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	14,  // 89: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	14,  // 90: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	14,  // 91: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	95,  // 92: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	95,  // 93: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	25,  // 94: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	25,  // 95: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	28,  // 96: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	34,  // 97: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	96,  // 98: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	36,  // 99: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	37,  // 100: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	97,  // 101: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	98,  // 102: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	25,  // 103: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	99,  // 104: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	100, // 105: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	101, // 106: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	102, // 107: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	40,  // 108: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	90,  // 109: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	103, // 110: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	104, // 111: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	97,  // 112: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	97,  // 113: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	105, // 114: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	105, // 115: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	105, // 116: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	106, // 117: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	107, // 118: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	108, // 119: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	109, // 120: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	110, // 121: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	111, // 122: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	112, // 123: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	113, // 124: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	114, // 125: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	0,   // 126: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	62,  // 127: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	128, // [128:128] is the sub-list for method output_type
+	128, // [128:128] is the sub-list for method input_type
+	128, // [128:128] is the sub-list for extension type_name
+	128, // [128:128] is the sub-list for extension extendee
+	0,   // [0:128] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -6206,6 +6256,7 @@ func file_command_proto_init() {
 	}
 	file_advisory_proto_init()
 	file_gate_proto_init()
+	file_listing_proto_init()
 	file_mirror_proto_init()
 	file_project_proto_init()
 	file_records_proto_init()
@@ -6229,6 +6280,8 @@ func file_command_proto_init() {
 		(*Command_RenewManifest)(nil),
 		(*Command_DeleteTagsOf)(nil),
 		(*Command_DeleteRepository)(nil),
+		(*Command_DescribeRepository)(nil),
+		(*Command_PutSummaries)(nil),
 		(*Command_RestoreTag)(nil),
 		(*Command_RestoreMissing)(nil),
 		(*Command_Prune)(nil),

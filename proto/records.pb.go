@@ -50,6 +50,8 @@ const (
 	// History no longer keeps the deleted manifest, or what the tag pointed at.
 	ChangeAction_CHANGE_ACTION_HISTORY_DROPPED ChangeAction = 8
 	ChangeAction_CHANGE_ACTION_BLOB_DELETED    ChangeAction = 9
+	// Somebody has changed the repository's description or README.
+	ChangeAction_CHANGE_ACTION_REPOSITORY_DESCRIBED ChangeAction = 140
 	// Blobs that nothing referred to were dropped.
 	ChangeAction_CHANGE_ACTION_COLLECTED        ChangeAction = 10
 	ChangeAction_CHANGE_ACTION_POLICY_CHANGED   ChangeAction = 11
@@ -92,6 +94,7 @@ var (
 		210: "CHANGE_ACTION_VULNERABILITIES_FOUND",
 		8:   "CHANGE_ACTION_HISTORY_DROPPED",
 		9:   "CHANGE_ACTION_BLOB_DELETED",
+		140: "CHANGE_ACTION_REPOSITORY_DESCRIBED",
 		10:  "CHANGE_ACTION_COLLECTED",
 		11:  "CHANGE_ACTION_POLICY_CHANGED",
 		12:  "CHANGE_ACTION_SETTINGS_CHANGED",
@@ -128,6 +131,7 @@ var (
 		"CHANGE_ACTION_VULNERABILITIES_FOUND": 210,
 		"CHANGE_ACTION_HISTORY_DROPPED":       8,
 		"CHANGE_ACTION_BLOB_DELETED":          9,
+		"CHANGE_ACTION_REPOSITORY_DESCRIBED":  140,
 		"CHANGE_ACTION_COLLECTED":             10,
 		"CHANGE_ACTION_POLICY_CHANGED":        11,
 		"CHANGE_ACTION_SETTINGS_CHANGED":      12,
@@ -5393,7 +5397,7 @@ const file_records_proto_rawDesc = "" +
 	"\aproblem\x18\t \x01(\tR\aproblem\"=\n" +
 	"\rACMEChallenge\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\tR\x05token*\xab\t\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token*\xd4\t\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
@@ -5407,7 +5411,8 @@ const file_records_proto_rawDesc = "" +
 	"\x1fCHANGE_ACTION_MANIFEST_ADMITTED\x10\xbe\x01\x12(\n" +
 	"#CHANGE_ACTION_VULNERABILITIES_FOUND\x10\xd2\x01\x12!\n" +
 	"\x1dCHANGE_ACTION_HISTORY_DROPPED\x10\b\x12\x1e\n" +
-	"\x1aCHANGE_ACTION_BLOB_DELETED\x10\t\x12\x1b\n" +
+	"\x1aCHANGE_ACTION_BLOB_DELETED\x10\t\x12'\n" +
+	"\"CHANGE_ACTION_REPOSITORY_DESCRIBED\x10\x8c\x01\x12\x1b\n" +
 	"\x17CHANGE_ACTION_COLLECTED\x10\n" +
 	"\x12 \n" +
 	"\x1cCHANGE_ACTION_POLICY_CHANGED\x10\v\x12\"\n" +
