@@ -2,11 +2,13 @@ package web
 
 import (
 	"net/http"
+	"net/netip"
 	"regexp"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/proxies"
 )
 
 // command is a line by which a program gets an artifact. A test runs each with its program, so pages show none for other programs.
@@ -43,6 +45,21 @@ func (e endpoint) withoutTLS(flag string) string {
 		return " " + flag
 	}
 	return ""
+}
+
+// fetchCommand is the line that saves one file of an artifact.
+func (e endpoint) fetchCommand(repository string, file contents.ArtifactFile) []command {
+	if e.host == "" {
+		return nil
+	}
+	return []command{{"oras", "oras blob fetch " + e.host + "/" + repository + "@" + file.Digest + " --output " + file.SaveAs + e.withoutTLS("--plain-http")}}
+}
+
+// isInsecure reports whether docker must be told to allow the registry: it uses plain HTTP unasked only on this machine.
+func (e endpoint) isInsecure() bool {
+	host := proxies.Hostname(e.host)
+	address, err := netip.ParseAddr(host)
+	return e.plainHTTP && !proxies.IsLocal(host) && (err != nil || !address.IsLoopback())
 }
 
 // chartVersion matches the tags that helm takes for versions. In a tag, _ stands for +.

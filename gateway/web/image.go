@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,89 +9,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 )
-
-type imageView struct {
-	Reference string
-	Image     contents.Image
-	Referrers api.List[contents.Referrer]
-	Commands  []command
-	// Others are tags that the image may be compared with.
-	Others    []contents.Tag
-	MayDelete bool
-}
-
-// Signers are those who have signed the image, as their certificates say.
-func (v imageView) Signers() (signers []string) {
-	for _, referrer := range v.Referrers.Items {
-		for _, statement := range referrer.Statements {
-			if statement.Kind == "signature" && statement.Signer != "" && !slices.Contains(signers, statement.Signer) {
-				signers = append(signers, statement.Signer)
-			}
-		}
-	}
-	return signers
-}
-
-// Signed says whether anything refers to the image that looks like a signature.
-func (v imageView) Signed() bool {
-	return slices.ContainsFunc(v.Referrers.Items, func(r contents.Referrer) bool { return r.Kind == "signature" })
-}
-
-// Runnable are the platforms without what only says something about them.
-func (v imageView) Runnable() []contents.Platform {
-	return slices.DeleteFunc(slices.Clone(v.Image.Platforms), func(p contents.Platform) bool { return p.Attests != "" })
-}
-
-// About are the statements about a platform that come with the image.
-func (v imageView) About(platform contents.Platform) (statements []contents.Statement) {
-	for _, p := range v.Image.Platforms {
-		if p.Attests == platform.Digest {
-			statements = append(statements, p.Statements...)
-		}
-	}
-	return statements
-}
-
-// said is a statement as the image's page shows it.
-type said struct {
-	contents.Statement
-	// Others are the digests that it is about and that are not the image's.
-	Others []string
-}
-
-// Says compares what statements are about with the image.
-func (v imageView) Says(statements []contents.Statement) (all []said) {
-	for _, statement := range statements {
-		s := said{Statement: statement}
-		for _, digest := range statement.Subjects {
-			if digest != v.Image.Digest && digest != v.Image.Subject && !slices.ContainsFunc(v.Image.Platforms, func(p contents.Platform) bool { return p.Digest == digest }) {
-				s.Others = append(s.Others, digest)
-			}
-		}
-		all = append(all, s)
-	}
-	return all
-}
-
-// Text is what the image says about itself for people: a readme, or else a description.
-func (v imageView) Text() string {
-	said := []map[string]string{v.Image.Annotations}
-	for _, platform := range v.Image.Platforms {
-		if said = append(said, platform.Annotations); platform.Config != nil {
-			said = append(said, platform.Config.Labels)
-		}
-	}
-	for _, wanted := range []string{"readme", "image.description"} {
-		for _, texts := range said {
-			for _, name := range slices.Sorted(maps.Keys(texts)) {
-				if strings.HasSuffix(strings.ToLower(name), wanted) && texts[name] != "" {
-					return texts[name]
-				}
-			}
-		}
-	}
-	return ""
-}
 
 type compareView struct {
 	Repository, From, To string
@@ -135,10 +51,12 @@ func (p *Pages) copyImage(w http.ResponseWriter, r *http.Request) {
 const othersOffered = "20"
 
 func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
-	repository, shown := r.URL.Query().Get("repository"), imageView{Reference: r.URL.Query().Get("reference")}
+	asked := r.URL.Query()
+	repository := asked.Get("repository")
+	shown := imageView{Repository: repository, Reference: asked.Get("reference"), Package: asked.Get("package"), platform: asked.Get("platform"), endpoint: endpointOf(r)}
 	var about contents.RepositoryDetails
 	var others api.List[contents.Tag]
-	err := p.ask(r, http.MethodGet, query("/image", "repository", repository, "reference", shown.Reference), nil, &shown.Image)
+	err := p.ask(r, http.MethodGet, query("/image", "repository", repository, "reference", shown.Reference, "package", shown.Package), nil, &shown.Image)
 	for _, question := range []struct {
 		path string
 		into any
@@ -158,14 +76,17 @@ func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
 		p.fail(w, r, err)
 		return
 	}
-	shown.Others = slices.DeleteFunc(others.Items, func(tag contents.Tag) bool { return tag.Name == shown.Reference })
-	shown.MayDelete = slices.Contains(about.Rights, "delete")
-	pulled := contents.Tag{Digest: shown.Image.Digest, Kind: shown.Image.Kind, Titled: shown.Image.Titled}
-	if shown.Reference != pulled.Digest {
-		pulled.Name = shown.Reference
+	shown.Others = slices.DeleteFunc(others.Items, func(tag contents.Tag) bool { return tag.Digest == shown.Image.Digest || tag.Kind != shown.Image.Kind })
+	shown.MayDelete = slices.Contains(about.Rights, "delete") && !shown.Image.Immutable && shown.Image.Index == ""
+	p.showAfter(w, r, "image", view{Title: shortName(repository, shown.Reference), Section: "home", Page: shown}, fault)
+}
+
+// shortName is an image's name for a heading, which has only the beginning of a digest.
+func shortName(repository, reference string) string {
+	if algorithm, encoded, isDigest := strings.Cut(reference, ":"); isDigest {
+		reference = algorithm + ":" + encoded[:min(len(encoded), 12)]
 	}
-	shown.Commands = endpointOf(r).pullCommands(repository, pulled)
-	p.showAfter(w, r, "image", view{Title: nameOf(repository, shown.Reference), Section: "home", Page: shown}, fault)
+	return nameOf(repository, reference)
 }
 
 // nameOf is an image as commands name it.

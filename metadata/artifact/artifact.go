@@ -38,6 +38,8 @@ type Manifest struct {
 // Descriptor is a config, a layer, or an entry of an index.
 type Descriptor struct {
 	MediaType    string            `json:"mediaType"`
+	Digest       string            `json:"digest"`
+	Size         uint64            `json:"size"`
 	ArtifactType string            `json:"artifactType"`
 	Annotations  map[string]string `json:"annotations"`
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"io/fs"
 	"strings"
+	"unicode"
 )
 
 // titleAnnotation has the name under which oras saves a layer.
@@ -12,6 +13,74 @@ const titleAnnotation = "org.opencontainers.image.title"
 // Name returns the name that a layer gives its file; empty if it gives none. It is any text, and may be no path at all.
 func (d Descriptor) Name() string {
 	return cmp.Or(d.Annotations[titleAnnotation], d.Annotations["org.cncf.model.filepath"], d.Annotations["org.cnai.model.filepath"])
+}
+
+// FileName returns what to call one of the manifest's layers: its own name, or else one that is made from its type. The name of a
+// layer that packs its file into an archive ends as that archive's would.
+func (m *Manifest) FileName(layer Descriptor) string {
+	name, mediaType := layer.Name(), layer.MediaType
+	switch {
+	case name == "":
+		return m.madeUpName(layer)
+	case packagingOf(mediaType) != "", layer.Annotations["io.deis.oras.content.unpack"] == "true":
+		return strings.TrimSuffix(name, archiveSuffix(mediaType)) + archiveSuffix(mediaType)
+	}
+	return name // Unless told otherwise, oras calls any file a tar.
+}
+
+func (m *Manifest) madeUpName(layer Descriptor) string {
+	_, encoded, _ := strings.Cut(layer.Digest, ":")
+	id, mediaType := encoded[:min(len(encoded), 12)], layer.MediaType
+	chart := strings.Trim(m.Annotations[titleAnnotation]+"-"+m.Annotations["org.opencontainers.image.version"], "-")
+	switch {
+	case strings.HasPrefix(mediaType, "application/vnd.cncf.helm.chart.provenance."):
+		return cmp.Or(chart, "chart") + ".tgz.prov"
+	case layer.IsChart() && m.Kind() == Chart:
+		return cmp.Or(chart, "chart") + ".tgz"
+	case layer.WeightsFormat() != "":
+		return "model-" + id + "." + strings.ToLower(layer.WeightsFormat()) + archiveSuffix(mediaType)
+	case packagingOf(mediaType) != "": // such as application/vnd.ollama.image.template, or application/vnd.kitops.modelkit.code.v1.tar
+		words := strings.SplitN(mediaType, ".", 5)
+		return words[3] + "-" + id + archiveSuffix(mediaType)
+	case strings.Contains(mediaType, "sigstore.bundle"):
+		return string(m.Kind()) + "-" + id + ".sigstore.json"
+	case strings.HasSuffix(mediaType, "json"):
+		return id + ".json"
+	}
+	return id + archiveSuffix(mediaType)
+}
+
+func archiveSuffix(mediaType string) string {
+	switch {
+	case strings.HasSuffix(mediaType, ".tar"):
+		return ".tar"
+	case hasSuffix(mediaType, "tar+gzip", "tar.gzip"):
+		return ".tar.gz"
+	case strings.HasSuffix(mediaType, "tar+zstd"):
+		return ".tar.zst"
+	}
+	return ""
+}
+
+// maxSafeName is the length of the longest safe name, in characters. File systems allow 255 bytes.
+const maxSafeName = 60
+
+// SafeName returns the end of a file's name as it can be saved anywhere, and stand in a shell's command without quotes. It names no
+// folder, no hidden file and no flag.
+func SafeName(name string) string {
+	safe := []rune(name[strings.LastIndexAny(name, `/\`)+1:])
+	safe = safe[max(0, len(safe)-maxSafeName):]
+	for i, c := range safe {
+		if !unicode.IsLetter(c) && !unicode.IsDigit(c) && !strings.ContainsRune(".-+", c) {
+			safe[i] = '_'
+		}
+	}
+	return cmp.Or(strings.TrimLeft(string(safe), ".-"), "file")
+}
+
+// IsChart reports whether a layer is the archive of a Helm chart. The second type is that of helm before 3.7.
+func (d Descriptor) IsChart() bool {
+	return d.MediaType == "application/vnd.cncf.helm.chart.content.v1.tar+gzip" || d.MediaType == "application/tar+gzip"
 }
 
 // Titled reports whether oras pull would save all layers: it passes over those without a title, and refuses a title that is there
@@ -61,6 +130,9 @@ func (m *Manifest) Packaging() string {
 
 // WeightsFormat returns the format of the weights that a layer holds, by its name or type; empty if it is not known to hold any.
 func (d Descriptor) WeightsFormat() string {
+	if d.MediaType == "application/vnd.ollama.image.model" {
+		return "GGUF"
+	}
 	name := strings.ToLower(d.Name())
 	for _, format := range []string{"GGUF", "Safetensors", "ONNX"} {
 		if lower := strings.ToLower(format); strings.HasSuffix(name, "."+lower) || strings.Contains(d.MediaType, "."+lower) {

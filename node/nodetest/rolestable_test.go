@@ -52,6 +52,7 @@ var apiRoles = []roleRequest{
 	{"DELETE /tag", "/tag?repository=team/app&tag=none", "", leads, ""},
 	{"GET /image", "/image?repository=team/app&reference={digest}", "", pullers, ""},
 	{"GET /image/export", "/image/export?repository=team/app&reference={digest}", "", pullers, ""},
+	{"GET /image/file", "/image/file?repository=team/app&reference={digest}&file={none}", "", pullers, ""},
 	{"POST /image/copy", "/image/copy?repository=team/app&reference={none}&to=team/copy", "", pushers, ""},
 	{"DELETE /image", "/image?repository=team/app&digest={none}", "", leads, ""},
 	{"GET /referrers", "/referrers?repository=team/app&reference={digest}", "", pullers, ""},

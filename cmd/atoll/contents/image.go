@@ -23,13 +23,13 @@ host. Without a tag or digest it is the tag latest.`,
 }
 
 // fetchImage returns an image, and how people call it.
-func fetchImage(cmd *cobra.Command, data, text string) (*contents.Image, string, error) {
+func fetchImage(cmd *cobra.Command, data, text, wantedPackage string) (*contents.Image, string, error) {
 	ref, err := resolve(cmd.Context(), data, text, parse)
 	if err != nil {
 		return nil, "", err
 	}
 	name, named := nameOf(ref)
-	image, err := cli.Call[contents.Image](cmd.Context(), data, http.MethodGet, "/image", query("repository", ref.Repository, "reference", named))
+	image, err := cli.Call[contents.Image](cmd.Context(), data, http.MethodGet, "/image", query("repository", ref.Repository, "reference", named, "package", wantedPackage))
 	if err != nil {
 		return nil, name, fmt.Errorf("%s: %s", name, strings.TrimPrefix(err.Error(), named+": "))
 	}
@@ -38,15 +38,20 @@ func fetchImage(cmd *cobra.Command, data, text string) (*contents.Image, string,
 
 func newImageShowCommand(data *string) *cobra.Command {
 	var asJSON bool
+	var wantedPackage string
 	cmd := &cobra.Command{
 		Use:   "show IMAGE",
-		Short: "Show what an image is made of",
+		Short: "Show what an image or another artifact is made of",
 		Long: `Show an image's platforms. If there is only one, show also how it runs, and its layers:
-to see those of one platform among several, give that platform's digest.`,
-		Example: "  atoll image show team/app:1.2",
-		Args:    cobra.ExactArgs(1),
+to see those of one platform among several, give that platform's digest.
+
+Of a Helm chart, a model, an SBOM, a signature or plain files, show the files and what they
+say. With --json, that includes the README and a chart's values.`,
+		Example: `  atoll image show team/app:1.2
+  atoll image show team/sboms:1.2 --package openssl`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			image, name, err := fetchImage(cmd, *data, args[0])
+			image, name, err := fetchImage(cmd, *data, args[0], wantedPackage)
 			if err != nil {
 				return err
 			}
@@ -56,6 +61,7 @@ to see those of one platform among several, give that platform's digest.`,
 			return printImage(cmd.OutOrStdout(), name, image)
 		},
 	}
+	cmd.Flags().StringVar(&wantedPackage, "package", "", "of an SBOM, list only the packages whose name or package URL has this `TEXT`")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

@@ -21,6 +21,7 @@ func printImage(w io.Writer, name string, image *contents.Image) error {
 	fact := facts(table)
 	fact("image", name)
 	fact("digest", image.Digest)
+	fact("kind", image.Kind)
 	fact("type", cmp.Or(image.ArtifactType, image.MediaType))
 	fact("size", input.FormatBytes(image.Bytes))
 	if image.Pushed != nil {
@@ -31,7 +32,19 @@ func printImage(w io.Writer, name string, image *contents.Image) error {
 		}
 		fact(what, strings.TrimSuffix(date(image.Pushed)+" by "+person(who), " by "))
 	}
-	fact("refers to", image.Subject)
+	tags := strings.Join(image.Tags, ", ")
+	if image.MoreTags {
+		tags += " and more"
+	}
+	fact("tags", tags)
+	if image.Immutable {
+		fact("immutable", "yes: it can't be deleted")
+	}
+	fact("refers to", cmp.Or(image.Subject, image.AttachedTo))
+	fact("part of", image.Index)
+	if image.Artifact != nil {
+		return printArtifact(w, table, image)
+	}
 	if len(image.Platforms) == 1 {
 		return printPlatform(w, table, &image.Platforms[0])
 	}

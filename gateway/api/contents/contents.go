@@ -47,6 +47,8 @@ type Contents struct {
 	// log is where deletions are written down; nil for nowhere.
 	log   *audit.AuditLog
 	turns *semaphore.Weighted
+	// unpacking has a turn for each artifact whose files are being read.
+	unpacking *semaphore.Weighted
 	// platforms are those of configs that the state does not have, by digest.
 	platforms *lru.Cache[string, string]
 	// admit is a pointer so that Contents stays comparable, as it was released.
@@ -64,12 +66,13 @@ func Register(a *api.API, store *metadata.Store, blobs Blobs, log *audit.AuditLo
 // RegisterAdmitting is Register for a registry in which admit decides on each restore.
 func RegisterAdmitting(a *api.API, store *metadata.Store, blobs Blobs, log *audit.AuditLog, admit Admit) {
 	c := &Contents{api: a, store: store, blobs: blobs, log: log, turns: semaphore.NewWeighted(atOnce), platforms: newKnownPlatforms(), admit: &admit}
+	c.unpacking = semaphore.NewWeighted(unpackedAtOnce)
 	add(a, "listRepositories", http.MethodGet, "/repositories", "Repositories that you may pull from, by name.", c.listRepositories)
 	add(a, "getRepository", http.MethodGet, "/repository", "One repository, and what you may do there.", c.getRepository)
 	add(a, "deleteRepository", http.MethodDelete, "/repository", "Delete a repository with everything in it. This requires the admin permission there, and no tag of it may be immutable.", c.deleteRepository)
 	add(a, "listTags", http.MethodGet, "/tags", "A repository's tags, with what they point at.", c.listTags)
 	add(a, "deleteTag", http.MethodDelete, "/tag", "Delete a tag, but not its image. If-Match may say which digest it has to point at.", c.deleteTag)
-	add(a, "getImage", http.MethodGet, "/image", "What an image is made of: platforms, and of each its config and layers.", c.getImage)
+	add(a, "getImage", http.MethodGet, "/image", "What an image is made of: platforms, and of each its config and layers. Of another artifact, its files and what they say.", c.getImage)
 	add(a, "deleteImage", http.MethodDelete, "/image", "Delete an image with all tags that point at it. No index may list it.", c.deleteImage)
 	add(a, "listUntaggedImages", http.MethodGet, "/images/untagged", "Images that no tag names, no index lists, and no subject keeps. A page may be short, and yet have a next one.", c.listUntagged)
 	add(a, "listDeletedImages", http.MethodGet, "/images/deleted", "Deleted images that history keeps.", c.listDeleted)

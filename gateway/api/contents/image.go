@@ -30,10 +30,22 @@ type Image struct {
 	Origin
 	Subject     string            `json:"subject,omitempty" doc:"The digest of the image that it refers to."`
 	Annotations map[string]string `json:"annotations,omitempty"`
+	Standing
+	// Artifact is nil for an image to run, and for an index.
+	Artifact *Artifact `json:"artifact,omitempty" doc:"What it holds, unless it is a runnable image or an index."`
 	// Platforms has one entry for an image that is no index: itself.
 	Platforms []Platform `json:"platforms" doc:"What an index lists, or the image itself."`
 	// Omitted is how many manifests of an index are not in platforms.
 	Omitted int `json:"omitted,omitempty" doc:"How many more an index lists."`
+}
+
+// Standing is what ties an image to the rest of its repository.
+type Standing struct {
+	Tags       []string `json:"tags,omitempty" doc:"The tags that point at it, by name. There are at most 20."`
+	MoreTags   bool     `json:"more_tags,omitempty"`
+	Index      string   `json:"index,omitempty" doc:"The digest of an index that lists it."`
+	AttachedTo string   `json:"attached_to,omitempty" doc:"The digest of the image that it belongs to, by its subject or by a tag like sha256-HEX.sig."`
+	Immutable  bool     `json:"immutable,omitempty" doc:"It can't be deleted, because of an immutable tag: its own, an index's, or that of the image that it belongs to."`
 }
 
 // Platform is an image for one platform.
@@ -81,13 +93,30 @@ func checkReference(text string) error {
 	return invalid("the reference is neither a tag nor a digest")
 }
 
-func (c *Contents) getImage(ctx context.Context, in *struct{ OfImage }) (*Image, error) {
+func (c *Contents) getImage(ctx context.Context, in *struct {
+	OfImage
+	Package string `query:"package" maxLength:"255" doc:"Of an SBOM, list only the packages whose name or package URL has this text."`
+}) (*Image, error) {
 	end, err := c.takeTurn(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	return c.image(ctx, in.Repository, in.Reference)
+	image, err := c.image(ctx, in.Repository, in.Reference)
+	if err != nil {
+		return nil, err
+	}
+	standing, err := c.store.Standing(ctx, in.Repository, image.Digest)
+	if err != nil {
+		return nil, err
+	}
+	if image.Standing = Standing(standing); image.Subject != "" {
+		image.AttachedTo = image.Subject
+	}
+	if image.Kind != string(artifact.Image) && !isIndex(image.MediaType) {
+		image.Artifact, err = c.newReader(in.Repository).artifact(ctx, image, in.Package)
+	}
+	return image, err
 }
 
 // image describes an image to somebody who may pull it.
@@ -179,7 +208,7 @@ func (r *reader) describe(ctx context.Context, p *Platform, records *metadata.Im
 	for i, d := range manifest.Layers {
 		p.Layers[i] = Layer{Digest: d.Digest, MediaType: d.MediaType, Bytes: d.Size, Annotations: d.Annotations}
 	}
-	if p.Attests != "" || !isImageConfig(manifest.Config.MediaType) {
+	if p.Attests != "" || !isImageConfig(manifest.Config.MediaType) || artifact.KindOf(records.Manifest) != artifact.Image {
 		var err error
 		p.Statements, err = r.statements(ctx, records.Manifest.GetArtifactType(), manifest)
 		return err

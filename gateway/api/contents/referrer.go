@@ -3,11 +3,11 @@ package contents
 import (
 	"context"
 	"encoding/json"
-	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -122,31 +122,11 @@ func referrerOf(manifest *proto.Manifest) Referrer {
 	}
 }
 
-// kindOf says what a referrer seems to be.
+// kindOf says what a referrer seems to be. Referrers have fewer kinds than artifacts.
 func kindOf(artifactType string, annotations map[string]string) string {
-	artifactType = strings.ToLower(artifactType)
-	has := func(parts ...string) bool {
-		for _, part := range parts {
-			if strings.Contains(artifactType, part) {
-				return true
-			}
-		}
-		return false
-	}
-	switch {
-	case has("sigstore.bundle"): // has any, and says in annotations which
-		if annotations["dev.sigstore.bundle.content"] == "dsse-envelope" {
-			return kindOfPredicate(annotations[bundlePredicateAnnotation])
-		}
-		return kindSignature
-	case has("sbom", "spdx", "cyclonedx", "syft"):
-		return kindSBOM
-	case has("in-toto", "dsse", "attestation", "slsa"):
-		return kindAttestation
-	case has("signature", "cosign.artifact.sig", "simplesigning"):
-		return kindSignature
-	case has("helm"):
-		return kindChart
+	kind := (&artifact.Manifest{ArtifactType: artifactType, Annotations: annotations}).Kind()
+	if kind.IsStatement() || kind == artifact.Chart {
+		return string(kind)
 	}
 	return kindOther
 }

@@ -1,12 +1,15 @@
 package contents
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/atollregistry/atoll/metadata/artifact"
 )
 
 // Statement is what a file of an artifact says, mostly about an image. Nobody has verified it.
@@ -33,27 +36,6 @@ const (
 	// statementsAtOnce is how many artifacts are read at a time.
 	statementsAtOnce = 8
 )
-
-// Annotations that say what an attestation tells, of cosign's bundles, of older clients of cosign, and of BuildKit.
-const (
-	bundlePredicateAnnotation = "dev.sigstore.bundle.predicateType"
-	cosignPredicateAnnotation = "predicateType"
-	inTotoPredicateAnnotation = "in-toto.io/predicate-type"
-)
-
-// signaturePredicate is what cosign's attestations tell that are mere signatures.
-const signaturePredicate = "https://sigstore.dev/cosign/sign/v1"
-
-// kindOfPredicate says what an attestation is, by what it tells.
-func kindOfPredicate(predicateType string) string {
-	switch {
-	case predicateType == signaturePredicate:
-		return kindSignature
-	case formatOf(predicateType) != "":
-		return kindSBOM
-	}
-	return kindAttestation
-}
 
 // formatOf returns the format of an SBOM, by any of its types; empty if none names one.
 func formatOf(types ...string) string {
@@ -100,14 +82,7 @@ func (r *reader) statements(ctx context.Context, artifactType string, manifest *
 	}
 	var statements []Statement
 	for _, file := range manifest.Layers[:min(len(manifest.Layers), maxStatements)] {
-		s := Statement{File: file.Digest}
-		for _, annotations := range []map[string]string{file.Annotations, manifest.Annotations} {
-			for _, name := range []string{inTotoPredicateAnnotation, cosignPredicateAnnotation, bundlePredicateAnnotation} {
-				if s.PredicateType == "" {
-					s.PredicateType = annotations[name]
-				}
-			}
-		}
+		s := Statement{File: file.Digest, PredicateType: cmp.Or(artifact.PredicateType(file.Annotations), artifact.PredicateType(manifest.Annotations))}
 		s.noteSigner([]byte(file.Annotations[cosignCertificateAnnotation]))
 		if parse := parserOf(file.MediaType); parse != nil {
 			content, err := r.file(ctx, "file", file.Digest)
@@ -124,7 +99,7 @@ func (r *reader) statements(ctx context.Context, artifactType string, manifest *
 			s.Kind = kindOf(artifactType, manifest.Annotations)
 		}
 		if s.PredicateType != "" {
-			s.Kind = kindOfPredicate(s.PredicateType)
+			s.Kind = string(artifact.KindOfPredicate(s.PredicateType))
 		}
 		if s.Kind == kindSBOM {
 			s.Format = formatOf(s.PredicateType, file.MediaType, artifactType)

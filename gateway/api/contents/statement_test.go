@@ -21,6 +21,16 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 )
 
+// Annotations that say what an attestation tells, of cosign's bundles, of older clients of cosign, and of BuildKit.
+const (
+	bundlePredicateAnnotation = "dev.sigstore.bundle.predicateType"
+	cosignPredicateAnnotation = "predicateType"
+	inTotoPredicateAnnotation = "in-toto.io/predicate-type"
+)
+
+// signaturePredicate is what cosign's attestations tell that are mere signatures.
+const signaturePredicate = "https://sigstore.dev/cosign/sign/v1"
+
 // signerCertificate names somebody as Sigstore's authority does, in DER.
 func signerCertificate(t *testing.T) []byte {
 	t.Helper()

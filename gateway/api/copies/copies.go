@@ -33,11 +33,19 @@ func Register(a *api.API, registry http.Handler) {
 		ID: "exportImage", Method: http.MethodGet, Path: "/image/export", Needs: api.NeedsRights,
 		Summary: "An image with its platforms and signatures, as a tar file of an OCI layout. If a part can't be read, the connection breaks.",
 	}, r.export)
+	api.Add(a, api.Route{
+		ID: "downloadFile", Method: http.MethodGet, Path: "/image/file", Needs: api.NeedsRights,
+		Summary: "A layer of an artifact, as a file to save. The header Range may ask for one part of it. If a part can't be read, the connection breaks.",
+	}, r.download)
 }
 
 // AsCaller returns this cluster as an end of transfers, with the rights of who asks the API.
 func AsCaller(ctx context.Context, registry http.Handler) (*live.Registry, error) {
-	return live.Cluster(inprocess.URL, &http.Client{Transport: inprocess.Transport{Handler: registry, Who: api.CallerOf(ctx), Address: api.ClientOf(ctx).Address}})
+	return live.Cluster(inprocess.URL, &http.Client{Transport: asCaller(ctx, registry)})
+}
+
+func asCaller(ctx context.Context, registry http.Handler) inprocess.Transport {
+	return inprocess.Transport{Handler: registry, Who: api.CallerOf(ctx), Address: api.ClientOf(ctx).Address}
 }
 
 // OfImage has a request name an image.
@@ -54,12 +62,17 @@ func (in OfImage) tag() string {
 	return ""
 }
 
+// check fails unless the request names an image that the caller may pull.
+func (r *routes) check(ctx context.Context, in OfImage) error {
+	if !reference.ValidRepository(in.Repository) || in.tag() == "" && reference.CheckDigest(in.Reference) != nil {
+		return invalid("that names no image: give a repository like team/app, and a tag or digest")
+	}
+	return r.api.CheckRights(ctx, in.Repository, policy.Pull)
+}
+
 // find returns the cluster, and the digest of an image that the caller may pull.
 func (r *routes) find(ctx context.Context, in OfImage) (cluster *live.Registry, digest string, err error) {
-	if !reference.ValidRepository(in.Repository) || in.tag() == "" && reference.CheckDigest(in.Reference) != nil {
-		return nil, "", invalid("that names no image: give a repository like team/app, and a tag or digest")
-	}
-	if err := r.api.CheckRights(ctx, in.Repository, policy.Pull); err != nil {
+	if err := r.check(ctx, in); err != nil {
 		return nil, "", err
 	}
 	if cluster, err = AsCaller(ctx, r.registry); err != nil {

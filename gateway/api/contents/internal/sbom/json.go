@@ -1,0 +1,153 @@
+package sbom
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"strings"
+)
+
+// jsonReader walks through an SBOM in JSON. The formats have few keys in common, so it need not know which one it reads.
+type jsonReader struct {
+	*reader
+	decoder *json.Decoder
+	depth   int
+}
+
+func (r *reader) readJSON(content []byte) error {
+	j := &jsonReader{reader: r, decoder: json.NewDecoder(bytes.NewReader(content))}
+	var name, version string
+	var document func(key string) error
+	document = func(key string) error {
+		switch key {
+		case "predicate":
+			return j.object(document)
+		case "packages", "components":
+			return j.array(j.readPackage)
+		case "artifacts":
+			name = "Syft"
+			return j.array(j.readPackage)
+		case "spdxVersion", "bomFormat":
+			return j.text(&name)
+		case "specVersion":
+			return j.text(&version)
+		}
+		return j.skip()
+	}
+	err := j.object(document)
+	if name != "" {
+		r.format = strings.TrimSpace(strings.Replace(name, "SPDX-", "SPDX ", 1) + " " + version)
+	}
+	return err
+}
+
+func (j *jsonReader) readPackage() error {
+	var p Package
+	var kind string
+	err := j.object(func(key string) error {
+		switch key {
+		case "name":
+			return j.text(&p.Name)
+		case "version", "versionInfo":
+			return j.text(&p.Version)
+		case "purl":
+			return j.text(&p.URL)
+		case "type":
+			return j.text(&kind)
+		case "licenseDeclared", "licenseConcluded":
+			return j.readLicense(&p)
+		case "licenses":
+			return j.array(func() error { return j.readLicense(&p) })
+		case "externalRefs":
+			return j.array(func() error { return j.readReference(&p) })
+		case "components":
+			return j.array(j.readPackage)
+		}
+		return j.skip()
+	})
+	if err == nil && kind != "file" { // CycloneDX lists files among the packages.
+		j.add(p)
+	}
+	return err
+}
+
+// readLicense reads a text, or an object of CycloneDX or Syft.
+func (j *jsonReader) readLicense(p *Package) error {
+	var raw json.RawMessage
+	if err := j.decoder.Decode(&raw); err != nil {
+		return err
+	}
+	var text string
+	var said struct {
+		Expression, Value string
+		License           struct{ ID, Name string }
+	}
+	if json.Unmarshal(raw, &text) != nil {
+		_ = json.Unmarshal(raw, &said) // What has another form names no license.
+	}
+	for _, license := range []string{text, said.Expression, said.Value, said.License.ID, said.License.Name} {
+		p.addLicense(license)
+	}
+	return nil
+}
+
+func (j *jsonReader) readReference(p *Package) error {
+	var reference struct{ ReferenceType, ReferenceLocator string }
+	err := lenient(j.decoder.Decode(&reference))
+	if reference.ReferenceType == "purl" && p.URL == "" {
+		p.URL = reference.ReferenceLocator
+	}
+	return err
+}
+
+// lenient passes over a value of the wrong type, after which a decoder can go on.
+func lenient(err error) error {
+	if _, mistyped := errors.AsType[*json.UnmarshalTypeError](err); mistyped {
+		return nil
+	}
+	return err
+}
+
+func (j *jsonReader) text(into *string) error { return lenient(j.decoder.Decode(into)) }
+
+func (j *jsonReader) skip() error { return lenient(j.decoder.Decode(&struct{}{})) }
+
+// object has read take the value of each key.
+func (j *jsonReader) object(read func(key string) error) error {
+	return j.within('{', func() error {
+		token, err := j.decoder.Token()
+		if err != nil {
+			return err
+		}
+		key, _ := token.(string) // The decoder allows no other key.
+		return read(key)
+	})
+}
+
+// array has read take each element.
+func (j *jsonReader) array(read func() error) error { return j.within('[', read) }
+
+// within calls read until an object or an array ends. A plain value in its place, such as null, counts as an empty one.
+func (j *jsonReader) within(opening json.Delim, read func() error) error {
+	token, err := j.decoder.Token()
+	if _, opens := token.(json.Delim); err != nil || !opens {
+		return err
+	}
+	if token != opening {
+		return errNoSBOM
+	}
+	if j.depth++; j.depth > 2*maxDepth {
+		return errTooDeep
+	}
+	for j.decoder.More() {
+		if err := j.ctx.Err(); err != nil {
+			return err
+		}
+		if err := read(); err != nil {
+			return err
+		}
+	}
+	j.depth--
+	_, err = j.decoder.Token()
+	return err
+}

@@ -1,0 +1,113 @@
+package copies
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/inprocess"
+	"github.com/atollregistry/atoll/gateway/manifests"
+	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/metadata/artifact"
+)
+
+// ofFile has a request name a layer of a manifest.
+type ofFile struct {
+	OfImage
+	File    string `query:"file" required:"true" maxLength:"255" doc:"The layer's digest."`
+	Name    string `query:"name" maxLength:"255" doc:"Its save_as, if several layers have that digest."`
+	Range   string `header:"Range" doc:"One range of bytes, as in bytes=100-."`
+	IfRange string `header:"If-Range"`
+}
+
+// download pulls the manifest before the layer, so whatever keeps the caller from the manifest keeps them from its files.
+func (r *routes) download(ctx context.Context, in *ofFile) (*huma.StreamResponse, error) {
+	if err := r.check(ctx, in.OfImage); err != nil {
+		return nil, err
+	}
+	name, err := r.nameOfFile(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	wanted := http.Header{}
+	if in.Range != "" && !strings.Contains(in.Range, ",") { // Several ranges would need another Content-Type.
+		wanted = http.Header{"Range": {in.Range}, "If-Range": {in.IfRange}}
+	}
+	blob, err := r.pull(ctx, in.Repository+"/blobs/"+in.File, wanted) //nolint:bodyclose // Body closes it.
+	if err != nil {
+		return nil, err
+	}
+	return &huma.StreamResponse{Body: func(c huma.Context) {
+		defer blob.Body.Close()
+		for _, header := range []string{"Content-Length", "Content-Range", "Accept-Ranges", "Etag"} {
+			if value := blob.Header.Get(header); value != "" {
+				c.SetHeader(header, value)
+			}
+		}
+		// Anybody who may push has written these bytes, and they come from the origin of the web UI. No browser may show them.
+		c.SetHeader("Content-Type", "application/octet-stream")
+		c.SetHeader("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+		c.SetHeader("X-Content-Type-Options", "nosniff")
+		c.SetHeader("Content-Security-Policy", "default-src 'none'; sandbox")
+		c.SetStatus(blob.StatusCode)
+		if c.Method() != http.MethodHead {
+			_, _ = io.Copy(c.BodyWriter(), blob.Body) // The pull has logged what failed, and an answer short of its length breaks the connection.
+		}
+	}}, nil
+}
+
+// nameOfFile returns the name to save a layer under. It fails unless the manifest has that layer.
+func (r *routes) nameOfFile(ctx context.Context, in *ofFile) (string, error) {
+	if reference.CheckDigest(in.File) != nil {
+		return "", invalid("that names no file: give the digest of a layer")
+	}
+	accepted := http.Header{"Accept": {manifests.OCIManifestType, manifests.DockerManifestType, manifests.OCIIndexType, manifests.DockerListType}}
+	answer, err := r.pull(ctx, in.Repository+"/manifests/"+in.Reference, accepted)
+	if err != nil {
+		return "", err
+	}
+	defer answer.Body.Close()
+	content, err := io.ReadAll(answer.Body) // The registry takes no manifest of more than a few MiB.
+	if err != nil {
+		return "", &api.Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: fmt.Sprintf("the manifest can't be read now: %v: try again", err)}
+	}
+	manifest := artifact.Parse(content)
+	for _, layer := range manifest.Layers {
+		if layer.Digest != in.File {
+			continue
+		}
+		if name := artifact.SafeName(manifest.FileName(layer)); in.Name == "" || in.Name == name {
+			return name, nil
+		}
+	}
+	return "", &api.Error{Status: http.StatusNotFound, Code: "blob_unknown", Message: fmt.Sprintf("%s in %s has no such file: give one of its layers", in.Reference, in.Repository)}
+}
+
+// pull gets a path below /v2/ in the caller's name. What the registry refuses becomes an error of the API.
+func (r *routes) pull(ctx context.Context, path string, header http.Header) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, inprocess.URL+"/v2/"+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	request.Header = header
+	answer, err := asCaller(ctx, r.registry).RoundTrip(request)
+	if err != nil || answer.StatusCode < http.StatusMultipleChoices {
+		return answer, err
+	}
+	defer answer.Body.Close()
+	var said struct {
+		Errors []struct{ Code, Message string }
+	}
+	refused := &api.Error{Status: answer.StatusCode, Code: "unavailable", Message: "the registry has answered " + answer.Status + ": try again"}
+	if json.NewDecoder(answer.Body).Decode(&said) == nil && len(said.Errors) > 0 {
+		refused.Code, refused.Message = strings.ToLower(said.Errors[0].Code), said.Errors[0].Message
+	}
+	return nil, refused
+}
