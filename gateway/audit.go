@@ -53,6 +53,8 @@ func (g *gateway) audit(x *exchange, status int, err error) {
 		record.Code, record.Reason = row.Code, clipText(x.entries(row, err)[0].Message)
 	} else if x.refused != nil {
 		record.Reason = clipText(x.refused.Message)
+	} else {
+		record.Reason = x.exemption
 	}
 	var ended *login.EndedTokenError
 	switch {
@@ -88,6 +90,8 @@ func (x *exchange) auditEvent(status int, err error, pulls bool) string {
 	switch {
 	case !isReading(x.r.Method):
 		return x.writeEvent()
+	case x.exemption != "":
+		return audit.EventExempt
 	case x.login.Fresh:
 		return audit.EventLogin
 	case pulls && (x.operation == opManifest || x.operation == opBlob && x.r.Method == http.MethodGet):

@@ -67,6 +67,8 @@ type Config struct {
 	UploadsPerAccount int
 	// Upstreams fills cached repositories; nil for none.
 	Upstreams *upstream.Upstreams
+	// Gates decides which manifests may be served; nil for all.
+	Gates Gates
 	// Usage counts pulls; nil for not.
 	Usage Usage
 	// Audit is the audit log; nil for none. AuditPulls records pulls too.

@@ -51,6 +51,8 @@ type exchange struct {
 	mountedFrom string
 	// cached is nil for an own repository.
 	cached *cachedPull
+	// exemption is why the client gets a manifest that gates refuse, for the audit log; empty if it does not.
+	exemption string
 	// granted is the scope of an issued token.
 	granted string
 	// begun is when the request arrived.

@@ -28,6 +28,10 @@ func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return fmt.Errorf("look up manifest %s: %w", x.reference, err)
 	}
+	gated, err := g.checkGates(ctx, x, manifest, stale.Happened())
+	if err != nil {
+		return err
+	}
 	digest := manifest.GetDigest()
 	if err := g.tellImported(ctx, x, digest); err != nil {
 		return err
@@ -41,7 +45,7 @@ func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 	header.Set("Etag", etag)
 	header.Set("Docker-Content-Digest", digest)
 	header.Set("Cache-Control", "no-cache, no-transform")
-	if x.byDigest() {
+	if x.byDigest() && !gated {
 		header.Set("Cache-Control", "max-age=31536000, no-transform")
 	}
 	if stale.Happened() {

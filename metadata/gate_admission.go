@@ -168,17 +168,6 @@ func (s *Store) LocalCase(repository, digest string, enough func(*gate.Case) boo
 	})
 }
 
-// LocalIndexesAbove returns the indexes from which a manifest would inherit proofs, the nearest first.
-func (s *Store) LocalIndexesAbove(c *gate.Case) (indexes []string, err error) {
-	err = s.machine.view(func(v view) error {
-		return v.eachIndexAbove(c, func(index string) error {
-			indexes = append(indexes, index)
-			return nil
-		})
-	})
-	return indexes, err
-}
-
 // eachIndexAbove visits the indexes that list a manifest, directly or through others, and are not banned. visit can return errStop.
 func (v view) eachIndexAbove(c *gate.Case, visit func(index string) error) error {
 	queue, stopped := []string{c.Digest}, false

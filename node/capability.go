@@ -22,6 +22,8 @@ func (p *parts) capabilities(operations *operator.Operations) capabilities {
 		p.listingCapability(),
 		p.projectCapability(operations),
 		permissionCapability(operations),
+		p.gateCapability(operations),
+		p.admissionCapability(),
 		p.upstreamCapability(operations),
 		p.webhookCapability(operations),
 		p.mirrorCapability(operations),

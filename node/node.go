@@ -38,6 +38,7 @@ import (
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/internal/gatekeeper"
 	"github.com/atollregistry/atoll/node/internal/trust"
 	"github.com/atollregistry/atoll/node/internal/upkeepmetrics"
 	"github.com/atollregistry/atoll/node/lineage"
@@ -211,6 +212,7 @@ type parts struct {
 	handler    http.Handler // of clients' requests
 	upstreams  *upstream.Upstreams
 	verifier   *trust.Verifier
+	keeper     *gatekeeper.Keeper
 	// api answers below /api/; run adds its routes.
 	api      *api.API
 	events   *events.Events

@@ -19,6 +19,9 @@ func (p *parts) projectCapability(operations *operator.Operations) capability {
 		routes: func(a *api.API) {
 			projects.Register(a, projects.Config{
 				Store: p.store, Trail: &operations.Trail, Troubles: finder.Of, Doubt: operations.DoubtMembers, DoubtRules: operations.DoubtProjectRules,
+				Stops: func(ctx context.Context, next *atoll.Project) ([]string, error) {
+					return p.keeper.Stops(ctx, nil, next)
+				},
 			})
 		},
 		metrics:  []prometheus.Collector{finder},

@@ -51,7 +51,7 @@ func (p *parts) run(ctx context.Context) error {
 	a.Register(p.api)
 	a.RegisterOwn(p.api)
 	p.metrics.MustRegister(a.Metrics(), a.SecretMetrics())
-	copies.Register(p.api, p.handler)
+	copies.RegisterGated(p.api, p.handler, p.keeper.CheckCopy)
 	contents.RegisterAdmitting(p.api, p.store, p.blobs, p.audit, p.upstreams.Admit)
 	capabilities := p.capabilities(a)
 	capabilities.register(p.api, p.metrics, a)
@@ -109,6 +109,7 @@ func (p *parts) newOperations(tasks *task.Tasks) *operator.Operations {
 			Trail: trail.Trail{Log: p.component("operator"), Audit: p.audit},
 			Store: p.store, External: access.ExternalIdentitiesOf(p.cfg.Auth), Now: p.peers.Now,
 			Recorder: p.recorder, Directory: p.directory, Htpasswd: p.htpasswd, Guesses: &p.guesses, Address: p.registryAddress,
+			Stops: p.keeper.Stops,
 		},
 		Self: p.self, Machine: p.machine, Replica: p.replica, Blobs: p.blobs, Peers: p.peers, Ready: p.ready.forWrites, Upgrades: p.upgrades,
 		Registry: gateway.AsOperator(p.handler), Certificates: p.certificates, ProxyNotes: &p.proxyNotes, Followed: p.followed,

@@ -664,6 +664,78 @@ func (x *DeleteRuling) GetId() string {
 	return ""
 }
 
+type FlushPullsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FlushPullsRequest) Reset() {
+	*x = FlushPullsRequest{}
+	mi := &file_gate_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FlushPullsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FlushPullsRequest) ProtoMessage() {}
+
+func (x *FlushPullsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gate_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FlushPullsRequest.ProtoReflect.Descriptor instead.
+func (*FlushPullsRequest) Descriptor() ([]byte, []int) {
+	return file_gate_proto_rawDescGZIP(), []int{9}
+}
+
+type FlushPullsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FlushPullsResponse) Reset() {
+	*x = FlushPullsResponse{}
+	mi := &file_gate_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FlushPullsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FlushPullsResponse) ProtoMessage() {}
+
+func (x *FlushPullsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gate_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FlushPullsResponse.ProtoReflect.Descriptor instead.
+func (*FlushPullsResponse) Descriptor() ([]byte, []int) {
+	return file_gate_proto_rawDescGZIP(), []int{10}
+}
+
 var File_gate_proto protoreflect.FileDescriptor
 
 const file_gate_proto_rawDesc = "" +
@@ -727,7 +799,11 @@ const file_gate_proto_rawDesc = "" +
 	"\tPutRuling\x12(\n" +
 	"\x06ruling\x18\x01 \x01(\v2\x10.atoll.v1.RulingR\x06ruling\"\x1e\n" +
 	"\fDeleteRuling\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02idB&Z$github.com/atollregistry/atoll/protob\x06proto3"
+	"\x02id\x18\x01 \x01(\tR\x02id\"\x13\n" +
+	"\x11FlushPullsRequest\"\x14\n" +
+	"\x12FlushPullsResponse2K\n" +
+	"\x05Pulls\x12B\n" +
+	"\x05Flush\x12\x1b.atoll.v1.FlushPullsRequest\x1a\x1c.atoll.v1.FlushPullsResponseB&Z$github.com/atollregistry/atoll/protob\x06proto3"
 
 var (
 	file_gate_proto_rawDescOnce sync.Once
@@ -741,30 +817,34 @@ func file_gate_proto_rawDescGZIP() []byte {
 	return file_gate_proto_rawDescData
 }
 
-var file_gate_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_gate_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_gate_proto_goTypes = []any{
-	(*Admission)(nil),      // 0: atoll.v1.Admission
-	(*Proof)(nil),          // 1: atoll.v1.Proof
-	(*Examination)(nil),    // 2: atoll.v1.Examination
-	(*ExemptRead)(nil),     // 3: atoll.v1.ExemptRead
-	(*Ruling)(nil),         // 4: atoll.v1.Ruling
-	(*Admit)(nil),          // 5: atoll.v1.Admit
-	(*NoteExemptRead)(nil), // 6: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),      // 7: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),   // 8: atoll.v1.DeleteRuling
+	(*Admission)(nil),          // 0: atoll.v1.Admission
+	(*Proof)(nil),              // 1: atoll.v1.Proof
+	(*Examination)(nil),        // 2: atoll.v1.Examination
+	(*ExemptRead)(nil),         // 3: atoll.v1.ExemptRead
+	(*Ruling)(nil),             // 4: atoll.v1.Ruling
+	(*Admit)(nil),              // 5: atoll.v1.Admit
+	(*NoteExemptRead)(nil),     // 6: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),          // 7: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),       // 8: atoll.v1.DeleteRuling
+	(*FlushPullsRequest)(nil),  // 9: atoll.v1.FlushPullsRequest
+	(*FlushPullsResponse)(nil), // 10: atoll.v1.FlushPullsResponse
 }
 var file_gate_proto_depIdxs = []int32{
-	1, // 0: atoll.v1.Admission.proofs:type_name -> atoll.v1.Proof
-	2, // 1: atoll.v1.Admission.examinations:type_name -> atoll.v1.Examination
-	3, // 2: atoll.v1.Admission.exempt_reads:type_name -> atoll.v1.ExemptRead
-	1, // 3: atoll.v1.Examination.statements:type_name -> atoll.v1.Proof
-	0, // 4: atoll.v1.Admit.admissions:type_name -> atoll.v1.Admission
-	4, // 5: atoll.v1.PutRuling.ruling:type_name -> atoll.v1.Ruling
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	1,  // 0: atoll.v1.Admission.proofs:type_name -> atoll.v1.Proof
+	2,  // 1: atoll.v1.Admission.examinations:type_name -> atoll.v1.Examination
+	3,  // 2: atoll.v1.Admission.exempt_reads:type_name -> atoll.v1.ExemptRead
+	1,  // 3: atoll.v1.Examination.statements:type_name -> atoll.v1.Proof
+	0,  // 4: atoll.v1.Admit.admissions:type_name -> atoll.v1.Admission
+	4,  // 5: atoll.v1.PutRuling.ruling:type_name -> atoll.v1.Ruling
+	9,  // 6: atoll.v1.Pulls.Flush:input_type -> atoll.v1.FlushPullsRequest
+	10, // 7: atoll.v1.Pulls.Flush:output_type -> atoll.v1.FlushPullsResponse
+	7,  // [7:8] is the sub-list for method output_type
+	6,  // [6:7] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_gate_proto_init() }
@@ -778,9 +858,9 @@ func file_gate_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gate_proto_rawDesc), len(file_gate_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
-			NumServices:   0,
+			NumServices:   1,
 		},
 		GoTypes:           file_gate_proto_goTypes,
 		DependencyIndexes: file_gate_proto_depIdxs,

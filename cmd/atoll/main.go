@@ -24,6 +24,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/debug"
 	"github.com/atollregistry/atoll/cmd/atoll/events"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/apply"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/projects"
 	"github.com/atollregistry/atoll/cmd/atoll/manual"
 	"github.com/atollregistry/atoll/cmd/atoll/mirrors"
@@ -101,6 +102,7 @@ func newRootCommand() *cobra.Command {
 			access.NewWhoamiCommand(), access.NewAccessCommand(), access.NewGroupCommand(),
 			projects.NewCommand(),
 			access.NewUserCommand(), access.NewRobotCommand(), access.NewPolicyCommand(), access.NewKeysCommand(),
+			gates.NewCommand(),
 		}},
 		cli.Section{Title: others, Commands: []*cobra.Command{benchmark.NewCommand(), manual.NewCommand(), newVersionCommand()}},
 	)

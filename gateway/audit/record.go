@@ -13,6 +13,8 @@ const (
 	EventPull   = "pull"
 	EventLogin  = "login"
 	EventDenied = "denied"
+	// EventExempt is the read of a manifest that gates refuse to others.
+	EventExempt = "gate exempt"
 
 	ResultOK     = "ok"
 	ResultDenied = "denied"

@@ -123,8 +123,10 @@ func (r *runner) copyChanges(ctx context.Context, e *ends, repository string, ba
 	if err = cmp.Or(selectErr, err, report.Err()); err != nil {
 		r.log.Warn().Err(err).Msg("cannot copy a change, a run will try again")
 	}
+	// What was pushed may be the signature that a gate has waited for, and only a run finds the tags that it has held back.
+	gated := r.mirror.GetPushes() && len(r.Store.LocalPolicy().Gates(repository)) > 0
 	r.update(func(p *proto.MirrorProgress) {
-		p.Behind = p.Behind || err != nil || report.Tags > 0 && IsEmpty(p)
+		p.Behind = p.Behind || err != nil || report.Tags > 0 && IsEmpty(p) || gated && (p.GetFailures() > 0 || p.GetRunning() != nil)
 		p.Tags, p.Bytes = p.Tags+uint64(report.Tags), p.Bytes+uint64(report.Bytes)
 	})
 }

@@ -1,6 +1,12 @@
 // Package refusal has the gateway's errors, and adds messages for the client to them.
 package refusal
 
+// A refusal by a gate or a ban has the value ByGate under the key DetailBy in its detail.
+const (
+	DetailBy = "by"
+	ByGate   = "gate"
+)
+
 // Refusal is an error with a message for the client.
 type Refusal struct {
 	cause error

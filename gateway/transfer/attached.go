@@ -88,8 +88,12 @@ type attaching struct {
 }
 
 // failed has the tag wait for what the next run may bring. A signature that another registry has lost must not keep its
-// image away for ever.
+// image away for ever, and neither must something that anybody has attached and that a gate refuses.
 func (a *attaching) failed(ctx context.Context, name string, err error) {
+	if errors.Is(err, ErrNotAdmitted) {
+		a.note(Excluded, name, "is attached to the image, and is left out: %v", err)
+		return
+	}
 	if a.fail(ctx, name, err); a.SameRegistry || errors.Is(err, ErrUnavailable) {
 		a.awaited = cmp.Or(a.awaited, err)
 	}

@@ -22,6 +22,8 @@ var (
 	ErrOvertaken = errors.New("the tag has moved on at the source")
 	// ErrRejected says that a target finds fault with a manifest itself.
 	ErrRejected = errors.New("rejected")
+	// ErrNotAdmitted says that a gate or a ban of this cluster refuses a manifest.
+	ErrNotAdmitted = errors.New("not admitted")
 	// ErrBroken says that an end will do nothing more, which ends the copy.
 	ErrBroken = errors.New("broken")
 )

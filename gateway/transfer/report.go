@@ -38,7 +38,7 @@ const (
 	Unsupported Kind = "unsupported"
 	// Partial: the source has only some of an index's manifests, and so has the target now.
 	Partial Kind = "partial"
-	// Excluded: the index has none of Options.Platforms, and is left out.
+	// Excluded: the index has none of Options.Platforms, or a gate refuses what is attached to an image. It is left out.
 	Excluded Kind = "excluded"
 	// Kept: somebody has pushed the tag to the target, and it stays.
 	Kept Kind = "kept"

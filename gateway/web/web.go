@@ -64,6 +64,7 @@ func New(api http.Handler) *Pages {
 	p.addJoinTokens()
 	p.addAccess()
 	p.addPermissions()
+	p.addGates()
 	p.addTasks()
 	p.addLogins()
 	p.addDeparture()
@@ -239,6 +240,7 @@ var done = map[string]string{
 	"policy": "Policy applied on all nodes.", "password": "Password changed. Log in with the new one.",
 	"secret": "Secret revoked.", "session": "Session ended.", "token": "Join token revoked.",
 	"mirror-save": "Mirror saved.", "mirror-remove": "Mirror removed.", "mirror-pause": "Mirror paused.", "mirror-resume": "Mirror resumed.", "mirror-run": "Run started.",
+	"gate-ban": "Image banned on all nodes.", "gate-except": "Exception added.", "gate-revoke": "Revoked.",
 	"project-add": "Project created.", "project-save": "Settings saved.", "project-remove": "Project removed.",
 	"member-add": "Member added.", "member-role": "Role changed.", "member-remove": "Member removed.", "member-leave": "You have left the project.",
 	"robot-add": "Robot added.", "robot-secret": "Secret created.", "robot-disable": "Robot disabled.", "robot-enable": "Robot enabled.", "robot-remove": "Robot removed.",

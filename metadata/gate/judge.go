@@ -16,8 +16,10 @@ const maxNamed = 3
 // Evidence is what a node has found out about a manifest just now.
 type Evidence struct {
 	// Proofs are its verified signatures and attestations. Unread says why there may be more; empty if all were read.
-	Proofs []*proto.Proof
-	Unread string
+	// Waiting says that this passes by itself.
+	Proofs  []*proto.Proof
+	Unread  string
+	Waiting bool
 	// Scans has one for an image, and one for each platform of an index that is present.
 	Scans []Scan
 }
@@ -126,7 +128,7 @@ func (c *Case) judgeProofs(g *policy.Gate, evidence Evidence) (proofs []*proto.P
 		if proof := c.proof(g, predicateType, evidence.Proofs); proof != nil {
 			proofs = append(proofs, proof)
 		} else {
-			objections = append(objections, Objection{Gate: g, Reason: c.explainMissing(g, predicateType, evidence.Unread)})
+			objections = append(objections, Objection{g, c.explainMissing(g, predicateType, evidence.Unread), evidence.Waiting})
 		}
 	}
 	return proofs, objections

@@ -45,6 +45,9 @@ func (r *Rulings) All() []*proto.Ruling { return r.all }
 // Find returns the ruling with an id, or nil.
 func (r *Rulings) Find(id string) *proto.Ruling { return r.byID[id] }
 
+// Names reports whether any ruling is about a digest.
+func (r *Rulings) Names(digest string) bool { return len(r.byDigest[digest]) > 0 }
+
 // InForce reports whether a ruling has not ended.
 func InForce(ruling *proto.Ruling, now time.Time) bool {
 	return ruling.GetUntilUnixMs() == 0 || now.UnixMilli() < ruling.GetUntilUnixMs()

@@ -36,7 +36,7 @@ func pushAllKinds(t *testing.T, c *Cluster, seed uint64) {
 	c.putManifest(t, "large", fmt.Sprint("v", seed), "application/vnd.oci.image.index.v1+json", large)
 }
 
-func (c *Cluster) putManifest(t *testing.T, repository, reference, mediaType, content string) {
+func (c *Cluster) putManifest(t testing.TB, repository, reference, mediaType, content string) {
 	t.Helper()
 	response, answer, err := c.Members[0].Do("PUT", "/v2/"+repository+"/manifests/"+reference, strings.NewReader(content), http.Header{"Content-Type": {mediaType}})
 	if err != nil || response.StatusCode != http.StatusCreated {

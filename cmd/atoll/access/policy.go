@@ -22,8 +22,8 @@ import (
 // NewPolicyCommand returns the command 'atoll policy'.
 func NewPolicyCommand() *cobra.Command {
 	return cli.NewGroup("policy", "Show, change and explain access rules",
-		`The policy defines who may pull, push, delete or administer which repositories, and which
-tags are immutable. docs/access.md describes its format.`,
+		`The policy defines who may pull, push, delete or administer which repositories, which tags
+are immutable, and which gates images must pass. docs/access.md describes its format.`,
 		newPolicyShowCommand(), newPolicySetCommand(), newPolicyCheckCommand(),
 	)
 }
@@ -60,7 +60,7 @@ const maxPolicyInput = 512 << 10
 
 func newPolicySetCommand() *cobra.Command {
 	var data string
-	var dryRun, asJSON bool
+	var dryRun, stopImages, asJSON bool
 	var revision uint64
 	cmd := &cobra.Command{
 		Use:   "set FILE",
@@ -75,7 +75,7 @@ standard input. The new policy takes effect with the next request, on every node
 			if err != nil {
 				return err
 			}
-			next := node.NewPolicy{Text: text, DryRun: dryRun}
+			next := node.NewPolicy{Text: text, DryRun: dryRun, StopImages: stopImages}
 			if cmd.Flags().Changed("revision") {
 				next.Revision = &revision
 			}
@@ -93,6 +93,7 @@ standard input. The new policy takes effect with the next request, on every node
 	}
 	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check the policy and show its changes, but don't replace the current one")
+	cmd.Flags().BoolVar(&stopImages, "stop-images", false, "confirm that gates may stop images that are in use")
 	cmd.Flags().Uint64Var(&revision, "revision", 0, "fail unless the current policy has this revision (see 'atoll policy show --json')")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd

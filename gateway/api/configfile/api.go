@@ -14,10 +14,11 @@ type ConfigSource struct {
 
 // ApplyRequest asks to make the cluster match files.
 type ApplyRequest struct {
-	Files  []ConfigSource `json:"files"`
-	Prune  bool           `json:"prune,omitempty" doc:"Remove what the sections of the files leave out."`
-	DryRun bool           `json:"dry_run,omitempty" doc:"Say what would change, and change nothing."`
-	Plan   string         `json:"plan,omitempty" doc:"From a dry run: change nothing unless the difference is still that one."`
+	Files      []ConfigSource `json:"files"`
+	Prune      bool           `json:"prune,omitempty" doc:"Remove what the sections of the files leave out."`
+	DryRun     bool           `json:"dry_run,omitempty" doc:"Say what would change, and change nothing."`
+	Plan       string         `json:"plan,omitempty" doc:"From a dry run: change nothing unless the difference is still that one."`
+	StopImages bool           `json:"stop_images,omitempty" doc:"Confirms that gates may stop images that are in use."`
 }
 
 // Actions of a ConfigChange.
@@ -45,10 +46,11 @@ func (c ConfigChange) String() string {
 
 // ApplyResult is the difference between files and the cluster.
 type ApplyResult struct {
-	Changes  []ConfigChange `json:"changes"`
-	Warnings []string       `json:"warnings,omitempty" doc:"Consequences that you may have overlooked, and what is left to do."`
-	Plan     string         `json:"plan" doc:"Names this difference."`
-	Applied  bool           `json:"applied" doc:"The cluster matches the files now. False for a dry run."`
+	Changes     []ConfigChange `json:"changes"`
+	Warnings    []string       `json:"warnings,omitempty" doc:"Consequences that you may have overlooked, and what is left to do."`
+	Plan        string         `json:"plan" doc:"Names this difference."`
+	StopsImages bool           `json:"stops_images,omitempty" doc:"Gates stop images that are in use, which the warnings name."`
+	Applied     bool           `json:"applied" doc:"The cluster matches the files now. False for a dry run."`
 }
 
 // ConfigDump is what is configured in a cluster.

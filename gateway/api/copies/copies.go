@@ -20,11 +20,22 @@ import (
 type routes struct {
 	api      *api.API
 	registry http.Handler
+	admit    Check
 }
 
-// Register adds the routes to the API. registry is the node's handler.
+// Check returns the sentence with which the gates of the repository to would refuse a manifest of the repository from, or an empty string.
+type Check func(ctx context.Context, from, to, digest string) (string, error)
+
+// Register is RegisterGated for a registry without gates.
+//
+// Deprecated: use RegisterGated.
 func Register(a *api.API, registry http.Handler) {
-	r := &routes{a, registry}
+	RegisterGated(a, registry, func(context.Context, string, string, string) (string, error) { return "", nil })
+}
+
+// RegisterGated adds the routes to the API. registry is the node's handler.
+func RegisterGated(a *api.API, registry http.Handler, admit Check) {
+	r := &routes{a, registry, admit}
 	api.AddAnswer(a, api.Route{
 		ID: "copyImage", Method: http.MethodPost, Path: "/image/copy", Needs: api.NeedsRights,
 		Summary: "Give an image another name, with its platforms and signatures. No blob is read or stored again.",
@@ -78,7 +89,13 @@ func (r *routes) find(ctx context.Context, in OfImage) (cluster *live.Registry, 
 	if cluster, err = AsCaller(ctx, r.registry); err != nil {
 		return nil, "", err
 	}
-	switch head, err := cluster.Resolve(ctx, in.Repository, in.Reference); {
+	head, err := cluster.Resolve(ctx, in.Repository, in.Reference)
+	if err == nil { // Gates let a HEAD pass for those who may push, and a copy reads nothing that its target has.
+		_, err = cluster.Manifest(ctx, in.Repository, head.Digest)
+	}
+	switch {
+	case errors.Is(err, transfer.ErrNotAdmitted):
+		return nil, "", denied(err.Error())
 	case errors.Is(err, transfer.ErrMissing):
 		return nil, "", &api.Error{Status: http.StatusNotFound, Code: "manifest_unknown", Message: fmt.Sprintf("there is no image %s in %s: give one of its tags or digests", in.Reference, in.Repository)}
 	case err != nil:
@@ -86,6 +103,10 @@ func (r *routes) find(ctx context.Context, in OfImage) (cluster *live.Registry, 
 	default:
 		return cluster, head.Digest, nil
 	}
+}
+
+func denied(message string) error {
+	return &api.Error{Status: http.StatusForbidden, Code: "denied", Message: message}
 }
 
 func invalid(message string) error {

@@ -38,6 +38,11 @@ func (r *routes) copy(ctx context.Context, in *struct {
 	if err != nil {
 		return nil, err
 	}
+	if refusal, err := r.admit(ctx, in.Repository, in.To, digest); err != nil {
+		return nil, err
+	} else if refusal != "" {
+		return nil, denied("can't copy to " + in.To + ": " + refusal)
+	}
 	tag := cmp.Or(in.Tag, in.tag())
 	image := transfer.Selection{From: in.Repository, To: in.To, Images: []transfer.Image{{Reference: digest, Tag: tag}}}
 	report, err := transfer.Copy(ctx, cluster, cluster, []transfer.Selection{image}, transfer.Options{SameRegistry: true})

@@ -13,6 +13,7 @@ import (
 type NewProject struct {
 	Name string `json:"name" doc:"The first element of its repositories' names."`
 	ProjectSettings
+	StopImages bool `json:"stop_images,omitempty" doc:"Confirms that its gates may stop images that are in use."`
 }
 
 func (r *routes) add(ctx context.Context, in *struct {
@@ -23,7 +24,7 @@ func (r *routes) add(ctx context.Context, in *struct {
 	if err := policy.CheckProjectName(name); err != nil {
 		return nil, invalid(err)
 	}
-	return r.edit(ctx, edit{verb: "add", name: name, dryRun: in.DryRun}, func(rules *policy.Compiled, caller standing, current *proto.Project) (*proto.Project, error) {
+	return r.edit(ctx, edit{verb: "add", name: name, dryRun: in.DryRun, stopImages: in.Body.StopImages}, func(rules *policy.Compiled, caller standing, current *proto.Project) (*proto.Project, error) {
 		switch {
 		case !caller.operates:
 			return r.addOwn(ctx, rules, in.Body, current != nil)

@@ -9,6 +9,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -21,7 +22,7 @@ type ProjectSettings struct {
 	QuotaBytes  *uint64   `json:"quota_bytes,omitempty" doc:"0 for no limit. Only operators set quotas."`
 	QuotaTags   *uint64   `json:"quota_tags,omitempty"`
 	Members     *[]Member `json:"members,omitempty" doc:"All members, in the place of those that it has."`
-	Rules       *string   `json:"rules,omitempty" doc:"Immutable tags and retention rules, in YAML as in the policy."`
+	Rules       *string   `json:"rules,omitempty" doc:"Immutable tags, retention rules and gates, in YAML as in the policy."`
 	SelfService *bool     `json:"self_service,omitempty" doc:"For operators: false adopts a project that a user has created."`
 }
 
@@ -31,6 +32,7 @@ type ProjectChange struct {
 	EntryChange
 	Revision     uint64 `json:"revision,omitempty" doc:"Refuse the change unless the project has this revision."`
 	WithoutOwner bool   `json:"without_owner,omitempty" doc:"Confirms that the project may lose its last owner."`
+	StopImages   bool   `json:"stop_images,omitempty" doc:"Confirms that the gates may stop images that are in use."`
 }
 
 // ProjectAnswer is a project after a change.
@@ -91,7 +93,7 @@ func (r *routes) change(ctx context.Context, in *struct {
 	Trial
 	Body ProjectChange
 }) (*ProjectAnswer, error) {
-	e := edit{verb: "change", name: in.Name, dryRun: in.DryRun, withoutOwner: in.Body.WithoutOwner}
+	e := edit{verb: "change", name: in.Name, dryRun: in.DryRun, withoutOwner: in.Body.WithoutOwner, stopImages: in.Body.StopImages}
 	return r.edit(ctx, e, func(_ *policy.Compiled, caller standing, p *proto.Project) (*proto.Project, error) {
 		if err := caller.checkOwner(in.Name); err != nil {
 			return nil, err
@@ -112,8 +114,8 @@ func (r *routes) change(ctx context.Context, in *struct {
 // edit is a request that creates or changes a project.
 type edit struct {
 	// verb names it in the audit log.
-	verb, name           string
-	dryRun, withoutOwner bool
+	verb, name                       string
+	dryRun, withoutOwner, stopImages bool
 }
 
 // edit stores what decide makes of a project, which is nil if there is none, and records who did.
@@ -123,10 +125,14 @@ func (r *routes) edit(ctx context.Context, e edit, decide func(*policy.Compiled,
 	}
 	var before, after *proto.Project
 	var caller standing
+	var stopped []string
 	err := r.Store.EditProject(ctx, e.name, func(rules *policy.Compiled, current *proto.Project) (_ metadata.ProjectEdit, err error) {
 		before, caller = pb.CloneOf(current), r.standingIn(ctx, rules, e.name)
 		if after, err = decide(rules, caller, current); err == nil {
 			err = r.checkEdit(e, before, after)
+		}
+		if err == nil {
+			stopped, err = r.checkGates(ctx, e, before, after)
 		}
 		if e.dryRun {
 			return metadata.ProjectEdit{Next: before}, err
@@ -147,7 +153,7 @@ func (r *routes) edit(ctx context.Context, e edit, decide func(*policy.Compiled,
 	if answer.Project, err = r.describeEdited(ctx, e, after); err != nil {
 		return nil, err
 	}
-	answer.Warnings = r.warnings(ctx, before, after)
+	answer.Warnings = append(r.warnings(ctx, before, after), gates.StopWarnings(stopped)...)
 	return answer, nil
 }
 
@@ -161,6 +167,17 @@ func (r *routes) checkEdit(e edit, before, after *proto.Project) error {
 		return errPublicForbidden(e.name)
 	}
 	return nil
+}
+
+// checkGates returns the images in use that an edit stops, and refuses it if that is not confirmed.
+func (r *routes) checkGates(ctx context.Context, e edit, before, after *proto.Project) (stopped []string, err error) {
+	if r.Stops == nil || pb.Equal(before.GetRules(), after.GetRules()) {
+		return nil, nil
+	}
+	if stopped, err = r.Stops(ctx, after); len(stopped) > 0 && !e.dryRun && !e.stopImages {
+		return nil, gates.WouldStop(stopped)
+	}
+	return stopped, err
 }
 
 func errPublicForbidden(name string) error {

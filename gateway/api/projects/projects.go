@@ -30,6 +30,8 @@ type Config struct {
 	Doubt func(ctx context.Context, subjects []string) []string
 	// DoubtRules returns warnings about patterns in a project's rules that protect less than their author probably thinks.
 	DoubtRules func(ctx context.Context, project string, rules *proto.Policy) ([]string, error)
+	// Stops returns a line for each image in use that the gates of another version of a project would stop; nil for none.
+	Stops func(ctx context.Context, next *proto.Project) ([]string, error)
 }
 
 type routes struct {

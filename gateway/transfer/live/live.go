@@ -19,6 +19,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/gateway/transfer"
 )
 
@@ -96,7 +97,10 @@ func (r *Registry) explain(err error) error {
 		}
 	case http.StatusForbidden:
 		if answer, ok := errors.AsType[*errcode.ErrorResponse](err); ok && r.cluster && len(answer.Errors) > 0 { // It says what to do.
-			return transfer.Errorf(err, "%s", answer.Errors[0].Message)
+			if detail, _ := answer.Errors[0].Detail.(map[string]any); detail[refusal.DetailBy] == refusal.ByGate {
+				kind = transfer.ErrNotAdmitted
+			}
+			return transfer.Errorf(errors.Join(kind, err), "%s", answer.Errors[0].Message)
 		}
 	case http.StatusPreconditionFailed:
 		kind = transfer.ErrChanged

@@ -10,9 +10,11 @@ import (
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
+	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/space"
@@ -100,13 +102,20 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 	if mistakes := in.Mistakes(); len(mistakes) > 0 {
 		return nil, resultRefused, refusal(mistakes)
 	}
+	stopped, err := p.stops(ctx)
+	if err != nil {
+		return nil, resultFailed, err
+	}
 	answer = p.describe()
+	answer.Warnings, answer.StopsImages = append(answer.Warnings, gates.StopWarnings(stopped)...), len(stopped) > 0
 	switch {
 	case request.DryRun:
 		return answer, "", nil
 	case len(answer.Changes) == 0:
 		answer.Applied = true
 		return answer, resultUnchanged, nil
+	case answer.StopsImages && !request.StopImages:
+		return nil, resultRefused, gates.WouldStop(stopped)
 	case request.Plan != "" && request.Plan != answer.Plan:
 		return nil, resultRefused, &api.Error{Status: http.StatusConflict, Code: "changed",
 			Message: "the difference is no longer the one that was shown, so nothing was changed: look at it again"}
@@ -116,6 +125,20 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 	}
 	answer.Applied = true
 	return answer, resultChanged, nil
+}
+
+// stops returns a line for each image in use that the planned gates would stop.
+func (p *plan) stops(ctx context.Context) ([]string, error) {
+	if p.Stops == nil {
+		return nil, nil
+	}
+	var changed []*proto.Project
+	for name, next := range p.next.projects {
+		if !pb.Equal(next.GetRules(), p.old.projects[name].GetRules()) {
+			changed = append(changed, next)
+		}
+	}
+	return p.Stops(ctx, p.next.policy, changed...)
 }
 
 // refusal lists mistakes, a line each.

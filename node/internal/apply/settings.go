@@ -105,7 +105,7 @@ func (p *plan) planPolicy() {
 		p.warnings = append(p.warnings, "the policy grants permissions to clients that have not logged in")
 	}
 	p.steps[stagePolicy] = []step{{p.put(true, kindPolicy, "", details), func(ctx context.Context) error {
-		_, err := p.SetPolicy(ctx, access.NewPolicy{Text: string(p.in.Policy), Revision: new(old.GetRevision())})
+		_, err := p.SetPolicy(ctx, access.NewPolicy{Text: string(p.in.Policy), Revision: new(old.GetRevision()), StopImages: true})
 		return err
 	}}}
 }

@@ -71,10 +71,18 @@ func New(store Store, blobs Blobs) *Verifier {
 // Verify returns what is verified of a manifest in a repository, by all that was acknowledged before the call. Errors:
 // metadata.ErrManifestUnknown, ErrRepositoryUnknown, ErrUnavailable.
 func (v *Verifier) Verify(ctx context.Context, repository, digest string) (Result, error) {
+	return v.VerifyFor(ctx, repository, repository, digest)
+}
+
+// VerifyFor is Verify with the signers that count in another repository, to which the manifest is to be copied.
+func (v *Verifier) VerifyFor(ctx context.Context, repository, target, digest string) (Result, error) {
 	ctx = metadata.WithBarrier(ctx)
-	s, err := v.newSearch(ctx, repository, true)
+	s, err := v.newSearch(ctx, target, true)
 	if err != nil {
 		return Result{}, err
+	}
+	if repository != target {
+		s.repository, s.scope = repository, s.key("from", repository)
 	}
 	manifest, err := v.store.Manifest(ctx, repository, digest)
 	if err != nil {

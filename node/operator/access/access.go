@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/trail"
+	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // Access manages accounts and the policy.
@@ -31,6 +32,8 @@ type Access struct {
 	Guesses *login.Guesses
 	// Address returns the registry's URL for callers on the socket, and whether it is only a guess; nil or empty if there is none.
 	Address func() (address string, guessed bool)
+	// Stops returns a line for each image in use that the gates of another policy, or of other projects, would stop; nil for none.
+	Stops func(ctx context.Context, next *atoll.Policy, projects ...*atoll.Project) ([]string, error)
 
 	// team limits the accounts to those that somebody manages who is no operator; nil for all.
 	team *team

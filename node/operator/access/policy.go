@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -35,6 +36,8 @@ type NewPolicy struct {
 	Revision *uint64 `json:"revision,omitempty"`
 	// DryRun reports what would change, without changing it.
 	DryRun bool `json:"dry_run,omitempty"`
+	// StopImages confirms that its gates may stop images that are in use.
+	StopImages bool `json:"stop_images,omitempty"`
 }
 
 // PolicyChange is the difference that a new policy makes.
@@ -49,6 +52,8 @@ type PolicyChange struct {
 	Diff string `json:"diff"`
 	// Warnings point out consequences that the operator may have overlooked.
 	Warnings []string `json:"warnings,omitempty"`
+	// StopsImages says that its gates stop images that are in use, which the warnings name.
+	StopsImages bool `json:"stops_images,omitempty"`
 }
 
 // PolicyCheck says what a subject may do, and why.
@@ -148,6 +153,16 @@ func (o *Access) setPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, 
 		return nil, err
 	}
 	change.Warnings = slices.Concat(change.Warnings, idle, o.doubtRules(ctx, current, parsed), patterns)
+	if o.Stops != nil {
+		stopped, err := o.Stops(ctx, parsed)
+		if err != nil {
+			return nil, err
+		}
+		if change.StopsImages = len(stopped) > 0; change.StopsImages && !next.DryRun && !next.StopImages {
+			return nil, gates.WouldStop(stopped)
+		}
+		change.Warnings = append(change.Warnings, gates.StopWarnings(stopped)...)
+	}
 	if next.DryRun || bytes.Equal(textOf(current), parsed.Text) {
 		return change, nil
 	}

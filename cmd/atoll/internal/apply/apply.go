@@ -44,9 +44,9 @@ mirrors, as a file for 'atoll apply'. It has no images and no secrets, so it is 
 }
 
 type options struct {
-	data                         string
-	paths                        []string
-	dryRun, prune, watch, schema bool
+	data                                     string
+	paths                                    []string
+	dryRun, prune, stopImages, watch, schema bool
 }
 
 // NewCommand returns the command 'atoll apply'.
@@ -81,6 +81,7 @@ have loses the objects that they leave out.`,
 	cmd.Flags().StringArrayVarP(&o.paths, "file", "f", nil, "`FILE` to apply, a folder with .yaml and .yml files, or - for standard input; repeatable")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "check the files and print the difference, but change nothing")
 	cmd.Flags().BoolVar(&o.prune, "prune", false, "remove what the sections of the files leave out")
+	cmd.Flags().BoolVar(&o.stopImages, "stop-images", false, "confirm that gates may stop images that are in use")
 	cmd.Flags().BoolVar(&o.watch, "watch", false, "keep running, apply again when a file or secret changes, and repeat a run that fails")
 	cmd.Flags().BoolVar(&o.schema, "schema", false, "print the JSON Schema of the files, for editors")
 	return cli.WithJSON(cmd)
@@ -89,7 +90,7 @@ have loses the objects that they leave out.`,
 // apply prints the difference, and then has exactly that one made.
 func (o *options) apply(cmd *cobra.Command, files []configfile.ConfigSource) error {
 	asJSON, _ := cmd.Flags().GetBool("json")
-	request, out := configfile.ApplyRequest{Files: files, Prune: o.prune, DryRun: o.dryRun || !asJSON}, cmd.OutOrStdout()
+	request, out := configfile.ApplyRequest{Files: files, Prune: o.prune, StopImages: o.stopImages, DryRun: o.dryRun || !asJSON}, cmd.OutOrStdout()
 	result, err := o.send(cmd.Context(), request)
 	if err != nil {
 		return err

@@ -17,9 +17,9 @@ import (
 
 func newRulesCommand() *cobra.Command {
 	var data string
-	var dryRun bool
+	var dryRun, stopImages bool
 	cmd := &cobra.Command{
-		Use: "rules PROJECT [FILE]", Short: "Print or replace a project's immutable tags and retention rules",
+		Use: "rules PROJECT [FILE]", Short: "Print or replace a project's immutable tags, retention rules and gates",
 		Long: `Without a file, print the rules of a project. With one, or with - for standard input, replace
 them. They are written as in the policy, and add to its rules. An entry without repositories
 is for the whole project:
@@ -44,7 +44,7 @@ is for the whole project:
 			if _, err := policy.ParseProjectRules(args[0], []byte(text)); err != nil {
 				return fmt.Errorf("%s: %w", args[1], err)
 			}
-			change := projects.ProjectChange{ProjectSettings: projects.ProjectSettings{Rules: &text}}
+			change := projects.ProjectChange{ProjectSettings: projects.ProjectSettings{Rules: &text}, StopImages: stopImages}
 			answer, err := cli.Send[projects.ProjectAnswer](cmd.Context(), data, http.MethodPatch, pathOf(args[0]), url.Values{"dry_run": {strconv.FormatBool(dryRun)}}, change)
 			switch {
 			case err != nil:
@@ -57,6 +57,7 @@ is for the whole project:
 	}
 	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would change, and change nothing")
+	cmd.Flags().BoolVar(&stopImages, "stop-images", false, "confirm that gates may stop images that are in use")
 	return cli.WithJSON(cmd)
 }
 

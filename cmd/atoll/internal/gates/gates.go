@@ -1,0 +1,189 @@
+// Package gates has the commands that show gates and their verdicts, and manage bans and exceptions.
+package gates
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api/gates"
+	"github.com/atollregistry/atoll/gateway/reference"
+)
+
+// NewCommand returns the command 'atoll gate'.
+func NewCommand() *cobra.Command {
+	return cli.NewGroup("gate", "See what gates admit, and manage bans and exceptions", `A gate says which signatures, attestations and vulnerabilities an image needs or may have to be
+pulled from some repositories. Gates are written in the policy, or in a project's rules:
+
+  gates:
+    - repositories: ["prod/**"]
+      signed-by: [release]
+      vulnerabilities: {severity: high, fixed: true}
+      mode: enforce`,
+		newListCommand(), newReportCommand(), newCheckCommand(), newBanCommand(), newExceptCommand(), newRevokeCommand(),
+	)
+}
+
+func newListCommand() *cobra.Command {
+	var data string
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the gates, and the bans and exceptions that are in force", Example: "  atoll gate list", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			list, err := cli.Call[gates.GateList](cmd.Context(), data, http.MethodGet, "/gates", nil)
+			if err != nil {
+				return err
+			}
+			return cli.Print(cmd, list, func(w io.Writer) error { return printList(w, list) })
+		},
+	}
+	cli.AddDataFlag(cmd.Flags(), &data)
+	return cli.WithJSON(cmd)
+}
+
+func printList(w io.Writer, list *gates.GateList) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	if len(list.Gates) == 0 {
+		fmt.Fprintln(table, "no gates: 'atoll gate --help' shows how to write one")
+	} else {
+		fmt.Fprintln(table, "GATE\tMODE\tREPOSITORIES\tREQUIRES")
+	}
+	for _, g := range list.Gates {
+		fmt.Fprintln(table, cli.Row(strings.TrimPrefix(g.Name, "gate "), g.Mode, strings.Join(g.Repositories, ", "), strings.Join(g.Requirements(), "; ")))
+	}
+	for _, g := range list.Gates {
+		if g.Obstacle != "" {
+			fmt.Fprintf(table, "warning: %s can admit no new image: %s\n", g.Name, cli.OneLine(g.Obstacle))
+		}
+	}
+	printRulings(table, "BAN", list.Bans)
+	printRulings(table, "EXCEPTION", list.Exceptions)
+	return table.Flush()
+}
+
+func printRulings(table io.Writer, kind string, rulings []gates.Ruling) {
+	if len(rulings) > 0 {
+		fmt.Fprintf(table, "\n%s\tFOR\tUNTIL\tBY\tREASON\n", kind)
+	}
+	for _, r := range rulings {
+		fmt.Fprintln(table, cli.Row(r.ID, scopeOf(&r), date(r.Until), cli.Dash(r.Author), r.Reason))
+	}
+}
+
+func date(t *time.Time) string {
+	if t == nil {
+		return "-"
+	}
+	return t.Local().Format("2006-01-02 15:04")
+}
+
+func newCheckCommand() *cobra.Command {
+	var data string
+	cmd := &cobra.Command{
+		Use: "check IMAGE", SuggestFor: []string{"why", "show", "explain"}, Short: "Say whether an image is admitted, and why not",
+		Long: `Ask each gate of the image's repository, and wait for the verdict as a pull does. The command
+fails if the image is refused, or would be if the gates enforced, so a pipeline can end with it.`,
+		Example: "  atoll gate check prod/app:1.4", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			_, name := cli.CutHost(data, args[0])
+			image, err := reference.ParseReference(name)
+			if err != nil {
+				return err
+			}
+			query := url.Values{"repository": {image.Repository}, "reference": {cmp.Or(image.Digest, image.Tag, "latest")}, "wait": {"true"}}
+			verdict, err := cli.Call[gates.GateVerdict](cmd.Context(), data, http.MethodGet, "/image/gates", query)
+			if err != nil {
+				return err
+			}
+			if err := cli.Print(cmd, verdict, func(w io.Writer) error { return printVerdict(w, verdict) }); err != nil || verdict.Passes() {
+				return err
+			}
+			return fmt.Errorf("%s is not admitted", name)
+		},
+	}
+	cli.AddDataFlag(cmd.Flags(), &data)
+	return cli.WithJSON(cmd)
+}
+
+func printVerdict(w io.Writer, v *gates.GateVerdict) error {
+	text := fmt.Sprintf("%s@%s: %s\n", v.Repository, v.Digest, gates.StateWords(v.State))
+	if v.Ban != nil {
+		text += "  " + describeRuling("ban", v.Ban) + "\n"
+	}
+	for _, g := range v.Gates {
+		text += fmt.Sprintf("  %s (%s): %s\n    requires: %s\n", g.Name, g.Mode, gates.StateWords(g.State), cli.OneLine(strings.Join(g.Requirements(), "; ")))
+		for _, reason := range g.Reasons {
+			text += "    " + cli.OneLine(reason) + "\n"
+		}
+		if g.Exception != nil {
+			text += "    " + describeRuling("exception", g.Exception) + "\n"
+		}
+	}
+	if v.Admitted != nil && v.State == gates.StateAdmitted {
+		text += "  admitted " + date(v.Admitted)
+		if len(v.Signers) > 0 {
+			text += ", relying on " + strings.Join(v.Signers, ", ")
+		}
+		text += "\n"
+	}
+	_, err := io.WriteString(w, text)
+	return err
+}
+
+func newReportCommand() *cobra.Command {
+	var data string
+	cmd := &cobra.Command{
+		Use: "report [REPOSITORIES]", Short: "List the images that gates refuse, or would refuse",
+		Long: `Judge all images in gated repositories that you may pull from, or in those that match a
+pattern. The report also names the accounts that have read an image while it was refused: its
+first pusher, or a holder of the permission bypass-gates.`,
+		Example: "  atoll gate report\n  atoll gate report 'prod/**' --json", Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			all := &gates.GateReport{Images: []gates.RefusedImage{}, Exemptions: []gates.Exemption{}}
+			for query := (url.Values{"repositories": args, "limit": {"1000"}}); ; {
+				page, err := cli.Call[gates.GateReport](cmd.Context(), data, http.MethodGet, "/gates/report", query)
+				if err != nil {
+					return err
+				}
+				all.Images, all.Passed = append(all.Images, page.Images...), all.Passed+page.Passed
+				for _, exemption := range page.Exemptions {
+					all.AddExemption(exemption)
+				}
+				if query.Set("after", page.Next); page.Next == "" {
+					return cli.Print(cmd, all, func(w io.Writer) error { return printReport(w, all) })
+				}
+			}
+		},
+	}
+	cli.AddDataFlag(cmd.Flags(), &data)
+	return cli.WithJSON(cmd)
+}
+
+func printReport(w io.Writer, report *gates.GateReport) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	if len(report.Images) > 0 {
+		fmt.Fprintln(table, "IMAGE\tSTATE\tLAST PULLED\tWHY")
+	}
+	for _, image := range report.Images {
+		name := image.Repository + "@" + image.Digest
+		if len(image.Tags) > 0 {
+			name = image.Repository + ":" + image.Tags[0]
+		}
+		fmt.Fprintln(table, cli.Row(name, gates.StateWords(image.State), date(image.LastPulled), strings.Join(image.Reasons, "; ")))
+	}
+	fmt.Fprintf(table, "%s in gated repositories: %d passed, %d did not\n", cli.Count(report.Passed+len(report.Images), "image"), report.Passed, len(report.Images))
+	if len(report.Exemptions) > 0 {
+		fmt.Fprintln(table, "\nREAD WHILE REFUSED BY\tAS\tMANIFESTS\tLAST\tLAST IMAGE")
+	}
+	for _, e := range report.Exemptions {
+		fmt.Fprintln(table, cli.Row(e.Account, e.Words(), fmt.Sprint(e.Manifests), date(&e.Last), e.LastImage))
+	}
+	return table.Flush()
+}

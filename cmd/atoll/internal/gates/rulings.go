@@ -1,0 +1,130 @@
+package gates
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api/gates"
+)
+
+// rulingFlags are what a ban and an exception have in common.
+type rulingFlags struct {
+	data, reason string
+	ttl          input.Lifetime
+}
+
+func (f *rulingFlags) add(cmd *cobra.Command, ttlUsage string) *cobra.Command {
+	cli.AddDataFlag(cmd.Flags(), &f.data)
+	cmd.Flags().StringVar(&f.reason, "reason", "", "why, in a line that everybody who may pull the images can read; required")
+	cmd.Flags().Var(&f.ttl, "ttl", ttlUsage)
+	return cli.WithJSON(cmd)
+}
+
+// send adds a ruling of a kind, "ban" or "exception".
+func (f *rulingFlags) send(cmd *cobra.Command, kind string, ruling gates.NewRuling) error {
+	if f.reason == "" {
+		return errors.New("say why, with --reason")
+	}
+	ruling.Reason, ruling.TTLSeconds = f.reason, int64(math.Ceil(time.Duration(f.ttl).Seconds()))
+	answer, err := cli.Send[gates.RulingAnswer](cmd.Context(), f.data, http.MethodPost, "/gates/"+kind+"s", nil, ruling)
+	if err != nil {
+		return err
+	}
+	return cli.Print(cmd, answer, func(w io.Writer) error {
+		for _, warning := range answer.Warnings {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", cli.OneLine(warning))
+		}
+		_, err := fmt.Fprintf(w, "added %s\n'atoll gate revoke %s' ends it\n", describeRuling(kind, &answer.Ruling), answer.ID)
+		return err
+	})
+}
+
+func newBanCommand() *cobra.Command {
+	var flags rulingFlags
+	var repositories string
+	cmd := &cobra.Command{
+		Use: "ban IMAGE|DIGEST --reason TEXT", Short: "Refuse a digest at once, with or without a gate",
+		Long: `Refuse an image and its platforms under all their names, even if they were admitted. An
+operator's ban is for all repositories, and that of a project's owner for the project.
+Machines that have the image already keep it.`,
+		Example: `  atoll gate ban prod/app:1.4 --reason "has the key of the signing service"`, Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			_, image := cli.CutHost(flags.data, args[0])
+			return flags.send(cmd, "ban", gates.NewRuling{Image: image, Repositories: repositories})
+		},
+	}
+	cmd.Flags().StringVar(&repositories, "repositories", "", "ban it only in the repositories that match this `PATTERN`")
+	return flags.add(cmd, "how long the ban lasts, like 7d; without it, until it is revoked")
+}
+
+func newExceptCommand() *cobra.Command {
+	var flags rulingFlags
+	var vulnerability string
+	cmd := &cobra.Command{
+		Use: "except IMAGE|REPOSITORIES --reason TEXT --ttl TIME", SuggestFor: []string{"allow", "exception", "waive"}, Short: "Let images pass the gates for a time",
+		Long: `Let one image pass, or all in a repository or in those that match a pattern. With
+--vulnerability, only that vulnerability is overlooked. No exception lifts a ban, and that of
+a project's owner lifts only the project's own gates.`,
+		Example: `  atoll gate except prod/app:1.4 --ttl 2d --reason "hotfix while the signing service is down"
+  atoll gate except 'prod/**' --vulnerability CVE-2024-6387 --ttl 30d --reason "no image runs sshd"`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if flags.ttl == 0 {
+				return errors.New("say how long the exception lasts, with --ttl")
+			}
+			_, scope := cli.CutHost(flags.data, args[0])
+			ruling := gates.ExceptionFor(scope)
+			ruling.Vulnerability = vulnerability
+			return flags.send(cmd, "exception", ruling)
+		},
+	}
+	cmd.Flags().StringVar(&vulnerability, "vulnerability", "", "overlook only the vulnerability with this `ID` or alias")
+	return flags.add(cmd, "how long the exception lasts, like 12h or 30d; required")
+}
+
+func newRevokeCommand() *cobra.Command {
+	var data string
+	cmd := &cobra.Command{
+		Use: "revoke ID", SuggestFor: []string{"unban", "remove", "lift"}, Short: "End a ban or an exception", Example: "  atoll gate revoke k3vq7tzm", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ruling, err := cli.Call[gates.Ruling](cmd.Context(), data, http.MethodDelete, "/gates/rulings/"+url.PathEscape(args[0]), nil)
+			if err != nil {
+				return err
+			}
+			return cli.Printf(cmd, ruling, "ended %s, which was for %s\n", ruling.ID, cli.OneLine(scopeOf(ruling)))
+		},
+	}
+	cli.AddDataFlag(cmd.Flags(), &data)
+	return cli.WithJSON(cmd)
+}
+
+func scopeOf(r *gates.Ruling) string {
+	scope := r.Repositories
+	if r.Digest != "" {
+		scope = r.Digest + " in " + scope
+	}
+	if r.Vulnerability != "" {
+		scope = r.Vulnerability + " in " + scope
+	}
+	return scope
+}
+
+func describeRuling(kind string, r *gates.Ruling) string {
+	text := fmt.Sprintf("%s %s for %s", kind, r.ID, scopeOf(r))
+	if r.Author != "" {
+		text += ", by " + r.Author
+	}
+	if r.Until != nil {
+		text += ", until " + date(r.Until)
+	}
+	return cli.OneLine(text + ": " + r.Reason)
+}

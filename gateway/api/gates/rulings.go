@@ -1,0 +1,227 @@
+package gates
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// maxException is how long an exception lasts at most, and maxBan how long a ban with an end does.
+	maxException = 366 * 24 * time.Hour
+	maxBan       = 100 * maxException
+	// idLetters is the length of a ruling's id, which has five random bits for each.
+	idLetters = 8
+	// digestLooks bounds the manifests among which a bare digest is looked for.
+	digestLooks = 1000
+)
+
+// Ruling is a ban or an exception.
+type Ruling struct {
+	ID            string     `json:"id"`
+	Ban           bool       `json:"ban" doc:"Otherwise it is an exception."`
+	Repositories  string     `json:"repositories" doc:"A repository or a pattern."`
+	Digest        string     `json:"digest,omitempty" doc:"Absent in an exception for all images."`
+	Parts         int        `json:"parts,omitempty" doc:"How many manifests the digest lists. They are included."`
+	Vulnerability string     `json:"vulnerability,omitempty" doc:"The exception is only for this vulnerability."`
+	Project       string     `json:"project,omitempty" doc:"An owner of this project has made it. Such an exception lifts only the project's own gates."`
+	Reason        string     `json:"reason"`
+	Author        string     `json:"author,omitempty"`
+	Created       time.Time  `json:"created"`
+	Until         *time.Time `json:"until,omitempty" doc:"Absent for a ban without an end."`
+}
+
+// rulingOf returns nil for nil.
+func rulingOf(r *proto.Ruling) *Ruling {
+	if r == nil {
+		return nil
+	}
+	ruling := &Ruling{
+		ID: r.GetId(), Ban: r.GetBan(), Repositories: r.GetRepositories(), Digest: r.GetDigest(), Parts: len(r.GetParts()), Vulnerability: r.GetVulnerability(),
+		Project: r.GetProject(), Reason: r.GetReason(), Author: r.GetAuthor(), Created: time.UnixMilli(r.GetCreatedUnixMs()).UTC(),
+	}
+	if until := r.GetUntilUnixMs(); until != 0 {
+		ruling.Until = new(time.UnixMilli(until).UTC())
+	}
+	return ruling
+}
+
+// NewRuling asks for a ban or an exception.
+type NewRuling struct {
+	Image         string `json:"image,omitempty" maxLength:"1024" doc:"REPOSITORY:TAG, REPOSITORY@DIGEST or a digest. An exception without one is for all images in its repositories."`
+	Repositories  string `json:"repositories,omitempty" doc:"A repository or a pattern. By default an exception is for the image's repository, and a ban for all that you manage."`
+	Vulnerability string `json:"vulnerability,omitempty" doc:"Makes it an exception only for the vulnerability with this id or alias."`
+	Reason        string `json:"reason"`
+	TTLSeconds    int64  `json:"ttl_seconds,omitempty" minimum:"0" doc:"How long it lasts. An exception needs this."`
+}
+
+// ExceptionFor begins an exception for what people write as its scope: an image, or else a repository or a pattern.
+func ExceptionFor(scope string) NewRuling {
+	if strings.ContainsAny(scope, ":@") {
+		return NewRuling{Image: scope}
+	}
+	return NewRuling{Repositories: scope}
+}
+
+// RulingAnswer is a ban or an exception that was added.
+type RulingAnswer struct {
+	Ruling
+	Warnings []string `json:"warnings,omitempty" doc:"Consequences that you may have overlooked."`
+}
+
+func kindOf(ruling *proto.Ruling) string {
+	if ruling.GetBan() {
+		return "ban"
+	}
+	return "exception"
+}
+
+func (r *routes) adder(ban bool) func(context.Context, *struct{ Body NewRuling }) (*RulingAnswer, error) {
+	return func(ctx context.Context, in *struct{ Body NewRuling }) (*RulingAnswer, error) {
+		if err := cmp.Or(r.trail.CheckAudit(), r.store.CatchUp(ctx)); err != nil {
+			return nil, err
+		}
+		ruling, warnings, err := r.draft(ctx, ban, in.Body)
+		if err != nil {
+			return nil, err
+		}
+		err = r.store.PutRuling(ctx, ruling)
+		r.trail.RecordChange(ctx, "gate "+kindOf(ruling), ruling.GetId(), gate.Describe(ruling), err)
+		if err != nil {
+			return nil, err
+		}
+		ruling.Author, ruling.CreatedUnixMs = metadata.AccountOf(ctx), time.Now().UnixMilli()
+		return &RulingAnswer{*rulingOf(ruling), warnings}, nil
+	}
+}
+
+// draft returns the record for a request that the caller may make.
+func (r *routes) draft(ctx context.Context, ban bool, in NewRuling) (ruling *proto.Ruling, warnings []string, err error) {
+	ruling = &proto.Ruling{Id: strings.ToLower(rand.Text()[:idLetters]), Ban: ban, Vulnerability: in.Vulnerability, Reason: in.Reason}
+	switch {
+	case !ban && in.TTLSeconds > int64(maxException.Seconds()):
+		return nil, nil, invalid("an exception lasts a year at most: give a shorter time, or change the gate")
+	case in.TTLSeconds > int64(maxBan.Seconds()):
+		return nil, nil, invalid("that time is too long: leave it out for a ban without an end")
+	case in.TTLSeconds > 0:
+		ruling.UntilUnixMs = time.Now().UnixMilli() + 1000*in.TTLSeconds
+	}
+	repository, found, err := r.resolve(ctx, in.Image, ruling)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !found {
+		warnings = append(warnings, "no repository that you may pull from has this digest: if it is that of an index, its platforms are not included")
+	}
+	if err := r.place(ctx, ruling, in.Repositories, repository); err != nil {
+		return nil, nil, err
+	}
+	if !ban && ruling.GetProject() != "" && (repository == "" || slices.ContainsFunc(r.store.LocalPolicy().Gates(repository), func(g *policy.Gate) bool { return g.Project == "" })) {
+		warnings = append(warnings, "this lifts only the gates of project "+ruling.GetProject()+": for those of the policy, ask an operator")
+	}
+	return ruling, warnings, nil
+}
+
+// place sets the scope of a ruling, and the project in whose name the caller makes it. repository is that of its image, if any.
+func (r *routes) place(ctx context.Context, ruling *proto.Ruling, scope, repository string) error {
+	operates := r.api.Operates(ctx)
+	switch {
+	case scope != "":
+	case ruling.GetBan() && operates:
+		scope = "**"
+	case repository == "":
+		return invalid("say what it is about: name an image with its repository, or give a pattern of repositories")
+	case ruling.GetBan():
+		scope = policy.ProjectName(repository) + "/**"
+	default:
+		scope = repository
+	}
+	if ruling.Repositories = scope; operates {
+		return nil
+	}
+	if ruling.Project = policy.ProjectName(scope); r.store.LocalPolicy().Project(scope) == nil || !r.owns(ctx, ruling.GetProject()) {
+		return &api.Error{Status: http.StatusForbidden, Code: "denied",
+			Message: fmt.Sprintf("%.255s is in no project that you own: ask an owner or an operator for the %s", scope, kindOf(ruling))}
+	}
+	return nil
+}
+
+// resolve sets the digest and the parts of a ruling's image, and returns the repository that was named. A digest need not be found.
+func (r *routes) resolve(ctx context.Context, image string, ruling *proto.Ruling) (repository string, found bool, err error) {
+	if image == "" {
+		return "", true, nil
+	}
+	named := reference.Reference{Digest: image}
+	if reference.CheckDigest(image) != nil {
+		if named, err = reference.ParseReference(image); err != nil || named.Tag+named.Digest == "" {
+			return "", false, invalid("%.100q names no image: write REPOSITORY:TAG, REPOSITORY@DIGEST, or a whole digest", image)
+		}
+	}
+	ruling.Digest = named.Digest
+	at := named.Repository
+	if at == "" {
+		readable := func(name string) bool { return r.api.Rights(ctx, name).Has(policy.Pull) }
+		matches, err := r.store.FindDigest(ctx, named.Digest, readable, digestLooks, 1)
+		if err != nil || len(matches) == 0 {
+			return "", false, err
+		}
+		if at = matches[0].Repository; matches[0].Manifest != named.Digest {
+			return "", false, invalid("%s is a layer or a config, and gates judge manifests: name the images that have it, such as %s@%s", named.Digest, at, matches[0].Manifest)
+		}
+	}
+	manifest, err := r.find(ctx, at, cmp.Or(named.Digest, named.Tag))
+	if refused := api.ErrorOf(err); refused != nil && refused.Status == http.StatusNotFound && named.Digest != "" {
+		return named.Repository, false, nil
+	} else if err != nil {
+		return "", false, err
+	}
+	ruling.Digest = manifest.GetDigest()
+	return named.Repository, true, r.addParts(ctx, at, manifest, ruling)
+}
+
+// addParts adds what an index lists to a ruling. It stops once they are too many, which the state machine refuses.
+func (r *routes) addParts(ctx context.Context, repository string, index *proto.Manifest, ruling *proto.Ruling) error {
+	for _, listed := range index.GetManifests() {
+		if len(ruling.Parts) > metadata.MaxRulingParts || slices.Contains(ruling.Parts, listed.GetDigest()) {
+			continue
+		}
+		ruling.Parts = append(ruling.Parts, listed.GetDigest())
+		part, err := r.store.Manifest(ctx, repository, listed.GetDigest())
+		if err == nil {
+			err = r.addParts(ctx, repository, part, ruling)
+		}
+		if err != nil && !errors.Is(err, metadata.ErrManifestUnknown) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *routes) revoke(ctx context.Context, in *struct {
+	ID string `path:"id" maxLength:"64"`
+}) (*Ruling, error) {
+	if err := cmp.Or(r.trail.CheckAudit(), r.store.CatchUp(ctx)); err != nil {
+		return nil, err
+	}
+	ruling := r.store.LocalRulings().Find(in.ID)
+	if ruling == nil || !r.api.Operates(ctx) && !r.owns(ctx, ruling.GetProject()) {
+		return nil, &api.Error{Status: http.StatusNotFound, Code: "ruling_unknown",
+			Message: "there is no ban or exception " + in.ID + " that you may end: see the list of gates; those of operators are ended by operators"}
+	}
+	err := r.store.DeleteRuling(ctx, in.ID)
+	r.trail.RecordChange(ctx, "gate revoke", in.ID, kindOf(ruling)+" of "+gate.Describe(ruling), err)
+	return rulingOf(ruling), err
+}

@@ -1,0 +1,77 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// Gates decides which manifests may be served. metadata/gate/DESIGN.md has the invariants.
+type Gates interface {
+	// Look says whether a manifest passes by this node's state. The case is nil unless a ban or an enforcing gate applies.
+	Look(repository, digest string) (c *gate.Case, passes bool, err error)
+	// IsEvidence reports whether a manifest holds only signatures, attestations and SBOMs.
+	IsEvidence(ctx context.Context, repository string, manifest *proto.Manifest) (bool, error)
+	// Exempt records that an account reads a manifest that does not pass.
+	Exempt(ctx context.Context, c *gate.Case, account string, byRight bool) error
+	// Decide returns the sentence with which a manifest that does not pass is refused, or an empty string if it is admitted now.
+	// cutOff says that this node has no quorum.
+	Decide(ctx context.Context, c *gate.Case, cutOff bool) (string, error)
+}
+
+// checkGates fails unless the client may have the manifest. gated says that the answer may be another one next time.
+func (g *gateway) checkGates(ctx context.Context, x *exchange, manifest *proto.Manifest, cutOff bool) (gated bool, err error) {
+	if g.cfg.Gates == nil {
+		return false, nil
+	}
+	c, passes, err := g.cfg.Gates.Look(x.repository, manifest.GetDigest())
+	if err != nil || passes || metadata.IsFromBackup(ctx) || x.r.Method == http.MethodHead && g.mayPush(x) {
+		return c != nil, err
+	}
+	banned := c.Ban() != nil
+	if !banned {
+		if evidence, err := g.cfg.Gates.IsEvidence(ctx, x.repository, manifest); err != nil || evidence {
+			return true, err
+		}
+	}
+	switch known := g.auth != nil && x.who.Subject.Kind != policy.Anonymous; {
+	case known && !banned && !isInside(x.r) && c.IsFirstPusher(x.who.Name()): // It may sign the image, but not promote it.
+		return true, g.exempt(ctx, x, c, false, cutOff)
+	case known && g.auth.Accounts.LocalPolicy().BypassesGates(x.who.Subject, x.repository):
+		return true, g.exempt(ctx, x, c, true, cutOff)
+	}
+	sentence, err := g.cfg.Gates.Decide(ctx, c, cutOff)
+	if err != nil || sentence == "" {
+		return true, err
+	}
+	return true, refusal.New(refusal.ErrDenied, sentence, map[string]string{"name": x.repository, "digest": c.Digest, refusal.DetailBy: refusal.ByGate})
+}
+
+// mayPush goes by the account and not by its token, since clients ask for no more than a pull to look at a manifest.
+func (g *gateway) mayPush(x *exchange) bool {
+	return x.cached == nil && (g.auth == nil || isOperator(x.r) || g.auth.Accounts.LocalPolicy().Rights(x.who.Subject, x.repository).Has(policy.Push))
+}
+
+// exempt lets an account read what gates refuse, if that leaves a trace. Without a quorum, only the audit log has it.
+func (g *gateway) exempt(ctx context.Context, x *exchange, c *gate.Case, byRight, cutOff bool) error {
+	if g.cfg.Audit != nil {
+		if err := g.cfg.Audit.Ready(g.now()); err != nil {
+			return fmt.Errorf("%w: %w", refusal.ErrAudit, err)
+		}
+	}
+	if !cutOff || g.cfg.Audit == nil {
+		if err := g.cfg.Gates.Exempt(ctx, c, x.who.Name(), byRight); err != nil {
+			return fmt.Errorf("record the read of %s: %w", c.Digest, err)
+		}
+	}
+	if x.exemption = "first pusher"; byRight {
+		x.exemption = policy.RightBypass
+	}
+	return nil
+}

@@ -1,0 +1,80 @@
+package web
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api/gates"
+)
+
+// reportPage is how many refused images the page lists at a time.
+const reportPage = "50"
+
+type gatesView struct {
+	gates.GateList
+	Report gates.GateReport
+	// Unreported is why there is no report.
+	Unreported error
+	// Repositories is the pattern that the report is limited to, and Next the address of its next page.
+	Repositories, Next string
+	// Image fills in the forms, when the page of an image has led here.
+	Image string
+}
+
+// Rulings has the bans, and then the exceptions.
+func (v gatesView) Rulings() []gates.Ruling { return slices.Concat(v.Bans, v.Exceptions) }
+
+func (p *Pages) addGates() {
+	p.mux.HandleFunc("GET "+Prefix+"gates", func(w http.ResponseWriter, r *http.Request) { p.showGates(w, r, nil) })
+	p.mux.HandleFunc("POST "+Prefix+"gates", p.changeRulings)
+}
+
+func (p *Pages) showGates(w http.ResponseWriter, r *http.Request, fault error) {
+	asked := r.URL.Query()
+	shown := gatesView{Repositories: asked.Get("repositories"), Image: asked.Get("image")}
+	err := p.ask(r, http.MethodGet, "/gates", nil, &shown.GateList)
+	if err == nil && len(shown.Gates) > 0 {
+		shown.Unreported = p.ask(r, http.MethodGet, query("/gates/report", "repositories", shown.Repositories, "after", asked.Get("after"), "limit", reportPage), nil, &shown.Report)
+	}
+	if shown.Report.Next != "" {
+		shown.Next = query("gates", "repositories", shown.Repositories, "after", shown.Report.Next) + "#report"
+	}
+	p.showUnless(w, r, err, "gates", view{Title: "Gates", Section: "security", Page: shown}, fault)
+}
+
+func (p *Pages) changeRulings(w http.ResponseWriter, r *http.Request) {
+	do := r.PostFormValue("do")
+	days, err := number(r, "days", 16)
+	ruling, path := gates.NewRuling{Image: formText(r, "image")}, "/gates/bans"
+	if do == "except" {
+		ruling, path = gates.ExceptionFor(formText(r, "image")), "/gates/exceptions"
+	}
+	ruling.Reason, ruling.Vulnerability, ruling.TTLSeconds = formText(r, "reason"), formText(r, "vulnerability"), int64(days)*int64(24*time.Hour/time.Second)
+	switch {
+	case err != nil:
+	case do == "ban", do == "except":
+		err = p.ask(r, http.MethodPost, path, ruling, nil)
+	case do == "revoke":
+		err = p.ask(r, http.MethodDelete, "/gates/rulings/"+pathPart(r.PostFormValue("id")), nil, nil)
+	default:
+		err = errForm
+	}
+	if err != nil {
+		p.showGates(w, r, err)
+		return
+	}
+	back(w, "gates", "gate-"+do)
+}
+
+// gateVerdict returns what gates make of an image, for the template of that name; nil if there is nothing to say, or no answer.
+func (p *Pages) gateVerdict(r *http.Request, repository, digest string) *gates.GateVerdict {
+	var verdict gates.GateVerdict
+	if err := p.ask(r, http.MethodGet, query("/image/gates", "repository", repository, "reference", digest), nil, &verdict); err != nil {
+		return nil
+	}
+	if verdict.State == gates.StateUngated || verdict.State == gates.StateExempt {
+		return nil
+	}
+	return &verdict
+}

@@ -1,0 +1,230 @@
+// Package gatekeeper gathers the evidence that gates need, and proposes admissions: when a pull asks for a verdict, and on the leader
+// after pushes. The decisions are those of metadata/gate, whose DESIGN.md has the invariants.
+package gatekeeper
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/upstream"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/internal/trust"
+)
+
+const (
+	// patience is how long a request waits for a verdict. containerd and proxies give up on an answer after 30 s.
+	patience = 10 * time.Second
+	// trialTimeout bounds the work on one verdict, which goes on without the request. Most of it is for layers from an upstream.
+	trialTimeout = 10 * time.Minute
+	// maxTrials bounds the verdicts that requests have asked for and that are under way, and maxVerifying those that use the processor.
+	maxTrials    = 256
+	maxVerifying = 4
+)
+
+// waitPauses are those between two looks at a manifest whose evidence is on its way.
+var waitPauses = loop.Backoff{First: 100 * time.Millisecond, Max: time.Second}
+
+// Config is what a Keeper needs.
+type Config struct {
+	Store     *metadata.Store
+	Blobs     *blobstore.Store
+	Upstreams *upstream.Upstreams
+	// Verify returns what is verified of a manifest in the repository from, by the signers who count in the repository to.
+	Verify func(ctx context.Context, from, to, digest string) (trust.Result, error)
+	// Scan returns the vulnerabilities of one platform's manifest.
+	Scan func(ctx context.Context, repository, digest string) (gate.Scan, error)
+	// CannotScan says why no image can be scanned, and what to do; empty if they can.
+	CannotScan func() string
+	// FlushPulls puts the pulls on record that the nodes have gathered.
+	FlushPulls func(context.Context) error
+	Log        zerolog.Logger
+}
+
+// Keeper judges manifests. It is safe for concurrent use.
+type Keeper struct {
+	Config
+	metrics metrics
+	// verifying and reading have an entry for each verdict that is being worked out, and for each large manifest in memory.
+	verifying, reading chan struct{}
+
+	// life ends with Close.
+	life    context.Context
+	end     context.CancelFunc
+	running sync.WaitGroup
+	mu      sync.Mutex
+	trials  map[trialKey]*trial
+}
+
+// New returns a Keeper, which must be closed.
+func New(cfg Config) *Keeper {
+	k := &Keeper{
+		Config: cfg, metrics: newMetrics(), trials: map[trialKey]*trial{},
+		verifying: make(chan struct{}, maxVerifying), reading: make(chan struct{}, maxVerifying),
+	}
+	k.life, k.end = context.WithCancel(context.Background())
+	return k
+}
+
+// Close ends the verdicts that are under way.
+func (k *Keeper) Close() error {
+	k.mu.Lock()
+	k.end()
+	k.mu.Unlock()
+	k.running.Wait()
+	return nil
+}
+
+// Look implements gateway.Gates. It is on the path of every pull, and reads a record only where a gate enforces.
+func (k *Keeper) Look(repository, digest string) (c *gate.Case, passes bool, err error) {
+	gates := enforcing(k.Store.LocalPolicy().Gates(repository))
+	if len(gates) == 0 && !k.Store.LocalRulings().Names(digest) {
+		return nil, true, nil
+	}
+	enough := func(c *gate.Case) bool { return passesAll(c, gates) }
+	if c, err = k.Store.LocalCase(repository, digest, enough); err != nil {
+		return nil, false, err
+	}
+	if passes = c.Ban() == nil && enough(c); passes && len(gates) == 0 {
+		return nil, true, nil
+	}
+	return c, passes, nil
+}
+
+func enforcing(gates []*policy.Gate) []*policy.Gate {
+	return slices.DeleteFunc(gates, func(g *policy.Gate) bool { return !g.GetEnforce() })
+}
+
+func passesAll(c *gate.Case, gates []*policy.Gate) bool {
+	return !slices.ContainsFunc(gates, func(g *policy.Gate) bool { return !c.Passes(g) })
+}
+
+// Exempt implements gateway.Gates.
+func (k *Keeper) Exempt(ctx context.Context, c *gate.Case, account string, byRight bool) error {
+	err := k.Store.NoteExemptRead(ctx, c, account, byRight)
+	if err == nil {
+		k.metrics.exemptReads.WithLabelValues(exemptionName(byRight)).Inc()
+	}
+	return err
+}
+
+// Decide implements gateway.Gates.
+func (k *Keeper) Decide(ctx context.Context, c *gate.Case, cutOff bool) (string, error) {
+	if ban := c.Ban(); ban != nil {
+		return k.refuse(refusedBanned, gate.ExplainBan(c.Repository, c.Digest, ban))
+	}
+	if cutOff {
+		return k.refuse(refusedCutOff, k.explainUndecided(c, "this node has no quorum to judge it: try another node, or again later"))
+	}
+	return k.decide(ctx, c, subject{repository: c.Repository, from: c.Repository, digest: c.Digest, fetch: fetchLayers, enforcedOnly: true})
+}
+
+// CheckCopy returns the sentence with which the gates of the repository to would refuse a manifest of the repository from, or an
+// empty string. It records nothing.
+func (k *Keeper) CheckCopy(ctx context.Context, from, to, digest string) (string, error) {
+	if err := k.Store.CatchUp(ctx); err != nil {
+		return "", err
+	}
+	c, passes, err := k.Look(to, digest)
+	if err != nil || passes {
+		return "", err
+	}
+	return k.decide(ctx, c, subject{repository: to, from: from, digest: digest, fetch: fetchPlatforms, enforcedOnly: true, dry: true})
+}
+
+// decide waits for a verdict, but not for long.
+func (k *Keeper) decide(ctx context.Context, c *gate.Case, s subject) (string, error) {
+	verdict, err := k.awaitVerdict(ctx, s)
+	switch {
+	case err != nil:
+		return "", err
+	case verdict == nil:
+		return k.refuse(refusedWaiting, k.explainUndecided(c, "it is being checked: try again in a minute"))
+	case verdict.Refusal() == "":
+		return "", nil
+	case verdict.Ban != nil:
+		return k.refuse(refusedBanned, verdict.Refusal())
+	case verdict.Waiting():
+		return k.refuse(refusedWaiting, verdict.Refusal())
+	}
+	return k.refuse(refusedNotAdmitted, verdict.Refusal())
+}
+
+func (k *Keeper) refuse(reason, sentence string) (string, error) {
+	k.metrics.refusals.WithLabelValues(reason).Inc()
+	return sentence, nil
+}
+
+// explainUndecided returns the sentence for a manifest without a verdict.
+func (k *Keeper) explainUndecided(c *gate.Case, reason string) string {
+	name := "a gate"
+	gates := enforcing(k.Store.LocalPolicy().Gates(c.Repository))
+	if i := slices.IndexFunc(gates, func(g *policy.Gate) bool { return !c.Passes(g) }); i >= 0 {
+		name = gates[i].String()
+	}
+	return fmt.Sprintf("%s has not admitted %s@%s: %s", name, c.Repository, c.Digest, reason)
+}
+
+// awaitVerdict returns a verdict that waits for nothing, or else the last one after patience. That may be nil.
+func (k *Keeper) awaitVerdict(ctx context.Context, s subject) (verdict *gate.Verdict, _ error) {
+	bounded, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for pause := waitPauses.First; ; pause = waitPauses.Next(pause) {
+		if t := k.join(s); t != nil {
+			select {
+			case <-bounded.Done():
+				return verdict, ctx.Err()
+			case <-t.done:
+				if verdict = t.verdict; t.err != nil || !verdict.Waiting() {
+					return verdict, t.err
+				}
+			}
+		}
+		if loop.Sleep(bounded, pause) != nil {
+			return verdict, ctx.Err()
+		}
+	}
+}
+
+// trialKey has the log index, so that no request gets a verdict that was begun before a signature which it has seen.
+type trialKey struct {
+	subject
+	logIndex uint64
+}
+
+// trial is a verdict that requests wait for. Its other fields are set once done is closed.
+type trial struct {
+	done    chan struct{}
+	verdict *gate.Verdict
+	err     error
+}
+
+// join returns the trial of a subject, and begins it if there is none. It returns nil if too many are under way.
+func (k *Keeper) join(s subject) *trial {
+	key := trialKey{s, k.Store.NewestPlace().LogIndex}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if t := k.trials[key]; t != nil || len(k.trials) == maxTrials || k.life.Err() != nil {
+		return t
+	}
+	t := &trial{done: make(chan struct{})}
+	k.trials[key] = t
+	k.running.Go(func() {
+		ctx, cancel := context.WithTimeout(k.life, trialTimeout)
+		defer cancel()
+		t.verdict, t.err = k.judge(ctx, k.Store.LocalPolicy(), s)
+		k.mu.Lock()
+		delete(k.trials, key)
+		k.mu.Unlock()
+		close(t.done)
+	})
+	return t
+}

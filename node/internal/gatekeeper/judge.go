@@ -1,0 +1,272 @@
+package gatekeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/atollregistry/atoll/gateway/manifests"
+	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/internal/trust"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// maxParts bounds the manifests below an index that one verdict looks at.
+const maxParts = metadata.MaxRulingParts
+
+// fetching says how much a verdict on a cached image fetches from the upstream. Each includes those before it.
+type fetching int
+
+const (
+	fetchNothing fetching = iota
+	fetchSignatures
+	// fetchLayers is for the platforms that are here, and fetchPlatforms brings the others too.
+	fetchLayers
+	fetchPlatforms
+)
+
+// subject is what a verdict is about.
+type subject struct {
+	// The gates are those of repository, and the evidence is in from. They differ before a copy.
+	repository, from, digest string
+	fetch                    fetching
+	// enforcedOnly leaves out the gates that only report, and dry records no admission.
+	enforcedOnly, dry bool
+}
+
+// judge works out a verdict by some rules, and records what is newly admitted. Errors: metadata.ErrManifestUnknown, and those of
+// the Store's reads and proposals.
+func (k *Keeper) judge(ctx context.Context, rules *policy.Compiled, s subject) (*gate.Verdict, error) {
+	gates := rules.Gates(s.repository)
+	if s.enforcedOnly {
+		gates = enforcing(gates)
+	}
+	admitted := func(c *gate.Case) bool { return allOf(gates, c.Admitted) }
+	c, err := k.Store.LocalCase(s.repository, s.digest, admitted)
+	if err != nil {
+		return nil, err
+	}
+	verdict := &gate.Verdict{Repository: s.repository, Digest: s.digest, Ban: c.Ban()}
+	if verdict.Ban != nil || admitted(c) {
+		return verdict, nil
+	}
+	manifest, err := k.Store.Manifest(ctx, s.from, s.digest)
+	if err != nil {
+		return nil, err
+	}
+	if exempt, err := k.IsEvidence(ctx, s.from, manifest); err != nil || exempt {
+		return verdict, err
+	}
+	if !rules.Cached(s.from) {
+		s.fetch = fetchNothing
+	}
+	var evidence gate.Evidence
+	if !allOf(gates, c.Proven) {
+		if err := k.gatherProofs(ctx, s, c, &evidence); err != nil {
+			return nil, err
+		}
+	}
+	if !allOf(gates, c.Examined) {
+		if evidence.Scans, err = k.gatherScans(ctx, s, manifest); err != nil {
+			return nil, err
+		}
+	}
+	verdict, facts := c.Judge(gates, evidence)
+	if len(facts) == 0 || s.dry {
+		return verdict, nil
+	}
+	if err := k.Store.Admit(metadata.WithAccount(ctx, ""), facts); err != nil {
+		return nil, fmt.Errorf("admit %s@%s: %w", s.repository, s.digest, err)
+	}
+	k.metrics.admissions.Inc()
+	return verdict, nil
+}
+
+func allOf(gates []*policy.Gate, holds func(*policy.Gate) bool) bool {
+	return !slices.ContainsFunc(gates, func(g *policy.Gate) bool { return !holds(g) })
+}
+
+// occupy takes one of some places, and returns the function that frees it.
+func occupy(ctx context.Context, places chan struct{}) (free func(), err error) {
+	select {
+	case places <- struct{}{}:
+		return func() { <-places }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (k *Keeper) gatherProofs(ctx context.Context, s subject, c *gate.Case, evidence *gate.Evidence) error {
+	if s.fetch >= fetchSignatures {
+		if err := k.Upstreams.FetchAttached(ctx, s.from, s.digest); err != nil {
+			k.Log.Warn().Err(err).Str("repository", s.from).Str("digest", s.digest).Msg("cannot fetch all signatures for a gate")
+			evidence.Unread = "not all signatures could be fetched from the upstream"
+		}
+	}
+	free, err := occupy(ctx, k.verifying)
+	if err != nil {
+		return err
+	}
+	defer free()
+	result, err := k.Verify(ctx, s.from, s.repository, s.digest)
+	if err != nil {
+		return fmt.Errorf("verify %s@%s: %w", s.from, s.digest, err)
+	}
+	if result.Incomplete {
+		evidence.Unread, evidence.Waiting = "not all that is attached to it has been read yet", true
+	}
+	add := func(signature trust.Signature, predicateType string) {
+		if c.Rulings.Ban(s.repository, signature.Subject, c.Now) == nil && c.Rulings.Ban(s.repository, signature.Manifest, c.Now) == nil {
+			evidence.Proofs = append(evidence.Proofs, &proto.Proof{Signer: signature.Signer, Revision: signature.Revision, PredicateType: predicateType})
+		}
+	}
+	for _, signature := range result.Signatures {
+		add(signature, "")
+	}
+	for _, attestation := range result.Attestations {
+		if attestation.PredicateType != "" { // It would be taken for a signature.
+			add(attestation.Signature, attestation.PredicateType)
+		}
+	}
+	return nil
+}
+
+// gatherScans returns a scan for each platform that is present.
+func (k *Keeper) gatherScans(ctx context.Context, s subject, top *proto.Manifest) (scans []gate.Scan, _ error) {
+	whole, err := k.eachPart(ctx, s, top, func(manifest *proto.Manifest) error {
+		if manifest == nil || isIndex(manifest) && len(manifest.GetBlobs()) == 0 {
+			return nil
+		}
+		if exempt, err := k.IsEvidence(ctx, s.from, manifest); err != nil || exempt {
+			return err
+		}
+		scan, err := k.scan(ctx, s, manifest)
+		scan.Digest = manifest.GetDigest()
+		scans = append(scans, scan)
+		return err
+	})
+	if !whole {
+		scans = append(scans, gate.Scan{Digest: s.digest, Unknown: fmt.Sprintf("it has more than %d parts, which are too many to examine: ask for an exception", maxParts)})
+	}
+	return scans, err
+}
+
+func (k *Keeper) scan(ctx context.Context, s subject, manifest *proto.Manifest) (gate.Scan, error) {
+	if isIndex(manifest) {
+		return gate.Scan{Unknown: "its index lists blobs, which are not examined: ask for an exception"}, nil
+	}
+	if s.fetch >= fetchLayers {
+		if err := k.Upstreams.FetchBlobs(ctx, s.from, manifest); err != nil {
+			k.Log.Warn().Err(err).Str("repository", s.from).Str("digest", manifest.GetDigest()).Msg("cannot fetch the layers for a gate")
+			return gate.Scan{Unknown: "its layers could not be fetched from the upstream and kept: try again, or ask an operator to check the upstream and its quota"}, nil
+		}
+	}
+	free, err := occupy(ctx, k.verifying)
+	if err != nil {
+		return gate.Scan{}, err
+	}
+	defer free()
+	return k.Scan(ctx, s.from, manifest.GetDigest())
+}
+
+// eachPart visits a manifest and all that it lists, with nil for each one that is missing. whole is false if they are too many.
+func (k *Keeper) eachPart(ctx context.Context, s subject, top *proto.Manifest, visit func(*proto.Manifest) error) (whole bool, err error) {
+	digests := []string{top.GetDigest()}
+	for i, manifest := 0, top; i < len(digests); i++ {
+		if i > 0 {
+			if manifest, err = k.part(ctx, s, digests[i]); err != nil {
+				return false, err
+			}
+		}
+		if err := visit(manifest); err != nil {
+			return false, err
+		}
+		for _, part := range manifest.GetManifests() {
+			if !slices.Contains(digests, part.GetDigest()) {
+				digests = append(digests, part.GetDigest())
+			}
+			if len(digests) > 1+maxParts {
+				return false, nil
+			}
+		}
+	}
+	return true, nil
+}
+
+// part returns a manifest, or nil if it is missing.
+func (k *Keeper) part(ctx context.Context, s subject, digest string) (manifest *proto.Manifest, err error) {
+	if s.fetch >= fetchPlatforms {
+		manifest, _, err = k.Upstreams.Manifest(ctx, s.from, digest)
+	} else {
+		manifest, err = k.Store.Manifest(ctx, s.from, digest)
+	}
+	if isGone(err) {
+		return nil, nil
+	}
+	return manifest, err
+}
+
+func isGone(err error) bool {
+	return errors.Is(err, metadata.ErrManifestUnknown) || errors.Is(err, metadata.ErrRepositoryUnknown)
+}
+
+func isIndex(manifest *proto.Manifest) bool {
+	return manifest.GetMediaType() == manifests.OCIIndexType || manifest.GetMediaType() == manifests.DockerListType
+}
+
+// errImage ends the look into an index at the first part that is no evidence.
+var errImage = errors.New("not evidence")
+
+// IsEvidence implements gateway.Gates. An index is evidence if all its parts are there and are evidence, as in the list of referrers
+// that clients without that API keep under a tag.
+func (k *Keeper) IsEvidence(ctx context.Context, repository string, top *proto.Manifest) (bool, error) {
+	whole, err := k.eachPart(ctx, subject{from: repository}, top, func(manifest *proto.Manifest) error {
+		switch {
+		case manifest == nil, isIndex(manifest) && len(manifest.GetBlobs())+len(manifest.GetOptionalBlobs()) > 0:
+			return errImage
+		case isIndex(manifest):
+			return nil
+		}
+		evidence, err := k.holdsEvidence(ctx, repository, manifest)
+		if err == nil && !evidence {
+			return errImage
+		}
+		return err
+	})
+	if errors.Is(err, errImage) {
+		return false, nil
+	}
+	return whole, err
+}
+
+// holdsEvidence is gate.IsEvidence for a manifest whose bytes may be in a blob.
+func (k *Keeper) holdsEvidence(ctx context.Context, repository string, manifest *proto.Manifest) (bool, error) {
+	if !manifest.GetStoredAsBlob() {
+		return gate.IsEvidence(manifest.GetContent()), nil
+	}
+	free, err := occupy(ctx, k.reading)
+	if err != nil {
+		return false, err
+	}
+	defer free()
+	blob, err := k.Store.ManifestBlob(ctx, repository, manifest.GetDigest())
+	if err != nil {
+		return false, err
+	}
+	body, err := k.Blobs.Read(ctx, blob.GetExtents(), 0, min(blob.GetSize(), manifests.MaxBytes))
+	if err != nil {
+		return false, err
+	}
+	defer body.Close()
+	content, err := io.ReadAll(body)
+	if err == nil && !reference.HasDigest(content, manifest.GetDigest()) {
+		err = refusal.ErrManifestDamaged
+	}
+	return err == nil && gate.IsEvidence(content), err
+}

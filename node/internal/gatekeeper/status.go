@@ -1,0 +1,88 @@
+package gatekeeper
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/atollregistry/atoll/gateway/api/gates"
+	"github.com/atollregistry/atoll/metadata/gate"
+)
+
+// Why a request was refused, as a label.
+const (
+	refusedBanned      = "banned"
+	refusedNotAdmitted = "not_admitted"
+	refusedWaiting     = "waiting"
+	refusedCutOff      = "no_quorum"
+)
+
+const (
+	// maxNotes bounds the lines in the status.
+	maxNotes = 10
+	// endingSoon is how long before its end the status names an exception.
+	endingSoon = 72 * time.Hour
+)
+
+type metrics struct {
+	refusals, exemptReads *prometheus.CounterVec
+	admissions            prometheus.Counter
+}
+
+func newMetrics() metrics {
+	m := metrics{
+		refusals: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "atoll_gate_refusals_total", Help: "Pulls and copies that this node has refused because of a gate or a ban.",
+		}, []string{"reason"}),
+		exemptReads: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "atoll_gate_exempt_reads_total", Help: "Manifests that this node has served to an exempt account, though they were not admitted.",
+		}, []string{"exemption"}),
+		admissions: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "atoll_gate_admissions_total", Help: "Admissions that this node has worked out.",
+		}),
+	}
+	for _, reason := range []string{refusedBanned, refusedNotAdmitted, refusedWaiting, refusedCutOff} {
+		m.refusals.WithLabelValues(reason)
+	}
+	m.exemptReads.WithLabelValues(gates.ExemptPusher)
+	m.exemptReads.WithLabelValues(gates.ExemptByRight)
+	return m
+}
+
+func exemptionName(byRight bool) string {
+	if byRight {
+		return gates.ExemptByRight
+	}
+	return gates.ExemptPusher
+}
+
+// Metrics returns those of this node.
+func (k *Keeper) Metrics() []prometheus.Collector {
+	return []prometheus.Collector{k.metrics.refusals, k.metrics.exemptReads, k.metrics.admissions}
+}
+
+// Problems returns the lines for the status. They are notes, since a gate that refuses does what it was told.
+func (k *Keeper) Problems(context.Context) (problems, notes []string, err error) {
+	for _, g := range k.Store.LocalPolicy().AllGates() {
+		if obstacle := k.Obstacle(&g); obstacle != "" {
+			notes = append(notes, fmt.Sprintf("%s can admit no new image: %s", &g, obstacle))
+		}
+	}
+	var ending []string
+	for _, ruling := range k.Store.LocalRulings().All() {
+		if now := time.Now(); !ruling.GetBan() && gate.InForce(ruling, now) && !gate.InForce(ruling, now.Add(endingSoon)) {
+			ending = append(ending, ruling.GetId())
+		}
+	}
+	if more := len(notes) - maxNotes; more > 0 {
+		notes = append(notes[:maxNotes], fmt.Sprintf("%d more gates can admit no new image: 'atoll gate list' shows them", more))
+	}
+	if len(ending) > 0 {
+		notes = append(notes, fmt.Sprintf("exceptions to gates end within three days (%d, such as %s): 'atoll gate list' shows them",
+			len(ending), strings.Join(ending[:min(len(ending), 3)], ", ")))
+	}
+	return nil, notes, nil
+}
