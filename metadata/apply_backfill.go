@@ -72,6 +72,9 @@ func (c *commandTx) continueBackfill(limit int) error {
 		}
 	}
 	c.result.Renewed += uint32(len(keys))
+	if err := c.beginDays(); err != nil { // Until now the counters were too low.
+		return err
+	}
 	if !more {
 		return c.remove(bucketCluster, []byte(b.progress))
 	}

@@ -83,6 +83,10 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Import.descriptions":                listingsLevel,
 	"atoll.v1.CHANGE_ACTION_REPOSITORY_DESCRIBED": listingsLevel,
 
+	"atoll.v1.Expire.days_before_unix_ms": daysLevel,
+	"atoll.v1.Import.days":                daysLevel,
+	"atoll.v1.Import.days_since_unix_ms":  daysLevel,
+
 	"atoll.v1.Command.put_name_check": ProjectsLevel,
 
 	"atoll.v1.Policy.gates":                    GatesLevel,
@@ -272,7 +276,7 @@ func (c *commandTx) enterLevel(level uint32) error {
 	if err := beginLevel(c.tx, level); err != nil {
 		return err
 	}
-	return errors.Join(c.beginBackfills(), c.beginCounting())
+	return errors.Join(c.beginBackfills(), c.beginCounting(), c.beginDays())
 }
 
 // checkLevel refuses a command that needs a higher level. Such a command must not get into the log, where it would end

@@ -22,7 +22,7 @@ type exporter struct {
 }
 
 func (e *exporter) flush(least int) error {
-	if len(e.part.GetChanges())+len(e.part.GetRecords())+len(e.part.GetUsage()) < least {
+	if len(e.part.GetChanges())+len(e.part.GetRecords())+len(e.part.GetUsage())+len(e.part.GetDays()) < least {
 		return nil
 	}
 	defer e.part.Reset()
@@ -46,7 +46,8 @@ func (a *Archive) ExportTrail(ctx context.Context, send func(*proto.Import) erro
 	return cmp.Or(err, e.flush(1))
 }
 
-// ExportTimes sends the times and counts of all tags, manifests and scopes, and the descriptions of repositories, which a restore imports last.
+// ExportTimes sends the times and counts of all tags, manifests, scopes and days, and the descriptions of repositories, which a restore
+// imports last.
 func (a *Archive) ExportTimes(ctx context.Context, send func(*proto.Import) error) error {
 	e := exporter{send: send}
 	for _, b := range []bucket{bucketTags, bucketManifests} {
@@ -63,7 +64,7 @@ func (a *Archive) ExportTimes(ctx context.Context, send func(*proto.Import) erro
 		}
 	}
 	if a.Level() < historyLevel {
-		return e.flush(1)
+		return a.exportDays(ctx, &e)
 	}
 	err := a.eachRecord(ctx, bucketUsage, nil, func(_ view, key string, value []byte) error {
 		_, scope := splitRepositoryKey(key)
@@ -74,7 +75,10 @@ func (a *Archive) ExportTimes(ctx context.Context, send func(*proto.Import) erro
 		e.part.Usage = append(e.part.Usage, usage)
 		return e.flush(exportPage)
 	})
-	if err := cmp.Or(err, e.flush(1)); err != nil {
+	if err == nil {
+		err = a.exportDays(ctx, &e)
+	}
+	if err != nil {
 		return err
 	}
 	return a.exportDescriptions(ctx, send)

@@ -44,6 +44,9 @@ func (s *Store) Import(ctx context.Context, part *proto.Import) error {
 			}
 		}
 	}
+	if s.Level() < daysLevel {
+		part.Days, part.DaysSinceUnixMs = nil, 0
+	}
 	for {
 		result, err := s.propose(FromBackup(ctx), &proto.Command{Body: &proto.Command_Import{Import: part}})
 		if name := settingOfLevel3(part.GetSettings()); errors.Is(err, ErrLevel) && name != "" {
@@ -103,6 +106,9 @@ func (c *commandTx) importPart(part *proto.Import) error {
 		if err := c.importDescription(description); err != nil {
 			return err
 		}
+	}
+	if err := c.importDays(part); err != nil {
+		return err
 	}
 	return c.importDeletion(part.GetDeletedRepository())
 }
@@ -216,7 +222,7 @@ func (c *commandTx) importUsage(scope policy.Scope, old *proto.Usage) error {
 	}
 	u.Pushes, u.PushedUnixMs = max(u.GetPushes(), old.GetPushes()), max(u.GetPushedUnixMs(), old.GetPushedUnixMs())
 	u.Pulls, u.PulledUnixMs = max(u.GetPulls(), old.GetPulls()), max(u.GetPulledUnixMs(), old.GetPulledUnixMs())
-	return errors.Join(c.put(bucketUsage, usageKey(scope), u), c.relistUsage(scope, u))
+	return errors.Join(c.put(bucketUsage, usageKey(scope), u), c.relistUsage(scope, u), c.mendRestoreDays(scope, old.GetBytes()))
 }
 
 func (c *commandTx) importDeletion(repository string) error {

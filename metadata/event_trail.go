@@ -120,15 +120,17 @@ type TrailQuery struct {
 	Repository, Account string
 	// Project has the changes of a project, and those in repositories with its name as their first element.
 	Project string
-	Since   time.Time
-	Before  ChangePlace
-	Limit   int
+	// Tag has the changes of one tag in Repository.
+	Tag    string
+	Since  time.Time
+	Before ChangePlace
+	Limit  int
 }
 
 // Trail returns changes, newest first; fewer than the limit are the last. Errors: ErrLevel, ErrUnavailable.
 func (s *Store) Trail(ctx context.Context, query TrailQuery) ([]RecordedChange, error) {
 	named := namedChanges{
-		repository: query.Repository, account: query.Account, project: query.Project, before: query.Before, limit: pageLimit(query.Limit),
+		repository: query.Repository, tag: query.Tag, account: query.Account, project: query.Project, before: query.Before, limit: pageLimit(query.Limit),
 		ends: func(c RecordedChange) bool { return c.GetTimeUnixMs() < query.Since.UnixMilli() },
 	}
 	err := s.readNamed(ctx, atLevel(historyLevel, func(v view) error {

@@ -48,6 +48,7 @@ func (c *commandTx) expire(command *proto.Expire) error {
 		func() (int, error) { return c.expireJoinTokens(limit) },
 		func() (int, error) { return c.expireChanges(command.GetChangesBeforeUnixMs(), limit) },
 		func() (int, error) { return 0, c.expireEvents(command.GetEventsBeforeUnixMs(), limit) },
+		func() (int, error) { return 0, c.expireDays(command.GetDaysBeforeUnixMs(), limit) },
 		func() (int, error) { return c.expireSessions(command.GetSessionsBeforeUnixMs(), limit) },
 		func() (int, error) { return c.expireLogins(command.GetSessionsBeforeUnixMs(), limit) },
 		func() (int, error) { return 0, c.continueBackfill(limit) },
@@ -288,6 +289,9 @@ func (s *Store) expireNow() *proto.Expire {
 	if s.Level() >= historyLevel {
 		command.HistoryBeforeUnixMs, command.EventsBeforeUnixMs = now.Add(-ages.History).UnixMilli(), now.Add(-ages.Events).UnixMilli()
 	}
+	if s.Level() >= daysLevel {
+		command.DaysBeforeUnixMs = firstDay(now.UnixMilli())
+	}
 	if s.Level() >= sessionsLevel {
 		command.SessionsBeforeUnixMs = now.UnixMilli()
 	}
@@ -339,12 +343,15 @@ func (v view) expires(command *proto.Expire) (bool, error) {
 	return len(shards) > 0, err
 }
 
-// expiresPast reports whether the command would drop history, changes or events.
+// expiresPast reports whether the command would drop history, days, changes or events.
 func (v view) expiresPast(command *proto.Expire) (bool, error) {
 	if before := command.GetHistoryBeforeUnixMs(); before != 0 {
 		if old, err := v.olderThan(bucketDeletedByTime, deletedPrefix(everything), before, 1); err != nil || len(old) > 0 {
 			return len(old) > 0, err
 		}
+	}
+	if expires, err := v.expiresDays(command.GetDaysBeforeUnixMs()); err != nil || expires {
+		return expires, err
 	}
 	if expires, err := v.expiresChange(ChangePlace{}, command.GetChangesBeforeUnixMs()); err != nil || expires {
 		return expires, err

@@ -231,7 +231,7 @@ func formatKey(b bucket, key []byte) string {
 	case bucketOwnerUploads, bucketTagsByTime:
 		owner, rest, _ := bytes.Cut(key, []byte{separator})
 		return formatTimeKey(string(owner)+" ", rest)
-	case bucketUnreferenced, bucketUnreferencedLinks, bucketUntagged:
+	case bucketUnreferenced, bucketUnreferencedLinks, bucketUntagged, bucketUsageDays:
 		return formatTimeKey(prefix, key)
 	case bucketUploadsByTime:
 		prefix, key = string(key[:1])+" ", key[1:]
@@ -312,6 +312,8 @@ func formatValue(t testing.TB, b bucket, key, value []byte) string {
 		m = &proto.DeletedManifest{}
 	case bucketUsage:
 		m = &proto.Usage{}
+	case bucketUsageDays:
+		m = &proto.UsageDay{}
 	case bucketActivity:
 		m = &proto.Activity{}
 	case bucketUploadsByOwner:

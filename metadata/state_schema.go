@@ -88,6 +88,7 @@ const (
 	bucketDeletedParents   bucket = "deleted-parents"   // repository 0 digest 0 digest of a deleted image index
 	bucketBlobClaims       bucket = "blob-claims"       // digest 0 "l" or "h" repository "/" 0 digest of a deleted manifest
 	bucketUsage            bucket = "usage"             // "/" scope above 0 scope
+	bucketUsageDays        bucket = "usage-days"        // time at which the day begins, scope
 	bucketActivity         bucket = "activity"          // repository 0 tag or digest
 
 	bucketRepositoriesByTag      bucket = "repositories-by-tag"      // tag 0 repository
@@ -171,6 +172,9 @@ func stateBuckets(level uint32) []bucket {
 	if level >= historyLevel {
 		buckets = append(buckets, bucketDeleted, bucketDeletedByTime, bucketDeletedReferrers, bucketDeletedParents, bucketBlobClaims, bucketUsage, bucketActivity)
 	}
+	if level >= daysLevel {
+		buckets = append(buckets, bucketUsageDays)
+	}
 	if level >= tagTimesLevel {
 		buckets = append(buckets, bucketTagsByTime, bucketTagsByVersion, bucketRepositoriesByTag)
 	}
@@ -189,6 +193,8 @@ const (
 	keySettings  = "settings"   // in bucketCluster
 	keyEra       = "era"        // in bucketCluster
 	keyClock     = "clock"      // in bucketCluster
+
+	keyDaysSince = "days-since" // in bucketCluster
 
 	// How far backfills have come.
 	keyTagTimes        = "tag-times"        // in bucketCluster

@@ -127,6 +127,9 @@ func (c *commandTx) saveGrowth() error {
 			continue
 		}
 		usage, err := c.grownUsage(scope)
+		if err == nil {
+			err = c.noteDay(scope, usage)
+		}
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,58 @@
+package metadata
+
+import (
+	"errors"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// These reads tell what has become of the images and tags that a change names. They answer from this node's state, which is at least
+// as new as a change that it has returned.
+
+// Belonging says what a manifest belongs to, whether it is there or in history. Of one that is gone, nothing is known.
+type Belonging struct {
+	// Listed says that an image index lists it.
+	Listed bool
+	// Subject is the image that it refers to, or empty. ArtifactType then says what it is.
+	Subject, ArtifactType string
+}
+
+// LocalBelonging returns what a manifest belongs to. Error: ErrLevel.
+func (s *Store) LocalBelonging(repository, digest string) (b Belonging, err error) {
+	err = s.machine.view(atLevel(historyLevel, func(v view) error {
+		for _, parents := range []bucket{bucketManifestParents, bucketDeletedParents} {
+			if b.Listed, err = v.hasPrefix(parents, keyOf(repository, digest, "")); err != nil || b.Listed {
+				return err
+			}
+		}
+		manifest, _, err := v.anyManifest(repository, digest)
+		b.Subject, b.ArtifactType = manifest.GetSubject(), manifest.GetArtifactType()
+		return err
+	}))
+	return b, err
+}
+
+// Fate is what has become of a tag, an image and their repository.
+type Fate struct {
+	// Current is what the tag points at, or empty.
+	Current string
+	// There says that the repository has the image; Restorable that it does, or that history has all of it.
+	There, Restorable bool
+	// RepositoryRestorable says that the repository is gone, and that history keeps images of it.
+	RepositoryRestorable bool
+}
+
+// LocalFate returns what has become of a tag and an image. Each may be empty. Error: ErrLevel.
+func (s *Store) LocalFate(repository, tag, digest string) (fate Fate, err error) {
+	err = s.machine.view(atLevel(historyLevel, func(v view) error {
+		var current proto.Tag
+		_, tagErr := v.record(bucketTags, keyOf(repository, tag), &current)
+		there, thereErr := v.has(bucketManifestAges, keyOf(repository, digest))
+		restorable, restorableErr := v.isRestorable(repository, digest, map[string]bool{})
+		exists, existsErr := v.has(bucketRepositories, keyOf(repository))
+		kept, keptErr := v.hasPrefix(bucketDeleted, keyOf(repository, ""))
+		fate = Fate{current.GetDigest(), there, restorable, !exists && kept}
+		return errors.Join(tagErr, thereErr, restorableErr, existsErr, keptErr)
+	}))
+	return fate, err
+}
