@@ -20,6 +20,7 @@ func (p *parts) capabilities(operations *operator.Operations) capabilities {
 		p.backupCapability(operations),
 		p.retentionCapability(),
 		p.listingCapability(),
+		p.trendCapability(),
 		p.projectCapability(operations),
 		permissionCapability(operations),
 		p.gateCapability(operations),

@@ -1,6 +1,7 @@
 package contents
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -94,10 +95,15 @@ func tagAction(change *proto.Change) string {
 func (c *Contents) restoreTag(ctx context.Context, in *struct {
 	OfTag
 	OnlyIf
-	Digest string    `query:"digest" maxLength:"255" doc:"An image of the tag's history."`
-	At     time.Time `query:"at" doc:"A time at which the tag pointed at the image."`
+	IfMissing bool      `query:"if-missing" doc:"Refuse if the tag exists."`
+	Digest    string    `query:"digest" maxLength:"255" doc:"An image of the tag's history."`
+	At        time.Time `query:"at" doc:"A time at which the tag pointed at the image."`
 }) (Restored, error) {
 	wanted, err := in.precondition()
+	if in.IfMissing {
+		wanted = cmp.Or(wanted, &proto.Precondition{})
+		wanted.Missing = true
+	}
 	switch {
 	case err != nil:
 		return Restored{}, err

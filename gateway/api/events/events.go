@@ -85,6 +85,10 @@ func Register(a *api.API, store *metadata.Store) *Events {
 		ID: "listLog", Method: http.MethodGet, Path: "/log", Needs: api.NeedsRights,
 		Summary: "What people, retention and collection have changed, the newest first: in repositories that you may pull from, in projects that you own, and in the cluster if you operate it. A page may be short, and yet have a next one.",
 	}, e.listLog)
+	api.AddAnswer(a, api.Route{
+		ID: "listActivity", Method: http.MethodGet, Path: "/activity", Needs: api.NeedsRights,
+		Summary: "The log as people would tell it, the newest first: one entry for a push or a deletion, with what you can undo of it. A page may be short, and yet have a next one.",
+	}, e.listActivity)
 	return e
 }
 
