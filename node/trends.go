@@ -12,11 +12,11 @@ import (
 
 // trendCapability tells how storage and pulls develop. The state records the days by itself.
 func (p *parts) trendCapability() capability {
-	return capability{routes: func(a *api.API) { trends.Register(a, p.store, p.room) }}
+	return capability{routes: func(a *api.API) { trends.Register(a, p.store, p.roomLeft) }}
 }
 
-// room returns what the disks can still take.
-func (p *parts) room() trends.Room {
+// roomLeft returns what the disks can still take.
+func (p *parts) roomLeft() trends.Room {
 	takers := 0
 	for _, node := range p.store.LocalNodes() {
 		if node.GetState() == atoll.NodeState_NODE_STATE_ACTIVE && !node.GetWitness() {

@@ -3661,9 +3661,13 @@ type Import struct {
 	// Of these, the ages count, and how pulls and usage are counted, where the cluster has set nothing itself.
 	Settings *Settings `protobuf:"bytes,5,opt,name=settings,proto3" json:"settings,omitempty"`
 	// From level 3 on.
-	Descriptions  []*ImportedDescription `protobuf:"bytes,140,rep,name=descriptions,proto3" json:"descriptions,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Descriptions []*ImportedDescription `protobuf:"bytes,140,rep,name=descriptions,proto3" json:"descriptions,omitempty"`
+	// From level 3 on, as is the next.
+	Days []*ImportedDay `protobuf:"bytes,160,rep,name=days,proto3" json:"days,omitempty"`
+	// The sizes of days before this time are not known; 0 says nothing.
+	DaysSinceUnixMs int64 `protobuf:"varint,161,opt,name=days_since_unix_ms,json=daysSinceUnixMs,proto3" json:"days_since_unix_ms,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Import) Reset() {
@@ -3736,6 +3740,20 @@ func (x *Import) GetDescriptions() []*ImportedDescription {
 		return x.Descriptions
 	}
 	return nil
+}
+
+func (x *Import) GetDays() []*ImportedDay {
+	if x != nil {
+		return x.Days
+	}
+	return nil
+}
+
+func (x *Import) GetDaysSinceUnixMs() int64 {
+	if x != nil {
+		return x.DaysSinceUnixMs
+	}
+	return 0
 }
 
 // ImportedRecord has the times of a tag or manifest that the restore has pushed.
@@ -5047,8 +5065,10 @@ type Expire struct {
 	HistoryBeforeUnixMs int64 `protobuf:"varint,8,opt,name=history_before_unix_ms,json=historyBeforeUnixMs,proto3" json:"history_before_unix_ms,omitempty"`
 	// Changes from before are no events any more, though they stay on record; 0 for none. From level 2 on.
 	EventsBeforeUnixMs int64 `protobuf:"varint,9,opt,name=events_before_unix_ms,json=eventsBeforeUnixMs,proto3" json:"events_before_unix_ms,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Records of days that began before; 0 keeps all. From level 3 on.
+	DaysBeforeUnixMs int64 `protobuf:"varint,160,opt,name=days_before_unix_ms,json=daysBeforeUnixMs,proto3" json:"days_before_unix_ms,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Expire) Reset() {
@@ -5140,6 +5160,13 @@ func (x *Expire) GetHistoryBeforeUnixMs() int64 {
 func (x *Expire) GetEventsBeforeUnixMs() int64 {
 	if x != nil {
 		return x.EventsBeforeUnixMs
+	}
+	return 0
+}
+
+func (x *Expire) GetDaysBeforeUnixMs() int64 {
+	if x != nil {
+		return x.DaysBeforeUnixMs
 	}
 	return 0
 }
@@ -5498,7 +5525,8 @@ var File_command_proto protoreflect.FileDescriptor
 const file_command_proto_rawDesc = "" +
 	"\n" +
 	"\rcommand.proto\x12\batoll.v1\x1a\x0eadvisory.proto\x1a\n" +
-	"gate.proto\x1a\rlisting.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x94&\n" +
+	"gate.proto\x1a\rlisting.proto\x1a\n" +
+	"days.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x94&\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -5809,14 +5837,16 @@ const file_command_proto_rawDesc = "" +
 	"repository\x12\x10\n" +
 	"\x03tag\x18\x02 \x01(\tR\x03tag\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\rR\x05count\"\xba\x02\n" +
+	"\x05count\x18\x04 \x01(\rR\x05count\"\x94\x03\n" +
 	"\x06Import\x12*\n" +
 	"\achanges\x18\x01 \x03(\v2\x10.atoll.v1.ChangeR\achanges\x122\n" +
 	"\arecords\x18\x02 \x03(\v2\x18.atoll.v1.ImportedRecordR\arecords\x12-\n" +
 	"\x12deleted_repository\x18\x03 \x01(\tR\x11deletedRepository\x12-\n" +
 	"\x05usage\x18\x04 \x03(\v2\x17.atoll.v1.ImportedUsageR\x05usage\x12.\n" +
 	"\bsettings\x18\x05 \x01(\v2\x12.atoll.v1.SettingsR\bsettings\x12B\n" +
-	"\fdescriptions\x18\x8c\x01 \x03(\v2\x1d.atoll.v1.ImportedDescriptionR\fdescriptions\"\xd9\x01\n" +
+	"\fdescriptions\x18\x8c\x01 \x03(\v2\x1d.atoll.v1.ImportedDescriptionR\fdescriptions\x12*\n" +
+	"\x04days\x18\xa0\x01 \x03(\v2\x15.atoll.v1.ImportedDayR\x04days\x12,\n" +
+	"\x12days_since_unix_ms\x18\xa1\x01 \x01(\x03R\x0fdaysSinceUnixMs\"\xd9\x01\n" +
 	"\x0eImportedRecord\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -5899,7 +5929,7 @@ const file_command_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x86\x01\n" +
 	"\x16PutRegistryCertificate\x12?\n" +
 	"\vcertificate\x18\x01 \x01(\v2\x1d.atoll.v1.RegistryCertificateR\vcertificate\x12+\n" +
-	"\x11previous_revision\x18\x02 \x01(\x04R\x10previousRevision\"\xc8\x03\n" +
+	"\x11previous_revision\x18\x02 \x01(\x04R\x10previousRevision\"\xf8\x03\n" +
 	"\x06Expire\x123\n" +
 	"\x16uploads_before_unix_ms\x18\x01 \x01(\x03R\x13uploadsBeforeUnixMs\x125\n" +
 	"\x17finished_before_unix_ms\x18\x02 \x01(\x03R\x14finishedBeforeUnixMs\x12/\n" +
@@ -5909,7 +5939,8 @@ const file_command_proto_rawDesc = "" +
 	"\x16changes_before_unix_ms\x18\x06 \x01(\x03R\x13changesBeforeUnixMs\x125\n" +
 	"\x17sessions_before_unix_ms\x18\a \x01(\x03R\x14sessionsBeforeUnixMs\x123\n" +
 	"\x16history_before_unix_ms\x18\b \x01(\x03R\x13historyBeforeUnixMs\x121\n" +
-	"\x15events_before_unix_ms\x18\t \x01(\x03R\x12eventsBeforeUnixMs\"|\n" +
+	"\x15events_before_unix_ms\x18\t \x01(\x03R\x12eventsBeforeUnixMs\x12.\n" +
+	"\x13days_before_unix_ms\x18\xa0\x01 \x01(\x03R\x10daysBeforeUnixMs\"|\n" +
 	"\n" +
 	"Checkpoint\x12%\n" +
 	"\x0eprevious_index\x18\x01 \x01(\x04R\rpreviousIndex\x12#\n" +
@@ -6096,22 +6127,23 @@ var file_command_proto_goTypes = []any{
 	(*Change)(nil),                 // 96: atoll.v1.Change
 	(*Settings)(nil),               // 97: atoll.v1.Settings
 	(*ImportedDescription)(nil),    // 98: atoll.v1.ImportedDescription
-	(*Activity)(nil),               // 99: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 100: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 101: atoll.v1.Usage
-	(*SigningKey)(nil),             // 102: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 103: atoll.v1.ShardRef
-	(Liveness)(0),                  // 104: atoll.v1.Liveness
-	(*Account)(nil),                // 105: atoll.v1.Account
-	(*AccountUse)(nil),             // 106: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 107: atoll.v1.Policy
-	(*Session)(nil),                // 108: atoll.v1.Session
-	(*LoginRecord)(nil),            // 109: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 110: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 111: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 112: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 113: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 114: atoll.v1.RegistryCertificate
+	(*ImportedDay)(nil),            // 99: atoll.v1.ImportedDay
+	(*Activity)(nil),               // 100: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 101: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 102: atoll.v1.Usage
+	(*SigningKey)(nil),             // 103: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 104: atoll.v1.ShardRef
+	(Liveness)(0),                  // 105: atoll.v1.Liveness
+	(*Account)(nil),                // 106: atoll.v1.Account
+	(*AccountUse)(nil),             // 107: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 108: atoll.v1.Policy
+	(*Session)(nil),                // 109: atoll.v1.Session
+	(*LoginRecord)(nil),            // 110: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 111: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 112: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 113: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 114: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 115: atoll.v1.RegistryCertificate
 }
 var file_command_proto_depIdxs = []int32{
 	64,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -6217,36 +6249,37 @@ var file_command_proto_depIdxs = []int32{
 	37,  // 100: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
 	97,  // 101: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
 	98,  // 102: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	25,  // 103: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	99,  // 104: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	100, // 105: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	101, // 106: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	102, // 107: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	40,  // 108: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	90,  // 109: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	103, // 110: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	104, // 111: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	97,  // 112: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	97,  // 113: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	105, // 114: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	105, // 115: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	105, // 116: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	106, // 117: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	107, // 118: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	108, // 119: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	109, // 120: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	110, // 121: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	111, // 122: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	112, // 123: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	113, // 124: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	114, // 125: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	0,   // 126: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	62,  // 127: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	128, // [128:128] is the sub-list for method output_type
-	128, // [128:128] is the sub-list for method input_type
-	128, // [128:128] is the sub-list for extension type_name
-	128, // [128:128] is the sub-list for extension extendee
-	0,   // [0:128] is the sub-list for field type_name
+	99,  // 103: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	25,  // 104: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	100, // 105: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	101, // 106: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	102, // 107: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	103, // 108: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	40,  // 109: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	90,  // 110: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	104, // 111: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	105, // 112: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	97,  // 113: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	97,  // 114: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	106, // 115: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	106, // 116: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	106, // 117: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	107, // 118: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	108, // 119: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	109, // 120: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	110, // 121: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	111, // 122: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	112, // 123: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	113, // 124: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	114, // 125: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	115, // 126: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	0,   // 127: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	62,  // 128: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	129, // [129:129] is the sub-list for method output_type
+	129, // [129:129] is the sub-list for method input_type
+	129, // [129:129] is the sub-list for extension type_name
+	129, // [129:129] is the sub-list for extension extendee
+	0,   // [0:129] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -6257,6 +6290,7 @@ func file_command_proto_init() {
 	file_advisory_proto_init()
 	file_gate_proto_init()
 	file_listing_proto_init()
+	file_days_proto_init()
 	file_mirror_proto_init()
 	file_project_proto_init()
 	file_records_proto_init()
