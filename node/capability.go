@@ -25,6 +25,7 @@ func (p *parts) capabilities(operations *operator.Operations) capabilities {
 		permissionCapability(operations),
 		p.gateCapability(operations),
 		p.admissionCapability(),
+		p.signerCapability(operations),
 		p.upstreamCapability(operations),
 		p.webhookCapability(operations),
 		p.mirrorCapability(operations),

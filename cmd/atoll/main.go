@@ -26,6 +26,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/apply"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/projects"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/signers"
 	"github.com/atollregistry/atoll/cmd/atoll/manual"
 	"github.com/atollregistry/atoll/cmd/atoll/mirrors"
 	"github.com/atollregistry/atoll/cmd/atoll/moving"
@@ -104,6 +105,7 @@ func newRootCommand() *cobra.Command {
 			access.NewUserCommand(), access.NewRobotCommand(), access.NewPolicyCommand(), access.NewKeysCommand(),
 			gates.NewCommand(),
 		}},
+		cli.Section{Title: "Secure images", Commands: []*cobra.Command{signers.NewCommand()}},
 		cli.Section{Title: others, Commands: []*cobra.Command{benchmark.NewCommand(), manual.NewCommand(), newVersionCommand()}},
 	)
 	root.SetCompletionCommandGroupID(others)

@@ -65,6 +65,7 @@ func New(api http.Handler) *Pages {
 	p.addAccess()
 	p.addPermissions()
 	p.addGates()
+	p.addSigners()
 	p.addTasks()
 	p.addLogins()
 	p.addDeparture()
@@ -245,6 +246,7 @@ var done = map[string]string{
 	"member-add": "Member added.", "member-role": "Role changed.", "member-remove": "Member removed.", "member-leave": "You have left the project.",
 	"robot-add": "Robot added.", "robot-secret": "Secret created.", "robot-disable": "Robot disabled.", "robot-enable": "Robot enabled.", "robot-remove": "Robot removed.",
 	"immutable-add": "Rule added.", "retention-add": "Rule added.", "rule-remove": "Rule removed.", "rules-save": "Rules saved.",
+	"signer-save": "Signer saved.", "signer-remove": "Signer removed.",
 	"import": "Import started.", "copy": "Image copied.",
 	"webhook-save": "Webhook saved.", "webhook-remove": "Webhook removed.", "webhook-pause": "Webhook paused: its events wait.", "webhook-resume": "Webhook resumed.",
 	"webhook-test": "The endpoint took the test event.", "webhook-retry": "Retry started.", "webhook-discard": "Refused events discarded.",

@@ -31,7 +31,7 @@ func sources() map[string]source {
 	return map[string]source{
 		"NODE": nodes, "REPOSITORY": repositories, "IMAGE": images, "TASK": tasks, "SUBJECT": subjects, "URL": registries, "PREFIX": repositories, "SETTING": settings,
 		"token ID": joinTokens, "user NAME": accounts("user"), "robot NAME": accounts("robot"), "robot SECRET-ID": secrets,
-		"--server": registries, "--member": nodes, "mirror NAME": mirrors, "webhook NAME": webhooks, "upstream NAME": upstreams,
+		"--server": registries, "--member": nodes, "mirror NAME": mirrors, "webhook NAME": webhooks, "upstream NAME": upstreams, "signer NAME": signers,
 		"--repository": repositories, "--repositories": repositories, "--pull": repositories, "--push": repositories,
 		"PROJECT": projects, "project NAME": projects, "--project": projects, "--role": fixed("reader", "developer", "maintainer", "owner"),
 		"--visibility": fixed("private", "internal", "public"),

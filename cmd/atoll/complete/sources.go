@@ -107,6 +107,16 @@ func mirrors(ctx context.Context, q question) (names []string, err error) {
 	return names, err
 }
 
+func signers(ctx context.Context, q question) (names []string, err error) {
+	err = cli.EachPage(ctx, q.data, "/signers", nil, func(page []struct{ Name string }) error {
+		for _, signer := range page {
+			names = append(names, signer.Name)
+		}
+		return nil
+	})
+	return names, err
+}
+
 func repositories(ctx context.Context, q question) (names []string, err error) {
 	host, typed := cli.CutHost(q.data, q.typed)
 	list, err := cli.Call[api.List[contents.Repository]](ctx, q.data, http.MethodGet, "/repositories", url.Values{"search": {typed}, "limit": {strconv.Itoa(maxNames)}})

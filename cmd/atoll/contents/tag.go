@@ -39,9 +39,12 @@ func newTagListCommand(data *string) *cobra.Command {
 			}
 			err = cli.List[contents.Tag]{
 				Path: "/tags", Query: query("repository", ref.Repository, "order", order, "prefix", prefix),
-				Columns: []string{"TAG", "PUSHED", "BY", "SIZE", "PLATFORMS", "DIGEST"},
+				Columns: []string{"TAG", "PUSHED", "BY", "SIZE", "PLATFORMS", "DIGEST", "SIGNATURE"},
 				Row: func(t contents.Tag) []string {
-					return []string{t.Name, date(t.Pushed), cli.Dash(pushers(t.By, t.Origin)), input.FormatBytes(t.Bytes), cli.Dash(strings.Join(t.Platforms, ", ")), shortDigest(t.Digest)}
+					return []string{
+						t.Name, date(t.Pushed), cli.Dash(pushers(t.By, t.Origin)), input.FormatBytes(t.Bytes), cli.Dash(strings.Join(t.Platforms, ", ")), shortDigest(t.Digest),
+						cli.Dash(signedBy(t.Verification)),
+					}
 				},
 			}.Print(cmd, *data, asJSON)
 			if err != nil {

@@ -10,6 +10,7 @@ type File struct {
 	Projects  map[string]Project  `yaml:"projects,omitempty" doc:"Projects by name."`
 	Users     map[string]User     `yaml:"users,omitempty" doc:"Users by name."`
 	Robots    map[string]Robot    `yaml:"robots,omitempty" doc:"Robots by name. That of a project is named PROJECT+NAME."`
+	Signers   map[string]Signer   `yaml:"signers,omitempty" doc:"Signers by name."`
 	Webhooks  map[string]Webhook  `yaml:"webhooks,omitempty" doc:"Webhooks by name. That of a project is named PROJECT+NAME."`
 	Upstreams map[string]Upstream `yaml:"upstreams,omitempty" doc:"Upstreams by the prefix of their repositories, like docker.io."`
 	Mirrors   map[string]Mirror   `yaml:"mirrors,omitempty" doc:"Mirrors by name."`
@@ -61,6 +62,17 @@ type Robot struct {
 type Permission struct {
 	Repositories []string `yaml:"repositories,flow" doc:"Names, or patterns like team/**."`
 	Rights       []string `yaml:"rights,flow" enum:"pull,push,delete,admin" doc:"What it may do there."`
+}
+
+// Signer is somebody whose signatures the cluster verifies. It has a key, a root or a CA.
+type Signer struct {
+	Note         string   `yaml:"-"`
+	Key          Value    `yaml:"key,omitempty" doc:"A public key of cosign, in PEM."`
+	Root         Value    `yaml:"root,omitempty" doc:"For keyless signatures, Sigstore's trusted_root.json."`
+	CA           Value    `yaml:"ca,omitempty" doc:"For notation, the certificates of root CAs in PEM."`
+	Issuer       string   `yaml:"issuer,omitempty" doc:"With a root, the OIDC issuer that certificates must name."`
+	Identity     string   `yaml:"identity,omitempty" doc:"With a root, the whole name in certificates, where * stands for any text. With a CA, their subject."`
+	Repositories []string `yaml:"repositories,omitempty,flow" doc:"Where its signatures count: names, or patterns like team/**. By default everywhere."`
 }
 
 // Webhook sends events to a URL.

@@ -26,6 +26,7 @@ func Write(f *File) ([]byte, error) {
 	writeAll(w, "projects", f.Projects, func(p Project) string { return p.Note })
 	writeAll(w, "users", f.Users, func(u User) string { return u.Note })
 	writeAll(w, "robots", f.Robots, func(r Robot) string { return r.Note })
+	writeAll(w, "signers", f.Signers, func(s Signer) string { return s.Note })
 	writeAll(w, "webhooks", f.Webhooks, func(h Webhook) string { return h.Note })
 	writeAll(w, "upstreams", f.Upstreams, func(u Upstream) string { return u.Note })
 	writeAll(w, "mirrors", f.Mirrors, func(m Mirror) string { return m.Note })

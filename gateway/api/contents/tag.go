@@ -32,7 +32,8 @@ type Tag struct {
 	Bytes     uint64   `json:"bytes" doc:"The size of all its platforms, with each blob counted once."`
 	Platforms []string `json:"platforms" doc:"Such as linux/arm64/v8. Empty if it is not known, or if this is not a runnable image."`
 	// Signed is nil if so much refers to the image that not all of it was looked at.
-	Signed *bool `json:"signed,omitempty" doc:"Whether something refers to the image that seems to be a signature, which nobody has verified. It is left out if very much refers to the image."`
+	Signed       *bool         `json:"signed,omitempty" doc:"Whether something refers to the image that seems to be a signature, whoever has made it: see verification. It is left out if very much refers to the image."`
+	Verification *Verification `json:"verification,omitempty" doc:"Who has signed the image, as far as the cluster has verified it."`
 	// Pushed is when the tag was pushed or restored last, By who pushed it.
 	Pushed *time.Time `json:"pushed,omitempty" doc:"When it was pushed or restored last."`
 	By     string     `json:"by,omitempty" doc:"Who pushed it, as in user:ann."`
@@ -88,6 +89,10 @@ func (c *Contents) listTags(ctx context.Context, in *struct {
 	if err != nil {
 		return list, err
 	}
+	verified, err := c.verifyTags(ctx, in.Repository, tags, signed)
+	if err != nil {
+		return list, err
+	}
 	pulls, err := c.pullsOfTags(ctx, in.Repository, tags)
 	if err != nil {
 		return list, err
@@ -99,7 +104,7 @@ func (c *Contents) listTags(ctx context.Context, in *struct {
 			Name: tag.Name, Digest: manifest.GetDigest(), MediaType: manifest.GetMediaType(), ArtifactType: artifactType(manifest),
 			Bytes: bytesOf(tag.Image), Platforms: platforms[tag.Image], Use: useOf(pulls[manifest.GetDigest()]),
 			Pushed: timeOf(tag.Tag.GetUpdatedUnixMs()), By: tag.Tag.GetAccount(), Immutable: rules.Immutable(in.Repository, tag.Name),
-			Origin: originOf(tag.Tag),
+			Origin: originOf(tag.Tag), Verification: verified[manifest.GetDigest()],
 		}
 		item.Kind, item.Titled = kindAndTitled(artifact.FromRecord(manifest))
 		if attachment.NamedAfter(tag.Name) != "" {

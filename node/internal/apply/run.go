@@ -20,7 +20,7 @@ type stage int
 const (
 	// stageRemove removes accounts, webhooks, upstreams and mirrors, which also makes room for others.
 	stageRemove stage = iota
-	// stageNarrow changes accounts, but adds no group and enables none.
+	// stageNarrow changes accounts, but adds no group and enables none. It adds and changes signers, before gates name them.
 	stageNarrow
 	// stageProjects adds and changes projects, unless that opens them. A private one is private before the policy can reach into it.
 	stageProjects
@@ -34,7 +34,7 @@ const (
 	stageConnect
 	// stageDefault has the default upstream, when no other is the default any more.
 	stageDefault
-	// stageRetire removes projects, whose robots are gone by now. They are empty.
+	// stageRetire removes projects, whose robots are gone by now. They are empty. It removes signers, which the gates no longer name.
 	stageRetire
 	// stageCaller changes the caller's own account, which may end their session.
 	stageCaller

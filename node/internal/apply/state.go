@@ -21,6 +21,7 @@ type state struct {
 	webhooks  map[string]*proto.Webhook
 	upstreams map[string]*proto.Upstream
 	mirrors   map[string]*proto.Mirror
+	signers   map[string]*proto.Signer
 }
 
 // read returns the cluster's state, with all that was acknowledged before.
@@ -31,6 +32,7 @@ func (e *Engine) read(ctx context.Context) (*state, error) {
 	s := &state{
 		settings: e.Store.LocalSettings(), projects: map[string]*proto.Project{}, accounts: map[string]*proto.Account{},
 		webhooks: byName(e.Store.LocalWebhooks()), upstreams: byName(e.Store.LocalUpstreams()), mirrors: byName(e.Store.LocalMirrors()),
+		signers: byName(e.Store.LocalSigners()),
 	}
 	var err error
 	s.policy, err = e.Store.Policy(ctx)
@@ -40,7 +42,7 @@ func (e *Engine) read(ctx context.Context) (*state, error) {
 }
 
 func (s *state) clone() *state {
-	return &state{s.settings, s.policy, maps.Clone(s.projects), maps.Clone(s.accounts), maps.Clone(s.webhooks), maps.Clone(s.upstreams), maps.Clone(s.mirrors)}
+	return &state{s.settings, s.policy, maps.Clone(s.projects), maps.Clone(s.accounts), maps.Clone(s.webhooks), maps.Clone(s.upstreams), maps.Clone(s.mirrors), maps.Clone(s.signers)}
 }
 
 func byName[T interface{ GetName() string }](records []T) map[string]T {
@@ -81,6 +83,7 @@ func (e *Engine) dump(ctx context.Context, _ *struct{}) (*configfile.ConfigDump,
 		Projects:  dumpAll(s.projects, func(p *proto.Project) (configfile.Project, bool) { return dumpProject(p, s.settings), true }),
 		Users:     dumpAll(s.accounts, func(a *proto.Account) (configfile.User, bool) { return userOf(a), !isRobot(a) }),
 		Robots:    dumpAll(s.accounts, func(a *proto.Account) (configfile.Robot, bool) { return robotOf(a), isRobot(a) }),
+		Signers:   dumpAll(s.signers, func(s *proto.Signer) (configfile.Signer, bool) { return signerOf(s), true }),
 		Webhooks:  dumpAll(s.webhooks, func(h *proto.Webhook) (configfile.Webhook, bool) { return dumpWebhook(h), true }),
 		Upstreams: dumpAll(s.upstreams, func(u *proto.Upstream) (configfile.Upstream, bool) { return upstreamOf(u), !u.GetRemoving() }),
 		Mirrors:   dumpAll(s.mirrors, func(m *proto.Mirror) (configfile.Mirror, bool) { return mirrorOf(m), true }),

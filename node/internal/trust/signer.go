@@ -3,10 +3,13 @@ package trust
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/notaryproject/notation-go"
+	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -22,8 +25,18 @@ type signer struct {
 	notation notation.Verifier
 }
 
+var signerName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+
 // Describe returns a line about a signer's key, trusted root or CA, or says why the signer can verify nothing.
 func Describe(record *proto.Signer) (string, error) {
+	switch {
+	case !signerName.MatchString(record.GetName()):
+		return "", fmt.Errorf("%.80q is no name for a signer: use up to 64 lower-case letters, digits, '.', '_' and '-', beginning with a letter or digit", record.GetName())
+	case len(record.GetRepositories()) > metadata.MaxSignerRepositories:
+		return "", fmt.Errorf("the signer has more than %d patterns of repositories: use wider ones", metadata.MaxSignerRepositories)
+	case pb.Size(record) > metadata.MaxSignerBytes:
+		return "", fmt.Errorf("the signer has more than %d bytes: leave out the authorities and logs that it does not use", metadata.MaxSignerBytes)
+	}
 	s, err := loadSigner(record)
 	return s.summary, err
 }

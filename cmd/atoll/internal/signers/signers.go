@@ -1,0 +1,97 @@
+// Package signers has the commands that manage signers.
+package signers
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api/signers"
+)
+
+// NewCommand returns the command 'atoll signer'.
+func NewCommand() *cobra.Command {
+	return cli.NewGroup("signer", "Say whose signatures count",
+		`A signer is a key of cosign, an identity of Sigstore, or a CA of notation. An image shows as
+"signed by NAME" once its signature is verified, and gates can demand that. Operators
+manage signers, and users see those that count where they may pull.`,
+		newAddCommand(), newListCommand(), newShowCommand(), newChangeCommand(), newRemoveCommand())
+}
+
+func pathOf(name string) string { return "/signers/" + url.PathEscape(name) }
+
+func newListCommand() *cobra.Command {
+	var data string
+	var asJSON bool
+	list := cli.List[signers.Signer]{
+		Path: "/signers", Columns: []string{"NAME", "KIND", "REPOSITORIES", "WHO"},
+		Row: func(s signers.Signer) []string {
+			return []string{s.Name, s.Kind, strings.Join(s.Repositories, ","), cmp.Or(s.Problem, s.Identity, s.Summary)}
+		},
+	}
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the signers", Example: "  atoll signer list", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return list.Print(cmd, data, asJSON) },
+	}
+	cli.AddDataFlag(cmd.Flags(), &data)
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+func newShowCommand() *cobra.Command {
+	var data string
+	cmd := &cobra.Command{
+		Use: "show NAME", Short: "Show a signer; with --json also its key, trusted root or CA", Example: "  atoll signer show release", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			signer, err := cli.Call[signers.Signer](cmd.Context(), data, http.MethodGet, pathOf(args[0]), nil)
+			if err != nil {
+				return err
+			}
+			return cli.Print(cmd, signer, func(w io.Writer) error { return printSigner(w, signer) })
+		},
+	}
+	cli.AddDataFlag(cmd.Flags(), &data)
+	return cli.WithJSON(cmd)
+}
+
+func printSigner(w io.Writer, s *signers.Signer) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	basis := map[string]string{signers.KindKey: "key", signers.KindKeyless: "trusted root", signers.KindNotation: "CA"}[s.Kind]
+	for _, fact := range [][2]string{
+		{"signer", s.Name}, {"kind", s.Kind}, {"identity", s.Identity}, {"issuer", s.Issuer}, {basis, s.Summary}, {"problem", s.Problem},
+		{"repositories", strings.Join(s.Repositories, ", ")}, {"revision", s.Revision},
+		{"changed", strings.TrimSuffix(s.Changed.Local().Format(time.DateTime)+" by "+s.ChangedBy, " by ")},
+	} {
+		if fact[1] != "" {
+			fmt.Fprintln(table, cli.Row(fact[:]...))
+		}
+	}
+	return table.Flush()
+}
+
+func newRemoveCommand() *cobra.Command {
+	var data string
+	cmd := &cobra.Command{
+		Use: "remove NAME", Short: "Remove a signer, whose signatures stop counting at once",
+		Long: `Remove a signer. Its signatures stop counting at once, so gates no longer serve the images that
+they have admitted for them. No image or signature is deleted.`,
+		Example: "  atoll signer remove release", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			signer, err := cli.Call[signers.Signer](cmd.Context(), data, http.MethodDelete, pathOf(args[0]), nil)
+			if err != nil {
+				return err
+			}
+			return cli.Printf(cmd, signer, "signer %s removed: its signatures no longer count\n", signer.Name)
+		},
+	}
+	cli.AddDataFlag(cmd.Flags(), &data)
+	return cli.WithJSON(cmd)
+}

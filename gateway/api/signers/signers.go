@@ -1,0 +1,154 @@
+// Package signers is the part of the API about those whose signatures the cluster verifies.
+//
+// Only operators change signers: a signer's word counts for the operator's gates, which a project must not be able to lift. Everybody
+// who has logged in sees those that count where they may pull, so that a project's owners can name them in their own gates.
+package signers
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// Trail records who has changed what.
+type Trail interface {
+	// CheckAudit fails while changes can't be recorded.
+	CheckAudit() error
+	RecordChange(ctx context.Context, event, object, change string, err error)
+}
+
+// Describe returns a line about a signer's key, trusted root or CA, or says what is wrong with the signer.
+type Describe func(*proto.Signer) (string, error)
+
+type routes struct {
+	api      *api.API
+	store    *metadata.Store
+	describe Describe
+	trail    Trail
+}
+
+// The kinds of signers.
+const (
+	KindKey      = "key"
+	KindKeyless  = "keyless"
+	KindNotation = "notation"
+)
+
+// Signer is somebody whose signatures the cluster verifies.
+type Signer struct {
+	Name         string    `json:"name"`
+	Kind         string    `json:"kind" enum:"key,keyless,notation"`
+	Revision     string    `json:"revision" doc:"It changes whenever the signer does."`
+	Repositories []string  `json:"repositories" doc:"Where its signatures count; ** for everywhere. Only operators see the patterns in which they may not pull."`
+	Issuer       string    `json:"issuer,omitempty"`
+	Identity     string    `json:"identity,omitempty"`
+	Summary      string    `json:"summary,omitempty" doc:"A line about its key, trusted root or CA, for people."`
+	Problem      string    `json:"problem,omitempty" doc:"Why it verifies nothing."`
+	Key          string    `json:"key,omitempty" doc:"Its public key, in PEM. Like the next two, it is not in lists."`
+	Root         string    `json:"root,omitempty" doc:"Its trusted root, in JSON."`
+	CA           string    `json:"ca,omitempty" doc:"The certificates of its CA, in PEM."`
+	Changed      time.Time `json:"changed"`
+	ChangedBy    string    `json:"changed_by,omitempty" doc:"Only operators see it."`
+}
+
+// NamedSigner has a request name a signer.
+type NamedSigner struct {
+	Name string `path:"name" maxLength:"64"`
+}
+
+// Register adds the routes to the API.
+func Register(a *api.API, store *metadata.Store, describe Describe, trail Trail) {
+	r := &routes{a, store, describe, trail}
+	route := func(id, method, path string, needs api.Need, summary string) api.Route {
+		return api.Route{ID: id, Method: method, Path: "/signers" + path, Summary: summary, Needs: needs}
+	}
+	api.AddAnswer(a, route("listSigners", http.MethodGet, "", api.NeedsLogin, "The signers that count where you may pull, by name."), r.list)
+	api.AddAnswer(a, route("getSigner", http.MethodGet, "/{name}", api.NeedsLogin, "One signer, with its key, trusted root or CA."), r.get)
+	api.AddAnswer(a, route("addSigner", http.MethodPost, "", api.NeedsOperate, "Add a signer. What it has signed earlier counts, too."), r.add)
+	api.AddAnswer(a, route("changeSigner", http.MethodPatch, "/{name}", api.NeedsOperate, "Replace the given parts of a signer. Its signatures are verified anew."), r.change)
+	api.AddAnswer(a, route("removeSigner", http.MethodDelete, "/{name}", api.NeedsOperate, "Remove a signer. Its signatures stop counting at once, also for gates."), r.remove)
+}
+
+func (r *routes) list(ctx context.Context, page *api.Page) (api.List[Signer], error) {
+	list := api.List[Signer]{Items: []Signer{}}
+	if err := r.store.CatchUpForContent(ctx); err != nil {
+		return list, err
+	}
+	for _, record := range r.store.LocalSigners() {
+		if record.GetName() <= page.After || len(r.repositoriesOf(ctx, record)) == 0 {
+			continue
+		}
+		if len(list.Items) == page.Limit {
+			list.Next = list.Items[page.Limit-1].Name
+			break
+		}
+		list.Items = append(list.Items, r.show(ctx, record))
+	}
+	return list, nil
+}
+
+func (r *routes) get(ctx context.Context, in *NamedSigner) (Signer, error) {
+	record, err := r.find(ctx, in.Name)
+	if err != nil {
+		return Signer{}, err
+	}
+	shown := r.show(ctx, record)
+	shown.Key, shown.Root, shown.CA = record.GetKey(), record.GetTrustedRoot(), record.GetAuthorities()
+	return shown, nil
+}
+
+// find returns a signer that the caller may see. It must not be changed.
+func (r *routes) find(ctx context.Context, name string) (*proto.Signer, error) {
+	if err := r.store.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	record := r.store.LocalSigner(name)
+	if record == nil || len(r.repositoriesOf(ctx, record)) == 0 {
+		return nil, &api.Error{Status: http.StatusNotFound, Code: "signer_unknown", Message: "there is no signer " + name + ": see the list of signers"}
+	}
+	return record, nil
+}
+
+// repositoriesOf returns the patterns of a signer that the caller may see: those in which they may pull, and those that name no project.
+func (r *routes) repositoriesOf(ctx context.Context, record *proto.Signer) []string {
+	if len(record.GetRepositories()) == 0 {
+		return []string{everywhere}
+	}
+	operates := r.api.Operates(ctx)
+	return slices.DeleteFunc(slices.Clone(record.GetRepositories()), func(pattern string) bool {
+		return !operates && strings.Trim(policy.ProjectName(pattern), "*") != "" && !r.api.PullsAll(ctx, pattern)
+	})
+}
+
+func (r *routes) show(ctx context.Context, record *proto.Signer) Signer {
+	shown := Signer{
+		Name: record.GetName(), Kind: kindOf(record), Revision: fmt.Sprintf("%016x", record.GetRevision()), Repositories: r.repositoriesOf(ctx, record),
+		Issuer: record.GetIssuer(), Identity: record.GetIdentity(), Changed: time.UnixMilli(record.GetChangedUnixMs()).UTC(),
+	}
+	if r.api.Operates(ctx) {
+		shown.ChangedBy = record.GetChangedBy()
+	}
+	var err error
+	if shown.Summary, err = r.describe(record); err != nil {
+		shown.Problem = err.Error()
+	}
+	return shown
+}
+
+func kindOf(record *proto.Signer) string {
+	switch {
+	case record.GetTrustedRoot() != "":
+		return KindKeyless
+	case record.GetAuthorities() != "":
+		return KindNotation
+	}
+	return KindKey
+}

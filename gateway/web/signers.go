@@ -1,0 +1,76 @@
+package web
+
+import (
+	"net/http"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/signers"
+)
+
+func (p *Pages) addSigners() {
+	p.mux.HandleFunc("GET "+Prefix+"signers", func(w http.ResponseWriter, r *http.Request) { p.showSigners(w, r, nil) })
+	p.mux.HandleFunc("POST "+Prefix+"signers", p.changeSigners)
+}
+
+// signerForm is a dialog that adds or changes a signer, with its fields as they are saved, or as they were typed if that has failed.
+type signerForm struct {
+	signers.NewSigner
+	// ID names the dialog, and Do is add or save.
+	ID, Do, Kind string
+	Failed       bool
+}
+
+func (p *Pages) showSigners(w http.ResponseWriter, r *http.Request, fault error) {
+	var page struct {
+		api.List[signers.Signer]
+		Forms []signerForm
+	}
+	if err := p.ask(r, http.MethodGet, "/signers", nil, &page.List); err != nil { // A page has as many as a cluster can.
+		p.fail(w, r, err)
+		return
+	}
+	for _, kind := range []string{signers.KindKey, signers.KindKeyless, signers.KindNotation} {
+		page.Forms = append(page.Forms, signerForm{ID: "add-" + kind, Do: "add", Kind: kind})
+	}
+	for _, s := range page.Items {
+		saved := signers.NewSigner{Name: s.Name, SignerSettings: signers.SignerSettings{Issuer: s.Issuer, Identity: s.Identity, Repositories: s.Repositories}}
+		page.Forms = append(page.Forms, signerForm{NewSigner: saved, ID: "change-" + s.Name, Do: "save", Kind: s.Kind})
+	}
+	for i := range page.Forms {
+		if form := &page.Forms[i]; fault != nil && form.ID == r.PostFormValue("form") {
+			form.NewSigner, form.Failed = typedSigner(r), true
+		}
+	}
+	p.showAfter(w, r, "signers", view{Title: "Signers", Section: "security", Page: page}, fault)
+}
+
+func typedSigner(r *http.Request) signers.NewSigner {
+	text := func(field string) string { return formText(r, field) }
+	typed := signers.NewSigner{Name: text("name"), SignerSettings: signers.SignerSettings{
+		Key: text("key"), Root: text("root"), CA: text("ca"), Issuer: text("issuer"), Identity: text("identity"), Repositories: formWords(r, "repositories"),
+	}}
+	if len(typed.Repositories) == 0 {
+		typed.Repositories = []string{"**"}
+	}
+	return typed
+}
+
+func (p *Pages) changeSigners(w http.ResponseWriter, r *http.Request) {
+	typed, done := typedSigner(r), "signer-save"
+	var err error
+	switch path := "/signers/" + pathPart(typed.Name); r.PostFormValue("do") {
+	case "add":
+		err = p.ask(r, http.MethodPost, "/signers", typed, nil)
+	case "save":
+		err = p.ask(r, http.MethodPatch, path, typed.SignerSettings, nil)
+	case "remove":
+		done, err = "signer-remove", p.ask(r, http.MethodDelete, path, nil, nil)
+	default:
+		err = errForm
+	}
+	if err != nil {
+		p.showSigners(w, r, err)
+		return
+	}
+	back(w, "signers", done)
+}

@@ -1,0 +1,66 @@
+package node
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/api/signers"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/trust"
+	"github.com/atollregistry/atoll/node/operator"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+func (p *parts) signerCapability(operations *operator.Operations) capability {
+	return capability{
+		routes:   func(a *api.API) { signers.Register(a, p.store, trust.Describe, &operations.Trail) },
+		metrics:  []prometheus.Collector{p.verifier},
+		problems: func(context.Context) (problems, notes []string, err error) { return p.verifier.Problems(), nil, nil },
+		restores: metadata.DefinesSigner, restore: p.restoreSigner,
+	}
+}
+
+func (p *parts) restoreSigner(ctx context.Context, record []byte) error {
+	signer := &atoll.Signer{}
+	if err := decodeDefinition(record, signer); err != nil {
+		return err
+	}
+	return p.store.PutSigner(ctx, signer, 0)
+}
+
+// verifications gives the results of a verifier the form of the API. It implements contents.Verifier.
+type verifications struct{ verifier *trust.Verifier }
+
+func (v verifications) Image(ctx context.Context, repository, digest string) (*contents.Verification, error) {
+	result, err := v.verifier.Verify(ctx, repository, digest)
+	shown := verificationOf(result)
+	statement := func(s trust.Signature, predicateType string) contents.VerifiedStatement {
+		return contents.VerifiedStatement{Signer: s.Signer, Identity: s.Identity, Format: s.Format, PredicateType: predicateType, Subject: s.Subject, Digest: s.Manifest}
+	}
+	for _, signature := range result.Signatures {
+		shown.Signatures = append(shown.Signatures, statement(signature, ""))
+	}
+	for _, attestation := range result.Attestations {
+		shown.Attestations = append(shown.Attestations, statement(attestation.Signature, attestation.PredicateType))
+	}
+	for _, rejection := range result.Rejections {
+		shown.Rejected = append(shown.Rejected, contents.RejectedStatement{Format: rejection.Format, Digest: rejection.Manifest, Reason: rejection.Reason})
+	}
+	return shown, err
+}
+
+func (v verifications) List(ctx context.Context, repository string, digests []string) (map[string]*contents.Verification, error) {
+	results, err := v.verifier.Signatures(ctx, repository, digests)
+	shown := make(map[string]*contents.Verification, len(results))
+	for digest, result := range results {
+		shown[digest] = verificationOf(result)
+	}
+	return shown, err
+}
+
+func verificationOf(result trust.Result) *contents.Verification {
+	return &contents.Verification{SignedBy: append([]string{}, result.Signers()...), Unverified: result.Unverified, Incomplete: result.Incomplete}
+}
