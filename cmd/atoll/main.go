@@ -103,9 +103,8 @@ func newRootCommand() *cobra.Command {
 			access.NewWhoamiCommand(), access.NewAccessCommand(), access.NewGroupCommand(),
 			projects.NewCommand(),
 			access.NewUserCommand(), access.NewRobotCommand(), access.NewPolicyCommand(), access.NewKeysCommand(),
-			gates.NewCommand(),
+			signers.NewCommand(), gates.NewCommand(),
 		}},
-		cli.Section{Title: "Secure images", Commands: []*cobra.Command{signers.NewCommand()}},
 		cli.Section{Title: others, Commands: []*cobra.Command{benchmark.NewCommand(), manual.NewCommand(), newVersionCommand()}},
 	)
 	root.SetCompletionCommandGroupID(others)

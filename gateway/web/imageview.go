@@ -56,23 +56,6 @@ func (v imageView) Commands() []command {
 // Insecure says that docker refuses the registry unless it is told otherwise.
 func (v imageView) Insecure() bool { return v.Image.Kind == "image" && v.endpoint.isInsecure() }
 
-// Signers are those who have signed the image, as their certificates say.
-func (v imageView) Signers() (signers []string) {
-	for _, referrer := range v.Referrers.Items {
-		for _, statement := range referrer.Statements {
-			if statement.Kind == "signature" && statement.Signer != "" && !slices.Contains(signers, statement.Signer) {
-				signers = append(signers, statement.Signer)
-			}
-		}
-	}
-	return signers
-}
-
-// Signed says whether anything refers to the image that looks like a signature.
-func (v imageView) Signed() bool {
-	return slices.ContainsFunc(v.Referrers.Items, func(r contents.Referrer) bool { return r.Kind == "signature" })
-}
-
 // IsIndex says whether it lists other manifests.
 func (v imageView) IsIndex() bool {
 	return len(v.Image.Platforms) != 1 || v.Image.Platforms[0].Digest != v.Image.Digest

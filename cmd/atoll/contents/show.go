@@ -42,6 +42,7 @@ func printImage(w io.Writer, name string, image *contents.Image) error {
 	}
 	fact("refers to", cmp.Or(image.Subject, image.AttachedTo))
 	fact("part of", image.Index)
+	printVerification(fact, image.Verification)
 	if image.Artifact != nil {
 		return printArtifact(w, table, image)
 	}

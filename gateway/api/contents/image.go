@@ -37,6 +37,8 @@ type Image struct {
 	Platforms []Platform `json:"platforms" doc:"What an index lists, or the image itself."`
 	// Omitted is how many manifests of an index are not in platforms.
 	Omitted int `json:"omitted,omitempty" doc:"How many more an index lists."`
+	// Verification is nil in a comparison.
+	Verification *Verification `json:"verification,omitempty" doc:"What the cluster has verified of its signatures and attestations."`
 }
 
 // Standing is what ties an image to the rest of its repository.
@@ -112,6 +114,9 @@ func (c *Contents) getImage(ctx context.Context, in *struct {
 	}
 	if image.Standing = Standing(standing); image.Subject != "" {
 		image.AttachedTo = image.Subject
+	}
+	if err := c.verifyImage(ctx, image); err != nil {
+		return nil, err
 	}
 	if image.Kind != string(artifact.Image) && !isIndex(image.MediaType) {
 		image.Artifact, err = c.newReader(in.Repository).artifact(ctx, image, in.Package)

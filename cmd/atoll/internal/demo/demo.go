@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/client"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
+	"github.com/atollregistry/atoll/gateway/api/signers"
 )
 
 //go:embed texts
@@ -84,6 +85,9 @@ func Fill(ctx context.Context, cluster Cluster) (publicKey []byte, err error) {
 		do   func(context.Context) error
 	}{
 		{"create projects and accounts", f.configure},
+		{"add the signer", func(ctx context.Context) error {
+			return f.operate(ctx, http.MethodPost, "/signers", signers.NewSigner{Name: "release", SignerSettings: signers.SignerSettings{Key: string(publicKey)}}, nil)
+		}},
 		{"push models and files", f.pushArtifacts},
 		{"push charts", f.pushCharts},
 		{"push images", f.pushImages},
