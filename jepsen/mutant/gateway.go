@@ -48,5 +48,14 @@ func brokenGateway() []Mutant {
 		Workloads: []string{"images"},
 		Nemesis:   "none",
 		Catches:   "wrong bytes: a manifest comes as another one of its size. It takes large ones, which are no part of the state",
+	}, {
+		Name:   "gate-fails-open",
+		Breaks: "a node without a quorum serves what gates have not admitted",
+		Patches: []Patch{{File: "gateway/gate.go",
+			Old: "if err != nil || passes || ",
+			New: "if err != nil || passes || cutOff || "}},
+		Workloads: []string{"gate"},
+		Nemesis:   "halves",
+		Catches:   "forbidden: a node that is cut off serves an unsigned image by its digest",
 	}}
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/atollregistry/atoll/jepsen/model"
 )
 
-// All returns new objects of all workloads. The last two wait for level 2.
+// All returns new objects of all workloads. Retention and feed wait for level 2, and gate for level 3.
 func All() []Workload {
 	return []Workload{
-		NewRegister(), NewImages(), NewUploads(), NewCollect(), NewListing(), NewMultitag(), NewQuorumless(), NewRetention(), NewFeed(),
+		NewRegister(), NewImages(), NewUploads(), NewCollect(), NewListing(), NewMultitag(), NewQuorumless(), NewRetention(), NewFeed(), NewGate(),
 	}
 }
 

@@ -213,6 +213,8 @@ func foundOf(w Workload) *findings {
 	switch w := w.(type) {
 	case *images:
 		return w.found
+	case *gate:
+		return w.found
 	case *uploads:
 		return w.found
 	case *collect:
