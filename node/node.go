@@ -430,7 +430,6 @@ func (p *parts) openServices(n *Node) (err error) {
 	}
 	p.upgrades = &upgrade.Tracker{Store: p.store, Peers: p.peers, Hold: hold}
 	p.space = space.New(p.store, p.component("space"))
-	p.verifier = trust.New(p.store, p.blobs)
 	p.openBackups()
 
 	cfg := blobstore.DefaultConfig()
@@ -450,6 +449,7 @@ func (p *parts) openServices(n *Node) (err error) {
 		return err
 	}
 	p.space.ReadFrom(p.blobs)
+	p.verifier = trust.New(p.store, p.blobs)
 	p.sweeps.Store(p.blobs)
 	p.closers = append(p.closers, p.blobs.Close)
 	known := &operator.Operations{Access: access.Access{Store: p.store}, Self: p.self, Replica: p.replica, Blobs: p.blobs, Peers: p.peers}

@@ -214,6 +214,6 @@ func testSignersInFiles(s *signing) {
 	s.atoll("apply --prune --json -f "+s.write("dump.yaml", dump), `"changes": []`)
 	s.atoll("signer show filed --json", before)
 	s.refused("apply -f "+s.write("bad.yaml", "signers:\n  filed:\n    issuer: https://example.com\n"), "bad.yaml:2: ")
-	s.atoll("apply --prune -f "+s.write("none.yaml", "signers: {}\n"), "filed")
+	s.atoll("apply --prune -f "+s.write("none.yaml", "signers:\n  other: {key: {file: cosign.pub}}\n"), "filed")
 	s.atoll("signer list", "!filed")
 }
