@@ -1,0 +1,30 @@
+package dev
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestDemoFillsOnlyANewCluster(t *testing.T) {
+	dir := t.TempDir()
+	if plan, err := (options{data: dir, demo: true}).plan(); err != nil || !plan.auth {
+		t.Errorf("a new demo has no logins: %v", err)
+	}
+	if plan, err := (options{data: dir, demo: true, auth: new(false)}).plan(); err != nil || plan.auth {
+		t.Errorf("a demo with --auth=false has logins: %v", err)
+	}
+	if err := (File{Registry: "http://127.0.0.1:5000", Nodes: []Node{{Cluster: "127.0.0.1:5101"}}}).write(dir); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := (options{data: dir, demo: true}).plan(); err == nil || !strings.Contains(err.Error(), "only a new one") {
+		t.Errorf("in the folder of another cluster: %v", err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, demoKeyFile), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if plan, err := (options{data: dir, demo: true}).plan(); err != nil || plan.auth {
+		t.Errorf("a demo without logins does not start again as it was: %v", err)
+	}
+}
