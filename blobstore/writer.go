@@ -53,6 +53,19 @@ type Recorded struct {
 func (s *Store) Append(ctx context.Context, from Progress, r io.Reader, record func(context.Context, Recorded) error) (
 	to Progress, tail []*proto.Extent, tailFrom uint64, err error,
 ) {
+	return s.append(ctx, from, r, record, uint64(s.cfg.InlineBlobBytes))
+}
+
+// WriteShards stores content as shards, however small it is, and returns the durable extents for the caller to record. Errors: those
+// of Append.
+func (s *Store) WriteShards(ctx context.Context, r io.Reader) ([]*proto.Extent, error) {
+	_, extents, _, err := s.append(ctx, Progress{}, r, nil, 0)
+	return extents, err
+}
+
+func (s *Store) append(ctx context.Context, from Progress, r io.Reader, record func(context.Context, Recorded) error, inlineEnd uint64) (
+	to Progress, tail []*proto.Extent, tailFrom uint64, err error,
+) {
 	hashes, err := resumeHashes(from)
 	if err != nil {
 		return Progress{}, nil, 0, err
@@ -66,7 +79,7 @@ func (s *Store) Append(ctx context.Context, from Progress, r io.Reader, record f
 	defer hasher.stop()
 	a := s.newAppender(from.UploadID, r, hasher)
 	defer a.close()
-	a.offset, a.inlineEnd = from.Size, uint64(s.cfg.InlineBlobBytes)
+	a.offset, a.inlineEnd = from.Size, inlineEnd
 
 	to, tailFrom = from, from.Size
 	for !a.ended {

@@ -187,6 +187,8 @@ func (c *commandTx) runHistory(command *proto.Command) error {
 		return c.countPulls(body.CountPulls)
 	case *proto.Command_Import:
 		return c.importPart(body.Import)
+	case *proto.Command_PutLayerState, *proto.Command_RetryLayers, *proto.Command_QueueOldLayers:
+		return c.runLayers(command)
 	default:
 		return c.runAccess(command)
 	}

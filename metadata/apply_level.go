@@ -34,7 +34,7 @@ const (
 )
 
 // fieldLevels has the levels of fields and enumeration values that are newer than the first release. It leaves out
-// raise_level and InitCluster.level, which begin a level. What is inside a listed field needs no entry of its own.
+// raise_level and the fields of InitCluster, which begin a level. What is inside a listed field needs no entry of its own.
 var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Node.witness":             3,
 	"atoll.v1.Node.lost_writes_unix_ms": 3,
@@ -88,6 +88,13 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Import.days_since_unix_ms":  daysLevel,
 
 	"atoll.v1.Command.put_name_check": ProjectsLevel,
+
+	"atoll.v1.Command.put_layer_state":          InventoryLevel,
+	"atoll.v1.Command.retry_layers":             InventoryLevel,
+	"atoll.v1.Command.queue_old_layers":         InventoryLevel,
+	"atoll.v1.Settings.inventory":               InventoryLevel,
+	"atoll.v1.Settings.inventory_by_default":    InventoryLevel,
+	"atoll.v1.CHANGE_ACTION_LAYER_NOT_EXAMINED": InventoryLevel,
 
 	"atoll.v1.Policy.gates":                    GatesLevel,
 	"atoll.v1.Command.admit":                   GatesLevel,

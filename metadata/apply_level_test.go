@@ -201,7 +201,7 @@ func TestFieldsHaveLevels(t *testing.T) {
 		}
 	}
 	raising := []protoreflect.FullName{
-		"atoll.v1.Command.raise_level", "atoll.v1.RaiseLevel.level", "atoll.v1.RaiseLevel.members", "atoll.v1.InitCluster.level",
+		"atoll.v1.Command.raise_level", "atoll.v1.RaiseLevel.level", "atoll.v1.RaiseLevel.members", "atoll.v1.InitCluster.level", "atoll.v1.InitCluster.inventory",
 	}
 	for level := OldestLevel; level <= releasedLevel; level++ {
 		later := maps.Clone(fieldLevels)

@@ -27,6 +27,9 @@ func IsFromBackup(ctx context.Context) bool { return ctx.Value(fromBackupKey{}) 
 
 // Import adds a part that an Archive has exported. Errors: ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) Import(ctx context.Context, part *proto.Import) error {
+	if s.Level() < InventoryLevel {
+		leaveOutInventory(part)
+	}
 	if s.Level() < TagOriginLevel { // The rest of times and history must not fail for these.
 		for _, change := range part.GetChanges() {
 			change.OldTag, change.Project, change.Details, change.InPrivateProject = nil, "", nil, false
@@ -139,6 +142,11 @@ func (c *commandTx) importSettings(old *proto.Settings) error {
 	settings.SelfService = settings.GetSelfService() || old.GetSelfService()
 	settings.SelfServiceQuotaBytes = cmp.Or(settings.GetSelfServiceQuotaBytes(), old.GetSelfServiceQuotaBytes())
 	settings.UntaggedByDefault, settings.RetentionPaused = old.GetUntaggedByDefault(), true
+	had := HasInventory(settings)
+	settings.Inventory = cmp.Or(settings.Inventory, old.Inventory)
+	if err := c.followInventorySetting(had, settings); err != nil {
+		return err
+	}
 	if err := checkAges(settings); err != nil {
 		return err
 	}

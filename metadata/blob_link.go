@@ -32,7 +32,11 @@ func (c *commandTx) link(repository, digest string) error {
 	if err := c.addReference(digest); err != nil {
 		return err
 	}
-	if _, _, err := c.dateLink(repository, digest); err != nil {
+	_, referenced, err := c.dateLink(repository, digest)
+	if err == nil && referenced {
+		err = c.queueLateLayer(repository, digest)
+	}
+	if err != nil {
 		return err
 	}
 	return c.claimLink(repository, digest, !c.command.GetFromBackup()) // A backup has links that wait for collection too.

@@ -29,7 +29,7 @@ func (c *commandTx) initCluster(command *proto.InitCluster) error {
 	if err := c.enterLevel(command.GetLevel()); err != nil {
 		return err
 	}
-	return c.foundSettings()
+	return c.foundSettings(command)
 }
 
 // putNode adds a node, or updates what its operator has configured. Its state, and when it joined, stay.
@@ -252,7 +252,7 @@ func (s *Store) ClusterID() string { return s.machine.ClusterID() }
 // ErrOutcomeUnknown.
 func (s *Store) InitCluster(ctx context.Context, clusterID string) error {
 	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_InitCluster{InitCluster: &proto.InitCluster{
-		ClusterId: clusterID, Level: NewestLevel,
+		ClusterId: clusterID, Level: NewestLevel, Inventory: s.cfg.FoundsWithInventory,
 	}}})
 	return err
 }

@@ -44,6 +44,9 @@ func (c *commandTx) putSettings(command *proto.PutSettings) error {
 	if current.GetRetentionPaused() && !next.GetRetentionPaused() {
 		next.RetentionResumedUnixMs = c.now
 	}
+	if err := c.followInventorySetting(HasInventory(current), next); err != nil {
+		return err
+	}
 	c.republish = true
 	return c.put(bucketCluster, []byte(keySettings), next)
 }

@@ -18,7 +18,8 @@ import (
 func isEvent(change *proto.Change) bool {
 	action := change.GetAction()
 	return !change.GetImported() && (action < proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED || action == proto.ChangeAction_CHANGE_ACTION_BLOB_MOUNTED ||
-		action == proto.ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED || action == proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND)
+		action == proto.ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED || action == proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND ||
+		action == proto.ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED)
 }
 
 // recordOperation puts a command that has succeeded on the trail, if it is one that changes no tag or manifest.
@@ -91,6 +92,7 @@ func changedSettings(old, next *proto.Settings) string {
 	note("usage.uncounted", !slices.Equal(old.GetUncountedAccounts(), next.GetUncountedAccounts()))
 	note("usage.metrics", !slices.Equal(old.GetUsageMetrics(), next.GetUsageMetrics()))
 	note("redundancy", old.GetRedundancy() != next.GetRedundancy())
+	note("inventory", HasInventory(old) != HasInventory(next))
 	note("projects.public", old.GetPublicProjectsForbidden() != next.GetPublicProjectsForbidden())
 	note("projects.self-service", old.GetSelfService() != next.GetSelfService())
 	note("projects.default-quota", old.GetSelfServiceQuotaBytes() != next.GetSelfServiceQuotaBytes())

@@ -85,11 +85,12 @@ func checkAges(settings *proto.Settings) error {
 }
 
 // foundSettings gives a new cluster the defaults that an upgrade must not bring, since they delete something.
-func (c *commandTx) foundSettings() error {
+func (c *commandTx) foundSettings(command *proto.InitCluster) error {
 	settings, err := c.settings()
 	if err != nil {
 		return err
 	}
 	settings.UntaggedByDefault = true
+	settings.InventoryByDefault = command.GetInventory() && c.level >= InventoryLevel
 	return c.put(bucketCluster, []byte(keySettings), settings)
 }

@@ -136,6 +136,9 @@ func (c *commandTx) expireBlobs(before int64, limit int) (dropped int, err error
 		if err := c.remove(bucketUnreferenced, timeKey(record.GetUnreferencedUnixMs(), digest)); err != nil {
 			return 0, err
 		}
+		if err := c.dropLayer(digest); err != nil {
+			return 0, err
+		}
 		if err := c.remove(bucketBlobs, keyOf(digest)); err != nil {
 			return 0, err
 		}

@@ -23,6 +23,9 @@ func (c *commandTx) indexReferences(repository string, manifest *proto.Manifest)
 			return err
 		}
 	}
+	if err := c.queueLayers(manifest, false); err != nil {
+		return err
+	}
 	for _, child := range manifest.GetManifests() {
 		if err := c.putValue(bucketManifestParents, keyOf(repository, child.GetDigest(), digest), nil); err != nil {
 			return err

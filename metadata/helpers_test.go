@@ -264,6 +264,8 @@ func formatValue(t testing.TB, b bucket, key, value []byte) string {
 		m = &proto.AccountUse{}
 	case bucketSigners:
 		m = &proto.Signer{}
+	case bucketLayers:
+		m = &proto.LayerState{}
 	case bucketMirrors:
 		m = &proto.Mirror{}
 	case bucketMirrorProgress:

@@ -37,7 +37,7 @@ type invariants struct {
 
 func (i *invariants) run(v view) error {
 	i.view = v
-	for _, step := range []func() error{i.links, i.manifests, i.history, i.usage, i.tags, i.listings, i.uploads, i.owners, i.accounts, i.blobs, i.extents, i.requests, i.changes} {
+	for _, step := range []func() error{i.links, i.manifests, i.history, i.usage, i.tags, i.listings, i.uploads, i.owners, i.accounts, i.blobs, i.layers, i.extents, i.requests, i.changes} {
 		if err := step(); err != nil {
 			return err
 		}

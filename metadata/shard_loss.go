@@ -87,6 +87,9 @@ func (n *lossCount) extent(v view, id []byte) error {
 	if err := v.mustRecord(bucketExtents, id, &record); err != nil || !n.isLost(record.GetExtent()) {
 		return err
 	}
+	if record.GetLayerDigest() != "" {
+		return nil // A list of packages is made again.
+	}
 	if record.GetBlobDigest() == "" {
 		if !n.uploads[record.GetUploadId()] {
 			n.uploads[record.GetUploadId()] = true

@@ -135,6 +135,9 @@ func (c *commandTx) replaceExtent(command *proto.ReplaceExtent) error {
 
 // replaceInOwner replaces an extent's id in the record of its owner.
 func (c *commandTx) replaceInOwner(old *proto.ExtentRecord, id []byte, next []*proto.Extent) error {
+	if old.GetLayerDigest() != "" {
+		return c.replaceInList(old.GetLayerDigest(), id, next)
+	}
 	if old.GetBlobDigest() == "" {
 		return c.replaceInUpload(old.GetUploadId(), id, next)
 	}

@@ -110,6 +110,9 @@ const (
 	bucketAdmissions bucket = "admissions" // repository 0 digest
 	bucketRulings    bucket = "rulings"    // id
 
+	bucketLayers     bucket = "layers"      // digest
+	bucketLayerQueue bucket = "layer-queue" // "n", "o", "r" or "x", time, digest
+
 	bucketMirrors        bucket = "mirrors"         // name
 	bucketMirrorProgress bucket = "mirror-progress" // name
 
@@ -147,6 +150,9 @@ func stateBuckets(level uint32) []bucket {
 	}
 	if level >= GatesLevel {
 		buckets = append(buckets, bucketAdmissions, bucketRulings)
+	}
+	if level >= InventoryLevel {
+		buckets = append(buckets, bucketLayers, bucketLayerQueue)
 	}
 	if level >= webhooksLevel {
 		buckets = append(buckets, bucketWebhooks, bucketWebhookProgress, bucketRefusedEvents)
@@ -203,6 +209,9 @@ const (
 	keyTagUsage        = "tag-usage"        // in bucketCluster
 	keyManifestUsage   = "manifest-usage"   // in bucketCluster
 	keyBlobUsage       = "blob-usage"       // in bucketCluster
+
+	// keyOldLayers has the key of the last manifest whose layers were queued, until all are.
+	keyOldLayers = "old-layers" // in bucketCluster
 
 	// keyCountingSince has the time from which pulls are counted, in a cluster that is older.
 	keyCountingSince = "counting-since" // in bucketCluster

@@ -27,6 +27,8 @@ type Log interface {
 
 // StoreConfig configures a Store. Zero fields take their defaults.
 type StoreConfig struct {
+	// FoundsWithInventory turns the setting inventory on in a cluster that InitCluster founds.
+	FoundsWithInventory bool
 	// Logger receives what is worth knowing besides returned errors.
 	Logger zerolog.Logger
 	// Now is the clock for the times of commands. Default time.Now.

@@ -39,6 +39,7 @@ import (
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/internal/gatekeeper"
+	"github.com/atollregistry/atoll/node/internal/inventory"
 	"github.com/atollregistry/atoll/node/internal/trust"
 	"github.com/atollregistry/atoll/node/internal/upkeepmetrics"
 	"github.com/atollregistry/atoll/node/lineage"
@@ -201,6 +202,7 @@ type parts struct {
 	fullness   *fullness
 	upgrades   *upgrade.Tracker
 	space      *space.Keeper
+	inventory  *inventory.Inventory
 	backups    *backup.Schedule
 	tracing    *tracing.Tracing
 	began      time.Time
@@ -450,6 +452,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	}
 	p.space.ReadFrom(p.blobs)
 	p.verifier = trust.New(p.store, p.blobs)
+	p.inventory = inventory.New(p.store, p.blobs)
 	p.sweeps.Store(p.blobs)
 	p.closers = append(p.closers, p.blobs.Close)
 	known := &operator.Operations{Access: access.Access{Store: p.store}, Self: p.self, Replica: p.replica, Blobs: p.blobs, Peers: p.peers}

@@ -254,6 +254,9 @@ type Command struct {
 	//	*Command_PutSettings
 	//	*Command_AdvanceEra
 	//	*Command_SetLostWrites
+	//	*Command_PutLayerState
+	//	*Command_RetryLayers
+	//	*Command_QueueOldLayers
 	//	*Command_PutAccount
 	//	*Command_DeleteAccount
 	//	*Command_PutPolicy
@@ -741,6 +744,33 @@ func (x *Command) GetSetLostWrites() *SetLostWrites {
 	return nil
 }
 
+func (x *Command) GetPutLayerState() *PutLayerState {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutLayerState); ok {
+			return x.PutLayerState
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRetryLayers() *RetryLayers {
+	if x != nil {
+		if x, ok := x.Body.(*Command_RetryLayers); ok {
+			return x.RetryLayers
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetQueueOldLayers() *QueueOldLayers {
+	if x != nil {
+		if x, ok := x.Body.(*Command_QueueOldLayers); ok {
+			return x.QueueOldLayers
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetPutAccount() *PutAccount {
 	if x != nil {
 		if x, ok := x.Body.(*Command_PutAccount); ok {
@@ -1208,6 +1238,18 @@ type Command_SetLostWrites struct {
 	SetLostWrites *SetLostWrites `protobuf:"bytes,56,opt,name=set_lost_writes,json=setLostWrites,proto3,oneof"`
 }
 
+type Command_PutLayerState struct {
+	PutLayerState *PutLayerState `protobuf:"bytes,200,opt,name=put_layer_state,json=putLayerState,proto3,oneof"`
+}
+
+type Command_RetryLayers struct {
+	RetryLayers *RetryLayers `protobuf:"bytes,201,opt,name=retry_layers,json=retryLayers,proto3,oneof"`
+}
+
+type Command_QueueOldLayers struct {
+	QueueOldLayers *QueueOldLayers `protobuf:"bytes,202,opt,name=queue_old_layers,json=queueOldLayers,proto3,oneof"`
+}
+
 type Command_PutAccount struct {
 	PutAccount *PutAccount `protobuf:"bytes,60,opt,name=put_account,json=putAccount,proto3,oneof"`
 }
@@ -1422,6 +1464,12 @@ func (*Command_AdvanceEra) isCommand_Body() {}
 
 func (*Command_SetLostWrites) isCommand_Body() {}
 
+func (*Command_PutLayerState) isCommand_Body() {}
+
+func (*Command_RetryLayers) isCommand_Body() {}
+
+func (*Command_QueueOldLayers) isCommand_Body() {}
+
 func (*Command_PutAccount) isCommand_Body() {}
 
 func (*Command_DeleteAccount) isCommand_Body() {}
@@ -1498,7 +1546,9 @@ type InitCluster struct {
 	// UUID.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The new cluster's level; 0 for 1.
-	Level         uint32 `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`
+	Level uint32 `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`
+	// Settings.inventory_by_default.
+	Inventory     bool `protobuf:"varint,200,opt,name=inventory,proto3" json:"inventory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1545,6 +1595,13 @@ func (x *InitCluster) GetLevel() uint32 {
 		return x.Level
 	}
 	return 0
+}
+
+func (x *InitCluster) GetInventory() bool {
+	if x != nil {
+		return x.Inventory
+	}
+	return false
 }
 
 // RaiseLevel begins the next level (metadata/apply_level.go). It is refused while an operator holds it back. Nodes that do
@@ -5526,7 +5583,7 @@ const file_command_proto_rawDesc = "" +
 	"\n" +
 	"\rcommand.proto\x12\batoll.v1\x1a\x0eadvisory.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
-	"days.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x94&\n" +
+	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xdc'\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -5593,7 +5650,10 @@ const file_command_proto_rawDesc = "" +
 	"\fput_settings\x186 \x01(\v2\x15.atoll.v1.PutSettingsH\x00R\vputSettings\x127\n" +
 	"\vadvance_era\x187 \x01(\v2\x14.atoll.v1.AdvanceEraH\x00R\n" +
 	"advanceEra\x12A\n" +
-	"\x0fset_lost_writes\x188 \x01(\v2\x17.atoll.v1.SetLostWritesH\x00R\rsetLostWrites\x127\n" +
+	"\x0fset_lost_writes\x188 \x01(\v2\x17.atoll.v1.SetLostWritesH\x00R\rsetLostWrites\x12B\n" +
+	"\x0fput_layer_state\x18\xc8\x01 \x01(\v2\x17.atoll.v1.PutLayerStateH\x00R\rputLayerState\x12;\n" +
+	"\fretry_layers\x18\xc9\x01 \x01(\v2\x15.atoll.v1.RetryLayersH\x00R\vretryLayers\x12E\n" +
+	"\x10queue_old_layers\x18\xca\x01 \x01(\v2\x18.atoll.v1.QueueOldLayersH\x00R\x0equeueOldLayers\x127\n" +
 	"\vput_account\x18< \x01(\v2\x14.atoll.v1.PutAccountH\x00R\n" +
 	"putAccount\x12@\n" +
 	"\x0edelete_account\x18= \x01(\v2\x17.atoll.v1.DeleteAccountH\x00R\rdeleteAccount\x124\n" +
@@ -5638,11 +5698,12 @@ const file_command_proto_rawDesc = "" +
 	"putProject\x12A\n" +
 	"\x0edelete_project\x18\x83\x01 \x01(\v2\x17.atoll.v1.DeleteProjectH\x00R\rdeleteProject\x12K\n" +
 	"\x12record_account_use\x18\x87\x01 \x01(\v2\x1a.atoll.v1.RecordAccountUseH\x00R\x10recordAccountUseB\x06\n" +
-	"\x04bodyJ\x04\b\x14\x10\x15\"B\n" +
+	"\x04bodyJ\x04\b\x14\x10\x15\"a\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
-	"\x05level\x18\x02 \x01(\rR\x05level\"<\n" +
+	"\x05level\x18\x02 \x01(\rR\x05level\x12\x1d\n" +
+	"\tinventory\x18\xc8\x01 \x01(\bR\tinventory\"<\n" +
 	"\n" +
 	"RaiseLevel\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
@@ -6095,55 +6156,58 @@ var file_command_proto_goTypes = []any{
 	(*ClientRequest)(nil),          // 64: atoll.v1.ClientRequest
 	(*DescribeRepository)(nil),     // 65: atoll.v1.DescribeRepository
 	(*PutSummaries)(nil),           // 66: atoll.v1.PutSummaries
-	(*PutSigner)(nil),              // 67: atoll.v1.PutSigner
-	(*DeleteSigner)(nil),           // 68: atoll.v1.DeleteSigner
-	(*ActivateFeed)(nil),           // 69: atoll.v1.ActivateFeed
-	(*NoteFeedRefresh)(nil),        // 70: atoll.v1.NoteFeedRefresh
-	(*AnnounceFindings)(nil),       // 71: atoll.v1.AnnounceFindings
-	(*Admit)(nil),                  // 72: atoll.v1.Admit
-	(*NoteExemptRead)(nil),         // 73: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),              // 74: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),           // 75: atoll.v1.DeleteRuling
-	(*PutMirror)(nil),              // 76: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 77: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 78: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 79: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 80: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 81: atoll.v1.AdvanceWebhooks
-	(*SetEventAside)(nil),          // 82: atoll.v1.SetEventAside
-	(*PutUpstream)(nil),            // 83: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 84: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 85: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 86: atoll.v1.DeleteProject
-	(*Recovery)(nil),               // 87: atoll.v1.Recovery
-	(*Node)(nil),                   // 88: atoll.v1.Node
-	(NodeState)(0),                 // 89: atoll.v1.NodeState
-	(*Extent)(nil),                 // 90: atoll.v1.Extent
-	(*HashState)(nil),              // 91: atoll.v1.HashState
-	(*Manifest)(nil),               // 92: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 93: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 94: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 95: atoll.v1.Tag
-	(*Change)(nil),                 // 96: atoll.v1.Change
-	(*Settings)(nil),               // 97: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 98: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 99: atoll.v1.ImportedDay
-	(*Activity)(nil),               // 100: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 101: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 102: atoll.v1.Usage
-	(*SigningKey)(nil),             // 103: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 104: atoll.v1.ShardRef
-	(Liveness)(0),                  // 105: atoll.v1.Liveness
-	(*Account)(nil),                // 106: atoll.v1.Account
-	(*AccountUse)(nil),             // 107: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 108: atoll.v1.Policy
-	(*Session)(nil),                // 109: atoll.v1.Session
-	(*LoginRecord)(nil),            // 110: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 111: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 112: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 113: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 114: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 115: atoll.v1.RegistryCertificate
+	(*PutLayerState)(nil),          // 67: atoll.v1.PutLayerState
+	(*RetryLayers)(nil),            // 68: atoll.v1.RetryLayers
+	(*QueueOldLayers)(nil),         // 69: atoll.v1.QueueOldLayers
+	(*PutSigner)(nil),              // 70: atoll.v1.PutSigner
+	(*DeleteSigner)(nil),           // 71: atoll.v1.DeleteSigner
+	(*ActivateFeed)(nil),           // 72: atoll.v1.ActivateFeed
+	(*NoteFeedRefresh)(nil),        // 73: atoll.v1.NoteFeedRefresh
+	(*AnnounceFindings)(nil),       // 74: atoll.v1.AnnounceFindings
+	(*Admit)(nil),                  // 75: atoll.v1.Admit
+	(*NoteExemptRead)(nil),         // 76: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),              // 77: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),           // 78: atoll.v1.DeleteRuling
+	(*PutMirror)(nil),              // 79: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 80: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 81: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 82: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 83: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 84: atoll.v1.AdvanceWebhooks
+	(*SetEventAside)(nil),          // 85: atoll.v1.SetEventAside
+	(*PutUpstream)(nil),            // 86: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 87: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 88: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 89: atoll.v1.DeleteProject
+	(*Recovery)(nil),               // 90: atoll.v1.Recovery
+	(*Node)(nil),                   // 91: atoll.v1.Node
+	(NodeState)(0),                 // 92: atoll.v1.NodeState
+	(*Extent)(nil),                 // 93: atoll.v1.Extent
+	(*HashState)(nil),              // 94: atoll.v1.HashState
+	(*Manifest)(nil),               // 95: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 96: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 97: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 98: atoll.v1.Tag
+	(*Change)(nil),                 // 99: atoll.v1.Change
+	(*Settings)(nil),               // 100: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 101: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 102: atoll.v1.ImportedDay
+	(*Activity)(nil),               // 103: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 104: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 105: atoll.v1.Usage
+	(*SigningKey)(nil),             // 106: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 107: atoll.v1.ShardRef
+	(Liveness)(0),                  // 108: atoll.v1.Liveness
+	(*Account)(nil),                // 109: atoll.v1.Account
+	(*AccountUse)(nil),             // 110: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 111: atoll.v1.Policy
+	(*Session)(nil),                // 112: atoll.v1.Session
+	(*LoginRecord)(nil),            // 113: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 114: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 115: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 116: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 117: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 118: atoll.v1.RegistryCertificate
 }
 var file_command_proto_depIdxs = []int32{
 	64,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -6184,102 +6248,105 @@ var file_command_proto_depIdxs = []int32{
 	45,  // 35: atoll.v1.Command.put_settings:type_name -> atoll.v1.PutSettings
 	46,  // 36: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
 	44,  // 37: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
-	47,  // 38: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
-	48,  // 39: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
-	50,  // 40: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
-	54,  // 41: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
-	51,  // 42: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
-	52,  // 43: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
-	53,  // 44: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
-	67,  // 45: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
-	68,  // 46: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
-	55,  // 47: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
-	56,  // 48: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
-	57,  // 49: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
-	58,  // 50: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
-	59,  // 51: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
-	3,   // 52: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	69,  // 53: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
-	70,  // 54: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
-	71,  // 55: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
-	72,  // 56: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
-	73,  // 57: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
-	74,  // 58: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
-	75,  // 59: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
-	76,  // 60: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	77,  // 61: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	78,  // 62: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	79,  // 63: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	80,  // 64: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	81,  // 65: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
-	82,  // 66: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	83,  // 67: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	84,  // 68: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
-	17,  // 69: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	85,  // 70: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	86,  // 71: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
-	49,  // 72: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	87,  // 73: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	88,  // 74: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	89,  // 75: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	90,  // 76: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	91,  // 77: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	7,   // 78: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	90,  // 79: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	7,   // 80: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	92,  // 81: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	90,  // 82: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	14,  // 83: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	18,  // 84: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	93,  // 85: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	16,  // 86: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	94,  // 87: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	14,  // 88: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	14,  // 89: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	14,  // 90: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	14,  // 91: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	95,  // 92: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	95,  // 93: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	25,  // 94: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	25,  // 95: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	28,  // 96: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	34,  // 97: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	96,  // 98: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	36,  // 99: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	37,  // 100: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	97,  // 101: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	98,  // 102: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	99,  // 103: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	25,  // 104: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	100, // 105: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	101, // 106: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	102, // 107: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	103, // 108: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	40,  // 109: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	90,  // 110: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	104, // 111: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	105, // 112: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	97,  // 113: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	97,  // 114: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	106, // 115: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	106, // 116: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	106, // 117: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	107, // 118: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	108, // 119: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	109, // 120: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	110, // 121: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	111, // 122: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	112, // 123: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	113, // 124: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	114, // 125: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	115, // 126: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	0,   // 127: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	62,  // 128: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	129, // [129:129] is the sub-list for method output_type
-	129, // [129:129] is the sub-list for method input_type
-	129, // [129:129] is the sub-list for extension type_name
-	129, // [129:129] is the sub-list for extension extendee
-	0,   // [0:129] is the sub-list for field type_name
+	67,  // 38: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
+	68,  // 39: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
+	69,  // 40: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
+	47,  // 41: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
+	48,  // 42: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
+	50,  // 43: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
+	54,  // 44: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
+	51,  // 45: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
+	52,  // 46: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
+	53,  // 47: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
+	70,  // 48: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
+	71,  // 49: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
+	55,  // 50: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
+	56,  // 51: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
+	57,  // 52: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
+	58,  // 53: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
+	59,  // 54: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
+	3,   // 55: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
+	72,  // 56: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
+	73,  // 57: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
+	74,  // 58: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
+	75,  // 59: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
+	76,  // 60: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
+	77,  // 61: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
+	78,  // 62: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
+	79,  // 63: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	80,  // 64: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	81,  // 65: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	82,  // 66: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	83,  // 67: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	84,  // 68: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	85,  // 69: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
+	86,  // 70: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	87,  // 71: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	17,  // 72: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
+	88,  // 73: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	89,  // 74: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	49,  // 75: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
+	90,  // 76: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	91,  // 77: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	92,  // 78: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	93,  // 79: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	94,  // 80: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	7,   // 81: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	93,  // 82: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	7,   // 83: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	95,  // 84: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	93,  // 85: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	14,  // 86: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	18,  // 87: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	96,  // 88: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	16,  // 89: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	97,  // 90: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	14,  // 91: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	14,  // 92: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	14,  // 93: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	14,  // 94: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	98,  // 95: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	98,  // 96: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	25,  // 97: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	25,  // 98: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	28,  // 99: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	34,  // 100: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	99,  // 101: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	36,  // 102: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	37,  // 103: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	100, // 104: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	101, // 105: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	102, // 106: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	25,  // 107: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	103, // 108: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	104, // 109: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	105, // 110: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	106, // 111: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	40,  // 112: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	93,  // 113: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	107, // 114: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	108, // 115: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	100, // 116: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	100, // 117: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	109, // 118: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	109, // 119: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	109, // 120: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	110, // 121: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	111, // 122: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	112, // 123: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	113, // 124: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	114, // 125: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	115, // 126: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	116, // 127: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	117, // 128: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	118, // 129: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	0,   // 130: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	62,  // 131: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	132, // [132:132] is the sub-list for method output_type
+	132, // [132:132] is the sub-list for method input_type
+	132, // [132:132] is the sub-list for extension type_name
+	132, // [132:132] is the sub-list for extension extendee
+	0,   // [0:132] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -6291,6 +6358,7 @@ func file_command_proto_init() {
 	file_gate_proto_init()
 	file_listing_proto_init()
 	file_days_proto_init()
+	file_inventory_proto_init()
 	file_mirror_proto_init()
 	file_project_proto_init()
 	file_records_proto_init()
@@ -6335,6 +6403,9 @@ func file_command_proto_init() {
 		(*Command_PutSettings)(nil),
 		(*Command_AdvanceEra)(nil),
 		(*Command_SetLostWrites)(nil),
+		(*Command_PutLayerState)(nil),
+		(*Command_RetryLayers)(nil),
+		(*Command_QueueOldLayers)(nil),
 		(*Command_PutAccount)(nil),
 		(*Command_DeleteAccount)(nil),
 		(*Command_PutPolicy)(nil),

@@ -43,6 +43,8 @@ const (
 	ChangeAction_CHANGE_ACTION_REPOSITORY_DELETED ChangeAction = 7
 	// A blob of another repository is new in this one.
 	ChangeAction_CHANGE_ACTION_BLOB_MOUNTED ChangeAction = 20
+	// Reading a layer for its packages has failed for good. Change.subject is its digest, and details has the reason.
+	ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED ChangeAction = 200
 	// A gate has admitted the manifest.
 	ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED ChangeAction = 190
 	// A new feed of advisories has found something in an image that is in use. Only those who ask for it are told.
@@ -90,6 +92,7 @@ var (
 		6:   "CHANGE_ACTION_TAG_DELETED",
 		7:   "CHANGE_ACTION_REPOSITORY_DELETED",
 		20:  "CHANGE_ACTION_BLOB_MOUNTED",
+		200: "CHANGE_ACTION_LAYER_NOT_EXAMINED",
 		190: "CHANGE_ACTION_MANIFEST_ADMITTED",
 		210: "CHANGE_ACTION_VULNERABILITIES_FOUND",
 		8:   "CHANGE_ACTION_HISTORY_DROPPED",
@@ -127,6 +130,7 @@ var (
 		"CHANGE_ACTION_TAG_DELETED":           6,
 		"CHANGE_ACTION_REPOSITORY_DELETED":    7,
 		"CHANGE_ACTION_BLOB_MOUNTED":          20,
+		"CHANGE_ACTION_LAYER_NOT_EXAMINED":    200,
 		"CHANGE_ACTION_MANIFEST_ADMITTED":     190,
 		"CHANGE_ACTION_VULNERABILITIES_FOUND": 210,
 		"CHANGE_ACTION_HISTORY_DROPPED":       8,
@@ -886,6 +890,7 @@ type ExtentRecord struct {
 	//
 	//	*ExtentRecord_BlobDigest
 	//	*ExtentRecord_UploadId
+	//	*ExtentRecord_LayerDigest
 	Owner         isExtentRecord_Owner `protobuf_oneof:"owner"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -953,6 +958,15 @@ func (x *ExtentRecord) GetUploadId() string {
 	return ""
 }
 
+func (x *ExtentRecord) GetLayerDigest() string {
+	if x != nil {
+		if x, ok := x.Owner.(*ExtentRecord_LayerDigest); ok {
+			return x.LayerDigest
+		}
+	}
+	return ""
+}
+
 type isExtentRecord_Owner interface {
 	isExtentRecord_Owner()
 }
@@ -965,9 +979,16 @@ type ExtentRecord_UploadId struct {
 	UploadId string `protobuf:"bytes,3,opt,name=upload_id,json=uploadId,proto3,oneof"`
 }
 
+type ExtentRecord_LayerDigest struct {
+	// The layer whose list of packages it has. From level 3 on.
+	LayerDigest string `protobuf:"bytes,200,opt,name=layer_digest,json=layerDigest,proto3,oneof"`
+}
+
 func (*ExtentRecord_BlobDigest) isExtentRecord_Owner() {}
 
 func (*ExtentRecord_UploadId) isExtentRecord_Owner() {}
+
+func (*ExtentRecord_LayerDigest) isExtentRecord_Owner() {}
 
 // Repository exists from its first push on.
 type Repository struct {
@@ -2525,6 +2546,10 @@ type Settings struct {
 	// The time between refreshes, and the age from which the feed counts as old.
 	AdvisoriesEveryMs  *int64 `protobuf:"varint,212,opt,name=advisories_every_ms,json=advisoriesEveryMs,proto3,oneof" json:"advisories_every_ms,omitempty"`
 	AdvisoriesMaxAgeMs *int64 `protobuf:"varint,213,opt,name=advisories_max_age_ms,json=advisoriesMaxAgeMs,proto3,oneof" json:"advisories_max_age_ms,omitempty"`
+	// Layers are read for their packages. While it is not set, the next one counts, which the founder of the cluster has chosen. From
+	// level 3 on.
+	Inventory          *bool `protobuf:"varint,200,opt,name=inventory,proto3,oneof" json:"inventory,omitempty"`
+	InventoryByDefault bool  `protobuf:"varint,201,opt,name=inventory_by_default,json=inventoryByDefault,proto3" json:"inventory_by_default,omitempty"`
 	// The rest is about projects, from level 3 on. While public projects are forbidden, those that exist count as internal.
 	PublicProjectsForbidden bool `protobuf:"varint,20,opt,name=public_projects_forbidden,json=publicProjectsForbidden,proto3" json:"public_projects_forbidden,omitempty"`
 	// Users may create projects.
@@ -2724,6 +2749,20 @@ func (x *Settings) GetAdvisoriesMaxAgeMs() int64 {
 		return *x.AdvisoriesMaxAgeMs
 	}
 	return 0
+}
+
+func (x *Settings) GetInventory() bool {
+	if x != nil && x.Inventory != nil {
+		return *x.Inventory
+	}
+	return false
+}
+
+func (x *Settings) GetInventoryByDefault() bool {
+	if x != nil {
+		return x.InventoryByDefault
+	}
+	return false
 }
 
 func (x *Settings) GetPublicProjectsForbidden() bool {
@@ -5007,12 +5046,13 @@ const file_records_proto_rawDesc = "" +
 	"references\x18\x03 \x01(\x04R\n" +
 	"references\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x04 \x01(\x03R\rcreatedUnixMs\x120\n" +
-	"\x14unreferenced_unix_ms\x18\x05 \x01(\x03R\x12unreferencedUnixMs\"\x83\x01\n" +
+	"\x14unreferenced_unix_ms\x18\x05 \x01(\x03R\x12unreferencedUnixMs\"\xa9\x01\n" +
 	"\fExtentRecord\x12(\n" +
 	"\x06extent\x18\x01 \x01(\v2\x10.atoll.v1.ExtentR\x06extent\x12!\n" +
 	"\vblob_digest\x18\x02 \x01(\tH\x00R\n" +
 	"blobDigest\x12\x1d\n" +
-	"\tupload_id\x18\x03 \x01(\tH\x00R\buploadIdB\a\n" +
+	"\tupload_id\x18\x03 \x01(\tH\x00R\buploadId\x12$\n" +
+	"\flayer_digest\x18\xc8\x01 \x01(\tH\x00R\vlayerDigestB\a\n" +
 	"\x05owner\"h\n" +
 	"\n" +
 	"Repository\x12&\n" +
@@ -5162,8 +5202,7 @@ const file_records_proto_rawDesc = "" +
 	"\n" +
 	"user_agent\x18\x03 \x01(\tR\tuserAgent\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x1a\n" +
-	"\bregistry\x18\x05 \x01(\tR\bregistry\"\xf9\n" +
-	"\n" +
+	"\bregistry\x18\x05 \x01(\tR\bregistry\"\xde\v\n" +
 	"\bSettings\x125\n" +
 	"\x17repair_bytes_per_second\x18\x01 \x01(\x04R\x14repairBytesPerSecond\x12-\n" +
 	"\x12repair_concurrency\x18\x02 \x01(\rR\x11repairConcurrency\x12)\n" +
@@ -5191,7 +5230,9 @@ const file_records_proto_rawDesc = "" +
 	"\x11advisories_source\x18\xd2\x01 \x01(\tR\x10advisoriesSource\x124\n" +
 	"\x15advisories_ecosystems\x18\xd3\x01 \x03(\tR\x14advisoriesEcosystems\x124\n" +
 	"\x13advisories_every_ms\x18\xd4\x01 \x01(\x03H\aR\x11advisoriesEveryMs\x88\x01\x01\x127\n" +
-	"\x15advisories_max_age_ms\x18\xd5\x01 \x01(\x03H\bR\x12advisoriesMaxAgeMs\x88\x01\x01\x12:\n" +
+	"\x15advisories_max_age_ms\x18\xd5\x01 \x01(\x03H\bR\x12advisoriesMaxAgeMs\x88\x01\x01\x12\"\n" +
+	"\tinventory\x18\xc8\x01 \x01(\bH\tR\tinventory\x88\x01\x01\x121\n" +
+	"\x14inventory_by_default\x18\xc9\x01 \x01(\bR\x12inventoryByDefault\x12:\n" +
 	"\x19public_projects_forbidden\x18\x14 \x01(\bR\x17publicProjectsForbidden\x12!\n" +
 	"\fself_service\x18\x15 \x01(\bR\vselfService\x127\n" +
 	"\x18self_service_quota_bytes\x18\x16 \x01(\x04R\x15selfServiceQuotaBytesB\x13\n" +
@@ -5204,7 +5245,9 @@ const file_records_proto_rawDesc = "" +
 	"\n" +
 	"_notice_msB\x16\n" +
 	"\x14_advisories_every_msB\x18\n" +
-	"\x16_advisories_max_age_ms\"\xa3\x01\n" +
+	"\x16_advisories_max_age_msB\f\n" +
+	"\n" +
+	"_inventory\"\xa3\x01\n" +
 	"\aRestore\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -5397,7 +5440,7 @@ const file_records_proto_rawDesc = "" +
 	"\aproblem\x18\t \x01(\tR\aproblem\"=\n" +
 	"\rACMEChallenge\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\tR\x05token*\xd4\t\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token*\xfb\t\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
@@ -5407,7 +5450,8 @@ const file_records_proto_rawDesc = "" +
 	"\x17CHANGE_ACTION_TAG_MOVED\x10\x05\x12\x1d\n" +
 	"\x19CHANGE_ACTION_TAG_DELETED\x10\x06\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_DELETED\x10\a\x12\x1e\n" +
-	"\x1aCHANGE_ACTION_BLOB_MOUNTED\x10\x14\x12$\n" +
+	"\x1aCHANGE_ACTION_BLOB_MOUNTED\x10\x14\x12%\n" +
+	" CHANGE_ACTION_LAYER_NOT_EXAMINED\x10\xc8\x01\x12$\n" +
 	"\x1fCHANGE_ACTION_MANIFEST_ADMITTED\x10\xbe\x01\x12(\n" +
 	"#CHANGE_ACTION_VULNERABILITIES_FOUND\x10\xd2\x01\x12!\n" +
 	"\x1dCHANGE_ACTION_HISTORY_DROPPED\x10\b\x12\x1e\n" +
@@ -5590,6 +5634,7 @@ func file_records_proto_init() {
 	file_records_proto_msgTypes[6].OneofWrappers = []any{
 		(*ExtentRecord_BlobDigest)(nil),
 		(*ExtentRecord_UploadId)(nil),
+		(*ExtentRecord_LayerDigest)(nil),
 	}
 	file_records_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}

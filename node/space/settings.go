@@ -46,6 +46,7 @@ func (k *Keeper) fields(s *proto.Settings) []field {
 		list("usage.uncounted", &s.UncountedAccounts, parseAccount, "accounts whose pulls don't count, like robot:scanner"),
 		list("usage.metrics", &s.UsageMetrics, policy.ParseScope, "repositories and prefixes that have metrics, like team/**"),
 		redundancy(&s.Redundancy),
+		inventory(s),
 		permission("projects.public", &s.PublicProjectsForbidden, "projects may be public; otherwise they count as internal"),
 		flag("projects.self-service", &s.SelfService, "users may create projects"),
 		size("projects.default-quota", &s.SelfServiceQuotaBytes, "quota of the projects that users create; 0 for none"),
@@ -73,6 +74,18 @@ func flag(name string, on *bool, about string) field {
 			return fmt.Errorf("%.40q is not true or false", text)
 		}
 		return nil
+	}}
+}
+
+// inventory is a flag whose default depends on how the cluster was founded.
+func inventory(s *proto.Settings) field {
+	const about = "layers are read for their packages"
+	return field{Setting{"inventory", strconv.FormatBool(metadata.HasInventory(s)), s.Inventory != nil, about}, func(text string) error {
+		if s.Inventory = nil; text == "" {
+			return nil
+		}
+		s.Inventory = new(bool)
+		return flag("inventory", s.Inventory, about).set(text)
 	}}
 }
 

@@ -138,6 +138,7 @@ func settingValues(s *proto.Settings) map[string]string {
 		"repair":            fmt.Sprintf("--rate %d --concurrency %d", s.RepairBytesPerSecond, s.RepairConcurrency),
 		"rebalance":         fmt.Sprint("paused ", s.RebalancePaused),
 		"reencode":          fmt.Sprint(s.Reencode),
+		"inventory":         fmt.Sprint(metadata.HasInventory(s)),
 		"upgrade":           fmt.Sprint("held ", s.UpgradeHeld),
 
 		"advisories.source":     cmp.Or(s.AdvisoriesSource, unset),

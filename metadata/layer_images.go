@@ -1,0 +1,166 @@
+package metadata
+
+import (
+	"context"
+	"time"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// layeredImagesPage is how many manifests one read transaction covers.
+	layeredImagesPage = 500
+	// maxSharedLayers bounds the states that EachLayeredImage keeps for further images with the same layers.
+	maxSharedLayers = 10_000
+	// maxNamingIndexes bounds the indexes in which LocalTagsOf looks for tags.
+	maxNamingIndexes = 8
+)
+
+// LayeredImage is a manifest with the states of its layers.
+type LayeredImage struct {
+	Repository string
+	Manifest   *proto.Manifest
+	// IsImage is false for indexes, charts, signatures and all else that has no file system.
+	IsImage bool
+	// Pulled is zero if it never was.
+	Pulled time.Time
+	// Layers has each layer once, in no order.
+	Layers []ImageLayer
+}
+
+// ImageLayer is a layer of an image in a repository.
+type ImageLayer struct {
+	*proto.Descriptor
+	// Linked says that the repository has the blob. A manifest can name any digest, so there is no State otherwise.
+	Linked bool
+	// State is nil if the layer was never queued. Callers must not change it.
+	State *proto.LayerState
+}
+
+// layerStates reads the states of layers, and remembers them.
+type layerStates struct {
+	exist bool
+	known map[string]*proto.LayerState
+}
+
+func (s *Store) newLayerStates() *layerStates {
+	return &layerStates{exist: s.Level() >= InventoryLevel, known: map[string]*proto.LayerState{}}
+}
+
+func (l *layerStates) of(v view, digest string) (state *proto.LayerState, err error) {
+	state, known := l.known[digest]
+	if known || !l.exist {
+		return state, nil
+	}
+	if len(l.known) == maxSharedLayers {
+		clear(l.known)
+	}
+	if state, err = v.layer(digest); err == nil {
+		l.known[digest] = state
+	}
+	return state, err
+}
+
+func (l *layerStates) image(v view, repository string, manifest *proto.Manifest) (image LayeredImage, err error) {
+	layers, isImage := layersOf(manifest)
+	image = LayeredImage{Repository: repository, Manifest: manifest, IsImage: isImage, Layers: make([]ImageLayer, len(layers))}
+	for i, descriptor := range layers {
+		layer := &image.Layers[i]
+		layer.Descriptor = descriptor
+		if layer.Linked, err = v.has(bucketLinks, keyOf(repository, descriptor.GetDigest())); err == nil && layer.Linked {
+			layer.State, err = l.of(v, descriptor.GetDigest())
+		}
+		if err != nil {
+			return image, err
+		}
+	}
+	if l.exist {
+		activity, err := v.activity(repository, manifest.GetDigest())
+		image.Pulled = timeOf(activity.GetPulledUnixMs())
+		return image, err
+	}
+	return image, nil
+}
+
+// LocalLayeredImage returns a manifest from this node's state, with its bytes unless they are in a blob. Errors: ErrManifestUnknown,
+// ErrRepositoryUnknown.
+func (s *Store) LocalLayeredImage(repository, digest string) (image LayeredImage, err error) {
+	states := s.newLayerStates()
+	err = s.machine.view(func(v view) error {
+		manifest, err := v.manifest(repository, digest)
+		if err == nil {
+			image, err = states.image(v, repository, manifest)
+		}
+		return err
+	})
+	return image, err
+}
+
+// EachLayeredImage visits the images of some repositories in this node's state, without their bytes. It leaves out all manifests
+// that are no images. The state may change meanwhile.
+func (s *Store) EachLayeredImage(ctx context.Context, repositories []string, visit func(LayeredImage)) error {
+	states, page := s.newLayerStates(), []LayeredImage(nil)
+	for _, repository := range repositories {
+		keys := span{prefix: keyOf(repository, "")}
+		for more := true; more; {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			err := s.machine.view(func(v view) (err error) {
+				page, keys.after, err = states.page(v, repository, keys, page[:0])
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			for _, image := range page {
+				visit(image)
+			}
+			more = keys.after != nil
+		}
+	}
+	return nil
+}
+
+// page appends the images among some manifests, and returns the digest to go on after; nil at the end.
+func (l *layerStates) page(v view, repository string, keys span, images []LayeredImage) (_ []LayeredImage, next []byte, err error) {
+	seen := 0
+	err = v.scan(bucketManifests, keys, func(digest, value []byte) error {
+		manifest := &proto.Manifest{}
+		if err := decode(bucketManifests, digest, value, manifest); err != nil {
+			return err
+		}
+		if _, isImage := layersOf(manifest); isImage {
+			image, err := l.image(v, repository, manifest)
+			if err != nil {
+				return err
+			}
+			images = append(images, image)
+		}
+		if seen++; seen < layeredImagesPage {
+			return nil
+		}
+		next = []byte(manifest.GetDigest())
+		return errStop
+	})
+	return images, next, err
+}
+
+// LocalTagsOf returns at most limit tags that point at a manifest, or at an index that lists it, from this node's state.
+func (s *Store) LocalTagsOf(repository, digest string, limit int) (tags []string, err error) {
+	err = s.machine.view(func(v view) error {
+		indexes, _, err := v.suffixes(bucketManifestParents, span{prefix: keyOf(repository, digest, "")}, maxNamingIndexes)
+		if err != nil {
+			return err
+		}
+		for _, named := range append([]string{digest}, indexes...) {
+			more, _, err := v.suffixes(bucketTagsByManifest, span{prefix: keyOf(repository, named, "")}, limit-len(tags))
+			if err != nil {
+				return err
+			}
+			tags = append(tags, more...)
+		}
+		return nil
+	})
+	return tags, err
+}
