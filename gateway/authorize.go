@@ -72,7 +72,7 @@ func (g *gateway) permitInside(x *exchange) error {
 // permit is authorize without the challenge.
 func (g *gateway) permit(ctx context.Context, x *exchange) (context.Context, error) {
 	needed, about := neededRights[x.operation][x.r.Method]
-	if len(x.r.Header["Authorization"]) == 0 && x.login.Certified == "" && !about {
+	if len(x.r.Header["Authorization"]) == 0 && x.login.Certified == "" && !about && !x.searchesAnonymously() {
 		// No policy grants these to anonymous clients. The catalog is refused too, so that a client with credentials
 		// sends them and gets its whole list.
 		return ctx, login.ErrUnauthenticated
@@ -93,6 +93,11 @@ func (g *gateway) permit(ctx context.Context, x *exchange) (context.Context, err
 		return ctx, nil
 	case opCatalog:
 		return ctx, checkCatalog(x.who)
+	case opSearch:
+		if x.who.Claims == nil {
+			return ctx, nil
+		}
+		return ctx, checkCatalog(x.who)
 	default:
 		return ctx, g.permitRepository(ctx, x, needed)
 	}
@@ -110,7 +115,7 @@ func (g *gateway) catchUp(ctx context.Context, x *exchange) (context.Context, er
 	case x.operation == opToken, x.operation == opBase, reading && (x.operation == opAPI || x.operation == opPages),
 		reading && (x.operation == opBlob || x.operation == opManifest && x.byDigest()):
 		catchUp = g.auth.Accounts.CatchUpForContent
-	case reading && (x.operation == opManifest || x.operation == opTags || x.operation == opReferrers || x.operation == opCatalog):
+	case reading && (x.operation == opManifest || x.operation == opTags || x.operation == opReferrers || x.operation == opCatalog || x.operation == opSearch):
 		catchUp = g.auth.Accounts.CatchUpForNames
 	}
 	if isReading(x.r.Method) || x.operation == opUploads || x.operation == opUpload {
@@ -254,7 +259,7 @@ func (g *gateway) isOfRemovedAccount(x *exchange, upload *proto.Upload) (bool, e
 func (x *exchange) neededScope() string {
 	s := scope{kind: scopeRepository, name: x.repository}
 	switch needed := neededRights[x.operation][x.r.Method]; {
-	case x.operation == opCatalog:
+	case x.operation == opCatalog, x.operation == opSearch:
 		s = scope{kind: scopeRegistry, name: scopeCatalog, actions: []string{actionAll}}
 	case needed == policy.Pull:
 		s.actions = []string{actionPull}

@@ -195,6 +195,9 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 			http.MethodPut: g.unlessTaken(g.putManifest), http.MethodDelete: g.deleteManifest,
 		},
 	}
+	if cfg.API != nil {
+		g.handlers[opSearch] = map[string]handler{http.MethodGet: g.search}
+	}
 	if cfg.Auth != nil {
 		g.auth = login.New(*cfg.Auth, g.metrics.limit("logins"), g.metrics.limit("failed_logins"), func() time.Time { return g.now() })
 		g.handlers[opToken] = map[string]handler{http.MethodGet: g.getToken, http.MethodPost: g.postToken}

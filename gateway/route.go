@@ -28,6 +28,7 @@ const (
 	opPreflight // a CORS preflight, of any path
 	opAPI       // everything below /api/
 	opPages     // everything below /ui/
+	opSearch    // docker search
 )
 
 // String returns the name in logs and metrics.
@@ -59,6 +60,8 @@ func (o operation) String() string {
 		return "api"
 	case opPages:
 		return "pages"
+	case opSearch:
+		return "search"
 	default:
 		return "unknown"
 	}
@@ -78,7 +81,7 @@ func (g *gateway) Routes() (routes []string) {
 // route is a parsed path.
 type route struct {
 	operation operation
-	// repository is set for all operations but root, base, catalog and token.
+	// repository is set for all operations but root, base, catalog, token and search.
 	repository string
 	// reference is the last path element: the digest of a blob or subject, the id of an upload, a manifest's tag or
 	// digest.
@@ -102,6 +105,8 @@ func splitPath(path string) route {
 		return route{operation: opRoot}
 	case whole == "v2":
 		return route{operation: opBase}
+	case whole == "v1/search":
+		return route{operation: opSearch}
 	case whole == strings.Trim(tokenPath, "/"):
 		return route{operation: opToken}
 	}
@@ -146,7 +151,7 @@ var uploadGrammar = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,63}$`)
 // check validates the parts of the path.
 func (r route) check(method string) error {
 	switch r.operation {
-	case opRoot, opBase, opCatalog, opToken:
+	case opRoot, opBase, opCatalog, opToken, opSearch:
 		return nil
 	default:
 	}

@@ -160,7 +160,7 @@ func (g *gateway) grant(subject policy.Subject, scopes []scope) (granted []login
 	for _, asked := range scopes {
 		var actions []string
 		switch {
-		case asked.kind == scopeRegistry && asked.name == scopeCatalog && asked.wants(actionAll):
+		case asked.kind == scopeRegistry && asked.name == scopeCatalog && (asked.wants(actionAll) || asked.wants(actionSearch)):
 			actions = []string{actionAll}
 		case asked.kind == scopeRepository && reference.ValidRepository(asked.name):
 			rights := current.Rights(subject, asked.name)

@@ -123,7 +123,7 @@ func (s *Store) summary(repository string, left *int) (*proto.Summary, error) {
 		return nil, nil
 	}
 	if err == nil && main.Tag != "" { // Content is parsed outside the view, in which a panic would end the node.
-		summary.Kind, summary.Description = string(artifact.KindOf(main.manifest)), oneLine(main.Description())
+		summary.Kind, summary.Description = string(main.Kind()), oneLine(main.Description())
 		*left -= len(main.manifest.GetContent()) + len(main.first.GetContent()) + len(main.config)
 	}
 	return summary, err
@@ -193,6 +193,15 @@ func (v view) readMainImage(repository, digest string, into *MainImage) (err err
 	reader := imageReader{view: v, repository: repository}
 	into.config, err = reader.config(cmp.Or(into.first, into.manifest))
 	return err
+}
+
+// Kind returns what the image is.
+func (m MainImage) Kind() artifact.Kind { return artifact.KindOf(m.manifest) }
+
+// SaysMoreThanALine reports whether its description is more than lists show of it.
+func (m MainImage) SaysMoreThanALine() bool {
+	text := m.Description()
+	return oneLine(text) != strings.Join(strings.Fields(text), " ")
 }
 
 // descriptionKey is the annotation or label that describes an image. Older images have one of olderDescriptionLabels.

@@ -53,6 +53,7 @@ func remoteCommands() []remoteCommand {
 		{command: "continue", args: "--without n2", refused: "the cluster has a leader"},
 		{command: "ca status"}, {command: "ca rotate"},
 
+		{command: "repository describe", args: "app text"},
 		{command: "repository list"}, {command: "repository show", args: "app"}, {command: "search", args: "app"}, {command: "events"},
 		{command: "tag list", args: "app --order version"}, {command: "image show", args: "{host}/app:one"}, {command: "image compare", args: "app:one app:one"},
 		{command: "export", args: "{host}/app:one --to {policy}.tar"}, {command: "import", args: "{policy}.tar --prefix carried/"},

@@ -1,10 +1,8 @@
 package web
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -14,31 +12,8 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/client"
 )
 
-// answer keeps what the API answers.
-type answer struct {
-	header http.Header
-	status int
-	body   bytes.Buffer
-}
-
-func (a *answer) Header() http.Header { return a.header }
-
-func (a *answer) WriteHeader(status int) {
-	if a.status == 0 {
-		a.status = status
-	}
-}
-
-func (a *answer) Write(p []byte) (int, error) {
-	a.WriteHeader(http.StatusOK)
-	return a.body.Write(p)
-}
-
 // patience is how long a page waits for each of its answers. Without a majority of the nodes, people learn of that rather than wait.
 const patience = 3 * time.Second
-
-// Flush implements http.Flusher, for answers that are streams.
-func (a *answer) Flush() { a.WriteHeader(http.StatusOK) }
 
 // ask puts a request to the API for whoever asks for the page. body is sent as JSON; nil for none. Error: *api.Error.
 func (p *Pages) ask(r *http.Request, method, path string, body, into any) error {
@@ -61,9 +36,7 @@ func ask(handler http.Handler, r *http.Request, method, path string, header http
 			}
 		}
 		maps.Copy(asked.Header, header)
-		got := &answer{header: http.Header{}}
-		handler.ServeHTTP(got, asked)
-		return &http.Response{StatusCode: cmp.Or(got.status, http.StatusOK), Body: io.NopCloser(&got.body)}, nil
+		return client.InProcess(handler)(asked)
 	}
 	explain := func(f client.Failure) error {
 		return cmp.Or(f.Said, &api.Error{Status: f.StatusCode, Message: http.StatusText(f.StatusCode)})

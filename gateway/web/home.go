@@ -1,25 +1,46 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"net/http"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/api/projects"
+)
+
+const (
+	// cardsShown is how many projects the first page has, and cardRows how many repositories of each.
+	cardsShown = 6
+	cardRows   = 3
+	// latestShown and popularShown are the lengths of its lists of repositories.
+	latestShown  = 8
+	popularShown = 5
 )
 
 type homeView struct {
 	// Status is nil for who does not operate the cluster.
 	Status *status
-	List   api.List[contents.Repository]
+	// Cards are the reader's own projects if Own is set, and otherwise those that they may look into.
+	Cards []projectCard
+	Own   bool
+	// Table has the repositories that were pushed last, or that a search has found.
+	Table   repositoryTable
+	Popular []contents.Repository
+	Recent  *recent
 	// Found is what a search has found beside repositories.
-	Found contents.Found
-	// Own are the repositories that the reader has pushed to lately, Lately is what has changed.
-	Own, Lately []deed
-	// Host is the registry's name in commands; empty if it can't stand there.
-	Host string
+	Found     contents.Found
+	FirstPush []string
+}
+
+// projectCard is a project with its repositories that were pushed last.
+type projectCard struct {
+	projects.ProjectSummary
+	Latest []contents.Repository
 }
 
 // patienceFrozen is how long the first page waits for all its lists without a majority of the nodes: some clusters are set to show them
@@ -27,12 +48,16 @@ type homeView struct {
 const patienceFrozen = time.Second
 
 func (p *Pages) showHome(w http.ResponseWriter, r *http.Request) {
-	v := view{Title: "Images", Section: "home", Search: strings.TrimSpace(r.URL.Query().Get("search"))}
+	v := view{Title: "Home", Section: "home", Search: strings.TrimSpace(r.URL.Query().Get("search"))}
+	if after := r.URL.Query().Get("after"); after != "" { // In earlier releases this page listed all repositories.
+		redirect(w, query("repositories", "text", v.Search, "order", byName, "after", after))
+		return
+	}
 	if err := p.ask(r, http.MethodGet, "/me", nil, &v.Me); err != nil {
 		p.fail(w, r, err)
 		return
 	}
-	shown := homeView{Host: plainHost(r)}
+	var shown homeView
 	var err error
 	if v.Me.Operates { // also when nothing else answers
 		shown.Status = &status{}
@@ -43,22 +68,76 @@ func (p *Pages) showHome(w http.ResponseWriter, r *http.Request) {
 		defer cancel()
 		r = r.WithContext(ctx)
 	}
-	after, text := r.URL.Query().Get("after"), ""
-	if after == "" {
-		v.Events = p.eventsOf(r, "")
-	}
-	if err == nil && v.Search != "" {
-		err = p.ask(r, http.MethodGet, query("/search", "text", v.Search), nil, &shown.Found)
-		text = shown.Found.Text
-	}
-	if err == nil {
-		err = p.ask(r, http.MethodGet, query("/repositories", "limit", pageLength, "after", after, "search", text), nil, &shown.List)
-	}
-	if err == nil && v.Search == "" && after == "" {
-		if shown.Own, shown.Lately, err = p.lately(r, v.Me); isNotYet(err) {
-			err = nil // nobody has written down changes so far
-		}
+	v.Events = p.eventsOf(r, "")
+	switch {
+	case err != nil:
+	case v.Search != "":
+		err = p.readSearch(r, v.Search, &shown)
+	default:
+		err = p.readOverview(r, v.Me, &shown)
 	}
 	v.Page = shown
 	p.showAfter(w, r, "home", v, err)
+}
+
+func (p *Pages) readSearch(r *http.Request, text string, into *homeView) error {
+	if err := p.ask(r, http.MethodGet, query("/search", "text", text), nil, &into.Found); err != nil || len(into.Found.Repositories) == 0 {
+		return err
+	}
+	into.Table = repositoryTable{repositoryFilter: repositoryFilter{Text: into.Found.Text, Order: byPulls}, Plain: true}
+	return p.readRepositories(r, &into.Table, "", repositoriesShown)
+}
+
+func (p *Pages) readOverview(r *http.Request, who me, into *homeView) error {
+	into.Table = repositoryTable{repositoryFilter: repositoryFilter{Order: byTime}, Plain: true}
+	if err := p.readRepositories(r, &into.Table, "", latestShown); err != nil {
+		return err
+	}
+	if err := p.readCards(r, who, into); err != nil {
+		return err
+	}
+	if into.Table.Empty() {
+		project := ""
+		if i := slices.IndexFunc(into.Cards, func(c projectCard) bool { return c.Role != "" && c.Role != "reader" }); i >= 0 {
+			project = into.Cards[i].Name
+		}
+		into.FirstPush = firstPushOf(r, who, project)
+		return nil
+	}
+	into.Recent = p.recentOf(r, "**")
+	popular := repositoryTable{repositoryFilter: repositoryFilter{Order: byPulls}}
+	err := p.readRepositories(r, &popular, "", popularShown)
+	if popular.Order == byPulls {
+		into.Popular = slices.DeleteFunc(popular.Items, func(r contents.Repository) bool { return r.Pulls == 0 })
+	}
+	return err
+}
+
+// readCards reads the first of the reader's projects, and puts those in front that were pushed to last.
+func (p *Pages) readCards(r *http.Request, who me, into *homeView) (err error) {
+	var list projects.ProjectList
+	limit := strconv.Itoa(cardsShown)
+	if who.Name != "" {
+		err = p.ask(r, http.MethodGet, query("/projects", "mine", "true", "limit", limit), nil, &list)
+	}
+	if into.Own = len(list.Items) > 0; err == nil && !into.Own {
+		err = p.ask(r, http.MethodGet, query("/projects", "limit", limit), nil, &list)
+	}
+	for i := 0; i < len(list.Items) && err == nil; i++ {
+		latest := repositoryTable{repositoryFilter: repositoryFilter{Project: list.Items[i].Name, Order: byTime}}
+		err = p.readRepositories(r, &latest, "", cardRows)
+		into.Cards = append(into.Cards, projectCard{list.Items[i], latest.Items})
+	}
+	slices.SortStableFunc(into.Cards, func(a, b projectCard) int { return b.pushed().Compare(a.pushed()) })
+	if isNotYet(err) { // The cluster has no projects yet.
+		return nil
+	}
+	return err
+}
+
+func (c projectCard) pushed() time.Time {
+	if len(c.Latest) == 0 {
+		return time.Time{}
+	}
+	return *cmp.Or(c.Latest[0].Pushed, &time.Time{})
 }

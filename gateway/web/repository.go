@@ -4,9 +4,11 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/web/wording"
 )
 
 // pageLength is how many entries of a list a page shows.
@@ -14,88 +16,124 @@ const pageLength = "50"
 
 type repositoryView struct {
 	Repository contents.RepositoryDetails
-	Order      string
-	Prefix     string
-	Tags       api.List[contents.Tag]
-	// Note says why the tags are in another order than was asked for.
-	Note     string
-	endpoint endpoint
+	Tags       tagTable
+	// Pull is the usual command for the main image; empty if there is none.
+	Pull   string
+	Readme contents.Readme
+	Trends *trends
+	Recent *recent
 }
-
-// Orders of tags.
-const (
-	byTime    = "newest"
-	byName    = "name"
-	byVersion = "version"
-)
 
 // May says whether the reader has a right in the repository.
 func (v repositoryView) May(right string) bool { return slices.Contains(v.Repository.Rights, right) }
 
-// Commands are the lines by which programs get a tag's image.
-func (v repositoryView) Commands(tag contents.Tag) []command {
-	return v.endpoint.pullCommands(v.Repository.Name, tag)
+// OwnReadme is the README that was set by hand.
+func (v repositoryView) OwnReadme() string {
+	if v.Readme.Tag != "" {
+		return ""
+	}
+	return v.Readme.Text
 }
 
 func (p *Pages) addRepository() {
+	p.mux.HandleFunc("GET "+Prefix+"repositories", p.showRepositories)
 	p.mux.HandleFunc("GET "+Prefix+"repository", func(w http.ResponseWriter, r *http.Request) { p.showRepository(w, r, nil) })
 	p.mux.HandleFunc("POST "+Prefix+"repository", p.changeRepository)
 }
 
 func (p *Pages) showRepository(w http.ResponseWriter, r *http.Request, fault error) {
-	asked := r.URL.Query()
-	name, after := asked.Get("name"), asked.Get("after")
-	shown := repositoryView{Order: asked.Get("order"), Prefix: asked.Get("prefix"), endpoint: endpointOf(r)}
-	switch {
-	case shown.Prefix != "":
-		shown.Order = byName
-	case shown.Order != byName && shown.Order != byVersion:
-		shown.Order = byTime
-	}
-	events := ""
-	if shown.Order == byTime && after == "" {
-		events = p.eventsOf(r, name)
+	name := r.URL.Query().Get("name")
+	v := view{Title: name, Section: "home"}
+	shown := repositoryView{Tags: tagTableOf(r.URL.Query())}
+	if shown.Tags.IsFirst() && fault == nil { // News must not replace a form that has failed.
+		v.Events = p.eventsOf(r, name)
 	}
 	err := p.ask(r, http.MethodGet, query("/repository", "repository", name), nil, &shown.Repository)
-	tags := func() error {
-		return p.ask(r, http.MethodGet, query("/tags", "repository", name, "order", shown.Order, "prefix", shown.Prefix, "limit", pageLength, "after", after), nil, &shown.Tags)
+	if codeOf(err) == "repository_unknown" && p.showDeleted(w, r, name) {
+		return
 	}
 	if err == nil {
-		if err = tags(); isNotYet(err) {
-			shown.Order, after, shown.Note = byName, "", err.Error()
-			err = tags()
-		}
+		err = p.readReadme(r, &shown)
+	}
+	if err == nil {
+		err = p.readTags(r, &shown.Tags, shown.Tags.IsFirst() && shown.Readme.Text != "")
 	}
 	if err != nil {
 		p.fail(w, r, err)
 		return
 	}
-	p.showAfter(w, r, "repository", view{Title: name, Section: "home", Events: events, Page: shown}, fault)
+	shown.Pull = p.pullOf(r, shown)
+	shown.Trends, shown.Recent = p.trendsOf(r, name), p.recentOf(r, name)
+	v.Page = shown
+	p.showAfter(w, r, "repository", v, fault)
+}
+
+// readReadme reads the README where the page shows it, or has a form for it. The page does without an image's that can't be had.
+func (p *Pages) readReadme(r *http.Request, shown *repositoryView) error {
+	if !shown.Tags.IsFirst() && r.Method == http.MethodGet {
+		return nil
+	}
+	err := p.ask(r, http.MethodGet, query("/repository/readme", "repository", shown.Repository.Name), nil, &shown.Readme)
+	if statusOf(err) == http.StatusServiceUnavailable || codeOf(err) == "manifest_unknown" {
+		shown.Readme.Problem, shown.Readme.Tag = wording.Sentence("the README can't be read now: "+err.Error()), shown.Repository.MainTag
+		return nil
+	}
+	return err
+}
+
+// pullOf returns the usual command for a repository's main image.
+func (p *Pages) pullOf(r *http.Request, shown repositoryView) string {
+	name, main := shown.Repository.Name, shown.Repository.MainTag
+	tags := shown.Tags.List
+	isMain := func(tag contents.Tag) bool { return tag.Name == main }
+	if main != "" && !slices.ContainsFunc(tags.Items, isMain) {
+		tags = api.List[contents.Tag]{}
+		_ = p.ask(r, http.MethodGet, query("/tags", "repository", name, "prefix", main, "limit", "1"), nil, &tags) // Each row has its commands, too.
+	}
+	if i := slices.IndexFunc(tags.Items, isMain); i >= 0 {
+		if commands := endpointOf(r).pullCommands(name, tags.Items[i]); len(commands) > 0 {
+			return commands[0].Line
+		}
+	}
+	return ""
+}
+
+// showDeleted offers to restore a repository that is gone, and reports false if history has nothing of it.
+func (p *Pages) showDeleted(w http.ResponseWriter, r *http.Request, name string) bool {
+	var kept api.List[contents.UntaggedImage]
+	if err := p.ask(r, http.MethodGet, query("/images/deleted", "repository", name, "limit", "1"), nil, &kept); err != nil || len(kept.Items) == 0 {
+		return false
+	}
+	p.show(w, r, http.StatusNotFound, "repository-deleted", view{Title: name, Section: "home"})
+	return true
 }
 
 // isNotYet reports whether a cluster that was just upgraded can't do something before a while.
 func isNotYet(err error) bool {
 	var refused *api.Error
-	return errors.As(err, &refused) && (refused.Code == "not_upgraded" || refused.Code == "tags_unsorted")
+	return errors.As(err, &refused) && (refused.Code == "not_upgraded" || refused.Code == "tags_unsorted" || refused.Code == "repositories_unsorted")
 }
 
 func (p *Pages) changeRepository(w http.ResponseWriter, r *http.Request) {
-	name := r.URL.Query().Get("name")
-	if tag := r.PostFormValue("tag"); tag != "" {
-		if err := p.ask(r, http.MethodDelete, query("/tag", "repository", name, "tag", tag, "forever", r.PostFormValue("forever")), nil, nil); err != nil {
-			p.showRepository(w, r, err)
-			return
+	name, forever := r.URL.Query().Get("name"), r.PostFormValue("forever")
+	next, did := query("repository", "name", name), "tag"
+	var err error = errForm
+	switch tag, do := r.PostFormValue("tag"), r.PostFormValue("do"); {
+	case tag != "":
+		err = p.ask(r, http.MethodDelete, query("/tag", "repository", name, "tag", tag, "forever", forever), nil, nil)
+	case do == "describe":
+		change := contents.DescriptionChange{Description: new(field(r, "description"))}
+		if r.PostForm.Has("readme") {
+			change.Readme = new(strings.ReplaceAll(r.PostFormValue("readme"), "\r\n", "\n")) // as browsers end lines
 		}
-		back(w, query("repository", "name", name), "tag")
-		return
+		did, err = "describe", p.ask(r, http.MethodPatch, query("/repository", "repository", name), change, nil)
+	case do == "delete":
+		next, did = "./", "repository"
+		err = p.ask(r, http.MethodDelete, query("/repository", "repository", name, "forever", forever), nil, nil)
 	}
-	if r.PostFormValue("do") != "delete" {
-		p.showRepository(w, r, errForm)
-		return
-	}
-	if err := p.ask(r, http.MethodDelete, query("/repository", "repository", name, "forever", r.PostFormValue("forever")), nil, nil); err != nil {
+	if err != nil {
 		p.showRepository(w, r, err)
 		return
 	}
-	back(w, "./", "repository")
+	back(w, next, did)
 }

@@ -86,7 +86,7 @@ var pageTemplates = sync.OnceValue(parseTemplates)
 
 // parseTemplates reads the templates, each with the layout around it.
 func parseTemplates() map[string]*template.Template {
-	layout := template.Must(template.New("layout.html").Funcs(wording.Functions).Funcs(template.FuncMap{"file": fileAddress, "markdown": markdown.Render}).ParseFS(templates, "templates/layout.html", "templates/parts/*.html"))
+	layout := template.Must(template.New("layout.html").Funcs(wording.Functions).Funcs(template.FuncMap{"file": fileAddress, "markdown": markdown.Render, "tile": tileOf, "trimPrefix": strings.TrimPrefix}).ParseFS(templates, "templates/layout.html", "templates/parts/*.html"))
 	names, err := fs.Glob(templates, "templates/*.html")
 	if err != nil {
 		panic(err) // the pattern is ours
@@ -254,7 +254,7 @@ var done = map[string]string{
 	"restore": "Restored.", "history": "History emptied.", "retention": "Retention started.", "setting": "Setting saved on all nodes.",
 	"verify": "Verification started.", "task": "Task ended.",
 	"hold": "Upgrade held: the cluster stays at its level.", "resume": "Upgrade resumed.", "finish": "The next level has begun.",
-	"tag": "Tag deleted.", "image": "Image deleted.", "repository": "Repository deleted.",
+	"describe": "Description saved.", "tag": "Tag deleted.", "image": "Image deleted.", "repository": "Repository deleted.",
 	"logins": "All logins of this user have ended.", "disabled": "Account disabled.",
 }
 

@@ -3,6 +3,7 @@ package contents
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -10,34 +11,68 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 )
 
 // NewRepositoryCommand returns the command 'atoll repository'.
 func NewRepositoryCommand() *cobra.Command {
 	var data string
-	cmd := cli.NewGroup("repository", "List, show, delete and restore repositories", "",
-		newRepositoryListCommand(&data), newRepositoryShowCommand(&data), newRepositoryDeleteCommand(&data), newRepositoryRestoreCommand(&data))
+	cmd := cli.NewGroup("repository", "List, show, describe, delete and restore repositories", "",
+		newRepositoryListCommand(&data), newRepositoryShowCommand(&data), newRepositoryDescribeCommand(&data),
+		newRepositoryDeleteCommand(&data), newRepositoryRestoreCommand(&data))
 	cli.AddDataFlag(cmd.PersistentFlags(), &data)
 	return cmd
 }
 
+// choice is a flag that takes one of some words.
+type choice struct {
+	flag, usage string
+	words       []string
+	value       string
+}
+
 func newRepositoryListCommand(data *string) *cobra.Command {
-	var search string
+	var search, text, project string
 	var asJSON bool
+	choices := []*choice{
+		{"order", "`ORDER` of the repositories: name, newest (the last push first), size or pulls (the highest first)", []string{"name", "newest", "size", "pulls"}, "name"},
+		{"kind", "list only those of this `KIND`: image, chart, model, sbom, files, signature or attestation",
+			[]string{"image", "chart", "model", "sbom", "files", "signature", "attestation"}, ""},
+		{"visibility", "list only those with this `VISIBILITY`: public, internal or private", []string{"public", "internal", "private"}, ""},
+	}
 	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List the repositories that you may pull from",
-		Args:  cobra.NoArgs,
+		Use:     "list",
+		Short:   "List the repositories that you may pull from",
+		Example: "  atoll repository list --project shop --order size\n  atoll repository list --kind chart --text postgres",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			pairs := []string{"search", search, "text", text, "project", project}
+			for _, c := range choices {
+				if c.value != "" && !slices.Contains(c.words, c.value) {
+					return fmt.Errorf("--%s: %q is not one of %s", c.flag, c.value, strings.Join(c.words, ", "))
+				}
+				pairs = append(pairs, c.flag, c.value)
+			}
 			return cli.List[contents.Repository]{
-				Path: "/repositories", Query: query("search", search),
-				Columns: []string{"REPOSITORY", "TAGS", "LAST PUSH"},
-				Row:     func(r contents.Repository) []string { return []string{r.Name, tagCount(r), date(r.Pushed)} },
+				Path: "/repositories", Query: query(pairs...),
+				Columns: []string{"REPOSITORY", "TAGS", "LAST PUSH", "KIND", "VISIBILITY", "SIZE", "PULLS", "DESCRIPTION"},
+				Row: func(r contents.Repository) []string {
+					return []string{
+						r.Name, tagCount(r), date(r.Pushed), cli.Dash(r.Kind), cli.Dash(r.Visibility), input.FormatBytes(r.Bytes),
+						strconv.FormatUint(r.Pulls, 10), cli.Dash(clip(r.Description)),
+					}
+				},
 			}.Print(cmd, *data, asJSON)
 		},
 	}
 	cmd.Flags().StringVar(&search, "search", "", "list only those with this `TEXT` in their name")
+	cmd.Flags().StringVar(&text, "text", "", "list only those with this `TEXT` in their name or description")
+	cmd.Flags().StringVar(&project, "project", "", "list only those of this `PROJECT`")
+	for _, c := range choices {
+		cmd.Flags().StringVar(&c.value, c.flag, c.value, c.usage)
+		_ = cmd.RegisterFlagCompletionFunc(c.flag, cobra.FixedCompletions(c.words, cobra.ShellCompDirectiveNoFileComp)) // fails for an unknown flag
+	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -52,7 +87,7 @@ func tagCount(r contents.Repository) string {
 }
 
 func newRepositoryShowCommand(data *string) *cobra.Command {
-	var asJSON bool
+	var asJSON, readme bool
 	cmd := &cobra.Command{
 		Use:   "show REPOSITORY",
 		Short: "Show a repository, and what you may do there",
@@ -61,6 +96,9 @@ func newRepositoryShowCommand(data *string) *cobra.Command {
 			ref, err := parse(*data, args[0])
 			if err != nil {
 				return err
+			}
+			if readme {
+				return printReadme(cmd, *data, ref.Repository, asJSON)
 			}
 			r, err := cli.Call[contents.RepositoryDetails](cmd.Context(), *data, http.MethodGet, "/repository", query("repository", ref.Repository))
 			if err != nil {
@@ -72,9 +110,12 @@ func newRepositoryShowCommand(data *string) *cobra.Command {
 			table := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintf(table, "repository\t%s\ntags\t%s\ncreated\t%s\nlast push\t%s\nyour rights\t%s\n",
 				r.Name, tagCount(r.Repository), date(r.Created), date(r.Pushed), strings.Join(r.Rights, ", "))
+			fmt.Fprintf(table, "kind\t%s\nvisibility\t%s\nsize\t%s\npulls\t%d\ndescription\t%s\n",
+				cli.Dash(r.Kind), cli.Dash(r.Visibility), input.FormatBytes(r.Bytes), r.Pulls, cli.Dash(cli.OneLine(r.Description)))
 			return table.Flush()
 		},
 	}
+	cmd.Flags().BoolVar(&readme, "readme", false, "print only its README")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

@@ -22,9 +22,10 @@ func NewSearchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "search TEXT",
 		Short: "Find images by name, tag, id or digest",
-		Long: `Find repositories with TEXT in their name, tags that begin with [REPOSITORY:]TEXT, and
+		Long: `Find repositories with TEXT in their name or description, tags with TEXT in their name, and
 images by the beginning of a digest: their own, that of a layer, or that of their config,
-which docker calls the image's id.`,
+which docker calls the image's id. In a large registry, search for REPOSITORY:TEXT or
+PROJECT:TEXT to find a part of a tag.`,
 		Example: "  atoll search web\n  atoll search 4bcff63911fc",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -49,7 +50,7 @@ func printFound(w io.Writer, found *contents.Found) error {
 		fmt.Fprintln(w, name)
 	}
 	if found.More {
-		fmt.Fprintln(w, "and more repositories: 'atoll repository list --search' lists all")
+		fmt.Fprintln(w, "and more repositories: 'atoll repository list --text' lists all")
 	}
 	for _, tag := range found.Tags {
 		fmt.Fprintf(w, "%s:%s\n", tag.Repository, tag.Tag)
@@ -59,6 +60,9 @@ func printFound(w io.Writer, found *contents.Found) error {
 	}
 	if len(found.Repositories)+len(found.Tags)+len(found.Images) == 0 {
 		fmt.Fprintln(w, "nothing found")
+	}
+	if found.CutShort {
+		fmt.Fprintln(w, "there are too many tags to look inside all of them: search for PROJECT:TEXT or REPOSITORY:TEXT")
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ func NewTagCommand() *cobra.Command {
 }
 
 func newTagListCommand(data *string) *cobra.Command {
-	var order, prefix string
+	var order, prefix, contains string
 	var asJSON bool
 	orders := []string{"name", "newest", "version"}
 	cmd := &cobra.Command{
@@ -38,7 +38,7 @@ func newTagListCommand(data *string) *cobra.Command {
 				return err
 			}
 			err = cli.List[contents.Tag]{
-				Path: "/tags", Query: query("repository", ref.Repository, "order", order, "prefix", prefix),
+				Path: "/tags", Query: query("repository", ref.Repository, "order", order, "prefix", prefix, "contains", contains),
 				Columns: []string{"TAG", "PUSHED", "BY", "SIZE", "PLATFORMS", "DIGEST", "SIGNATURE"},
 				Row: func(t contents.Tag) []string {
 					return []string{
@@ -55,6 +55,7 @@ func newTagListCommand(data *string) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&order, "order", "name", "`ORDER` of the tags: name, newest (the last push first), or version (the highest first)")
 	_ = cmd.RegisterFlagCompletionFunc("order", cobra.FixedCompletions(orders, cobra.ShellCompDirectiveNoFileComp)) // fails for an unknown flag
+	cmd.Flags().StringVar(&contains, "contains", "", "list only tags with this `TEXT` in their name")
 	cmd.Flags().StringVar(&prefix, "prefix", "", "list only tags that begin with this `TEXT`, in the order of names")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd

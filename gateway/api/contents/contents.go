@@ -68,8 +68,10 @@ func Register(a *api.API, store *metadata.Store, blobs Blobs, log *audit.AuditLo
 func RegisterAdmitting(a *api.API, store *metadata.Store, blobs Blobs, log *audit.AuditLog, admit Admit, verifier Verifier) {
 	c := &Contents{api: a, store: store, blobs: blobs, log: log, turns: semaphore.NewWeighted(atOnce), platforms: newKnownPlatforms(), admit: &admit, verifier: verifier}
 	c.unpacking = semaphore.NewWeighted(unpackedAtOnce)
-	add(a, "listRepositories", http.MethodGet, "/repositories", "Repositories that you may pull from, by name.", c.listRepositories)
+	add(a, "listRepositories", http.MethodGet, "/repositories", "Repositories that you may pull from, by name or in another order.", c.listRepositories)
 	add(a, "getRepository", http.MethodGet, "/repository", "One repository, and what you may do there.", c.getRepository)
+	add(a, "describeRepository", http.MethodPatch, "/repository", "Set or remove a repository's description and README. This requires the push permission.", c.describeRepository)
+	add(a, "getReadme", http.MethodGet, "/repository/readme", "A repository's README: the one that was set by hand, or else that of its main image.", c.getReadme)
 	add(a, "deleteRepository", http.MethodDelete, "/repository", "Delete a repository with everything in it. This requires the admin permission there, and no tag of it may be immutable.", c.deleteRepository)
 	add(a, "listTags", http.MethodGet, "/tags", "A repository's tags, with what they point at.", c.listTags)
 	add(a, "deleteTag", http.MethodDelete, "/tag", "Delete a tag, but not its image. If-Match may say which digest it has to point at.", c.deleteTag)
@@ -86,7 +88,7 @@ func RegisterAdmitting(a *api.API, store *metadata.Store, blobs Blobs, log *audi
 	add(a, "listUsage", http.MethodGet, "/usage/below", "The usage of the repositories and prefixes right below a prefix, as far as you may pull from them.", c.listUsage)
 	add(a, "listReferrers", http.MethodGet, "/referrers", "What refers to an image: signatures, SBOMs, attestations and others, also by the tags of older clients.", c.listReferrers)
 	add(a, "compareImages", http.MethodGet, "/difference", "How two images differ, platform by platform.", c.compareImages)
-	add(a, "search", http.MethodGet, "/search", "Find repositories by a part of their name, tags by a prefix (also as REPOSITORY:TEXT), and images by the prefix of a digest: "+
+	add(a, "search", http.MethodGet, "/search", "Find repositories by a part of their name or description, tags by a part of theirs (also as REPOSITORY:TEXT or PROJECT:TEXT), and images by the prefix of a digest: "+
 		"the image's own digest as REPOSITORY@TEXT, or the digest of its config or of a layer in any repository.", c.search)
 }
 
@@ -138,6 +140,8 @@ func explain(err error) error {
 		return &api.Error{Status: http.StatusConflict, Code: "tag_immutable", Message: "this is attached to an image in another project that is immutable by the policy, so nothing was changed"}
 	case errors.As(err, &immutable):
 		return &api.Error{Status: http.StatusConflict, Code: "tag_immutable", Message: "tag " + immutable.Tag + " is immutable by the policy or by its project's rules, and so are its image's signatures: nothing was changed"}
+	case errors.Is(err, metadata.ErrRepositoriesUnsorted):
+		return &api.Error{Status: http.StatusServiceUnavailable, Code: "repositories_unsorted", Message: err.Error()}
 	case errors.Is(err, metadata.ErrTagsUnsorted):
 		return &api.Error{Status: http.StatusServiceUnavailable, Code: "tags_unsorted", Message: err.Error()}
 	}

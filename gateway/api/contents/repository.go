@@ -2,6 +2,10 @@ package contents
 
 import (
 	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +29,12 @@ type Repository struct {
 	Created *time.Time `json:"created,omitempty"`
 	// Pushed is when a tag was pushed last.
 	Pushed *time.Time `json:"pushed,omitempty" doc:"When a tag was pushed last."`
+
+	Kind        string `json:"kind,omitempty" doc:"That of its main image, such as image, chart or model. The main image is that of the tag latest, or else of the newest tag."`
+	Description string `json:"description,omitempty" doc:"The one that was set by hand, or else that of its main image."`
+	Visibility  string `json:"visibility,omitempty" doc:"public if anonymous clients may pull, internal if all users may, or else private. Absent where nobody logs in."`
+	Bytes       uint64 `json:"bytes" doc:"Its size without history, with each blob counted once."`
+	Pulls       uint64 `json:"pulls"`
 }
 
 // RepositoryDetails is a repository with what the caller may do there.
@@ -32,42 +42,63 @@ type RepositoryDetails struct {
 	Repository
 	Rights  []string `json:"rights" doc:"What you may do there: pull, push, delete, admin."`
 	Project string   `json:"project,omitempty" doc:"The project that it belongs to."`
+
+	MainTag        string `json:"main_tag,omitempty" doc:"The tag of its main image."`
+	OwnDescription string `json:"own_description,omitempty" doc:"The description that was set by hand."`
+}
+
+// repositoryOrders are the orders of repositories by their names in the API.
+var repositoryOrders = map[string]metadata.RepositoryOrder{"name": metadata.ByName, newestFirst: metadata.ByLastPush, "size": metadata.BySize, "pulls": metadata.ByPulls}
+
+var errTooManyRepositories = &api.Error{
+	Status: http.StatusUnprocessableEntity, Code: "too_many", Message: "there are too many repositories to filter them in this order: sort them by name, or choose a project",
 }
 
 func (c *Contents) listRepositories(ctx context.Context, in *struct {
 	api.Page
-	Search  string `query:"search" maxLength:"255" doc:"A part of the name."`
-	Project string `query:"project" maxLength:"255" doc:"Only those whose names have this first element."`
-}) (api.List[Repository], error) {
-	list := api.List[Repository]{Items: []Repository{}}
-	names, err := c.store.RepositoryNames(ctx)
-	if err != nil {
+	Search     string `query:"search" maxLength:"255" doc:"A part of the name."`
+	Text       string `query:"text" maxLength:"512" doc:"A part of the name or of the description."`
+	Project    string `query:"project" maxLength:"255" doc:"Only those whose names have this first element."`
+	Kind       string `query:"kind" enum:"image,chart,model,sbom,files,signature,attestation" doc:"Only those whose main image is of this kind."`
+	Visibility string `query:"visibility" enum:"public,internal,private"`
+	Order      string `query:"order" enum:"name,newest,size,pulls" default:"name" doc:"By name, or first those that were pushed last, are largest, or were pulled most."`
+}) (list api.List[Repository], err error) {
+	query := metadata.RepositoryQuery{Text: in.Text, Kind: in.Kind, Order: repositoryOrders[in.Order], After: in.After, Limit: in.Limit}
+	if query.Order != metadata.ByName {
+		place, err := base64.RawURLEncoding.DecodeString(in.After)
+		if err != nil {
+			return list, invalid("with order=" + in.Order + ", after must be next of the previous page")
+		}
+		query.After = string(place)
+	}
+	if query.Among, err = c.readableNames(ctx, in.Project); err != nil {
 		return list, err
 	}
-	if in.Project != "" {
-		names = namesIn(names, in.Project)
-	}
-	names, more := pageOf(namesAfter(names, in.After), in.Search, in.Limit, func(names []string) []string { return c.api.Readable(ctx, names) })
-	infos, err := c.store.RepositoryInfos(ctx, names, countedTags)
-	if err != nil {
+	query.Among = c.api.WithVisibility(namesWith(query.Among, in.Search), in.Visibility)
+	page, err := c.store.FindRepositories(ctx, query)
+	switch {
+	case errors.Is(err, metadata.ErrLevel):
+		return list, fmt.Errorf("%w, so repositories can't be sorted or filtered by kind yet", err)
+	case err != nil:
 		return list, err
+	case query.Order == metadata.ByName:
+		list.Next = page.Next
+	case page.CutShort:
+		return list, errTooManyRepositories
+	default:
+		list.Next = base64.RawURLEncoding.EncodeToString([]byte(page.Next))
 	}
-	for _, info := range infos {
-		list.Items = append(list.Items, repositoryOf(info))
-	}
-	if more {
-		list.Next = names[len(names)-1]
-	}
-	return list, nil
+	list.Items, err = c.repositories(ctx, page.Names)
+	return list, err
 }
 
-// namesAfter returns the sorted names that come after one, which need not be there.
-func namesAfter(names []string, after string) []string {
-	i, found := slices.BinarySearch(names, after)
-	if found {
-		i++
+// readableNames returns the sorted names of the repositories that the caller may pull from: of a project, or without one of all.
+func (c *Contents) readableNames(ctx context.Context, project string) ([]string, error) {
+	names, err := c.store.RepositoryNames(ctx)
+	if project != "" {
+		names = namesIn(names, project)
 	}
-	return names[i:]
+	return c.api.Readable(ctx, names), err
 }
 
 // namesIn returns those of the sorted names that have a first element.
@@ -80,48 +111,63 @@ func namesIn(names []string, first string) []string {
 	return names[from:to]
 }
 
-// namesAtOnce is how many names are held against the policy at a time.
-const namesAtOnce = 4096
-
-// pageOf returns the first names that have a text in them and can be read, and whether there are more. Names are sorted, and readable
-// returns those of a sorted list that the caller may pull from.
-func pageOf(names []string, text string, limit int, readable func([]string) []string) (page []string, more bool) {
+// namesWith returns the names that have a text in them.
+func namesWith(names []string, text string) (with []string) {
+	if text == "" {
+		return names
+	}
 	text = strings.ToLower(text) // as all names are
-	candidates := make([]string, 0, min(len(names), namesAtOnce))
-	for i, name := range names {
+	for _, name := range names {
 		if strings.Contains(name, text) {
-			candidates = append(candidates, name)
-		}
-		if len(candidates) == namesAtOnce || i == len(names)-1 {
-			page = append(page, readable(candidates)...)
-			candidates = candidates[:0]
-		}
-		if len(page) > limit {
-			return page[:limit], true
+			with = append(with, name)
 		}
 	}
-	return page, false
+	return with
 }
 
-func repositoryOf(info metadata.RepositoryInfo) Repository {
-	return Repository{Name: info.Name, Tags: info.Tags, MoreTags: info.MoreTags, Created: timeOf(info.CreatedUnixMs), Pushed: timeOf(info.PushedUnixMs)}
+// repositories describes those of some names that exist. It never returns nil without an error.
+func (c *Contents) repositories(ctx context.Context, names []string) ([]Repository, error) {
+	infos, err := c.store.RepositoryInfos(ctx, names, countedTags)
+	if err != nil {
+		return nil, err
+	}
+	listings, err := c.store.LocalListings(names)
+	described := make([]Repository, len(infos))
+	for i, info := range infos {
+		listing := listings[info.Name]
+		described[i] = Repository{
+			Name: info.Name, Tags: info.Tags, MoreTags: info.MoreTags, Created: timeOf(info.CreatedUnixMs), Pushed: timeOf(info.PushedUnixMs),
+			Kind: listing.Kind, Description: listing.Description, Visibility: c.api.Visibility(info.Name), Bytes: listing.Bytes, Pulls: listing.Pulls,
+		}
+	}
+	return described, err
 }
 
 func (c *Contents) getRepository(ctx context.Context, in *struct{ InRepository }) (*RepositoryDetails, error) {
 	if err := c.check(ctx, in.Repository, policy.Pull); err != nil {
 		return nil, err
 	}
-	infos, err := c.store.RepositoryInfos(ctx, []string{in.Repository}, countedTags)
+	return c.repository(ctx, in.Repository)
+}
+
+// repository describes one to a caller whose rights were checked.
+func (c *Contents) repository(ctx context.Context, name string) (*RepositoryDetails, error) {
+	described, err := c.repositories(ctx, []string{name})
 	if err != nil {
 		return nil, err
 	}
-	if len(infos) == 0 {
+	if len(described) == 0 {
 		return nil, metadata.ErrRepositoryUnknown
 	}
-	rights := strings.Split(c.api.Rights(ctx, in.Repository).String(), ", ")
-	details := &RepositoryDetails{Repository: repositoryOf(infos[0]), Rights: rights}
-	if project := c.store.LocalPolicy().Project(in.Repository); project != nil {
+	written, err := c.store.Description(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	main, err := c.mainImage(ctx, name)
+	rights := strings.Split(c.api.Rights(ctx, name).String(), ", ")
+	details := &RepositoryDetails{Repository: described[0], Rights: rights, MainTag: main.Tag, OwnDescription: written.GetText()}
+	if project := c.store.LocalPolicy().Project(name); project != nil {
 		details.Project = project.Name
 	}
-	return details, nil
+	return details, err
 }

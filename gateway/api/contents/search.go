@@ -7,6 +7,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
@@ -17,14 +18,20 @@ const (
 	repositoriesLooked = 20
 	// maxSearchLooks is how many tags, manifests and links a search looks at. A base layer, or the tag latest, may be in all repositories.
 	maxSearchLooks = 10_000
+	// shortestPart is how many characters are looked for inside tags.
+	shortestPart = 3
+	// looksInside is how many names of tags are looked into where a search names a repository or a project, and looksAnywhere where not.
+	looksInside   = 250_000
+	looksAnywhere = 20_000
 )
 
 // Found is what a search finds. Each list has at most as many entries as were asked for.
 type Found struct {
 	Text         string     `json:"text" doc:"What was looked for: the text without what surrounds an image's name in commands and addresses."`
-	Repositories []string   `json:"repositories" doc:"Repositories whose name contains the text."`
-	More         bool       `json:"more" doc:"There are more repositories: list them with search."`
-	Tags         []FoundTag `json:"tags" doc:"Tags that begin with the text; for REPOSITORY:TEXT, those there and in repositories whose name has the first part in it."`
+	Repositories []string   `json:"repositories" doc:"Repositories whose name or description contains the text."`
+	More         bool       `json:"more" doc:"There are more repositories: list them with text."`
+	Tags         []FoundTag `json:"tags" doc:"Tags that begin with the text, and then those that contain it; for REPOSITORY:TEXT, those there and in repositories whose name has the first part in it."`
+	CutShort     bool       `json:"cut_short,omitempty" doc:"There were too many tags to look inside all of them: name a project or a repository."`
 	Images       []FoundID  `json:"images" doc:"For the beginning of a digest, images that have it, or whose config (docker calls it the image's id) or layer has it; for REPOSITORY@TEXT, images there whose own digest begins so."`
 }
 
@@ -44,29 +51,51 @@ type FoundID struct {
 func (c *Contents) search(ctx context.Context, in *struct {
 	Text  string `query:"text" required:"true" minLength:"1" maxLength:"512" doc:"What to look for: a part of a repository's name, REPOSITORY:TAG, REPOSITORY@DIGEST, or the beginning of a tag or digest."`
 	Limit int    `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"How many entries each list has at most."`
+
+	Project string `query:"project" maxLength:"255" doc:"Look only in the repositories whose names have this first element."`
 }) (*Found, error) {
 	text := searched(in.Text, api.ClientOf(ctx).Host)
-	found := &Found{Text: text, Repositories: []string{}, Tags: []FoundTag{}, Images: []FoundID{}}
-	names, err := c.store.RepositoryNames(ctx)
+	s := searcher{Contents: c, found: &Found{Text: text, Tags: []FoundTag{}, Images: []FoundID{}}, limit: in.Limit}
+	var err error
+	if s.among, err = c.readableNames(ctx, in.Project); err != nil {
+		return nil, err
+	}
+	page, err := c.store.FindRepositories(ctx, metadata.RepositoryQuery{Among: s.among, Text: text, Limit: in.Limit})
 	if err != nil {
 		return nil, err
 	}
-	repositories, more := pageOf(names, text, in.Limit, func(names []string) []string { return c.api.Readable(ctx, names) })
-	found.Repositories, found.More = append(found.Repositories, repositories...), more
+	s.found.Repositories, s.found.More = page.Names, page.Next != ""
 	if repository, digest, cut := strings.Cut(text, "@"); cut {
-		return found, c.findInRepository(ctx, found, repository, digest, in.Limit)
+		return s.found, s.findInRepository(ctx, repository, digest)
 	}
-	if err := c.findTagsAnywhere(ctx, found, text, in.Limit); err != nil { // also for what looks like a digest: commits are tags
+	looks := looksAnywhere
+	if in.Project != "" {
+		looks = looksInside
+	}
+	if err := s.findTagsAnywhere(ctx, text, looks); err != nil { // also for what looks like a digest: commits are tags
 		return nil, err
 	}
 	if digest := digestPrefix(text); digest != "" {
-		return found, c.findByDigest(ctx, found, "", digest, in.Limit)
+		return s.found, s.findByDigest(ctx, "", digest)
 	}
 	if repository, tag, cut := strings.Cut(text, ":"); cut {
-		alike, _ := pageOf(names, repository, repositoriesLooked, func(names []string) []string { return c.api.Readable(ctx, names) })
-		return found, c.findTags(ctx, found, alike, repository, tag, in.Limit)
+		return s.found, s.findTags(ctx, repository, tag)
 	}
-	return found, nil
+	return s.found, nil
+}
+
+// searcher fills one answer.
+type searcher struct {
+	*Contents
+	found *Found
+	// among are the repositories to look in, sorted.
+	among []string
+	limit int
+}
+
+func (s searcher) looksIn(repository string) bool {
+	_, found := slices.BinarySearch(s.among, repository)
+	return found
 }
 
 // digestPrefix returns how a digest begins that a text is the beginning of, with or without its algorithm; empty if it is none.
@@ -85,60 +114,81 @@ func (c *Contents) mayPull(ctx context.Context, repository string) bool {
 	return reference.ValidRepository(repository) && c.api.Rights(ctx, repository).Has(policy.Pull)
 }
 
-func (c *Contents) findTagsAnywhere(ctx context.Context, found *Found, text string, limit int) error {
-	if !reference.ValidTag(text) {
+func (s searcher) findTagsAnywhere(ctx context.Context, text string, looks int) error {
+	if reference.ValidTag(text) {
+		matches, err := s.store.FindTag(ctx, text, s.looksIn, maxSearchLooks, s.limit)
+		if err != nil {
+			return err
+		}
+		s.addTags(matches)
+	}
+	return s.findInsideTags(ctx, s.among, text, looks)
+}
+
+func (s searcher) addTags(matches []metadata.TagMatch) {
+	for _, match := range matches {
+		if len(s.found.Tags) < s.limit && !slices.Contains(s.found.Tags, FoundTag(match)) {
+			s.found.Tags = append(s.found.Tags, FoundTag(match))
+		}
+	}
+}
+
+// findInsideTags adds the tags that have a text anywhere in them.
+func (s searcher) findInsideTags(ctx context.Context, repositories []string, text string, looks int) error {
+	if len(text) < shortestPart || !reference.ValidTag("x"+text) || len(s.found.Tags) == s.limit {
 		return nil
 	}
-	matches, err := c.store.FindTag(ctx, text, func(repository string) bool { return c.mayPull(ctx, repository) }, maxSearchLooks, limit)
-	for _, match := range matches {
-		found.Tags = append(found.Tags, FoundTag(match))
-	}
+	matches, cutShort, err := s.store.FindInTags(ctx, repositories, text, looks, s.limit)
+	s.addTags(matches)
+	s.found.CutShort = cutShort
 	return err
 }
 
-// findTags finds tags in the repository of a name, and then in others whose names are alike.
-func (c *Contents) findTags(ctx context.Context, found *Found, alike []string, repository, tag string, limit int) error {
-	if tag != "" && !reference.ValidTag(tag) {
+// findTags finds tags in the repository of a name, then in those below it, such as a project's, and then in others whose names are alike.
+func (s searcher) findTags(ctx context.Context, repository, tag string) error {
+	if tag != "" && !reference.ValidTag("x"+tag) {
 		return nil
 	}
-	if c.mayPull(ctx, repository) {
-		alike = append([]string{repository}, slices.DeleteFunc(alike, func(name string) bool { return name == repository })...)
-	}
-	for _, name := range alike {
-		tags, err := c.store.TagsFrom(ctx, name, tag, limit-len(found.Tags))
+	own := namesIn(s.among, repository)
+	alike := slices.DeleteFunc(slices.Clone(namesWith(s.among, repository)), func(name string) bool {
+		return name == repository || strings.HasPrefix(name, repository+"/")
+	})
+	alike = slices.Concat(own, alike[:min(len(alike), repositoriesLooked)])
+	for _, name := range alike[:min(len(alike), repositoriesLooked)] {
+		tags, err := s.store.TagsFrom(ctx, name, tag, s.limit-len(s.found.Tags))
 		if err != nil {
 			return err
 		}
 		for _, tag := range tags {
-			found.Tags = append(found.Tags, FoundTag{name, tag})
+			s.found.Tags = append(s.found.Tags, FoundTag{name, tag})
 		}
 	}
-	return nil
+	return s.findInsideTags(ctx, alike, tag, looksInside)
 }
 
-func (c *Contents) findInRepository(ctx context.Context, found *Found, repository, text string, limit int) error {
+func (s searcher) findInRepository(ctx context.Context, repository, text string) error {
 	repository, _, _ = strings.Cut(repository, ":") // a tag beside the digest says nothing more
 	digest := digestPrefix(text)
 	if digest == "" {
 		return nil
 	}
-	if c.mayPull(ctx, repository) {
-		digests, err := c.store.ManifestsFrom(ctx, repository, digest, limit)
+	if s.looksIn(repository) {
+		digests, err := s.store.ManifestsFrom(ctx, repository, digest, s.limit)
 		for _, digest := range digests {
-			found.Images = append(found.Images, FoundID{Repository: repository, Digest: digest})
+			s.found.Images = append(s.found.Images, FoundID{Repository: repository, Digest: digest})
 		}
 		if err != nil || len(digests) > 0 {
 			return err
 		}
 	}
-	return c.findByDigest(ctx, found, repository, digest, limit)
+	return s.findByDigest(ctx, repository, digest)
 }
 
 // findByDigest looks in the repositories that have a part in their name.
-func (c *Contents) findByDigest(ctx context.Context, found *Found, part, digest string, limit int) error {
-	matches, err := c.store.FindDigest(ctx, digest, func(repository string) bool { return strings.Contains(repository, part) && c.mayPull(ctx, repository) }, maxSearchLooks, limit)
+func (s searcher) findByDigest(ctx context.Context, part, digest string) error {
+	matches, err := s.store.FindDigest(ctx, digest, func(repository string) bool { return strings.Contains(repository, part) && s.looksIn(repository) }, maxSearchLooks, s.limit)
 	for _, match := range matches {
-		found.Images = append(found.Images, FoundID{match.Repository, match.Manifest, match.Blob})
+		s.found.Images = append(s.found.Images, FoundID{match.Repository, match.Manifest, match.Blob})
 	}
 	return err
 }

@@ -39,7 +39,8 @@ type Tag struct {
 	By     string     `json:"by,omitempty" doc:"Who pushed it, as in user:ann."`
 	Origin
 	// AttachedTo is nil for a tag that is not named after a digest.
-	AttachedTo *string `json:"attached_to,omitempty" doc:"Only for a tag like sha256-HEX.sig: the digest that it is attached to, or empty if it names an image of its own."`
+	AttachedTo *string  `json:"attached_to,omitempty" doc:"Only for a tag like sha256-HEX.sig: the digest that it is attached to, or empty if it names an image of its own."`
+	Attached   []string `json:"attached,omitempty" doc:"The kinds of what is attached to its image, such as signature, sbom and attestation."`
 	// Immutable says that it can't be moved or deleted.
 	Immutable bool `json:"immutable" doc:"The policy, or its project's rules, don't let it be moved or deleted."`
 	// Use is that of its image, under any name: most clients resolve the tag, and pull the digest.
@@ -62,12 +63,16 @@ func (c *Contents) listTags(ctx context.Context, in *struct {
 	api.Page
 	Order  string `query:"order" enum:"name,newest,version" default:"name" doc:"By name, those that were pushed last first, or the highest versions first."`
 	Prefix string `query:"prefix" maxLength:"128" doc:"What the names begin with. Only in the order of names."`
+
+	Contains   string `query:"contains" maxLength:"128" doc:"A part of the names, in any case. After 250,000 names a page ends, even if it is empty, and has a next one."`
+	Unattached bool   `query:"unattached" doc:"Leave out the tags like sha256-HEX.sig that only carry what is attached to an image of the repository."`
 }) (list api.List[Tag], err error) {
 	list.Items = []Tag{}
 	if err := c.check(ctx, in.Repository, policy.Pull); err != nil {
 		return list, err
 	}
 	page := metadata.TagPage{After: in.After, Prefix: in.Prefix, Limit: in.Limit, Newest: in.Order == newestFirst, Highest: in.Order == highestFirst}
+	page.Contains, page.Unattached = in.Contains, in.Unattached
 	byName := !page.Newest && !page.Highest
 	if !byName {
 		place, err := base64.RawURLEncoding.DecodeString(in.After)
@@ -85,40 +90,53 @@ func (c *Contents) listTags(ctx context.Context, in *struct {
 	if err != nil {
 		return list, err
 	}
-	signed, err := c.signed(ctx, in.Repository, digestsOfTags(tags))
-	if err != nil {
+	if list.Items, err = c.describeTags(ctx, in.Repository, tags); err != nil {
 		return list, err
 	}
-	verified, err := c.verifyTags(ctx, in.Repository, tags, signed)
-	if err != nil {
-		return list, err
+	if list.Next = next; !byName {
+		list.Next = base64.RawURLEncoding.EncodeToString([]byte(next))
 	}
-	pulls, err := c.pullsOfTags(ctx, in.Repository, tags)
+	return list, nil
+}
+
+func (c *Contents) describeTags(ctx context.Context, repository string, tags []metadata.TagRecords) ([]Tag, error) {
+	signed, err := c.signed(ctx, repository, digestsOfTags(tags))
 	if err != nil {
-		return list, err
+		return nil, err
 	}
-	rules, platforms := c.store.LocalPolicy(), c.platformsOfTags(ctx, in.Repository, tags)
+	verified, err := c.verifyTags(ctx, repository, tags, signed)
+	if err != nil {
+		return nil, err
+	}
+	pulls, err := c.pullsOfTags(ctx, repository, tags)
+	if err != nil {
+		return nil, err
+	}
+	attached, err := c.attachedKinds(ctx, repository, tags)
+	if err != nil {
+		return nil, err
+	}
+	items := make([]Tag, 0, len(tags))
+	rules, platforms := c.store.LocalPolicy(), c.platformsOfTags(ctx, repository, tags)
 	for _, tag := range tags {
 		manifest := tag.Image.Manifest
 		item := Tag{
 			Name: tag.Name, Digest: manifest.GetDigest(), MediaType: manifest.GetMediaType(), ArtifactType: artifactType(manifest),
 			Bytes: bytesOf(tag.Image), Platforms: platforms[tag.Image], Use: useOf(pulls[manifest.GetDigest()]),
-			Pushed: timeOf(tag.Tag.GetUpdatedUnixMs()), By: tag.Tag.GetAccount(), Immutable: rules.Immutable(in.Repository, tag.Name),
+			Pushed: timeOf(tag.Tag.GetUpdatedUnixMs()), By: tag.Tag.GetAccount(), Immutable: rules.Immutable(repository, tag.Name),
 			Origin: originOf(tag.Tag), Verification: verified[manifest.GetDigest()],
 		}
 		item.Kind, item.Titled = kindAndTitled(artifact.FromRecord(manifest))
+		item.Attached = attached[item.Digest]
 		if attachment.NamedAfter(tag.Name) != "" {
 			item.AttachedTo = &tag.Subject
 		}
 		if is, known := signed[item.Digest]; known {
 			item.Signed = &is
 		}
-		list.Items = append(list.Items, item)
+		items = append(items, item)
 	}
-	if list.Next = next; !byName {
-		list.Next = base64.RawURLEncoding.EncodeToString([]byte(next))
-	}
-	return list, nil
+	return items, nil
 }
 
 // pullsOfTags returns the pulls of the tags' images by digest; none while the cluster does not count them.

@@ -14,9 +14,10 @@ import (
 var Functions = template.FuncMap{
 	"bytes": sizeWord, "ago": Ago, "date": dateWord, "percent": percent, "join": strings.Join, "short": shortDigest, "person": personWord,
 	"fullness": fullness, "sentence": Sentence, "kind": kindWord, "age": ageWord, "count": func(n int, noun string) string { return Count(n, noun) },
-	"is":    func(known *bool) bool { return known != nil && *known },
-	"text":  func(known *string) string { return *cmp.Or(known, new("")) },
-	"stamp": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
+	"is":      func(known *bool) bool { return known != nil && *known },
+	"text":    func(known *string) string { return *cmp.Or(known, new("")) },
+	"grouped": groupedWord,
+	"stamp":   func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 }
 
 // sizeWord writes a size as people do: 3.2 GiB.
@@ -38,6 +39,14 @@ func Count[N int | uint64](n N, noun string) string {
 		return "1 " + noun
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// groupedWord writes a number with commas: 12,345.
+func groupedWord(n uint64) string {
+	if n < 1000 {
+		return strconv.FormatUint(n, 10)
+	}
+	return fmt.Sprintf("%s,%03d", groupedWord(n/1000), n%1000)
 }
 
 // dateWord is a time in UTC.

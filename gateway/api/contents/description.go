@@ -1,0 +1,110 @@
+package contents
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/audit"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/artifact"
+	"github.com/atollregistry/atoll/metadata/policy"
+)
+
+// DescriptionChange says what to write about a repository.
+type DescriptionChange struct {
+	Description *string `json:"description,omitempty" doc:"One line of at most 256 bytes. If it is empty, the main image's description counts again. If it is absent, it stays."`
+	Readme      *string `json:"readme,omitempty" doc:"Markdown of at most 64 KiB. If it is empty, the main image's README counts again. If it is absent, it stays."`
+}
+
+// Readme is the longer text about a repository.
+type Readme struct {
+	Text    string     `json:"text" doc:"Markdown. Empty if there is none."`
+	Tag     string     `json:"tag,omitempty" doc:"The tag whose image has it, unless it was set by hand."`
+	By      string     `json:"by,omitempty" doc:"Who last changed the description or the README, if this was set by hand."`
+	Updated *time.Time `json:"updated,omitempty" doc:"When that was."`
+	Problem string     `json:"problem,omitempty" doc:"Why the image's README may be missing or incomplete, for people."`
+}
+
+func (c *Contents) describeRepository(ctx context.Context, in *struct {
+	InRepository
+	Body DescriptionChange
+}) (*RepositoryDetails, error) {
+	var changed []string
+	if in.Body.Description != nil {
+		*in.Body.Description, changed = strings.TrimSpace(*in.Body.Description), append(changed, "description")
+	}
+	if in.Body.Readme != nil {
+		if changed = append(changed, "readme"); strings.TrimSpace(*in.Body.Readme) == "" {
+			*in.Body.Readme = ""
+		}
+	}
+	what := &audit.AuditRecord{Event: "repository describe", Request: http.MethodPatch, Repository: in.Repository, Object: "repository", Change: strings.Join(changed, ", ")}
+	err := c.change(ctx, policy.Push, what, func() error {
+		if len(changed) == 0 {
+			return invalid("nothing was changed: send a description, a readme, or both")
+		}
+		return c.store.DescribeRepository(ctx, in.Repository, in.Body.Description, in.Body.Readme)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c.repository(ctx, in.Repository)
+}
+
+func (c *Contents) getReadme(ctx context.Context, in *struct{ InRepository }) (*Readme, error) {
+	if err := c.check(ctx, in.Repository, policy.Pull); err != nil {
+		return nil, err
+	}
+	written, err := c.store.Description(ctx, in.Repository)
+	if err != nil || written.GetReadme() != "" {
+		return &Readme{Text: written.GetReadme(), By: written.GetAccount(), Updated: timeOf(written.GetUpdatedUnixMs())}, err
+	}
+	main, err := c.mainImage(ctx, in.Repository)
+	if err != nil || main.Tag == "" {
+		return &Readme{}, err
+	}
+	readme := &Readme{}
+	if kind := main.Kind(); kind != artifact.Image && !kind.IsStatement() {
+		if err := c.readPackedReadme(ctx, in.Repository, main.Tag, readme); err != nil {
+			return nil, err
+		}
+	}
+	if main.SaysMoreThanALine() {
+		readme.Text = cmp.Or(readme.Text, main.Description())
+	}
+	if *readme != (Readme{}) {
+		readme.Tag = main.Tag
+	}
+	return readme, nil
+}
+
+// readPackedReadme takes the README from the files of a chart or another artifact.
+func (c *Contents) readPackedReadme(ctx context.Context, repository, tag string, into *Readme) error {
+	end, err := c.takeTurn(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	image, err := c.image(ctx, repository, tag)
+	if err != nil || isIndex(image.MediaType) {
+		return err
+	}
+	packed, err := c.newReader(repository).artifact(ctx, image, "")
+	if err == nil {
+		into.Text, into.Problem = packed.Readme, cmp.Or(packed.Problems...)
+	}
+	return err
+}
+
+// mainImage returns none while a cluster that was upgraded does not know its newest tags.
+func (c *Contents) mainImage(ctx context.Context, repository string) (metadata.MainImage, error) {
+	main, err := c.store.MainImage(ctx, repository)
+	if errors.Is(err, metadata.ErrLevel) || errors.Is(err, metadata.ErrTagsUnsorted) {
+		return metadata.MainImage{}, nil
+	}
+	return main, err
+}
