@@ -139,7 +139,7 @@ func TestTagsNamedAfterDigests(t *testing.T) {
 	s.atoll("mirror remove all")
 	s.atoll("mirror remove some")
 
-	s.has("the page", s.http(http.StatusOK, http.MethodGet, "/ui/repository?name=vendor", ""), `attached to <code title="`+app, `!attached to <code title="`+tool)
+	s.has("the page", s.http(http.StatusOK, http.MethodGet, "/ui/repository?name=vendor", ""), "!"+tagAfter(app, ".sig"), ">v1</a>")
 	s.atoll("delete vendor:* --dry-run", tagAfter(tool, ".imgpkg"), "!.sig")
 
 	s.policy(`{rules: [], immutable: [{repositories: [vendor], tags: [v1]}]}`)

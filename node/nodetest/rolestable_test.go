@@ -8,6 +8,7 @@ var registryRoles = []roleRequest{
 	{"base GET", "/v2/", "", users, ""},
 	{"base HEAD", "/v2/", "", users, ""},
 	{"catalog GET", "/v2/_catalog", "", users, ""},
+	{"search GET", "/v1/search?q=app", "", users, ""},
 	{"catalog HEAD", "/v2/_catalog", "", users, ""},
 	{"tags GET", "/v2/team/app/tags/list", "", pullers, ""},
 	{"tags HEAD", "/v2/team/app/tags/list", "", pullers, ""},

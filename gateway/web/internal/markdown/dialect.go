@@ -103,6 +103,10 @@ func (restrict) Transform(document *ast.Document, reader text.Reader, _ parser.C
 			id, _ := node.AttributeString("id")
 			name, _ := id.([]byte)
 			node.SetAttributeString("id", slices.Concat([]byte(anchorPrefix), name))
+		case *ast.FencedCodeBlock: // Its language would become a class, and could be any of the page's.
+			plain := ast.NewCodeBlock()
+			plain.SetLines(node.Lines())
+			node.Parent().ReplaceChild(node.Parent(), node, plain)
 		case *ast.Image:
 			if !node.HasChildren() {
 				node.AppendChild(node, ast.NewString([]byte("image")))
