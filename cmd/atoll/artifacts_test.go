@@ -158,4 +158,6 @@ func testDownloads(s *site) {
 	s.http(http.StatusBadRequest, http.MethodGet, "/api/v1/image/file?repository=team/things&reference=site&file=../manifests/site", "")
 	stranger := basicLogin("stranger", printed[node.AccountAnswer](s, "robot add stranger --pull other/**").Secret)
 	s.http(http.StatusForbidden, http.MethodGet, link, "", "Authorization", stranger)
+	s.atoll("gate ban team/things:site --reason leaked")
+	s.has("the download of what is banned", s.http(http.StatusForbidden, http.MethodGet, link, ""), "banned")
 }

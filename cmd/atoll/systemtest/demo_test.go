@@ -225,6 +225,8 @@ func (d *demo) checkContents(t *testing.T) {
 		"image: " + host + "/shop/web:2.4.1": command(t, "helm", "template", "oci://"+host+"/shop/charts/shop", "--version=1.4.0", "--kube-version=1.33.0"),
 		"% of its quota":                     command(t, atoll, "project", "show", "payments", "--data="+d.dir),
 		"deleted":                            command(t, atoll, "tag", "history", "shop/web:new-checkout", "--data="+d.dir),
+		"shop/worker":                        command(t, atoll, "gate", "report", "--data="+d.dir),
+		"Ask Ben":                            d.get(t, "/ui/repository?name=shop/web"),
 		"replicaCount":                       d.image(t, "shop/charts/till:latest").Artifact.Values,
 	} {
 		if !strings.Contains(out, want) {

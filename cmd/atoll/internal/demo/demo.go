@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/client"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
+	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/signers"
 )
 
@@ -84,13 +85,14 @@ func Fill(ctx context.Context, cluster Cluster) (publicKey []byte, err error) {
 		what string
 		do   func(context.Context) error
 	}{
-		{"create projects and accounts", f.configure},
 		{"add the signer", func(ctx context.Context) error {
 			return f.operate(ctx, http.MethodPost, "/signers", signers.NewSigner{Name: "release", SignerSettings: signers.SignerSettings{Key: string(publicKey)}}, nil)
 		}},
+		{"create projects and accounts", f.configure},
 		{"push models and files", f.pushArtifacts},
 		{"push charts", f.pushCharts},
 		{"push images", f.pushImages},
+		{"write READMEs", f.describe},
 		{"pull", f.pull},
 		{"delete a tag", f.deleteTag},
 	} {
@@ -144,6 +146,17 @@ func (f *filler) configure(ctx context.Context) error {
 		values["env:"+variable] = f.robotSecrets[robot]
 	}
 	return f.apply(ctx, "cluster.yaml", values)
+}
+
+// describe writes READMEs by hand. Descriptions come from the images' annotations.
+func (f *filler) describe(ctx context.Context) error {
+	for _, readme := range []struct{ who, repository, file string }{{"ann", "platform/alpine", "alpine.md"}, {"ben", "shop/web", "web.md"}} {
+		change := contents.DescriptionChange{Readme: new(string(text(readme.file)))}
+		if err := f.ask(ctx, readme.who, http.MethodPatch, "/repository?repository="+readme.repository, change, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // pulls are how often the robot of production pulls each tag.

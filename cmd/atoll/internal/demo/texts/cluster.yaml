@@ -13,6 +13,10 @@ projects:
           tags: ["*.*.*"]
       retention:
         - keep: {newest: 20, tags: ["*.*.*"]}
+      gates:
+        - repositories: ["shop/web", "shop/api", "shop/worker"]
+          signed-by: [release]
+          mode: report
   payments:
     description: Card payments and the ledger
     visibility: private
