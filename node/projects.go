@@ -22,6 +22,7 @@ func (p *parts) projectCapability(operations *operator.Operations) capability {
 				Stops: func(ctx context.Context, next *atoll.Project) ([]string, error) {
 					return p.keeper.Stops(ctx, nil, next)
 				},
+				LacksAccount: operations.LacksAccount,
 			})
 		},
 		metrics:  []prometheus.Collector{finder},

@@ -3,6 +3,7 @@ package web
 import (
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 type account struct {
 	Name        string   `json:"name"`
 	Kind        string   `json:"kind"`
+	Project     string   `json:"project"`
 	Groups      []string `json:"groups"`
 	Disabled    bool     `json:"disabled"`
 	Description string   `json:"description"`
@@ -22,6 +24,27 @@ type account struct {
 	LastUsed     *time.Time `json:"last_used"`
 	NoPassword   bool       `json:"no_password"`
 	InvitedUntil *time.Time `json:"invited_until"`
+}
+
+// NewestSecrets are the account's secrets, the newest first.
+func (a account) NewestSecrets() []secret {
+	return slices.SortedStableFunc(slices.Values(a.Secrets), func(x, y secret) int { return y.Created.Compare(x.Created) })
+}
+
+// Permissions says what a robot may do by its own rules, and in which groups it is.
+func (a account) Permissions() string {
+	var parts []string
+	for _, r := range a.Rules {
+		where := strings.Join(r.Repositories, ", ")
+		if where == "**" && a.Project != "" {
+			where = "its project, and in internal and public repositories"
+		}
+		parts = append(parts, strings.Join(r.Rights, ", ")+" in "+where)
+	}
+	if len(a.Groups) > 0 {
+		parts = append(parts, "member of "+strings.Join(a.Groups, ", "))
+	}
+	return strings.Join(parts, "; ")
 }
 
 // rule gives a robot rights besides those by the policy.

@@ -38,6 +38,7 @@ type clusterView struct {
 	Status status
 	Repair repair
 	Scrubs []scrub
+	Zones  *zones
 	// Restore is the last one of a backup.
 	Restore struct {
 		Unfinished bool `json:"unfinished"`
@@ -83,5 +84,6 @@ func (p *Pages) showCluster(w http.ResponseWriter, r *http.Request, fault error)
 			return
 		}
 	}
+	shown.Zones = zonesOf(shown.Status)
 	p.showAfter(w, r, "cluster", view{Title: "Cluster", Section: "cluster", Live: true, Page: shown}, fault)
 }

@@ -15,6 +15,9 @@ type garbage struct {
 	Names      []string `json:"names"`
 }
 
+// Examples are the first few names.
+func (g garbage) Examples() []string { return g.Names[:min(len(g.Names), 5)] }
+
 type collection struct {
 	Garbage         []garbage `json:"garbage"`
 	FreedBytes      uint64    `json:"freedBytes"`

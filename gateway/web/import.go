@@ -1,6 +1,9 @@
 package web
 
-import "net/http"
+import (
+	"net/http"
+	"slices"
+)
 
 func (p *Pages) addImport() {
 	p.mux.HandleFunc("GET "+Prefix+"import", func(w http.ResponseWriter, r *http.Request) { p.showImport(w, r, nil) })
@@ -21,5 +24,6 @@ func (p *Pages) addImport() {
 func (p *Pages) showImport(w http.ResponseWriter, r *http.Request, fault error) {
 	var tasks struct{ Items []task }
 	err := p.ask(r, http.MethodGet, "/tasks", nil, &tasks)
-	p.showUnless(w, r, err, "import", view{Title: "Import", Section: "registries", Page: tasks.Items}, fault)
+	imports := slices.DeleteFunc(tasks.Items, func(t task) bool { return t.Kind != "import" })
+	p.showUnless(w, r, err, "import", view{Title: "Import", Section: "registries", Page: imports}, fault)
 }

@@ -73,8 +73,11 @@ func (v view) Menu() (menu []menuLink) {
 	return menu
 }
 
-// Tabs are the pages of the section, if it has several and this page is one of them.
+// Tabs are the page's own, or else the pages of its section if there are several and it is one of them.
 func (v view) Tabs() []menuLink {
+	if len(v.tabs) > 1 {
+		return v.tabs
+	}
 	for _, s := range menuSections {
 		links := s.linksFor(v)
 		if s.name == v.Section && len(links) > 1 && slices.ContainsFunc(links, func(l menuLink) bool { return l.Current }) {

@@ -10,7 +10,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
-	"github.com/atollregistry/atoll/gateway/web/wording"
 )
 
 // outcome is what a form of a project's page has led to.
@@ -26,30 +25,45 @@ type outcome struct {
 	Removal *projects.ProjectRemoval
 }
 
-type projectRobot struct {
-	account
-	Project string `json:"project"`
-}
-
 type projectView struct {
 	projects.Project
 	outcome
-	Repositories api.List[contents.Repository]
-	Robots       []projectRobot
+	// Tab is the one that is shown. Of the following, only what it shows is read.
+	Tab          string
+	Repositories repositoryTable
+	FirstPush    []string
+	Recent       *recent
+	Robots       []account
 	Webhooks     api.List[webhooks.Webhook]
-	// Unread says by the name of a list why it is missing.
-	Unread map[string]string
+	Trends       *trends
+	Shares       *shares
+	// Unread says why the tab's list is missing.
+	Unread string
 	// Host is the registry's name in commands; empty if it can't stand there.
 	Host string
 	// Refusal is the code of the form's error.
 	Refusal string
 }
 
+// memberRow is a member as the table shows it.
+type memberRow struct {
+	projects.Member
+	Kind, Name string
+	// Unknown says that no account has the name.
+	Unknown bool
+}
+
+// MemberRows are the rows of the table of members.
+func (v projectView) MemberRows() (rows []memberRow) {
+	for _, member := range v.Members {
+		kind, name, _ := strings.Cut(member.Subject, ":")
+		rows = append(rows, memberRow{member, kind, name, slices.Contains(v.UnknownMembers, member.Subject)})
+	}
+	return rows
+}
+
 // Inside says whether the reader sees more than the summary.
 func (v projectView) Inside() bool { return v.Manage || v.Role != "" }
-
-// Pushes says whether the reader's role lets them push.
-func (v projectView) Pushes() bool { return v.Manage || v.Inside() && v.Role != "reader" }
 
 // New says whether the project was created just now.
 func (v projectView) New() bool { return v.done == "project-add" }
@@ -89,7 +103,7 @@ func (p *Pages) finish(w http.ResponseWriter, r *http.Request, name string, resu
 	case len(result.Warnings) > 0 || result.Secret != "" || result.Removal != nil:
 		p.showProject(w, r, name, result, nil)
 	default:
-		back(w, query("project", "name", name), result.done)
+		back(w, query("project", "name", name, "tab", projectTabOf(r)), result.done)
 	}
 }
 
@@ -115,27 +129,11 @@ func (p *Pages) showProject(w http.ResponseWriter, r *http.Request, name string,
 	case err != nil: // Nobody can ask for the secret again.
 		fault = err
 	default:
-		p.readProjectLists(r, &shown)
+		shown.Tab, v.tabs = shown.chooseTab(projectTabOf(r))
+		p.readProjectTab(r, v.Me, &shown)
 	}
 	v.Page = shown
 	p.showAfter(w, r, "project", v, fault)
-}
-
-// readProjectLists adds what belongs to a project. The page works without a list that can't be read.
-func (p *Pages) readProjectLists(r *http.Request, shown *projectView) {
-	shown.Unread = map[string]string{}
-	read := func(list string, into any, pairs ...string) {
-		if err := p.ask(r, http.MethodGet, query("/"+list, pairs...), nil, into); err != nil {
-			shown.Unread[list] = wording.Sentence(err.Error())
-		}
-	}
-	read("repositories", &shown.Repositories, "project", shown.Name, "limit", pageLength, "after", r.URL.Query().Get("after"))
-	if !shown.Manage {
-		return
-	}
-	read("accounts", &shown.Robots, "kind", "robot")
-	shown.Robots = slices.DeleteFunc(shown.Robots, func(robot projectRobot) bool { return robot.Project != shown.Name })
-	read("webhooks", &shown.Webhooks, "project", shown.Name, "limit", "1000") // more than a project can have
 }
 
 // codeOf returns the code of an error of the API; empty for others, and for none.

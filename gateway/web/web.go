@@ -145,6 +145,8 @@ type view struct {
 	Events string
 	// Page is what the page is about.
 	Page any
+	// tabs are those of a page that has its own.
+	tabs []menuLink
 	// form has what was typed into a form that failed.
 	form url.Values
 }

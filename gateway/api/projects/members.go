@@ -27,6 +27,16 @@ func membersOf(p *proto.Project) []Member {
 	return members
 }
 
+// unknownMembers returns the members whose account does not exist, as far as the caller may learn that.
+func (r *routes) unknownMembers(ctx context.Context, p *proto.Project) (subjects []string) {
+	for _, member := range p.GetMembers() {
+		if subject := member.GetSubject(); r.LacksAccount != nil && r.LacksAccount(subject) && r.mayDoubt(ctx, subject) {
+			subjects = append(subjects, subject)
+		}
+	}
+	return subjects
+}
+
 func (m Member) parse() (*proto.Member, error) {
 	subject, subjectErr := policy.ParseMember(m.Subject)
 	role, roleErr := policy.ParseRole(m.Role)

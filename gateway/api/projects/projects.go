@@ -28,6 +28,8 @@ type Config struct {
 	Troubles func(project string) []string
 	// Doubt returns why new members may be typos.
 	Doubt func(ctx context.Context, subjects []string) []string
+	// LacksAccount reports whether a member is a user or robot that would need an account, and has none. It may be nil.
+	LacksAccount func(subject string) bool
 	// DoubtRules returns warnings about patterns in a project's rules that protect less than their author probably thinks.
 	DoubtRules func(ctx context.Context, project string, rules *proto.Policy) ([]string, error)
 	// Stops returns a line for each image in use that the gates of another version of a project would stop; nil for none.

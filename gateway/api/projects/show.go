@@ -48,6 +48,8 @@ type Project struct {
 	Reaching    []ReachingRule `json:"reaching,omitempty" doc:"The rules of the policy that give permissions in it."`
 	Troubles    []string       `json:"troubles,omitempty" doc:"What its owners should mend."`
 
+	UnknownMembers []string `json:"unknown_members,omitempty" doc:"The users and robots among the members that have no account. Only for those who manage the project."`
+
 	Immutable []ImmutableEntry `json:"immutable,omitempty" doc:"The immutable tags in rules."`
 	Retention []RetentionEntry `json:"retention,omitempty" doc:"The retention rules in rules."`
 }
@@ -159,7 +161,7 @@ func (r *routes) describe(ctx context.Context, rules *policy.Compiled, record *p
 	}
 	p.Immutable, p.Retention = entriesOf(record.GetRules())
 	if s.owns {
-		p.Troubles = r.Troubles(record.GetName())
+		p.Troubles, p.UnknownMembers = r.Troubles(record.GetName()), r.unknownMembers(ctx, record)
 	}
 	return p, nil
 }

@@ -57,21 +57,25 @@ func dateWord(t time.Time) string {
 	return t.UTC().Format("2006-01-02 15:04 UTC")
 }
 
-// Ago says how long ago something was, or in how long it will be.
+// Ago says how long ago something was, or in how long it will be. Up to 99 days it counts days, since that is how lifetimes are chosen.
 func Ago(t time.Time) string {
+	const day = 24 * time.Hour
 	if t.IsZero() {
 		return "never"
 	}
 	since, form := time.Since(t), "%s ago"
 	if since < 0 { // What was just made for 30 days ends in 30, not in 29.
 		since, form = -since+time.Minute, "in %s"
+		if since > 2*day {
+			since = since.Round(day)
+		}
 	}
 	for _, unit := range []struct {
-		length time.Duration
-		noun   string
-	}{{365 * 24 * time.Hour, "year"}, {30 * 24 * time.Hour, "month"}, {24 * time.Hour, "day"}, {time.Hour, "hour"}, {time.Minute, "minute"}} {
-		if n := int(since / unit.length); n > 0 {
-			return fmt.Sprintf(form, Count(n, unit.noun))
+		from, length time.Duration
+		noun         string
+	}{{365 * day, 365 * day, "year"}, {100 * day, 30 * day, "month"}, {day, day, "day"}, {time.Hour, time.Hour, "hour"}, {time.Minute, time.Minute, "minute"}} {
+		if since >= unit.from {
+			return fmt.Sprintf(form, Count(int(since/unit.length), unit.noun))
 		}
 	}
 	return "just now"

@@ -26,7 +26,8 @@ func TestAgoWord(t *testing.T) {
 		want  string
 	}{
 		{10 * time.Second, "just now"}, {90 * time.Second, "1 minute ago"}, {2*time.Hour + time.Second, "2 hours ago"}, {47 * time.Hour, "1 day ago"},
-		{65 * day, "2 months ago"}, {800 * day, "2 years ago"}, {-30 * day, "in 1 month"}, {-12 * time.Hour, "in 12 hours"}, {-7 * day, "in 7 days"},
+		{65 * day, "65 days ago"}, {130 * day, "4 months ago"}, {800 * day, "2 years ago"},
+		{-90*day + time.Hour, "in 90 days"}, {-180 * day, "in 6 months"}, {-365*day + time.Hour, "in 1 year"}, {-30 * day, "in 30 days"}, {-12 * time.Hour, "in 12 hours"}, {-7 * day, "in 7 days"},
 	} {
 		if got := Ago(time.Now().Add(-c.since)); got != c.want {
 			t.Errorf("%s: %q, want %q", c.since, got, c.want)

@@ -28,7 +28,7 @@ func (o *Access) DoubtMembers(ctx context.Context, subjects []string) (doubts []
 	for _, subject := range subjects {
 		if name, is := policy.GroupOf(subject); is {
 			groups = append(groups, name)
-		} else if o.lacksAccount(subject) {
+		} else if o.LacksAccount(subject) {
 			doubts = append(doubts, fmt.Sprintf("there is no %s: check the spelling, since whoever gets that name later is a member", subject))
 		}
 	}
@@ -38,8 +38,8 @@ func (o *Access) DoubtMembers(ctx context.Context, subjects []string) (doubts []
 	return doubts
 }
 
-// lacksAccount reports whether a user or robot would need an account, and has none.
-func (o *Access) lacksAccount(subject string) bool {
+// LacksAccount reports whether a user or robot would need an account, and has none.
+func (o *Access) LacksAccount(subject string) bool {
 	who, err := policy.ParseSubject(subject)
 	if err != nil || strings.Contains(who.Name, ":") { // People from elsewhere have no account.
 		return false

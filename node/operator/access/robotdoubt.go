@@ -41,7 +41,7 @@ func (o *Access) doubtSeenSecrets(robot *atoll.Account) (doubts []string) {
 func (o *Access) hasLeft(who policy.Subject) bool {
 	account, err := o.Store.LocalAccount(who.Name)
 	if errors.Is(err, metadata.ErrAccountUnknown) {
-		return o.lacksAccount(who.String())
+		return o.LacksAccount(who.String())
 	}
 	return account.GetDisabled()
 }
