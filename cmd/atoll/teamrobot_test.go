@@ -44,7 +44,7 @@ func TestTeamRobotByCommand(t *testing.T) {
 		args, want string
 	}{
 		{"robot list", "pull in team/*, team/tools/**; push in team/app"},
-		{"robot rotate ci --keep=1h", "has a new secret"},
+		{"robot rotate ci --keep=1h", " works until 20"},
 		{"robot rights ci --delete=team/app", "robot ci may delete in team/app"},
 		{"robot rights ci", "say what the robot may do"},
 		{"robot rights ci --pull=live/app", "you can't grant permissions in live/app"},

@@ -57,7 +57,7 @@ func TestFaultsOfRetentionAndQuotas(t *testing.T) {
 		`retention: [{repositories: [a], untagged-after: 0}]`:   "more than 0",
 		`quotas: [{repositories: [a]}]`:                         "limits nothing",
 		`quotas: [{repositories: [a], bytes: 0}]`:               "more than 0",
-		`quotas: [{repositories: [a], bytes: 2G}]`:              "not a size",
+		`quotas: [{repositories: [a], bytes: 2X}]`:              "not a size",
 		`quotas: [{repositories: [a], tags: 1, warn: 0.8}]`:     "not a share",
 		`quotas: [{repositories: ["a/*"], tags: 1}]`:            "or for a prefix",
 	} {

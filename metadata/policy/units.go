@@ -52,10 +52,14 @@ var byteUnits = []struct {
 	{"KiB", 1 << 10}, {"KB", 1e3}, {"B", 1}, {"", 1},
 }
 
-// ParseBytes reads a size with an optional unit; 1KB is 1000 bytes, 1KiB is 1024.
+// ParseBytes reads a size with an optional unit; 1KB is 1000 bytes, 1KiB is 1024. As in Kubernetes, a unit may go without its B.
 func ParseBytes(text string) (int64, error) {
+	spelled := strings.TrimSpace(text)
+	if strings.TrimRight(spelled, "KMGTPi") != spelled {
+		spelled += "B"
+	}
 	for _, unit := range byteUnits {
-		number, ok := strings.CutSuffix(strings.TrimSpace(text), unit.suffix)
+		number, ok := strings.CutSuffix(spelled, unit.suffix)
 		if !ok || strings.ContainsAny(number, "/eEpPxX_") {
 			continue
 		}

@@ -1,6 +1,8 @@
 package access
 
 import (
+	"cmp"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -76,6 +78,21 @@ func newestUntil(answer *node.AccountAnswer, words string) string {
 	return words + secrets[len(secrets)-1].Expires.Local().Format(time.DateTime)
 }
 
+// olderSecrets says how long the secrets before a robot's newest one last.
+func olderSecrets(robot node.Account) string {
+	var ends []string
+	for _, secret := range robot.Secrets[:max(len(robot.Secrets), 1)-1] {
+		switch {
+		case secret.Expired:
+		case secret.Expires == nil:
+			ends = append(ends, "the old secret "+secret.ID+" does not expire")
+		default:
+			ends = append(ends, "the old secret "+secret.ID+" works until "+secret.Expires.Local().Format(time.DateTime))
+		}
+	}
+	return cmp.Or(strings.Join(ends, ", and "), "no old secret works any more")
+}
+
 func newRobotRotateCommand() *cobra.Command {
 	var data string
 	var ttl input.Lifetime
@@ -104,7 +121,7 @@ on every node.`,
 			if asJSON {
 				return cli.PrintJSON(cmd.OutOrStdout(), answer)
 			}
-			return printAnswer(cmd, "has a new secret"+newestUntil(answer, ", valid until "), answer)
+			return printAnswer(cmd, "has a new secret"+newestUntil(answer, ", valid until ")+"; "+olderSecrets(answer.Account), answer)
 		},
 	}
 	cli.AddDataFlag(cmd.Flags(), &data)

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
@@ -47,11 +48,27 @@ func ownRegistry(data string) (string, error) {
 func newSecretAddCommand(data *string) *cobra.Command {
 	var description string
 	var days int
+	var ttl input.Lifetime
 	cmd := &cobra.Command{
 		Use: "add", Aliases: []string{"create"}, Short: "Create a personal secret and print it, once", Args: cobra.NoArgs,
-		Example: "  atoll secret add --description laptop | docker login -u ann --password-stdin registry.example.net",
+		Example: "  atoll secret add --description laptop --ttl 30d | docker login -u ann --password-stdin registry.example.net",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			made, err := cli.Send[access.NewSecret](cmd.Context(), *data, http.MethodPost, "/me/secrets", nil, map[string]any{"description": description, "days": days})
+			if err := cli.NotBoth(cmd, "ttl", "days"); err != nil {
+				return err
+			}
+			const day = 24 * time.Hour
+			wanted := map[string]any{"description": description}
+			switch lifetime := time.Duration(ttl); {
+			case !cmd.Flags().Changed("ttl"):
+				wanted["days"] = days
+			case lifetime == 0 || lifetime > 366*day:
+				return errors.New("every personal secret expires: give --ttl a duration of at most 366d")
+			case lifetime%day == 0: // Nodes of earlier releases know only days.
+				wanted["days"] = int(lifetime / day)
+			default:
+				wanted["days"], wanted["ttl"] = int(lifetime/day)+1, lifetime
+			}
+			made, err := cli.Send[access.NewSecret](cmd.Context(), *data, http.MethodPost, "/me/secrets", nil, wanted)
 			if err != nil {
 				return err
 			}
@@ -59,7 +76,8 @@ func newSecretAddCommand(data *string) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&description, "description", "", "what it is for")
-	cmd.Flags().IntVar(&days, "days", 90, "days until it expires, at most 366")
+	cmd.Flags().Var(&ttl, "ttl", "lifetime of the secret, like 30d or 12h, at most 366d (default: 90d)")
+	cmd.Flags().IntVar(&days, "days", 90, "the same as --ttl, as a number of days")
 	return cli.WithJSON(cmd)
 }
 

@@ -24,6 +24,9 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 
 // explainFlag replaces the flag library's words, and those of strconv.
 func explainFlag(cmd *cobra.Command, err error) error {
+	if args := cmd.Flags().Args(); cmd.Annotations[groupsOthers] != "" && len(args) > 0 { // The flag may well be one of the command that was meant.
+		return unknownCommand(cmd, args[0])
+	}
 	var invalid *pflag.InvalidValueError
 	if !errors.As(err, &invalid) {
 		return suggestFlag(cmd, err)

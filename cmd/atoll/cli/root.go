@@ -21,11 +21,12 @@ func NewRoot(version string, sections ...Section) *cobra.Command {
 		SilenceErrors: true,                // main prints them
 		SilenceUsage:  true,                // a wrong value is not a wrong command
 		Args:          cobra.ArbitraryArgs, // an unknown command comes as one
+		Annotations:   map[string]string{groupsOthers: "true"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return cmd.Help()
 			}
-			return unknownCommand(cmd, "command", args[0])
+			return unknownCommand(cmd, args[0])
 		},
 	}
 	for _, section := range sections {
@@ -39,5 +40,6 @@ func NewRoot(version string, sections ...Section) *cobra.Command {
 	root.SetFlagErrorFunc(explainFlag)
 	explainArguments(root)
 	refuseTwoPlaces(root)
+	acceptBothSpellings(root)
 	return root
 }

@@ -1,6 +1,7 @@
 package contents
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +20,7 @@ import (
 
 // NewUsageCommand returns the command 'atoll usage'.
 func NewUsageCommand() *cobra.Command {
-	var data string
+	var data, order string
 	var depth uint32
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -27,10 +29,14 @@ func NewUsageCommand() *cobra.Command {
 		Long: `Show each repository and each prefix of names that you may pull from. SIZE counts each blob
 once, without parity. OWN is the part that nobody else has, HISTORY the part that only
 deleted images have. Pulls show within a minute.`,
-		Example:    "  atoll usage --depth 1\n  atoll usage team",
+		Example:    "  atoll usage --depth 1\n  atoll usage team --sort size",
 		SuggestFor: []string{"du", "df", "quota"},
 		Args:       cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			measure, known := usageMeasures[order]
+			if !known {
+				return fmt.Errorf("--sort: %q is not one of %s", order, usageOrders)
+			}
 			_, prefix := cli.CutHost(data, strings.Join(args, ""))
 			rows, err := fetchUsage(cmd.Context(), data, strings.TrimSuffix(strings.TrimSuffix(prefix, "**"), "/"), int(depth))
 			if err != nil {
@@ -39,6 +45,8 @@ deleted images have. Pulls show within a minute.`,
 			if u := rows[0]; !u.IsPrefix() && u.Bytes == 0 && u.Pushes == 0 && u.Quota == nil {
 				return fmt.Errorf("nothing is stored in or below %s: 'atoll usage' shows all names", u.Name)
 			}
+			// The first row is the total. Rows with equal numbers stay in the order of their names.
+			slices.SortStableFunc(rows[1:], func(a, b contents.Usage) int { return cmp.Compare(measure(b), measure(a)) })
 			if asJSON {
 				return cli.PrintJSON(cmd.OutOrStdout(), rows)
 			}
@@ -47,8 +55,33 @@ deleted images have. Pulls show within a minute.`,
 	}
 	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().Uint32Var(&depth, "depth", 0, "go only `N` parts of the name below the prefix (default: all)")
+	cmd.Flags().StringVar(&order, "sort", "name", "sort by a `COLUMN`, the largest or latest first: "+usageOrders)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+const usageOrders = "name, size, own, history, images, tags, pushes, pulls, pushed or pulled"
+
+// usageMeasures have the number by which each order sorts.
+var usageMeasures = map[string]func(contents.Usage) uint64{
+	"name":    func(contents.Usage) uint64 { return 0 },
+	"size":    func(u contents.Usage) uint64 { return u.Bytes },
+	"own":     func(u contents.Usage) uint64 { return u.OwnBytes },
+	"history": func(u contents.Usage) uint64 { return u.HistoryBytes },
+	"images":  func(u contents.Usage) uint64 { return u.Images },
+	"tags":    func(u contents.Usage) uint64 { return u.Tags },
+	"pushes":  func(u contents.Usage) uint64 { return u.Pushes },
+	"pulls":   func(u contents.Usage) uint64 { return u.Pulls },
+	"pushed":  func(u contents.Usage) uint64 { return lateness(u.Pushed) },
+	"pulled":  func(u contents.Usage) uint64 { return lateness(u.Pulled) },
+}
+
+// lateness is larger for a later time, and 0 for none.
+func lateness(t *time.Time) uint64 {
+	if t == nil {
+		return 0
+	}
+	return uint64(max(t.UnixMilli(), 0))
 }
 
 // fetchUsage returns the usage of a prefix and of all below it; of a repository if there is nothing below.

@@ -32,6 +32,7 @@ continues at another node when one stops. --json prints the cursor of each event
 			if query.Follow && query.After == "" {
 				query.After = "now"
 			}
+			query.Actions = strings.FieldsFunc(strings.Join(query.Actions, ","), func(c rune) bool { return c == ',' })
 			show := printEvent
 			if asJSON {
 				show = printLine
@@ -43,7 +44,7 @@ continues at another node when one stops. --json prints the cursor of each event
 	cmd.Flags().BoolVarP(&query.Follow, "follow", "f", false, "keep showing new events as they happen")
 	cmd.Flags().StringVar(&query.After, "after", "", "begin after the event with this `CURSOR`")
 	cmd.Flags().StringVar(&query.Repository, "repository", "", "only events of this repository, or of those that match a `PATTERN` like team/**")
-	cmd.Flags().StringArrayVar(&query.Actions, "action", nil, "only events with this `ACTION`, like tag_moved; can be repeated")
+	cmd.Flags().StringArrayVar(&query.Actions, "action", nil, "only events with this `ACTION`, like tag_moved; repeatable, or with commas")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print each event as a line of JSON")
 	return cmd
 }

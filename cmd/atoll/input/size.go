@@ -1,16 +1,11 @@
 package input
 
 import (
-	"strings"
-
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
-// ParseBytes reads a size as in a policy, with an optional unit; 1KB is 1000 bytes, 1KiB is 1024.
+// ParseBytes reads a size as in a policy, with an optional unit; 1KB or 1K is 1000 bytes, 1KiB or 1Ki is 1024.
 func ParseBytes(text string) (int64, error) {
-	if strings.HasSuffix(text, "i") { // as Kubernetes writes it
-		text += "B"
-	}
 	size, err := policy.ParseBytes(text)
 	if err != nil {
 		return 0, errValue

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -94,11 +95,13 @@ func (o *Access) RegisterOwn(a *api.API) {
 	add(a, api.NeedsLogin, "listSecrets", http.MethodGet, "/me/secrets", "Your secrets for programs, which can be used in place of your password.", func(ctx context.Context, _ *struct{}) ([]AccountSecret, error) { return o.ownSecrets(ctx) })
 	add(a, api.NeedsLogin, "createSecret", http.MethodPost, "/me/secrets", "Make a secret for a program of yours. It is shown once.", func(ctx context.Context, in *struct {
 		Body struct {
-			Description string `json:"description" maxLength:"1024" doc:"What it is for."`
-			Days        int    `json:"days" minimum:"1" maximum:"366" doc:"How long it counts."`
+			Description string        `json:"description" maxLength:"1024" doc:"What it is for."`
+			Days        int           `json:"days" minimum:"1" maximum:"366" doc:"How long it counts."`
+			TTL         time.Duration `json:"ttl,omitempty" minimum:"0" doc:"Ends it sooner than days does, after so many nanoseconds."`
 		}
 	}) (*NewSecret, error) {
-		return o.createOwnSecret(ctx, in.Body.Description, time.Duration(in.Body.Days)*24*time.Hour)
+		days := time.Duration(in.Body.Days) * 24 * time.Hour
+		return o.createOwnSecret(ctx, in.Body.Description, min(days, cmp.Or(in.Body.TTL, days)))
 	})
 	add(a, api.NeedsLogin, "revokeSecret", http.MethodDelete, "/me/secrets/{id}", "End one of your secrets.", func(ctx context.Context, in *struct {
 		ID string `path:"id"`

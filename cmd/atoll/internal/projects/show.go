@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -94,7 +95,11 @@ func printProject(w io.Writer, p *projects.Project) error {
 	}
 	var members []string
 	for _, member := range p.Members {
-		members = append(members, fmt.Sprintf("%-10s  %s", member.Role, member.Subject))
+		line := fmt.Sprintf("%-10s  %s", member.Role, member.Subject)
+		if slices.Contains(p.UnknownMembers, member.Subject) {
+			line += " (no such account)"
+		}
+		members = append(members, line)
 	}
 	rules := strings.FieldsFunc(p.Rules, func(r rune) bool { return r == '\n' || r == '\r' })
 	for _, section := range []struct {
