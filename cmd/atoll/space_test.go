@@ -362,6 +362,14 @@ func TestUsageAndWhoSeesIt(t *testing.T) {
 	s.atoll("retention plan team/app", "tag scanned", "1 tag and 1 image")
 	s.atoll("usage", "team/** 5 5 402 KiB", "100% of 5 tags", "team/app 4 4 301 KiB 301 KiB 0 B 4 2", "secret/app")
 	s.atoll("usage team/app", "team/app 4", "100% of 5 tags in team/**", "!team/** 5")
+	var bySize []string
+	for _, row := range printed[[]contents.Usage](s, "usage --sort size")[:4] {
+		bySize = append(bySize, row.Name)
+	}
+	if got := strings.Join(bySize, " "); got != "** team/** team/app secret/**" {
+		t.Errorf("by size: %s", got)
+	}
+	s.refused("usage --sort largest", "is not one of name, size")
 	s.refused("usage tea", "nothing is stored")
 	s.refused("tag history team/ap:run", "there is no tag")
 	s.atoll("usage --depth 1", "team/**", "!team/app")

@@ -2,10 +2,12 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestTeamRobotByCommand has a user who administers a team's repositories, and nothing else, manage the team's robots from another machine.
@@ -45,6 +47,10 @@ func TestTeamRobotByCommand(t *testing.T) {
 	}{
 		{"robot list", "pull in team/*, team/tools/**; push in team/app"},
 		{"robot rotate ci --keep=1h", " works until 20"},
+		{"robot rotate ci --keep=0", "no old secret works any more"},
+		{"secret add --ttl=400d", "at most 366d"},
+		{"secret add --ttl=1d --days=1", "can't be used together"},
+		{"secret add --ttl=12h", "atoll_"},
 		{"robot rights ci --delete=team/app", "robot ci may delete in team/app"},
 		{"robot rights ci", "say what the robot may do"},
 		{"robot rights ci --pull=live/app", "you can't grant permissions in live/app"},
@@ -62,5 +68,10 @@ func TestTeamRobotByCommand(t *testing.T) {
 		if strings.Contains(out, "mirror") {
 			t.Errorf("%s tells of an operator's robot: %s", step.args, out)
 		}
+	}
+	var secrets []struct{ Created, Expires time.Time }
+	listed, _ := command("", "secret", "list", "--json", "--server="+server)
+	if err := json.Unmarshal([]byte(listed), &secrets); err != nil || len(secrets) != 1 || secrets[0].Expires.Sub(secrets[0].Created) != 12*time.Hour {
+		t.Errorf("the secret for 12 hours: %s, %v", listed, err)
 	}
 }

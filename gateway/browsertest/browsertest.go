@@ -3,6 +3,7 @@ package browsertest
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -13,6 +14,12 @@ import (
 
 // ErrNoBrowser says that there is no Chromium.
 var ErrNoBrowser = errors.New("there is no chromium: install the package chromium of Debian")
+
+// FindFaults is a script whose value lists what is wrong with the open page in its present width and colours: text with too little
+// contrast, what does not fit, and fields, buttons and dialogs without a name.
+//
+//go:embed faults.js
+var FindFaults string
 
 // Start starts Chromium, which ends with ctx or stop. It resolves no name but those that rules map, as its flag host-resolver-rules has
 // them, so that it reaches nobody but this machine, and trusts any certificate there.

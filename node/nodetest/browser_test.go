@@ -24,7 +24,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/browsertest"
 )
 
-// screenshots has TestPages write what it sees, for the manual:
+// screenshots has the tests write the pages that they inspect, such as those after a form:
 //
 //	go test ./node/nodetest -run TestPages -screenshots "$PWD/shots"
 var screenshots = flag.String("screenshots", "", "an existing folder for screenshots of the pages")
@@ -62,7 +62,7 @@ func newVisitor(t *testing.T, browser context.Context, base string) *visitor {
 	v := &visitor{t: t, base: base}
 	ctx, cancel := chromedp.NewContext(browser, chromedp.WithNewBrowserContext(), chromedp.WithListener(v.watch))
 	t.Cleanup(cancel)
-	if err := chromedp.Do(ctx, chromedp.EmulateViewport(1200, 900)); err != nil { // the window lives as long as this first context
+	if err := chromedp.Do(ctx, chromedp.EmulateViewport(1280, 900)); err != nil { // the window lives as long as this first context
 		t.Fatal(err)
 	}
 	v.ctx = ctx
@@ -219,60 +219,19 @@ func (v *visitor) logIn(name string) {
 	v.want(200, v.press("main button"), name, "Log out")
 }
 
-// faultsOfPage lists what is wrong with a page for people, in the light and in the dark, on a desk and on a telephone: text with
-// less contrast than WCAG 2 asks for (AA), fields and buttons without a name, and what does not fit into the width.
-const faultsOfPage = `(() => {
-	const faults = [];
-	const name = (e) => e.tagName + " " + (e.textContent || e.name || "").trim().slice(0, 40);
-	const color = (text) => text.match(/[\d.]+/g).map(Number);
-	const light = (c) => {
-		const [r, g, b] = c.slice(0, 3).map((v) => (v /= 255) <= 0.04045 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4);
-		return 0.2126 * r + 0.7152 * g + 0.0722 * b;
-	};
-	const paper = (e) => {
-		for (; e; e = e.parentElement) {
-			const c = color(getComputedStyle(e).backgroundColor);
-			if (c.length < 4 || c[3] === 1) return c;
-		}
-		return [255, 255, 255];
-	};
-	for (const e of document.querySelectorAll("body *")) {
-		const written = [...e.childNodes].some((n) => n.nodeType === 3 && n.data.trim()) || e.matches("input, textarea");
-		if (!written || !e.checkVisibility()) continue;
-		const [low, high] = [light(color(getComputedStyle(e).color)), light(paper(e))].sort((a, b) => a - b);
-		const contrast = (high + 0.05) / (low + 0.05);
-		if (contrast < 4.5) faults.push("contrast " + contrast.toFixed(1) + ": " + name(e));
-	}
-	for (const e of document.querySelectorAll("input:not([type=hidden]), select, textarea")) {
-		if (!e.labels.length && e.checkVisibility()) faults.push("no label: " + name(e));
-	}
-	for (const e of document.querySelectorAll("button, a, summary")) {
-		if (!e.textContent.trim() && !e.ariaLabel) faults.push("no name: " + e.outerHTML);
-	}
-	for (const e of document.querySelectorAll("[id]")) {
-		if (document.querySelectorAll("#" + CSS.escape(e.id)).length > 1) faults.push("not the only one: " + e.id);
-	}
-	if (document.querySelectorAll("h1").length !== 1) faults.push("not one heading");
-	if (document.documentElement.scrollWidth > innerWidth) {
-		const wide = [...document.querySelectorAll("main *, header *")].find((e) => e.getBoundingClientRect().right > innerWidth + 1);
-		faults.push("wider than the window: " + (wide ? wide.outerHTML.slice(0, 100) : ""));
-	}
-	return faults;
-})()`
-
 // inspect looks at the open page in all ways, and keeps a picture of it if that is asked for.
 func (v *visitor) inspect(name string) {
 	v.t.Helper()
 	for _, way := range []struct {
 		scheme string
 		width  int64
-	}{{"dark", 360}, {"light", 1200}} {
+	}{{"dark", 390}, {"light", 1280}} {
 		media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: way.scheme}}}
 		if _, err := chromedp.Call[emulation.SetEmulatedMediaParams, cdp.Empty](v.ctx, emulation.SetEmulatedMedia, media); err != nil {
 			v.t.Fatal(err)
 		}
 		v.do(chromedp.EmulateViewport(way.width, 900))
-		for _, fault := range evaluate[[]string](v, faultsOfPage) {
+		for _, fault := range evaluate[[]string](v, browsertest.FindFaults) {
 			v.t.Errorf("%s, %s, %d pixels wide: %s", name, way.scheme, way.width, fault)
 		}
 		if *screenshots != "" {

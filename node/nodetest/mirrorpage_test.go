@@ -38,7 +38,7 @@ func TestPagesOfMirrorsAndCopies(t *testing.T) {
 
 	v.want(200, v.open("mirrors"), "No mirrors")
 	v.fill("[name=name]", "west", "[name=url]", source.URL, "[name=repositories]", "app")
-	v.do(chromedp.Click(chromedp.CSS("[name=delete]")))
+	v.do(v.click("[name=delete]"))
 	v.inspect("mirrors")
 	v.want(200, v.press("[value=save]"), "Mirror saved")
 	awaitState("active")
@@ -52,7 +52,6 @@ func TestPagesOfMirrorsAndCopies(t *testing.T) {
 	v.want(200, v.press("[value=run]"), "Run started")
 	awaitState("held")
 	v.want(200, v.open("mirror?name=west"), "more than a tenth", "app:own")
-	v.do(v.click("#change summary"))
 	v.inspect("mirror")
 	v.want(200, v.press("#hold button"), "Run started")
 	awaitState("active")

@@ -160,13 +160,13 @@ func testDeveloper(v *visitor) {
 	// Secrets, the password, and sessions.
 	v.open("me")
 	v.fill("[name=description]", "laptop")
-	v.want(200, v.press("[value=create-secret]"), "shown only once", "laptop", "in 1 month")
+	v.want(200, v.press("[value=create-secret]"), "shown only once", "laptop", "in 30 days")
 	v.inspect("me")
 	v.want(200, v.press("[value=revoke-secret]"), "Secret revoked")
 	v.fill("[name=present]", "wrong", "[name=password]", "another password")
 	v.want(401, v.press("[value=password]"), "Current password")
-	if !evaluate[bool](v, `Boolean(document.querySelector("[value=password]").closest(".card").querySelector(".fault"))`) {
-		v.t.Error("what is wrong with the password does not stand at its form")
+	if !evaluate[bool](v, `document.querySelector(".fault + dialog [value=password]")?.checkVisibility() ?? false`) {
+		v.t.Error("the form does not stand below what is wrong with the password")
 	}
 	v.fill("[name=present]", "password of dora", "[name=password]", "another password")
 	v.want(200, v.press("[value=password]"), "Password changed")
@@ -186,7 +186,6 @@ func testOperator(v *visitor) {
 	}
 
 	v.open("cluster")
-	v.do(v.click("td summary"))
 	v.want(409, v.press("[value=remove]"), "drain") // before a drain, which may empty the node at once
 	v.want(200, v.press("[value=drain]"), "Drain started")
 	v.want(200, v.press("[value=undrain]"), "Drain cancelled")
@@ -208,11 +207,8 @@ func testOperator(v *visitor) {
 	v.inspect("robots-refused")
 	v.fill("[name=name]", "builder")
 	v.want(200, v.press("[value=create]"), "Secret of builder", "shown only once", "builds images", "testers")
-	v.do(chromedp.Click(chromedp.CSS("[aria-label='Change builder']")))
-	v.fill("[open] [name=add]", "developers", "[open] [name=drop]", "testers")
-	v.want(200, v.press("[open] [value=groups]"), "Robot builder changed", "developers")
-	v.do(chromedp.Click(chromedp.CSS("[aria-label='Change builder']")))
-	v.want(200, v.press("[open] [value=remove]"), "Account removed")
+	v.want(200, v.inRow("builder", "groups", "add", "developers", "drop", "testers"), "Robot builder changed", "developers")
+	v.want(200, v.inRow("builder", "remove"), "Account removed")
 	v.open("accounts")
 	v.fill("[name=name]", "eve")
 	v.want(200, v.press("[value=create]"), "Password of eve", "shown only once")
@@ -247,7 +243,7 @@ func testHostileText(v *visitor) {
 	v.logIn("root")
 	check := func(name string) {
 		v.t.Helper()
-		v.do(chromedp.Evaluate[chromedp.Void](`for (const e of document.querySelectorAll("details")) e.open = true; undefined`))
+		v.do(chromedp.Evaluate[chromedp.Void](`for (const e of document.querySelectorAll("details:not(.menu)")) e.open = true; undefined`))
 		if !evaluate[bool](v, fmt.Sprintf(`document.querySelector("main").textContent.includes(%s)`, quoted(hostile))) {
 			v.t.Errorf("%s does not show the text as it is:\n%.2000s", name, v.text())
 		}
@@ -306,7 +302,7 @@ func testKeyboard(v *visitor) {
 			v.t.Errorf("nothing shows that %q has the focus", order[len(order)-1])
 		}
 	}
-	if want := []string{"Skip to content", "atoll", "Images", "Projects", "Storage", "Cluster", "Access", "Registries", "Webhooks", "search", "root", "Log out", "Images"}; !slices.Equal(order, want) {
+	if want := []string{"Skip to content", "atoll", "Home", "Projects", "Activity", "Storage", "Security", "Cluster", "Access", "Registries", "search", "root", "Log out"}; !slices.Equal(order, want) {
 		v.t.Errorf("the order is %q, want %q", order, want)
 	}
 	v.open("repository?name=team/app")

@@ -59,9 +59,9 @@ func TestAccessListsOutsidersAndOutlets(t *testing.T) {
 		{"root", "access-to?repository=pay/api", "Mirror west sends images to https://127.0.0.1:1 (paused), for pay/api|Webhook all sends events|!east|!/token"},
 		{"idle", "access-to?repository=pay", "user:sso:ann|role reader as group:sso:payers|A mirror that somebody else|A webhook that somebody else|Webhook pay&#43;own sends|!west|!secret/"},
 		{"root", "groups", "sso:payers|sso:other|!sso:old"},
-		{"root", "check?subject=idle", "<td>owner</td>"},
+		{"root", "check?subject=idle", ">owner</td>"},
 		{"root", "check?subject=idle&image=pay/api", "role owner"},
-		{"idle", "me?repository=pay/api", "logged in with a password|<td>owner</td>|role owner"},
+		{"idle", "me?repository=pay/api", "logged in with a password|>owner</td>|role owner"},
 		{"lead", "repository?name=team/app", "access-to?repository=team"},
 		{"pusher", "repository?name=team/app", "!access-to"},
 	} {

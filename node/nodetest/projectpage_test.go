@@ -8,8 +8,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-
-	"github.com/chromedp/chromedp"
 )
 
 // projectPages is a cluster in which a team gets the project payments.
@@ -50,24 +48,30 @@ func TestPagesOfProjects(t *testing.T) {
 
 const paymentsPage = "project?name=payments"
 
-// submit unfolds the form that has an id, types into its fields, given as name and text in turn, and sends it.
+// submit opens the form that has an id, types into its fields, given as name and text in turn, and sends it.
 func (v *visitor) submit(id string, pairs ...string) int64 {
 	v.t.Helper()
-	if evaluate[bool](v, fmt.Sprintf("document.getElementById(%q).open === false", id)) {
-		v.do(chromedp.Click(chromedp.CSS("#" + id + " > summary")))
-	}
-	for i := 0; i < len(pairs); i += 2 {
-		v.fill(fmt.Sprintf("#%s [name=%s]", id, pairs[i]), pairs[i+1])
-	}
-	return v.press("#" + id + " button")
+	return v.sendIn("#"+id, "[name=do]", pairs...)
 }
 
-// inRow unfolds the actions of a table's row by their label, fills in fields, and presses a button there.
-func (v *visitor) inRow(label, button string, pairs ...string) int64 {
+// inRow does the same with the form of a button in the row of a table.
+func (v *visitor) inRow(name, button string, pairs ...string) int64 {
 	v.t.Helper()
-	v.do(chromedp.Click(chromedp.CSS("[aria-label='" + label + "']")))
-	v.fill(pairs...)
-	return v.press(".actions [open] [value=" + button + "]")
+	return v.sendIn(rowWith("Actions for "+name)+" form:has([value="+button+"])", "[value="+button+"]", pairs...)
+}
+
+func (v *visitor) sendIn(form, button string, pairs ...string) int64 {
+	v.t.Helper()
+	for i := 0; i < len(pairs); i += 2 {
+		v.fill(fmt.Sprintf("%s [name=%s]", form, pairs[i]), pairs[i+1])
+	}
+	return v.press(form + " " + button)
+}
+
+// openTab goes to a tab of the open project.
+func (v *visitor) openTab(name string) int64 {
+	v.t.Helper()
+	return v.press(".tabs [href$='tab=" + name + "']")
 }
 
 // push pushes an image with a name and a password, and fails unless it is refused with a text, or is taken if that is empty.
@@ -86,7 +90,7 @@ func (x *projectPages) create() {
 	v := x.root
 	v.want(200, v.press("header nav a[href=projects]"), "No projects yet")
 	v.want(400, v.submit("new", "name", "payments", "who", "lea", "quota", "much", "description", "Cards and <b>invoices</b>"), "is not a size")
-	v.want(200, v.submit("new", "quota", "200GiB"), "Project created", "Cards and <b>invoices</b>", "private", "0 B of 200.0 GiB", "by the cluster's policy", "group:developers")
+	v.want(200, v.submit("new", "quota", "200Gi"), "Project created", "Cards and <b>invoices</b>", "private", "0 B of 200.0 GiB", "by the cluster's policy", "group:developers")
 
 	v = x.lea
 	v.want(200, v.press("header nav a[href=projects]"), "payments", "owner")
@@ -106,11 +110,16 @@ func (x *projectPages) create() {
 func (x *projectPages) addMember() {
 	v := x.lea
 	x.push("dan", "password of dan", "payments/api", "v1", "first", "DENIED")
+	v.openTab("members")
 	v.want(200, v.submit("member-add", "who", "dna"), "There is no user dna")
-	v.want(200, v.inRow("Change user:dna", "member-remove"), "Member removed")
+	if v.want(200, v.openTab("members"), "dna no such account"); strings.Contains(v.text(), "lea no such account") {
+		x.t.Error("a member with an account is marked")
+	}
+	v.inspect("project-members")
+	v.want(200, v.inRow("user:dna", "member-remove"), "Member removed")
 	v.want(200, v.submit("member-add", "who", "dan", "role", "developer"), "Member added")
 	x.push("dan", "password of dan", "payments/api", "v1", "first", "")
-	v.want(200, v.inRow("Change user:dan", "member-role", ".actions [open] [name=role]", "reader"), "Role changed")
+	v.want(200, v.inRow("user:dan", "member-role", "role", "reader"), "Role changed")
 	x.push("dan", "password of dan", "payments/api", "v2", "second", "DENIED")
 }
 
@@ -122,8 +131,9 @@ func (x *projectPages) addRobot() {
 	x.c.Members[0].wantStatus(http.StatusOK, http.MethodPost, "/api/v1/projects", []byte(`{"name": "elsewhere"}`), http.Header{"Content-Type": {"application/json"}})
 	x.push("root", "password of root", "elsewhere/app", "1", "other", "")
 
-	v.do(chromedp.Click(chromedp.CSS("#robot-add > summary")), chromedp.Click(chromedp.CSS("[name=shared]")))
-	v.want(200, v.submit("robot-add", "name", "ci"), "Secret of payments+ci", "shown only once", "push in payments/**")
+	v.openTab("robots")
+	v.do(v.click("[name=shared]"))
+	v.want(200, v.submit("robot-add", "name", "ci"), "Secret of payments+ci", "shown only once", "push in payments/**", "in 90 days", "by lea", "never")
 	secret := func() string { return evaluate[string](v, `document.getElementById("made").textContent`) }
 	first := secret()
 	pull := func(status int, secret, image string) {
@@ -135,11 +145,11 @@ func (x *projectPages) addRobot() {
 	pull(200, first, "payments-base/go/manifests/1")
 	pull(403, first, "elsewhere/app/manifests/1")
 
-	v.want(200, v.inRow("Change payments+ci", "robot-secret", ".actions [open] [name=keep]", "0"), "Secret of payments+ci")
+	v.want(200, v.inRow("payments+ci", "robot-secret", "keep", "0"), "Secret of payments+ci")
 	second := secret()
 	pull(401, first, "payments/api/manifests/v1")
 	pull(200, second, "payments/api/manifests/v1")
-	v.want(200, v.inRow("Change payments+ci", "robot-disable"), "Robot disabled")
+	v.want(200, v.inRow("payments+ci", "robot-disable"), "Robot disabled")
 	pull(401, second, "payments/api/manifests/v1")
 	if text := v.text(); strings.Contains(text, second) || strings.Contains(text, "payments-base/go") {
 		x.t.Errorf("the page has the secret again, or another project's repository:\n%s", text)
@@ -149,7 +159,7 @@ func (x *projectPages) addRobot() {
 
 func (x *projectPages) addRules() {
 	v := x.lea
-	v.open(paymentsPage)
+	v.open(paymentsPage + "&tab=rules")
 	v.want(400, v.submit("immutable-add", "tags", "v*", "repositories", "api"), "write payments/api")
 	v.want(200, v.submit("immutable-add", "repositories", "payments/api"), "Rule added", "Tags that match v* can't be moved")
 	x.push("lea", "password of lea", "payments/api", "v1", "changed", "immutable")
@@ -157,16 +167,20 @@ func (x *projectPages) addRules() {
 	x.push("lea", "password of lea", "payments/api", "build-2", "build 2", "")
 	v.want(400, v.submit("retention-add"), "Say which tags the rule keeps")
 	v.want(200, v.submit("retention-add", "newest", "1", "untagged", "7"), "Rule added", "the newest 1", "after 7 days", "the retention plan shows")
-	v.want(200, v.press("#rules td > a"), "tag build-1", "no rule keeps it")
+	v.want(200, v.press("#rules a"), "tag build-1", "no rule keeps it")
 	if text := v.text(); strings.Contains(text, "tag v1") || strings.Contains(text, "tag build-2") {
 		x.t.Errorf("the plan has the immutable tag, or the newest:\n%s", text)
 	}
 	v.want(200, v.press("h2 a"), "immutable")
-	v.want(200, v.press(".facts a[href='"+paymentsPage+"']"), "Members")
+	v.want(200, v.press("main a[href='"+paymentsPage+"']"), "Members")
+	v.openTab("rules")
 
-	x.dan.want(200, x.dan.open(paymentsPage), "reader", "lea", "Tags that match v*")
-	if forms := evaluate[int](x.dan, `document.querySelectorAll("main form:not(#leave form)").length`); forms != 0 {
-		x.t.Errorf("a reader is shown %d forms", forms)
+	// For the tabs of owners, a reader gets the first one.
+	for tab, text := range map[string]string{"members": "lea", "rules": "Tags that match v*", "usage": "200.0 GiB", "robots": "reader", "settings": "reader"} {
+		x.dan.want(200, x.dan.open(paymentsPage+"&tab="+tab), text)
+		if forms := evaluate[int](x.dan, `document.querySelectorAll("main form[method=post]:not(#leave form)").length`); forms != 0 {
+			x.t.Errorf("a reader is shown %d forms for %s", forms, tab)
+		}
 	}
 }
 
@@ -174,16 +188,16 @@ func (x *projectPages) addRules() {
 func (x *projectPages) editRules() {
 	v, text := x.lea, func() string { return evaluate[string](x.lea, `document.querySelector("[name=text]").value`) }
 	const mine = "# Ask lea.\nimmutable:\n  - tags: [v*]\n"
-	x.root.open(paymentsPage)
+	x.root.open(paymentsPage + "&tab=rules")
 	x.root.want(200, x.root.submit("immutable-add", "tags", "audit-*"), "Rule added")
 	v.want(409, v.submit("rules-save", "text", mine), "Somebody has changed", "These are the rules now", "audit-*")
 	if text() != mine {
 		x.t.Errorf("what was typed is lost: %q", text())
 	}
 	v.want(200, v.submit("rules-save"), "Rules saved")
-	x.root.want(409, x.root.inRow("Remove immutability rule 1", "rule-remove"), "Somebody has changed")
+	x.root.want(409, x.root.submit("immutable-0"), "Somebody has changed")
 	v.want(200, v.submit("retention-add", "pushed", "30", "tags", "latest, semver:stable"), "pushed within 30 days")
-	v.want(200, v.inRow("Remove immutability rule 1", "rule-remove"), "Rule removed")
+	v.want(200, v.submit("immutable-0"), "Rule removed")
 	if !strings.HasPrefix(text(), "# Ask lea.\n") {
 		x.t.Errorf("the comment is lost: %q", text())
 	}
@@ -195,28 +209,26 @@ func (x *projectPages) addWebhook() {
 	var events atomic.Int32
 	endpoint := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { events.Add(1) }))
 	x.t.Cleanup(endpoint.Close)
+	v.openTab("webhooks")
 	v.want(200, v.submit("webhook-add", "name", "deploy", "url", endpoint.URL), "Webhook saved", "payments+deploy")
-	v.want(200, v.press("#webhooks th a"), "in payments/**")
+	v.want(200, v.press("tbody th a"), "in payments/**")
 	if v.want(200, v.press("[value=test]"), "took the test event"); events.Load() == 0 {
 		x.t.Error("the endpoint got nothing")
 	}
-	v.open(paymentsPage)
-	evaluate[bool](v, `[...document.querySelectorAll("details")].every((e) => e.open = true)`)
-	v.inspect("project")
-	v.want(200, v.press(".facts a[href^=log]"), "user:dan")
-	v.open(paymentsPage)
-	v.want(200, v.press(".facts a[href^=access-to]"), "user:dan", "payments+ci")
+	v.open(paymentsPage + "&tab=members")
+	v.want(200, v.press("main a[href^=access-to]"), "user:dan", "payments+ci")
 }
 
 func (x *projectPages) changeSettings() {
 	v := x.dan
-	v.open(paymentsPage)
+	v.open(paymentsPage + "&tab=members")
 	v.want(200, v.submit("leave"), "You have left the project", "payments-base")
 	v.want(404, v.open(paymentsPage))
-	x.lea.open(paymentsPage)
-	x.lea.want(200, x.lea.submit("settings", "visibility", "internal"), "Settings saved", "of 200.0 GiB")
+	x.lea.open(paymentsPage + "&tab=settings")
+	x.lea.want(200, x.lea.submit("settings", "visibility", "internal"), "Settings saved")
+	x.lea.want(200, x.lea.openTab("usage"), "of 200.0 GiB")
 	v.want(200, v.open(paymentsPage), "internal", "payments/api")
-	if text := v.text(); strings.Contains(text, "lea") || strings.Contains(text, "Rules") {
+	if text := v.text(); strings.Contains(text, "Members") || strings.Contains(text, "Created") || strings.Contains(text, "Rules") {
 		x.t.Errorf("an outsider sees more than the summary:\n%s", text)
 	}
 	v.want(200, v.open("projects?search=BASE"), "payments-base")
@@ -227,17 +239,18 @@ func (x *projectPages) changeSettings() {
 
 func (x *projectPages) leaveAndRemove() {
 	v := x.lea
+	v.openTab("members")
 	v.want(409, v.submit("leave"), "no owner left", "confirm that below")
 	v.want(200, v.submit("confirm"), "You have left the project", "has no owner")
 
 	v = x.root
-	v.open(paymentsPage)
-	v.want(200, v.inRow("Change payments+ci", "robot-remove"), "Robot removed", "No robots")
+	v.open(paymentsPage + "&tab=robots")
+	v.want(200, v.inRow("payments+ci", "robot-remove"), "Robot removed", "No robots")
+	v.openTab("settings")
 	v.want(200, v.submit("settings", "quota", "1KiB"), "Settings saved", "have an operator raise the project's quota")
 	v.want(200, v.press("[value=project-ask]"), "Remove payments?", "payments+deploy", "still has repositories", "group:developers")
 	v.inspect("project-removal")
 	v.want(200, v.submit("confirm"), "Project removed")
-	v.do(chromedp.Click(chromedp.CSS("#new > summary")))
 	v.inspect("projects")
 	v.want(404, v.open(paymentsPage))
 }
@@ -248,6 +261,7 @@ func (x *projectPages) selfService() {
 	v.open("projects")
 	v.want(409, v.submit("new", "name", "payments"), "taken or reserved")
 	v.want(200, v.submit("new", "name", "lab"), "Project created", "owner")
+	v.openTab("settings")
 	v.want(200, v.press("[value=project-ask]"), "Remove lab?")
 	v.want(200, v.submit("confirm"), "Project removed")
 }

@@ -37,9 +37,9 @@ func testStorage(v *visitor, c *Cluster) {
 	v.do(chromedp.Click(chromedp.CSS("td summary")))
 	v.want(200, v.press("td button"), "Restored.", "ci/app:old")
 	v.open("settings")
-	v.fill("tr:first-child [name=value]", "soon")
+	v.fill("[id='setting-collect.grace']", "soon")
 	v.want(400, v.press("[value='collect.grace']"), "is not a time")
 	v.inspect("settings")
-	v.fill("tr:first-child [name=value]", "2d")
+	v.fill("[id='setting-collect.grace']", "2d")
 	v.want(200, v.press("[value='collect.grace']"), "Setting saved")
 }

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/chromedp"
-
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node"
 )
@@ -45,23 +43,16 @@ func TestPageOfRobots(t *testing.T) {
 	v.fill("[name=name]", "ci", "[name=repositories]", "live/app", "[name=description]", "builds images")
 	v.want(403, v.press("[value=create]"), "live/app")
 	v.fill("[name=repositories]", "team/app, team/tools-*")
-	v.want(200, v.press("[value=create]"), "Secret of ci", "shown only once", "push in team/app, team/tools-*", "in 3 months", "builds images")
+	v.want(200, v.press("[value=create]"), "Secret of ci", "shown only once", "push in team/app, team/tools-*", "in 90 days", "builds images")
 	v.inspect("robots-of-a-team")
-	change := func(status int64, button string, texts ...string) {
-		t.Helper()
-		v.do(chromedp.Click(chromedp.CSS("[aria-label='Change ci']")))
-		v.want(status, v.press("[open] "+button), texts...)
-	}
-	change(200, "[value=secret]", "Secret of ci", "in 1 day")
-	change(200, "[name=revoke]", "Robot ci changed")
-	change(200, "[value=disable]", "disabled")
-	change(200, "[value=enable]", "Robot ci changed")
-	v.do(chromedp.Click(chromedp.CSS("[aria-label='Change ci']")))
-	v.inspect("robot-of-a-team")
-	v.fill("[open] [name=right]", "pull", "[open] [name=repositories]", "team/**")
-	v.want(200, v.press("[open] [value=rights]"), "pull in team/**")
-	v.do(chromedp.Click(chromedp.CSS("[aria-label='Change ci']")))
-	v.fill("[open] label:last-of-type [name=repositories]", "team/app")
-	v.want(200, v.press("[open] [value=rights]"), "pull in team/**", "push in team/app") // what was there stays
-	change(200, "[value=remove]", "Account removed", "No robots")
+	v.want(200, v.inRow("ci", "secret"), "Secret of ci", "the old one expires in 1 day")
+	v.reveal("[name=revoke]")
+	v.want(200, 200, "made by lea")
+	v.want(200, v.press("[name=revoke]"), "Robot ci changed")
+	v.want(200, v.inRow("ci", "disable"), "disabled")
+	v.want(200, v.inRow("ci", "enable"), "Robot ci changed")
+	v.want(200, v.inRow("ci", "rights", "right", "pull", "repositories", "team/**"), "pull in team/**")
+	v.fill("td label:last-of-type [name=repositories]", "team/app")
+	v.want(200, v.inRow("ci", "rights"), "pull in team/**", "push in team/app") // what was there stays
+	v.want(200, v.inRow("ci", "remove"), "Account removed", "No robots")
 }

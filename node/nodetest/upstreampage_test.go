@@ -3,8 +3,6 @@ package nodetest
 import (
 	"fmt"
 	"testing"
-
-	"github.com/chromedp/chromedp"
 )
 
 func managesUpstreamsOnPage(t *testing.T, r cachedRegistry) {
@@ -17,17 +15,12 @@ func managesUpstreamsOnPage(t *testing.T, r cachedRegistry) {
 	v.inspect("upstreams")
 	v.fill("#add [name=name]", "second")
 	v.want(200, v.press("[value=add]"), "Upstream saved", "second")
-	v.do(chromedp.Click(chromedp.CSS("[aria-label='docker.io'] details:nth-of-type(1) summary")))
-	v.fill("details[open] [name=ttl]", "2s")
-	v.want(200, v.press("details[open] [value=save]"), "Upstream saved")
+	v.want(200, v.sendIn("[aria-label='Change docker.io']", "[value=save]", "ttl", "2s"), "Upstream saved")
 	if u := r.m.node.Metadata().LocalUpstream("docker.io"); u.GetTtlMs() != 2000 || u.GetPassword() != "s3cret" || u.GetCa() == "" || !u.GetDefault() {
 		t.Errorf("saved as %v", u)
 	}
-	v.do(chromedp.Click(chromedp.CSS("[aria-label='docker.io'] details:nth-of-type(2) summary")))
-	v.fill("details[open] [name=image]", "library/none")
-	v.want(200, v.press("details[open] [value=check]"), "A step fails", "manifest")
+	v.want(200, v.inRow("docker.io", "check", "image", "library/none"), "A step fails", "manifest")
 	v.inspect("diagnosis")
 	v.open("upstreams")
-	v.do(chromedp.Click(chromedp.CSS("[aria-label='docker.io'] details:nth-of-type(3) summary")))
-	v.want(200, v.press("details[open] [value=remove]"), "Upstream removed")
+	v.want(200, v.inRow("docker.io", "remove"), "Upstream removed")
 }

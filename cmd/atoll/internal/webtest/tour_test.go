@@ -1,0 +1,129 @@
+package webtest
+
+import (
+	"flag"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/atollregistry/atoll/cmd/atoll/internal/demo"
+	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/web"
+	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/operator/socket"
+)
+
+var (
+	pictures = flag.String("pictures", "", "a folder for a picture of each page in each width and colour scheme")
+	only     = flag.String("only", "", "have the browser look only at the addresses that match this regular expression")
+)
+
+// password is that of all users.
+const password = "a password for all"
+
+// long begins every name that is as long as names get, and has no place to break a line.
+const long = "wwwlongwww"
+
+func longName(length int) string { return long + strings.Repeat("m", length-len(long)) }
+
+// operator has a name that is longer than the menu has room for.
+var operator = "operator-" + strings.Repeat("m", 40)
+
+// unlinked are the pages to which only a form, or a link from elsewhere, leads.
+var unlinked = []string{
+	"invitation", "login", "sso", "callback", "history", "log",
+	"check?subject=ann", "check?subject=ann&image=shop/web", "me?repository=shop/web", "departure?kind=user&name=ben&do=remove",
+	"compare?repository=shop/web&from=2.4.0&to=2.4.1", "?search=web", "?search=nothing-like-it", "projects?search=nothing-like-it", "no-such-page",
+}
+
+// TestEveryPage follows all links, and has the browser look at each page that shows something in a way that none before it has.
+func TestEveryPage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes a browser")
+	}
+	c := nodetest.StartWithTokens(t, 1, func(m *nodetest.Member) { m.Config.Auth.Enabled = true })
+	m := c.Members[0]
+	admin := node.NewAccount{Name: operator, Kind: node.KindUser, Groups: []string{"admins"}, Password: password}
+	if _, err := node.CreateAccount(t.Context(), m.Config.Home(), admin); err != nil {
+		t.Fatal(err)
+	}
+	m.User = url.UserPassword(operator, password)
+	s, b := newSite(t, m), startBrowser(t, m)
+	look := func(name, user string, more ...string) {
+		t.Run(name, func(t *testing.T) {
+			s.t, b.t = t, t
+			b.logIn(user)
+			for _, address := range s.crawl(user, more) {
+				b.inspect(name, address)
+			}
+		})
+		s.t, b.t = t, t
+	}
+
+	look("empty", operator)
+	s.post("projects", "do", "create", "name", "empty", "visibility", "private")
+	look("empty-project", operator)
+
+	fillDemo(t, s)
+	look("demo", operator, unlinked...)
+	look("member", "ann")
+	look("visitor", "", "login")
+
+	fillLongNames(t, c, s)
+	look("long", operator, "?search="+long, "check?subject="+longName(64), "departure?kind=user&do=remove&name="+longName(64))
+
+	for _, route := range web.New(nil).Routes() {
+		page, isPage := strings.CutPrefix(strings.TrimSuffix(route, "{$}"), "GET "+web.Prefix)
+		if isPage && page != "static/" && !s.reached[page] {
+			t.Errorf("no link leads to %s: give the cluster something that links there, or list the page as unlinked", route)
+		}
+	}
+}
+
+// fillDemo adds the demo, and what it lacks since it talks to no other server.
+func fillDemo(t *testing.T, s *site) {
+	cluster := demo.Cluster{Host: s.m.Config.Registry.Listen, PlainHTTP: true, Client: s.client, Operator: socket.Node(s.m.Config.Home()), Password: password}
+	if _, err := demo.Fill(t.Context(), cluster); err != nil {
+		t.Fatal(err)
+	}
+	connect(t, s, "west", "shop+deploy", "Our other site")
+	s.post("project?name=shop", "do", "member-add", "kind", "user", "who", "anne", "role", "reader")
+	s.post("accounts", "do", "create", "name", "erik", "invite", "true")
+	s.post("robots", "do", "secret", "name", "shop+ci", "keep", "24")
+	s.post("tasks", "do", "verify")
+}
+
+// connect adds a mirror, an upstream, an import, a webhook, a join token and a secret.
+func connect(t *testing.T, s *site, name, webhook, description string) {
+	other := registrytest.New(t, registrytest.Options{})
+	other.Image("app", "v1", []byte("layer"))
+	endpoint := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(endpoint.Close)
+	s.post("mirrors", "do", "save", "name", name, "url", other.URL, "repositories", "app", "prefix", "from-"+name)
+	s.post("upstreams", "do", "add", "name", name, "url", other.URL, "repositories", "**", "ttl", "1h")
+	s.post("import", "do", "save", "url", other.URL, "prefix", "old-"+name)
+	s.post("webhooks", "do", "save", "name", webhook, "url", endpoint.URL+"/"+name, "format", "docker")
+	s.post("webhook?name="+url.QueryEscape(webhook), "do", "test")
+	s.post("tokens", "do", "create", "ttl", "24h", "uses", "1", "description", description)
+	s.post("me", "do", "create-secret", "days", "30", "description", description)
+}
+
+func fillLongNames(t *testing.T, c *nodetest.Cluster, s *site) {
+	name, text := longName(64), longName(200)+strings.Repeat(" and more words", 20)
+	project, repository := "project?name="+name, name+"/"+longName(150)
+	s.post("accounts", "do", "create", "name", name, "groups", name, "description", text)
+	s.post("projects", "do", "create", "name", name, "kind", "user", "who", name, "visibility", "public", "quota", "5G", "description", text)
+	s.post(project, "do", "robot-add", "name", long, "role", "maintainer", "shared", "true", "ttl", "720", "description", text)
+	s.post(project, "do", "immutable-add", "tags", name+"*")
+	s.post(project, "do", "retention-add", "newest", "1", "repositories", repository)
+	connect(t, s, longName(40), name+"+"+long, text)
+	for i, tag := range []string{"a" + longName(127), "b" + longName(127), longName(128)} {
+		if _, err := c.PushImage(repository, tag, [][]byte{slices.Repeat([]byte{byte(i)}, 1000)}, s.m); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
