@@ -3,7 +3,7 @@
 (() => {
   const faults = new Set();
   const all = (selector, part = document) => [...part.querySelectorAll(selector)];
-  const name = (e) => `<${e.localName} class="${e.getAttribute("class") ?? ""}"> ${(e.textContent.trim() || e.getAttribute("name") || "").slice(0, 40)}`;
+  const name = (e) => `<${e.localName} class="${e.getAttribute("class") ?? ""}"> ${(e.textContent.trim().replace(/\s+/g, " ") || e.getAttribute("name") || "").slice(0, 40)}`;
   const fault = (what, e) => faults.add(what + ": " + name(e));
   const shown = (e) => e.checkVisibility({ visibilityProperty: true }) && !e.closest(".quiet, .skip");
 

@@ -86,13 +86,17 @@ func (s *site) crawl(user string, more []string) (novel []string) {
 		page, _, _ := strings.Cut(address, "?")
 		response, body := s.ask(user, http.MethodGet, address, nil)
 		s.reached[page] = true
-		if from, linked := origin[address]; linked && response.StatusCode >= http.StatusBadRequest && (user != "" || response.StatusCode != http.StatusUnauthorized) {
-			s.t.Errorf("%q links to %q: %s: %s", from, address, response.Status, faultOf(body))
+		from, linked := origin[address]
+		switch {
+		case response.StatusCode == http.StatusUnauthorized && user == "":
+			page = "login"
+		case response.StatusCode >= http.StatusBadRequest && linked:
+			if s.learn(page, []string{response.Status}) { // It is told once.
+				s.t.Errorf("%q links to %q: %s: %s", shorten(from), shorten(address), response.Status, faultOf(body))
+			}
+			continue
 		}
 		links := []string{response.Header.Get("Location")}
-		if response.StatusCode == http.StatusUnauthorized {
-			page = "login"
-		}
 		if links[0] == "" && strings.HasPrefix(response.Header.Get("Content-Type"), "text/html") {
 			var traits []string
 			if links, traits = readPage(body); s.learn(page, traits) {

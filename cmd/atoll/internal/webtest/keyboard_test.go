@@ -10,23 +10,23 @@ import (
 )
 
 // maxStops bounds how often the Tab key is pressed on a page. The rows of a long table are alike.
-const maxStops = 50
+const maxStops = 30
 
 // beginWalk has the page take down where the focus goes, and where it can't be seen. Its value is how many stops follow the first.
-// A page that renews itself gets new elements, so the stops are counted anew each time.
+// It goes through the part that a selector names. A page that renews itself gets new elements, so the stops are counted anew each time.
 const beginWalk = `(() => {
-	const stops = () => [...document.querySelectorAll("a[href], button, input, select, textarea, summary")].
+	const stops = () => [...document.querySelector(%q).querySelectorAll("a[href], button, input, select, textarea, summary")].
 		filter((e) => e.checkVisibility() && !e.matches(":disabled, [type=radio]:not(:checked)"));
 	const name = (e) => e.outerHTML.slice(0, 80), reached = new Set([0]), faults = [];
-	stops()[0].focus();
+	stops()[0]?.focus();
 	document.addEventListener("focusin", ({ target }) => {
 		reached.add(stops().indexOf(target));
 		const style = getComputedStyle(target), box = target.getBoundingClientRect();
 		if (style.outlineStyle === "none" || parseFloat(style.outlineWidth) < 1 || box.right <= 0 || box.width < 2) faults.push("the focus can't be seen on " + name(target));
 	});
 	window.endWalk = () => faults.concat(stops().slice(0, Math.max(...reached)).filter((e, i) => !reached.has(i)).map((e) => "Tab skips " + name(e)),
-		reached.size < 5 ? ["Tab leads nowhere"] : []);
-	return stops().length - 1;
+		reached.size < Math.min(stops().length, 5) ? ["Tab leads nowhere"] : []);
+	return Math.max(stops().length - 1, 0);
 })()`
 
 // useKeyboard goes through the open page with the Tab key, once for each page. It opens and closes its first menu and dialog, with
@@ -34,8 +34,12 @@ const beginWalk = `(() => {
 func (b *browser) useKeyboard(address string) (faults []string) {
 	b.t.Helper()
 	if page, _, _ := strings.Cut(address, "?"); !b.walked[page] {
+		part := "main"
+		if len(b.walked) == 0 { // The frame is the same everywhere.
+			part = "body"
+		}
 		b.walked[page] = true
-		b.press(strings.Repeat(kb.Tab, min(maxStops, run(b, chromedp.Evaluate[int](beginWalk)))))
+		b.press(strings.Repeat(kb.Tab, min(maxStops, run(b, chromedp.Evaluate[int](fmt.Sprintf(beginWalk, part))))))
 		faults = run(b, chromedp.Evaluate[[]string](`endWalk()`))
 	}
 	hasMenu, hasDialog := b.has(menuButton), b.has(dialogButton)

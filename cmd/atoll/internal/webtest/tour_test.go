@@ -108,7 +108,7 @@ func connect(t *testing.T, s *site, name, webhook, description string) {
 	s.post("import", "do", "save", "url", other.URL, "prefix", "old-"+name)
 	s.post("webhooks", "do", "save", "name", webhook, "url", endpoint.URL+"/"+name, "format", "docker")
 	s.post("webhook?name="+url.QueryEscape(webhook), "do", "test")
-	s.post("tokens", "do", "create", "ttl", "24h", "uses", "1", "description", description)
+	s.post("tokens", "do", "create", "ttl", "24h", "uses", "1", "description", description[:min(len(description), 200)])
 	s.post("me", "do", "create-secret", "days", "30", "description", description)
 }
 
