@@ -131,18 +131,18 @@ func withDigest(t *testing.T, location, digest string) string {
 	return parsed.String()
 }
 
-// gate hands out its content and calls at once half of it has been read.
-type gate struct {
+// turnstile hands out its content and calls at once half of it has been read.
+type turnstile struct {
 	content io.Reader
 	left    int
 	at      func()
 }
 
-func newGate(content []byte, at func()) *gate {
-	return &gate{content: bytes.NewReader(content), left: len(content) / 2, at: at}
+func newTurnstile(content []byte, at func()) *turnstile {
+	return &turnstile{content: bytes.NewReader(content), left: len(content) / 2, at: at}
 }
 
-func (g *gate) Read(p []byte) (int, error) {
+func (g *turnstile) Read(p []byte) (int, error) {
 	n, err := g.content.Read(p)
 	if g.left -= n; g.left < 0 && g.at != nil {
 		g.at()
@@ -191,7 +191,7 @@ func pushThrough(t *testing.T, c *Cluster, via *Member, content []byte, at func(
 	if err != nil {
 		t.Fatal(err)
 	}
-	response, _, err = via.expect(http.StatusAccepted, "PATCH", response.Header.Get("Location"), newGate(content, at))
+	response, _, err = via.expect(http.StatusAccepted, "PATCH", response.Header.Get("Location"), newTurnstile(content, at))
 	if err != nil {
 		t.Fatal(err)
 	}
