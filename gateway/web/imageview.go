@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 )
 
 // imageView is the page of an image, or of any other artifact.
@@ -20,6 +21,8 @@ type imageView struct {
 	// Others are tags that the image may be compared with.
 	Others    []contents.Tag
 	MayDelete bool
+	// Verdict is nil where no gate or ban applies.
+	Verdict *gates.GateVerdict
 	// platform is the digest of the one whose layers were asked for.
 	platform string
 	endpoint endpoint

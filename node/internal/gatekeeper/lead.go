@@ -38,7 +38,9 @@ type leader struct {
 	rules   *policy.Compiled
 	rulings *gate.Rulings
 	basis   string
-	swept   time.Time
+	// obstacle is why no image could be scanned then.
+	obstacle string
+	swept    time.Time
 	// place is the last change that was looked at.
 	place   metadata.ChangePlace
 	waiting map[subject]bool
@@ -70,8 +72,8 @@ func (l *leader) round(ctx context.Context) error {
 	case l.basis == "":
 		clear(l.waiting)
 		return nil
-	case changed || time.Since(l.swept) > sweepInterval:
-		l.place = newest
+	case changed || l.CannotScan() != l.obstacle || time.Since(l.swept) > sweepInterval:
+		l.place, l.obstacle = newest, l.CannotScan()
 		err := l.sweep(ctx)
 		l.swept = time.Now()
 		return err

@@ -225,7 +225,7 @@ func (k *Keeper) Stops(ctx context.Context, next *proto.Policy, projects ...*pro
 		case isGone(err):
 		case err != nil:
 			lines = append(lines, image.describe("it could not be judged now: let the gate report first, which admits images in the background"))
-		case verdict.Refusal() != "":
+		case len(verdict.Objections) > 0:
 			lines = append(lines, image.describe(verdict.Objections[0].Reason))
 		}
 	}

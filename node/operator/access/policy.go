@@ -236,6 +236,9 @@ func (o *Access) CheckPolicy(ctx context.Context, subject, image string, groups 
 	}
 	check.decide(compiled, who)
 	check.warnOfWithheld(compiled, who)
+	if compiled.BypassesGates(who, repository) {
+		check.Warnings = append(check.Warnings, "the permission bypass-gates also lets it read the images that gates and bans refuse there")
+	}
 	return check, nil
 }
 
