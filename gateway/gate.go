@@ -18,6 +18,8 @@ type Gates interface {
 	Look(repository, digest string) (c *gate.Case, passes bool, err error)
 	// IsEvidence reports whether a manifest holds only signatures, attestations and SBOMs.
 	IsEvidence(ctx context.Context, repository string, manifest *proto.Manifest) (bool, error)
+	// FirstPusher returns the account that has pushed a manifest first, if that was less than an hour ago.
+	FirstPusher(repository string, manifest *proto.Manifest) (string, error)
 	// Exempt records that an account reads a manifest that does not pass.
 	Exempt(ctx context.Context, c *gate.Case, account string, byRight bool) error
 	// Decide returns the sentence with which a manifest that does not pass is refused, or an empty string if it is admitted now.
@@ -40,17 +42,23 @@ func (g *gateway) checkGates(ctx context.Context, x *exchange, manifest *proto.M
 			return true, err
 		}
 	}
-	switch known := g.auth != nil && x.who.Subject.Kind != policy.Anonymous; {
-	case known && !banned && !isInside(x.r) && c.IsFirstPusher(x.who.Name()): // It may sign the image, but not promote it.
-		return true, g.exempt(ctx, x, c, false, cutOff)
-	case known && g.auth.Accounts.LocalPolicy().BypassesGates(x.who.Subject, x.repository):
-		return true, g.exempt(ctx, x, c, true, cutOff)
+	if g.auth != nil && x.who.Subject.Kind != policy.Anonymous {
+		if !banned && !isInside(x.r) && g.mayPush(x) { // The first pusher may sign the image, but not promote it.
+			if pusher, err := g.cfg.Gates.FirstPusher(x.repository, manifest); err != nil {
+				return true, err
+			} else if pusher != "" && pusher == x.who.Name() {
+				return true, g.exempt(ctx, x, c, false, cutOff)
+			}
+		}
+		if g.auth.Accounts.LocalPolicy().BypassesGates(x.who.Subject, x.repository) {
+			return true, g.exempt(ctx, x, c, true, cutOff)
+		}
 	}
 	sentence, err := g.cfg.Gates.Decide(ctx, c, cutOff)
 	if err != nil || sentence == "" {
 		return true, err
 	}
-	return true, refusal.New(refusal.ErrDenied, sentence, map[string]string{"name": x.repository, "digest": c.Digest, refusal.DetailBy: refusal.ByGate})
+	return true, refusal.New(refusal.ErrDenied, sentence, map[string]string{refusal.DetailBy: refusal.ByGate})
 }
 
 // mayPush goes by the account and not by its token, since clients ask for no more than a pull to look at a manifest.

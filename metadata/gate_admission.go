@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -17,6 +18,8 @@ import (
 const (
 	// GatesLevel is the level from which there are gates.
 	GatesLevel = 3
+	// pusherTime is how long the account that first pushed a manifest may read it, so that it can sign it.
+	pusherTime = time.Hour
 	// maxProofs, maxExaminations and maxExemptReads bound an admission. The oldest proofs and examinations give way.
 	maxProofs       = 64
 	maxExaminations = 8
@@ -106,19 +109,6 @@ func (c *commandTx) admissionToChange(repository, digest string) (admission *pro
 	return admission, present, errors.Join(recordErr, err)
 }
 
-// notePusher records who has pushed a manifest that is new in a repository with a gate.
-func (c *commandTx) notePusher(repository, digest string) error {
-	if c.level < GatesLevel || c.account == "" || c.command.GetFromBackup() || c.policy.Cached(repository) || len(c.policy.Gates(repository)) == 0 {
-		return nil
-	}
-	admission, _, err := c.admissionToChange(repository, digest)
-	if err != nil {
-		return err
-	}
-	admission.Pusher, admission.PushedUnixMs = c.account, c.now
-	return c.put(bucketAdmissions, keyOf(repository, digest), admission)
-}
-
 func (c *commandTx) noteExemptRead(command *proto.NoteExemptRead) error {
 	repository, digest := command.GetRepository(), command.GetDigest()
 	admission, present, err := c.admissionToChange(repository, digest)
@@ -191,6 +181,31 @@ func (v view) eachIndexAbove(c *gate.Case, visit func(index string) error) error
 	return nil
 }
 
+// LocalFirstPusher returns the account that has brought a manifest into its repository less than pusherTime ago, or an empty string.
+// It reads the record of changes, so it also knows those who pushed before there was a gate.
+func (s *Store) LocalFirstPusher(repository string, manifest *proto.Manifest) (account string, _ error) {
+	pushed := manifest.GetCreatedUnixMs()
+	if s.Level() < GatesLevel || s.cfg.Now().Sub(time.UnixMilli(pushed)) >= pusherTime {
+		return "", nil
+	}
+	named := namedChanges{
+		repository: repository, limit: 1,
+		ends: func(c RecordedChange) bool { return c.GetTimeUnixMs() < pushed },
+		skips: func(c RecordedChange) bool {
+			return c.GetAction() != proto.ChangeAction_CHANGE_ACTION_MANIFEST_PUSHED || c.GetNewDigest() != manifest.GetDigest() ||
+				c.GetTimeUnixMs() != pushed || c.GetCause() != proto.ChangeCause_CHANGE_CAUSE_UNSPECIFIED
+		},
+	}
+	err := s.machine.view(func(v view) error {
+		named.view = v
+		return named.read()
+	})
+	if err != nil || len(named.found) == 0 {
+		return "", err
+	}
+	return named.found[0].GetAccount(), nil
+}
+
 // Admit adds facts to the admissions of an image and its parts. Errors: ErrManifestUnknown, ErrInvalid, ErrLevel, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) Admit(ctx context.Context, facts []*proto.Admission) error {
@@ -229,7 +244,7 @@ func (s *Store) defineGates(define func(kind, name string, record pb.Message)) e
 	return s.machine.view(func(v view) error {
 		return v.scan(bucketAdmissions, span{}, func(key, value []byte) error {
 			admission := &proto.Admission{}
-			if err := decode(bucketAdmissions, key, value, admission); err != nil || len(admission.GetProofs())+len(admission.GetExaminations())+len(admission.GetExemptReads()) == 0 {
+			if err := decode(bucketAdmissions, key, value, admission); err != nil {
 				return err
 			}
 			admission.Repository, admission.Digest = splitRepositoryKey(string(key))

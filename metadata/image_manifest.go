@@ -75,7 +75,7 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 		}
 	}
 	if !known {
-		if err := errors.Join(c.enterManifest(repository, header), c.notePusher(repository, header.GetDigest())); err != nil {
+		if err := c.enterManifest(repository, header); err != nil {
 			return err
 		}
 	}

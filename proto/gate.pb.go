@@ -35,11 +35,8 @@ type Admission struct {
 	Examinations []*Examination `protobuf:"bytes,4,rep,name=examinations,proto3" json:"examinations,omitempty"`
 	// When facts were last added.
 	AdmittedUnixMs int64 `protobuf:"varint,5,opt,name=admitted_unix_ms,json=admittedUnixMs,proto3" json:"admitted_unix_ms,omitempty"`
-	// Who first pushed the manifest and when, if the repository had a gate then.
-	Pusher       string `protobuf:"bytes,6,opt,name=pusher,proto3" json:"pusher,omitempty"`
-	PushedUnixMs int64  `protobuf:"varint,7,opt,name=pushed_unix_ms,json=pushedUnixMs,proto3" json:"pushed_unix_ms,omitempty"`
 	// Who has read the manifest while a gate refused it.
-	ExemptReads   []*ExemptRead `protobuf:"bytes,8,rep,name=exempt_reads,json=exemptReads,proto3" json:"exempt_reads,omitempty"`
+	ExemptReads   []*ExemptRead `protobuf:"bytes,6,rep,name=exempt_reads,json=exemptReads,proto3" json:"exempt_reads,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -105,20 +102,6 @@ func (x *Admission) GetExaminations() []*Examination {
 func (x *Admission) GetAdmittedUnixMs() int64 {
 	if x != nil {
 		return x.AdmittedUnixMs
-	}
-	return 0
-}
-
-func (x *Admission) GetPusher() string {
-	if x != nil {
-		return x.Pusher
-	}
-	return ""
-}
-
-func (x *Admission) GetPushedUnixMs() int64 {
-	if x != nil {
-		return x.PushedUnixMs
 	}
 	return 0
 }
@@ -741,7 +724,7 @@ var File_gate_proto protoreflect.FileDescriptor
 const file_gate_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"gate.proto\x12\batoll.v1\"\xc8\x02\n" +
+	"gate.proto\x12\batoll.v1\"\x8a\x02\n" +
 	"\tAdmission\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -749,10 +732,8 @@ const file_gate_proto_rawDesc = "" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12'\n" +
 	"\x06proofs\x18\x03 \x03(\v2\x0f.atoll.v1.ProofR\x06proofs\x129\n" +
 	"\fexaminations\x18\x04 \x03(\v2\x15.atoll.v1.ExaminationR\fexaminations\x12(\n" +
-	"\x10admitted_unix_ms\x18\x05 \x01(\x03R\x0eadmittedUnixMs\x12\x16\n" +
-	"\x06pusher\x18\x06 \x01(\tR\x06pusher\x12$\n" +
-	"\x0epushed_unix_ms\x18\a \x01(\x03R\fpushedUnixMs\x127\n" +
-	"\fexempt_reads\x18\b \x03(\v2\x14.atoll.v1.ExemptReadR\vexemptReads\"b\n" +
+	"\x10admitted_unix_ms\x18\x05 \x01(\x03R\x0eadmittedUnixMs\x127\n" +
+	"\fexempt_reads\x18\x06 \x03(\v2\x14.atoll.v1.ExemptReadR\vexemptReads\"b\n" +
 	"\x05Proof\x12\x16\n" +
 	"\x06signer\x18\x01 \x01(\tR\x06signer\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x06R\brevision\x12%\n" +

@@ -133,6 +133,7 @@ const served, notSigned = "status 200", "is not signed by release"
 func TestGates(t *testing.T) {
 	g := gatedOn(startSite(t, 3, enableLogins, func(cfg *node.Config) {
 		cfg.Registry.PlainHTTP, cfg.Audit.File = false, filepath.Join(filepath.Dir(cfg.Data[0]), cfg.Name+".audit")
+		cfg.Registry.TLS = node.RegistryTLSConfig{Cert: cfg.Cluster.Cert, Key: cfg.Cluster.Key}
 	}))
 	for _, step := range []struct {
 		name string

@@ -10,9 +10,6 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// PusherTime is how long the account that first pushed a manifest may read it, so that it can sign it.
-const PusherTime = time.Hour
-
 // Case is a manifest in a repository, with all that decides about it without new evidence.
 type Case struct {
 	Repository, Digest string
@@ -69,11 +66,6 @@ func (c *Case) Signers() (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// IsFirstPusher reports whether an account has pushed the manifest first, and less than PusherTime ago.
-func (c *Case) IsFirstPusher(account string) bool {
-	return account != "" && account == c.Admission.GetPusher() && c.Now.Sub(time.UnixMilli(c.Admission.GetPushedUnixMs())) < PusherTime
 }
 
 // required returns the predicate types that a gate needs proofs of. The empty one stands for a signature.

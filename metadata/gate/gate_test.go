@@ -150,17 +150,6 @@ func TestAnIndexSumsUpItsPlatforms(t *testing.T) {
 	}
 }
 
-func TestFirstPusher(t *testing.T) {
-	c := caseOf()
-	c.Admission = &proto.Admission{Pusher: "robot:ci", PushedUnixMs: now.Add(time.Second - PusherTime).UnixMilli()}
-	if !c.IsFirstPusher("robot:ci") || c.IsFirstPusher("robot:other") {
-		t.Error("it does not go by the account")
-	}
-	if c.Now = now.Add(time.Second); c.IsFirstPusher("robot:ci") {
-		t.Error("it lasts more than an hour")
-	}
-}
-
 func TestIsEvidence(t *testing.T) {
 	const signature, tar = `{"digest":"a","mediaType":"application/cose"}`, `{"digest":"a","mediaType":"application/vnd.oci.image.layer.v1.tar"}`
 	for content, want := range map[string]bool{

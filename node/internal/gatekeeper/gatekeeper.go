@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/internal/trust"
+	"github.com/atollregistry/atoll/proto"
 )
 
 const (
@@ -105,6 +106,11 @@ func enforcing(gates []*policy.Gate) []*policy.Gate {
 
 func passesAll(c *gate.Case, gates []*policy.Gate) bool {
 	return !slices.ContainsFunc(gates, func(g *policy.Gate) bool { return !c.Passes(g) })
+}
+
+// FirstPusher implements gateway.Gates.
+func (k *Keeper) FirstPusher(repository string, manifest *proto.Manifest) (string, error) {
+	return k.Store.LocalFirstPusher(repository, manifest)
 }
 
 // Exempt implements gateway.Gates.
