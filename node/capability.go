@@ -30,6 +30,7 @@ func (p *parts) capabilities(operations *operator.Operations) capabilities {
 		p.webhookCapability(operations),
 		p.mirrorCapability(operations),
 		p.importCapability(operations),
+		p.inventoryCapability(operations),
 		p.applyCapability(operations),
 		p.accountUseCapability(),
 	}

@@ -79,6 +79,8 @@ type Node struct {
 	configFault *operator.ConfigFault
 	// shown are the settings that it runs with, for operators.
 	shown debug.Settings
+	// layerReader is the program that reads layers; nil for none.
+	layerReader []string
 	// rescuing is set while the node runs inside 'atoll rescue'.
 	rescuing bool
 }
@@ -241,6 +243,8 @@ type parts struct {
 	guesses   login.Guesses
 	// followed are the files that can be replaced while the node runs, by setting.
 	followed map[string]operator.Follower
+	// layerReader is the Node's.
+	layerReader []string
 	// configFault and shown are the Node's.
 	configFault *operator.ConfigFault
 	shown       *debug.Settings
@@ -258,6 +262,7 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 			err = errors.Join(err, p.close())
 		}
 	}()
+	p.layerReader = n.layerReader
 	p.metrics.MustRegister(newBuildMetric(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if p.folder, err = datafolder.Open(n.cfg.Home(), n.cfg.Name); err != nil {
 		return p, err
@@ -343,7 +348,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 		return p.replica.Close(ctx)
 	})
 	p.store = metadata.NewStore(p.machine, through(n.seams.Log, p.tracing.Log(p.replica)), metadata.StoreConfig{
-		CutOff: p.isCutOff,
+		CutOff: p.isCutOff, FoundsWithInventory: len(p.layerReader) > 0,
 		Logger: p.component("metadata"), BlobGrace: p.cfg.Collect.Grace, UntaggedAge: p.cfg.Collect.UntaggedAge(), ChangeAge: p.cfg.Collect.EventAge(), ExpireInterval: p.cfg.Collect.Interval,
 		HistoryAge: p.cfg.Retention.History, TrailAge: p.cfg.Retention.Trail, Notice: p.cfg.Retention.Notice,
 		AvailableReads: p.cfg.Reads == settings.ReadsAvailable, Now: p.now, Passed: p.peersPassed,

@@ -39,7 +39,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// A second signal ends the process at once.
 	context.AfterFunc(ctx, stop)
-	if err := run(ctx, os.Args[1:], os.Stdout, os.Stderr); err != nil {
+	if err := runProcess(ctx, os.Args[1:]); err != nil {
 		for line := range strings.SplitSeq(node.WithoutSecrets(err.Error()), "\n") {
 			fmt.Fprintln(systemd.WithPriorities(os.Stderr), "atoll:", line)
 		}
@@ -93,8 +93,8 @@ func newRootCommand() *cobra.Command {
 			cluster.NewContinueCommand(), cluster.NewAuthorityCommand(), cluster.NewCertsCommand(),
 		}},
 		cli.Section{Title: "Look after images", Commands: []*cobra.Command{
-			contents.NewRepositoryCommand(), contents.NewTagCommand(), contents.NewImageCommand(), contents.NewSearchCommand(), contents.NewCopyCommand(),
-			contents.NewUsageCommand(), contents.NewDeleteCommand(), cluster.NewRetentionCommand(),
+			contents.NewRepositoryCommand(), contents.NewTagCommand(), contents.NewImageCommand(), contents.NewSearchCommand(), contents.NewFindCommand(), contents.NewCopyCommand(),
+			contents.NewUsageCommand(), contents.NewDeleteCommand(), cluster.NewRetentionCommand(), contents.NewInventoryCommand(),
 		}},
 		cli.Section{Title: "Move images in and out", Commands: []*cobra.Command{moving.NewImportCommand(), moving.NewExportCommand(), upstreams.NewCommand(), mirrors.NewCommand()}},
 		cli.Section{Title: "Follow changes", Commands: []*cobra.Command{events.NewLogCommand(), events.NewCommand(), events.NewWebhookCommand()}},

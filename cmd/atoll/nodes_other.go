@@ -3,12 +3,18 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/consensus/linux"
 )
+
+func runProcess(ctx context.Context, args []string) error {
+	return run(ctx, args, os.Stdout, os.Stderr)
+}
 
 // nodeCommands returns commands that say why they don't work here.
 func nodeCommands() (commands []*cobra.Command) {

@@ -63,8 +63,15 @@ func New(cfg Config) *API {
 	return &API{cfg: cfg, mux: mux, huma: humago.New(mux, description), operations: map[string]Operation{}}
 }
 
-// schemaName names a type in the description, by the characters that OpenAPI allows.
+// schemaName names a type in the description, by the characters that OpenAPI allows. Types about packages get a prefix, since they have
+// their own view of an image and its layers.
 func schemaName(t reflect.Type, hint string) string {
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if strings.HasSuffix(t.PkgPath(), "/api/packages") {
+		return "Inventory" + t.Name()
+	}
 	return strings.Map(func(c rune) rune {
 		if strings.ContainsRune(" {}[]", c) {
 			return -1

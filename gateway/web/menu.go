@@ -35,6 +35,7 @@ var menuSections = []menuSection{
 		{"signers", "Signers", toUsers},
 		{"gates", "Gates", toUsers},
 		{"advisories", "Advisories", toOperators},
+		{"inventory", "Inventory", toOperators},
 	}},
 	{"cluster", "Cluster", []tab{
 		{"cluster", "Nodes", toOperators}, {"upgrade", "Upgrade", toOperators}, {"garbage", "Garbage", toOperators}, {"tokens", "Join tokens", toOperators},

@@ -49,6 +49,7 @@ func New(api http.Handler) *Pages {
 	p.addRepository()
 	p.addProjects()
 	p.addImage()
+	p.addPackages()
 	p.addHistory()
 	p.addRestore()
 	p.addRetention()
@@ -249,7 +250,8 @@ var done = map[string]string{
 	"robot-add": "Robot added.", "robot-secret": "Secret created.", "robot-disable": "Robot disabled.", "robot-enable": "Robot enabled.", "robot-remove": "Robot removed.",
 	"immutable-add": "Rule added.", "retention-add": "Rule added.", "rule-remove": "Rule removed.", "rules-save": "Rules saved.",
 	"signer-save": "Signer saved.", "signer-remove": "Signer removed.",
-	"import": "Import started.", "copy": "Image copied.",
+	"inventory-retry": "The layers will be read anew.",
+	"import":          "Import started.", "copy": "Image copied.",
 	"webhook-save": "Webhook saved.", "webhook-remove": "Webhook removed.", "webhook-pause": "Webhook paused: its events wait.", "webhook-resume": "Webhook resumed.",
 	"webhook-test": "The endpoint took the test event.", "webhook-retry": "Retry started.", "webhook-discard": "Refused events discarded.",
 	"upstream-save": "Upstream saved.", "upstream-remove": "Upstream removed.",

@@ -19,9 +19,9 @@ func newImageCompareCommand(data *string) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "compare IMAGE IMAGE",
-		Short: "Show how two images differ: layers and config, platform by platform",
-		Long: `Show how the second image differs from the first, platform by platform: which layers and
-values of the config were added, removed or changed.`,
+		Short: "Show how two images differ: layers, config and packages",
+		Long: `Show how the second image differs from the first, platform by platform: which layers,
+values of the config and packages were added, removed or changed.`,
 		Example: "  atoll image compare team/app:1.1 team/app:1.2",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -99,6 +99,7 @@ func printPlatformDifference(w io.Writer, d *contents.PlatformDifference) error 
 			fmt.Fprintln(table, cli.Row("+", what, clip(*change.To)))
 		}
 	}
+	printChangedPackages(table, d.Packages)
 	if d.Problem != "" {
 		fmt.Fprintln(table, cli.Row("?", "problem", d.Problem))
 	}

@@ -57,7 +57,7 @@ func serve(cmd *cobra.Command, _ []string) error {
 	}
 	// New reports wrong log settings with all others.
 	log := cli.NewLogger(cfg.Log, out)
-	n, err := node.New(cfg, log)
+	n, err := node.New(cfg, log, nodeOptions(cmd.Context())...)
 	if err != nil {
 		return err
 	}

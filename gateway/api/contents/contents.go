@@ -51,6 +51,8 @@ type Contents struct {
 	unpacking *semaphore.Weighted
 	// platforms are those of configs that the state does not have, by digest.
 	platforms *lru.Cache[string, string]
+	// inventory is nil for none.
+	inventory Inventory
 	// admit is a pointer so that Contents stays comparable, as it was released.
 	admit    *Admit
 	verifier Verifier
@@ -61,12 +63,14 @@ type Admit func(ctx context.Context, repository string, write func() error) erro
 
 // Register adds the routes to the API. Without a log, deletions are written down nowhere.
 func Register(a *api.API, store *metadata.Store, blobs Blobs, log *audit.AuditLog) {
-	RegisterAdmitting(a, store, blobs, log, func(_ context.Context, _ string, write func() error) error { return write() }, nil)
+	RegisterAdmitting(a, store, blobs, log, func(_ context.Context, _ string, write func() error) error { return write() }, nil, nil)
 }
 
-// RegisterAdmitting is Register for a registry in which admit decides on each restore. Without a verifier, nothing shows as signed.
-func RegisterAdmitting(a *api.API, store *metadata.Store, blobs Blobs, log *audit.AuditLog, admit Admit, verifier Verifier) {
+// RegisterAdmitting is Register for a registry in which admit decides on each restore. Without a verifier, nothing shows as signed,
+// and without an inventory no packages are compared.
+func RegisterAdmitting(a *api.API, store *metadata.Store, blobs Blobs, log *audit.AuditLog, admit Admit, verifier Verifier, inventory Inventory) {
 	c := &Contents{api: a, store: store, blobs: blobs, log: log, turns: semaphore.NewWeighted(atOnce), platforms: newKnownPlatforms(), admit: &admit, verifier: verifier}
+	c.inventory = inventory
 	c.unpacking = semaphore.NewWeighted(unpackedAtOnce)
 	add(a, "listRepositories", http.MethodGet, "/repositories", "Repositories that you may pull from, by name or in another order.", c.listRepositories)
 	add(a, "getRepository", http.MethodGet, "/repository", "One repository, and what you may do there.", c.getRepository)

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/atollregistry/atoll/gateway/api/packages"
 )
 
 // Difference is how two images differ.
@@ -28,17 +30,18 @@ type ImageSide struct {
 type PlatformDifference struct {
 	Name string `json:"name,omitempty"`
 	// From and To are the digests.
-	From        string        `json:"from" doc:"The digest in the first image."`
-	To          string        `json:"to" doc:"The digest in the second."`
-	FromBytes   uint64        `json:"from_bytes"`
-	ToBytes     uint64        `json:"to_bytes"`
-	Common      []Layer       `json:"common" doc:"Layers that both have."`
-	CommonBytes uint64        `json:"common_bytes"`
-	Removed     []Layer       `json:"removed" doc:"Layers that only the first has."`
-	Added       []Layer       `json:"added" doc:"Layers that only the second has: what a client must pull if it has the first image."`
-	AddedBytes  uint64        `json:"added_bytes"`
-	Config      []ValueChange `json:"config" doc:"Values of the config that differ."`
-	Problem     string        `json:"problem,omitempty" doc:"Why something is not compared, for people."`
+	From        string            `json:"from" doc:"The digest in the first image."`
+	To          string            `json:"to" doc:"The digest in the second."`
+	FromBytes   uint64            `json:"from_bytes"`
+	ToBytes     uint64            `json:"to_bytes"`
+	Common      []Layer           `json:"common" doc:"Layers that both have."`
+	CommonBytes uint64            `json:"common_bytes"`
+	Removed     []Layer           `json:"removed" doc:"Layers that only the first has."`
+	Added       []Layer           `json:"added" doc:"Layers that only the second has: what a client must pull if it has the first image."`
+	AddedBytes  uint64            `json:"added_bytes"`
+	Config      []ValueChange     `json:"config" doc:"Values of the config that differ."`
+	Packages    *packages.Changes `json:"packages,omitempty" doc:"Absent if the cluster reads no layers, or for what is no image."`
+	Problem     string            `json:"problem,omitempty" doc:"Why something is not compared, for people."`
 }
 
 // ValueChange is a value of the config that differs.
@@ -72,7 +75,8 @@ func (c *Contents) compareImages(ctx context.Context, in *struct {
 	if err != nil {
 		return nil, err
 	}
-	return compare(from, to), nil
+	d := compare(from, to)
+	return d, c.comparePackages(ctx, d)
 }
 
 // compare says how two images differ.

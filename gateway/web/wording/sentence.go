@@ -31,6 +31,8 @@ var pageWords = []struct {
 	{regexp.MustCompile(`run 'atoll drain \S+ --wait' first`), "drain it first"},
 	{regexp.MustCompile(`'atoll upgrade finish' begins it now`), "you can begin it now"},
 	{regexp.MustCompile(`'atoll upgrade resume' releases it`), "you can resume it"},
+	{regexp.MustCompile(`with 'atoll settings set inventory true'`), "with the setting inventory"},
+	{regexp.MustCompile(`see 'atoll inventory status'`), "see the page Inventory"},
 	{regexp.MustCompile(`'atoll upgrade' shows`), "the page Upgrade shows"},
 	{regexp.MustCompile(`revoke one with 'atoll robot revoke \S+ ID'`), "revoke one"},
 	{regexp.MustCompile(`end one with 'atoll task end'`), "end one"},

@@ -93,7 +93,7 @@ func (i *Inventory) contents(ctx context.Context, repository, digest string, wan
 				return nil, ctx.Err()
 			}
 			if err != nil {
-				shown.State, shown.Reason = packages.Waiting, "its list of packages can't be read now: see 'atoll status'"
+				shown.State, shown.Reason = packages.Waiting, "its list of packages can't be read now, since nodes that hold it don't answer"
 			}
 			files.add(layer.GetDigest(), list.PackageList)
 			left -= list.bytes

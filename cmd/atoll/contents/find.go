@@ -1,0 +1,121 @@
+package contents
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api/packages"
+)
+
+// maxMatchesPage is the largest page that the API has.
+const maxMatchesPage = 1000
+
+// NewFindCommand returns the command 'atoll find'.
+func NewFindCommand() *cobra.Command {
+	var data, wanted string
+	var limit int
+	cmd := &cobra.Command{
+		Use:   "find",
+		Short: "Find the images that have a package",
+		Long: `Find images among all that you may pull, those that were pulled last first.
+
+NAME is that of a package, of its source package, or of a Maven artifact, in any case.
+VERSION may be a beginning: 3.0 finds 3.0.1 and 3.0.11, and 3.0.1 finds 3.0.1-2.
+The last line says how many images were not examined. They may have the package, too.`,
+		Example: "  atoll find --package openssl@3.0.1\n  atoll find --package log4j-core --limit 0 --json",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if limit < 0 {
+				return errors.New("--limit is negative: give 0 for all images")
+			}
+			if wanted == "" {
+				return errors.New("say what to find: --package NAME[@VERSION]")
+			}
+			found, err := findPackage(cmd.Context(), data, wanted, limit)
+			if err != nil {
+				return err
+			}
+			return cli.Print(cmd, found, func(w io.Writer) error { return printMatches(w, wanted, found) })
+		},
+	}
+	cli.AddDataFlag(cmd.Flags(), &data)
+	cmd.Flags().StringVar(&wanted, "package", "", "the package, as `NAME[@VERSION]`")
+	cmd.Flags().IntVar(&limit, "limit", 100, "show at most this many images; 0 for all")
+	return cli.WithJSON(cmd)
+}
+
+// findPackage gathers pages until there are enough images.
+func findPackage(ctx context.Context, data, wanted string, limit int) (*packages.Matches, error) {
+	all := &packages.Matches{Items: []packages.Match{}}
+	for {
+		size := maxMatchesPage
+		if limit > 0 {
+			size = min(size, limit-len(all.Items))
+		}
+		page, err := cli.Call[packages.Matches](ctx, data, http.MethodGet, "/find/package", query("package", wanted, "limit", strconv.Itoa(size), "after", all.Next))
+		if err != nil {
+			return nil, err
+		}
+		all.Items, all.Next, all.Coverage = append(all.Items, page.Items...), page.Next, page.Coverage
+		if all.Next == "" || limit > 0 && len(all.Items) >= limit {
+			return all, nil
+		}
+	}
+}
+
+func printMatches(w io.Writer, wanted string, found *packages.Matches) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	if len(found.Items) == 0 {
+		fmt.Fprintln(table, "no examined image has", cli.OneLine(wanted))
+	} else {
+		fmt.Fprintln(table, cli.Row("IMAGE", "PLATFORM", "PULLED", "PACKAGE", "VERSION", "FOUND IN"))
+	}
+	for _, match := range found.Items {
+		for _, p := range match.Packages {
+			fmt.Fprintln(table, cli.Row(foundName(match.Image), cli.Dash(match.Platform), pulledDate(match.Image), p.Name, p.FullVersion(), p.Path))
+		}
+		if match.Omitted > 0 {
+			fmt.Fprintln(table, cli.Row(foundName(match.Image), cli.Dash(match.Platform), pulledDate(match.Image), fmt.Sprint("and ", match.Omitted, " more"), "-", "-"))
+		}
+	}
+	if err := table.Flush(); err != nil {
+		return err
+	}
+	if found.Next != "" {
+		fmt.Fprintln(w, "more images may have it: --limit 0 shows all")
+	}
+	printCoverage(w, found.Coverage)
+	return nil
+}
+
+// foundName names an image as other commands take it, with its further tags after commas.
+func foundName(image packages.Image) string {
+	if len(image.Tags) == 0 {
+		return image.Repository + "@" + shortDigest(image.Digest)
+	}
+	return clip(image.Repository + ":" + strings.Join(image.Tags, ", "))
+}
+
+func pulledDate(image packages.Image) string {
+	if image.Pulled.IsZero() {
+		return "never"
+	}
+	return date(&image.Pulled)
+}
+
+// printCoverage says how many images a search has looked into.
+func printCoverage(w io.Writer, c packages.Coverage) {
+	fmt.Fprintf(w, "%s examined, %d waiting, %d not examined\n", cli.Count(c.Examined, "image"), c.Waiting, c.NotExamined)
+	if c.Off {
+		fmt.Fprintln(w, "this cluster reads no layers: an operator can turn that on with 'atoll settings set inventory true'")
+	}
+}

@@ -1,0 +1,91 @@
+package contents
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api/packages"
+)
+
+// NewInventoryCommand returns the command 'atoll inventory'.
+func NewInventoryCommand() *cobra.Command {
+	var data string
+	cmd := cli.NewGroup("inventory", "See which layers have been read for their packages",
+		`While the setting inventory is true, the nodes read each layer once, and list its packages.`,
+		newInventoryStatusCommand(&data), newInventoryRetryCommand(&data))
+	cli.AddDataFlag(cmd.PersistentFlags(), &data)
+	return cmd
+}
+
+// inventoryStatus is the answer of 'atoll inventory status'.
+type inventoryStatus struct {
+	*packages.Status
+	Unexamined []packages.UnexaminedLayer `json:"unexamined"`
+}
+
+func newInventoryStatusCommand(data *string) *cobra.Command {
+	return cli.WithJSON(&cobra.Command{
+		Use:     "status",
+		Short:   "Count the layers, and list those that are not examined",
+		Long:    `Show how many layers are examined and how many wait, and why others were given up.`,
+		Example: "  atoll inventory status",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			status := inventoryStatus{Unexamined: []packages.UnexaminedLayer{}}
+			if status.Status, err = cli.Call[packages.Status](cmd.Context(), *data, http.MethodGet, "/inventory", nil); err != nil {
+				return err
+			}
+			err = cli.EachPage(cmd.Context(), *data, "/inventory/unexamined", query(), func(layers []packages.UnexaminedLayer) error {
+				status.Unexamined = append(status.Unexamined, layers...)
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+			return cli.Print(cmd, status, status.print)
+		},
+	})
+}
+
+func (s inventoryStatus) print(w io.Writer) error {
+	fmt.Fprintf(w, "%s examined, %d being read, %d waiting, %d not examined\n", cli.Count(s.Examined, "layer"), s.Reading, s.Waiting, s.NotExamined)
+	switch {
+	case !s.On:
+		fmt.Fprintln(w, "no layers are read: turn that on with 'atoll settings set inventory true'")
+	case s.CatchingUp:
+		fmt.Fprintln(w, "layers of older images are still being counted")
+	}
+	if len(s.Unexamined) == 0 {
+		return nil
+	}
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "\n"+cli.Row("NOT EXAMINED", "IN", "REASON"))
+	for _, layer := range s.Unexamined {
+		fmt.Fprintln(table, cli.Row(layer.Digest, cli.Dash(strings.Join(layer.Repositories, ", ")), layer.Reason))
+	}
+	return table.Flush()
+}
+
+func newInventoryRetryCommand(data *string) *cobra.Command {
+	return cli.WithJSON(&cobra.Command{
+		Use:   "retry [LAYER...]",
+		Short: "Have layers read anew",
+		Long: `Have all layers that are not examined read anew. With the digests of layers, have just
+those read anew, even if they are examined. Their packages are unknown until then.`,
+		Example: "  atoll inventory retry",
+		Args:    cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			done, err := cli.Send[packages.Retried](cmd.Context(), *data, http.MethodPost, "/inventory/retry", nil, packages.Retry{Layers: args})
+			if err != nil {
+				return err
+			}
+			return cli.Printf(cmd, done, "%s will be read anew\n", cli.Count(done.Layers, "layer"))
+		},
+	})
+}

@@ -1,0 +1,11 @@
+package main
+
+// TestCommandsWorkRemotely runs these in their order, and TestEveryCommandIsListed fails for a command without a row.
+func init() {
+	capabilityCommands = append(capabilityCommands, []remoteCommand{
+		{command: "image packages", args: "nowhere:one", refused: "nowhere:one"},
+		{command: "find", args: "--package openssl"},
+		{command: "inventory status"},
+		{command: "inventory retry", refused: "reads no layers"},
+	}...)
+}

@@ -1,0 +1,121 @@
+package web
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/packages"
+)
+
+const (
+	// packagesPerPage and matchesPerPage bound the rows of a page.
+	packagesPerPage = 200
+	matchesPerPage  = "50"
+)
+
+func (p *Pages) addPackages() {
+	p.mux.HandleFunc("GET "+Prefix+"packages", p.showPackages)
+	p.mux.HandleFunc("GET "+Prefix+"find", p.showFind)
+	p.mux.HandleFunc("GET "+Prefix+"inventory", func(w http.ResponseWriter, r *http.Request) { p.showInventory(w, r, nil) })
+	p.mux.HandleFunc("POST "+Prefix+"inventory", func(w http.ResponseWriter, r *http.Request) {
+		if err := p.ask(r, http.MethodPost, "/inventory/retry", packages.Retry{Layers: formWords(r, "layer")}, nil); err != nil {
+			p.showInventory(w, r, err)
+			return
+		}
+		back(w, "inventory", "inventory-retry")
+	})
+}
+
+type packagesView struct {
+	Repository, Reference string
+	Listing               packages.Listing
+	// Text and Type are the filter, Matching counts what it lets through, and Rows is one page of that.
+	Text, Type string
+	Matching   int
+	Rows       []packages.Package
+	Types      []packages.Type
+	// Next is the address of the next page; empty for none.
+	Next string
+}
+
+// LayerNumber returns a layer's place in the image, from 1.
+func (v packagesView) LayerNumber(digest string) int {
+	return 1 + slices.IndexFunc(v.Listing.Layers, func(l packages.Layer) bool { return l.Digest == digest })
+}
+
+// Gaps returns the layers that are not examined so far.
+func (v packagesView) Gaps() []packages.Layer {
+	return slices.DeleteFunc(slices.Clone(v.Listing.Layers), func(l packages.Layer) bool { return l.State == packages.Examined })
+}
+
+// Waits reports whether a layer has yet to be read.
+func (v packagesView) Waits() bool {
+	return slices.ContainsFunc(v.Listing.Layers, func(l packages.Layer) bool { return l.State == packages.Waiting })
+}
+
+func (p *Pages) showPackages(w http.ResponseWriter, r *http.Request) {
+	asked := r.URL.Query()
+	shown := packagesView{Repository: asked.Get("repository"), Reference: asked.Get("reference"), Text: strings.TrimSpace(asked.Get("text")), Type: asked.Get("type")}
+	image := []string{"repository", shown.Repository, "reference", shown.Reference, "platform", asked.Get("platform")}
+	if err := p.ask(r, http.MethodGet, query("/image/packages", image...), nil, &shown.Listing); err != nil {
+		p.fail(w, r, err)
+		return
+	}
+	skip, _ := strconv.Atoi(asked.Get("skip")) // Anything else begins at the first.
+	skip, text := max(skip, 0), strings.ToLower(shown.Text)
+	for _, found := range shown.Listing.Packages {
+		if !slices.Contains(shown.Types, found.Type) {
+			shown.Types = append(shown.Types, found.Type)
+		}
+		if shown.Type != "" && string(found.Type) != shown.Type || !strings.Contains(strings.ToLower(found.Name+"\n"+found.SourceName), text) {
+			continue
+		}
+		if shown.Matching++; shown.Matching > skip && len(shown.Rows) < packagesPerPage {
+			shown.Rows = append(shown.Rows, found)
+		}
+	}
+	if shown.Matching-skip > packagesPerPage {
+		shown.Next = query("packages", append(image, "text", shown.Text, "type", shown.Type, "skip", strconv.Itoa(skip+packagesPerPage))...)
+	}
+	title := shown.Repository + ":" + shown.Reference
+	if _, encoded, isDigest := strings.Cut(shown.Reference, ":"); isDigest {
+		title = shown.Repository + "@" + encoded[:min(len(encoded), 12)]
+	}
+	p.show(w, r, http.StatusOK, "packages", view{Title: title, Section: "home", Live: shown.Waits(), Page: shown})
+}
+
+type findView struct {
+	// Package is what was looked for, and Matches nil if nothing was.
+	Package string
+	Matches *packages.Matches
+	Next    string
+}
+
+func (p *Pages) showFind(w http.ResponseWriter, r *http.Request) {
+	shown := findView{Package: strings.TrimSpace(r.URL.Query().Get("package"))}
+	var fault error
+	if shown.Package != "" {
+		fault = p.ask(r, http.MethodGet, query("/find/package", "package", shown.Package, "limit", matchesPerPage, "after", r.URL.Query().Get("after")), nil, &shown.Matches)
+	}
+	if shown.Matches != nil && shown.Matches.Next != "" {
+		shown.Next = query("find", "package", shown.Package, "after", shown.Matches.Next)
+	}
+	p.showAfter(w, r, "find", view{Title: "Find packages", Section: "security", Page: shown}, fault)
+}
+
+type inventoryView struct {
+	packages.Status
+	Unexamined api.List[packages.UnexaminedLayer]
+}
+
+func (p *Pages) showInventory(w http.ResponseWriter, r *http.Request, fault error) {
+	var shown inventoryView
+	err := p.ask(r, http.MethodGet, "/inventory", nil, &shown.Status)
+	if err == nil {
+		err = p.ask(r, http.MethodGet, query("/inventory/unexamined", "after", r.URL.Query().Get("after")), nil, &shown.Unexamined)
+	}
+	p.showUnless(w, r, err, "inventory", view{Title: "Inventory", Section: "security", Live: shown.On && shown.Waiting+shown.Reading > 0, Page: shown}, fault)
+}

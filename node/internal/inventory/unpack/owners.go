@@ -1,0 +1,133 @@
+package unpack
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	rpmdb "github.com/erikvarga/go-rpmdb/pkg"
+
+	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// maxFileListBytes bounds all lists of files in a layer together.
+const maxFileListBytes = 128 << 20
+
+// owners tells which of a layer's files a system's package has installed. A package manager writes a file and the list that names it
+// into the same layer. A later layer that replaces the file has no such list, and so its file has no owner.
+//
+// The lists may come before or after the files, so they are kept until the end.
+type owners struct {
+	// texts are the lists of dpkg and apk's database, and rpms the copies of rpm's databases, by their paths in the layer.
+	texts map[string]string
+	rpms  map[string]string
+	bytes int64
+}
+
+// listsFiles reports whether a file is one of dpkg's lists of files. Distroless images have them beside each package's status.
+func listsFiles(name string) bool {
+	return strings.HasPrefix(name, "var/lib/dpkg/info/") && strings.HasSuffix(name, ".list") ||
+		strings.HasPrefix(name, "var/lib/dpkg/status.d/") && strings.HasSuffix(name, ".md5sums")
+}
+
+func (w *walker) addFileList(e entry, content io.Reader) error {
+	if w.owners.bytes += int64(len(e.path)) + e.header.Size; w.owners.bytes > maxFileListBytes {
+		return refusal(fmt.Sprintf("its packages' lists of files have more than %d MiB", maxFileListBytes>>20))
+	}
+	text := make([]byte, e.header.Size)
+	_, err := io.ReadFull(content, text)
+	if w.owners.texts == nil {
+		w.owners.texts = map[string]string{}
+	}
+	w.owners.texts[e.path] = string(text)
+	return err
+}
+
+func (o *owners) addRPM(name, copied string) {
+	if o.rpms == nil {
+		o.rpms = map[string]string{}
+	}
+	o.rpms[name] = copied
+}
+
+// mergedPath returns a path without "usr/". Where /bin and /lib are links into /usr, lists and layers differ in that.
+func mergedPath(name string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(strings.TrimPrefix(name, "./"), "/"), "usr/")
+}
+
+// assign sets the owners of those files that have packages of a language.
+func (o *owners) assign(files map[string]*proto.ListedFile) {
+	wanted := map[string][]*proto.ListedFile{}
+	for name, file := range files {
+		if len(file.GetPackages()) > 0 && !packages.Type(file.GetPackages()[0].GetType()).OfSystem() {
+			wanted[mergedPath(name)] = append(wanted[mergedPath(name)], file)
+		}
+	}
+	if len(wanted) == 0 {
+		return
+	}
+	own := func(owner, name string) {
+		for _, file := range wanted[mergedPath(name)] {
+			file.Owner = clean(owner)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(o.texts)) {
+		if listsFiles(name) {
+			eachDebianFile(name, o.texts[name], own)
+		} else {
+			eachAlpineFile(o.texts[name], own)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(o.rpms)) {
+		if len(files[name].GetPackages()) > 0 {
+			eachRPMFile(o.rpms[name], own)
+		}
+	}
+}
+
+// eachDebianFile reads a list like libc6:amd64.list, which has a path in each line, or libc6.md5sums, which has a sum before each.
+func eachDebianFile(list, text string, visit func(owner, name string)) {
+	extension := path.Ext(list)
+	owner, _, _ := strings.Cut(strings.TrimSuffix(path.Base(list), extension), ":")
+	for line := range strings.SplitSeq(text, "\n") {
+		if extension == ".md5sums" {
+			_, line, _ = strings.Cut(line, "  ")
+		}
+		visit(owner, line)
+	}
+}
+
+// eachAlpineFile reads apk's database, in which P: begins a package, F: a folder, and R: is a file.
+func eachAlpineFile(text string, visit func(owner, name string)) {
+	var owner, folder string
+	for line := range strings.SplitSeq(text, "\n") {
+		switch field, value, _ := strings.Cut(line, ":"); field {
+		case "P":
+			owner, folder = value, ""
+		case "F":
+			folder = value
+		case "R":
+			visit(owner, folder+"/"+value)
+		}
+	}
+}
+
+// eachRPMFile reads a database that the extractor has understood. A file that it misses has no owner, and is judged like any other.
+func eachRPMFile(database string, visit func(owner, name string)) {
+	db, err := rpmdb.Open(database)
+	if err != nil {
+		return
+	}
+	defer db.Close()
+	installed, _ := db.ListPackages()
+	for _, p := range installed {
+		names, _ := p.InstalledFileNames()
+		for _, name := range names {
+			visit(p.Name, name)
+		}
+	}
+}
