@@ -3,11 +3,34 @@ package node
 import (
 	"context"
 
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata/gate"
+	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func (p *parts) cannotScan() string { return "no advisories are loaded" }
+func (p *parts) cannotScan() string { return p.findings.Cannot() }
 
-func (p *parts) scanForGate(context.Context, string, string) (gate.Scan, error) {
-	return gate.Scan{Unknown: p.cannotScan()}, nil
+// scanForGate returns an image's findings as gates judge them. To a gate, those of a system that the feed does not cover are unknown.
+// Other gaps are in almost every image, as a Go program without a version is.
+func (p *parts) scanForGate(ctx context.Context, repository, digest string) (gate.Scan, error) {
+	result, err := p.findings.Of(ctx, repository, digest)
+	if err != nil {
+		return gate.Scan{}, err
+	}
+	scan := gate.Scan{Digest: digest, Unknown: result.Reason, Waiting: result.State == vulnerabilities.Waiting}
+	if result.Feed != nil {
+		scan.Feed = result.Feed.Digest
+	}
+	for _, gap := range result.NotCovered {
+		if gap.System && scan.Unknown == "" {
+			scan.Unknown = gap.Reason + ": use another base image, or ask an operator for such advisories or for an exception"
+		}
+	}
+	for _, f := range result.Findings {
+		scan.Findings = append(scan.Findings, gate.Finding{IDs: append([]string{f.ID}, f.Aliases...), Severity: string(f.Severity), Package: f.Package, Fix: f.Fix})
+	}
+	for _, signer := range result.Relied {
+		scan.Statements = append(scan.Statements, &atoll.Proof{Signer: signer.GetName(), Revision: signer.GetRevision()})
+	}
+	return scan, nil
 }

@@ -38,6 +38,7 @@ import (
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/internal/findings"
 	"github.com/atollregistry/atoll/node/internal/gatekeeper"
 	"github.com/atollregistry/atoll/node/internal/inventory"
 	"github.com/atollregistry/atoll/node/internal/trust"
@@ -216,6 +217,7 @@ type parts struct {
 	handler    http.Handler // of clients' requests
 	upstreams  *upstream.Upstreams
 	verifier   *trust.Verifier
+	findings   *findings.Finder
 	keeper     *gatekeeper.Keeper
 	// api answers below /api/; run adds its routes.
 	api      *api.API
@@ -458,6 +460,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	p.space.ReadFrom(p.blobs)
 	p.verifier = trust.New(p.store, p.blobs)
 	p.inventory = inventory.New(p.store, p.blobs)
+	p.openFindings()
 	p.sweeps.Store(p.blobs)
 	p.closers = append(p.closers, p.blobs.Close)
 	known := &operator.Operations{Access: access.Access{Store: p.store}, Self: p.self, Replica: p.replica, Blobs: p.blobs, Peers: p.peers}

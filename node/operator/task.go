@@ -35,13 +35,16 @@ const (
 // TaskImport is the kind of task that copies from another registry. Its faults name an image in place of repositories.
 const TaskImport = "import"
 
+// TaskAdvisories is the kind of task that loads a feed of advisories.
+const TaskAdvisories = "advisories"
+
 // CodeTaskUnknown is the API's code for a task that there is not, or not any more.
 const CodeTaskUnknown = "task_unknown"
 
 // Task is long work that one node does for an operator. It ends with that node's process.
 type Task struct {
 	ID      string     `json:"id"`
-	Kind    string     `json:"kind" doc:"What it does: verify, retention or import."`
+	Kind    string     `json:"kind" doc:"What it does: verify, retention, import or advisories."`
 	Node    string     `json:"node" doc:"The node that does it."`
 	By      string     `json:"by" doc:"Who has started it."`
 	State   string     `json:"state" enum:"running,done,failed,cancelled"`

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -47,6 +48,10 @@ func (k *Keeper) fields(s *proto.Settings) []field {
 		list("usage.metrics", &s.UsageMetrics, policy.ParseScope, "repositories and prefixes that have metrics, like team/**"),
 		redundancy(&s.Redundancy),
 		inventory(s),
+		feedSource(&s.AdvisoriesSource),
+		list("advisories.ecosystems", &s.AdvisoriesEcosystems, parseEcosystem, "ecosystems that are fetched from a URL, like Debian,Go; empty for all"),
+		feedSchedule(&s.AdvisoriesEveryMs),
+		age("advisories.max-age", &s.AdvisoriesMaxAgeMs, advisory.DefaultMaxAge, "age from which the advisories count as outdated; 0 for never"),
 		permission("projects.public", &s.PublicProjectsForbidden, "projects may be public; otherwise they count as internal"),
 		flag("projects.self-service", &s.SelfService, "users may create projects"),
 		size("projects.default-quota", &s.SelfServiceQuotaBytes, "quota of the projects that users create; 0 for none"),

@@ -97,7 +97,8 @@ type Report struct {
 	Findings   []Finding `json:"findings" doc:"The most severe first."`
 	Suppressed []Finding `json:"suppressed" doc:"Findings that do not apply, according to a trusted signer."`
 
-	Compared   int   `json:"compared" doc:"The number of packages that were compared with the feed."`
-	Owned      int   `json:"owned,omitempty" doc:"The number of packages that are left to the advisories of the system's package that has installed them."`
-	NotCovered []Gap `json:"not_covered" doc:"The packages that could not be compared."`
+	Compared   int      `json:"compared" doc:"The number of packages that were compared with the feed."`
+	Owned      int      `json:"owned,omitempty" doc:"The number of packages that are left to the advisories of the system's package that has installed them."`
+	NotCovered []Gap    `json:"not_covered" doc:"The packages that could not be compared."`
+	Notes      []string `json:"notes,omitempty" doc:"OpenVEX documents that do not count, and why."`
 }

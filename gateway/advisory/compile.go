@@ -1,0 +1,275 @@
+package advisory
+
+import (
+	"archive/zip"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
+)
+
+const (
+	// MaxAhead is how far the date of a record or a feed may be in the future, since clocks differ.
+	MaxAhead = 24 * time.Hour
+	// MaxExportBytes bounds one archive of OSV's export.
+	MaxExportBytes = 8 << 30
+	// maxExportDirectory bounds its list of files, which is read into memory. That is room for 900,000 records.
+	maxExportDirectory = 64 << 20
+	maxRecordBytes     = 32 << 20
+	// maxIDs bounds the ids of records and their aliases, of which a hash stays in memory.
+	maxIDs = 4_000_000
+	// maxSpillBytes bounds all tables together, before they are compressed.
+	maxSpillBytes = 8 << 30
+	maxNameBytes  = 512
+)
+
+// Compiler turns OSV's records into a feed. Call Add for each archive, then Push, and Close in any case.
+type Compiler struct {
+	// CheckRoom, if set, is asked before so many bytes are written to the compiler's folder.
+	CheckRoom func(bytes uint64) error
+
+	dir    string
+	spill  spill
+	tables map[string]*growingTable
+	// wanted are the ecosystems that get tables; empty for all.
+	wanted []string
+	// latest is the time after which a record's date is taken for a mistake.
+	latest time.Time
+	seed   maphash.Seed
+	// seen has the records so far, since the archives of several ecosystems may have the same one.
+	seen map[uint64]struct{}
+	// lent has the rank of the severity that records without one get from an alias.
+	lent map[uint64]uint8
+	feed Feed
+}
+
+type growingTable struct {
+	Table
+	piles [buckets]pile
+	// lastID is the record that was counted last.
+	lastID string
+}
+
+// NewCompiler returns a compiler that keeps its files in a new folder below dir; empty for the system's. It keeps only the given
+// ecosystems, or all if there are none.
+func NewCompiler(dir string, ecosystems []string, now time.Time) (*Compiler, error) {
+	dir, err := os.MkdirTemp(dir, "advisories-")
+	if err != nil {
+		return nil, err
+	}
+	file, err := os.Create(filepath.Join(dir, "spill"))
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	return &Compiler{
+		dir: dir, spill: spill{file: file, limit: spillBytes}, tables: map[string]*growingTable{}, wanted: ecosystems, latest: now.Add(MaxAhead),
+		seed: maphash.MakeSeed(), seen: map[uint64]struct{}{}, lent: map[uint64]uint8{},
+	}, nil
+}
+
+// Close removes the compiler's files.
+func (c *Compiler) Close() error { return errors.Join(c.spill.file.Close(), os.RemoveAll(c.dir)) }
+
+// AddPath adds one archive, or a folder with archives: those right in it, and ECOSYSTEM/all.zip. OSV no longer updates the archives of
+// single releases, like Debian:12/all.zip, so they are passed over.
+func (c *Compiler) AddPath(ctx context.Context, path string) error {
+	archives := []string{path}
+	if entries, err := os.ReadDir(path); err == nil {
+		archives = nil
+		for _, entry := range entries {
+			switch name := entry.Name(); {
+			case strings.HasSuffix(name, ".zip"):
+				archives = append(archives, filepath.Join(path, name))
+			case slices.Contains(Ecosystems(), name) && c.wants(name):
+				archives = append(archives, filepath.Join(path, name, "all.zip"))
+			}
+		}
+	}
+	if len(archives) == 0 {
+		return fmt.Errorf("%s has no archives of OSV's export: it needs files like Debian/all.zip", path)
+	}
+	for _, archive := range archives {
+		if err := c.addFile(ctx, archive); err != nil {
+			return fmt.Errorf("read %s: %w", archive, err)
+		}
+	}
+	return nil
+}
+
+func (c *Compiler) addFile(ctx context.Context, path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	return c.Add(ctx, file, info.Size())
+}
+
+// Add adds the records of an archive. It skips and counts those that are malformed, but fails if the archive is damaged.
+func (c *Compiler) Add(ctx context.Context, file io.ReaderAt, size int64) error {
+	archive, err := openZip(file, size, maxExportDirectory)
+	if err != nil {
+		return fmt.Errorf("%w: it must be a whole archive of OSV's export", err)
+	}
+	checked := int64(-1)
+	for _, f := range archive.File {
+		if c.spill.size != checked {
+			if err := c.checkRoom(2 * spillBytes); err != nil {
+				return err
+			}
+			checked = c.spill.size
+		}
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case len(c.seen)+len(c.lent) > maxIDs || c.spill.size > maxSpillBytes || len(c.tables) > maxTables:
+			return errors.New("there are more records than a feed can have: choose fewer ecosystems")
+		case !strings.HasSuffix(f.Name, ".json"):
+		case f.UncompressedSize64 > maxRecordBytes:
+			c.feed.Malformed++
+		default:
+			if err := c.addRecord(f); err != nil {
+				return fmt.Errorf("record %.100q: %w", f.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (c *Compiler) checkRoom(bytes uint64) error {
+	if c.CheckRoom == nil {
+		return nil
+	}
+	return c.CheckRoom(bytes)
+}
+
+func (c *Compiler) addRecord(f *zip.File) error {
+	packed, err := f.Open()
+	if err != nil {
+		return err
+	}
+	defer packed.Close()
+	content, err := io.ReadAll(packed)
+	if err != nil {
+		return err
+	}
+	record := &osvRecord{}
+	if json.Unmarshal(content, record) != nil || !isName(record.ID) {
+		c.feed.Malformed++
+		return nil
+	}
+	if _, seen := c.seen[c.hash(record.ID)]; seen {
+		return nil
+	}
+	c.seen[c.hash(record.ID)] = struct{}{}
+	return c.addEntries(record)
+}
+
+func (c *Compiler) addEntries(record *osvRecord) error {
+	general := map[bool]entry{}
+	counted, malformed := false, false
+	for _, affected := range record.Affected {
+		in := ecosystemOfTable(affected.Package.Ecosystem)
+		if in == nil || !c.wants(in.name) || in.leavesOut(affected.Package.Name) {
+			continue
+		}
+		table := c.table(affected.Package.Ecosystem, in)
+		for _, date := range []time.Time{record.Modified, record.Published} { // Also that of a withdrawal, or the feed would seem older after it.
+			if date.Before(c.latest) {
+				table.Date = later(table.Date, date.UTC().Truncate(time.Second))
+			}
+		}
+		if record.Withdrawn != "" {
+			continue
+		}
+		distribution := in.system != ""
+		if _, known := general[distribution]; !known {
+			general[distribution] = record.entry(distribution)
+			c.lend(general[distribution], record.lentSeverity())
+		}
+		name, e := in.key(affected.Package.Name), affected.entryFor(general[distribution], in)
+		line, err := encodeLine(name, e)
+		if err != nil || !isName(name) || len(line) > maxLineBytes {
+			malformed = true
+			continue
+		}
+		if err := c.spill.add(&table.piles[bucketOf(name)], line); err != nil {
+			return err
+		}
+		if counted = true; table.lastID != record.ID {
+			table.Records, table.lastID = table.Records+1, record.ID
+		}
+	}
+	if counted {
+		c.feed.Records++
+	}
+	if malformed {
+		c.feed.Malformed++
+	}
+	return nil
+}
+
+func (c *Compiler) wants(ecosystem string) bool {
+	return len(c.wanted) == 0 || slices.Contains(c.wanted, ecosystem)
+}
+
+func (c *Compiler) table(name string, in *ecosystem) *growingTable {
+	if c.tables[name] == nil {
+		c.tables[name] = &growingTable{Table: Table{Name: name, Attribution: in.attribution()}}
+	}
+	return c.tables[name]
+}
+
+func isName(text string) bool {
+	return text != "" && len(text) <= maxNameBytes && !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' })
+}
+
+func (c *Compiler) hash(id string) uint64 { return maphash.String(c.seed, id) }
+
+// lend notes a severity for all ids of a flaw. One that is for several flaws together says nothing about each.
+func (c *Compiler) lend(e entry, severity vulnerabilities.Severity) {
+	if severity == "" || len(e.Fixes) > 1 {
+		return
+	}
+	for _, id := range slices.Concat([]string{e.ID}, e.Aliases, e.Fixes) {
+		c.lent[c.hash(id)] = max(c.lent[c.hash(id)], uint8(severity.Rank()))
+	}
+}
+
+// borrowed returns the highest severity that was lent to one of some ids; empty for none.
+func (c *Compiler) borrowed(ids ...string) vulnerabilities.Severity {
+	rank := uint8(0)
+	for _, id := range ids {
+		rank = max(rank, c.lent[c.hash(id)])
+	}
+	return [...]vulnerabilities.Severity{"", vulnerabilities.Low, vulnerabilities.Medium, vulnerabilities.High, vulnerabilities.Critical}[rank]
+}
+
+// borrow gives an entry without a severity those of its aliases.
+func (c *Compiler) borrow(e *entry) {
+	for _, cve := range e.Fixes {
+		if severity := c.borrowed(cve); severity != "" {
+			if e.Lent == nil {
+				e.Lent = map[string]vulnerabilities.Severity{}
+			}
+			e.Lent[cve] = severity
+		}
+	}
+	if e.Severity = cmp.Or(c.borrowed(e.ID), c.borrowed(e.Aliases...)); e.Severity != "" {
+		e.Basis = byAlias
+	}
+}

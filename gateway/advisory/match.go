@@ -1,0 +1,208 @@
+package advisory
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
+)
+
+const (
+	// rememberedVersions is for how many versions of packages a Matcher keeps the answer, and rememberedFlaws how many flaws these
+	// may have together.
+	rememberedVersions = 32_768
+	rememberedFlaws    = 65_536
+	// maxExamples is how many packages a gap names.
+	maxExamples = 5
+)
+
+// Matcher compares packages with one feed. It is safe for concurrent use.
+type Matcher struct {
+	*Feed
+	open func(context.Context, Table) (io.ReaderAt, error)
+	// tables are in the order of the feed's.
+	tables []lazyTable
+
+	mu    sync.Mutex // guards flaws, and changes of known
+	known *lru.Cache[question, answer]
+	flaws int
+}
+
+// lazyTable is opened when it is first needed.
+type lazyTable struct {
+	// turn has room for the one caller that may look at table.
+	turn  chan struct{}
+	table *table
+}
+
+// question is a version of a package, and the tables to look in.
+type question struct{ tables, name, version string }
+
+type answer struct {
+	// flaws have the fields of findings that don't depend on the image. They are shared, and must not be changed.
+	flaws []vulnerabilities.Finding
+	// unreadable says that the version can't be compared.
+	unreadable bool
+}
+
+// NewMatcher returns a matcher that calls open for each table when a package first needs it, and again after a failure.
+func NewMatcher(feed *Feed, open func(context.Context, Table) (io.ReaderAt, error)) *Matcher {
+	m := &Matcher{Feed: feed, open: open, tables: make([]lazyTable, len(feed.Tables))}
+	for i := range m.tables {
+		m.tables[i].turn = make(chan struct{}, 1)
+	}
+	m.known, _ = lru.NewWithEvict(rememberedVersions, func(_ question, a answer) { m.flaws -= len(a.flaws) }) // fails only for a size of 0
+	return m
+}
+
+// Match fills in a report's findings and says what they cover. The findings' aliases are shared, and must not be changed.
+// Errors: ErrDamaged, and those of open.
+func (m *Matcher) Match(ctx context.Context, system *packages.System, all []packages.Package, report *vulnerabilities.Report) error {
+	targets := map[packages.Type]target{}
+	systemCovered := false
+	for _, p := range all {
+		if _, known := targets[p.Type]; !known {
+			targets[p.Type] = m.targetOf(p.Type, system)
+			systemCovered = systemCovered || p.Type.OfSystem() && targets[p.Type].gap == ""
+		}
+	}
+	for i := range all {
+		var gap string
+		var err error
+		switch p := &all[i]; {
+		case p.Owner != "" && systemCovered:
+			report.Owned++
+		case p.Owner != "":
+			gap = "they belong to packages of the system, which the feed does not cover"
+		default:
+			if gap, err = m.matchPackage(ctx, targets[p.Type], p, report); err != nil {
+				return err
+			}
+		}
+		if gap != "" {
+			addGap(report, gap, &all[i])
+		}
+	}
+	slices.SortStableFunc(report.Findings, func(a, b vulnerabilities.Finding) int {
+		if a.Severity != b.Severity {
+			return cmp.Compare(b.Severity.Rank(), a.Severity.Rank())
+		}
+		return cmp.Compare(a.ID, b.ID)
+	})
+	return nil
+}
+
+// matchPackage adds a package's findings, and returns why they may not be all.
+func (m *Matcher) matchPackage(ctx context.Context, t target, p *packages.Package, report *vulnerabilities.Report) (gap string, err error) {
+	if t.tables == "" {
+		return t.gap, nil
+	}
+	name, version := t.subject(p)
+	if t.leavesOut(name) {
+		return "the feed leaves out kernels for certain machines, since a container runs on the kernel of its host", nil
+	}
+	found, err := m.ask(ctx, t.ecosystem, question{t.tables, name, version})
+	if err != nil {
+		return "", err
+	}
+	if found.unreadable {
+		return "they have no version that can be compared", nil
+	}
+	for _, finding := range found.flaws {
+		finding.Package, finding.Version, finding.Path, finding.Layer = p.Name, p.Version, p.Path, p.Layer
+		if p.Epoch != 0 {
+			finding.Version, _, _ = strings.Cut(version, ":")
+			finding.Version += ":" + p.Version
+		}
+		if name != p.Name {
+			finding.Source = name
+		}
+		report.Findings = append(report.Findings, finding)
+	}
+	if t.gap == "" {
+		report.Compared++
+	}
+	return t.gap, nil
+}
+
+func addGap(report *vulnerabilities.Report, reason string, p *packages.Package) {
+	i := slices.IndexFunc(report.NotCovered, func(g vulnerabilities.Gap) bool { return g.Reason == reason })
+	if i < 0 {
+		i, report.NotCovered = len(report.NotCovered), append(report.NotCovered, vulnerabilities.Gap{Reason: reason})
+	}
+	gap := &report.NotCovered[i]
+	gap.Packages, gap.System = gap.Packages+1, gap.System || p.Type.OfSystem()
+	if len(gap.Examples) < maxExamples && !slices.Contains(gap.Examples, p.Name) {
+		gap.Examples = append(gap.Examples, p.Name)
+	}
+}
+
+// ask returns the flaws of a version. Most images share most of theirs with others.
+func (m *Matcher) ask(ctx context.Context, in *ecosystem, q question) (answer, error) {
+	if known, ok := m.known.Get(q); ok {
+		return known, nil
+	}
+	found, err := m.lookUp(ctx, in, q)
+	if err != nil {
+		return found, err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if there, _ := m.known.ContainsOrAdd(q, found); !there {
+		m.flaws += len(found.flaws)
+	}
+	for m.flaws > rememberedFlaws {
+		m.known.RemoveOldest()
+	}
+	return found, nil
+}
+
+func (m *Matcher) lookUp(ctx context.Context, in *ecosystem, q question) (answer, error) {
+	text := in.installed(q.name, q.version)
+	version, err := in.parse(text)
+	if err != nil {
+		return answer{unreadable: true}, nil //nolint:nilerr // It is the answer.
+	}
+	all := flaws{ecosystem: in, text: text, version: version, byID: map[string]*flaw{}, paidFor: map[string]bool{}}
+	for name := range strings.SplitSeq(q.tables, "\n") {
+		t, err := m.table(ctx, name)
+		if err != nil {
+			return answer{}, err
+		}
+		entries, err := t.entries(in.key(q.name))
+		if err != nil {
+			return answer{}, err
+		}
+		for i := range entries {
+			all.add(name, &entries[i])
+		}
+	}
+	return answer{flaws: all.findings()}, nil
+}
+
+// table returns one that the feed has.
+func (m *Matcher) table(ctx context.Context, name string) (*table, error) {
+	i, _ := m.find(name)
+	lazy := &m.tables[i]
+	select {
+	case lazy.turn <- struct{}{}:
+		defer func() { <-lazy.turn }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	if lazy.table != nil {
+		return lazy.table, nil
+	}
+	file, err := m.open(ctx, m.Tables[i])
+	if err == nil {
+		lazy.table, err = openTable(m.Tables[i], file)
+	}
+	return lazy.table, err
+}

@@ -1,0 +1,166 @@
+package findings
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/advisory"
+	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/inventory"
+	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// inUse is how long after its last pull an image counts as in use.
+	inUse = 30 * 24 * time.Hour
+	// maxAnnouncedIDs and maxAnnouncedTags bound what an event names, and maxIDBytes each id there.
+	maxAnnouncedIDs  = 20
+	maxAnnouncedTags = 5
+	maxIDBytes       = 100
+	// patience is how often the leader tries an image whose packages or statements can't be read, before it goes on without them.
+	patience = 5
+)
+
+var (
+	announcePauses = loop.Backoff{First: time.Second, Max: 5 * time.Minute}
+	errUnread      = errors.New("its packages or statements can't be read now")
+)
+
+// Announce makes events of what each new feed finds in images that are in use. It is a duty of the leader.
+func (f *Finder) Announce(ctx context.Context) {
+	for pause, failures := lookPause, 0; loop.Sleep(ctx, pause) == nil; {
+		state, err := f.Store.LocalAdvisories()
+		if err == nil && state.GetAnnouncing() != "" {
+			err = f.announce(ctx, state, failures >= patience)
+		}
+		if err == nil || errors.Is(err, metadata.ErrChanged) || ctx.Err() != nil {
+			pause, failures = lookPause, 0
+			continue
+		}
+		failures++
+		pause = announcePauses.After(failures)
+		f.Log.Warn().Err(err).Dur("pause", pause).Msg("new findings are not announced yet")
+	}
+}
+
+// comparison goes through the images with two feeds.
+type comparison struct {
+	*Finder
+	before, after *feed
+	// lenient says that an image which can't be read does not hold up the others any longer.
+	lenient bool
+}
+
+// announce completes a comparison from where the state says that it is.
+func (f *Finder) announce(ctx context.Context, state *proto.Advisories, lenient bool) error {
+	batch := &proto.AnnounceFindings{Announced: state.GetAnnounced(), Announcing: state.GetAnnouncing(), From: state.GetPosition()}
+	before, beforeErr := f.feed(ctx, state.GetAnnounced())
+	after, afterErr := f.feed(ctx, state.GetAnnouncing())
+	err := errors.Join(beforeErr, afterErr)
+	if err == nil {
+		err = comparison{f, before, after, lenient}.run(ctx, batch)
+	}
+	if isGone(err) || errors.Is(err, advisory.ErrDamaged) {
+		f.Log.Warn().Err(err).Msg("two feeds of advisories can't be compared, so new findings are not announced")
+	} else if err != nil {
+		return err
+	}
+	batch.To = ""
+	return f.Store.AnnounceFindings(ctx, batch)
+}
+
+// run proposes full batches, and leaves the last one to its caller.
+func (c comparison) run(ctx context.Context, batch *proto.AnnounceFindings) error {
+	images, _, err := c.Inventory.Images(ctx, inventory.Query{})
+	if err != nil {
+		return err
+	}
+	images = slices.DeleteFunc(images, func(image inventory.Image) bool {
+		return c.Now().Sub(image.Pulled) > inUse || positionOf(image) <= batch.GetFrom()
+	})
+	slices.SortFunc(images, func(a, b inventory.Image) int { return strings.Compare(positionOf(a), positionOf(b)) })
+	for _, image := range images {
+		news, err := c.newsOf(ctx, image)
+		if err != nil {
+			return fmt.Errorf("image %s: %w", positionOf(image), err)
+		}
+		if news != nil {
+			batch.Images = append(batch.Images, &proto.ImageFindings{Repository: image.Repository, Digest: image.Digest, Findings: news})
+		}
+		if len(batch.GetImages()) == metadata.MaxAnnounced {
+			batch.To = positionOf(image)
+			if err := c.Store.AnnounceFindings(ctx, batch); err != nil {
+				return err
+			}
+			batch.From, batch.Images = batch.GetTo(), nil
+		}
+	}
+	return nil
+}
+
+func positionOf(image inventory.Image) string { return image.Repository + "@" + image.Digest }
+
+// newsOf returns nil if nothing is new in an image, or if it has gone.
+func (c comparison) newsOf(ctx context.Context, image inventory.Image) (*proto.NewFindings, error) {
+	contents, err := c.Inventory.Read(ctx, image)
+	if err != nil {
+		return nil, unlessGone(err)
+	}
+	if contents.State == packages.Waiting && image.State != packages.Waiting && !c.lenient {
+		return nil, errUnread
+	}
+	was, is := newResult(contents), newResult(contents)
+	err = errors.Join(c.before.Match(ctx, contents.System, contents.Packages, &was.Report), c.after.Match(ctx, contents.System, contents.Packages, &is.Report))
+	if err != nil {
+		return nil, err
+	}
+	is.Findings = newFindings(was.Findings, is.Findings, c.before.Has)
+	if err := c.applyStatements(ctx, is); err != nil || len(is.Findings) == 0 {
+		return nil, unlessGone(err)
+	}
+	if is.State == vulnerabilities.Waiting && !c.lenient {
+		return nil, errUnread
+	}
+	news := &proto.NewFindings{
+		Count: uint32(vulnerabilities.CountOf(is.Findings).Total()), Severity: string(is.Findings[0].Severity), FeedDateUnixMs: c.after.Date.UnixMilli(),
+	}
+	for _, finding := range is.Findings {
+		if len(news.Ids) < maxAnnouncedIDs && len(finding.ID) <= maxIDBytes && !slices.Contains(news.Ids, finding.ID) {
+			news.Ids = append(news.Ids, finding.ID)
+		}
+	}
+	news.Tags, err = c.Store.LocalTagsOf(image.Repository, image.Digest, maxAnnouncedTags)
+	return news, err
+}
+
+// newFindings returns those that the image had under none of their ids, which change when a flaw gets its CVE. What is in a table
+// that the earlier feed lacks is not new, but only newly covered.
+func newFindings(was, is []vulnerabilities.Finding, hadTable func(name string) bool) []vulnerabilities.Finding {
+	type known struct{ id, in string }
+	// An alias can be an advisory for several CVEs, so only a finding's own id identifies it.
+	ids, aliases := map[known]bool{}, map[known]bool{}
+	for _, f := range was {
+		ids[known{f.ID, f.Package}] = true
+		for _, alias := range f.Aliases {
+			aliases[known{alias, f.Package}] = true
+		}
+	}
+	return slices.DeleteFunc(is, func(f vulnerabilities.Finding) bool {
+		return !hadTable(f.Ecosystem) || ids[known{f.ID, f.Package}] || aliases[known{f.ID, f.Package}] ||
+			slices.ContainsFunc(f.Aliases, func(alias string) bool { return ids[known{alias, f.Package}] })
+	})
+}
+
+func unlessGone(err error) error {
+	if isGone(err) {
+		return nil
+	}
+	return err
+}

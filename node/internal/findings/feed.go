@@ -1,0 +1,217 @@
+package findings
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/gateway/advisory"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// feed is one that is in use, with all that this node has worked out from it.
+type feed struct {
+	*advisory.Matcher
+	digest string
+	survey *survey
+	// fault is the last failure to read a table.
+	fault atomic.Pointer[fault]
+}
+
+type fault struct {
+	err error
+	at  time.Time
+}
+
+// faultShows is for how long the status has a fault. While it lasts, each pass of the survey meets it again.
+const faultShows = 3 * passPause
+
+func (f *feed) noteFault(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil {
+		f.fault.Store(&fault{err, time.Now()})
+	}
+}
+
+// noFeedError says that no feed is active, and what to do.
+type noFeedError string
+
+func (e noFeedError) Error() string { return string(e) }
+
+func (f *Finder) noFeed() error {
+	if f.Store.Level() < metadata.AdvisoriesLevel {
+		return noFeedError("this cluster can have no advisories until its upgrade is finished: 'atoll upgrade' shows what it is waiting for")
+	}
+	return noFeedError("no advisories are loaded: an operator can load some with 'atoll advisories load'")
+}
+
+// activeFeed returns the feed that is active by this node's state. Errors: noFeedError, and those of feed.
+func (f *Finder) activeFeed(ctx context.Context) (*feed, error) {
+	state, err := f.Store.LocalAdvisories()
+	if err != nil {
+		return nil, err
+	}
+	if state.GetActive() == nil {
+		return nil, f.noFeed()
+	}
+	return f.feed(ctx, state.GetActive().GetDigest())
+}
+
+// feed returns a feed of metadata.FeedRepository. Errors: those of readFeed.
+func (f *Finder) feed(ctx context.Context, digest string) (*feed, error) {
+	f.mu.Lock()
+	known := f.feeds[digest]
+	f.mu.Unlock()
+	if known != nil {
+		return known, nil
+	}
+	_, config, err := f.readFeed(ctx, metadata.FeedRepository, digest)
+	if err != nil {
+		return nil, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.feeds[digest] == nil {
+		open := func(ctx context.Context, t advisory.Table) (io.ReaderAt, error) {
+			return f.fetch(ctx, metadata.FeedRepository, t)
+		}
+		f.feeds[digest] = &feed{Matcher: advisory.NewMatcher(config, open), digest: digest, survey: newSurvey()}
+	}
+	return f.feeds[digest], nil
+}
+
+// forgetFeeds drops the feeds that are no longer in use. Requests may still read their tables, so it leaves closing those to the
+// garbage collector.
+func (f *Finder) forgetFeeds(state *proto.Advisories) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	maps.DeleteFunc(f.feeds, func(digest string, _ *feed) bool {
+		return digest != state.GetActive().GetDigest() && digest != state.GetAnnounced() && digest != state.GetAnnouncing()
+	})
+}
+
+// readFeed returns a feed's manifest and config. Errors: advisory.ErrDamaged, and those of the stores.
+func (f *Finder) readFeed(ctx context.Context, repository, digest string) (*proto.Manifest, *advisory.Feed, error) {
+	manifest, err := f.Store.Manifest(ctx, repository, digest)
+	if err != nil {
+		return nil, nil, err
+	}
+	blobs := manifest.GetBlobs()
+	if manifest.GetArtifactType() != advisory.ArtifactType || len(blobs) == 0 {
+		return nil, nil, fmt.Errorf("it is no feed of advisories: those have the artifact type %s, and 'atoll advisories load FOLDER' makes one", advisory.ArtifactType)
+	}
+	blob, err := f.Store.Blob(ctx, repository, blobs[0].GetDigest())
+	if err != nil {
+		return nil, nil, err
+	}
+	if blob.GetSize() > advisory.MaxConfigBytes {
+		return nil, nil, fmt.Errorf("%w: its config has more than %d bytes", advisory.ErrDamaged, advisory.MaxConfigBytes)
+	}
+	content, err := f.readAll(ctx, blob)
+	if err != nil {
+		return nil, nil, err
+	}
+	config, err := advisory.ParseFeed(content)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, table := range config.Tables { // Only the manifest keeps a blob.
+		if !slices.ContainsFunc(blobs, func(d *proto.Descriptor) bool { return d.GetDigest() == table.Digest }) {
+			return nil, nil, fmt.Errorf("%w: table %.60q is none of its layers", advisory.ErrDamaged, table.Name)
+		}
+	}
+	return manifest, config, nil
+}
+
+func (f *Finder) readAll(ctx context.Context, blob *proto.Blob) ([]byte, error) {
+	content, err := f.Blobs.Read(ctx, blob.GetExtents(), 0, blob.GetSize())
+	if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+	return io.ReadAll(content)
+}
+
+// fetch copies a table to this node.
+func (f *Finder) fetch(ctx context.Context, repository string, table advisory.Table) (*os.File, error) {
+	blob, err := f.Store.Blob(ctx, repository, table.Digest)
+	if err != nil {
+		return nil, fmt.Errorf("table %s: %w", table.Name, err)
+	}
+	if blob.GetSize() != uint64(table.Size) {
+		return nil, fmt.Errorf("%w: table %s has another size than the config says", advisory.ErrDamaged, table.Name)
+	}
+	content, err := f.Blobs.Read(ctx, blob.GetExtents(), 0, blob.GetSize())
+	if err != nil {
+		return nil, fmt.Errorf("table %s: %w", table.Name, err)
+	}
+	defer content.Close()
+	file, _, err := f.spool(content, table.Size)
+	return file, err
+}
+
+// spoolStep is how many bytes are written between two looks at the free space.
+const spoolStep = 16 << 20
+
+// spool copies at most limit bytes into a file without a name, which goes when it is closed, or with the process.
+func (f *Finder) spool(content io.Reader, limit int64) (file *os.File, size int64, err error) {
+	if err := f.emptyDir(); err != nil {
+		return nil, 0, err
+	}
+	if file, err = os.CreateTemp(f.Dir, "spool-"); err != nil {
+		return nil, 0, err
+	}
+	for err = os.Remove(file.Name()); err == nil; {
+		var written int64
+		if err = f.checkRoom(spoolStep); err == nil {
+			written, err = io.Copy(file, io.LimitReader(content, spoolStep))
+		}
+		switch size += written; {
+		case size > limit:
+			err = fmt.Errorf("it has more than %s", policy.FormatBytes(uint64(limit)))
+		case err == nil && written < spoolStep:
+			return file, size, nil
+		}
+	}
+	return nil, 0, errors.Join(err, file.Close())
+}
+
+// checkRoom fails if writing so many bytes would touch the reserve, which the log needs.
+func (f *Finder) checkRoom(bytes uint64) error {
+	free, _, err := linux.Space(f.Dir)
+	if err == nil && free < f.ReserveBytes+bytes {
+		return fmt.Errorf("the disk of %s has too little room for the advisories: free %s", f.Dir, policy.FormatBytes(f.ReserveBytes+bytes-free))
+	}
+	return err
+}
+
+func (f *Finder) makeDir() error {
+	if err := os.RemoveAll(f.Dir); err != nil {
+		return err
+	}
+	return os.Mkdir(f.Dir, 0o700)
+}
+
+// onceUntilSuccess is sync.OnceValue for work that may succeed the next time.
+func onceUntilSuccess(work func() error) func() error {
+	var mu sync.Mutex
+	done := false
+	return func() (err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if !done {
+			err = work()
+			done = err == nil
+		}
+		return err
+	}
+}

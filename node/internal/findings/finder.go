@@ -1,0 +1,190 @@
+// Package findings compares the packages of images with the active feed of advisories, and looks after that feed. DESIGN.md has the
+// data, the invariants and the failure cases.
+package findings
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/gateway/advisory"
+	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
+	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/inventory"
+	"github.com/atollregistry/atoll/node/internal/trust"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// lookPause is the time between two looks at the state by the background loops.
+const lookPause = 500 * time.Millisecond
+
+// Config is what a Finder needs.
+type Config struct {
+	Store     *metadata.Store
+	Blobs     trust.Blobs
+	Inventory *inventory.Inventory
+	Verifier  *trust.Verifier
+	// Dir is a folder for temporary files, which may take all of its disk but ReserveBytes. Nothing else may be there.
+	Dir          string
+	ReserveBytes uint64
+	Now          func() time.Time
+	Log          zerolog.Logger
+}
+
+// Finder answers questions about vulnerabilities. It is safe for concurrent use.
+type Finder struct {
+	Config
+	// Registry is the node's handler, through which feeds are pushed. It and Guard must be set before the first load.
+	Registry http.Handler
+	Guard    *outbound.Guard
+
+	// loading has room for one load, which needs much of the disk and a core.
+	loading chan struct{}
+	// emptyDir makes Dir, without what an earlier process has left there.
+	emptyDir  func() error
+	documents documentCache
+
+	mu    sync.Mutex
+	feeds map[string]*feed
+}
+
+// New returns a Finder. It holds nothing until a feed is active.
+func New(cfg Config) *Finder {
+	f := &Finder{Config: cfg, loading: make(chan struct{}, 1), feeds: map[string]*feed{}, documents: newDocumentCache()}
+	f.emptyDir = onceUntilSuccess(f.makeDir)
+	return f
+}
+
+// Result has the findings of one platform's image.
+type Result struct {
+	vulnerabilities.Report
+	// Relied names the signers whose statements have suppressed a finding.
+	Relied []*proto.SignerRevision
+
+	// unsettled says that the image has too much attached to be sure that there is no statement.
+	unsettled bool
+}
+
+// Of returns the findings of one platform's manifest. Errors: metadata.ErrManifestUnknown, ErrRepositoryUnknown, ErrUnavailable.
+func (f *Finder) Of(ctx context.Context, repository, digest string) (*Result, error) {
+	contents, err := f.Inventory.Of(ctx, repository, digest)
+	if err != nil {
+		return nil, err
+	}
+	active, err := f.activeFeed(ctx)
+	if err != nil {
+		return f.without(ctx, contents, nil, err)
+	}
+	result, err := f.compare(ctx, active, contents)
+	if err == nil {
+		err = f.applyStatements(ctx, result)
+	}
+	return result, err
+}
+
+// Cannot says why no image has findings in this cluster, and what to do; empty if images can have some.
+func (f *Finder) Cannot() string {
+	state, err := f.Store.LocalAdvisories()
+	switch {
+	case err != nil:
+		return "this node can't read its state: see 'atoll status'"
+	case state.GetActive() == nil:
+		return f.noFeed().Error()
+	case !f.Inventory.On():
+		return "this cluster reads no layers: an operator can turn that on with 'atoll settings set inventory true'"
+	}
+	return ""
+}
+
+// compare returns the findings of an image before any statement counts.
+func (f *Finder) compare(ctx context.Context, by *feed, contents *packages.Contents) (*Result, error) {
+	result := newResult(contents)
+	if err := by.Match(ctx, contents.System, contents.Packages, &result.Report); err != nil {
+		by.noteFault(ctx, err)
+		return f.without(ctx, contents, by, err)
+	}
+	result.Feed, result.Reason = f.describe(by), contents.Reason
+	switch contents.State {
+	case packages.Examined:
+		result.State = vulnerabilities.Complete
+	case packages.Waiting:
+		result.State = vulnerabilities.Waiting
+	default:
+		result.State = vulnerabilities.Unavailable
+	}
+	addUnread(result, contents)
+	return result, nil
+}
+
+func addUnread(result *Result, contents *packages.Contents) {
+	if len(contents.Unread) == 0 {
+		return
+	}
+	gap := vulnerabilities.Gap{Reason: "the files that describe them could not be understood", Packages: len(contents.Unread)}
+	for _, file := range contents.Unread[:min(len(contents.Unread), 3)] {
+		gap.Examples = append(gap.Examples, file.Path)
+	}
+	result.NotCovered = append(result.NotCovered, gap)
+}
+
+func newResult(contents *packages.Contents) *Result {
+	return &Result{Report: vulnerabilities.Report{
+		Repository: contents.Repository, Digest: contents.Digest,
+		Findings: []vulnerabilities.Finding{}, Suppressed: []vulnerabilities.Finding{}, NotCovered: []vulnerabilities.Gap{},
+	}}
+}
+
+// without returns the answer for an image that can't be compared, since a feed or one of its tables can't be had.
+func (f *Finder) without(ctx context.Context, contents *packages.Contents, by *feed, why error) (*Result, error) {
+	if ctx.Err() != nil || errors.Is(why, metadata.ErrUnavailable) {
+		return nil, why
+	}
+	result := newResult(contents)
+	if result.State, result.Reason = f.explain(why); by != nil {
+		result.Feed = f.describe(by)
+	}
+	return result, nil
+}
+
+// explain says to anybody why a feed can't be had. The error itself may name nodes and files, so it goes to the log.
+func (f *Finder) explain(why error) (vulnerabilities.State, string) {
+	switch _, none := errors.AsType[noFeedError](why); {
+	case none:
+		return vulnerabilities.Unavailable, why.Error()
+	case errors.Is(why, advisory.ErrDamaged):
+		return vulnerabilities.Unavailable, fmt.Sprintf("%v: an operator can load the advisories again", why)
+	}
+	f.Log.Debug().Err(why).Msg("the advisories can't be read")
+	return vulnerabilities.Waiting, "the advisories can't be read now: 'atoll advisories status' tells an operator why"
+}
+
+func (f *Finder) describe(by *feed) *vulnerabilities.Feed {
+	return &vulnerabilities.Feed{Digest: by.digest, Date: by.Date, Old: f.isOld(by.Date)}
+}
+
+func (f *Finder) maxAge() time.Duration {
+	if settings := f.Store.LocalSettings(); settings.AdvisoriesMaxAgeMs != nil {
+		return time.Duration(settings.GetAdvisoriesMaxAgeMs()) * time.Millisecond
+	}
+	return advisory.DefaultMaxAge
+}
+
+func (f *Finder) isOld(date time.Time) bool { return f.maxAge() > 0 && f.Now().Sub(date) > f.maxAge() }
+
+// idsOf returns all ids of a finding.
+func idsOf(finding *vulnerabilities.Finding) []string {
+	return slices.Concat([]string{finding.ID}, finding.Aliases)
+}
+
+// isGone reports whether an error says that something was deleted meanwhile.
+func isGone(err error) bool {
+	return errors.Is(err, metadata.ErrManifestUnknown) || errors.Is(err, metadata.ErrRepositoryUnknown) || errors.Is(err, metadata.ErrBlobUnknown)
+}

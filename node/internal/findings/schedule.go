@@ -1,0 +1,122 @@
+package findings
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/advisory"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// maxErrorBytes bounds what the state keeps of an error.
+	maxErrorBytes = 2000
+	// spareFeeds is how long a feed without a tag stays after its push, since somebody may be about to activate it.
+	spareFeeds = time.Hour
+	// tidyPause is the time between two looks for feeds that can go.
+	tidyPause = 10 * time.Minute
+)
+
+// refreshPauses are those after failed refreshes, unless the schedule is shorter.
+var refreshPauses = loop.Backoff{First: 5 * time.Minute, Max: 4 * time.Hour}
+
+// Refresh loads the feed from the source in the settings whenever that is due. It is a duty of the leader.
+func (f *Finder) Refresh(ctx context.Context) {
+	for pause := lookPause; loop.Sleep(ctx, pause) == nil; {
+		pause = lookPause
+		settings := f.Store.LocalSettings()
+		if settings.GetAdvisoriesSource() == "" || f.Store.UnfinishedRestore() != nil {
+			continue
+		}
+		if state, err := f.Store.LocalAdvisories(); err != nil || f.Now().Before(nextRefresh(settings, state.GetRefresh())) {
+			continue
+		}
+		if err := f.refresh(ctx, settings); err != nil && ctx.Err() == nil {
+			f.Log.Warn().Err(err).Msg("the refresh of the advisories was not recorded")
+			pause = time.Minute
+		}
+	}
+}
+
+func (f *Finder) refresh(ctx context.Context, settings *proto.Settings) error {
+	source, err := advisory.ParseSource(settings.GetAdvisoriesSource())
+	if err == nil {
+		l := load{Finder: f, source: source, ecosystems: settings.GetAdvisoriesEcosystems(), progress: func(int64) {}}
+		_, err = l.run(metadata.WithAccount(ctx, duty))
+	}
+	if ctx.Err() != nil { // The next leader begins anew.
+		return nil
+	}
+	if err != nil {
+		f.Log.Warn().Err(err).Msg("the advisories were not refreshed")
+	}
+	return f.noteRefresh(ctx, settings.GetAdvisoriesSource(), err)
+}
+
+func (f *Finder) noteRefresh(ctx context.Context, source string, fault error) error {
+	refresh := &proto.AdvisoryRefresh{Source: source, EndedUnixMs: f.Now().UnixMilli()}
+	if fault != nil {
+		state, err := f.Store.LocalAdvisories()
+		if err != nil {
+			return err
+		}
+		text := fault.Error()
+		refresh.Error, refresh.Failures = strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], ""), 1
+		if state.GetRefresh().GetSource() == source {
+			refresh.Failures += state.GetRefresh().GetFailures()
+		}
+	}
+	if err := f.Store.NoteFeedRefresh(ctx, refresh); err != nil {
+		return err
+	}
+	return f.Store.CatchUp(ctx)
+}
+
+func every(settings *proto.Settings) time.Duration {
+	if ms := settings.GetAdvisoriesEveryMs(); ms > 0 {
+		return time.Duration(ms) * time.Millisecond
+	}
+	return advisory.DefaultEvery
+}
+
+// nextRefresh returns the zero time for a source that has not been tried.
+func nextRefresh(settings *proto.Settings, last *proto.AdvisoryRefresh) time.Time {
+	if last.GetSource() != settings.GetAdvisoriesSource() {
+		return time.Time{}
+	}
+	pause := every(settings)
+	if last.GetFailures() > 0 {
+		pause = min(pause, refreshPauses.After(int(last.GetFailures())))
+	}
+	return time.UnixMilli(last.GetEndedUnixMs()).Add(pause).UTC()
+}
+
+// Tidy deletes the feeds that were replaced or refused. It is a duty of the leader.
+func (f *Finder) Tidy(ctx context.Context) {
+	for loop.Sleep(ctx, tidyPause) == nil {
+		if err := f.tidy(ctx); err != nil && ctx.Err() == nil {
+			f.Log.Warn().Err(err).Msg("earlier feeds of advisories were not deleted")
+		}
+	}
+}
+
+func (f *Finder) tidy(ctx context.Context) error {
+	state, err := f.Store.LocalAdvisories()
+	if err != nil || state.GetActive() == nil || f.Store.UnfinishedRestore() != nil {
+		return err
+	}
+	manifests, err := f.Store.LocalFeedManifests(ctx)
+	var old []string
+	for _, m := range manifests {
+		if m.GetArtifactType() == advisory.ArtifactType && f.Now().Sub(time.UnixMilli(m.GetCreatedUnixMs())) > spareFeeds {
+			old = append(old, m.GetDigest())
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return f.Store.RetireFeeds(ctx, old)
+}

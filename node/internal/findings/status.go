@@ -1,0 +1,134 @@
+package findings
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// failingRefreshes is from how many failures in a row the cluster counts as degraded.
+const failingRefreshes = 3
+
+func (f *Finder) status(ctx context.Context) (*vulnerabilities.Status, error) {
+	state, err := f.advisories(ctx)
+	if err != nil {
+		return nil, err
+	}
+	status := &vulnerabilities.Status{Tables: []vulnerabilities.Table{}, Announcing: state.GetAnnouncing() != "", Problems: []string{}}
+	settings := f.Store.LocalSettings()
+	if source := settings.GetAdvisoriesSource(); source != "" {
+		status.Schedule = &vulnerabilities.Schedule{Source: source, Every: policy.FormatAge(every(settings)), Next: nextRefresh(settings, state.GetRefresh())}
+		if last := f.lastRefresh(state); last != nil {
+			status.Schedule.Last, status.Schedule.Error, status.Schedule.Failures = time.UnixMilli(last.GetEndedUnixMs()).UTC(), last.GetError(), last.GetFailures()
+		}
+	}
+	problems, notes := f.problems(state)
+	status.Problems = append(append(status.Problems, problems...), notes...)
+	active := state.GetActive()
+	if active == nil {
+		return status, nil
+	}
+	date := time.UnixMilli(active.GetDateUnixMs()).UTC()
+	status.Feed, status.Image = &vulnerabilities.Feed{Digest: active.GetDigest(), Date: date, Old: f.isOld(date)}, metadata.FeedRepository+"@"+active.GetDigest()
+	status.Source, status.Records = active.GetSource(), active.GetRecords()
+	status.Loaded, status.LoadedBy = time.UnixMilli(active.GetLoadedUnixMs()).UTC(), active.GetLoadedBy()
+	by, err := f.feed(ctx, active.GetDigest())
+	if err != nil {
+		status.Problems = append(status.Problems, unreadable(err))
+		return status, ctx.Err()
+	}
+	status.Malformed = by.Malformed
+	for _, t := range by.Tables {
+		status.Tables = append(status.Tables, vulnerabilities.Table{Name: t.Name, Date: t.Date, Records: t.Records, Bytes: uint64(t.Size), Attribution: t.Attribution})
+	}
+	return status, nil
+}
+
+func unreadable(err error) string {
+	return fmt.Sprintf("the advisories can't be read (%v): unless that passes, load them again with 'atoll advisories load --force'", err)
+}
+
+// lastRefresh returns nil unless the source in the settings has been tried.
+func (f *Finder) lastRefresh(state *proto.Advisories) *proto.AdvisoryRefresh {
+	if source := f.Store.LocalSettings().GetAdvisoriesSource(); source == "" || source != state.GetRefresh().GetSource() {
+		return nil
+	}
+	return state.GetRefresh()
+}
+
+// Problems returns the lines for the cluster's status, from this node's state.
+func (f *Finder) Problems(context.Context) (problems, notes []string, err error) {
+	state, err := f.Store.LocalAdvisories()
+	problems, notes = f.problems(state)
+	return problems, notes, err
+}
+
+func (f *Finder) problems(state *proto.Advisories) (problems, notes []string) {
+	switch last := f.lastRefresh(state); {
+	case last.GetFailures() >= failingRefreshes:
+		problems = append(problems, fmt.Sprintf("the last %d refreshes of the advisories have failed: %s", last.GetFailures(), last.GetError()))
+	case last.GetFailures() > 0:
+		notes = append(notes, "the last refresh of the advisories has failed, and will be repeated: "+last.GetError())
+	}
+	active := state.GetActive()
+	if active == nil {
+		return problems, notes
+	}
+	if date := time.UnixMilli(active.GetDateUnixMs()).UTC(); f.isOld(date) {
+		problems = append(problems, fmt.Sprintf("the advisories are of %s, and so older than advisories.max-age (%s): load newer ones with 'atoll advisories load'",
+			date.Format(time.DateOnly), policy.FormatAge(f.maxAge())))
+	}
+	if !f.Inventory.On() {
+		notes = append(notes, "advisories are loaded, but no layers are read: turn that on with 'atoll settings set inventory true'")
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if by := f.feeds[active.GetDigest()]; by != nil {
+		if fault := by.fault.Load(); fault != nil && time.Since(fault.at) < faultShows {
+			problems = append(problems, unreadable(fault.err))
+		}
+	}
+	return problems, notes
+}
+
+var (
+	dateMetric     = prometheus.NewDesc("atoll_advisories_date_timestamp_seconds", "The time of the newest record in the active feed of advisories.", nil, nil)
+	oldMetric      = prometheus.NewDesc("atoll_advisories_old", "1 if the active feed of advisories is older than advisories.max-age.", nil, nil)
+	recordsMetric  = prometheus.NewDesc("atoll_advisories_records", "Records in the active feed of advisories; 0 without one.", nil, nil)
+	failuresMetric = prometheus.NewDesc("atoll_advisories_failed_refreshes", "Scheduled refreshes of the advisories that have failed in a row.", nil, nil)
+	pendingMetric  = prometheus.NewDesc("atoll_advisories_announcing", "1 while new findings have yet to become events.", nil, nil)
+)
+
+// Describe implements prometheus.Collector.
+func (f *Finder) Describe(descriptions chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{dateMetric, oldMetric, recordsMetric, failuresMetric, pendingMetric} {
+		descriptions <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (f *Finder) Collect(values chan<- prometheus.Metric) {
+	state, err := f.Store.LocalAdvisories()
+	if err != nil {
+		f.Log.Warn().Err(err).Msg("no metrics of advisories")
+		return
+	}
+	gauge := func(d *prometheus.Desc, value float64) {
+		values <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value)
+	}
+	oneIf := map[bool]float64{true: 1}
+	active := state.GetActive()
+	date := time.UnixMilli(active.GetDateUnixMs())
+	gauge(dateMetric, float64(date.Unix()))
+	gauge(oldMetric, oneIf[active != nil && f.isOld(date)])
+	gauge(recordsMetric, float64(active.GetRecords()))
+	gauge(failuresMetric, float64(f.lastRefresh(state).GetFailures()))
+	gauge(pendingMetric, oneIf[state.GetAnnouncing() != ""])
+}

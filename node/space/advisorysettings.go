@@ -1,0 +1,40 @@
+package space
+
+import (
+	"errors"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/advisory"
+)
+
+func feedSource(source *string) field {
+	const about = "URL of OSV's export, or image, from which the advisories are refreshed; empty for no refresh"
+	return field{Setting{"advisories.source", *source, *source != "", about}, func(text string) error {
+		if *source = ""; text == "" {
+			return nil
+		}
+		parsed, err := advisory.ParseSource(text)
+		*source = parsed.String()
+		return err
+	}}
+}
+
+func feedSchedule(ms **int64) field {
+	every := age("advisories.every", ms, advisory.DefaultEvery, "time between two refreshes of the advisories")
+	return field{every.Setting, func(text string) error {
+		if err := every.set(text); err != nil || *ms == nil || **ms >= time.Minute.Milliseconds() {
+			return err
+		}
+		return errors.New("the time must be at least 1m: to stop the refreshes, unset advisories.source")
+	}}
+}
+
+// ecosystem is a name that list can take.
+type ecosystem string
+
+func (e ecosystem) String() string { return string(e) }
+
+func parseEcosystem(text string) (ecosystem, error) {
+	name, err := advisory.ParseEcosystem(text)
+	return ecosystem(name), err
+}
