@@ -23,6 +23,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/contents"
 	"github.com/atollregistry/atoll/cmd/atoll/debug"
 	"github.com/atollregistry/atoll/cmd/atoll/events"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/advisories"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/apply"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/projects"

@@ -87,7 +87,7 @@ func (m *Matcher) Match(ctx context.Context, system *packages.System, all []pack
 			}
 		}
 		if gap != "" {
-			addGap(report, gap, &all[i])
+			addGap(report, gap, &all[i], all[i].Type.OfSystem() && gap == targets[all[i].Type].gap)
 		}
 	}
 	slices.SortStableFunc(report.Findings, func(a, b vulnerabilities.Finding) int {
@@ -132,13 +132,13 @@ func (m *Matcher) matchPackage(ctx context.Context, t target, p *packages.Packag
 	return t.gap, nil
 }
 
-func addGap(report *vulnerabilities.Report, reason string, p *packages.Package) {
+func addGap(report *vulnerabilities.Report, reason string, p *packages.Package, system bool) {
 	i := slices.IndexFunc(report.NotCovered, func(g vulnerabilities.Gap) bool { return g.Reason == reason })
 	if i < 0 {
 		i, report.NotCovered = len(report.NotCovered), append(report.NotCovered, vulnerabilities.Gap{Reason: reason})
 	}
 	gap := &report.NotCovered[i]
-	gap.Packages, gap.System = gap.Packages+1, gap.System || p.Type.OfSystem()
+	gap.Packages, gap.System = gap.Packages+1, system
 	if len(gap.Examples) < maxExamples && !slices.Contains(gap.Examples, p.Name) {
 		gap.Examples = append(gap.Examples, p.Name)
 	}

@@ -71,6 +71,7 @@ func New(api http.Handler) *Pages {
 	p.addLogins()
 	p.addDeparture()
 	p.addInvitation()
+	p.addAdvisories()
 	p.addMirrors()
 	p.addImport()
 	p.addWebhooks()
@@ -252,6 +253,8 @@ var done = map[string]string{
 	"signer-save": "Signer saved.", "signer-remove": "Signer removed.",
 	"inventory-retry": "The layers will be read anew.",
 	"import":          "Import started.", "copy": "Image copied.",
+	"advisories-load": "Load started. It shows here once the feed is active.", "advisories-unload": "Advisories unloaded.", "advisories-schedule": "Schedule saved.",
+	"import": "Import started.", "copy": "Image copied.",
 	"webhook-save": "Webhook saved.", "webhook-remove": "Webhook removed.", "webhook-pause": "Webhook paused: its events wait.", "webhook-resume": "Webhook resumed.",
 	"webhook-test": "The endpoint took the test event.", "webhook-retry": "Retry started.", "webhook-discard": "Refused events discarded.",
 	"upstream-save": "Upstream saved.", "upstream-remove": "Upstream removed.",

@@ -18,6 +18,8 @@ func NewImageCommand() *cobra.Command {
 		`IMAGE is REPOSITORY, REPOSITORY:TAG or REPOSITORY@DIGEST, with or without the registry's
 host. Without a tag or digest it is the tag latest.`,
 		newImageListCommand(&data), newImageShowCommand(&data), newImagePackagesCommand(&data), newImageCompareCommand(&data), newImageDeleteCommand(&data), newImageRestoreCommand(&data))
+		newImageListCommand(&data), newImageShowCommand(&data), newImageCompareCommand(&data), newImageVulnerabilitiesCommand(&data),
+		newImageDeleteCommand(&data), newImageRestoreCommand(&data))
 	cli.AddDataFlag(cmd.PersistentFlags(), &data)
 	return cmd
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/durable"
@@ -71,7 +72,7 @@ func (f *exportFlags) run(cmd *cobra.Command, patterns []string) error {
 	if err != nil {
 		return fmt.Errorf("--since: %w", err)
 	}
-	source, release, err := cluster(cmd.Context(), f.data)
+	source, release, err := direct.Cluster(cmd.Context(), f.data)
 	if err != nil {
 		return err
 	}

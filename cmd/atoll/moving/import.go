@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/dockersettings"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
@@ -166,7 +167,7 @@ func (f *importFlags) run(cmd *cobra.Command, from string) error {
 	case len(selections) == 1 && !reference.ValidRepository(selections[0].To):
 		return fmt.Errorf("%q can't be a repository's name: give one with --as", selections[0].To)
 	}
-	target, release, err := cluster(cmd.Context(), f.data)
+	target, release, err := direct.Cluster(cmd.Context(), f.data)
 	if err != nil {
 		return err
 	}

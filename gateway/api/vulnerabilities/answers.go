@@ -1,8 +1,6 @@
 package vulnerabilities
 
 import (
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/packages"
@@ -28,20 +26,6 @@ type Counts struct {
 // Total adds up the severities.
 func (c Counts) Total() int { return c.Critical + c.High + c.Medium + c.Low + c.Unknown }
 
-// String is for people: "2 critical, 1 low (2 with a fix)". It is empty if there are none.
-func (c Counts) String() string {
-	var parts []string
-	for i, count := range []int{c.Critical, c.High, c.Medium, c.Low, c.Unknown} {
-		if count > 0 {
-			parts = append(parts, fmt.Sprint(count, " ", []Severity{Critical, High, Medium, Low, Unknown}[i]))
-		}
-	}
-	if len(parts) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%s (%d with a fix)", strings.Join(parts, ", "), c.Fixable)
-}
-
 // CountOf counts the vulnerabilities of some findings.
 func CountOf(findings []Finding) (c Counts) {
 	ranks, fixable := map[string]int{}, map[string]bool{}
@@ -66,38 +50,6 @@ type Coverage struct {
 	Partly      int `json:"partly" doc:"Those of them that have packages which the feed does not cover, or no packages at all."`
 	Waiting     int `json:"waiting" doc:"Images that have not been examined or compared yet."`
 	NotExamined int `json:"not_examined" doc:"Images with a layer that can't be examined."`
-}
-
-// String is for people: sentences that say what the answer rests on, and what it leaves out.
-func (c Coverage) String() string {
-	if c.Reason != "" || c.Feed == nil {
-		return "Nothing was compared: " + c.Reason + "."
-	}
-	images := func(n int, one, many string) string {
-		if n == 1 {
-			return "1 image " + one
-		}
-		return fmt.Sprintf("%d images %s", n, many)
-	}
-	text := images(c.Compared, "was", "were") + " compared with " + c.Feed.String() + "."
-	if c.Partly > 0 {
-		text += " " + images(c.Partly, "is", "are") + " covered only in part."
-	}
-	if c.Waiting > 0 {
-		text += " " + images(c.Waiting, "is", "are") + " still waiting."
-	}
-	if c.NotExamined > 0 {
-		text += " " + images(c.NotExamined, "has", "have") + " layers that were not examined."
-	}
-	return text
-}
-
-// String is for people: "the advisories of 2026-05-04".
-func (f Feed) String() string {
-	if f.Old {
-		return "the outdated advisories of " + f.Date.Format(time.DateOnly)
-	}
-	return "the advisories of " + f.Date.Format(time.DateOnly)
 }
 
 // Totals sums up the findings in a project, without those that are suppressed.

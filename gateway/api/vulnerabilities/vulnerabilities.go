@@ -82,7 +82,7 @@ type Gap struct {
 	Reason   string   `json:"reason"`
 	Packages int      `json:"packages"`
 	Examples []string `json:"examples" doc:"The names of the first of them."`
-	System   bool     `json:"system,omitempty" doc:"They are packages of the operating system."`
+	System   bool     `json:"system,omitempty" doc:"The feed does not cover the image's operating system."`
 }
 
 // Report has the findings of one platform's image. Unless its state is Complete, findings may be missing.

@@ -1,0 +1,141 @@
+package advisories
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/advisory"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
+	"github.com/atollregistry/atoll/node/operator"
+)
+
+// watchPauses are those between two questions about the task.
+var watchPauses = loop.Backoff{First: 20 * time.Millisecond, Max: 2 * time.Second}
+
+func newLoadCommand(data *string) *cobra.Command {
+	var asked vulnerabilities.Load
+	cmd := &cobra.Command{
+		Use: "load [FOLDER|URL|IMAGE]", Short: "Make a feed of advisories the active one",
+		Long: `Make a feed of advisories the active one, on all nodes.
+
+FOLDER has OSV's archives, as in Debian/all.zip, or is one archive. This command compiles them,
+and pushes the feed to atoll/advisories. URL is the same on a server, from which a node fetches
+them. IMAGE is a feed in this cluster that a mirror or an import has brought from another one.
+Without any of them, the source is the setting advisories.source.
+
+A feed is refused if it is older than the active one, or has lost half of an ecosystem.`,
+		Example: `  atoll advisories load https://storage.googleapis.com/osv-vulnerabilities
+  atoll advisories load ./osv --ecosystems Debian,Alpine,Go
+  atoll advisories load atoll/advisories:latest`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				asked.Source = args[0]
+			}
+			status, err := load(cmd.Context(), *data, asked)
+			if err != nil {
+				return err
+			}
+			return cli.Print(cmd, status, func(w io.Writer) error { return printLoaded(w, status) })
+		},
+	}
+	cmd.Flags().StringSliceVar(&asked.Ecosystems, "ecosystems", nil, "take only these `NAMES`, of "+strings.Join(advisory.Ecosystems(), ", "))
+	cmd.Flags().BoolVar(&asked.Force, "force", false, "activate the feed even if it is older or much smaller than the active one")
+	return cli.WithJSON(cmd)
+}
+
+func load(ctx context.Context, data string, asked vulnerabilities.Load) (*vulnerabilities.Status, error) {
+	// Who may not load is told so before anything is compiled or pushed.
+	if _, err := cli.Call[vulnerabilities.Status](ctx, data, http.MethodGet, path, nil); err != nil {
+		return nil, err
+	}
+	switch _, err := os.Stat(asked.Source); {
+	case err == nil:
+		digest, err := compile(ctx, data, asked.Source, asked.Ecosystems)
+		if err != nil {
+			return nil, err
+		}
+		asked.Source, asked.Ecosystems = advisory.Repository+"@"+digest, nil
+	case filepath.IsAbs(asked.Source) || strings.HasPrefix(asked.Source, "."):
+		return nil, fmt.Errorf("%w: give a folder with OSV's archives, a URL or an image", err)
+	case !strings.Contains(asked.Source, "://"):
+		_, asked.Source = cli.CutHost(data, asked.Source)
+	}
+	task, err := cli.Send[operator.Task](ctx, data, http.MethodPost, path, nil, asked)
+	if err != nil {
+		return nil, err
+	}
+	if err := watch(ctx, data, task); err != nil {
+		return nil, err
+	}
+	return cli.Call[vulnerabilities.Status](ctx, data, http.MethodGet, path, nil)
+}
+
+// compile pushes the feed of the archives at a path, and returns its digest.
+func compile(ctx context.Context, data, folder string, names []string) (digest string, err error) {
+	ecosystems := make([]string, len(names))
+	for i, name := range names {
+		if ecosystems[i], err = advisory.ParseEcosystem(name); err != nil {
+			return "", err
+		}
+	}
+	compiler, err := advisory.NewCompiler("", ecosystems, time.Now())
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, compiler.Close()) }()
+	if err := compiler.AddPath(ctx, folder); err != nil {
+		return "", err
+	}
+	cluster, release, err := direct.Cluster(ctx, data)
+	if err != nil {
+		return "", err
+	}
+	defer release()
+	return compiler.Push(ctx, cluster)
+}
+
+// watch waits for the end of a task.
+func watch(ctx context.Context, data string, task *operator.Task) error {
+	for id, pause := task.ID, time.Duration(0); task.State == operator.TaskRunning; {
+		pause = watchPauses.Next(pause)
+		err := loop.Sleep(ctx, pause)
+		if err == nil {
+			task, err = cli.Call[operator.Task](ctx, data, http.MethodGet, "/tasks/"+url.PathEscape(id), nil)
+		}
+		if err != nil {
+			return fmt.Errorf("%w\nthe load may go on: see 'atoll task show %s'", err, id)
+		}
+	}
+	switch task.State {
+	case operator.TaskDone:
+		return nil
+	case operator.TaskCancelled:
+		return errors.New("the load was cancelled: 'atoll advisories status' shows which feed is active")
+	}
+	return errors.New(cli.OneLine(task.Error))
+}
+
+func printLoaded(w io.Writer, s *vulnerabilities.Status) error {
+	if s.Feed == nil {
+		return errors.New("the advisories were loaded, but somebody has unloaded them since")
+	}
+	_, err := fmt.Fprintf(w, "%s are active: %s\n", s.Feed, records(s))
+	for _, problem := range s.Problems {
+		fmt.Fprintln(w, "note:", cli.OneLine(problem))
+	}
+	return err
+}

@@ -1,0 +1,108 @@
+package vulnerabilities
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Commands and pages say the same about an answer, so that neither takes "no data" for "no findings".
+
+func count(n int, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprint(n, " ", many)
+}
+
+// String is like "the advisories of 2026-05-04".
+func (f Feed) String() string {
+	if f.Old {
+		return "the outdated advisories of " + f.Date.Format(time.DateOnly)
+	}
+	return "the advisories of " + f.Date.Format(time.DateOnly)
+}
+
+// String is like "2 critical, 1 low (2 with a fix)". It is empty if there are none.
+func (c Counts) String() string {
+	var parts []string
+	for i, n := range []int{c.Critical, c.High, c.Medium, c.Low, c.Unknown} {
+		if n > 0 {
+			parts = append(parts, fmt.Sprint(n, " ", []Severity{Critical, High, Medium, Low, Unknown}[i]))
+		}
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s (%d with a fix)", strings.Join(parts, ", "), c.Fixable)
+}
+
+// String has sentences that say what an answer rests on, and what it leaves out.
+func (c Coverage) String() string {
+	if c.Reason != "" || c.Feed == nil {
+		return "Nothing was compared: " + c.Reason + "."
+	}
+	text := count(c.Compared, "image was", "images were") + " compared with " + c.Feed.String()
+	if c.Partly > 0 {
+		text += fmt.Sprintf(", %d of them only in part", c.Partly)
+	}
+	text += "."
+	if c.Waiting > 0 {
+		text += " " + count(c.Waiting, "image is", "images are") + " still waiting."
+	}
+	if c.NotExamined > 0 {
+		text += " " + count(c.NotExamined, "image has", "images have") + " layers that were not examined."
+	}
+	return text
+}
+
+// Summary has sentences that count the findings, and say what they rest on. The report must have a feed.
+func (r Report) Summary() string {
+	text := count(r.Compared, "package was", "packages were") + " compared with " + r.Feed.String() + "."
+	switch counts := CountOf(r.Findings); {
+	case counts.Total() > 0:
+		text = count(counts.Total(), "vulnerability", "vulnerabilities") + ": " + counts.String() + ". " + text
+	case r.State != Complete || r.Compared == 0:
+		text = "Its vulnerabilities are unknown. " + text
+	case len(r.NotCovered) > 0:
+		text = "No findings in the packages that are covered. " + text
+	default:
+		text = "No findings. " + text
+	}
+	if r.Owned > 0 {
+		text += " " + count(r.Owned, "more counts", "more count") + " as part of the system's packages."
+	}
+	if len(r.Suppressed) > 0 {
+		text += " " + count(len(r.Suppressed), "finding is", "findings are") + " suppressed."
+	}
+	return text
+}
+
+// String is like "2 packages (curl, tar), since the feed has no advisories for Debian:13".
+func (g Gap) String() string {
+	examples := strings.Join(g.Examples, ", ")
+	if g.Packages > len(g.Examples) {
+		examples += ", ..."
+	}
+	return fmt.Sprintf("%s (%s), since %s", count(g.Packages, "package", "packages"), examples, g.Reason)
+}
+
+// FixedIn returns the version that fixes the finding, with a remark if that needs a subscription; empty for none.
+func (f Finding) FixedIn() string {
+	if f.PaidFix != "" {
+		return f.PaidFix + " (paid)"
+	}
+	return f.Fix
+}
+
+// Stated is like "suppressed: not affected, says security"; empty without a statement.
+func (f Finding) Stated() string {
+	if f.Statement == nil {
+		return ""
+	}
+	text := strings.ReplaceAll(f.Statement.Status, "_", " ") + ", says " + f.Statement.Signer
+	if f.Suppressed() {
+		return "suppressed: " + text
+	}
+	return text
+}
