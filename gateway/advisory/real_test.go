@@ -1,0 +1,88 @@
+package advisory
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
+)
+
+// realRecords has samples of OSV's export. They are not part of the repository, since some of their licenses don't allow that.
+const realRecords = "../../../shared/advisories"
+
+func TestRealRecords(t *testing.T) {
+	folder := realRecords
+	if other := os.Getenv("ATOLL_TEST_ADVISORIES"); other != "" {
+		folder = other
+	}
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		t.Skipf("no samples of OSV's export: %v", err)
+	}
+	c := newCompiler(t)
+	must(t, c.AddPath(t.Context(), folder))
+	m := push(t, c).matcher(t)
+	if m.Malformed > 0 {
+		t.Errorf("%d records could not be read", m.Malformed)
+	}
+	tested := map[string]bool{}
+	for _, c := range realCases {
+		t.Run(c.table+" "+c.name, func(t *testing.T) {
+			ecosystem, _, _ := strings.Cut(c.table, ":")
+			tested[ecosystem] = true
+			find := func(version string) (vulnerabilities.Finding, bool) {
+				p := packages.Package{Type: ecosystemOfTable(c.table).kind, Name: c.name, Version: version, Epoch: c.epoch, SourceName: c.source}
+				report := match(t, m, c.system, p)
+				if report.Compared != 1 {
+					t.Fatalf("version %s is not compared: %v", version, report.NotCovered)
+				}
+				if i := slices.IndexFunc(report.Findings, func(f vulnerabilities.Finding) bool { return f.ID == c.id }); i >= 0 {
+					return report.Findings[i], true
+				}
+				return vulnerabilities.Finding{}, false
+			}
+			if f, found := find(c.before); !found || f.Ecosystem != c.table || f.Severity != c.severity || !strings.Contains(f.FixedIn(), c.fixed) {
+				t.Errorf("version %s has %+v, want %s of %s, fixed in %s", c.before, f, c.id, c.severity, c.fixed)
+			}
+			if f, found := find(c.fixed); found {
+				t.Errorf("version %s has %+v, which it fixes", c.fixed, f)
+			}
+		})
+	}
+	for _, entry := range entries {
+		if entry.IsDir() && slices.Contains(Ecosystems(), entry.Name()) && !tested[entry.Name()] && folder == realRecords {
+			t.Errorf("no case has a record of %s", entry.Name())
+		}
+	}
+}
+
+var realCases = []struct {
+	table         string
+	system        *packages.System
+	name, source  string
+	epoch         int
+	before, fixed string
+	id            string
+	severity      vulnerabilities.Severity
+}{
+	{"Alpine:v3.20", system("alpine", "3.20.3"), "musl-utils", "musl", 0, "1.2.5-r0", "1.2.5-r1", "CVE-2025-26519", "high"},
+	{"Debian:9", system("debian", "9"), "libssl1.1", "openssl", 0, "1.1.0l-1~deb9u5", "1.1.0l-1~deb9u6", "CVE-2022-1292", "unknown"},
+	{"Ubuntu:18.04:LTS", system("ubuntu", "18.04"), "libwayland-client0", "wayland", 0, "1.16.0-1ubuntu1.1~18.04.3", "1.16.0-1ubuntu1.1~18.04.4", "CVE-2021-3782", "medium"},
+	{"Ubuntu:Pro:16.04:LTS", system("ubuntu", "16.04"), "libwayland-client0", "wayland", 0, "1.12.0-1~ubuntu16.04.3", "1.12.0-1~ubuntu16.04.3+esm1", "CVE-2021-3782", "medium"},
+	{"AlmaLinux:8", system("almalinux", "8.4"), "lemon", "sqlite", 0, "3.26.0-13.el8", "3.26.0-15.el8", "CVE-2019-5827", "medium"},
+	{"Rocky Linux:8", system("rocky", "8.4"), "java-11-openjdk-headless", "java-11-openjdk", 1, "11.0.12.0.7-0.el8_4", "11.0.13.0.8-1.el8_4", "CVE-2021-35550", "high"},
+	{
+		"Red Hat:rhel_aus:8.6::appstream", system("rhel", "8.6", "rhel-8-for-x86_64-appstream-aus-rpms__8_DOT_6"),
+		"git-lfs", "git-lfs", 0, "2.13.3-3.el8_6", "2.13.3-3.el8_6.1", "CVE-2023-45288", "high",
+	},
+	{"Go", nil, "github.com/gin-gonic/gin", "", 0, "1.5.0", "1.6.0", "CVE-2020-36567", "unknown"},
+	{"Go", nil, "stdlib", "", 0, "1.22.1", "1.22.2", "CVE-2023-45288", "high"}, // by Red Hat's score
+	{"PyPI", nil, "SetupTools", "", 0, "0.6c11", "0.7", "CVE-2013-1633", "unknown"},
+	{"Maven", nil, "junit:junit", "", 0, "4.13", "4.13.1", "CVE-2020-15250", "medium"},
+	{"Maven", nil, "org.apache.logging.log4j:log4j-core", "", 0, "2.25.3", "2.25.4", "CVE-2026-34480", "medium"},
+	{"npm", nil, "ansi-html", "", 0, "0.0.7", "0.0.8", "CVE-2021-23424", "high"},
+	{"Packagist", nil, "league/flysystem", "", 0, "1.1.3", "1.1.4", "CVE-2021-32708", "critical"},
+}
