@@ -104,7 +104,7 @@ func newRootCommand() *cobra.Command {
 			access.NewWhoamiCommand(), access.NewAccessCommand(), access.NewGroupCommand(),
 			projects.NewCommand(),
 			access.NewUserCommand(), access.NewRobotCommand(), access.NewPolicyCommand(), access.NewKeysCommand(),
-			signers.NewCommand(), gates.NewCommand(),
+			signers.NewCommand(), gates.NewCommand(), advisories.NewCommand(),
 		}},
 		cli.Section{Title: others, Commands: []*cobra.Command{benchmark.NewCommand(), manual.NewCommand(), newVersionCommand()}},
 	)

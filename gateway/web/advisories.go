@@ -39,7 +39,7 @@ func (p *Pages) showVulnerabilities(w http.ResponseWriter, r *http.Request) {
 		Filter: strings.TrimSpace(asked.Get("filter")), Fixable: asked.Get("fixable") != "",
 	}
 	var image vulnerabilities.Image
-	if err := p.ask(r, http.MethodGet, query("/vulnerabilities", "repository", page.Repository, "reference", page.Reference), nil, &image); err != nil {
+	if err := p.ask(r, http.MethodGet, query("/image/vulnerabilities", "repository", page.Repository, "reference", page.Reference), nil, &image); err != nil {
 		p.fail(w, r, err)
 		return
 	}
@@ -89,7 +89,10 @@ func (p *Pages) showAdvisories(w http.ResponseWriter, r *http.Request, fault err
 
 func (p *Pages) controlAdvisories(w http.ResponseWriter, r *http.Request) {
 	set := func(name, field string) error {
-		return p.ask(r, http.MethodPut, "/settings/"+name, map[string]string{"value": formText(r, field)}, nil)
+		if formText(r, field) == "" {
+			return p.ask(r, http.MethodDelete, "/settings/"+name, nil, nil)
+		}
+		return p.ask(r, http.MethodPut, query("/settings/"+name, "value", formText(r, field)), nil, nil)
 	}
 	var err error
 	do := r.PostFormValue("do")

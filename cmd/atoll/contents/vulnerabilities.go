@@ -33,7 +33,7 @@ advisories are loaded. Findings alone don't make it fail.`,
 				return err
 			}
 			name, named := nameOf(ref)
-			image, err := cli.Call[vulnerabilities.Image](cmd.Context(), *data, http.MethodGet, "/vulnerabilities",
+			image, err := cli.Call[vulnerabilities.Image](cmd.Context(), *data, http.MethodGet, "/image/vulnerabilities",
 				query("repository", ref.Repository, "reference", named, "platform", platform))
 			if err != nil {
 				return fmt.Errorf("%s: %s", name, strings.TrimPrefix(err.Error(), named+": "))

@@ -57,8 +57,17 @@ func printEvent(w io.Writer, event events.Event, _ []byte) error {
 	if algorithm, sum, _ := strings.Cut(digest, ":"); len(sum) > shortDigest {
 		digest = algorithm + ":" + sum[:shortDigest]
 	}
-	_, err := fmt.Fprintf(w, "%s  %-18s  %s  %s  %s\n", event.Time.Local().Format(time.DateTime), event.Action, name, cli.Dash(digest), cli.Dash(cli.OneLine(event.Account)))
+	last := cmp.Or(describeFindings(event.Findings), event.Account)
+	_, err := fmt.Fprintf(w, "%s  %-18s  %s  %s  %s\n", event.Time.Local().Format(time.DateTime), event.Action, name, cli.Dash(digest), cli.Dash(cli.OneLine(last)))
 	return err
+}
+
+// describeFindings is like "2 new, up to high: CVE-2026-1234 CVE-2026-2345"; empty for nil.
+func describeFindings(f *events.NewFindings) string {
+	if f == nil {
+		return ""
+	}
+	return fmt.Sprintf("%d new, up to %s: %s", f.Count, f.Severity, strings.Join(f.IDs, " "))
 }
 
 // shortDigest is how many digits tell images apart for people.

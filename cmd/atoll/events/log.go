@@ -44,7 +44,7 @@ policy. Every node has the same log, for retention.trail (90 days).`,
 
 func logRow(e events.LogEntry) []string {
 	digest := cmp.Or(e.NewDigest, e.OldDigest)
-	details := []string{digest[:min(len(digest), len("sha256:")+shortDigest)], e.Cause}
+	details := []string{digest[:min(len(digest), len("sha256:")+shortDigest)], e.Cause, describeFindings(e.Findings)}
 	if e.Repository != "" {
 		details = append(details, e.Subject)
 	}

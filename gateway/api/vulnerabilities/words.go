@@ -56,6 +56,17 @@ func (c Coverage) String() string {
 	return text
 }
 
+// String has sentences like "1 high (1 with a fix) in 2 images. 5 images were compared with ...".
+func (t Totals) String() string {
+	switch {
+	case t.Affected > 0:
+		return t.Counts.String() + " in " + count(t.Affected, "image", "images") + ". " + t.Coverage.String()
+	case t.Coverage.Compared > 0:
+		return "No findings in what was compared. " + t.Coverage.String()
+	}
+	return t.Coverage.String()
+}
+
 // Summary has sentences that count the findings, and say what they rest on. The report must have a feed.
 func (r Report) Summary() string {
 	text := count(r.Compared, "package was", "packages were") + " compared with " + r.Feed.String() + "."

@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api/projects"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
@@ -60,14 +61,26 @@ func newShowCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.Print(cmd, p, func(w io.Writer) error { return printProject(w, p) })
+			shown := shownProject{Project: p}
+			// A node of an earlier release lacks the route, and the project is worth showing without the totals.
+			totals, err := cli.Call[vulnerabilities.Totals](cmd.Context(), data, http.MethodGet, "/vulnerabilities/totals", url.Values{"project": {p.Name}})
+			if err == nil && totals.Coverage.Feed != nil {
+				shown.Vulnerabilities = totals
+			}
+			return cli.Print(cmd, shown, func(w io.Writer) error { return printProject(w, shown) })
 		},
 	}
 	cli.AddDataFlag(cmd.Flags(), &data)
 	return cli.WithJSON(cmd)
 }
 
-func printProject(w io.Writer, p *projects.Project) error {
+// shownProject has the totals of vulnerabilities if the cluster has advisories.
+type shownProject struct {
+	*projects.Project
+	Vulnerabilities *vulnerabilities.Totals `json:"vulnerabilities,omitempty"`
+}
+
+func printProject(w io.Writer, p shownProject) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	row := func(name, value string) {
 		if value != "" {
@@ -83,6 +96,9 @@ func printProject(w io.Writer, p *projects.Project) error {
 		row("tags", fmt.Sprintf("%d of %d", u.Tags, u.QuotaTags))
 	} else if u != nil {
 		row("tags", fmt.Sprint(u.Tags))
+	}
+	if totals := p.Vulnerabilities; totals != nil {
+		row("vulnerabilities", totals.String())
 	}
 	if !p.Created.IsZero() {
 		row("created", strings.TrimSuffix(p.Created.Local().Format(time.DateTime)+" by "+p.CreatedBy, " by "))
@@ -105,7 +121,7 @@ func printProject(w io.Writer, p *projects.Project) error {
 	for _, section := range []struct {
 		title string
 		lines []string
-	}{{"Members:", members}, {reachingTitle, reachingLines(p)}, {"Rules:", rules}, {"To mend:", p.Troubles}} {
+	}{{"Members:", members}, {reachingTitle, reachingLines(p.Project)}, {"Rules:", rules}, {"To mend:", p.Troubles}} {
 		if err := printList(w, section.title, section.lines); err != nil {
 			return err
 		}
