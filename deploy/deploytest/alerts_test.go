@@ -290,6 +290,10 @@ func TestAlertsOfANode(t *testing.T) {
 	p.expect("it is back with half of its tags", "AtollMirrorHeld")
 	post("/mirrors/west/pause", fields{})
 
+	check(t, remote.AskAPI(t.Context(), sound.Home(), "PUT", "/settings/advisories.source?value=no/feed", &struct{}{}))
+	p.expect("the advisories are to come from an image that is missing", "AtollAdvisoriesFailing")
+	check(t, remote.AskAPI(t.Context(), sound.Home(), "DELETE", "/settings/advisories.source", &struct{}{}))
+
 	setPolicy("quotas: [{repositories: [app], tags: 3}]")
 	p.expect("a quota is used up", "AtollQuotaNearlyUsed")
 	setPolicy("")

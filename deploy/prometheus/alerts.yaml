@@ -287,6 +287,24 @@ groups:
           description: "'atoll mirror show' says what needs confirming. Check the mirror's source before you confirm."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/mirrors.md#deleting
 
+      - alert: AtollAdvisoriesOld
+        expr: max by (namespace, job) (atoll_advisories_old and on (namespace, job, instance) atoll_ready == 1) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The feed of advisories is outdated, so new vulnerabilities go unnoticed.
+          description: "'atoll advisories status' shows its age and its schedule."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/vulnerabilities.md#when-the-feed-is-old
+
+      - alert: AtollAdvisoriesFailing
+        expr: max by (namespace, job) (atoll_advisories_failed_refreshes and on (namespace, job, instance) atoll_ready == 1) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The last {{ $value }} refreshes of the advisories have failed.
+          description: "'atoll advisories status' says why."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/vulnerabilities.md#when-the-feed-is-old
+
       # It waits longer than it looks back, so that one failure in a quiet hour is not enough.
       - alert: AtollUpstreamFailing
         expr: |-

@@ -382,6 +382,32 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: 'ALERTS{alertname="AtollMirrorHeld",alertstate="firing",severity="warning",job="atoll",mirror="west"}', value: 1}]
 
+  - name: AtollAdvisoriesOld
+    interval: 1m
+    input_series:
+      - {series: 'up{job="atoll",instance="n1"}', values: 1x26}
+      - {series: 'atoll_ready{job="atoll",instance="n1"}', values: 1x26}
+      - {series: 'atoll_advisories_old{job="atoll",instance="n1"}', values: 0x9 1x16}
+    alert_rule_test:
+      - {alertname: AtollAdvisoriesOld, eval_time: 24m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 25m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollAdvisoriesOld",alertstate="firing",severity="warning",job="atoll"}', value: 1}]
+
+  - name: AtollAdvisoriesFailing
+    interval: 1m
+    input_series:
+      - {series: 'up{job="atoll",instance="n1"}', values: 1x71}
+      - {series: 'atoll_ready{job="atoll",instance="n1"}', values: 1x71}
+      - {series: 'atoll_advisories_failed_refreshes{job="atoll",instance="n1"}', values: 0x9 1x61}
+    alert_rule_test:
+      - {alertname: AtollAdvisoriesFailing, eval_time: 69m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 70m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollAdvisoriesFailing",alertstate="firing",severity="warning",job="atoll"}', value: 1}]
+
   - name: AtollUpstreamFailing
     interval: 1m
     input_series:
