@@ -58,10 +58,26 @@ func (p *Pages) showVulnerabilities(w http.ResponseWriter, r *http.Request) {
 	p.show(w, r, http.StatusOK, "vulnerabilities", view{Title: title, Section: "home", Live: page.Report.State == vulnerabilities.Waiting, Page: page})
 }
 
-// projectTotals returns the vulnerabilities of a project for its page; nil if the cluster has no advisories, or can't tell now.
+// findVulnerability fills in the page find, if it was asked for a vulnerability.
+func (p *Pages) findVulnerability(r *http.Request, shown *findView) error {
+	if shown.Vulnerability = strings.TrimSpace(r.URL.Query().Get("vulnerability")); shown.Vulnerability == "" {
+		return nil
+	}
+	path := query("/find/vulnerability", "id", shown.Vulnerability, "limit", matchesPerPage, "after", r.URL.Query().Get("after"))
+	err := p.ask(r, http.MethodGet, path, nil, &shown.Affected)
+	if err == nil && shown.Affected.Next != "" {
+		shown.Next = query("find", "vulnerability", shown.Vulnerability, "after", shown.Affected.Next)
+	}
+	return err
+}
+
+// projectTotals returns the vulnerabilities of a project for its page; nil without advisories or images, or if the cluster can't tell now.
 func (p *Pages) projectTotals(r *http.Request, name string) *vulnerabilities.Totals {
 	var totals vulnerabilities.Totals
-	if err := p.ask(r, http.MethodGet, query("/vulnerabilities/totals", "project", name), nil, &totals); err != nil || totals.Coverage.Feed == nil {
+	if err := p.ask(r, http.MethodGet, query("/vulnerabilities/totals", "project", name), nil, &totals); err != nil {
+		return nil
+	}
+	if c := totals.Coverage; c.Compared+c.Waiting+c.NotExamined == 0 {
 		return nil
 	}
 	return &totals

@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 )
 
 const (
@@ -92,6 +93,9 @@ type findView struct {
 	Package string
 	Matches *packages.Matches
 	Next    string
+	// Vulnerability and Affected are the same for a vulnerability.
+	Vulnerability string
+	Affected      *vulnerabilities.Search
 }
 
 func (p *Pages) showFind(w http.ResponseWriter, r *http.Request) {
@@ -102,6 +106,9 @@ func (p *Pages) showFind(w http.ResponseWriter, r *http.Request) {
 	}
 	if shown.Matches != nil && shown.Matches.Next != "" {
 		shown.Next = query("find", "package", shown.Package, "after", shown.Matches.Next)
+	}
+	if shown.Package == "" {
+		fault = p.findVulnerability(r, &shown)
 	}
 	p.showAfter(w, r, "find", view{Title: "Find packages", Section: "security", Page: shown}, fault)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/projects"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 )
 
@@ -28,14 +29,15 @@ type projectView struct {
 	projects.Project
 	outcome
 	// Tab is the one that is shown. Of the following, only what it shows is read.
-	Tab          string
-	Repositories repositoryTable
-	FirstPush    []string
-	Recent       *recent
-	Robots       []account
-	Webhooks     api.List[webhooks.Webhook]
-	Trends       *trends
-	Shares       *shares
+	Tab             string
+	Repositories    repositoryTable
+	FirstPush       []string
+	Recent          *recent
+	Vulnerabilities *vulnerabilities.Totals
+	Robots          []account
+	Webhooks        api.List[webhooks.Webhook]
+	Trends          *trends
+	Shares          *shares
 	// Unread says why the tab's list is missing.
 	Unread string
 	// Host is the registry's name in commands; empty if it can't stand there.

@@ -57,6 +57,7 @@ func (p *Pages) readProjectTab(r *http.Request, who me, shown *projectView) {
 	switch scope := shown.Name + "/**"; shown.Tab {
 	case "":
 		shown.Repositories, shown.Recent = p.repositoriesOf(r, shown.Name), p.recentOf(r, scope)
+		shown.Vulnerabilities = p.projectTotals(r, shown.Name)
 		if shown.Manage || shown.Inside() && shown.Role != "reader" {
 			shown.FirstPush = firstPushOf(r, who, shown.Name)
 		}

@@ -252,7 +252,6 @@ var done = map[string]string{
 	"immutable-add": "Rule added.", "retention-add": "Rule added.", "rule-remove": "Rule removed.", "rules-save": "Rules saved.",
 	"signer-save": "Signer saved.", "signer-remove": "Signer removed.",
 	"inventory-retry": "The layers will be read anew.",
-	"import":          "Import started.", "copy": "Image copied.",
 	"advisories-load": "Load started. It shows here once the feed is active.", "advisories-unload": "Advisories unloaded.", "advisories-schedule": "Schedule saved.",
 	"import": "Import started.", "copy": "Image copied.",
 	"webhook-save": "Webhook saved.", "webhook-remove": "Webhook removed.", "webhook-pause": "Webhook paused: its events wait.", "webhook-resume": "Webhook resumed.",

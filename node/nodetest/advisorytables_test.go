@@ -16,7 +16,7 @@ func init() {
 		{"POST /advisories", "/advisories", "{}", operators, ""},
 		{"DELETE /advisories", "/advisories", "", operators, ""},
 		{"GET /image/vulnerabilities", "/image/vulnerabilities?repository=team/app&reference={digest}", "", pullers, ""},
-		{"GET /vulnerabilities/images", "/vulnerabilities/images?id=CVE-2026-0001&project=team", "", everybody, ""},
+		{"GET /find/vulnerability", "/find/vulnerability?id=CVE-2026-0001&project=team", "", everybody, ""},
 		{"GET /vulnerabilities/totals", "/vulnerabilities/totals?project=team", "", everybody, ""},
 	}...)
 	pageRoles = slices.Concat([]roleRequest{ // The logout must stay the last row.

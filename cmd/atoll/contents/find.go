@@ -21,24 +21,28 @@ const maxMatchesPage = 1000
 
 // NewFindCommand returns the command 'atoll find'.
 func NewFindCommand() *cobra.Command {
-	var data, wanted string
+	var data, wanted, vulnerability string
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "find",
-		Short: "Find the images that have a package",
+		Short: "Find the images that have a package or a vulnerability",
 		Long: `Find images among all that you may pull, those that were pulled last first.
 
 NAME is that of a package, of its source package, or of a Maven artifact, in any case.
 VERSION may be a beginning: 3.0 finds 3.0.1 and 3.0.11, and 3.0.1 finds 3.0.1-2.
-The last line says how many images were not examined. They may have the package, too.`,
-		Example: "  atoll find --package openssl@3.0.1\n  atoll find --package log4j-core --limit 0 --json",
+ID is a CVE, or the id of an advisory.
+The last line says how many images were not examined. They may have it, too.`,
+		Example: "  atoll find --package openssl@3.0.1\n  atoll find --package log4j-core --limit 0 --json\n  atoll find --vulnerability CVE-2024-3094",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 0 {
 				return errors.New("--limit is negative: give 0 for all images")
 			}
-			if wanted == "" {
-				return errors.New("say what to find: --package NAME[@VERSION]")
+			if (wanted == "") == (vulnerability == "") {
+				return errors.New("say what to find: either --package NAME[@VERSION] or --vulnerability ID")
+			}
+			if vulnerability != "" {
+				return findVulnerability(cmd, data, vulnerability, limit)
 			}
 			found, err := findPackage(cmd.Context(), data, wanted, limit)
 			if err != nil {
@@ -49,6 +53,7 @@ The last line says how many images were not examined. They may have the package,
 	}
 	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringVar(&wanted, "package", "", "the package, as `NAME[@VERSION]`")
+	cmd.Flags().StringVar(&vulnerability, "vulnerability", "", "the vulnerability with this `ID`")
 	cmd.Flags().IntVar(&limit, "limit", 100, "show at most this many images; 0 for all")
 	return cli.WithJSON(cmd)
 }

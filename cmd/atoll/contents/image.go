@@ -17,9 +17,8 @@ func NewImageCommand() *cobra.Command {
 	cmd := cli.NewGroup("image", "List, show, compare, delete and restore images",
 		`IMAGE is REPOSITORY, REPOSITORY:TAG or REPOSITORY@DIGEST, with or without the registry's
 host. Without a tag or digest it is the tag latest.`,
-		newImageListCommand(&data), newImageShowCommand(&data), newImagePackagesCommand(&data), newImageCompareCommand(&data), newImageDeleteCommand(&data), newImageRestoreCommand(&data))
-		newImageListCommand(&data), newImageShowCommand(&data), newImageCompareCommand(&data), newImageVulnerabilitiesCommand(&data),
-		newImageDeleteCommand(&data), newImageRestoreCommand(&data))
+		newImageListCommand(&data), newImageShowCommand(&data), newImagePackagesCommand(&data), newImageVulnerabilitiesCommand(&data),
+		newImageCompareCommand(&data), newImageDeleteCommand(&data), newImageRestoreCommand(&data))
 	cli.AddDataFlag(cmd.PersistentFlags(), &data)
 	return cmd
 }

@@ -44,7 +44,7 @@ func (f *Finder) Register(a *api.API, operations *operator.Operations) {
 		"Do without advisories. Images then have no findings, and the feed can be deleted."), r.unload)
 	api.AddAnswer(a, route("getVulnerabilities", http.MethodGet, "/image/vulnerabilities", api.NeedsRights,
 		"The findings of an image that you may pull, for each of its platforms."), r.image)
-	api.AddAnswer(a, route("findVulnerability", http.MethodGet, "/vulnerabilities/images", api.NeedsRights,
+	api.AddAnswer(a, route("findVulnerability", http.MethodGet, "/find/vulnerability", api.NeedsRights,
 		"The images that have a vulnerability, among those that you may pull. Those that were pulled last come first."), r.find)
 	api.AddAnswer(a, route("getVulnerabilityTotals", http.MethodGet, "/vulnerabilities/totals", api.NeedsRights,
 		"The numbers of vulnerabilities in the images of a project that you may pull."), r.sum)
