@@ -8,18 +8,23 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/contents"
 )
 
-// restoreView is what can be had back: a tag's history, or a repository's images without a tag.
+// restoreView is what can be had back: a repository's images without a tag, or its deleted ones.
 type restoreView struct {
-	Repository, Tag string
-	Changes         api.List[contents.TagChange]
-	Deleted         bool
-	Images          api.List[contents.UntaggedImage]
+	Repository string
+	Deleted    bool
+	Images     api.List[contents.UntaggedImage]
 	// Gone says that the repository is deleted. Rights in it are not known then, so the forms are offered.
 	Gone, MayPush, MayEmpty bool
 }
 
 func (p *Pages) addRestore() {
-	p.mux.HandleFunc("GET "+Prefix+"restore", func(w http.ResponseWriter, r *http.Request) { p.showRestore(w, r, nil) })
+	p.mux.HandleFunc("GET "+Prefix+"restore", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("tag") != "" {
+			leadToActivity(w, r)
+			return
+		}
+		p.showRestore(w, r, nil)
+	})
 	p.mux.HandleFunc("POST "+Prefix+"restore", func(w http.ResponseWriter, r *http.Request) {
 		repository, tag, digest := r.URL.Query().Get("repository"), r.URL.Query().Get("tag"), r.PostFormValue("digest")
 		path, next := "/image/restore", query("image", "repository", repository, "reference", cmp.Or(tag, digest))
@@ -42,18 +47,15 @@ func (p *Pages) addRestore() {
 
 func (p *Pages) showRestore(w http.ResponseWriter, r *http.Request, fault error) {
 	asked := r.URL.Query()
-	shown := restoreView{Repository: asked.Get("repository"), Tag: asked.Get("tag")}
+	shown := restoreView{Repository: asked.Get("repository")}
 	var about repositoryView
 	shown.Gone = statusOf(p.ask(r, http.MethodGet, query("/repository", "repository", shown.Repository), nil, &about.Repository)) == http.StatusNotFound
 	shown.Deleted, shown.MayPush = shown.Gone || asked.Has("deleted"), shown.Gone || about.May("push")
 	shown.MayEmpty = shown.Gone || about.May("admin")
-	title, path, into := "Untagged images", "/images/untagged", any(&shown.Images)
-	switch {
-	case shown.Tag != "":
-		title, path, into = "History of "+nameOf(shown.Repository, shown.Tag), "/tag/history", &shown.Changes
-	case shown.Deleted:
+	title, path := "Untagged images", "/images/untagged"
+	if shown.Deleted {
 		title, path = "Deleted images", "/images/deleted"
 	}
-	err := p.ask(r, http.MethodGet, query(path, "repository", shown.Repository, "tag", shown.Tag, "limit", pageLength, "after", asked.Get("after")), nil, into)
+	err := p.ask(r, http.MethodGet, query(path, "repository", shown.Repository, "limit", pageLength, "after", asked.Get("after")), nil, &shown.Images)
 	p.showUnless(w, r, err, "restore", view{Title: title, Section: "home", Page: shown}, fault)
 }

@@ -75,6 +75,12 @@ type status struct {
 		FreeBytes     uint64 `json:"free_bytes"`
 		CapacityBytes uint64 `json:"capacity_bytes"`
 	} `json:"space"`
+	// Survival is nil while it is not known what may fail.
+	Survival *struct {
+		Nodes int `json:"nodes"`
+	} `json:"survives"`
+	SpareZones []string `json:"spare_zones"`
+
 	Level uint32 `json:"level"`
 	Node  string `json:"node"`
 	Nodes []node `json:"nodes"`

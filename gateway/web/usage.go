@@ -2,6 +2,7 @@ package web
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
@@ -10,14 +11,47 @@ import (
 type usageView struct {
 	Top   contents.Usage
 	Below api.List[contents.Usage]
+	// Note says why there are no pictures yet.
+	Note     string
+	Trends   *trends
+	Shares   *shares
+	Forecast *forecast
+}
+
+// Above are the prefixes that lead to the page's name, as "team/**".
+func (v usageView) Above() (prefixes []string) {
+	name := strings.TrimSuffix(v.Top.Name, "/**")
+	for i, c := range name {
+		if c == '/' {
+			prefixes = append(prefixes, name[:i]+"/**")
+		}
+	}
+	return prefixes
 }
 
 func (p *Pages) showUsage(w http.ResponseWriter, r *http.Request) {
 	var shown usageView
-	asked := r.URL.Query()
-	err := p.ask(r, http.MethodGet, query("/usage", "name", asked.Get("name")), nil, &shown.Top)
+	v, after := view{Title: "Usage", Section: "storage"}, r.URL.Query().Get("after")
+	err := p.ask(r, http.MethodGet, query("/usage", "name", r.URL.Query().Get("name")), nil, &shown.Top)
+	name := shown.Top.Name
 	if err == nil && shown.Top.IsPrefix() {
-		err = p.ask(r, http.MethodGet, query("/usage/below", "name", shown.Top.Name, "limit", pageLength, "after", asked.Get("after")), nil, &shown.Below)
+		err = p.ask(r, http.MethodGet, query("/usage/below", "name", name, "limit", pageLength, "after", after), nil, &shown.Below)
 	}
-	p.showUnless(w, r, err, "usage", view{Title: "Usage", Section: "storage", Page: shown}, nil)
+	if name != "**" {
+		v.Title = "Usage of " + name
+	}
+	if err == nil && after == "" {
+		var missing error
+		if shown.Trends, missing = p.readTrends(r, name); isNotYet(missing) {
+			shown.Note = missing.Error()
+		}
+		if shown.Top.IsPrefix() {
+			shown.Shares = p.sharesOf(r, name)
+		}
+		if name == "**" {
+			shown.Forecast = p.forecastOf(r)
+		}
+	}
+	v.Page = shown
+	p.showUnless(w, r, err, "usage", v, nil)
 }

@@ -39,11 +39,13 @@ type Status struct {
 	// Remedy is the one thing to do first while something fails for clients, or data is missing. Problems has the details.
 	Remedy string `json:"remedy,omitempty"`
 	// Survives is what else may fail now; nil while the extents are being counted. SurvivesText says it in words.
-	Survives     *Survival   `json:"survives,omitempty"`
-	SurvivesText string      `json:"survives_text,omitempty"`
-	Redundancy   *Redundancy `json:"redundancy,omitempty"`
-	Space        *Space      `json:"space,omitempty"`
-	Cluster      string      `json:"cluster"`
+	Survives     *Survival `json:"survives,omitempty"`
+	SurvivesText string    `json:"survives_text,omitempty"`
+	// SpareZones are those of which any one may fail now.
+	SpareZones []string    `json:"spare_zones,omitempty"`
+	Redundancy *Redundancy `json:"redundancy,omitempty"`
+	Space      *Space      `json:"space,omitempty"`
+	Cluster    string      `json:"cluster"`
 	// Level says which commands and formats the cluster uses ('atoll upgrade').
 	Level uint32 `json:"level"`
 	// Node is the name of the node that answered.

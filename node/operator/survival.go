@@ -175,6 +175,9 @@ func (s *Status) judgeSurvival(p prospects) {
 		s.SurvivesText = "not known yet: the extents are being counted"
 		return
 	}
+	if now.Nodes > 0 && !slices.ContainsFunc(p.nodes, func(n NodeStatus) bool { return n.ignoresZones }) {
+		s.SpareZones = slices.DeleteFunc(zonesOf(p.nodes), func(zone string) bool { return slices.Contains(needed, zone) })
+	}
 	nodes := "any one node"
 	if now.Nodes > 1 {
 		nodes = fmt.Sprintf("any %d nodes", now.Nodes)

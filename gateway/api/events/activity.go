@@ -42,6 +42,7 @@ type Activity struct {
 
 // Target is a tag that has changed, or an image without a tag.
 type Target struct {
+	Action     string `json:"action" doc:"As in the log."`
 	Tag        string `json:"tag,omitempty"`
 	OldDigest  string `json:"old_digest,omitempty" doc:"What the tag pointed at before, or what went."`
 	NewDigest  string `json:"new_digest,omitempty" doc:"What the tag pointed at afterwards, or what came."`

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// maxTargets bounds the tags and images of one activity. Further ones begin another.
-	maxTargets = 10
+	// MaxTargets bounds the tags and images of one activity. Further ones begin another.
+	MaxTargets = 10
 	// activitySpan is how far apart the changes of one activity may be.
 	activitySpan = 10 * time.Minute
 )
@@ -90,6 +90,7 @@ func (s *story) activityOf(c *proto.Change) (a Activity, told bool, err error) {
 	if a.Whole || t == (Target{}) {
 		return a, true, nil
 	}
+	t.Action = a.Action
 	a.Targets = []Target{t}
 	if s.ofTag || a.Kind == KindDropped || a.Kind == KindConfigured || a.Kind == KindDeleted {
 		return a, true, nil
@@ -137,7 +138,7 @@ func (a *Activity) join(earlier Activity) bool {
 	case same >= 0 && a.Targets[same].Tag == "": // People know an image by its tags.
 		a.Targets[same] = next
 		return true
-	case same < 0 && a.Kind == KindPushed, len(a.Targets) == maxTargets:
+	case same < 0 && a.Kind == KindPushed, len(a.Targets) == MaxTargets:
 		return false
 	}
 	a.Targets = append(a.Targets, next)

@@ -11,18 +11,21 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/events"
 )
 
-// TestHistoryForSpreadsheets: whatever accounts are called, a spreadsheet takes it for text.
-func TestHistoryForSpreadsheets(t *testing.T) {
+// TestActivityForSpreadsheets: whatever accounts are called and details say, a spreadsheet takes it for text.
+func TestActivityForSpreadsheets(t *testing.T) {
 	accounts := []string{"user:ann", "user:=1+1", "user:a,b\"c\nd", "user:\u202exslx", "robot:" + strings.Repeat("x", 100_000), ""}
 	pages := New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var list api.List[change]
+		var list api.List[events.Activity]
 		if r.URL.Query().Get("after") == "" {
 			list.Next = "2"
 		}
 		for _, account := range accounts {
-			list.Items = append(list.Items, change{Time: time.Unix(1, 0), Action: "tag_moved", Repository: "team/app", Tag: "_1", NewDigest: "sha256:aa", Account: account})
+			list.Items = append(list.Items, events.Activity{
+				Time: time.Unix(1, 0), Repository: "team/app", Targets: []events.Target{{Tag: "_1", NewDigest: "sha256:aa"}}, Account: account, Details: "+ user:ann as owner",
+			})
 		}
 		if err := json.NewEncoder(w).Encode(list); err != nil {
 			t.Error(err)

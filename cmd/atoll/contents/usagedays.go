@@ -1,0 +1,87 @@
+package contents
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api/trends"
+)
+
+// usageDays is what 'atoll usage --days' prints. Only operators get a forecast, and only for the whole cluster.
+type usageDays struct {
+	trends.Days
+	Forecast *trends.Forecast `json:"forecast,omitempty"`
+}
+
+// showDays runs 'atoll usage --days'.
+func showDays(cmd *cobra.Command, data, prefix string, asJSON bool) error {
+	if cmd.Flags().Changed("depth") || cmd.Flags().Changed("sort") {
+		return errors.New("--days shows one name by date: leave out --depth and --sort")
+	}
+	shown, err := fetchDays(cmd.Context(), data, strings.TrimSuffix(prefix, "/"))
+	if err != nil {
+		return err
+	}
+	if asJSON {
+		return cli.PrintJSON(cmd.OutOrStdout(), shown)
+	}
+	return printDays(cmd.OutOrStdout(), shown)
+}
+
+// fetchDays takes a name without a slash for a project, unless the caller may pull only the repository of that name.
+func fetchDays(ctx context.Context, data, prefix string) (shown usageDays, err error) {
+	name, mayBeProject := prefix, !strings.ContainsAny(prefix, "/*")
+	if mayBeProject {
+		name = strings.TrimPrefix(prefix+"/**", "/")
+	}
+	days, err := cli.Call[trends.Days](ctx, data, http.MethodGet, "/usage/days", query("name", name))
+	if err != nil && statusOf(err) == http.StatusForbidden && mayBeProject && prefix != "" {
+		days, err = cli.Call[trends.Days](ctx, data, http.MethodGet, "/usage/days", query("name", prefix))
+	}
+	if err != nil {
+		return shown, err
+	}
+	if shown.Days = *days; name != "**" {
+		if !slices.ContainsFunc(days.Days, func(day trends.Day) bool { return day.Bytes > 0 }) {
+			err = fmt.Errorf("nothing is stored in %s: name a repository or a project that 'atoll usage' shows", prefix)
+		}
+		return shown, err
+	}
+	shown.Forecast, err = cli.Call[trends.Forecast](ctx, data, http.MethodGet, "/usage/forecast", nil)
+	if err != nil && slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden}, statusOf(err)) {
+		return usageDays{Days: *days}, nil
+	}
+	return shown, err
+}
+
+// printDays leaves out the days before anything was stored.
+func printDays(w io.Writer, shown usageDays) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "DAY (UTC)\tSIZE\tCHANGE\tPULLS")
+	days := shown.Days.Days
+	first := slices.IndexFunc(days, func(day trends.Day) bool { return day.Bytes > 0 || day.Pulls > 0 })
+	for i := first; i >= 0 && i < len(days); i++ {
+		change, now, before := "-", days[i].Bytes, days[max(0, i-1)].Bytes
+		if now > before {
+			change = "+" + input.FormatBytes(now-before)
+		} else if now < before {
+			change = "-" + input.FormatBytes(before-now)
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%d\n", days[i].Date, input.FormatBytes(now), change, days[i].Pulls)
+	}
+	err := table.Flush()
+	if shown.Forecast != nil {
+		fmt.Fprintln(w, "\n"+shown.Forecast.Summary)
+	}
+	return err
+}

@@ -1,0 +1,123 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"hash/crc32"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/api/trends"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// pastDay is a made-up day: the share of today's size that it began with, and its pulls.
+type pastDay struct {
+	share float64
+	pulls uint64
+}
+
+// past has the days of a scope, from today backwards.
+type past [trends.DaysKept]pastDay
+
+// pastOf makes up the days of a repository: it grows with pushes on working days, shrinks a little now and then, and is pulled more
+// and more, but seldom on weekends.
+func pastOf(repository string, today time.Time) (days past) {
+	random := rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(repository))), 0))
+	popular := 2.0
+	for name, times := range pulls {
+		if strings.HasPrefix(name, repository+":") {
+			popular += float64(times)
+		}
+	}
+	share := 1.0
+	for ago := range days {
+		busy := 1.0
+		switch weekday, luck := today.AddDate(0, 0, -ago).Weekday(), random.Float64(); {
+		case weekday == time.Saturday || weekday == time.Sunday:
+			busy = 0.25
+		case luck < 0.3:
+			share *= 0.99 - 0.07*random.Float64()
+		case luck < 0.33:
+			share = min(1, share*1.1)
+		}
+		days[ago].share = share
+		if ago > 0 { // Today has real pulls.
+			days[ago].pulls = uint64(popular * busy * (1.3 - 0.008*float64(ago)) * (0.5 + random.Float64()))
+		}
+	}
+	return days
+}
+
+// importPast gives everything 90 days of sizes and pulls, in the way in which the restore of a backup brings them.
+func (f *filler) importPast(ctx context.Context) error {
+	var repositories api.List[contents.Repository]
+	if err := f.operate(ctx, http.MethodGet, "/repositories", nil, &repositories); err != nil {
+		return err
+	}
+	// The sums weigh each repository by its size. Their own sizes are smaller, since layers are shared.
+	sums, weights := map[string]*past{}, map[string]float64{}
+	for _, repository := range repositories.Items {
+		usage, err := f.usage(ctx, repository.Name)
+		if err != nil {
+			return err
+		}
+		project, _, _ := strings.Cut(repository.Name, "/")
+		for _, scope := range []string{repository.Name, project + "/**", "**"} {
+			if weights[scope] += float64(usage.Bytes); sums[scope] == nil {
+				sums[scope] = &past{}
+			}
+			for ago, day := range pastOf(repository.Name, f.now) {
+				sums[scope][ago].share += day.share * float64(usage.Bytes)
+				sums[scope][ago].pulls += day.pulls
+			}
+		}
+	}
+	for _, scope := range slices.Sorted(maps.Keys(sums)) {
+		if err := f.importDays(ctx, scope, sums[scope], weights[scope]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *filler) usage(ctx context.Context, scope string) (usage contents.Usage, err error) {
+	err = f.operate(ctx, http.MethodGet, "/usage?name="+url.QueryEscape(scope), nil, &usage)
+	return usage, err
+}
+
+// importDays takes days whose shares are parts of a whole.
+func (f *filler) importDays(ctx context.Context, scope string, days *past, whole float64) error {
+	usage, err := f.usage(ctx, scope)
+	if err != nil {
+		return err
+	}
+	total := &proto.ImportedUsage{Scope: scope, Usage: &proto.Usage{Bytes: usage.Bytes, Pulls: usage.Pulls}}
+	part := &proto.Import{Usage: []*proto.ImportedUsage{total}}
+	for ago, day := range days {
+		total.Usage.Pulls += day.pulls
+		part.Days = append(part.Days, &proto.ImportedDay{
+			Scope: scope, UnixMs: f.now.AddDate(0, 0, -ago).UnixMilli(),
+			Day: &proto.UsageDay{BytesBefore: uint64(day.share / whole * float64(usage.Bytes)), Pulls: day.pulls},
+		})
+	}
+	encoded, err := pb.Marshal(part)
+	if err != nil {
+		return err
+	}
+	var imported bool
+	if err := f.Operator.Call(ctx, http.MethodPost, "/restore/import", access.ImportedPart{Part: encoded}, &imported); err != nil || imported {
+		return err
+	}
+	return errors.New("the cluster's upgrade is not final: use a new folder for the demo")
+}
