@@ -13,8 +13,9 @@ import (
 type Belonging struct {
 	// Listed says that an image index lists it.
 	Listed bool
-	// Subject is the image that it refers to, or empty. ArtifactType then says what it is.
-	Subject, ArtifactType string
+	// Subject is the image that it refers to, or empty. Manifest is then its record, without the content.
+	Subject  string
+	Manifest *proto.Manifest
 }
 
 // LocalBelonging returns what a manifest belongs to. Error: ErrLevel.
@@ -25,8 +26,8 @@ func (s *Store) LocalBelonging(repository, digest string) (b Belonging, err erro
 				return err
 			}
 		}
-		manifest, _, err := v.anyManifest(repository, digest)
-		b.Subject, b.ArtifactType = manifest.GetSubject(), manifest.GetArtifactType()
+		b.Manifest, _, err = v.anyManifest(repository, digest)
+		b.Subject = b.Manifest.GetSubject()
 		return err
 	}))
 	return b, err

@@ -44,8 +44,10 @@ func (l activityLine) Who() string {
 		return strings.TrimPrefix(l.Account, "user:")
 	case l.Kind == events.KindExpired && l.Action != "manifest_expired":
 		return "Retention"
+	case l.Kind == events.KindExpired, l.Kind == events.KindDropped, l.Kind == events.KindConfigured:
+		return "atoll"
 	}
-	return "atoll"
+	return "Somebody" // Where logins are off, pushes have no account.
 }
 
 var (

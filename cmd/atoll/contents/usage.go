@@ -22,14 +22,17 @@ import (
 func NewUsageCommand() *cobra.Command {
 	var data, order string
 	var depth uint32
-	var asJSON bool
+	var asJSON, days bool
 	cmd := &cobra.Command{
 		Use:   "usage [PREFIX]",
 		Short: "Show what repositories hold, and how much they are used",
 		Long: `Show each repository and each prefix of names that you may pull from. SIZE counts each blob
 once, without parity. OWN is the part that nobody else has, HISTORY the part that only
-deleted images have. Pulls show within a minute.`,
-		Example:    "  atoll usage --depth 1\n  atoll usage team --sort size",
+deleted images have. Pulls show within a minute.
+
+With --days, show the size and the pulls of a repository, a project or the cluster on each
+of the last 90 days. For the cluster, operators also see when the disks will be full.`,
+		Example:    "  atoll usage --depth 1\n  atoll usage team --sort size\n  atoll usage team/app --days",
 		SuggestFor: []string{"du", "df", "quota"},
 		Args:       cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -38,6 +41,9 @@ deleted images have. Pulls show within a minute.`,
 				return fmt.Errorf("--sort: %q is not one of %s", order, usageOrders)
 			}
 			_, prefix := cli.CutHost(data, strings.Join(args, ""))
+			if days {
+				return showDays(cmd, data, prefix, asJSON)
+			}
 			rows, err := fetchUsage(cmd.Context(), data, strings.TrimSuffix(strings.TrimSuffix(prefix, "**"), "/"), int(depth))
 			if err != nil {
 				return err
@@ -56,6 +62,7 @@ deleted images have. Pulls show within a minute.`,
 	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().Uint32Var(&depth, "depth", 0, "go only `N` parts of the name below the prefix (default: all)")
 	cmd.Flags().StringVar(&order, "sort", "name", "sort by a `COLUMN`, the largest or latest first: "+usageOrders)
+	cmd.Flags().BoolVar(&days, "days", false, "show one name on each of the last 90 days")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

@@ -100,16 +100,18 @@ func (s *story) activityOf(c *proto.Change) (a Activity, told bool, err error) {
 		belongs, err = s.store.LocalBelonging(a.Repository, t.digest())
 	}
 	if a.Kind == KindPushed && belongs.Subject != "" {
-		a.Kind, a.Subject, a.Targets[0].Artifact = KindAttached, belongs.Subject, attachedKind(t.Tag, belongs.ArtifactType)
+		a.Kind, a.Subject, a.Targets[0].Artifact = KindAttached, belongs.Subject, attachedKind(t.Tag, belongs.Manifest)
 		return a, true, err
 	}
 	return a, !belongs.Listed && belongs.Subject == "", err
 }
 
 // attachedKind says what an attachment seems to be, by the suffix of its tag or else by its type.
-func attachedKind(tag, artifactType string) string {
-	bySuffix := map[string]artifact.Kind{".sig": artifact.Signature, ".att": artifact.Attestation, ".sbom": artifact.SBOM}[path.Ext(tag)]
-	return string(cmp.Or(bySuffix, artifact.Descriptor{MediaType: artifactType}.Kind()))
+func attachedKind(tag string, manifest *proto.Manifest) string {
+	if tag == "" {
+		return string(artifact.KindOf(manifest))
+	}
+	return string(map[string]artifact.Kind{".sig": artifact.Signature, ".att": artifact.Attestation, ".sbom": artifact.SBOM}[path.Ext(tag)])
 }
 
 // digest is that of the image which has come, or else of the one that went.

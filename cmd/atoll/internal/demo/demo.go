@@ -95,6 +95,7 @@ func Fill(ctx context.Context, cluster Cluster) (publicKey []byte, err error) {
 		{"write READMEs", f.describe},
 		{"pull", f.pull},
 		{"delete a tag", f.deleteTag},
+		{"make up the last days", f.importPast},
 	} {
 		if err := step.do(ctx); err != nil {
 			return nil, fmt.Errorf("%s: %w", step.what, err)

@@ -49,3 +49,18 @@ func TestActivityForSpreadsheets(t *testing.T) {
 		t.Errorf("a browser shows it, as %q", kind)
 	}
 }
+
+func TestOldAddressesLeadToActivity(t *testing.T) {
+	for address, want := range map[string]string{
+		"history":                               "activity",
+		"history?repository=team/app&tag=1":     "activity?repository=team%2Fapp&tag=1",
+		"restore?repository=app&tag=1&deleted":  "activity?repository=app&tag=1",
+		"log?project=team&account=robot:ci&x=1": "activity?person=robot%3Aci&project=team",
+	} {
+		w := httptest.NewRecorder()
+		New(http.NotFoundHandler()).ServeHTTP(w, httptest.NewRequest(http.MethodGet, Prefix+address, nil))
+		if got := w.Header().Get("Location"); w.Code != http.StatusSeeOther || got != want {
+			t.Errorf("%s: %d to %s, want %s", address, w.Code, got, want)
+		}
+	}
+}
