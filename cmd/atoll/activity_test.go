@@ -18,7 +18,7 @@ func (s *site) undo(status int, form url.Values) string {
 func TestDaysAndActivity(t *testing.T) {
 	s := startSite(t, 1)
 	page := func(address string) string { return s.http(http.StatusOK, http.MethodGet, "/ui/"+address, "") }
-	s.has("an empty cluster", page("usage"), "Nothing here", "needs a week of growth", "!<h2>Pulls")
+	s.has("an empty cluster", page("usage"), "Nothing here", "!Room on the disks", "!<h2>Pulls")
 	first, second := s.push("team/app", "latest"), s.push("team/app", "latest")
 
 	s.atoll("usage --days", "DAY (UTC) SIZE CHANGE PULLS", "+200", "needs a week of growth")
@@ -31,7 +31,7 @@ func TestDaysAndActivity(t *testing.T) {
 	s.refused("usage team/app/** --days", "days are not recorded")
 	s.refused("usage --days --depth 1", "leave out --depth")
 	began, _ := time.Parse(time.DateOnly, days.Days[88].Date)
-	s.has("usage", page("usage?name=team/**"), "What takes the space", "<title>"+began.Format("Mon, Jan 2")+": 0</title>", days.Days[88].Date, "!Room on the disks")
+	s.has("usage", page("usage?name=team/**"), "What takes the space", "<title>"+began.Format("Mon, Jan 2")+": 0</title>", days.Days[88].Date)
 
 	moved := "latest," + first + "," + second
 	s.has("a tag that was moved", page("activity"), "pushed", "Undo", `value="`+moved+`"`, "!mounted", "!tag moved")

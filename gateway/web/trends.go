@@ -4,7 +4,6 @@ import (
 	"iter"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	trendsapi "github.com/atollregistry/atoll/gateway/api/trends"
@@ -20,8 +19,7 @@ import (
 type trends struct {
 	Pulls, Storage series
 	// Total counts the pulls. Bytes is the size now, and Grown and Shrunk by how much it has since the first day.
-	Total                grouped
-	Bytes, Grown, Shrunk uint64
+	Total, Bytes, Grown, Shrunk uint64
 }
 
 // series is one picture of trends.
@@ -33,20 +31,6 @@ type series struct {
 
 // Newest are its days for the table.
 func (s series) Newest() iter.Seq2[int, plot.Column] { return slices.Backward(s.Columns) }
-
-// Count is the value of a day that is no size.
-func (series) Count(n uint64) grouped { return grouped(n) }
-
-// grouped is a number that is written as 12,345.
-type grouped uint64
-
-func (g grouped) String() string {
-	digits := strconv.FormatUint(uint64(g), 10)
-	for at := len(digits) - 3; at > 0; at -= 3 {
-		digits = digits[:at] + "," + digits[at:]
-	}
-	return digits
-}
 
 func (p *Pages) trendsOf(r *http.Request, scope string) *trends {
 	shown, _ := p.readTrends(r, scope) // The usage page says why there are none.
@@ -63,7 +47,7 @@ func (p *Pages) readTrends(r *http.Request, scope string) (*trends, error) {
 	var pulls, sizes []uint64
 	for _, day := range answer.Days {
 		pulls, sizes = append(pulls, day.Pulls), append(sizes, day.Bytes)
-		shown.Total += grouped(day.Pulls)
+		shown.Total += day.Pulls
 	}
 	if len(sizes) == 0 || slices.Max(sizes) == 0 {
 		return nil, nil
