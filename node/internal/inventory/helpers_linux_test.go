@@ -1,0 +1,125 @@
+package inventory
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/node/internal/inventory/unpack"
+)
+
+// TestMain is also the child's program.
+func TestMain(m *testing.M) {
+	if len(os.Args) < 2 || os.Args[1] != "read-layer" {
+		os.Exit(m.Run())
+	}
+	if err := unpack.Main(os.Args[2:], os.Stdin, os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func newChild(t testing.TB) child {
+	return child{[]string{"/proc/self/exe", "read-layer"}, filepath.Join(t.TempDir(), "spool"), childMemoryBytes, childCPUTime, func() bool { return false }}
+}
+
+// tarOf makes a layer of paths and contents in turn. A content that begins with "-> " makes a symbolic link, and "=> " a hard one.
+func tarOf(pairs ...string) []byte {
+	var out bytes.Buffer
+	w := tar.NewWriter(&out)
+	for i := 0; i < len(pairs); i += 2 {
+		header, content := &tar.Header{Name: pairs[i], Mode: 0o644}, pairs[i+1]
+		switch {
+		case strings.HasPrefix(content, "-> "):
+			header.Typeflag, header.Linkname, content = tar.TypeSymlink, content[3:], ""
+		case strings.HasPrefix(content, "=> "):
+			header.Typeflag, header.Linkname, content = tar.TypeLink, content[3:], ""
+		}
+		if header.Size = int64(len(content)); strings.Contains(header.Name, "bin/") {
+			header.Mode = 0o755
+		}
+		_ = w.WriteHeader(header)
+		_, _ = io.WriteString(w, content)
+	}
+	_ = w.Close()
+	return out.Bytes()
+}
+
+func zipOf(name, content string) string {
+	var out bytes.Buffer
+	w := zip.NewWriter(&out)
+	file, _ := w.Create(name)
+	_, _ = io.WriteString(file, content)
+	_ = w.Close()
+	return out.String()
+}
+
+func npm(name, version string) string { return fmt.Sprintf(`{"name":%q,"version":%q}`, name, version) }
+
+func listOf(t testing.TB, layer []byte) list {
+	t.Helper()
+	packed, _, err := newChild(t).read(t.Context(), bytes.NewReader(layer), 1<<30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	decoded, err := decodeList(packed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return decoded
+}
+
+// fold has child processes read some layers, which are named by their numbers from 1.
+func fold(t testing.TB, layers ...[]byte) *packages.Contents {
+	t.Helper()
+	files, contents := newFolder(nil), &packages.Contents{}
+	for i, layer := range layers {
+		decoded := listOf(t, layer)
+		if decoded.GetIncomplete() != "" {
+			t.Fatalf("layer %d: %s", i+1, decoded.GetIncomplete())
+		}
+		files.add(fmt.Sprint(i+1), decoded.PackageList)
+	}
+	files.fill(contents)
+	return contents
+}
+
+func skip(t testing.TB, reason string) {
+	t.Helper()
+	if os.Getenv("CI") != "" {
+		t.Fatalf("can't be skipped in CI: %s", reason)
+	}
+	t.Skip(reason)
+}
+
+func output(t testing.TB, argv ...string) string {
+	t.Helper()
+	if _, err := exec.LookPath(argv[0]); err != nil {
+		skip(t, "there is no "+argv[0])
+	}
+	var complaint bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
+	cmd.Stderr = &complaint
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%q: %v: %s", argv, err, &complaint)
+	}
+	return string(out)
+}
+
+func fileAt(t testing.TB, path ...string) string {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(path...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
