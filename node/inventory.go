@@ -38,7 +38,7 @@ func (p *parts) inventoryCapability(operations *operator.Operations) capability 
 	traffic := &inventory.Traffic{}
 	p.registry.Handler = traffic.Watch(p.registry.Handler)
 	reader := &inventory.Reader{
-		Inventory: p.inventory, Program: p.layerReader, Dir: filepath.Join(p.folder.Path, inventoryDir), Self: p.self.Id, Answers: p.peers.Reachable,
+		Inventory: p.inventory, Program: p.layerReader, Dir: filepath.Join(p.folder.Path, inventoryDir), Self: p.self.Id,
 		Busy: traffic.Busy, Room: p.spareBytes, Now: p.now, Log: log, Metrics: metrics,
 	}
 	c.work = reader.Run

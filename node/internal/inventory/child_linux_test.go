@@ -7,6 +7,8 @@ import (
 	"flag"
 	"io"
 	"os"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -45,7 +47,10 @@ func TestBombsEndOnlyTheChild(t *testing.T) {
 	}
 	small, brief := newChild(t), newChild(t)
 	small.memoryBytes, brief.cpuTime = 128<<20, time.Second
-	read(small, bytes.NewReader(tarOf("a.jar", zipOf("b.jar", strings.Repeat("0", 160<<20)))), "more than 128 MiB of memory", true)
+	// The race detector has its own memory, and its own way to fail without it.
+	if build, _ := debug.ReadBuildInfo(); !slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		read(small, bytes.NewReader(tarOf("a.jar", zipOf("b.jar", strings.Repeat("0", 160<<20)))), "more than 128 MiB of memory", true)
+	}
 
 	var nothing bytes.Buffer // Members of gzip without content never reach a limit of size.
 	_ = gzip.NewWriter(&nothing).Close()

@@ -46,9 +46,8 @@ type Reader struct {
 	// Program is the path of a program that calls unpack.Main, with the arguments that make it do so. Dir is for its temporary files.
 	Program []string
 	Dir     string
-	// Self is this node's id, and Answers reports whether another node does.
-	Self    string
-	Answers func(nodeID string) bool
+	// Self is this node's id.
+	Self string
 	// Busy reports whether clients transfer blobs through this node, and Room how many bytes its disk can spare.
 	Busy func() bool
 	Room func() uint64
@@ -108,11 +107,19 @@ func (r *Reader) next() (*metadata.QueuedLayer, error) {
 }
 
 func (r *Reader) isDue(state *proto.LayerState, now int64) bool {
-	if state.GetPhase() == proto.LayerPhase_LAYER_PHASE_READING && (state.GetNodeId() == r.Self || !r.Answers(state.GetNodeId())) {
+	if state.GetPhase() == proto.LayerPhase_LAYER_PHASE_READING && (state.GetNodeId() == r.Self || !r.answers(state.GetNodeId())) {
 		return true
 	}
 	// The time of a layer that was never tried is the state's, which may be ahead of this node's.
 	return state.GetTries() == 0 || state.GetTimeUnixMs() <= now
+}
+
+// answers reports whether a node answers the leader. By their own heartbeats, two nodes with a broken link between them would take a
+// layer from each other until it is given up.
+func (r *Reader) answers(id string) bool {
+	return slices.ContainsFunc(r.Inventory.store.LocalNodes(), func(node *proto.Node) bool {
+		return node.GetId() == id && node.GetState() != proto.NodeState_NODE_STATE_REMOVED && node.GetLiveness() == proto.Liveness_LIVENESS_UNSPECIFIED
+	})
 }
 
 // examine takes a layer as far as this node can.
