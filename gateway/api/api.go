@@ -63,14 +63,17 @@ func New(cfg Config) *API {
 	return &API{cfg: cfg, mux: mux, huma: humago.New(mux, description), operations: map[string]Operation{}}
 }
 
-// schemaName names a type in the description, by the characters that OpenAPI allows. Types about packages get a prefix, since they have
-// their own view of an image and its layers.
+// schemaName names a type in the description, by the characters that OpenAPI allows. Types about packages and vulnerabilities get a
+// prefix, since they have their own view of an image and its layers.
 func schemaName(t reflect.Type, hint string) string {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 	if strings.HasSuffix(t.PkgPath(), "/api/packages") {
 		return "Inventory" + t.Name()
+	}
+	if strings.HasSuffix(t.PkgPath(), "/api/vulnerabilities") {
+		return "Vulnerability" + t.Name()
 	}
 	return strings.Map(func(c rune) rune {
 		if strings.ContainsRune(" {}[]", c) {
