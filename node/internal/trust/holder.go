@@ -56,6 +56,9 @@ func formatOf(holder *proto.Manifest, layerType string) string {
 // holder returns what a manifest holds about a subject.
 func (s *search) holder(ctx context.Context, b *budget, subject, digest string) (Result, error) {
 	return s.cached(s.key("holder", subject, digest), func() (Result, error) {
+		if b.isLate() { // Otherwise each image of a list could wait for a blob.
+			return Result{Incomplete: true}, nil
+		}
 		manifest, err := s.store.Manifest(ctx, s.repository, digest)
 		if err != nil {
 			return unread(ctx, err)

@@ -46,7 +46,9 @@ func (b *budget) spend(work int) {
 	}
 }
 
-func (b *budget) isSpent() bool { return b.work <= 0 || time.Now().After(b.until) }
+func (b *budget) isSpent() bool { return b.work <= 0 || b.isLate() }
+
+func (b *budget) isLate() bool { return time.Now().After(b.until) }
 
 // list is something that a pusher can make as long as they like: referrers, indexes or layers.
 type list struct {
