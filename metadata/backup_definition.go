@@ -27,17 +27,17 @@ const (
 	DefinesWebhook  = "webhook"  // proto.Webhook
 )
 
-// Definitions returns all of them by this node's state, in the order in which a restore adds them.
+// Definitions returns all of them by this node's state, in the order in which a restore adds them. A restore relies on the projects being first.
 func (s *Store) Definitions() (all []Definition, err error) {
 	define := func(kind, name string, record pb.Message) {
 		encoded, encodeErr := pb.Marshal(record)
 		all, err = append(all, Definition{kind, name, encoded}), errors.Join(err, encodeErr)
 	}
-	for _, signer := range s.LocalSigners() {
-		define(DefinesSigner, signer.GetName(), signer)
-	}
 	if err := s.VisitLocalProjects(func(p *proto.Project) { define(DefinesProject, p.GetName(), p) }); err != nil {
 		return nil, fmt.Errorf("read projects: %w", err)
+	}
+	for _, signer := range s.LocalSigners() {
+		define(DefinesSigner, signer.GetName(), signer)
 	}
 	for _, upstream := range s.LocalUpstreams() {
 		define(DefinesUpstream, upstream.GetName(), upstream)
