@@ -38,6 +38,7 @@ func BenchmarkOperatorPages(b *testing.B) {
 	m.wantStatus(http.StatusOK, "GET", "/api/v1/me", nil, nil) // The password is hashed once.
 	for _, page := range []string{
 		"", "?search=app-0999", "?search=1.0", "?search=team/app:1.0.5", "?search=" + index(7).GetDigest()[:19], "repository?name=team/app", "repository?name=team/app&order=version",
+		"repositories", "repositories?order=size", "repositories?text=nothing", "repository?name=team/app&contains=0.9999", "projects", "gates", "signers",
 		"image?repository=team/app&reference=1.0.7", "history", "cluster", "garbage", "upgrade", "tasks", "usage", "retention", "log", "webhooks", "accounts", "policy",
 	} {
 		b.Run("ui/"+page, func(b *testing.B) {

@@ -51,7 +51,11 @@ func TestClientsSearch(t *testing.T) {
 		want(t, "with a refresh token", search("app"), "closed/app:", "open/app:Carts and orders")
 	})
 	t.Run("podman", func(t *testing.T) {
-		setenv(t, "DOCKER_CONFIG", t.TempDir())
+		folder := t.TempDir()
+		if err := os.WriteFile(filepath.Join(folder, "config.json"), []byte("{}"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		setenv(t, "DOCKER_CONFIG", folder)
 		podman := containersTool(t, "podman")
 		want(t, "without a login", podman("search", "--format={{.Name}}", host+"/app"), "open/app")
 		podman("login", "--username=admin", "--password="+password, host)
