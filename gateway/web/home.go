@@ -81,11 +81,16 @@ func (p *Pages) showHome(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *Pages) readSearch(r *http.Request, text string, into *homeView) error {
-	if err := p.ask(r, http.MethodGet, query("/search", "text", text), nil, &into.Found); err != nil || len(into.Found.Repositories) == 0 {
+	if err := p.ask(r, http.MethodGet, query("/search", "text", text, "tags-only", "true"), nil, &into.Found); err != nil {
 		return err
 	}
 	into.Table = repositoryTable{repositoryFilter: repositoryFilter{Text: into.Found.Text, Order: byPulls}, Plain: true}
-	return p.readRepositories(r, &into.Table, "", repositoriesShown)
+	err := p.readRepositories(r, &into.Table, "", repositoriesShown)
+	if codeOf(err) == "too_many" {
+		into.Table.Order = byName
+		err = p.readRepositories(r, &into.Table, "", repositoriesShown)
+	}
+	return err
 }
 
 func (p *Pages) readOverview(r *http.Request, who me, into *homeView) error {

@@ -125,7 +125,7 @@ func (p *Pages) repositoriesOf(r *http.Request, project string) repositoryTable 
 	table.Project = project
 	err := p.readRepositories(r, &table, r.URL.Query().Get("after"), repositoriesShown)
 	if err == nil && table.Text != "" && !table.Later {
-		err = p.ask(r, http.MethodGet, query("/search", "text", table.Text, "project", project), nil, &table.Found)
+		err = p.ask(r, http.MethodGet, query("/search", "text", table.Text, "project", project, "tags-only", "true"), nil, &table.Found)
 	}
 	if err != nil {
 		table.Fault = wording.Sentence(err.Error())

@@ -14,21 +14,34 @@ func (c *Compiled) Readable(who Subject, names []string) []string {
 	if named == nil || anywhere == nil && c.projects.Len() == 0 {
 		return names
 	}
-	readable := []string{}
+	may, count := make([]bool, len(names)), 0
 	var project *Project
 	var whole bool
 	for i, name := range names {
-		if p := c.Project(name); p != project {
-			project, whole = p, c.projectRights(who, p).Has(Pull)
+		if i == 0 || !shareFirstElement(names[i-1], name) {
+			project = c.Project(name)
+			whole = c.projectRights(who, project).Has(Pull)
 		}
-		if whole || named[i] || !project.isPrivate() && (anywhere == nil || anywhere[i]) || c.projectRobotRights(who, name).Has(Pull) {
+		if whole || named[i] || !project.isPrivate() && (anywhere == nil || anywhere[i]) || who.Project != "" && c.projectRobotRights(who, name).Has(Pull) {
+			may[i], count = true, count+1
+		}
+	}
+	if count == len(names) {
+		return names
+	}
+	readable := make([]string, 0, count)
+	for i, name := range names {
+		if may[i] {
 			readable = append(readable, name)
 		}
 	}
-	if len(readable) == len(names) {
-		return names
-	}
 	return readable
+}
+
+// shareFirstElement reports whether two names are below the same first element. Sorted names come in long runs of those.
+func shareFirstElement(a, b string) bool {
+	slash := strings.IndexByte(a, '/')
+	return slash >= 0 && strings.HasPrefix(b, a[:slash+1])
 }
 
 // matchAll says for each of the sorted names whether a pattern matches it. It returns nil if a pattern matches all there can be.
@@ -40,8 +53,12 @@ func matchAll(patterns []repositoryPattern, names []string) []bool {
 	for i := range patterns {
 		pattern := &patterns[i]
 		from, _ := slices.BinarySearch(names, pattern.prefix)
+		byFirst, matches := len(pattern.elements) == 2 && pattern.elements[1] == anyElements, false
 		for k := from; k < len(names) && strings.HasPrefix(names[k], pattern.prefix); k++ {
-			matched[k] = matched[k] || pattern.matches(names[k])
+			if !byFirst || k == from || !shareFirstElement(names[k-1], names[k]) {
+				matches = pattern.matches(names[k])
+			}
+			matched[k] = matched[k] || matches
 		}
 	}
 	return matched

@@ -26,7 +26,7 @@ func testLive(v *visitor, c *Cluster) {
 		}
 	}
 	push("one")
-	v.want(200, v.open(""), "Lately", "team/live:one")
+	v.want(200, v.open(""), "Recently pushed", "team/live:one")
 	push("two")
 	wait("team/live:two")
 	v.want(200, v.open("repository?name=team/live"), "two")

@@ -321,8 +321,7 @@ func testNoScripts(v *visitor) {
 	v.open("")
 	v.want(200, v.follow(chromedp.SendKeys(chromedp.CSS("[type=search]"), "team/odd"+kb.Enter)), "team/odd")
 	v.want(200, v.press("tbody a"), "Your permissions")
-	v.do(v.click(".ask summary"))
-	v.want(200, v.press(".ask button"), "Repository deleted")
+	v.want(200, v.press("#delete [value=delete]"), "Repository deleted")
 	if strings.Contains(v.text(), "team/odd:") {
 		v.t.Error("the repository is still there")
 	}

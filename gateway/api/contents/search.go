@@ -52,19 +52,22 @@ func (c *Contents) search(ctx context.Context, in *struct {
 	Text  string `query:"text" required:"true" minLength:"1" maxLength:"512" doc:"What to look for: a part of a repository's name, REPOSITORY:TAG, REPOSITORY@DIGEST, or the beginning of a tag or digest."`
 	Limit int    `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"How many entries each list has at most."`
 
-	Project string `query:"project" maxLength:"255" doc:"Look only in the repositories whose names have this first element."`
+	Project  string `query:"project" maxLength:"255" doc:"Look only in the repositories whose names have this first element."`
+	TagsOnly bool   `query:"tags-only" doc:"Find only tags and images, and leave the list of repositories empty."`
 }) (*Found, error) {
 	text := searched(in.Text, api.ClientOf(ctx).Host)
-	s := searcher{Contents: c, found: &Found{Text: text, Tags: []FoundTag{}, Images: []FoundID{}}, limit: in.Limit}
+	s := searcher{Contents: c, found: &Found{Text: text, Repositories: []string{}, Tags: []FoundTag{}, Images: []FoundID{}}, limit: in.Limit}
 	var err error
 	if s.among, err = c.readableNames(ctx, in.Project); err != nil {
 		return nil, err
 	}
-	page, err := c.store.FindRepositories(ctx, metadata.RepositoryQuery{Among: s.among, Text: text, Limit: in.Limit})
-	if err != nil {
-		return nil, err
+	if !in.TagsOnly {
+		page, err := c.store.FindRepositories(ctx, metadata.RepositoryQuery{Among: s.among, Text: text, Limit: in.Limit})
+		if err != nil {
+			return nil, err
+		}
+		s.found.Repositories, s.found.More = page.Names, page.Next != ""
 	}
-	s.found.Repositories, s.found.More = page.Names, page.Next != ""
 	if repository, digest, cut := strings.Cut(text, "@"); cut {
 		return s.found, s.findInRepository(ctx, repository, digest)
 	}

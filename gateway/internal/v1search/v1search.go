@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -45,7 +46,7 @@ func Answer(w http.ResponseWriter, r *http.Request, handler http.Handler) error 
 		return cmp.Or(f.Said, &api.Error{Status: f.StatusCode, Message: f.Text})
 	}}
 	err = own.Call(r.Context(), http.MethodGet, "/repositories?"+asked.Encode(), nil, &list)
-	if refused := api.ErrorOf(err); refused != nil && (refused.Code == "not_upgraded" || refused.Code == "repositories_unsorted") {
+	if refused := api.ErrorOf(err); refused != nil && slices.Contains([]string{"not_upgraded", "repositories_unsorted", "too_many"}, refused.Code) { // Names always have an order.
 		asked.Del("order")
 		err = own.Call(r.Context(), http.MethodGet, "/repositories?"+asked.Encode(), nil, &list)
 	}
