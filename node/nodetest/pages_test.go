@@ -231,8 +231,7 @@ func testOperator(v *visitor) {
 	}
 
 	v.open("repository?name=team/app")
-	v.do(v.click("[aria-label='Delete 1.0']"))
-	v.want(200, v.press("[name=tag][value='1.0']"), "Tag deleted")
+	v.want(200, v.press("dialog:has([name=tag][value='1.0']) .danger"), "Tag deleted")
 	for _, fault := range v.takeFaults() {
 		v.t.Error(fault)
 	}
