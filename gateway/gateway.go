@@ -182,6 +182,7 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 		opRoot:      {http.MethodGet: g.root, http.MethodHead: g.root, http.MethodOptions: g.root},
 		opBase:      {http.MethodGet: g.base, http.MethodHead: g.base},
 		opCatalog:   {http.MethodGet: g.listRepositories, http.MethodHead: g.listRepositories},
+		opSearch:    {http.MethodGet: g.search},
 		opTags:      {http.MethodGet: tags, http.MethodHead: tags},
 		opReferrers: {http.MethodGet: referrers, http.MethodHead: referrers},
 		opBlob:      {http.MethodGet: blob, http.MethodHead: blob, http.MethodDelete: g.deleteBlob},
@@ -194,9 +195,6 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 			http.MethodGet: manifest, http.MethodHead: manifest,
 			http.MethodPut: g.unlessTaken(g.putManifest), http.MethodDelete: g.deleteManifest,
 		},
-	}
-	if cfg.API != nil {
-		g.handlers[opSearch] = map[string]handler{http.MethodGet: g.search}
 	}
 	if cfg.Auth != nil {
 		g.auth = login.New(*cfg.Auth, g.metrics.limit("logins"), g.metrics.limit("failed_logins"), func() time.Time { return g.now() })

@@ -5,6 +5,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/internal/v1search"
+	"github.com/atollregistry/atoll/gateway/refusal"
 )
 
 // actionSearch is what docker asks for in the catalog's scope when it searches with a refresh token. It gets the catalog.
@@ -12,6 +13,9 @@ const actionSearch = "search"
 
 // search answers docker search.
 func (g *gateway) search(ctx context.Context, x *exchange) error {
+	if g.cfg.API == nil {
+		return refusal.ErrRouteUnknown
+	}
 	err := v1search.Answer(x.w, x.r.WithContext(api.WithCaller(ctx, x.who, g.clientOf(x))), g.cfg.API)
 	if err != nil {
 		return refuseBeside(x, err)
