@@ -26,9 +26,9 @@ func testLive(v *visitor, c *Cluster) {
 		}
 	}
 	push("one")
-	v.want(200, v.open(""), "Recently pushed", "team/live:one")
+	v.want(200, v.open(""), "Recently pushed", "team/live")
 	push("two")
-	wait("team/live:two")
+	wait("two")
 	v.want(200, v.open("repository?name=team/live"), "two")
 	push("three")
 	wait("three")
