@@ -14,7 +14,7 @@ type activityKind struct{ Name, Title, icon string }
 var activityKinds = []activityKind{
 	{events.KindPushed, "Pushes", "upload"}, {events.KindAttached, "Attachments", "signature"}, {events.KindDeleted, "Deletions", "delete"},
 	{events.KindExpired, "Retention", "delete"}, {events.KindRestored, "Restores", "undo"}, {events.KindDropped, "Freed space", "usage"},
-	{events.KindConfigured, "Configuration", "edit"},
+	{events.KindChecked, "Checks", "search"}, {events.KindConfigured, "Configuration", "edit"},
 }
 
 // activityLine says an activity in people's words.
@@ -44,7 +44,7 @@ func (l activityLine) Who() string {
 		return strings.TrimPrefix(l.Account, "user:")
 	case l.Kind == events.KindExpired && l.Action != "manifest_expired":
 		return "Retention"
-	case l.Kind == events.KindExpired, l.Kind == events.KindDropped, l.Kind == events.KindConfigured:
+	case l.Kind == events.KindExpired, l.Kind == events.KindChecked, l.Kind == events.KindDropped, l.Kind == events.KindConfigured:
 		return "atoll"
 	}
 	return "Somebody" // Where logins are off, pushes have no account.
@@ -55,6 +55,8 @@ var (
 	actionWords = map[string]string{
 		"history_dropped": "dropped from the history of", "blob_deleted": "deleted a layer of", "collected": "collected garbage of",
 		"settings_changed": "changed the setting", "policy_changed": "changed the policy to", "repository_described": "described",
+		"manifest_admitted": "had the gate admit", "vulnerabilities_found": "found vulnerabilities in", "layer_not_examined": "could not examine a layer of",
+		"advisories_changed": "changed the advisories to",
 	}
 	artifactWords = map[string]string{"signature": "a signature", "sbom": "an SBOM", "attestation": "an attestation"}
 )

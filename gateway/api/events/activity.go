@@ -18,6 +18,7 @@ const (
 	KindDeleted    = "deleted"
 	KindExpired    = "expired"
 	KindRestored   = "restored"
+	KindChecked    = "checked"
 	KindDropped    = "dropped"
 	KindConfigured = "configured"
 )
@@ -25,7 +26,7 @@ const (
 // Activity is what somebody has done, in one change or several.
 type Activity struct {
 	Time       time.Time `json:"time" doc:"That of its last change."`
-	Kind       string    `json:"kind" doc:"pushed; attached, for a signature or another artifact that refers to an image; deleted; expired, by retention or collection; restored; dropped, for what has left history or the disks; or configured."`
+	Kind       string    `json:"kind" doc:"pushed; attached, for a signature or another artifact that refers to an image; deleted; expired, by retention or collection; restored; checked, for admissions and what was found in images; dropped, for what has left history or the disks; or configured."`
 	Action     string    `json:"action" doc:"The action of its last change, as in the log."`
 	Account    string    `json:"account,omitempty" doc:"Who did it, as in user:ann. Absent if the cluster did it automatically."`
 	Repository string    `json:"repository,omitempty"`
@@ -61,7 +62,7 @@ type activityQuery struct {
 	Repository string   `query:"repository" maxLength:"255" doc:"Only in this repository."`
 	Tag        string   `query:"tag" maxLength:"128" doc:"Only of this tag, in the repository."`
 	Account    string   `query:"account" maxLength:"512" doc:"Only by this account, as in robot:ci. A name alone is a user's."`
-	Kind       []string `query:"kind,explode" enum:"pushed,attached,deleted,expired,restored,dropped,configured" doc:"Only of this kind. There can be several."`
+	Kind       []string `query:"kind,explode" enum:"pushed,attached,deleted,expired,restored,checked,dropped,configured" doc:"Only of this kind. There can be several."`
 }
 
 // trail returns the question for the changes. It has one name only, by which the state finds changes without a search, so that an

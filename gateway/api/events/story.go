@@ -40,11 +40,15 @@ func (s *story) add(change metadata.RecordedChange) error {
 	if err != nil || !told || len(s.kinds) > 0 && !slices.Contains(s.kinds, a.Kind) {
 		return err
 	}
-	if at, isOpen := s.open[a.Repository]; isOpen && s.entries[at].join(a) {
+	thread := a.Repository
+	if a.Kind == KindChecked { // Checks come at any time, and must not cut a push in two.
+		thread += " " + a.Action
+	}
+	if at, isOpen := s.open[thread]; isOpen && s.entries[at].join(a) {
 		return nil
 	}
 	if s.full = len(s.entries) == s.limit; !s.full {
-		s.open[a.Repository] = len(s.entries)
+		s.open[thread] = len(s.entries)
 		s.entries = append(s.entries, a)
 	}
 	return nil
@@ -72,6 +76,8 @@ func kindOf(c *proto.Change) string {
 		return KindExpired
 	case proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED, proto.ChangeAction_CHANGE_ACTION_BLOB_DELETED, proto.ChangeAction_CHANGE_ACTION_COLLECTED:
 		return KindDropped
+	case proto.ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED, proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND, proto.ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED:
+		return KindChecked
 	}
 	return KindConfigured
 }
@@ -92,7 +98,7 @@ func (s *story) activityOf(c *proto.Change) (a Activity, told bool, err error) {
 	}
 	t.Action = a.Action
 	a.Targets = []Target{t}
-	if s.ofTag || a.Kind == KindDropped || a.Kind == KindConfigured || a.Kind == KindDeleted {
+	if s.ofTag || a.Kind == KindDropped || a.Kind == KindConfigured || a.Kind == KindChecked || a.Kind == KindDeleted {
 		return a, true, nil
 	}
 	belongs := metadata.Belonging{Subject: attachment.NamedAfter(t.Tag)}
