@@ -22,11 +22,13 @@ func main() {
 	}
 }
 
-// pictures are the pages that the manual shows.
+// pictures are the pages that the manual and the README show.
 var pictures = []picture{
-	{file: "pages-home.webp", page: "", width: 1100, height: 660},
-	{file: "pages-image.webp", page: "image?repository=shop/web&reference=2.4.1", width: 1100, height: 820, dark: true},
-	{file: "pages-cluster.webp", page: "cluster", width: 1100, height: 620},
+	{file: "pages-home.webp", page: "", width: 1280, height: 760},
+	{file: "pages-repository.webp", page: "repository?name=shop/web", width: 1280, height: 720},
+	{file: "pages-project.webp", page: "project?name=shop", width: 1280, height: 720},
+	{file: "pages-image.webp", page: "image?repository=shop/web&reference=2.4.1", width: 1280, height: 820, dark: true},
+	{file: "pages-cluster.webp", page: "cluster", width: 1280, height: 760},
 }
 
 func run(ctx context.Context, args []string) (err error) {
