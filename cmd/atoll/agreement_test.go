@@ -46,7 +46,7 @@ func checkSpellings(cmd *cobra.Command) (faults []string) {
 func checkLifetimes(cmd *cobra.Command) (faults []string) {
 	ttl := cmd.Flag("ttl")
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if lifetimeFlags.MatchString(f.Name) && ttl == nil {
+		if lifetimeFlags.MatchString(f.Name) && f.Value.Type() != "bool" && ttl == nil {
 			faults = append(faults, "it has --"+f.Name+", but no --ttl")
 		}
 	})

@@ -20,6 +20,7 @@ func TestAccessCommandsHelp(t *testing.T) {
 		{[]string{"statsu", "--json"}, `unknown command "statsu": did you mean "status"?`},
 		{[]string{"robot", "rotat", "ci", "--keep", "0"}, `unknown robot command "rotat": did you mean "rotate"?`},
 		{[]string{"robot", "rotate", "ci", "--kep", "0"}, `unknown flag "--kep": did you mean "--keep"?`},
+		{[]string{"upgrade", "chek", "--wait", "1m"}, `unknown upgrade command "chek": did you mean "check"?`},
 		{[]string{"policy", "chek"}, `did you mean "check"?`},
 		{[]string{"user", "add", "alice", "hunter22"}, "wrong number of arguments (2): use atoll user add NAME"},
 		{[]string{"robot", "revoke", "ci"}, "atoll robot revoke NAME SECRET-ID"},

@@ -24,7 +24,8 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 
 // explainFlag replaces the flag library's words, and those of strconv.
 func explainFlag(cmd *cobra.Command, err error) error {
-	if args := cmd.Flags().Args(); cmd.Annotations[groupsOthers] != "" && len(args) > 0 { // The flag may well be one of the command that was meant.
+	// A word that can't be an argument is a mistyped command, and the flag may well be one of the command that was meant.
+	if args := cmd.Flags().Args(); len(args) > 0 && cmd.HasSubCommands() && (cmd.Annotations[groupsOthers] != "" || cmd.ValidateArgs(args[:1]) != nil) {
 		return unknownCommand(cmd, args[0])
 	}
 	var invalid *pflag.InvalidValueError
