@@ -20,6 +20,7 @@ const gateRights = `rules:
 - {repositories: ["**"], subjects: ["robot:ci", "robot:other"], rights: [push, delete]}
 - {repositories: ["**"], subjects: ["robot:kubelet"], rights: [pull]}
 - {repositories: ["**"], subjects: ["robot:scanner"], rights: [bypass-gates]}
+- {repositories: ["**"], subjects: ["robot:ops"], rights: [operate]}
 `
 
 // gatedSite is a site with robots, whose requests come from ci, and with a key of the signer release.
@@ -31,7 +32,7 @@ type gatedSite struct {
 
 func gatedOn(s *site) *gatedSite {
 	g := &gatedSite{s, s.t.TempDir(), map[string]string{}}
-	for _, name := range []string{"ci", "other", "kubelet", "scanner"} {
+	for _, name := range []string{"ci", "other", "kubelet", "scanner", "ops"} {
 		g.secrets[name] = s.atoll("robot add " + name)
 	}
 	for _, m := range s.Members {
@@ -129,6 +130,8 @@ func signedGate(repositories, mode string) string {
 
 const served, notSigned = "status 200", "is not signed by release"
 
+const formType = "application/x-www-form-urlencoded"
+
 // The subtests build on each other.
 func TestGates(t *testing.T) {
 	g := gatedOn(startSite(t, 3, enableLogins, func(cfg *node.Config) {
@@ -168,12 +171,15 @@ func gatesBeginToEnforce(g *gatedSite) {
 		_, err := g.try(line)
 		g.has(line, fmt.Sprint(err), "prod/app:unsigned, last pulled", "--stop-images", "!prod/app:unused", "!prod/app:signed")
 	}
+	form := url.Values{"text": {enforcing}, "do": {"set"}, "sum": {nodetest.Digest([]byte(enforcing))[len("sha256:"):]}}
+	g.has("page", g.as("ops", g.Members[1], "POST", "/ui/policy", form.Encode(), "Content-Type", formType), "the gates stop prod/app:unsigned", `name="stop-images"`)
 	g.gets("kubelet", "prod/app", "unsigned", served)
 	g.atoll("policy set --stop-images "+g.file(enforcing), "the gates stop prod/app:unsigned")
 	g.has("pull", g.pull("prod/app:unsigned"), "denied: gate 1 of the policy has not admitted prod/app@", notSigned+": sign it")
 	g.has("pull", g.pull("prod/app:signed"), "pulled")
 	g.atoll("dump", "signed-by: [release]")
 	g.has("page", g.http(200, "GET", "/ui/gates", ""), "prod/app:unsigned", "signed by release")
+	g.has("page", g.http(200, "GET", "/ui/image?repository=prod/app&reference=unsigned", ""), "It "+notSigned)
 }
 
 func gatesLetPushersSign(g *gatedSite) {
@@ -244,9 +250,14 @@ func gatesJudgeCopies(g *gatedSite) {
 
 func gatesOfProjects(g *gatedSite) {
 	g.atoll("project add prod --owner robot:other")
-	rules := g.file(`gates: [{attestations: ["https://example.net/tested"], mode: enforce, repositories: [prod/promoted]}]`)
-	g.refused("project rules prod "+rules, "prod/promoted:v1, last pulled")
-	g.atoll("project rules prod --stop-images " + rules)
+	const text = `gates: [{attestations: ["https://example.net/tested"], mode: enforce, repositories: [prod/promoted]}]`
+	g.refused("project rules prod "+g.file(text), "prod/promoted:v1, last pulled")
+	submit := func(confirmed string) string {
+		form := url.Values{"do": {"rules-save"}, "text": {text}, "stop-images": {confirmed}}
+		return g.as("other", g.Members[1], "POST", "/ui/project?name=prod", form.Encode(), "Content-Type", formType)
+	}
+	g.has("page", submit(""), "status 409", "prod/promoted:v1, last pulled", `name="stop-images"`, "!--stop-images")
+	g.has("page", submit("on"), served)
 	g.gets("kubelet", "prod/promoted", "v1", "gate 1 of project prod", "no attestation of the type https://example.net/tested")
 
 	except := func(scope string) string {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 )
 
@@ -20,6 +21,8 @@ type policyView struct {
 	Sum      string
 	Diff     string
 	Warnings []string
+	// StopsImages says that its gates stop images that are in use.
+	StopsImages bool
 }
 
 type checkView struct {
@@ -85,11 +88,12 @@ func (p *Pages) changePolicy(w http.ResponseWriter, r *http.Request) {
 	// What was edited since its changes were shown is shown again first.
 	apply := r.PostFormValue("do") == "set" && r.PostFormValue("sum") == shown.Sum
 	var change struct {
-		Revision uint64   `json:"revision"`
-		Diff     string   `json:"diff"`
-		Warnings []string `json:"warnings"`
+		Revision    uint64   `json:"revision"`
+		Diff        string   `json:"diff"`
+		Warnings    []string `json:"warnings"`
+		StopsImages bool     `json:"stops_images"`
 	}
-	question := map[string]any{"text": text, "dry_run": !apply}
+	question := map[string]any{"text": text, "dry_run": !apply, "stop_images": r.PostFormValue("stop-images") != ""}
 	if revision, err := strconv.ParseUint(r.PostFormValue("revision"), 10, 64); err == nil {
 		question["revision"], shown.Revision = revision, revision
 	}
@@ -98,7 +102,11 @@ func (p *Pages) changePolicy(w http.ResponseWriter, r *http.Request) {
 		back(w, "policy", "policy")
 		return
 	}
-	shown.Checked, shown.Diff, shown.Warnings = err == nil, change.Diff, change.Warnings
+	if codeOf(err) == gates.CodeWouldStop { // The preview is shown again, with the box to tick.
+		question["dry_run"] = true
+		err = p.ask(r, http.MethodPut, "/policy", question, &change)
+	}
+	shown.Checked, shown.Diff, shown.Warnings, shown.StopsImages = err == nil, change.Diff, change.Warnings, change.StopsImages
 	p.showAfter(w, r, "policy", view{Title: "Policy", Section: "access", Page: shown}, err)
 }
 

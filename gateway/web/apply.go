@@ -50,6 +50,7 @@ func (p *Pages) applyText(w http.ResponseWriter, r *http.Request) {
 	shown := applyView{Text: r.PostFormValue("text"), Prune: r.PostFormValue("prune") != ""}
 	request := configfile.ApplyRequest{Files: []configfile.ConfigSource{{Name: pastedFile, Text: shown.Text}}, Prune: shown.Prune, Plan: r.PostFormValue("plan")}
 	request.DryRun = r.PostFormValue("do") != "apply" || request.Plan == ""
+	request.StopImages = r.PostFormValue("stop-images") != ""
 	fault := p.ask(r, http.MethodPost, "/configuration", request, &shown.Result)
 	if refused, ok := errors.AsType[*api.Error](fault); ok && refused.Code == configfile.CodeMistakes {
 		lines := strings.Split(refused.Message, "\n")

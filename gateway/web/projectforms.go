@@ -79,6 +79,7 @@ func (f projectForm) change() (c projects.ProjectChange, err error) {
 		c.ProjectSettings, err = projectSettings(f.r)
 	case "rules-save":
 		c.Rules = new(strings.ReplaceAll(f.r.PostFormValue("text"), "\r\n", "\n"))
+		c.StopImages = field(f.r, "stop-images") != ""
 	case "immutable-add":
 		c.AddImmutable = &projects.ImmutableEntry{Repositories: words(field(f.r, "repositories")), Tags: tagPatterns(field(f.r, "tags"))}
 	case "retention-add":

@@ -119,6 +119,15 @@ func ruleOf(g *policy.Gate) GateRule {
 	return rule
 }
 
+// RulesOf returns the gates of a project, for those who may read its rules.
+func RulesOf(project *proto.Project) (rules []GateRule) {
+	for i, g := range project.GetRules().GetGates() {
+		rules = append(rules, ruleOf(&policy.Gate{Gate: g, Project: project.GetName(), Number: i + 1}))
+		rules[i].Repositories = g.GetRepositories()
+	}
+	return rules
+}
+
 func (r *routes) list(ctx context.Context, _ *struct{}) (*GateList, error) {
 	names, err := r.store.RepositoryNames(ctx)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -52,6 +53,7 @@ type Project struct {
 
 	Immutable []ImmutableEntry `json:"immutable,omitempty" doc:"The immutable tags in rules."`
 	Retention []RetentionEntry `json:"retention,omitempty" doc:"The retention rules in rules."`
+	Gates     []gates.GateRule `json:"gates,omitempty" doc:"The gates in rules."`
 }
 
 // ReachingRule is a rule of the policy that gives permissions in a project.
@@ -160,6 +162,7 @@ func (r *routes) describe(ctx context.Context, rules *policy.Compiled, record *p
 		Members: membersOf(record), Rules: string(record.GetRules().GetText()), Reaching: reaching(rules, record.GetName()),
 	}
 	p.Immutable, p.Retention = entriesOf(record.GetRules())
+	p.Gates = gates.RulesOf(record)
 	if s.owns {
 		p.Troubles, p.UnknownMembers = r.Troubles(record.GetName()), r.unknownMembers(ctx, record)
 	}
