@@ -137,8 +137,8 @@ func TestWhatEndsAnAdmission(t *testing.T) {
 }
 
 func TestAnIndexSumsUpItsPlatforms(t *testing.T) {
-	c, g := caseOf(), gateOf(t, `vulnerabilities: {severity: high}`)
-	_, facts := c.Judge([]*policy.Gate{g}, Evidence{Scans: []Scan{{Digest: "p"}, {Digest: "q", Findings: []Finding{{Severity: "low"}}}}})
+	c, g := caseOf(), gateOf(t, `signed-by: [release], vulnerabilities: {severity: high}`)
+	_, facts := c.Judge([]*policy.Gate{g}, Evidence{Proofs: proofs("release", 1, "").Proofs, Parts: []string{"p", "q"}, Scans: []Scan{{Digest: "p"}, {Digest: "q", Findings: []Finding{{Severity: "low"}}}}})
 	strict := gateOf(t, `vulnerabilities: {severity: low}`)
 	for i, want := range []struct {
 		digest string

@@ -20,6 +20,8 @@ type Evidence struct {
 	Proofs  []*proto.Proof
 	Unread  string
 	Waiting bool
+	// Parts are the manifests that it lists. They get its proofs, which spares their pulls a look at the index.
+	Parts []string
 	// Scans has one for an image, and one for each platform of an index that is present.
 	Scans []Scan
 }
@@ -109,8 +111,10 @@ func (c *Case) Judge(gates []*policy.Gate, evidence Evidence) (verdict *Verdict,
 			}
 			continue
 		}
-		own := add(c.Digest)
-		own.Proofs = append(own.Proofs, proofs...)
+		for _, digest := range append([]string{c.Digest}, evidence.Parts...) {
+			admission := add(digest)
+			admission.Proofs = append(admission.Proofs, proofs...)
+		}
 		for _, e := range examinations {
 			admission := add(e.digest)
 			admission.Examinations = append(admission.Examinations, e.Examination)

@@ -13,8 +13,8 @@ import (
 )
 
 // BenchmarkGatedManifest gets manifests by digest from a repository without a gate and from one whose gate enforces, in turns. It
-// reports the medians, and what the gate costs as a factor: for an image, and for a part that is admitted with its index. One node
-// without TLS and logins answers fastest, so a gate's share is largest there:
+// reports the medians, and what the gate costs as a factor: for an image or its part, and for a part that has come after its index was
+// admitted, as in a cache. One node without TLS and logins answers fastest, so a gate's share is largest there:
 //
 //	go test ./node/nodetest -run '^$' -bench GatedManifest -benchtime 20000x
 func BenchmarkGatedManifest(b *testing.B) {
@@ -37,7 +37,7 @@ func BenchmarkGatedManifest(b *testing.B) {
 		b.Fatal(err)
 	}
 	c.setPolicy(`{rules: [], gates: [{repositories: ["prod/**"], signed-by: [release], vulnerabilities: {severity: high}, mode: enforce}]}`)
-	names, paths := []string{"open", "image", "part"}, []string{"open/app/manifests/" + open, "prod/app/manifests/" + image, "prod/app/manifests/" + part}
+	names, paths := []string{"open", "image", "late-part"}, []string{"open/app/manifests/" + open, "prod/app/manifests/" + image, "prod/app/manifests/" + part}
 	client, took := &http.Client{Transport: &http.Transport{}}, make([][]time.Duration, len(paths))
 	defer client.CloseIdleConnections()
 	for b.Loop() {

@@ -90,11 +90,14 @@ func (k *Keeper) Look(repository, digest string) (c *gate.Case, passes bool, err
 	if len(gates) == 0 && !k.Store.LocalRulings().Names(digest) {
 		return nil, true, nil
 	}
-	enough := func(c *gate.Case) bool { return passesAll(c, gates) }
+	enough := func(c *gate.Case) bool {
+		passes = allOf(gates, c.Passes)
+		return passes
+	}
 	if c, err = k.Store.LocalCase(repository, digest, enough); err != nil {
 		return nil, false, err
 	}
-	if passes = c.Ban() == nil && enough(c); passes && len(gates) == 0 {
+	if passes = passes && c.Ban() == nil; passes && len(gates) == 0 {
 		return nil, true, nil
 	}
 	return c, passes, nil
@@ -102,10 +105,6 @@ func (k *Keeper) Look(repository, digest string) (c *gate.Case, passes bool, err
 
 func enforcing(gates []*policy.Gate) []*policy.Gate {
 	return slices.DeleteFunc(gates, func(g *policy.Gate) bool { return !g.GetEnforce() })
-}
-
-func passesAll(c *gate.Case, gates []*policy.Gate) bool {
-	return !slices.ContainsFunc(gates, func(g *policy.Gate) bool { return !c.Passes(g) })
 }
 
 // FirstPusher implements gateway.Gates.

@@ -17,8 +17,12 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// maxParts bounds the manifests below an index that one verdict looks at.
-const maxParts = metadata.MaxRulingParts
+const (
+	// maxParts bounds the manifests below an index that one verdict looks at.
+	maxParts = metadata.MaxRulingParts
+	// maxProvenParts bounds those that get a copy of the index's proofs. The others find them at the index.
+	maxProvenParts = 32
+)
 
 // fetching says how much a verdict on a cached image fetches from the upstream. Each includes those before it.
 type fetching int
@@ -67,6 +71,9 @@ func (k *Keeper) judge(ctx context.Context, rules *policy.Compiled, s subject) (
 		s.fetch = fetchNothing
 	}
 	var evidence gate.Evidence
+	for _, part := range manifest.GetManifests()[:min(len(manifest.GetManifests()), maxProvenParts)] {
+		evidence.Parts = append(evidence.Parts, part.GetDigest())
+	}
 	if !allOf(gates, c.Proven) {
 		if err := k.gatherProofs(ctx, s, c, &evidence); err != nil {
 			return nil, err
