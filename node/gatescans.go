@@ -18,6 +18,9 @@ func (p *parts) scanForGate(ctx context.Context, repository, digest string) (gat
 		return gate.Scan{}, err
 	}
 	scan := gate.Scan{Digest: digest, Unknown: result.Reason, Waiting: result.State == vulnerabilities.Waiting}
+	if result.State != vulnerabilities.Complete && scan.Unknown == "" {
+		scan.Unknown = "its vulnerabilities are not known: ask for an exception"
+	}
 	if result.Feed != nil {
 		scan.Feed = result.Feed.Digest
 	}
