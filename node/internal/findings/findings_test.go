@@ -1,0 +1,96 @@
+package findings
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/advisory"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/proto"
+)
+
+const imageDigest = "sha256:abc"
+
+func attested(fields string) []byte {
+	return []byte(`{"predicate":{"timestamp":"2026-01-01T00:00:00Z","statements":[{"vulnerability":"CVE-1",` + fields + `}]}}`)
+}
+
+var coverCases = map[string]bool{
+	``:                                       true,
+	`,"products":["pkg:oci/app@sha256:abc"]`: true,
+	`,"products":["pkg:oci/app@sha256:abcd"]`:                                                        false,
+	`,"products":[{"@id":"pkg:oci/app"}]`:                                                            false,
+	`,"products":[{"identifiers":{"purl":"pkg:oci/x@sha256%3Aabc?tag=1"}}]`:                          true,
+	`,"products":[{"hashes":{"sha-256":"abc"},"subcomponents":["pkg:golang/example.com/m@v1.2.0"]}]`: true,
+	`,"products":[{"hashes":{"sha-256":"abc"},"subcomponents":["pkg:golang/example.com/m@v1.3.0"]}]`: false,
+	`,"subcomponents":["pkg:golang/example.com/other"]`:                                              false,
+}
+
+func TestWhatAStatementCovers(t *testing.T) {
+	for fields, want := range coverCases {
+		statements, err := parseVEX(attested(`"status":"fixed"` + fields))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := statements[0].covers(&vulnerabilities.Finding{Package: "example.com/m", Version: "1.2.0"}, imageDigest); got != want {
+			t.Errorf("%s: got %t", fields, got)
+		}
+	}
+	for _, fields := range []string{`"status":"not_affected"`, `"status":"fine"`, `"status":"fixed","timestamp":"soon"`} {
+		if _, err := parseVEX(attested(fields)); err == nil {
+			t.Errorf("%s is taken", fields)
+		}
+	}
+}
+
+func FuzzOpenVEX(f *testing.F) {
+	for fields := range coverCases {
+		f.Add(attested(`"status":"fixed"` + fields))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		statements, _ := parseVEX(text)
+		for _, s := range statements {
+			if s.covers(&vulnerabilities.Finding{Package: "a"}, imageDigest); s.shown("").Time.IsZero() {
+				t.Errorf("%+v has no time", s)
+			}
+		}
+	})
+}
+
+func TestNewFindings(t *testing.T) {
+	finding := func(ids, in, table string) vulnerabilities.Finding {
+		all := strings.Fields(ids)
+		return vulnerabilities.Finding{ID: all[0], Aliases: all[1:], Package: in, Ecosystem: table}
+	}
+	was := []vulnerabilities.Finding{finding("CVE-1 DSA-1", "a", "old"), finding("GHSA-2", "a", "old")}
+	is := []vulnerabilities.Finding{
+		finding("CVE-1", "a", "old"), finding("CVE-2 GHSA-2", "a", "old"), finding("CVE-3 DSA-1", "a", "old"), finding("CVE-1", "b", "old"), finding("CVE-4", "c", "new"),
+	}
+	var got []string
+	for _, f := range newFindings(was, is, func(table string) bool { return table == "old" }) {
+		got = append(got, fmt.Sprint(f.ID, " in ", f.Package))
+	}
+	if want := []string{"CVE-3 in a", "CVE-1 in b"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestNextRefresh(t *testing.T) {
+	settings := &proto.Settings{AdvisoriesSource: "feed:latest"}
+	for failures, want := range map[uint32]time.Duration{0: 12 * time.Hour, 1: 5 * time.Minute, 2: 10 * time.Minute, 99: 4 * time.Hour} {
+		if got := nextRefresh(settings, &proto.AdvisoryRefresh{Source: "feed:latest", Failures: failures}).Sub(time.UnixMilli(0)); got != want {
+			t.Errorf("after %d failures the pause is %s, want %s", failures, got, want)
+		}
+	}
+}
+
+// Commands can't import the metadata, so they have a name of their own for it.
+func TestFeedsArePushedWhereTheStateSparesThem(t *testing.T) {
+	if advisory.Repository != metadata.FeedRepository {
+		t.Errorf("%s is not %s", advisory.Repository, metadata.FeedRepository)
+	}
+}
