@@ -21,8 +21,8 @@ func TestDaysAndActivity(t *testing.T) {
 	s.has("an empty cluster", page("usage"), "Nothing here", "!Room on the disks", "!<h2>Pulls")
 	first, second := s.push("team/app", "latest"), s.push("team/app", "latest")
 
-	s.atoll("usage --days", "DAY (UTC) SIZE CHANGE PULLS", "+200", "needs a week of growth")
-	s.atoll("usage team/app --days", "+200", "!week")
+	s.atoll("usage --days", "DAY (UTC) SIZE CHANGE PULLS", "+201 KiB", "needs a week of growth")
+	s.atoll("usage team/app --days", "+201 KiB", "!week")
 	days := printed[trends.Days](s, "usage team --days")
 	if len(days.Days) != 90 || days.Name != "team/**" || days.Days[0].Bytes != 0 || days.Days[89].Bytes < 2*layerBytes {
 		t.Errorf("the days of a project: %+v", days)
