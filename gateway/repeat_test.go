@@ -108,7 +108,7 @@ func TestBrokenChunkComesAgain(t *testing.T) {
 func TestChunkTwiceAtOnce(t *testing.T) {
 	r := newRegistry(t, Config{})
 	location := r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil).Header.Get("Location")
-	tries := [3]*gate{newGate("same"), newGate("same"), newGate("else")}
+	tries := [3]*heldBody{newHeldBody("same"), newHeldBody("same"), newHeldBody("else")}
 	statuses := [3]chan int{}
 	for i, body := range tries {
 		statuses[i] = make(chan int, 1)

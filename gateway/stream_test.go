@@ -425,7 +425,7 @@ func TestRepeatedLastStep(t *testing.T) {
 func TestTwoWriters(t *testing.T) {
 	r := newRegistry(t, Config{})
 	r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil)
-	readers := [2]*gate{newGate("aaaa"), newGate("bb")}
+	readers := [2]*heldBody{newHeldBody("aaaa"), newHeldBody("bb")}
 	statuses := make(chan *http.Response, 2)
 	for _, body := range readers {
 		go func() {
@@ -451,17 +451,17 @@ func TestTwoWriters(t *testing.T) {
 	}
 }
 
-// gate is a body that ends when it is opened.
-type gate struct {
+// heldBody is a body that ends when it is opened.
+type heldBody struct {
 	open    chan struct{}
 	content io.Reader
 }
 
-func newGate(content string) *gate {
-	return &gate{open: make(chan struct{}), content: strings.NewReader(content)}
+func newHeldBody(content string) *heldBody {
+	return &heldBody{open: make(chan struct{}), content: strings.NewReader(content)}
 }
 
-func (g *gate) Read(p []byte) (int, error) {
+func (g *heldBody) Read(p []byte) (int, error) {
 	n, err := g.content.Read(p)
 	if n > 0 || !errors.Is(err, io.EOF) {
 		return n, err

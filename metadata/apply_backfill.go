@@ -72,8 +72,10 @@ func (c *commandTx) continueBackfill(limit int) error {
 		}
 	}
 	c.result.Renewed += uint32(len(keys))
-	if err := c.beginDays(); err != nil { // Until now the counters were too low.
-		return err
+	if b.level < daysLevel { // Until now the counters were too low.
+		if err := c.beginDays(); err != nil {
+			return err
+		}
 	}
 	if !more {
 		return c.remove(bucketCluster, []byte(b.progress))

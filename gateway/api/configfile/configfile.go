@@ -25,7 +25,7 @@ type Project struct {
 	QuotaTags   uint64  `yaml:"quota-tags,omitempty" doc:"The number of tags that they may have together. By default no limit."`
 	SelfService bool    `yaml:"self-service,omitempty" doc:"A user has created it, and no operator has adopted it."`
 	Members     Members `yaml:"members,omitempty" enum:"reader,developer,maintainer,owner" doc:"Roles by subject: user:NAME, group:NAME or robot:NAME."`
-	Rules       Rules   `yaml:"rules,omitempty" doc:"Immutable tags and retention rules, as for 'atoll project rules'."`
+	Rules       Rules   `yaml:"rules,omitempty" doc:"Immutable tags, retention rules and gates, as for 'atoll project rules'."`
 }
 
 // Members are roles by subject. Nil leaves the members to the project's owners, and an empty map says that there are none.

@@ -97,14 +97,27 @@ func protectionKeys() schema {
 			"newest-untagged": single("How many of the newest images without a tag stay beyond untagged-after."),
 			"expire-by-label": schema{"type": "boolean", "description": "Images can say by a label when they expire."},
 		})), "What is deleted automatically."),
+		"gates": described(listOf(gateSchema(repositories)), "What an image must pass before it is served."),
 	}
+}
+
+func gateSchema(repositories schema) schema {
+	return objectOf(schema{
+		"repositories": repositories, "signed-by": texts("Names of signers."), "attestations": texts("Predicate types that must be attested."),
+		"mode": schema{"enum": []string{"report", "enforce"}, "description": "Whether pulls are refused, or only reported. By default report."},
+		"vulnerabilities": described(objectOf(schema{
+			"severity":       schema{"enum": []string{"low", "medium", "high", "critical"}, "description": "The lowest severity that keeps an image out."},
+			"fixed":          schema{"type": "boolean", "description": "Only findings count that have a fix."},
+			"ignore-unrated": schema{"type": "boolean", "description": "Findings without a severity don't count."},
+		}), "Which findings keep an image out."),
+	})
 }
 
 func policyKeys() schema {
 	keys, repositories := protectionKeys(), texts("Names, or patterns like team/**.")
 	keys["rules"] = described(listOf(objectOf(schema{
 		"repositories": repositories, "subjects": texts("user:NAME, group:NAME, robot:NAME, authenticated or anonymous."),
-		"rights": texts("What they may do there.", "pull", "push", "delete", "admin", "operate"),
+		"rights": texts("What they may do there.", "pull", "push", "delete", "admin", "operate", "bypass-gates"),
 	})), "Who may do what.")
 	keys["quotas"] = described(listOf(objectOf(schema{
 		"repositories": repositories, "bytes": single("A size, like 200GiB."), "tags": single("A number of tags."), "warn": single("When to warn, like 85%."),
