@@ -21,7 +21,7 @@ func TestSlowChunkIsNoRest(t *testing.T) {
 			upload := r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil).Header.Get("Location")
 			r.want(http.StatusAccepted, http.MethodPatch, upload, strings.NewReader("first"))
 			before := r.metadata.count("ExtendUpload")
-			body, done := newGate(c.chunk), make(chan int, 1)
+			body, done := newHeldBody(c.chunk), make(chan int, 1)
 			go func() { // awaited below
 				response, err := r.try(http.MethodPatch, strings.Replace(upload, "offset=0", c.offset, 1), body)
 				if err != nil {

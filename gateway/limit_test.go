@@ -27,7 +27,7 @@ func TestUploadLimit(t *testing.T) {
 	r := newRegistry(t, Config{MaxConcurrentUploads: 1, LimitWait: 50 * time.Millisecond, Metrics: registerer})
 	r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil)
 	r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil)
-	body := newGate("hello")
+	body := newHeldBody("hello")
 	done := make(chan int, 1)
 	go func() {
 		response, err := r.try(http.MethodPatch, "/v2/a/blobs/uploads/upload-1", body)
