@@ -23,9 +23,8 @@ func init() {
 	fates["deleted-descriptions"] = fate{form: &atoll.Description{}}
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		content := []byte(`{"schemaVersion":2,"manifests":[],"annotations":{"about":"descriptions"}}`)
-		index := &atoll.Manifest{
-			Digest: Digest(content), MediaType: "application/vnd.oci.image.index.v1+json", Size: uint64(len(content)), Content: content, Annotations: map[string]string{"about": "descriptions"},
-		}
+		// This is the record that a push makes: only those of referrers have annotations.
+		index := &atoll.Manifest{Digest: Digest(content), MediaType: "application/vnd.oci.image.index.v1+json", Size: uint64(len(content)), Content: content}
 		return errors.Join(
 			store.DescribeRepository(ctx, "many", new("Many tags"), new("# Many")),
 			store.PutManifest(ctx, &atoll.PutManifest{Repository: "described", Manifest: index, Tags: []string{"1"}}),
