@@ -51,6 +51,14 @@ func (w *response) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// FlushError is what http.ResponseController flushes by. Flushing sends the header, so the response has started by then.
+func (w *response) FlushError() error {
+	if w.status == 0 {
+		w.WriteHeader(http.StatusOK)
+	}
+	return w.control.Flush()
+}
+
 // minSent is how much of a file a client must take within the idle time.
 const minSent = 64 << 10
 

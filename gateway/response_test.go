@@ -47,3 +47,12 @@ func TestSlowClientGetsAllOfAFile(t *testing.T) {
 		t.Errorf("%d bytes that differ from the file: %v", len(got), err)
 	}
 }
+
+// A feed of events flushes before it has anything to say. No refusal and no second header may follow that.
+func TestFlushStartsTheResponse(t *testing.T) {
+	to := httptest.NewRecorder()
+	w := &response{ResponseWriter: to, control: http.NewResponseController(to), now: time.Now, idle: time.Minute}
+	if err := http.NewResponseController(w).Flush(); err != nil || !to.Flushed || w.status != http.StatusOK {
+		t.Errorf("flushed %t with status %d: %v", to.Flushed, w.status, err)
+	}
+}
