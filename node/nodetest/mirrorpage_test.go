@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/chromedp/chromedp"
-
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/remote"
@@ -44,7 +42,6 @@ func TestPagesOfMirrorsAndCopies(t *testing.T) {
 	awaitState("active")
 
 	v.want(200, v.open("image?repository=app&reference=v1"), "mirror:west")
-	v.do(chromedp.Click(chromedp.CSS("#copy summary")))
 	v.fill("[name=target]", "app", "[name=tag]", "own")
 	v.want(200, v.press("[value=copy]"), "Image copied", "app:own")
 
