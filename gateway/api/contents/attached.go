@@ -6,7 +6,19 @@ import (
 
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/artifact"
+	"github.com/atollregistry/atoll/proto"
 )
+
+// maxParsedBytes bounds the manifests of referrers that one list of tags parses.
+const maxParsedBytes = 4 << 20
+
+// kindWithin returns the kind of a manifest, and takes its bytes off left. Once none are left, it goes by the type and the annotations.
+func kindWithin(manifest *proto.Manifest, left *int) artifact.Kind {
+	if *left -= len(manifest.GetContent()); *left < 0 {
+		manifest = &proto.Manifest{ArtifactType: manifest.GetArtifactType(), Annotations: manifest.GetAnnotations()}
+	}
+	return artifact.KindOf(manifest)
+}
 
 // attachedKinds returns, by the digests of the tags' images, the kinds of what refers to them: as referrers, by the tags of older clients,
 // or as the attestations that BuildKit puts into an index. Each list is sorted.
@@ -26,7 +38,7 @@ func (c *Contents) attachedKinds(ctx context.Context, repository string, tags []
 	if err != nil {
 		return nil, err
 	}
-	attached := make(map[string][]string, len(digests))
+	attached, left := make(map[string][]string, len(digests)), maxParsedBytes
 	for _, tag := range tags {
 		digest := tag.Tag.GetDigest()
 		if _, done := attached[digest]; done {
@@ -34,7 +46,7 @@ func (c *Contents) attachedKinds(ctx context.Context, repository string, tags []
 		}
 		var kinds []string
 		for _, referrer := range referrers[digest].Manifests {
-			kinds = append(kinds, string(artifact.KindOf(referrer)))
+			kinds = append(kinds, string(kindWithin(referrer, &left)))
 		}
 		for _, fallback := range fallbackTags {
 			if tagged[olderTag(digest, fallback.suffix)] != nil {
