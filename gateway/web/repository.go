@@ -20,6 +20,8 @@ type repositoryView struct {
 	// Pull is the usual command for the main image; empty if there is none.
 	Pull   string
 	Readme contents.Readme
+	// Unread says that there may be a README that was set by hand, which the form must not replace by an empty one.
+	Unread bool
 	Trends *trends
 	Recent *recent
 }
@@ -76,6 +78,7 @@ func (p *Pages) readReadme(r *http.Request, shown *repositoryView) error {
 	err := p.ask(r, http.MethodGet, query("/repository/readme", "repository", shown.Repository.Name), nil, &shown.Readme)
 	if statusOf(err) == http.StatusServiceUnavailable || codeOf(err) == "manifest_unknown" {
 		shown.Readme.Problem, shown.Readme.Tag = wording.Sentence("the README can't be read now: "+err.Error()), shown.Repository.MainTag
+		shown.Unread = true
 		return nil
 	}
 	return err
