@@ -52,7 +52,7 @@ func (p *parts) run(ctx context.Context) error {
 	a.RegisterOwn(p.api)
 	p.metrics.MustRegister(a.Metrics(), a.SecretMetrics())
 	copies.RegisterGated(p.api, p.handler, p.keeper.CheckCopy)
-	contents.RegisterAdmitting(p.api, p.store, p.blobs, p.audit, p.upstreams.Admit, verifications{p.verifier}, p.inventory)
+	contents.RegisterAdmitting(p.api, p.store, p.blobs, p.audit, p.upstreams.Admit, verifications{p.verifier}, p.inventory, p.keeper)
 	capabilities := p.capabilities(a)
 	capabilities.register(p.api, p.metrics, a)
 	atoll.RegisterOperationsServer(p.rpc, a.Service())

@@ -73,6 +73,30 @@ func TestArtifacts(t *testing.T) {
 		}
 		s.atoll("image show team/things:draft", "immutable", "draft, v1")
 	})
+	testGatedArtifacts(s)
+}
+
+// testGatedArtifacts has a ban and a gate refuse the chart and the SBOM of testHostileArtifacts, which the node has shown before.
+func testGatedArtifacts(s *site) {
+	shows := func(tag string, says ...string) {
+		s.t.Helper()
+		for _, route := range []string{"/ui/image", "/api/v1/image"} {
+			s.has(route+" of "+tag, s.http(http.StatusOK, http.MethodGet, route+"?repository=team/things&reference="+tag, ""), says...)
+		}
+	}
+	s.atoll("copy team/things:chart team/things:latest")
+	shows("chart", "shop/values.yaml", "shop/README.md")
+	s.atoll("signer add release --key testdata/signer.pub")
+	s.atoll("policy set --stop-images " + (&gatedSite{site: s}).file("rules: []\n"+signedGate("team/**", "enforce")))
+	shows("chart", "has not admitted it", "!shop/values.yaml", "!shop/README.md")
+	shows("sbom", "!not shown")
+	s.has("the repository", s.http(http.StatusOK, http.MethodGet, "/ui/repository?name=team/things", ""), "has not admitted it", "!shop/README.md", `name="readme"`)
+	s.policy(`{rules: []}`)
+	shows("chart", "shop/values.yaml")
+	s.atoll("gate ban team/things:chart --reason secret")
+	s.atoll("gate ban team/things:sbom --reason secret")
+	shows("chart", "is banned, so", "!shop/values.yaml", "!shop/README.md")
+	shows("sbom", "is banned, so")
 }
 
 // testHostileArtifacts puts markup wherever an artifact of each kind has room for a text.

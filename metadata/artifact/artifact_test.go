@@ -1,6 +1,7 @@
 package artifact
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -75,7 +76,7 @@ func TestKindsAndNames(t *testing.T) {
 	} {
 		name := ""
 		if len(c.manifest.Layers) > 0 {
-			name = c.manifest.FileName(c.manifest.Layers[0])
+			name = c.manifest.FileNames()[0]
 		}
 		if kind := c.manifest.Kind(); kind != c.kind || name != c.name {
 			t.Errorf("%s: %s with %q, want %s with %q", what, kind, name, c.kind, c.name)
@@ -114,13 +115,23 @@ func TestSafeName(t *testing.T) {
 	}
 }
 
+func TestNamesDoNotRepeatALongTitle(t *testing.T) {
+	m := manifest("", "application/vnd.cncf.helm.config.v1+json", slices.Repeat([]Descriptor{layer("application/tar+gzip")}, 100)...)
+	for title, want := range map[string]string{"shop": "shop-1.0.0.tgz", strings.Repeat("x", 1<<20): "chart.tgz"} {
+		m.Annotations = map[string]string{titleAnnotation: title, "org.opencontainers.image.version": "1.0.0"}
+		if names := m.FileNames(); !slices.Equal(names, slices.Repeat([]string{want}, 100)) {
+			t.Errorf("%d names, the first of %d bytes, want %s", len(names), len(names[0]), want)
+		}
+	}
+}
+
 func FuzzNames(f *testing.F) {
 	f.Add(`{"layers":[{"mediaType":"application/vnd.cncf.model.","digest":":"}]}`)
 	f.Add(`{"config":{"mediaType":"application/vnd.cncf.helm.config.v1+json"},"layers":[{"mediaType":"application/tar+gzip"}],"annotations":{"org.opencontainers.image.title":"-a /.b"}}`)
 	f.Fuzz(func(t *testing.T, content string) {
 		m := Parse([]byte(content))
-		for _, layer := range m.Layers {
-			name := SafeName(m.FileName(layer))
+		for _, given := range m.FileNames() {
+			name := SafeName(given)
 			if name == "" || len(name) > 255 || !utf8.ValidString(name) || strings.ContainsAny(name[:1], ".-") || strings.ContainsAny(name, "/\\ \t\r\n\x00\"'`$;&|<>()*?~#!") {
 				t.Errorf("a layer of %s is saved as %q", m.Kind(), name)
 			}

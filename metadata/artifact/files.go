@@ -15,35 +15,50 @@ func (d Descriptor) Name() string {
 	return cmp.Or(d.Annotations[titleAnnotation], d.Annotations["org.cncf.model.filepath"], d.Annotations["org.cnai.model.filepath"])
 }
 
-// FileName returns what to call one of the manifest's layers: its own name, or else one that is made from its type. The name of a
+// maxChartName bounds what a manifest's annotations add to the name of each layer, in bytes.
+const maxChartName = 200
+
+// FileNames returns what to call each of the manifest's layers: its own name, or else one that is made from its type. The name of a
 // layer that packs its file into an archive ends as that archive's would.
-func (m *Manifest) FileName(layer Descriptor) string {
+func (m *Manifest) FileNames() []string {
+	chart := strings.Trim(m.Annotations[titleAnnotation]+"-"+m.Annotations["org.opencontainers.image.version"], "-")
+	if chart == "" || len(chart) > maxChartName {
+		chart = "chart"
+	}
+	kind, names := m.Kind(), make([]string, len(m.Layers))
+	for i, layer := range m.Layers {
+		names[i] = fileName(layer, kind, chart)
+	}
+	return names
+}
+
+// fileName names a layer of an artifact of a kind. chart is the name and version of that artifact, if it is one.
+func fileName(layer Descriptor, kind Kind, chart string) string {
 	name, mediaType := layer.Name(), layer.MediaType
 	switch {
 	case name == "":
-		return m.madeUpName(layer)
+		return madeUpName(layer, kind, chart)
 	case packagingOf(mediaType) != "", layer.Annotations["io.deis.oras.content.unpack"] == "true":
 		return strings.TrimSuffix(name, archiveSuffix(mediaType)) + archiveSuffix(mediaType)
 	}
 	return name // Unless told otherwise, oras calls any file a tar.
 }
 
-func (m *Manifest) madeUpName(layer Descriptor) string {
+func madeUpName(layer Descriptor, kind Kind, chart string) string {
 	_, encoded, _ := strings.Cut(layer.Digest, ":")
 	id, mediaType := encoded[:min(len(encoded), 12)], layer.MediaType
-	chart := strings.Trim(m.Annotations[titleAnnotation]+"-"+m.Annotations["org.opencontainers.image.version"], "-")
 	switch {
 	case strings.HasPrefix(mediaType, "application/vnd.cncf.helm.chart.provenance."):
-		return cmp.Or(chart, "chart") + ".tgz.prov"
-	case layer.IsChart() && m.Kind() == Chart:
-		return cmp.Or(chart, "chart") + ".tgz"
+		return chart + ".tgz.prov"
+	case layer.IsChart() && kind == Chart:
+		return chart + ".tgz"
 	case layer.WeightsFormat() != "":
 		return "model-" + id + "." + strings.ToLower(layer.WeightsFormat()) + archiveSuffix(mediaType)
 	case packagingOf(mediaType) != "": // such as application/vnd.ollama.image.template, or application/vnd.kitops.modelkit.code.v1.tar
 		words := strings.SplitN(mediaType, ".", 5)
 		return words[3] + "-" + id + archiveSuffix(mediaType)
 	case strings.Contains(mediaType, "sigstore.bundle"):
-		return string(m.Kind()) + "-" + id + ".sigstore.json"
+		return string(kind) + "-" + id + ".sigstore.json"
 	case strings.HasSuffix(mediaType, "json"):
 		return id + ".json"
 	}

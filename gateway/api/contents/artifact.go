@@ -54,6 +54,16 @@ func (r *reader) artifact(ctx context.Context, image *Image, text string) (*Arti
 	if err != nil {
 		return nil, err
 	}
+	withheld, err := r.withheld(ctx, record)
+	if err != nil {
+		return nil, err
+	}
+	key := unpackedKey{r.repository, image.Digest, text}
+	if withheld == "" {
+		if known := r.recall(ctx, key); known != nil {
+			return known, nil
+		}
+	}
 	content, err := r.manifest(ctx, record)
 	if err != nil {
 		return nil, err
@@ -61,9 +71,12 @@ func (r *reader) artifact(ctx context.Context, image *Image, text string) (*Arti
 	manifest := artifact.Parse(content)
 	listed := manifest.Layers[:min(len(manifest.Layers), maxFiles)]
 	a := &Artifact{Files: make([]ArtifactFile, len(listed)), MoreFiles: len(manifest.Layers) - len(listed)}
+	names := manifest.FileNames()
 	for i, layer := range listed {
-		name := manifest.FileName(layer)
-		a.Files[i] = ArtifactFile{Name: name, SaveAs: artifact.SafeName(name), Digest: layer.Digest, MediaType: layer.MediaType, Bytes: layer.Size}
+		a.Files[i] = ArtifactFile{Name: names[i], SaveAs: artifact.SafeName(names[i]), Digest: layer.Digest, MediaType: layer.MediaType, Bytes: layer.Size}
+	}
+	if withheld != "" {
+		a.Problems = append(a.Problems, withheld)
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, unpackTime, errUnpackTime)
 	defer cancel()
@@ -72,7 +85,7 @@ func (r *reader) artifact(ctx context.Context, image *Image, text string) (*Arti
 		return a, ctx.Err()
 	}
 	defer r.unpacking.Release(1)
-	u := &unpacker{reader: r, Artifact: a, manifest: manifest}
+	u := &unpacker{reader: r, Artifact: a, manifest: manifest, onlyConfig: withheld != ""}
 	r.left.Store(maxPackedBytes)
 	switch artifact.Kind(image.Kind) {
 	case artifact.Chart:
@@ -85,6 +98,9 @@ func (r *reader) artifact(ctx context.Context, image *Image, text string) (*Arti
 	default:
 		u.readStatements(limited, text)
 	}
+	if !u.onlyConfig && !u.unsettled {
+		r.remember(key, a, u.blobsRead)
+	}
 	return a, ctx.Err()
 }
 
@@ -93,18 +109,28 @@ type unpacker struct {
 	*reader
 	*Artifact
 	manifest *artifact.Manifest
+	// onlyConfig keeps the layers unread.
+	onlyConfig bool
+	// blobsRead are the digests of what the answer is made from, and unsettled says that another try might show more.
+	blobsRead []string
+	unsettled bool
 }
 
 // unpack has use take the content of a config or a layer. If either fails, the artifact's problems say that what is named is not shown.
 func (u *unpacker) unpack(ctx context.Context, what, digest string, most uint64, use func(content []byte) error) {
+	if u.onlyConfig && digest != u.manifest.Config.Digest {
+		return
+	}
 	blob, err := u.store.Blob(ctx, u.repository, digest)
 	var content []byte
 	switch {
 	case err != nil:
+		u.unsettled = true
 	case blob.GetSize() > most:
 		err = fmt.Errorf("it has %d bytes, and only up to %d are read: download it", blob.GetSize(), most)
 	default:
 		content, err = u.read(ctx, blob)
+		u.blobsRead, u.unsettled = append(u.blobsRead, digest), u.unsettled || err != nil && !errors.Is(err, errLeftOut)
 	}
 	if err == nil {
 		err = use(content)
@@ -113,7 +139,7 @@ func (u *unpacker) unpack(ctx context.Context, what, digest string, most uint64,
 	case err == nil:
 		return
 	case ctx.Err() != nil:
-		err = context.Cause(ctx)
+		err, u.unsettled = context.Cause(ctx), true
 	case errors.Is(err, errLeftOut):
 		err = fmt.Errorf("only %d bytes of an artifact's files are read: download it", maxPackedBytes)
 	}

@@ -157,6 +157,35 @@ func TestSBOMsAndPredicates(t *testing.T) {
 	}
 }
 
+func TestAnSBOMIsReadOnce(t *testing.T) {
+	r := open(t, nil)
+	document := `{"spdxVersion":"SPDX-2.3","packages":[{"name":"zlib"}]}` + strings.Repeat(" ", 20<<10)
+	file := r.pushBlob("app", "text/spdx+json", []byte(document), 0).Digest.String()
+	show := func() *Artifact { return get[Image](r, "/image", "repository", "app", "reference", "v1").Artifact }
+	r.putManifest("app", ocispec.Manifest{
+		Versioned: specs.Versioned{SchemaVersion: 2}, Config: r.pushBlob("app", ociConfigType, []byte(`{}`), 0),
+		Layers: []ocispec.Descriptor{r.pushBlob("app", "text/spdx+json", []byte(document), 0)},
+	}, ocispec.MediaTypeImageManifest, "v1")
+
+	delete(r.stored, file)
+	if a := show(); a.SBOM != nil || len(a.Problems) != 1 {
+		t.Fatalf("without its shards: %+v", a)
+	}
+	r.stored[file] = []byte(document)
+	first := show()
+	if first.SBOM == nil || first.Problems != nil {
+		t.Fatalf("a failed read is remembered: %+v", first)
+	}
+	delete(r.stored, file)
+	if again := show(); !reflect.DeepEqual(again, first) {
+		t.Errorf("it is read again: %+v", again)
+	}
+	r.must(r.store.DeleteBlob(t.Context(), "app", file))
+	if a := show(); a.SBOM != nil || len(a.Problems) != 1 {
+		t.Errorf("a deleted layer still shows: %+v", a)
+	}
+}
+
 func TestStanding(t *testing.T) {
 	r := open(t, nil)
 	part := r.pushImage("app", []byte(`{"n":1}`), nil)

@@ -49,6 +49,10 @@ type Contents struct {
 	turns *semaphore.Weighted
 	// unpacking has a turn for each artifact whose files are being read.
 	unpacking *semaphore.Weighted
+	// unpacked has the latest answers about artifacts.
+	unpacked *lru.Cache[unpackedKey, unpacked]
+	// gates is nil for none.
+	gates Gates
 	// platforms are those of configs that the state does not have, by digest.
 	platforms *lru.Cache[string, string]
 	// inventory is nil for none.
@@ -63,15 +67,15 @@ type Admit func(ctx context.Context, repository string, write func() error) erro
 
 // Register adds the routes to the API. Without a log, deletions are written down nowhere.
 func Register(a *api.API, store *metadata.Store, blobs Blobs, log *audit.AuditLog) {
-	RegisterAdmitting(a, store, blobs, log, func(_ context.Context, _ string, write func() error) error { return write() }, nil, nil)
+	RegisterAdmitting(a, store, blobs, log, func(_ context.Context, _ string, write func() error) error { return write() }, nil, nil, nil)
 }
 
 // RegisterAdmitting is Register for a registry in which admit decides on each restore. Without a verifier, nothing shows as signed,
-// and without an inventory no packages are compared.
-func RegisterAdmitting(a *api.API, store *metadata.Store, blobs Blobs, log *audit.AuditLog, admit Admit, verifier Verifier, inventory Inventory) {
+// without an inventory no packages are compared, and without gates the files of all artifacts are read.
+func RegisterAdmitting(a *api.API, store *metadata.Store, blobs Blobs, log *audit.AuditLog, admit Admit, verifier Verifier, inventory Inventory, gates Gates) {
 	c := &Contents{api: a, store: store, blobs: blobs, log: log, turns: semaphore.NewWeighted(atOnce), platforms: newKnownPlatforms(), admit: &admit, verifier: verifier}
-	c.inventory = inventory
-	c.unpacking = semaphore.NewWeighted(unpackedAtOnce)
+	c.inventory, c.gates = inventory, gates
+	c.unpacking, c.unpacked = semaphore.NewWeighted(unpackedAtOnce), newUnpacked()
 	add(a, "listRepositories", http.MethodGet, "/repositories", "Repositories that you may pull from, by name or in another order.", c.listRepositories)
 	add(a, "getRepository", http.MethodGet, "/repository", "One repository, and what you may do there.", c.getRepository)
 	add(a, "describeRepository", http.MethodPatch, "/repository", "Set or remove a repository's description and README. This requires the push permission.", c.describeRepository)

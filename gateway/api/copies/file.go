@@ -1,8 +1,10 @@
 package copies
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"mime"
@@ -57,10 +59,41 @@ func (r *routes) download(ctx context.Context, in *ofFile) (*huma.StreamResponse
 		c.SetHeader("X-Content-Type-Options", "nosniff")
 		c.SetHeader("Content-Security-Policy", "default-src 'none'; sandbox")
 		c.SetStatus(blob.StatusCode)
-		if c.Method() != http.MethodHead {
-			_, _ = io.Copy(c.BodyWriter(), blob.Body) // The pull has logged what failed, and an answer short of its length breaks the connection.
+		// The pull has logged what it could not read, and an answer short of its length breaks the connection.
+		switch {
+		case c.Method() == http.MethodHead:
+		case blob.StatusCode == http.StatusPartialContent:
+			_, _ = io.Copy(c.BodyWriter(), blob.Body)
+		case errors.Is(copyVerified(c.BodyWriter(), blob.Body, in.File), errDamaged):
+			panic(fmt.Errorf("download %s: %w", in.File, errDamaged)) // The gateway logs it, and cuts the connection.
 		}
 	}}, nil
+}
+
+var errDamaged = errors.New("its bytes are damaged on this node")
+
+// copyVerified copies a blob, but its last byte only if it has its digest. The registry leaves that check to its clients, and a
+// browser makes none.
+func copyVerified(to io.Writer, from io.Reader, digest string) error {
+	algorithm, _, _ := reference.SplitDigest(digest)
+	running := reference.NewHash(algorithm)
+	buffered := bufio.NewReaderSize(io.TeeReader(from, running), 64<<10)
+	for {
+		ahead, err := buffered.Peek(buffered.Size())
+		switch {
+		case errors.Is(err, io.EOF) && reference.FormatDigest(algorithm, running) != digest:
+			return errDamaged
+		case errors.Is(err, io.EOF):
+			_, err = to.Write(ahead)
+			return err
+		case err != nil:
+			return err
+		}
+		if _, err := to.Write(ahead[:len(ahead)-1]); err != nil {
+			return err
+		}
+		_, _ = buffered.Discard(len(ahead) - 1) // They are in the buffer.
+	}
 }
 
 // nameOfFile returns the name to save a layer under. It fails unless the manifest has that layer.
@@ -79,11 +112,11 @@ func (r *routes) nameOfFile(ctx context.Context, in *ofFile) (string, error) {
 		return "", &api.Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: fmt.Sprintf("the manifest can't be read now: %v: try again", err)}
 	}
 	manifest := artifact.Parse(content)
-	for _, layer := range manifest.Layers {
-		if layer.Digest != in.File {
+	for i, given := range manifest.FileNames() {
+		if manifest.Layers[i].Digest != in.File {
 			continue
 		}
-		if name := artifact.SafeName(manifest.FileName(layer)); in.Name == "" || in.Name == name {
+		if name := artifact.SafeName(given); in.Name == "" || in.Name == name {
 			return name, nil
 		}
 	}
