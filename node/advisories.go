@@ -20,7 +20,7 @@ const advisoriesDir = "advisories"
 func (p *parts) openFindings() {
 	p.findings = findings.New(findings.Config{
 		Store: p.store, Blobs: p.blobs, Inventory: p.inventory, Verifier: p.verifier,
-		Dir: filepath.Join(p.folder.Path, advisoriesDir), ReserveBytes: p.cfg.ReserveBytes, Now: p.now, Log: p.component("advisories"),
+		Dir: filepath.Join(p.folder.Path, advisoriesDir), Room: p.spareBytes, Now: p.now, Log: p.component("advisories"),
 	})
 }
 

@@ -44,9 +44,3 @@ func (p *parts) inventoryCapability(operations *operator.Operations) capability 
 	c.work = reader.Run
 	return c
 }
-
-// spareBytes returns what the disks have left beyond their reserve.
-func (p *parts) spareBytes() uint64 {
-	free, _ := p.blobs.Space()
-	return free
-}

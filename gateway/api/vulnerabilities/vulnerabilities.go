@@ -80,7 +80,7 @@ const (
 // Gap is a group of an image's packages that the feed says nothing about.
 type Gap struct {
 	Reason   string   `json:"reason"`
-	Packages int      `json:"packages"`
+	Packages int      `json:"packages" doc:"0 if the image does not list them."`
 	Examples []string `json:"examples" doc:"The names of the first of them."`
 	System   bool     `json:"system,omitempty" doc:"The feed does not cover the image's operating system."`
 }

@@ -91,6 +91,9 @@ func (r Report) Summary() string {
 
 // String is like "2 packages (curl, tar), since the feed has no advisories for Debian:13".
 func (g Gap) String() string {
+	if g.Packages == 0 {
+		return "the system's packages, since " + g.Reason
+	}
 	examples := strings.Join(g.Examples, ", ")
 	if g.Packages > len(g.Examples) {
 		examples += ", ..."

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/linux"
 	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -109,7 +108,7 @@ func (f *Finder) readFeed(ctx context.Context, repository, digest string) (*prot
 	if manifest.GetArtifactType() != advisory.ArtifactType || len(blobs) == 0 {
 		return nil, nil, fmt.Errorf("it is no feed of advisories: those have the artifact type %s, and 'atoll advisories load FOLDER' makes one", advisory.ArtifactType)
 	}
-	blob, err := f.Store.Blob(ctx, repository, blobs[0].GetDigest())
+	blob, err := f.Store.SoundBlob(ctx, repository, blobs[0].GetDigest())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -141,9 +140,9 @@ func (f *Finder) readAll(ctx context.Context, blob *proto.Blob) ([]byte, error) 
 	return io.ReadAll(content)
 }
 
-// fetch copies a table to this node.
+// fetch copies a table to this node. One that is lost counts as gone, so that nothing waits for it.
 func (f *Finder) fetch(ctx context.Context, repository string, table advisory.Table) (*os.File, error) {
-	blob, err := f.Store.Blob(ctx, repository, table.Digest)
+	blob, err := f.Store.SoundBlob(ctx, repository, table.Digest)
 	if err != nil {
 		return nil, fmt.Errorf("table %s: %w", table.Name, err)
 	}
@@ -187,11 +186,10 @@ func (f *Finder) spool(content io.Reader, limit int64) (file *os.File, size int6
 
 // checkRoom fails if writing so many bytes would touch the reserve, which the log needs.
 func (f *Finder) checkRoom(bytes uint64) error {
-	free, _, err := linux.Space(f.Dir)
-	if err == nil && free < f.ReserveBytes+bytes {
-		return fmt.Errorf("the disk of %s has too little room for the advisories: free %s", f.Dir, policy.FormatBytes(f.ReserveBytes+bytes-free))
+	if room := f.Room(); room < bytes {
+		return fmt.Errorf("the disk of %s has too little room for the advisories: free %s", f.Dir, policy.FormatBytes(bytes-room))
 	}
-	return err
+	return nil
 }
 
 func (f *Finder) makeDir() error {

@@ -3,6 +3,7 @@
 package findings
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,11 +33,11 @@ type Config struct {
 	Blobs     trust.Blobs
 	Inventory *inventory.Inventory
 	Verifier  *trust.Verifier
-	// Dir is a folder for temporary files, which may take all of its disk but ReserveBytes. Nothing else may be there.
-	Dir          string
-	ReserveBytes uint64
-	Now          func() time.Time
-	Log          zerolog.Logger
+	// Dir is a folder for temporary files, and Room returns how many more bytes its disk can spare. Nothing else may be there.
+	Dir  string
+	Room func() uint64
+	Now  func() time.Time
+	Log  zerolog.Logger
 }
 
 // Finder answers questions about vulnerabilities. It is safe for concurrent use.
@@ -124,7 +125,13 @@ func (f *Finder) compare(ctx context.Context, by *feed, contents *packages.Conte
 	return result, nil
 }
 
+// addUnread adds the gaps that the packages don't show, since they are not among them.
 func addUnread(result *Result, contents *packages.Contents) {
+	ofSystem := func(p packages.Package) bool { return p.Type.OfSystem() }
+	if system := contents.System; system != nil && contents.State == packages.Examined && !slices.ContainsFunc(contents.Packages, ofSystem) {
+		reason := fmt.Sprintf("the image is built on %.60s, and has no database of dpkg, apk or rpm", cmp.Or(system.Name, system.ID, "a distribution"))
+		result.NotCovered = append(result.NotCovered, vulnerabilities.Gap{Reason: reason, Examples: []string{}, System: true})
+	}
 	if len(contents.Unread) == 0 {
 		return
 	}
