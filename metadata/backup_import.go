@@ -35,8 +35,8 @@ func (s *Store) Import(ctx context.Context, part *proto.Import) error {
 			change.OldTag, change.Project, change.Details, change.InPrivateProject = nil, "", nil, false
 		}
 		part.Changes = slices.DeleteFunc(part.Changes, func(change *proto.Change) bool { // Lower levels lack what these are about.
-			return change.GetAction() == proto.ChangeAction_CHANGE_ACTION_PROJECT_CHANGED || change.GetAction() == proto.ChangeAction_CHANGE_ACTION_PROJECT_DELETED ||
-				change.GetAction() == proto.ChangeAction_CHANGE_ACTION_REPOSITORY_DESCRIBED
+			action := change.GetAction().Descriptor().Values().ByNumber(change.GetAction().Number())
+			return action != nil && fieldLevels[action.FullName()] >= TagOriginLevel
 		})
 		for _, record := range part.GetRecords() {
 			if target := record.GetTarget(); target != nil {
@@ -72,7 +72,7 @@ func settingOfLevel3(s *proto.Settings) string {
 	switch {
 	case s.GetRedundancy() != proto.Redundancy_REDUNDANCY_UNSPECIFIED:
 		return "redundancy"
-	case s.GetAdvisoriesSource() != "" || len(s.GetAdvisoriesEcosystems()) > 0 || s.GetAdvisoriesEveryMs() != 0 || s.GetAdvisoriesMaxAgeMs() != 0:
+	case s.GetAdvisoriesSource() != "" || len(s.GetAdvisoriesEcosystems()) > 0 || s != nil && cmp.Or(s.AdvisoriesEveryMs, s.AdvisoriesMaxAgeMs) != nil:
 		return "advisories.*"
 	case s.GetPublicProjectsForbidden():
 		return "projects.public"

@@ -42,9 +42,6 @@ func leaveOutInventory(part *proto.Import) {
 	if settings := part.GetSettings(); settings != nil {
 		settings.Inventory, settings.InventoryByDefault = nil, false
 	}
-	part.Changes = slices.DeleteFunc(part.Changes, func(change *proto.Change) bool {
-		return change.GetAction() == proto.ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED
-	})
 }
 
 // runLayers dispatches the commands about layers.

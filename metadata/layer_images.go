@@ -75,11 +75,25 @@ func (l *layerStates) image(v view, repository string, manifest *proto.Manifest)
 		}
 	}
 	if l.exist {
-		activity, err := v.activity(repository, manifest.GetDigest())
-		image.Pulled = timeOf(activity.GetPulledUnixMs())
-		return image, err
+		image.Pulled, err = v.lastUse(repository, manifest.GetDigest())
 	}
-	return image, nil
+	return image, err
+}
+
+// lastUse returns when a manifest was pulled last. A client that has a platform asks only for the index from then on, so that counts
+// for each platform that was ever pulled.
+func (v view) lastUse(repository, digest string) (time.Time, error) {
+	activity, err := v.activity(repository, digest)
+	last := activity.GetPulledUnixMs()
+	if err != nil || last == 0 {
+		return time.Time{}, err
+	}
+	indexes, err := v.indexesOf(repository, digest)
+	for i := 0; i < len(indexes) && err == nil; i++ {
+		activity, err = v.activity(repository, indexes[i])
+		last = max(last, activity.GetPulledUnixMs())
+	}
+	return timeOf(last), err
 }
 
 // LocalLayeredImage returns a manifest from this node's state, with its bytes unless they are in a blob. Errors: ErrManifestUnknown,

@@ -3,6 +3,7 @@ package metadata
 import (
 	"errors"
 	"testing"
+	"time"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -81,4 +82,20 @@ func TestLayerStates(t *testing.T) {
 	_, err = s.expireBefore(ctx, &proto.Expire{BlobsBeforeUnixMs: 1 << 60, Limit: expireLimit}, 1)
 	must(err)
 	want(LayerCounts{Waiting: 1})
+}
+
+func TestRequestsForAnIndexKeepItsPlatformsInUse(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, InventoryLevel)
+	index := k.index("index", "used", "other")
+	k.CountPull("", "app", "", digestOf("used"))
+	noError(t, k.FlushPulls(t.Context()))
+	k.advance(time.Hour)
+	k.NoteUse("", "app", "index", index)
+	noError(t, k.FlushPulls(t.Context()))
+	for part, want := range map[string]time.Time{"used": k.now(), "other": {}} {
+		if image, err := k.LocalLayeredImage("app", digestOf(part)); err != nil || !image.Pulled.Equal(want) {
+			t.Errorf("%s was pulled at %s, want %s: %v", part, image.Pulled, want, err)
+		}
+	}
 }
