@@ -103,7 +103,8 @@ func (e *ecosystem) subject(p *packages.Package) (name, version string) {
 	if e.kind == packages.Deb || e.kind == packages.APK || e.system == "rocky" {
 		name, version = cmp.Or(p.SourceName, name), cmp.Or(p.SourceVersion, version)
 	}
-	if e.kind == packages.RPM {
+	// A package with a version of its own, like perl-Errno, has its own epoch too, and that of its source is unknown.
+	if e.kind == packages.RPM && version == p.Version {
 		version = strconv.Itoa(p.Epoch) + ":" + version
 	}
 	return name, version

@@ -52,12 +52,20 @@ func (f *flaws) add(table string, e *entry) {
 
 func (f *flaws) affects(e *entry) (affected bool, fix string) {
 	for _, s := range e.Spans {
-		if s.has(f.version) && (f.kind != packages.RPM || !ofOtherStream(f.text, s.Fixed, e.Summary)) {
+		if f.isIn(s) && (f.kind != packages.RPM || !ofOtherStream(f.text, s.Fixed, e.Summary)) {
 			affected, fix = true, f.higher(fix, s.Fixed)
 		}
 	}
-	listed := func(text string) bool { return span{From: text, Last: text}.has(f.version) }
+	listed := func(text string) bool { return f.isIn(span{From: text, Last: text}) }
 	return affected || slices.ContainsFunc(e.Versions, listed), fix
+}
+
+// isIn reports whether a span has the version. If rpm's epoch is unknown, that of the span does not count either.
+func (f *flaws) isIn(s span) bool {
+	if f.kind == packages.RPM && !strings.Contains(f.text, ":") {
+		s = span{withoutEpoch(s.From), withoutEpoch(s.Fixed), withoutEpoch(s.Last)}
+	}
+	return s.has(f.version)
 }
 
 // higher returns the later of two fixes, either of which may be empty. Only that one ends both of their ranges.

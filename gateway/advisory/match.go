@@ -116,11 +116,7 @@ func (m *Matcher) matchPackage(ctx context.Context, t target, p *packages.Packag
 		return "they have no version that can be compared", nil
 	}
 	for _, finding := range found.flaws {
-		finding.Package, finding.Version, finding.Path, finding.Layer = p.Name, p.Version, p.Path, p.Layer
-		if p.Epoch != 0 {
-			finding.Version, _, _ = strings.Cut(version, ":")
-			finding.Version += ":" + p.Version
-		}
+		finding.Package, finding.Version, finding.Path, finding.Layer = p.Name, p.FullVersion(), p.Path, p.Layer
 		if name != p.Name {
 			finding.Source = name
 		}

@@ -40,6 +40,7 @@ var testRecords = []string{
 		affects("Ubuntu:22.04:LTS", "linux-aws-5.19", "introduced=0")),
 	record("ALSA-1", `"summary":"Important: openssl update","related":["CVE-2026-0005"]`, affects("AlmaLinux:9", "openssl-libs", "introduced=0 fixed=1:3.0.7-2.el9")),
 	record("RLSA-1", `"summary":"Low: ruby:3.3 update","related":["CVE-2026-0006"]`, affects("Rocky Linux:9", "ruby", "introduced=0 fixed=0:3.3.1-2.module+el9.4")),
+	record("RLSA-2", `"summary":"Low: perl update","related":["CVE-2026-0008"]`, affects("Rocky Linux:9", "perl", "introduced=0 fixed=4:5.32.1-481.el9")),
 	record("RHSA-1", `"upstream":["CVE-2026-0007"],`+critical,
 		affects("Red Hat:enterprise_linux:9::baseos", "curl", "introduced=0 fixed=0:7.76.1-26.el9"),
 		affects("Red Hat:rhel_eus:9.2::baseos", "curl", "introduced=0 fixed=0:7.76.1-23.el9_2.4"),
@@ -85,6 +86,15 @@ func TestMatch(t *testing.T) {
 		{"the epoch counts", system("almalinux", "9.4"), packages.Package{Type: "rpm", Name: "openssl-libs", Epoch: 1, Version: "3.0.7-2.el9"}, ""},
 		{"a module's stream", system("rocky", "9.4"), pkg("rpm", "ruby", "3.3.0-1.module+el9.4"), "CVE-2026-0006 low 3.3.1-2.module+el9.4"},
 		{"another stream", system("rocky", "9.4"), pkg("rpm", "ruby", "3.1.0-1.module+el9.4"), ""},
+		{
+			"an epoch that is not the source's", system("rocky", "9.4"),
+			packages.Package{Type: "rpm", Name: "perl-Errno", Version: "1.30-481.el9", SourceName: "perl", SourceVersion: "5.32.1-481.el9"}, "",
+		},
+		{
+			"the same before the fix", system("rocky", "9.4"),
+			packages.Package{Type: "rpm", Name: "perl-Other", Epoch: 5, Version: "1.30-480.el9", SourceName: "perl", SourceVersion: "5.32.1-480.el9"},
+			"CVE-2026-0008 low 4:5.32.1-481.el9",
+		},
 		{"no module", system("rocky", "9.4"), pkg("rpm", "ruby", "3.0.7-1.el9"), ""},
 		{"Red Hat's main product", ubi, pkg("rpm", "curl", "7.76.1-23.el9_2.4"), "CVE-2026-0007 critical 7.76.1-26.el9"},
 		{"a product with its own fix", eus, pkg("rpm", "curl", "7.76.1-23.el9_2.4"), ""},

@@ -115,11 +115,13 @@ func (e *ecosystem) sorted(events []osvEvent) []osvEvent {
 	return append(first, rest...)
 }
 
+func withoutEpoch(version string) string { return version[strings.Index(version, ":")+1:] }
+
 // moduleStream matches how Red Hat and its rebuilds name a module in a summary: ruby:3.3.
 var moduleStream = regexp.MustCompile(`(?:^| )[a-z][\w-]*:(\d[\d.]*)(?: |$)`)
 
 // ofOtherStream reports whether a fix for an rpm package is for another stream of a module, which has another major version beside
-// the installed one. Both versions have an epoch, or the fix has none.
+// the installed one.
 func ofOtherStream(installed, fixed, summary string) bool {
 	modular := strings.Contains(fixed, ".module")
 	if fixed == "" || !modular && !strings.Contains(installed, ".module") {
@@ -130,7 +132,7 @@ func ofOtherStream(installed, fixed, summary string) bool {
 	}
 	stream := moduleStream.FindStringSubmatch(summary)
 	inStream := func(version string) bool {
-		return strings.HasPrefix(version[strings.Index(version, ":")+1:], stream[1]+".")
+		return strings.HasPrefix(withoutEpoch(version), stream[1]+".")
 	}
 	return stream != nil && inStream(fixed) && !inStream(installed)
 }
