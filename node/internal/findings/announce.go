@@ -83,7 +83,7 @@ func (c comparison) run(ctx context.Context, batch *proto.AnnounceFindings) erro
 		return err
 	}
 	images = slices.DeleteFunc(images, func(image inventory.Image) bool {
-		return c.Now().Sub(image.Pulled) > inUse || positionOf(image) <= batch.GetFrom()
+		return !isWatched(image, c.Now()) || positionOf(image) <= batch.GetFrom()
 	})
 	slices.SortFunc(images, func(a, b inventory.Image) int { return strings.Compare(positionOf(a), positionOf(b)) })
 	for _, image := range images {
@@ -105,6 +105,12 @@ func (c comparison) run(ctx context.Context, batch *proto.AnnounceFindings) erro
 	return nil
 }
 
+// isWatched reports whether new findings in an image become events. One that waits has had none so far, and a layer that is yet to be
+// read may replace what the others have.
+func isWatched(image inventory.Image, now time.Time) bool {
+	return image.State != packages.Waiting && now.Sub(image.Pulled) <= inUse
+}
+
 func positionOf(image inventory.Image) string { return image.Repository + "@" + image.Digest }
 
 // newsOf returns nil if nothing is new in an image, or if it has gone.
@@ -113,7 +119,7 @@ func (c comparison) newsOf(ctx context.Context, image inventory.Image) (*proto.N
 	if err != nil {
 		return nil, unlessGone(err)
 	}
-	if contents.State == packages.Waiting && image.State != packages.Waiting && !c.lenient {
+	if hasWaitingLayer(contents) && !c.lenient {
 		return nil, errUnread
 	}
 	was, is := newResult(contents), newResult(contents)

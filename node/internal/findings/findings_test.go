@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/advisory"
+	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/inventory"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -76,6 +78,20 @@ func TestNewFindings(t *testing.T) {
 	}
 	if want := []string{"CVE-3 in a", "CVE-1 in b"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestWhichImagesAreWatched(t *testing.T) {
+	now := time.Now()
+	for want, images := range map[bool][]inventory.Image{
+		true:  {{State: packages.Examined, Pulled: now.Add(-inUse)}, {State: packages.NotExamined, Pulled: now}},
+		false: {{State: packages.Examined, Pulled: now.Add(-inUse - 1)}, {State: packages.Examined}, {State: packages.Waiting, Pulled: now}},
+	} {
+		for _, image := range images {
+			if isWatched(image, now) != want {
+				t.Errorf("%+v: want %t", image, want)
+			}
+		}
 	}
 }
 

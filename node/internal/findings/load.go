@@ -190,6 +190,9 @@ func (l load) activate(ctx context.Context, cluster *live.Registry, repository, 
 			return err
 		}
 	}
+	if l.source.Repository == metadata.FeedRepository && l.source.Reference == advisory.Tag {
+		return nil // If the tag has moved meanwhile, a mirror has brought the next feed.
+	}
 	tagged, err := l.resolve(ctx, metadata.FeedRepository, advisory.Tag)
 	if isGone(err) || err == nil && tagged != digest {
 		err = cluster.PutManifest(ctx, metadata.FeedRepository, pushed, transfer.Tagging{Tag: advisory.Tag, Previous: tagged})

@@ -46,6 +46,8 @@ type summary struct {
 	flaws []uint32
 	// partly says that the feed does not cover all of the image.
 	partly bool
+	// unexamined says that folding has left layers out.
+	unexamined bool
 	// used is the last pass during which it was needed.
 	used uint32
 }
@@ -98,6 +100,7 @@ func (s *survey) summarize(key summaryKey, report *vulnerabilities.Report, keep 
 	}
 	slices.Sort(numbers)
 	made := &summary{flaws: slices.Clone(slices.Compact(numbers)), partly: len(report.NotCovered) > 0 || report.Compared == 0, used: s.pass}
+	made.unexamined = report.State == vulnerabilities.Unavailable
 	if keep {
 		s.images[key] = made
 	}
@@ -149,7 +152,7 @@ func (l look) run(ctx context.Context, query inventory.Query) (affected []survey
 			continue
 		case s == nil || image.State == packages.Waiting:
 			coverage.Waiting++
-		case image.State == packages.NotExamined:
+		case image.State == packages.NotExamined || s.unexamined:
 			coverage.NotExamined++
 		case s.partly:
 			coverage.Compared, coverage.Partly = coverage.Compared+1, coverage.Partly+1
@@ -190,15 +193,24 @@ func (l look) remembered(ctx context.Context, image inventory.Image, key summary
 	}
 	result := newResult(contents)
 	err = l.by.Match(ctx, contents.System, contents.Packages, &result.Report)
-	if l.by.noteFault(ctx, err); err != nil || contents.State != image.State {
+	if l.by.noteFault(ctx, err); err != nil || hasWaitingLayer(contents) {
 		return nil, ctx.Err()
+	}
+	if contents.State == packages.NotExamined {
+		result.State = vulnerabilities.Unavailable
 	}
 	if addUnread(result, contents); key.mark != 0 {
 		if err := l.applyStatements(ctx, result); err != nil || result.State == vulnerabilities.Waiting {
 			return nil, err
 		}
 	}
-	return l.by.survey.summarize(key, &result.Report, !result.unsettled), nil
+	// The states differ if the image has changed meanwhile, or is too large to fold. Others with this key may not be like that.
+	return l.by.survey.summarize(key, &result.Report, !result.unsettled && contents.State == image.State), nil
+}
+
+// hasWaitingLayer reports whether packages are still to come. The image's state hides that if another layer is not examined.
+func hasWaitingLayer(contents *packages.Contents) bool {
+	return slices.ContainsFunc(contents.Layers, func(l packages.Layer) bool { return l.State == packages.Waiting })
 }
 
 // Survey keeps this node's survey up to date, until its context ends: at once for a new feed, and now and then for new images.

@@ -70,9 +70,12 @@ func (i *Inventory) match(ctx context.Context, images []Image, w wish, found *pa
 		if contents == nil {
 			continue
 		}
-		if images[n].State == packages.Examined && contents.State != packages.Examined { // A list can't be read.
-			found.Coverage.Examined--
-			found.Coverage.Waiting++
+		if coverage := &found.Coverage; images[n].State == packages.Examined && contents.State != packages.Examined {
+			if coverage.Examined--; contents.State == packages.Waiting { // A list can't be read.
+				coverage.Waiting++
+			} else { // It is too large to fold.
+				coverage.NotExamined++
+			}
 		}
 		if len(contents.Packages) == 0 {
 			continue

@@ -41,6 +41,7 @@ func TestLaterLayers(t *testing.T) {
 		{"link over a folder", []string{"app", "-> elsewhere"}, "b@1:1/node-b"},
 		{"file without packages", []string{"app/a/package.json", "{}"}, "ab@1:1 b@1:1/node-b"},
 		{"malformed file", []string{"app/a/package.json", "{"}, "ab@1:1 b@1:1/node-b unread/app/a/package.json"},
+		{"malformed status", []string{"var/lib/dpkg/status.d/c", "Package: c\nno colon\n"}, "a@1:1 ab@1:1 b@1:1/node-b unread/var/lib/dpkg/status.d/c"},
 		{"copy of an owned file", []string{"lib/b/package.json", npm("b", "1")}, "a@1:1 ab@1:1 b@1:1/node-b"},
 		{"other version of an owned file", []string{"lib/b/package.json", npm("b", "2")}, "a@1:1 ab@1:1 b@2:2"},
 		{"path that climbs", []string{"../../app/a/package.json", npm("a", "2")}, "a@2:2 ab@1:1 b@1:1/node-b"},

@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"slices"
+	"strings"
 
 	config "github.com/google/osv-scalibr/binary/proto/config_go_proto"
 	"github.com/google/osv-scalibr/extractor/filesystem"
@@ -148,6 +149,9 @@ func (w *walker) regularFile(ctx context.Context, e entry, content io.Reader) er
 	return nil
 }
 
+// errNoStatus leaves the layer examined, since some tools put other files beside those of the packages.
+var errNoStatus = errors.New("it is no status of a package")
+
 // extract notes what some extractors find in a file.
 func (w *walker) extract(ctx context.Context, e entry, wanting []extractor, input filesystem.ScanInput, content io.ReaderAt) {
 	file := &proto.ListedFile{}
@@ -155,7 +159,7 @@ func (w *walker) extract(ctx context.Context, e entry, wanting []extractor, inpu
 		input.Reader = io.NewSectionReader(content, 0, e.header.Size)
 		found, err := x.run(ctx, input)
 		switch {
-		case err != nil && (x.packageType.OfSystem() || errors.Is(err, filesystem.ErrExtractorMemoryLimitExceeded)):
+		case err != nil && (x.packageType.OfSystem() && !errors.Is(err, errNoStatus) || errors.Is(err, filesystem.ErrExtractorMemoryLimitExceeded)):
 			w.leaveOut(e.path, err.Error())
 			return
 		case err != nil && !x.program: // Most programs are in other languages.
@@ -176,6 +180,9 @@ func (x extractor) run(ctx context.Context, input filesystem.ScanInput) (found [
 		}
 	}()
 	inventory, err := x.Extract(ctx, &input)
+	if err == nil && len(inventory.Packages) == 0 && input.Info.Size() > 0 && strings.HasPrefix(input.Path, "var/lib/dpkg/status.d/") {
+		return nil, errNoStatus // The extractor only logs it.
+	}
 	for _, p := range inventory.Packages {
 		if listed := listedPackage(x.packageType, p); listed != nil {
 			found = append(found, listed)

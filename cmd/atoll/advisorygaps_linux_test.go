@@ -1,0 +1,66 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/proto"
+)
+
+func TestWhatCannotBeCompared(t *testing.T) {
+	cluster, nodes := startReadingSite(t, 1)
+	s := &advised{site: cluster, nodes: nodes, date: time.Now().Add(-time.Hour).UTC()}
+	for i := range 1000 { // The table must have shards.
+		s.records = append(s.records, debianAdvisory(fmt.Sprint("CVE-2020-", 1000+i), nodetest.Digest(fmt.Append(nil, i))[7:], "1", "low", s.date))
+	}
+	s.atoll("settings set inventory true")
+	s.atoll("advisories load " + s.export("CVE-2026-0001", "3.0.2-1", "high"))
+
+	s.pushLayers("arch/app", "one", layerWith("etc/os-release", "ID=arch\nPRETTY_NAME=\"Arch Linux\"\n"))
+	s.until("image vulnerabilities arch/app:one", "Not covered: the system's packages, since the image is built on Arch Linux")
+	s.policy(`{rules: [], gates: [{repositories: [arch/app], vulnerabilities: {severity: high}}]}`)
+	s.until("gate check arch/app:one", "has no database")
+
+	// Only folding shows that an image has too many layers, if they repeat. It does not wait for anything.
+	base := debianLayer("3.0.1-1", 3)
+	s.pushLayers("deep/app", "one", slices.Repeat([][]byte{base}, 257)...)
+	s.until("find --vulnerability CVE-2026-0001", "1 image has layers that were not examined")
+	s.atoll("find --vulnerability CVE-2026-0001", "deep/app:one", "!waiting")
+	s.atoll("find --package openssl", "0 waiting, 1 not examined")
+
+	checkLostFeed(s, s.pushLayers("used/app", "one", base))
+}
+
+// checkLostFeed shows that a feed whose table is lost does not hold up the events of all later ones.
+func checkLostFeed(s *advised, used string) {
+	store, ctx := s.nodes[0].Metadata(), s.t.Context()
+	store.CountPull("", "used/app", "one", used)
+	err := store.FlushPulls(ctx)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	feed, err := store.Manifest(ctx, "atoll/advisories", s.status().Feed.Digest)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	table, err := store.Blob(ctx, "atoll/advisories", feed.GetBlobs()[1].GetDigest())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	extent := table.GetExtents()[0]
+	if err := store.ReportShards(ctx, []*proto.ShardRef{{ExtentId: extent.GetId(), NodeId: extent.GetHolders()[0]}}); err != nil {
+		s.t.Fatal(err)
+	}
+	s.Members[0].Stop() // It has a copy of the table.
+	s.Members[0].Start()
+	s.Members[0].WaitReady()
+	s.until("advisories status", "is lost")
+	for _, cve := range []string{"CVE-2026-0002", "CVE-2026-0003"} {
+		s.atoll("advisories load " + s.export(cve, "3.0.2-1", "high"))
+		s.await("the feed is announced", func() bool { return !s.status().Announcing })
+	}
+	s.atoll("events --action vulnerabilities_found", "CVE-2026-0003")
+}
