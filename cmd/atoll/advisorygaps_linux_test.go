@@ -1,13 +1,16 @@
 package main
 
 import (
+	"encoding/hex"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/proto"
 )
 
 func TestWhatCannotBeCompared(t *testing.T) {
@@ -50,14 +53,20 @@ func checkLostFeed(s *advised, used string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	extent := table.GetExtents()[0]
-	if err := store.ReportShards(ctx, []*proto.ShardRef{{ExtentId: extent.GetId(), NodeId: extent.GetHolders()[0]}}); err != nil {
-		s.t.Fatal(err)
+	m, id := s.Members[0], hex.EncodeToString(table.GetExtents()[0].GetId())
+	move := func(from, to string) {
+		m.Stop() // It has a copy of the table.
+		if err := os.Rename(from, to); err != nil {
+			s.t.Fatal(err)
+		}
+		m.Start()
+		m.WaitReady()
 	}
-	s.Members[0].Stop() // It has a copy of the table.
-	s.Members[0].Start()
-	s.Members[0].WaitReady()
-	s.until("advisories status", "is lost")
+	files := m.ShardFiles()
+	shard := files[slices.IndexFunc(files, func(file string) bool { return strings.Contains(file, id) })]
+	aside := filepath.Join(s.t.TempDir(), "shard")
+	move(shard, aside)
+	defer move(aside, shard)
 	for _, cve := range []string{"CVE-2026-0002", "CVE-2026-0003"} {
 		s.atoll("advisories load " + s.export(cve, "3.0.2-1", "high"))
 		s.await("the feed is announced", func() bool { return !s.status().Announcing })
