@@ -1,6 +1,8 @@
 package main
 
 import (
+	"archive/tar"
+	"bytes"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -216,6 +218,25 @@ func gatesGoByContent(g *gatedSite) {
 	g.http(201, "PUT", "/v2/prod/app/manifests/disguised", manifest)
 	g.gets("kubelet", "prod/app", "disguised", "status 403")
 	g.gets("kubelet", "prod/app", "signed", served)
+
+	var files bytes.Buffer // podman unpacks it, whatever its type.
+	if err := tar.NewWriter(&files).WriteHeader(&tar.Header{Name: "bin/sh"}); err != nil {
+		g.t.Fatal(err)
+	}
+	g.pushSBOM("prod/sboms", "archive", files.String())
+	g.gets("kubelet", "prod/sboms", "archive", "status 403")
+	g.pushSBOM("prod/sboms", "text", `{"name":"`+strings.Repeat("a", 100_000)+`"}`)
+	g.gets("kubelet", "prod/sboms", "text", served)
+}
+
+// pushSBOM pushes a manifest with an image's config, and with a layer of an SBOM's type.
+func (s *site) pushSBOM(repository, tag, content string) {
+	s.t.Helper()
+	s.http(201, "PUT", "/v2/"+repository+"/manifests/"+tag, string(s.encode(map[string]any{
+		"schemaVersion": 2, "mediaType": "application/vnd.oci.image.manifest.v1+json",
+		"config": s.layer(repository, "application/vnd.oci.image.config.v1+json", "", []byte("{}")),
+		"layers": []any{s.layer(repository, "application/spdx+json", "", []byte(content))},
+	})))
 }
 
 func gatesAdmitParts(g *gatedSite) {
@@ -226,6 +247,8 @@ func gatesAdmitParts(g *gatedSite) {
 	g.cosign("sign", "prod/multi@"+whole)
 	g.gets("kubelet", "prod/multi", "v1", served)
 	g.gets("kubelet", "prod/multi", part, served)
+	g.refused("copy prod/multi:amd64 prod/single", notSigned)
+	g.atoll("copy prod/multi:v1 prod/whole")
 	stranger := g.push("prod/multi", "stranger")
 	g.http(201, "PUT", "/v2/prod/multi/manifests/v2", index(part, stranger))
 	g.gets("kubelet", "prod/multi", "v2", "status 403")
@@ -298,6 +321,15 @@ func gatesAndRulings(g *gatedSite) {
 	g.atoll("gate revoke " + ban.ID)
 	g.gets("kubelet", "prod/multi", "amd64", served)
 
+	var many []string
+	for i := range 300 {
+		many = append(many, nodetest.Digest(fmt.Append(nil, i)))
+	}
+	g.http(201, "PUT", "/v2/dev/wide/manifests/v1", index(many...))
+	g.atoll("gate ban dev/wide:v1 --reason leaked --json", "only the first 256 parts")
+	g.gets("kubelet", "dev/wide", "v1", "is banned")
+	g.atoll("delete dev/wide@" + nodetest.Digest([]byte(index(many...))))
+
 	g.push("dev/bad", "v1")
 	g.atoll("gate ban dev/bad:v1 --reason leaked")
 	g.gets("kubelet", "dev/bad", "v1", "is banned")
@@ -353,9 +385,15 @@ func TestGatesBetweenRegistries(t *testing.T) {
 	cache.has("first pull", cache.http(403, "GET", "/v2/origin.invalid/team/app/manifests/unsigned", ""), notSigned)
 	cache.http(403, "HEAD", "/v2/origin.invalid/team/app/manifests/unsigned", "")
 	cache.has("first pull", cache.http(200, "GET", "/v2/origin.invalid/team/app/manifests/"+signed, ""), "no-cache")
+	origin.pushSBOM("team/app", "sbom", `{"name":"app"}`)
+	cache.http(200, "GET", "/v2/origin.invalid/team/app/manifests/sbom", "")
 	cache.push("own", "v1")
 	cache.http(403, "GET", "/v2/own/manifests/v1", "") // Without logins, nobody is the first pusher.
 	cache.http(200, "HEAD", "/v2/own/manifests/v1", "")
+
+	cache.policy("rules: []\nquotas: [{repositories: [origin.invalid/team/app], bytes: 1KiB}]\n" + signedGate("origin.invalid/**", "enforce"))
+	origin.http(201, "PUT", "/v2/team/app/manifests/index", index(signed))
+	cache.has("beyond the quota", cache.http(403, "GET", "/v2/origin.invalid/team/app/manifests/index", ""), "could not keep it")
 
 	origin.atoll("policy set --stop-images " + origin.file(gateRights+signedGate("team/**", "enforce")))
 	origin.atoll("mirror add out --repositories team/** --on-change --to " + cache.Members[0].URL())
@@ -366,4 +404,10 @@ func TestGatesBetweenRegistries(t *testing.T) {
 	origin.cosign("sign", "team/app@"+late)
 	cache.awaitImage("team/app", "late", late)
 	cache.http(404, "GET", "/v2/team/app/manifests/unsigned", "")
+
+	manifest := strings.TrimPrefix(origin.as("kubelet", origin.Members[0], "GET", "/v2/team/app/manifests/late", ""), served+" ")
+	origin.atoll("gate ban team/app:late --reason leaked")
+	origin.http(201, "PUT", "/v2/team/app/manifests/stable", manifest)
+	origin.refused("mirror run out", "")
+	cache.http(404, "GET", "/v2/team/app/manifests/stable", "") // although the target has that manifest
 }

@@ -155,7 +155,9 @@ func (r *runner) copyAll(ctx context.Context, e *ends) error {
 	if r.reached().GetCursor() != "" {
 		target = patientTarget{e.target, e.source, r.mirror.GetPrefix()}
 	}
-	report, err := transfer.Copy(ctx, e.source, target, selections, transfer.Options{KeepAge: true, Platforms: r.mirror.GetPlatforms(), Progress: r.count})
+	report, err := transfer.Copy(ctx, e.source, target, selections, transfer.Options{
+		KeepAge: true, AskSource: r.mirror.GetPushes(), Platforms: r.mirror.GetPlatforms(), Progress: r.count,
+	})
 	r.count(report.Counts)
 	r.update(func(p *proto.MirrorProgress) {
 		if caveat := e.other.Caveat(); caveat != "" {

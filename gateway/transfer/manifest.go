@@ -126,7 +126,7 @@ func (r *repository) copyChildren(ctx context.Context, index *node, listed []*pr
 // read fills in a node's manifest. Registries limit and count such reads, so a target that has it is asked in their place.
 func (r *repository) read(ctx context.Context, n *node) (*proto.Manifest, error) {
 	end, patience, name := r.source, &r.reads, r.From
-	if target, ok := r.target.(Source); ok && n.stored && r.files == nil && !r.SameRegistry {
+	if target, ok := r.target.(Source); ok && n.stored && r.files == nil && !r.SameRegistry && !r.AskSource {
 		end, patience, name = target, &r.writes, r.To
 	}
 	manifest, err := ask(ctx, patience, end.Manifest, name, n.digest)

@@ -54,6 +54,8 @@ type Options struct {
 	KeepAge bool
 	// SameRegistry says that both ends are one registry, so that blobs are mounted from their source.
 	SameRegistry bool
+	// AskSource reads manifests from the source even if the target has them, so that the source's gates decide about each tag.
+	AskSource bool
 	// Platforms, if set, limits which manifests of an index are copied. The index itself stays as it is.
 	Platforms Platforms
 	// Parallel is how many repositories, images and blobs are worked on at a time, each.

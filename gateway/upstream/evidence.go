@@ -63,6 +63,18 @@ func (u *Upstreams) FetchAttached(ctx context.Context, repository, digest string
 	return failure
 }
 
+// FetchEvidence is FetchBlobs for a manifest that claims to hold signatures, attestations or SBOMs, and bounds their size.
+func (u *Upstreams) FetchEvidence(ctx context.Context, repository string, manifest *proto.Manifest) error {
+	left := uint64(maxAttachedBytes)
+	for _, blob := range manifest.GetBlobs() {
+		if blob.GetSize() > left {
+			return fmt.Errorf("it has more than %d bytes", maxAttachedBytes)
+		}
+		left -= blob.GetSize()
+	}
+	return u.FetchBlobs(ctx, repository, manifest)
+}
+
 // FetchBlobs stores the config and the layers of a manifest.
 func (u *Upstreams) FetchBlobs(ctx context.Context, repository string, manifest *proto.Manifest) error {
 	for _, blob := range manifest.GetBlobs() {

@@ -39,7 +39,12 @@ func (u *Upstreams) Manifest(ctx context.Context, repository, name string) (_ *p
 	case answer.GetDigest() == here.GetDigest():
 		return here, "", nil
 	case len(content) > 0:
-		return &proto.Manifest{Digest: answer.GetDigest(), MediaType: answer.GetMediaType(), Size: uint64(len(content)), Content: content}, "", nil
+		passed, err := manifests.Parse(content, answer.GetMediaType()) // Gates go by what it lists.
+		if err != nil {
+			return nil, "", err
+		}
+		passed.Digest, passed.Content = answer.GetDigest(), content
+		return passed, "", nil
 	}
 	// It was stored after the request's barrier.
 	here, err = u.Store.Manifest(metadata.WithBarrier(ctx), repository, answer.GetDigest())

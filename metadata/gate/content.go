@@ -1,11 +1,15 @@
 package gate
 
 import (
+	"archive/tar"
+	"bytes"
 	"encoding/json"
+	"errors"
 	"slices"
+	"strings"
 )
 
-// exemptLayers are the media types of layers that hold signatures, attestations and SBOMs. No runtime unpacks them.
+// exemptLayers are the media types of layers that hold signatures, attestations and SBOMs.
 var exemptLayers = []string{
 	"application/vnd.dev.sigstore.bundle.v0.3+json", "application/vnd.dev.sigstore.bundle+json;version=0.3",
 	"application/vnd.dev.sigstore.bundle+json;version=0.2", "application/vnd.dev.sigstore.bundle+json;version=0.1",
@@ -16,11 +20,23 @@ var exemptLayers = []string{
 	"application/vnd.cyclonedx", "application/vnd.cyclonedx+json", "application/vnd.cyclonedx+xml", "application/vnd.syft+json",
 }
 
-// IsEvidence reports whether a manifest holds nothing but signatures, attestations and SBOMs, which gates let pass. It takes the
-// manifest's bytes, since its record names a blob only once, even if the manifest lists it under several types.
+// tableAnnotations begin the names of those by which runtimes find files in a layer without reading it from its start.
+var tableAnnotations = []string{"io.github.containers.zstd-chunked.", "io.containers.zstd-chunked.", "containerd.io/snapshot/stargz/"}
+
+// compressions begin the streams of gzip, bzip2, xz and zstd.
+var compressions = []string{"\x1f\x8b", "BZh", "\xfd7zXZ", "\x28\xb5\x2f\xfd"}
+
+// IsEvidence reports whether a manifest lists nothing but signatures, attestations and SBOMs. It takes the manifest's bytes, since
+// its record names a blob only once, even if the manifest lists it under several types.
+//
+// The types are the pusher's claim, and podman unpacks a layer of any type. So gates let the manifest pass only if IsArchive is
+// false of all its blobs, too.
 func IsEvidence(content []byte) bool {
 	var manifest struct {
-		Layers []struct{ MediaType string }
+		Layers []struct {
+			MediaType   string
+			Annotations map[string]any
+		}
 	}
 	if json.Unmarshal(content, &manifest) != nil {
 		return false
@@ -29,6 +45,32 @@ func IsEvidence(content []byte) bool {
 		if !slices.Contains(exemptLayers, layer.MediaType) {
 			return false
 		}
+		for name := range layer.Annotations {
+			if hasAnyPrefix(name, tableAnnotations) {
+				return false
+			}
+		}
 	}
 	return len(manifest.Layers) > 0
+}
+
+// HeadBytes is how much IsArchive needs of a blob: one header of tar.
+const HeadBytes = 512
+
+// IsArchive reports whether a runtime could unpack a blob that begins with these bytes.
+func IsArchive(head []byte) bool {
+	switch {
+	case hasAnyPrefix(string(head), compressions):
+		return true
+	case len(head) >= 4 && head[0]&0xf0 == 0x50 && string(head[1:4]) == "\x2a\x4d\x18": // a frame that zstd skips
+		return true
+	case len(head) < HeadBytes:
+		return false
+	}
+	_, err := tar.NewReader(bytes.NewReader(head[:HeadBytes])).Next()
+	return !errors.Is(err, tar.ErrHeader)
+}
+
+func hasAnyPrefix(text string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 }

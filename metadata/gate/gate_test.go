@@ -1,6 +1,8 @@
 package gate
 
 import (
+	"archive/tar"
+	"bytes"
 	"strings"
 	"testing"
 	"time"
@@ -156,10 +158,38 @@ func TestIsEvidence(t *testing.T) {
 		`{"layers":[` + signature + `]}`:             true,
 		`{"layers":[` + signature + `,` + tar + `]}`: false,
 		`{"layers":[]}`: false,
-		`{"artifactType":"application/vnd.cncf.notary.signature","subject":{},"layers":[` + tar + `]}`: false,
+		`{"layers":[{"mediaType":"text/spdx","annotations":{"io.github.containers.zstd-chunked.manifest-position":"1"}}]}`: false,
+		`{"artifactType":"application/vnd.cncf.notary.signature","subject":{},"layers":[` + tar + `]}`:                     false,
 	} {
 		if IsEvidence([]byte(content)) != want {
 			t.Errorf("%s: %t", content, !want)
+		}
+	}
+}
+
+func TestIsArchive(t *testing.T) {
+	archive := func(name string) string {
+		var written bytes.Buffer
+		if err := tar.NewWriter(&written).WriteHeader(&tar.Header{Name: name, Format: tar.FormatPAX}); err != nil {
+			t.Fatal(err)
+		}
+		return written.String()
+	}
+	for name, test := range map[string]struct {
+		blob string
+		want bool
+	}{
+		"tar that begins like JSON":   {archive(`{"a":"`), true},
+		"tar with an extended header": {archive(strings.Repeat("n", 300)), true},
+		"gzip":                        {"\x1f\x8b\x08", true},
+		"zstd":                        {"\x28\xb5\x2f\xfd", true},
+		"zstd after a skipped frame":  {"\x5e\x2a\x4d\x18", true},
+		"short JSON":                  {"{}", false},
+		"long JSON":                   {`{"a":"` + strings.Repeat("0", 1000) + `"}`, false},
+		"COSE":                        {"\xd2\x84" + strings.Repeat("\x01", 1000), false},
+	} {
+		if IsArchive([]byte(test.blob[:min(len(test.blob), HeadBytes)])) != test.want {
+			t.Errorf("%s: %t", name, !test.want)
 		}
 	}
 }

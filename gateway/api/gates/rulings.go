@@ -126,6 +126,10 @@ func (r *routes) draft(ctx context.Context, ban bool, in NewRuling) (ruling *pro
 	if !found {
 		warnings = append(warnings, "no repository that you may pull from has this digest: if it is that of an index, its platforms are not included")
 	}
+	if len(ruling.GetParts()) > metadata.MaxRulingParts { // Otherwise a pusher could make an index that nobody can ban.
+		ruling.Parts = ruling.Parts[:metadata.MaxRulingParts]
+		warnings = append(warnings, fmt.Sprintf("only the first %d parts of the index are included: name the others one by one", metadata.MaxRulingParts))
+	}
 	if err := r.place(ctx, ruling, in.Repositories, repository); err != nil {
 		return nil, nil, err
 	}
@@ -192,7 +196,7 @@ func (r *routes) resolve(ctx context.Context, image string, ruling *proto.Ruling
 	return named.Repository, true, r.addParts(ctx, at, manifest, ruling)
 }
 
-// addParts adds what an index lists to a ruling. It stops once they are too many, which the state machine refuses.
+// addParts adds what an index lists to a ruling. It stops once they are too many.
 func (r *routes) addParts(ctx context.Context, repository string, index *proto.Manifest, ruling *proto.Ruling) error {
 	for _, listed := range index.GetManifests() {
 		if len(ruling.Parts) > metadata.MaxRulingParts || slices.Contains(ruling.Parts, listed.GetDigest()) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
@@ -54,8 +55,10 @@ type Config struct {
 type Keeper struct {
 	Config
 	metrics metrics
-	// verifying and reading have an entry for each verdict that is being worked out, and for each large manifest in memory.
+	// verifying and reading have an entry for each verdict that is being worked out, and for each blob that is being read.
 	verifying, reading chan struct{}
+	// archives has the answers of isArchive by digest.
+	archives *lru.Cache[string, bool]
 
 	// life ends with Close.
 	life    context.Context
@@ -71,6 +74,7 @@ func New(cfg Config) *Keeper {
 		Config: cfg, metrics: newMetrics(), trials: map[trialKey]*trial{},
 		verifying: make(chan struct{}, maxVerifying), reading: make(chan struct{}, maxVerifying),
 	}
+	k.archives, _ = lru.New[string, bool](knownHeads) // It fails only for a size below 1.
 	k.life, k.end = context.WithCancel(context.Background())
 	return k
 }
@@ -149,6 +153,8 @@ func (k *Keeper) CheckCopy(ctx context.Context, from, to, digest string) (string
 func (k *Keeper) decide(ctx context.Context, c *gate.Case, s subject) (string, error) {
 	verdict, err := k.awaitVerdict(ctx, s)
 	switch {
+	case isGone(err) && k.Store.LocalPolicy().Cached(s.from):
+		return k.refuse(refusedNotAdmitted, k.explainUndecided(c, "the cache could not keep it, and judges only what it keeps: ask an operator to check its quota and the free space"))
 	case err != nil:
 		return "", err
 	case verdict == nil:

@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/atollregistry/atoll/gateway/manifests"
-	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -128,6 +125,9 @@ func (k *Keeper) gatherProofs(ctx context.Context, s subject, c *gate.Case, evid
 	if result.Incomplete {
 		evidence.Unread, evidence.Waiting = "not all that is attached to it has been read yet", true
 	}
+	if s.from != s.repository {
+		result = withoutInherited(result, s.digest)
+	}
 	add := func(signature trust.Signature, predicateType string) {
 		if c.Rulings.Ban(s.repository, signature.Subject, c.Now) == nil && c.Rulings.Ban(s.repository, signature.Manifest, c.Now) == nil {
 			evidence.Proofs = append(evidence.Proofs, &proto.Proof{Signer: signature.Signer, Revision: signature.Revision, PredicateType: predicateType})
@@ -142,6 +142,18 @@ func (k *Keeper) gatherProofs(ctx context.Context, s subject, c *gate.Case, evid
 		}
 	}
 	return nil
+}
+
+// withoutInherited leaves out what a manifest has only from the indexes that list it. They don't come along when it is copied.
+func withoutInherited(result trust.Result, digest string) trust.Result {
+	result.Signatures = slices.DeleteFunc(slices.Clone(result.Signatures), func(s trust.Signature) bool { return s.Subject != digest })
+	result.Attestations = slices.DeleteFunc(slices.Clone(result.Attestations), func(a trust.Attestation) bool {
+		if a.Format == trust.FormatBuildKit { // Its subject is a platform, and the signature of that platform's index vouches for it.
+			return a.Subject == digest || !result.SignedBy(a.Signer)
+		}
+		return a.Subject != digest
+	})
+	return result
 }
 
 // gatherScans returns a scan for each platform that is present.
@@ -225,55 +237,4 @@ func isGone(err error) bool {
 
 func isIndex(manifest *proto.Manifest) bool {
 	return manifest.GetMediaType() == manifests.OCIIndexType || manifest.GetMediaType() == manifests.DockerListType
-}
-
-// errImage ends the look into an index at the first part that is no evidence.
-var errImage = errors.New("not evidence")
-
-// IsEvidence implements gateway.Gates. An index is evidence if all its parts are there and are evidence, as in the list of referrers
-// that clients without that API keep under a tag.
-func (k *Keeper) IsEvidence(ctx context.Context, repository string, top *proto.Manifest) (bool, error) {
-	whole, err := k.eachPart(ctx, subject{from: repository}, top, func(manifest *proto.Manifest) error {
-		switch {
-		case manifest == nil, isIndex(manifest) && len(manifest.GetBlobs())+len(manifest.GetOptionalBlobs()) > 0:
-			return errImage
-		case isIndex(manifest):
-			return nil
-		}
-		evidence, err := k.holdsEvidence(ctx, repository, manifest)
-		if err == nil && !evidence {
-			return errImage
-		}
-		return err
-	})
-	if errors.Is(err, errImage) {
-		return false, nil
-	}
-	return whole, err
-}
-
-// holdsEvidence is gate.IsEvidence for a manifest whose bytes may be in a blob.
-func (k *Keeper) holdsEvidence(ctx context.Context, repository string, manifest *proto.Manifest) (bool, error) {
-	if !manifest.GetStoredAsBlob() {
-		return gate.IsEvidence(manifest.GetContent()), nil
-	}
-	free, err := occupy(ctx, k.reading)
-	if err != nil {
-		return false, err
-	}
-	defer free()
-	blob, err := k.Store.ManifestBlob(ctx, repository, manifest.GetDigest())
-	if err != nil {
-		return false, err
-	}
-	body, err := k.Blobs.Read(ctx, blob.GetExtents(), 0, min(blob.GetSize(), manifests.MaxBytes))
-	if err != nil {
-		return false, err
-	}
-	defer body.Close()
-	content, err := io.ReadAll(body)
-	if err == nil && !reference.HasDigest(content, manifest.GetDigest()) {
-		err = refusal.ErrManifestDamaged
-	}
-	return err == nil && gate.IsEvidence(content), err
 }

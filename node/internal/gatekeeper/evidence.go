@@ -1,0 +1,131 @@
+package gatekeeper
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"github.com/atollregistry/atoll/gateway/manifests"
+	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// knownHeads is of how many blobs a node remembers whether they are archives.
+const knownHeads = 1 << 14
+
+// errImage ends the look into an index at the first part that is no evidence.
+var errImage = errors.New("not evidence")
+
+// IsEvidence implements gateway.Gates. An index is evidence if all its parts are there and are evidence, as in the list of referrers
+// that clients without that API keep under a tag.
+func (k *Keeper) IsEvidence(ctx context.Context, repository string, top *proto.Manifest) (bool, error) {
+	whole, err := k.eachPart(ctx, subject{from: repository}, top, func(manifest *proto.Manifest) error {
+		switch {
+		case manifest == nil, len(manifest.GetOptionalBlobs()) > 0, isIndex(manifest) && len(manifest.GetBlobs()) > 0:
+			return errImage
+		case isIndex(manifest):
+			return nil
+		}
+		evidence, err := k.holdsEvidence(ctx, repository, manifest)
+		if err == nil && !evidence {
+			return errImage
+		}
+		return err
+	})
+	if errors.Is(err, errImage) {
+		return false, nil
+	}
+	return whole, err
+}
+
+// holdsEvidence reports whether a manifest lists only evidence, and none of its blobs could be unpacked. One that is missing may.
+func (k *Keeper) holdsEvidence(ctx context.Context, repository string, manifest *proto.Manifest) (bool, error) {
+	if listed, err := k.listsEvidence(ctx, repository, manifest); err != nil || !listed {
+		return false, err
+	}
+	for _, blob := range manifest.GetBlobs() {
+		archive, err := k.isArchive(ctx, repository, blob.GetDigest())
+		if isAbsent(err) && k.fetchEvidence(ctx, repository, manifest) {
+			archive, err = k.isArchive(metadata.WithBarrier(ctx), repository, blob.GetDigest())
+		}
+		if archive || isAbsent(err) {
+			return false, nil
+		} else if err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func isAbsent(err error) bool { return isGone(err) || errors.Is(err, metadata.ErrBlobUnknown) }
+
+// listsEvidence is gate.IsEvidence for a manifest whose bytes may be in a blob.
+func (k *Keeper) listsEvidence(ctx context.Context, repository string, manifest *proto.Manifest) (bool, error) {
+	if !manifest.GetStoredAsBlob() {
+		return gate.IsEvidence(manifest.GetContent()), nil
+	}
+	free, err := occupy(ctx, k.reading)
+	if err != nil {
+		return false, err
+	}
+	defer free()
+	blob, err := k.Store.ManifestBlob(ctx, repository, manifest.GetDigest())
+	if err != nil {
+		return false, err
+	}
+	content, err := k.head(ctx, blob, manifests.MaxBytes)
+	if err == nil && !reference.HasDigest(content, manifest.GetDigest()) {
+		err = refusal.ErrManifestDamaged
+	}
+	return err == nil && gate.IsEvidence(content), err
+}
+
+// isArchive is gate.IsArchive for a blob of a repository.
+func (k *Keeper) isArchive(ctx context.Context, repository, digest string) (bool, error) {
+	if archive, known := k.archives.Get(digest); known {
+		return archive, nil
+	}
+	blob, err := k.Store.Blob(ctx, repository, digest)
+	if err != nil {
+		return false, err
+	}
+	free, err := occupy(ctx, k.reading)
+	if err != nil {
+		return false, err
+	}
+	defer free()
+	head, err := k.head(ctx, blob, gate.HeadBytes)
+	if err != nil {
+		return false, err
+	}
+	archive := gate.IsArchive(head)
+	k.archives.Add(digest, archive)
+	return archive, nil
+}
+
+// head returns the first bytes of a blob.
+func (k *Keeper) head(ctx context.Context, blob *proto.Blob, limit uint64) ([]byte, error) {
+	body, err := k.Blobs.Read(ctx, blob.GetExtents(), 0, min(blob.GetSize(), limit))
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	return io.ReadAll(body)
+}
+
+// fetchEvidence reports whether it has fetched the blobs of a cached manifest.
+func (k *Keeper) fetchEvidence(ctx context.Context, repository string, manifest *proto.Manifest) bool {
+	if !k.Store.LocalPolicy().Cached(repository) {
+		return false
+	}
+	bounded, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err := k.Upstreams.FetchEvidence(bounded, repository, manifest)
+	if err != nil {
+		k.Log.Warn().Err(err).Str("repository", repository).Str("digest", manifest.GetDigest()).Msg("cannot fetch an attachment, so gates take it for an image")
+	}
+	return err == nil
+}
