@@ -16,9 +16,10 @@ import (
 const (
 	// InventoryLevel is the level from which layers are read for their packages.
 	InventoryLevel = 3
-	// MaxListContentBytes bounds a list that is kept in its layer's state, and MaxListFilterBytes the filter of any list.
+	// MaxListContentBytes bounds a list that is kept in its layer's state.
 	MaxListContentBytes = 256
-	MaxListFilterBytes  = 1536
+	// MaxListFilterBytes bounds the filter of any list.
+	MaxListFilterBytes = 1536
 	// MaxLayerReasonBytes bounds why a layer is not examined.
 	MaxLayerReasonBytes = 300
 	// MaxRetriedLayers bounds one call of RetryLayers.

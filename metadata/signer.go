@@ -89,16 +89,6 @@ func (c *commandTx) unchangedSigner(name string, revision uint64) error {
 	return err
 }
 
-// unchangedSigners refuses a command that relies on signatures, if one of their signers was changed or removed meanwhile.
-func (c *commandTx) unchangedSigners(relied []*proto.SignerRevision) error {
-	for _, signer := range relied {
-		if err := c.unchangedSigner(signer.GetName(), signer.GetRevision()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // publishedSigners has the state's signers in memory.
 type publishedSigners struct {
 	all  atomic.Pointer[[]*proto.Signer]

@@ -13,8 +13,9 @@ import (
 const (
 	// Tag is that of the active feed in Repository.
 	Tag = "latest"
-	// DefaultEvery is the time between two refreshes from a source, and DefaultMaxAge the age from which a feed counts as old.
-	DefaultEvery  = 12 * time.Hour
+	// DefaultEvery is the time between two refreshes from a source.
+	DefaultEvery = 12 * time.Hour
+	// DefaultMaxAge is the age from which a feed counts as old.
 	DefaultMaxAge = 7 * 24 * time.Hour
 
 	// maxSourceBytes bounds a source, which the state keeps.

@@ -8,7 +8,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 const (
@@ -111,10 +110,6 @@ func digestPrefix(text string) string {
 		return ""
 	}
 	return algorithm + ":" + encoded
-}
-
-func (c *Contents) mayPull(ctx context.Context, repository string) bool {
-	return reference.ValidRepository(repository) && c.api.Rights(ctx, repository).Has(policy.Pull)
 }
 
 func (s searcher) findTagsAnywhere(ctx context.Context, text string, looks int) error {

@@ -54,7 +54,7 @@ func (c child) read(ctx context.Context, layer io.Reader, room uint64) (packed [
 	if err := os.RemoveAll(c.dir); err != nil {
 		return nil, 0, err
 	}
-	defer os.RemoveAll(c.dir)
+	defer func() { _ = os.RemoveAll(c.dir) }() // The next read tries again, and reports a failure.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, c.program[0], c.program[1:]...)

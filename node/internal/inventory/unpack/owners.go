@@ -122,7 +122,7 @@ func eachRPMFile(database string, visit func(owner, name string)) {
 	if err != nil {
 		return
 	}
-	defer db.Close()
+	defer func() { _ = db.Close() }() // It was only read.
 	installed, _ := db.ListPackages()
 	for _, p := range installed {
 		names, _ := p.InstalledFileNames()
