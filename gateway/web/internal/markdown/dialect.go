@@ -2,6 +2,7 @@ package markdown
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -23,8 +24,6 @@ const (
 	maxAddressBytes = 2048
 	// headingsAbove is how many levels of headings the page has above a README.
 	headingsAbove = 2
-	// anchorPrefix keeps the ids of headings apart from those of the page.
-	anchorPrefix = "readme-"
 )
 
 // converter knows CommonMark with GitHub's tables, strikethrough and bare addresses. It has no parsers for HTML, which thus stays text.
@@ -43,13 +42,26 @@ var converter = goldmark.New(
 		),
 		parser.WithParagraphTransformers(append(parser.DefaultParagraphTransformers(), util.Prioritized(smallTables{}, 200))...),
 		parser.WithASTTransformers(util.Prioritized(extension.NewTableASTTransformer(), 0), util.Prioritized(restrict{}, 100)),
-		parser.WithAutoHeadingID(),
 	)),
 	goldmark.WithExtensions(extension.Strikethrough, extension.Linkify),
 	goldmark.WithRendererOptions(renderer.WithNodeRenderers( // The Content-Security-Policy allows no style attribute.
 		util.Prioritized(extension.NewTableHTMLRenderer(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)), 500),
 	)),
 )
+
+// frontMatter matches the YAML with which the README of a model begins. Its first line that is no comment has a key.
+var frontMatter = regexp.MustCompile(`\A---\r?\n((?:#.*\n|\r?\n)*[\w-]+:(?:.*\n)+?)---(?:\r?\n|\z)`)
+
+// asCommonMark drops a byte order mark, and turns front matter into a block of code.
+func asCommonMark(source string) string {
+	source = strings.TrimPrefix(source, "\ufeff")
+	found := frontMatter.FindStringSubmatch(source)
+	if found == nil {
+		return source
+	}
+	const indent = "\n    "
+	return indent + strings.ReplaceAll(found[1], "\n", indent) + "\n" + source[len(found[0]):]
+}
 
 // isShallow reports whether no line opens more than maxNesting lists and quotes.
 func isShallow(source string) bool {
@@ -96,13 +108,12 @@ func (restrict) Transform(document *ast.Document, reader text.Reader, _ parser.C
 		}
 		return ast.WalkContinue, nil
 	})
+	headings := anchors{}
 	for _, node := range nodes {
 		switch node := node.(type) {
 		case *ast.Heading:
 			node.Level = min(node.Level+headingsAbove, 6)
-			id, _ := node.AttributeString("id")
-			name, _ := id.([]byte)
-			node.SetAttributeString("id", slices.Concat([]byte(anchorPrefix), name))
+			node.SetAttributeString("id", []byte(headings.idOf(node, reader.Source())))
 		case *ast.FencedCodeBlock: // Its language would become a class, and could be any of the page's.
 			plain := ast.NewCodeBlock()
 			plain.SetLines(node.Lines())
@@ -132,7 +143,7 @@ func relink(node ast.Node, address []byte) {
 	switch anchor, isAnchor := bytes.CutPrefix(address, []byte("#")); {
 	case len(address) > maxAddressBytes || parent.Kind() == ast.KindLink: // a badge is an image in a link
 	case isAnchor:
-		link.Destination = slices.Concat([]byte("#"+anchorPrefix), anchor)
+		link.Destination = slices.Concat([]byte("#"+anchorPrefix), bytes.ToLower(anchor))
 	case leadsOutside(address):
 		link.Destination = address
 		link.SetAttributeString("rel", []byte(linkRelation))

@@ -82,7 +82,7 @@ func convert(source string) (result template.HTML) {
 		}
 	}()
 	var written boundedBuffer
-	if !isShallow(source) || converter.Convert([]byte(source), &written) != nil {
+	if common := asCommonMark(source); !isShallow(common) || converter.Convert([]byte(common), &written) != nil {
 		return asText(source)
 	}
 	return template.HTML(written.content.String()) //nolint:gosec // goldmark has escaped all text, and restrict has checked the links.

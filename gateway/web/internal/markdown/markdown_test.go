@@ -37,6 +37,25 @@ func TestRendering(t *testing.T) {
 	}
 }
 
+func TestReadmesThatWereWrittenForOtherSites(t *testing.T) {
+	for _, c := range [][2]string{
+		{"# Set `DB_HOST` &amp; go (1)", `id="readme-set-db_host--go-1"`},
+		{"# Größe 安装", `id="readme-größe-安装"`},
+		{"# [Shop](https://a.test)![CI](https://b.test)", `id="readme-shop"`},
+		{"# a\n# a-1\n## a", `<h4 id="readme-a-2">`},
+		{"[up](#Größe)", `href="#readme-gr%C3%B6%C3%9Fe"`},
+		{"\ufeff# Shop", `<h3 id="readme-shop">Shop</h3>`},
+		{"---\n# a comment\ntags:\n- <b>\n---\n# Model\n---\n", "<pre><code># a comment\ntags:\n- &lt;b&gt;\n</code></pre>\n<h3"},
+		{"---\r\nlicense: mit\r\n---", "<pre><code>license: mit"},
+		{"---\nBetween rules\n\n---\n", "<hr>\n<p>Between rules</p>\n<hr>"},
+	} {
+		got := string(convert(c[0]))
+		if checkHarmless(t, c[0], got); !strings.Contains(got, c[1]) {
+			t.Errorf("%q becomes\n%s\nwant\n%s", c[0], got, c[1])
+		}
+	}
+}
+
 // checkHarmless fails for any element, attribute or address that a README must not have.
 func checkHarmless(t *testing.T, source, rendered string) {
 	t.Helper()
