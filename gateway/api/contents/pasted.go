@@ -1,6 +1,7 @@
 package contents
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -10,12 +11,15 @@ import (
 // programs begin lines that name an image.
 var programs = []string{"docker", "podman", "nerdctl", "ctr", "crictl", "helm", "oras", "skopeo", "crane", "from", "image:"}
 
+// buildOfChart matches a version up to its plus sign, for which helm puts an underscore into the tag.
+var buildOfChart = regexp.MustCompile(`(\d\.\d+\.\d[\w.-]*)\+`)
+
 // searched returns what a text looks for: REPOSITORY, REPOSITORY:TAG or REPOSITORY@DIGEST, or a part of that. host is the registry's
 // name as the caller has it.
 func searched(text, host string) string {
 	words := strings.Fields(text)
 	if len(words) < 2 || !slices.Contains(programs, strings.ToLower(words[0])) {
-		return withoutHost(strings.TrimSpace(text), host)
+		return withoutHost(buildOfChart.ReplaceAllString(strings.TrimSpace(text), "${1}_"), host)
 	}
 	if i := slices.IndexFunc(words, func(word string) bool { return strings.EqualFold(word, "as") }); i > 0 { // a stage of a Dockerfile
 		words = words[:i]

@@ -7,6 +7,8 @@ func TestSearched(t *testing.T) {
 	for text, want := range map[string]string{
 		"team/app":                             "team/app",
 		" team/app:1. ":                        "team/app:1.",
+		"charts/web:1.0.0-rc.1+up2":            "charts/web:1.0.0-rc.1_up2",
+		"c++":                                  "c++",
 		"two words":                            "two words",
 		digest:                                 digest,
 		"r.example/team/app:1.0":               "team/app:1.0",
