@@ -80,11 +80,7 @@ func (a *Artifact) readAttestation(ctx context.Context, file *ArtifactFile, cont
 	}
 	switch artifact.KindOfPredicate(statement.PredicateType) {
 	case artifact.SBOM:
-		var quoted string // cosign quotes an SBOM that is not JSON.
-		if json.Unmarshal(statement.Predicate, &quoted) == nil {
-			statement.Predicate = []byte(quoted)
-		}
-		return a.readSBOM(ctx, statement.Predicate, text)
+		return a.readSBOM(ctx, unwrapped(statement.Predicate), text)
 	case artifact.Attestation:
 		var cut bool
 		if file.Says, cut = indent(statement.Predicate); cut {
@@ -93,6 +89,19 @@ func (a *Artifact) readAttestation(ctx context.Context, file *ArtifactFile, cont
 	default:
 	}
 	return nil
+}
+
+// unwrapped returns the SBOM in a predicate. cosign 1 puts it into an object of its own, and all releases quote one that is not JSON.
+func unwrapped(predicate []byte) []byte {
+	var wrapper struct{ Data json.RawMessage }
+	if json.Unmarshal(predicate, &wrapper) == nil && wrapper.Data != nil {
+		predicate = wrapper.Data
+	}
+	var quoted string
+	if bytes.HasPrefix(predicate, []byte(`"`)) && json.Unmarshal(predicate, &quoted) == nil {
+		return []byte(quoted)
+	}
+	return predicate
 }
 
 // indent returns JSON as people read it, or only its beginning as it is if it is long. Indentation grows with the square of the depth,

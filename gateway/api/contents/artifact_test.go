@@ -157,6 +157,16 @@ func TestSBOMsAndPredicates(t *testing.T) {
 	}
 }
 
+func TestSBOMsOfCosign1(t *testing.T) {
+	for _, data := range []string{`{"spdxVersion":"SPDX-2.2","packages":[{"name":"zlib"}]}`, `"SPDXVersion: SPDX-2.2\nPackageName: zlib"`} {
+		var a Artifact
+		statement := `{"predicateType":"https://spdx.dev/Document","predicate":{"Data":` + data + `,"Timestamp":""}}`
+		if err := a.readAttestation(t.Context(), &ArtifactFile{}, []byte(statement), ""); err != nil || a.SBOM.Total != 1 {
+			t.Errorf("%s: %+v, %v", data, a.SBOM, err)
+		}
+	}
+}
+
 func TestAnSBOMIsReadOnce(t *testing.T) {
 	r := open(t, nil)
 	document := `{"spdxVersion":"SPDX-2.3","packages":[{"name":"zlib"}]}` + strings.Repeat(" ", 20<<10)

@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/package-url/packageurl-go"
 )
 
 // Package is one that an SBOM names.
@@ -26,7 +28,12 @@ const (
 	maxDepth = 32
 	// maxField is how many bytes of a name or another field are kept.
 	maxField = 300
+	// maxURLBytes is the length of the longest package URL that is parsed.
+	maxURLBytes = 2048
 )
+
+// namespaceSeparators has the beginnings of the package URLs whose namespace is a part of the name.
+var namespaceSeparators = map[string]string{"pkg:npm/": "/", "pkg:composer/": "/", "pkg:maven/": ":"}
 
 var (
 	errNoSBOM  = errors.New("it is neither SPDX nor CycloneDX")
@@ -62,8 +69,22 @@ func (r *reader) add(p Package) {
 		p.License = ""
 	}
 	if p.Name != "" {
-		r.found(Package{clip(p.Name), clip(p.Version), clip(p.License), clip(p.URL)})
+		r.found(Package{clip(p.fullName()), clip(p.Version), clip(p.License), clip(p.URL)})
 	}
+}
+
+// fullName returns the name by which a package's ecosystem knows it. CycloneDX leaves npm's scope, Composer's vendor and Maven's group
+// out of names.
+func (p *Package) fullName() string {
+	for kind, separator := range namespaceSeparators {
+		if !strings.HasPrefix(p.URL, kind) || len(p.URL) > maxURLBytes {
+			continue
+		}
+		if url, err := packageurl.FromString(p.URL); err == nil && url.Namespace != "" && url.Name == p.Name {
+			return url.Namespace + separator + p.Name
+		}
+	}
+	return p.Name
 }
 
 func clip(text string) string {

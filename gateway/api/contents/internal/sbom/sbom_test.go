@@ -38,6 +38,17 @@ func TestFormats(t *testing.T) {
 	}
 }
 
+func TestNamesHaveTheirGroup(t *testing.T) {
+	const content = `{"bomFormat":"CycloneDX","components":[{"group":"@types","name":"cookie","purl":"pkg:npm/%40types/cookie@0.4.1"},
+		{"name":"@types/node","purl":"pkg:npm/%40types/node@20.0.0"},{"name":"cookie","purl":"pkg:npm/cookie@0.4.1"},
+		{"group":"org.example","name":"core","purl":"pkg:maven/org.example/core@1?type=jar"},{"group":"debian","name":"wget","purl":"pkg:deb/debian/wget@1"}]}`
+	var names []string
+	_, err := Read(t.Context(), []byte(content), func(p Package) { names = append(names, p.Name) })
+	if want := []string{"@types/cookie", "@types/node", "cookie", "org.example:core", "wget"}; err != nil || !slices.Equal(names, want) {
+		t.Errorf("got %q and %v, want %q", names, err, want)
+	}
+}
+
 func TestWhatIsRefused(t *testing.T) {
 	for content, want := range map[string]string{
 		"":                     "neither",
