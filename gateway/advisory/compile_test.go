@@ -146,7 +146,7 @@ func FuzzRecord(f *testing.F) {
 			must(t, CheckTable(t.Context(), table, bytes.NewReader(feed.blobs[table.Digest])))
 			in := ecosystemOfTable(table.Name)
 			for name := range strings.SplitSeq(text, `"`) {
-				_, err := m.ask(t.Context(), in, question{table.Name, name, version})
+				_, err := m.ask(t.Context(), in, question{tables: table.Name, name: name, version: version})
 				must(t, err)
 			}
 		}

@@ -110,7 +110,7 @@ func (f *flaws) findings() (findings []vulnerabilities.Finding) {
 }
 
 func (f *flaws) finding(one *flaw) vulnerabilities.Finding {
-	found := vulnerabilities.Finding{ID: one.hits[0].ID, Ecosystem: one.hits[0].table, Aliases: one.ids}
+	found := vulnerabilities.Finding{ID: one.hits[0].ID, Source: one.hits[0].otherName, Ecosystem: one.hits[0].table, Aliases: one.ids}
 	if i := slices.IndexFunc(one.ids, func(id string) bool { return strings.HasPrefix(id, "CVE-") }); i >= 0 {
 		found.ID = one.ids[i]
 	}

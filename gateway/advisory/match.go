@@ -43,7 +43,11 @@ type lazyTable struct {
 }
 
 // question is a version of a package, and the tables to look in.
-type question struct{ tables, name, version string }
+type question struct {
+	tables, name, version string
+	// guessed says that the group in a name of Maven may be another.
+	guessed bool
+}
 
 type answer struct {
 	// flaws have the fields of findings that don't depend on the image. They are shared, and must not be changed.
@@ -108,7 +112,7 @@ func (m *Matcher) matchPackage(ctx context.Context, t target, p *packages.Packag
 	if t.leavesOut(name) {
 		return "the feed leaves out kernels for certain machines, since a container runs on the kernel of its host", nil
 	}
-	found, err := m.ask(ctx, t.ecosystem, question{t.tables, name, version})
+	found, err := m.ask(ctx, t.ecosystem, question{t.tables, name, version, p.Type == packages.Maven && p.SourceName != ""})
 	if err != nil {
 		return "", err
 	}
@@ -172,7 +176,7 @@ func (m *Matcher) lookUp(ctx context.Context, in *ecosystem, q question) (answer
 		if err != nil {
 			return answer{}, err
 		}
-		entries, err := t.entries(in.key(q.name))
+		entries, err := t.entries(in.key(q.name), q.guessed)
 		if err != nil {
 			return answer{}, err
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 )
 
-// A table is a zip archive. The advisories of a package are in the file whose number is the CRC-32 of its name modulo buckets, so a
-// lookup unpacks a small part of the table. Each line has the name, a tab, and an entry in JSON.
+// A table is a zip archive. The advisories of a package are in the file whose number is the CRC-32 of its name, without a group of
+// Maven, modulo buckets. So a lookup unpacks a small part of the table. Each line has the whole name, a tab, and an entry in JSON.
 
 const (
 	buckets = 1024
@@ -46,9 +46,12 @@ type entry struct {
 	// A version is affected if a span has it, or if it is listed.
 	Spans    []span   `json:"spans,omitempty"`
 	Versions []string `json:"versions,omitempty"`
+
+	// otherName is that of the package, if the entry was found under a guessed one.
+	otherName string
 }
 
-func bucketOf(name string) int { return int(crc32.ChecksumIEEE([]byte(name)) % buckets) }
+func bucketOf(name string) int { return int(crc32.ChecksumIEEE([]byte(withoutGroup(name))) % buckets) }
 
 func bucketFile(bucket int) string { return fmt.Sprintf("%04d", bucket) }
 
@@ -109,15 +112,18 @@ func (t *table) explain(err error) error {
 	return fmt.Errorf("%w: table %s: %w", ErrDamaged, t.name, err)
 }
 
-// entries returns the advisories of a package.
-func (t *table) entries(name string) (entries []entry, err error) {
-	prefix := []byte(name + "\t")
+// entries returns the advisories of a package. guessed says that its group of Maven may be another.
+func (t *table) entries(name string, guessed bool) (entries []entry, err error) {
 	err = t.eachLine(bucketOf(name), func(line []byte) error {
-		encoded, ours := bytes.CutPrefix(line, prefix)
-		if !ours {
+		named, encoded, _ := bytes.Cut(line, []byte("\t"))
+		switch {
+		case string(named) == name:
+			entries = append(entries, entry{})
+		case guessed && mayBeArtifact(string(named), name):
+			entries = append(entries, entry{otherName: string(named)})
+		default:
 			return nil
 		}
-		entries = append(entries, entry{})
 		return json.Unmarshal(encoded, &entries[len(entries)-1])
 	})
 	return entries, err
