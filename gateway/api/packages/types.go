@@ -34,6 +34,7 @@ type Package struct {
 	// Epoch is rpm's.
 	Epoch int `json:"epoch,omitempty"`
 	// SourceName and SourceVersion are set for all packages of a system: the source package of deb and rpm, and the origin of apk.
+	// A package of Java has its artifact as SourceName if the group in Name is only a guess.
 	SourceName    string `json:"source_name,omitempty"`
 	SourceVersion string `json:"source_version,omitempty"`
 	Architecture  string `json:"architecture,omitempty"`

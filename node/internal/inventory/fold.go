@@ -13,6 +13,10 @@ import (
 // osReleases are the places of os-release, in the order in which they count. The first is mostly a link to the second.
 var osReleases = []string{"etc/os-release", "usr/lib/os-release"}
 
+// composerInstalled lists what Composer has installed in a project. It counts instead of the lock file, which also has the tools for
+// development.
+const composerInstalled = "vendor/composer/installed.json"
+
 // folder lays lists over each other, as a container runtime does with layers.
 type folder struct {
 	// wanted says which packages are kept; nil for all.
@@ -40,7 +44,7 @@ func newFolder(wanted func(*proto.ListedPackage) bool) *folder {
 func (f *folder) add(layer string, list *proto.PackageList) {
 	var added []*foldedFile
 	for _, file := range list.GetFiles() {
-		if next := f.follow(f.files[file.GetPath()], layer, file); f.wanted == nil || len(next.packages) > 0 {
+		if next := f.follow(f.files[file.GetPath()], layer, file); f.wanted == nil || len(next.packages) > 0 || strings.HasSuffix(file.GetPath(), composerInstalled) {
 			added = append(added, next)
 		} else {
 			delete(f.files, file.GetPath())
@@ -98,6 +102,9 @@ func hides(hidden []string, path string) bool {
 func (f *folder) fill(contents *packages.Contents) {
 	var contentSets []string
 	for path, file := range f.files {
+		if project, isLock := strings.CutSuffix(path, "composer.lock"); isLock && f.files[project+composerInstalled] != nil {
+			continue
+		}
 		path = "/" + path
 		for _, p := range file.packages {
 			contents.Packages = append(contents.Packages, packageOf(p, path, file.owner))
@@ -130,7 +137,7 @@ func (f *folder) fill(contents *packages.Contents) {
 func packageOf(p foldedPackage, path, owner string) packages.Package {
 	shown := packages.Package{
 		Type: packages.Type(p.GetType()), Name: p.GetName(), Version: p.GetVersion(), Epoch: int(p.GetEpoch()),
-		Architecture: p.GetArchitecture(), License: p.GetLicense(), Path: path, Layer: p.layer, Owner: owner,
+		SourceName: p.GetSourceName(), Architecture: p.GetArchitecture(), License: p.GetLicense(), Path: path, Layer: p.layer, Owner: owner,
 	}
 	if shown.Type.OfSystem() {
 		shown.SourceName, shown.SourceVersion = cmp.Or(p.GetSourceName(), p.GetName()), cmp.Or(p.GetSourceVersion(), p.GetVersion())

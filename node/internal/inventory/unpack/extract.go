@@ -59,7 +59,7 @@ func newExtractors() (all []extractor, err error) {
 	}}
 	add := func(create func(*config.PluginConfig) (filesystem.Extractor, error), e extractor) {
 		created, createErr := create(settings)
-		e.Extractor = created
+		e.Extractor = extended(created, e.packageType)
 		all, err = append(all, e), errors.Join(err, createErr)
 	}
 	add(dpkg.New, extractor{packageType: packages.Deb, maxBytes: 2 * maxTextBytes})
@@ -74,6 +74,20 @@ func newExtractors() (all []extractor, err error) {
 	add(gobinary.New, extractor{packageType: packages.Go, maxBytes: maxBinaryBytes, program: true})
 	add(cargoauditable.New, extractor{packageType: packages.Cargo, maxBytes: maxBinaryBytes, program: true})
 	return all, err
+}
+
+// extended returns an extractor with what it lacks for the files that images have.
+func extended(x filesystem.Extractor, packageType packages.Type) filesystem.Extractor {
+	switch packageType {
+	case packages.NPM:
+		return lenientNPM{x}
+	case packages.PyPI:
+		return bundledPython{x}
+	case packages.Composer:
+		return installedComposer{x}
+	default:
+		return x
+	}
 }
 
 // entry is a file in a layer. It implements filesystem.FileAPI.

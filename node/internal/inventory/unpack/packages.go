@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	scalibr "github.com/google/osv-scalibr/extractor"
+	jarmeta "github.com/google/osv-scalibr/extractor/filesystem/language/java/archive/metadata"
 	apkmeta "github.com/google/osv-scalibr/extractor/filesystem/os/apk/metadata"
 	dpkgmeta "github.com/google/osv-scalibr/extractor/filesystem/os/dpkg/metadata"
 	rpmmeta "github.com/google/osv-scalibr/extractor/filesystem/os/rpm/metadata"
@@ -46,6 +47,10 @@ func listedPackage(packageType packages.Type, found *scalibr.Package) *proto.Lis
 		}
 		p.Epoch, p.Architecture = uint32(about.Epoch), about.Architecture
 		p.SourceName, p.SourceVersion = splitSourceRPM(about.SourceRPM)
+	case *jarmeta.Metadata:
+		if !isFromPOM(found) { // Then its group is a guess.
+			p.SourceName = about.ArtifactID
+		}
 	}
 	if packageType == packages.Go && p.GetName() == "go" {
 		p.Name = "stdlib"
@@ -63,6 +68,12 @@ func listedPackage(packageType packages.Type, found *scalibr.Package) *proto.Lis
 		return nil
 	}
 	return p
+}
+
+// isFromPOM reports whether a package of Java was found in the file that Maven puts into a jar.
+func isFromPOM(found *scalibr.Package) bool {
+	within := found.Location.Related
+	return len(within) > 0 && strings.HasSuffix(within[len(within)-1].PathOrEmpty(), "/pom.properties")
 }
 
 // splitSourceRPM splits a file name like openssl-3.0.7-27.el9.src.rpm. It returns nothing for other names.

@@ -6,6 +6,7 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -184,16 +185,18 @@ func (w *walker) leaveOut(name, why string) {
 func (w *walker) hardLink(e entry, target string) {
 	const unread = "it is a hard link to a file of another name"
 	wanting := w.wanting(e)
+	// The target was read as the link would be, and not only looked at for being executable.
+	knownEmpty := w.hidden[target] && (len(wanting) == 0 || wanting[0].FileRequired(entry{target, e.header}))
 	switch original := w.files[target]; {
 	case len(wanting) == 0 && !describesSystem(e.path):
 		w.put(e.path, nil)
 	case original != nil:
 		w.put(e.path, &proto.ListedFile{Packages: original.GetPackages(), Fault: original.GetFault(), OsRelease: original.GetOsRelease(), ContentSets: original.GetContentSets()})
-	case w.hidden[target] || len(wanting) > 0 && wanting[0].program:
+	case knownEmpty || len(wanting) > 0 && wanting[0].program:
 		w.put(e.path, nil)
 	case len(wanting) > 0 && wanting[0].packageType.OfSystem():
 		w.leaveOut(e.path, unread)
 	default:
-		w.put(e.path, &proto.ListedFile{Fault: unread})
+		w.put(e.path, cmp.Or(installedByPNPM(e.path), &proto.ListedFile{Fault: unread}))
 	}
 }

@@ -1,0 +1,56 @@
+package unpack
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"regexp"
+	"strings"
+
+	"github.com/google/osv-scalibr/extractor/filesystem"
+	"github.com/google/osv-scalibr/inventory"
+
+	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// lenientNPM reads every package.json that npm would install. The extractor alone fails at a byte order mark, and at fields like
+// contributors if they have an unusual type.
+type lenientNPM struct{ filesystem.Extractor }
+
+// Extract hands on only the fields that say which package it is, and whether it is one of npm.
+func (x lenientNPM) Extract(ctx context.Context, input *filesystem.ScanInput) (inventory.Inventory, error) {
+	content, err := io.ReadAll(input.Reader)
+	if err != nil {
+		return inventory.Inventory{}, err
+	}
+	var identity struct {
+		Name        json.RawMessage `json:"name"`
+		Version     json.RawMessage `json:"version"`
+		Engines     json.RawMessage `json:"engines"`
+		Contributes json.RawMessage `json:"contributes"`
+		Unity       json.RawMessage `json:"unity"`
+	}
+	if err := json.Unmarshal(bytes.TrimPrefix(content, []byte("\ufeff")), &identity); err != nil {
+		return inventory.Inventory{}, err
+	}
+	if content, err = json.Marshal(identity); err != nil {
+		return inventory.Inventory{}, err
+	}
+	input.Reader = bytes.NewReader(content)
+	return x.Extractor.Extract(ctx, input)
+}
+
+// pnpmPath matches where pnpm installs a package from a registry: .pnpm/@scope+name@1.2.3_peers/node_modules/@scope/name.
+var pnpmPath = regexp.MustCompile(`/\.pnpm/(@?[^@/]+)@(\d+\.\d+\.\d+[^_/]*)[^/]*/node_modules/(.+)/package\.json$`)
+
+// installedByPNPM returns the package that the path of a package.json names, or nil. pnpm makes such files hard links into its store,
+// where they are named by their hash, so a stream may have passed their content.
+func installedByPNPM(name string) *proto.ListedFile {
+	parts := pnpmPath.FindStringSubmatch(name)
+	if parts == nil || strings.Replace(parts[1], "+", "/", 1) != parts[3] {
+		return nil
+	}
+	return &proto.ListedFile{Packages: []*proto.ListedPackage{{Type: string(packages.NPM), Name: clean(parts[3]), Version: clean(parts[2])}}}
+}
