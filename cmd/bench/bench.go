@@ -36,7 +36,10 @@ const (
 // Config describes a run.
 type Config struct {
 	// Workload is the name of a workload.
-	Workload   string
+	Workload string
+	// Operation, unless nil, is a workload of the caller's own, such as a real client. Workload is then only its name in the
+	// report. It returns the bytes of blobs that it moved.
+	Operation  func(context.Context, Registry) (moved int64, err error)
 	Registries []Registry
 	// Size is that of a blob, Chunk that of a PATCH or range, in bytes.
 	Size, Chunk int64
@@ -56,6 +59,8 @@ type Config struct {
 	// Cold reads each blob once a turn, without warm-up. Registries then need a command that empties their caches before a
 	// turn, since these contain what was just pushed.
 	Cold bool
+	// Popular first asks every node for every blob until the node stops redirecting, as many earlier clients would have.
+	Popular bool
 	// Verify compares pulled with pushed content.
 	Verify bool
 	// Repository is the prefix of the run's repository.
@@ -122,7 +127,7 @@ func (c *Config) validate(workload Workload) error {
 // Run performs a run. It fails if the configuration is invalid, if a preparation fails, or when ctx ends. Failed operations are
 // in the report.
 func Run(ctx context.Context, config Config) (*Report, error) {
-	workload, err := find(config.Workload)
+	workload, err := config.workload()
 	if err != nil {
 		return nil, err
 	}

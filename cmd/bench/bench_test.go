@@ -55,7 +55,7 @@ func TestWorkloads(t *testing.T) {
 		{"pull-range", true, 10_000, map[string]int{"POST upload": 3, "PUT upload": 3, "GET blob": operations + turns*3*nodes}},
 		{"head-tag", false, 0, map[string]int{"POST upload": 4, "PUT upload": 4, "PUT manifest": 5, "HEAD manifest": operations}},
 		{"get-tag", false, 0, map[string]int{"POST upload": 4, "PUT upload": 4, "PUT manifest": 5, "GET manifest": operations}},
-		{"put-tag", false, 0, map[string]int{"POST upload": 4, "PUT upload": 4, "PUT manifest": operations}},
+		{"put-tag", false, 0, map[string]int{"POST upload": turns * 4, "PUT upload": turns * 4, "PUT manifest": operations}},
 		{"list-tags", false, 0, map[string]int{"POST upload": 4, "PUT upload": 4, "PUT manifest": 5, "GET list": 2 * operations}},
 		{"image", false, 3*16<<10 + 2<<10, map[string]int{
 			"HEAD blob": 4 * operations, "POST upload": 4 * operations, "PATCH upload": 4 * operations, "PUT upload": 4 * operations, "PUT manifest": operations,
@@ -65,9 +65,6 @@ func TestWorkloads(t *testing.T) {
 			fake, urls := newFake(t, nodes)
 			config := testConfig(test.workload, Registry{Name: "fake", URLs: urls})
 			config.Verify = test.verify
-			if test.workload == "put-tag" {
-				config.Clients = 1 // the order of PUTs to one tag is not certain otherwise
-			}
 			report := runBench(t, config)
 			for i, turn := range report.Registries[0].Turns {
 				if turn.Operations != count || turn.Failed != 0 || turn.Bytes != count*test.bytes || turn.Max < turn.P99 || turn.P99 < turn.P50 || turn.P50 <= 0 {

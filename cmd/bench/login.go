@@ -104,6 +104,19 @@ func (l *login) authorize(ctx context.Context, http1 *http.Client, request *http
 	return nil
 }
 
+// refresh replaces the token, if the registry wants one.
+func (l *login) refresh(ctx context.Context, http1 *http.Client) error {
+	if l.realm == "" {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.fetchToken(ctx, http1); err != nil {
+		return fmt.Errorf("get token: %w", err)
+	}
+	return nil
+}
+
 // fetchToken needs mu.
 func (l *login) fetchToken(ctx context.Context, http1 *http.Client) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, l.realm, nil)

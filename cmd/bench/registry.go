@@ -38,6 +38,11 @@ type Registry struct {
 	// BeforeTurn is called before each of its turns, after that command; may be nil. If it fails, so
 	// does the run.
 	BeforeTurn func(ctx context.Context) error
+	// Observe, unless nil, starts with the measured part of each turn, to take a profile for example. The next turn waits for
+	// it. If it fails, so does the run.
+	Observe func(ctx context.Context) error
+	// CA has trusted authorities as PEM, in place of those of Config.TLS; may be empty.
+	CA []byte
 	// Tags are prepared for it instead of Config.Tags, unless that is 0.
 	Tags int
 	// User and Password are its login; may be empty.
@@ -102,7 +107,11 @@ func newTarget(ctx context.Context, config *Config, registry Registry) (*target,
 	}
 	t.repository = config.Repository + "/" + hex.EncodeToString(t.content.nonce[:4])
 	who := &login{user: registry.User, password: registry.Password}
-	if t.client, err = newClient(config.Clients, config.TLS, who, registry.Addresses); err != nil {
+	trust := config.TLS
+	if len(registry.CA) > 0 {
+		trust.CA = registry.CA
+	}
+	if t.client, err = newClient(config.Clients, trust, who, registry.Addresses); err != nil {
 		return nil, err
 	}
 	if len(t.URLs) == 0 {
@@ -137,6 +146,9 @@ func (t *target) newBlob(f *family) (blob, error) { return f.blob(t.made.Add(1))
 
 // runBefore does what is to be done before a turn.
 func (t *target) runBefore(ctx context.Context) error {
+	if t.Before == "" && t.BeforeTurn == nil {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, beforeTimeout)
 	defer cancel()
 	if t.Before != "" {
@@ -145,9 +157,12 @@ func (t *target) runBefore(ctx context.Context) error {
 		}
 	}
 	if t.BeforeTurn != nil {
-		return t.BeforeTurn(ctx)
+		if err := t.BeforeTurn(ctx); err != nil {
+			return err
+		}
 	}
-	return nil
+	// A registry that was set up anew does not know the old token.
+	return t.client.login.refresh(ctx, t.client.http)
 }
 
 // runCommand runs the command before a turn.

@@ -32,7 +32,7 @@ type Summary struct {
 	Ratio *Ratio `json:"ratio,omitempty"`
 }
 
-// Ratio is a value divided by that of the first registry.
+// Ratio is a value divided by that of another registry.
 type Ratio struct {
 	// OfMedians is the ratio of the medians.
 	OfMedians float64 `json:"of_medians"`
@@ -112,12 +112,22 @@ func (r *Report) summarize() {
 				continue
 			}
 			summary := Summary{Median: median(values)}
-			if first, ok := valuesOf(r.Registries[0].Turns, metric); ok && i > 0 {
-				summary.Ratio = ratioOf(values, first)
+			if i > 0 {
+				summary.Ratio = registry.RatioTo(&r.Registries[0], metric)
 			}
 			registry.Summary[metric] = summary
 		}
 	}
+}
+
+// RatioTo compares a metric with that of another registry of the run. It returns nil unless all turns of both have the metric.
+func (r *RegistryReport) RatioTo(other *RegistryReport, metric Metric) *Ratio {
+	values, ok := valuesOf(r.Turns, metric)
+	others, otherOK := valuesOf(other.Turns, metric)
+	if !ok || !otherOK {
+		return nil
+	}
+	return ratioOf(values, others)
 }
 
 // valuesOf returns a metric of all turns, if all have it.

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -85,12 +86,14 @@ func headTag(t *target) work { return (&tags{target: t}).asking(http.MethodHead)
 
 func getTag(t *target) work { return (&tags{target: t}).asking(http.MethodGet) }
 
-// putTag moves one tag after the other, there in one lap and back in the next.
+// putTag moves one tag after the other to a manifest that the registry has never seen. The blobs are pushed before each turn, so
+// that the registry may be emptied between turns.
 func putTag(target *target) work {
 	t := &tags{target: target}
-	return work{prepare: t.prepareManifests, operation: func(ctx context.Context, n uint64) (int64, error) {
+	return work{heat: t.prepareManifests, operation: func(ctx context.Context, n uint64) (int64, error) {
 		tag, lap := pick(n, t.count())
-		return 0, t.putManifest(ctx, t.baseOf(tag, lap), tagName(tag), t.manifests[lap%2])
+		manifest := fmt.Appendf(nil, `%s,"annotations":{"build":"%d"}}`, bytes.TrimSuffix(t.manifests[0], []byte("}")), n)
+		return 0, t.putManifest(ctx, t.baseOf(tag, lap), tagName(tag), manifest)
 	}}
 }
 

@@ -2,9 +2,12 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // errorPause is how long a client waits after an operation that failed: a registry that
@@ -122,7 +125,12 @@ func (t *target) turn(ctx context.Context, w work) (Turn, error) {
 	if w.most > 0 {
 		s.operations = min(s.operations, w.most)
 	}
-	return t.measure(ctx, w, s, servers)
+	var observer errgroup.Group
+	if t.Observe != nil {
+		observer.Go(func() error { return t.Observe(ctx) })
+	}
+	turn, err := t.measure(ctx, w, s, servers)
+	return turn, errors.Join(err, observer.Wait())
 }
 
 // measure is the part of a turn that counts.

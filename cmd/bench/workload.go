@@ -59,6 +59,16 @@ func Workloads() []Workload {
 	}
 }
 
+// workload returns the workload of the run.
+func (c *Config) workload() (Workload, error) {
+	if c.Operation == nil {
+		return find(c.Workload)
+	}
+	return Workload{Name: c.Workload, work: func(t *target) work {
+		return work{operation: func(ctx context.Context, _ uint64) (int64, error) { return c.Operation(ctx, t.Registry) }}
+	}}, nil
+}
+
 // find returns the workload of a name.
 func find(name string) (Workload, error) {
 	all := Workloads()
