@@ -67,7 +67,7 @@ linters:
             - {pkg: filippo.io/age, desc: "only node/internal/place encrypts backups"}
         clients:
           list-mode: lax
-          files: ["!**/*_test.go", "!**/cmd/atoll/proctest/*.go", "!**/cmd/atoll/internal/harbor/harbortest/*.go", "!**/node/alloctest/*.go", "!**/node/membertest/*.go", "!**/node/nodetest/*.go", "!**/node/s3test/*.go", "!**/gateway/acmetest/*.go", "!**/gateway/registrytest/*.go", "!**/gateway/issuertest/*.go", "!**/gateway/slapdtest/*.go", "!**/gateway/signtest/*.go", "!**/gateway/browsertest/*.go", "!**/cmd/screenshots/*.go", "!**/blobstore/disk/disktest/*.go"]
+          files: ["!**/*_test.go", "!**/cmd/atoll/proctest/*.go", "!**/cmd/atoll/internal/harbor/harbortest/*.go", "!**/node/alloctest/*.go", "!**/node/membertest/*.go", "!**/node/nodetest/*.go", "!**/node/s3test/*.go", "!**/gateway/acmetest/*.go", "!**/gateway/registrytest/*.go", "!**/gateway/issuertest/*.go", "!**/gateway/slapdtest/*.go", "!**/gateway/signtest/*.go", "!**/gateway/browsertest/*.go", "!**/cmd/screenshots/*.go", "!**/cmd/performance/containerd.go", "!**/blobstore/disk/disktest/*.go"]
           deny:
             - {pkg: github.com/letsencrypt/pebble, desc: "an authority, for tests"}
             - {pkg: github.com/miekg/dns, desc: "a name server, for tests"}

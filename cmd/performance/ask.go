@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -21,14 +22,36 @@ const (
 	maxAnswerBytes = 4 * mib
 )
 
-// await returns when a URL answers 200. It fails when the process that should answer has ended.
-func await(ctx context.Context, p *process, url string) error {
+// probe fails unless a server is ready.
+type probe func(context.Context) error
+
+// answers is a probe that a URL answers 200.
+func answers(url string) probe {
+	return func(ctx context.Context) error {
+		_, err := ask(ctx, url)
+		return err
+	}
+}
+
+// listens is a probe that an address takes connections.
+func listens(address string) probe {
+	return func(ctx context.Context) error {
+		conn, err := (&net.Dialer{Timeout: askTimeout}).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	}
+}
+
+// await returns when a probe succeeds. It fails when the process that should answer has ended.
+func await(ctx context.Context, p *process, ready probe) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	ticker := time.NewTicker(readyInterval)
 	defer ticker.Stop()
 	for {
-		_, last := ask(ctx, url)
+		last := ready(ctx)
 		if last == nil {
 			return nil
 		}
@@ -51,8 +74,8 @@ func ask(ctx context.Context, url string) (body []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	request.Close = true // servers come and go
-	response, err := http.DefaultClient.Do(request)
+	request.Close = true                                    // servers come and go
+	response, err := (&http.Transport{}).RoundTrip(request) // without a proxy from the environment
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/bench"
@@ -9,7 +10,7 @@ import (
 
 // check is one aim, and what came of it.
 type check struct {
-	// aim says it to people: "at least 1.0x the MB/s of docker-registry".
+	// aim says it to people: "at least 1.0x the MB/s".
 	aim string
 	// short is what is not met if it isn't: "MB/s 0.91x".
 	short string
@@ -28,30 +29,32 @@ func atMost(value, bound float64) float64 {
 	return bound / value
 }
 
-// checks are those of a row's aims, none for a row without, and that nothing failed.
+// checks are those of a row's aims, and those that hold for every row if they are not met.
 func (r *result) checks() (all []check) {
-	aims, ratio := r.row.aims, r.ours().Summary[r.row.by].Ratio.OfMedians
+	aims, ratio := r.row.aims, r.ratio().OfMedians
+	if r.ofBuilds() {
+		aims.least, aims.most = 0, 0 // They are ratios to the peers.
+	}
 	unit := unitOf(r.row.by)
 	short := fmt.Sprintf("%s %.2fx", unit.name, ratio)
 	if aims.least > 0 {
-		all = append(all, check{fmt.Sprintf("at least %sx the %s of %s", plain(aims.least), unit.name, r.row.against), short, atLeast(ratio, aims.least)})
+		all = append(all, check{fmt.Sprintf("at least %sx the %s", plain(aims.least), unit.name), short, atLeast(ratio, aims.least)})
 	}
 	if aims.most > 0 {
-		all = append(all, check{fmt.Sprintf("at most %sx the %s of %s", plain(aims.most), unit.name, r.row.against), short, atMost(ratio, aims.most)})
+		all = append(all, check{fmt.Sprintf("at most %sx the %s", plain(aims.most), unit.name), short, atMost(ratio, aims.most)})
 	}
-	if aims.cpuPerGB > 0 {
-		cpu := r.ours().Summary[bench.CPUPerGB].Median
-		all = append(all, check{fmt.Sprintf("CPU at most %s s/GB", plain(aims.cpuPerGB)), fmt.Sprintf("CPU %.2f s/GB", cpu), atMost(cpu, aims.cpuPerGB)})
-	}
-	if aims.cpuRatio > 0 {
-		cpu := r.ours().Summary[bench.CPUPerGB].Median / r.reference().Summary[bench.CPUPerGB].Median
-		all = append(all, check{fmt.Sprintf("at most %sx its CPU time", plain(aims.cpuRatio)), fmt.Sprintf("CPU %.2fx", cpu), atMost(cpu, aims.cpuRatio)})
+	if aims.p99 > 0 {
+		p99 := r.ours().Summary[bench.P99Seconds].Median
+		all = append(all, check{fmt.Sprintf("p99 at most %d ms", aims.p99.Milliseconds()), "p99 " + figure(r.ours(), bench.P99Seconds), atMost(p99, aims.p99.Seconds())})
 	}
 	if aims.reads > 0 {
 		all = append(all, check{"no node reads a shard twice", fmt.Sprintf("a node read shards %s times", plain(r.Reads)), atMost(r.Reads, aims.reads)})
 	}
 	if done, failed := r.Report.Counts(); failed > 0 {
 		all = append(all, check{"no operation fails", fmt.Sprintf("%d of %d operations failed", failed, done+failed), 0})
+	}
+	if memory := r.memoryCheck(); !memory.met() {
+		all = append(all, memory)
 	}
 	return all
 }
@@ -88,17 +91,16 @@ func verdict(checks []check) string {
 	return ""
 }
 
-// memoryCheck is that of the anonymous memory of nodes, over all rows; row says in which it was most.
-func memoryCheck(results []*result) (c check, row string) {
-	var most int64
-	for _, r := range results {
-		if bytes := r.ownBytes(); bytes > most {
-			most, row = bytes, r.Row
-		}
+// memoryCheck is that of the largest node's anonymous memory, which is wanted of every row.
+func (r *result) memoryCheck() check {
+	return check{fmt.Sprintf("at most %d MiB", maxNodeBytes/mib), "memory " + r.memoryText(), atMost(float64(r.NodeBytes), maxNodeBytes)}
+}
+
+// findings are those of a trial, and the memory of its nodes if it has any.
+func (r *result) findings() []finding {
+	if r.row.nodes == 0 {
+		return r.Findings
 	}
-	return check{
-		aim:   fmt.Sprintf("at most %d MiB", maxNodeBytes/mib),
-		short: fmt.Sprintf("%d MiB", most/mib),
-		share: atMost(float64(most), maxNodeBytes),
-	}, row
+	c := r.memoryCheck()
+	return append(slices.Clone(r.Findings), finding{What: "largest node", Measured: r.memoryText(), Wanted: c.aim, Met: c.met()})
 }

@@ -1,27 +1,26 @@
 package main
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/cmd/bench"
 )
 
-// cluster is atoll: nodes on this machine, with TLS between them, and plain HTTP for clients.
+// cluster is atoll: nodes on this machine, with TLS and logins.
 type cluster struct {
-	at      place
-	nodes   []*node
-	program string
-	// addresses has those of named hosts.
-	addresses map[string]string
-	// largest is the most anonymous memory that noteMemory has seen in a node, in bytes.
-	largest int64
+	setup
+	at     place
+	nodes  []*node
+	memory memoryWatch
 }
 
 // node is one of them.
@@ -29,7 +28,7 @@ type node struct {
 	// url is where clients reach it; operations where its readiness and metrics are.
 	url, operations string
 	argv            []string
-	name, log       string
+	name, data, log string
 	// logRead is how much of the log newLines has returned.
 	logRead int64
 	// process is nil until it is started. One that is dead is not started any more.
@@ -37,41 +36,22 @@ type node struct {
 	dead    bool
 }
 
-// nodePorts is how many addresses a node listens at: for clients, other nodes and operators.
-const nodePorts = 3
-
-// nodeHost is where a node runs.
-type nodeHost struct {
-	registry, peers, operations string
-	// named is a HOST:PORT that stands for registry, or empty. Nodes don't redirect to another host's IP address.
-	named string
-	// enter stands before a command that is to run there.
-	enter []string
-}
-
-// onLoopback returns a host for each nodePorts of the addresses.
-func onLoopback(addresses []string) (hosts []nodeHost) {
-	for own := range slices.Chunk(addresses, nodePorts) {
-		hosts = append(hosts, nodeHost{registry: own[0], peers: own[1], operations: own[2]})
-	}
-	return hosts
-}
-
-// newCluster makes certificates in a folder, which must be there, and starts nothing.
-func newCluster(ctx context.Context, program, folder string, hosts []nodeHost) (*cluster, error) {
-	c := &cluster{program: program, addresses: map[string]string{}, at: place{folder: folder, pids: filepath.Join(folder, "pids")}}
+// newCluster makes the nodes' certificates, and starts nothing.
+func newCluster(ctx context.Context, s setup) (*cluster, error) {
+	program, folder, hosts := s.program, s.folder, s.hosts
+	c := &cluster{setup: s, at: place{folder: folder, pids: filepath.Join(folder, "pids")}}
 	certs := filepath.Join(folder, "certs")
 	command := []string{"certs", "--dir=" + certs}
 	var joins []string
 	for i, h := range hosts {
 		name := fmt.Sprintf("n%d", i+1)
-		registry, peers, operations := h.registry, h.peers, h.operations
+		registry, peers, operations := h.registry, h.cluster, h.operations
 		data := filepath.Join(folder, name)
 		c.at.data, c.at.caches = append(c.at.data, data), append(c.at.caches, filepath.Join(data, "cache"))
-		n := &node{name: name, url: "http://" + cmp.Or(h.named, registry), operations: "http://" + operations, log: data + ".log"}
+		n := &node{name: name, url: h.url(), data: data, operations: "http://" + operations, log: data + ".log"}
 		n.argv = []string{
 			program, "serve", "--name=" + name, "--data=" + data,
-			"--registry-listen=" + registry, "--registry-url=" + n.url, "--registry-plain-http", "--auth-enabled=false",
+			"--registry-listen=" + registry, "--registry-url=" + n.url, "--registry-tls-cert=" + s.certFile, "--registry-tls-key=" + s.keyFile,
 			"--cluster-listen=" + peers, "--cluster-address=" + peers,
 			"--cluster-ca=" + filepath.Join(certs, name, "ca.crt"),
 			"--cluster-cert=" + filepath.Join(certs, name, "node.crt"), "--cluster-key=" + filepath.Join(certs, name, "node.key"),
@@ -80,9 +60,6 @@ func newCluster(ctx context.Context, program, folder string, hosts []nodeHost) (
 			"--down-after=24h",
 			// No client is left when a node is stopped, so it need not wait for them.
 			"--shutdown-timeout=1s",
-		}
-		if h.named != "" {
-			c.addresses[h.named] = registry
 		}
 		c.nodes = append(c.nodes, n)
 		command, joins = append(command, name), append(joins, "--join="+peers)
@@ -103,29 +80,49 @@ func (c *cluster) place() *place { return &c.at }
 
 // start starts all nodes that are neither running nor dead.
 func (c *cluster) start(ctx context.Context) (err error) {
-	var pids []int
+	_, err = os.Stat(c.nodes[0].data)
+	founding := errors.Is(err, os.ErrNotExist)
 	for _, n := range c.living() {
 		if n.process == nil || n.process.hasEnded() {
-			if n.process, err = startProcess(n.log, n.argv...); err != nil {
+			if n.process, err = c.startServer(n.log, n.argv); err != nil {
 				return err
 			}
+			go c.memory.follow(n.process) // ends with the process
 		}
-		pids = append(pids, n.process.pid())
 	}
 	group, starting := errgroup.WithContext(ctx)
 	for _, n := range c.living() {
-		group.Go(func() error { return await(starting, n.process, n.operations+"/readyz") })
+		group.Go(func() error { return await(starting, n.process, answers(n.operations+"/readyz")) })
 	}
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if len(pids) == len(c.nodes) {
+	if len(c.living()) == len(c.nodes) {
 		// A node is ready before it votes, and before all others would give it shards.
 		if _, err := c.choose(ctx, true); err != nil {
 			return err
 		}
 	}
-	return c.at.writePIDs(pids)
+	if founding {
+		if err := c.addUser(ctx); err != nil {
+			return err
+		}
+	}
+	return c.at.writePIDs(c.processes())
+}
+
+// addUser makes the clients' account.
+func (c *cluster) addUser(ctx context.Context) error {
+	cmd := exec.CommandContext(ctx, c.program, "user", "add", userName, "--group=admins", "--password-stdin", "--data="+c.nodes[0].data)
+	cmd.Env, cmd.Stdin = environment(cmd.Environ()), strings.NewReader(c.password)
+	return runCommand(cmd)
+}
+
+func (c *cluster) processes() (all []*process) {
+	for _, n := range c.living() {
+		all = append(all, n.process)
+	}
+	return all
 }
 
 // living are the nodes that are not dead.
@@ -157,10 +154,8 @@ func (c *cluster) killLast() error {
 }
 
 func (c *cluster) registry() bench.Registry {
-	r := bench.Registry{Name: string(atoll), Addresses: c.addresses, Processes: []string{c.at.pids}}
-	for _, n := range c.nodes {
-		r.URLs = append(r.URLs, n.url)
-	}
+	r := c.anonymous(c.at)
+	r.User, r.Password = userName, c.password
 	return r
 }
 
@@ -183,16 +178,4 @@ func (c *cluster) mostReads(ctx context.Context) (most float64, err error) {
 		most = max(most, reads)
 	}
 	return most, nil
-}
-
-// noteMemory updates largest. All nodes must run.
-func (c *cluster) noteMemory() error {
-	for _, n := range c.nodes {
-		bytes, err := n.process.ownBytes()
-		if err != nil {
-			return err
-		}
-		c.largest = max(c.largest, bytes)
-	}
-	return nil
 }

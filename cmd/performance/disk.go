@@ -10,8 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// minFreeBytes is what the disk must have free: two turns' pushes and half as much again for
-// parity, what pulls read, and as much for the nodes' caches.
+// minFreeBytes is what the disk must have free: a turn's pushes for each of three servers, and atoll's parity.
 const minFreeBytes = 16 << 30
 
 // checkDisk fails for a folder that is in memory, where what is durable costs nothing, or

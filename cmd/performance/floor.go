@@ -57,7 +57,7 @@ func floorFigures(p floor.Pieces, cores float64) []floorFigure {
 		calls     = commands*forwarded + (nodes-1)*rounds + 4*nodes/imageClients
 	)
 	// The gateway hashes the bytes, and each node for its state, which it writes. The rounds include the logs.
-	bytes := imageBytes / 1e9 * (p.Socket.CPU + (forwarded+nodes-1)*p.TLS.CPU + (1+nodes)*p.Hash.CPU + nodes*p.Write.CPU)
+	bytes := imageBytes / 1e9 * ((1+forwarded+nodes-1)*p.TLS.CPU + (1+nodes)*p.Hash.CPU + nodes*p.Write.CPU)
 	image := requests*p.Request.CPU + calls*p.Call.CPU + rounds*p.Round.CPU + bytes
 	head := p.Request.CPU + p.Call.CPU*nodes/headClients
 	return []floorFigure{
@@ -70,15 +70,15 @@ func floorFigures(p floor.Pieces, cores float64) []floorFigure {
 		{"the same, with what the kernel and a virtual machine's host take from other work", "s/GB", p.BusyWrite.CPU},
 		{"the disk's speed at that", "GB/s", 1 / p.Write.Wall},
 		{"reading cold files", "s/GB", p.Read.CPU},
-		{"an empty HTTP request, both ends", "ms", 1e3 * p.Request.CPU},
+		{"an empty request in plain HTTP, both ends", "ms", 1e3 * p.Request.CPU},
 		{"a small call by TLS, both ends", "ms", 1e3 * p.Call.CPU},
 		{"syncing three logs at once", "ms", 1e3 * p.Round.Wall},
 		{"a push without the client's connection, at least", "s/GB", push},
-		{"pushes, at most", "GB/s", min(cores/(push+p.Socket.CPU+unseen), 1/(stored*p.Write.Wall))},
-		{"pushes by a bare program that does those pieces together, and nothing else", "GB/s", 1 / p.Push.Wall},
+		{"pushes, at most", "GB/s", min(cores/(push+p.TLS.CPU+unseen), 1/(stored*p.Write.Wall))},
+		{"pushes by a bare program that does those pieces together, for a client without TLS", "GB/s", 1 / p.Push.Wall},
 		{"its CPU time, less half a plain connection for its client", "s/GB", p.Push.CPU - p.Socket.CPU/2},
 		{"a cold pull without the client's connection, at least", "s/GB", pull},
-		{"cold pulls, at most", "GB/s", min(cores/(pull+p.Socket.CPU), 1/p.Read.Wall)},
+		{"cold pulls, at most", "GB/s", min(cores/(pull+p.TLS.CPU), 1/p.Read.Wall)},
 		{"a small image with its client, before any record is made, at least", "ms", 1e3 * image},
 		{"small images, at most", "a second", min(cores/image, 1/(rounds*p.Round.Wall))},
 		{"HEADs by tag, at most", "a second", cores / head},

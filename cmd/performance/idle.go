@@ -14,7 +14,7 @@ func idling(wanted bounds) trial {
 		}
 		ofLeader, ofOthers := make([]float64, l.options.turns), make([]float64, l.options.turns)
 		for turn := range l.options.turns {
-			shares, err := c.coreShares(ctx, l.options.duration)
+			shares, err := coreShares(ctx, c.processes(), l.options.duration)
 			if err != nil {
 				return nil, err
 			}
@@ -30,19 +30,19 @@ func idling(wanted bounds) trial {
 	}
 }
 
-// coreShares watches the nodes for a time, and returns how many percent of a core each has taken.
-func (c *cluster) coreShares(ctx context.Context, d time.Duration) (shares []float64, err error) {
-	began, before := time.Now(), make([]time.Duration, len(c.nodes))
-	for i, n := range c.nodes {
-		if before[i], err = n.process.cpuTime(); err != nil {
+// coreShares watches processes for a time, and returns how many percent of a core each has taken.
+func coreShares(ctx context.Context, processes []*process, d time.Duration) (shares []float64, err error) {
+	began, before := time.Now(), make([]time.Duration, len(processes))
+	for i, p := range processes {
+		if before[i], err = p.cpuTime(); err != nil {
 			return nil, err
 		}
 	}
 	if err := sleep(ctx, d); err != nil {
 		return nil, err
 	}
-	for i, n := range c.nodes {
-		after, err := n.process.cpuTime()
+	for i, p := range processes {
+		after, err := p.cpuTime()
 		if err != nil {
 			return nil, err
 		}

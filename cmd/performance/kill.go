@@ -34,7 +34,7 @@ func killing(ofLeader bool, withLeader, byDigest bounds) trial {
 			}
 			longest, err := mix.During(ctx, kinds, func(ctx context.Context) error {
 				// At any moment between two heartbeats.
-				return errors.Join(sleep(ctx, l.options.warmUp()+rand.N(time.Second)), c.noteMemory(), victim.process.kill(), sleep(ctx, l.options.duration))
+				return errors.Join(sleep(ctx, l.options.warmUp()+rand.N(time.Second)), victim.process.kill(), sleep(ctx, l.options.duration))
 			})
 			if err != nil {
 				return nil, err

@@ -8,8 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"github.com/atollregistry/atoll/cmd/bench"
+	"time"
 )
 
 // lab is what all rows are measured with.
@@ -19,6 +18,9 @@ type lab struct {
 	root, folder string
 	programs     programs
 	machine      machine
+	credentials  credentials
+	// image is made when the first row needs it.
+	image *image
 	// out is where results are told, and progress where they are not due yet.
 	out, progress io.Writer
 }
@@ -40,8 +42,11 @@ func newLab(ctx context.Context, o *options) (l *lab, err error) {
 	if l.folder, err = os.MkdirTemp(o.folder, "atoll-performance-"); err != nil {
 		return nil, fmt.Errorf("--folder: %w", err)
 	}
-	if l.programs, err = findPrograms(ctx, l.root, l.folder, o.program); err == nil {
+	if l.programs, err = l.findPrograms(ctx); err == nil {
 		l.machine, err = thisMachine(ctx, l.programs)
+	}
+	if err == nil {
+		l.credentials, err = newCredentials(l.folder)
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.close())
@@ -59,10 +64,11 @@ func (l *lab) close() error {
 
 // measureAll measures the chosen rows, tells of each and keeps its report. If one fails, it tells
 // why at once and goes on with the next, unless ctx has ended; the error names those that failed.
-func (l *lab) measureAll(ctx context.Context) (results []*result, err error) {
+func (l *lab) measureAll(ctx context.Context) error {
 	fmt.Fprintf(l.out, "%s\n%d turns of up to %s\n\n", l.machine, l.options.turns, l.options.duration)
 	var failed []string
 	for _, r := range l.options.rows {
+		began := time.Now()
 		res, err := l.measure(ctx, r)
 		if err == nil {
 			err = res.complete()
@@ -71,22 +77,20 @@ func (l *lab) measureAll(ctx context.Context) (results []*result, err error) {
 			err = res.save(l.options.out)
 		}
 		if err == nil {
-			err = printResult(l.out, res)
+			err = printResult(l.out, res, time.Since(began))
 		}
 		if err != nil {
 			failed = append(failed, r.name)
 			fmt.Fprintf(l.progress, "%s failed: %v\n", r.name, err)
-		} else {
-			results = append(results, res)
 		}
 		if ctx.Err() != nil {
-			return results, fmt.Errorf("interrupted in the row %s: %w", r.name, context.Cause(ctx))
+			return fmt.Errorf("interrupted in the row %s: %w", r.name, context.Cause(ctx))
 		}
 	}
 	if len(failed) > 0 {
-		return results, fmt.Errorf("rows that could not be measured: %s, see above", strings.Join(failed, ", "))
+		return fmt.Errorf("rows that could not be measured: %s, see above", strings.Join(failed, ", "))
 	}
-	return results, nil
+	return nil
 }
 
 // measure does one row, with servers and folders of its own, which are gone when it returns.
@@ -95,88 +99,26 @@ func (l *lab) measure(ctx context.Context, r row) (_ *result, err error) {
 	defer cancel()
 	folder := filepath.Join(l.folder, r.name)
 	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
+	if err := os.Mkdir(folder, 0o700); err != nil {
+		return nil, err
+	}
+	if r.linkMbit > 0 && !l.ownsNetwork() {
+		return l.measureApart(ctx, r, folder)
+	}
 	fmt.Fprintf(l.progress, "%s: %s\n", r.name, r.what)
+	var s stage
+	defer func() { err = errors.Join(err, s.close()) }()
+	if err := s.open(ctx, l, r, folder); err != nil {
+		return nil, err
+	}
+	res := &result{row: r, Row: r.name, Machine: l.machine, Turns: l.options.turns, Seconds: l.options.duration.Seconds()}
 	if r.trial != nil {
-		return l.try(ctx, r, folder)
-	}
-	reference, c, err := l.serve(ctx, r, folder)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, reference.stop(), c.stop()) }()
-	for _, s := range []served{reference, c} {
-		if err := s.start(ctx); err != nil {
-			return nil, err
-		}
-	}
-	return l.turns(ctx, r, reference, c)
-}
-
-// serve gets the servers of a row ready to start.
-func (l *lab) serve(ctx context.Context, r row, folder string) (reference served, c *cluster, err error) {
-	referenceFolder, clusterFolder := filepath.Join(folder, string(r.against)), filepath.Join(folder, string(atoll))
-	for _, dir := range []string{referenceFolder, clusterFolder} {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, nil, err
-		}
-	}
-	addresses, err := freeAddresses(1 + nodePorts*r.nodes)
-	if err != nil {
-		return nil, nil, err
-	}
-	if r.against == dockerRegistry {
-		reference, err = newDockerRegistry(l.programs.dockerRegistry, referenceFolder, addresses[0])
+		res.Findings, err = r.trial(ctx, l, s.ours)
 	} else {
-		reference, err = newNginx(l.programs.nginx, referenceFolder, addresses[0], r.load)
+		err = l.compare(ctx, &s, res)
 	}
-	if err == nil {
-		c, err = newCluster(ctx, l.programs.atoll, clusterFolder, onLoopback(addresses[1:]))
+	if s.ours != nil {
+		res.NodeBytes = s.ours.memory.largest()
 	}
-	return reference, c, err
-}
-
-// turns has the two servers, which run, do the row's turns.
-func (l *lab) turns(ctx context.Context, r row, reference served, c *cluster) (*result, error) {
-	res := &result{row: r, Row: r.name, Machine: l.machine}
-	config := r.config(l.options)
-	of, ours := reference.registry(), c.registry()
-	of.Tags = r.referenceTags
-	of.BeforeTurn = func(ctx context.Context) error { return r.between.do(ctx, reference) }
-	ours.BeforeTurn = func(ctx context.Context) error {
-		if r.dead && len(c.living()) == r.nodes {
-			if err := c.killLast(); err != nil {
-				return err
-			}
-		}
-		return r.between.do(ctx, c)
-	}
-	if r.dead {
-		ours.URLs = ours.URLs[:r.nodes-1] // as a balancer has it that asks nodes whether they are there
-	}
-	config.Registries = []bench.Registry{of, ours}
-	var readsErr error
-	config.Progress = func(name string, number int, turn bench.Turn) {
-		fmt.Fprintf(l.progress, "%s: %s, turn %d of %d: %d operations in %.1f s, %d errors\n", r.name, name, number, config.Turns, turn.Operations, turn.Seconds, turn.Failed)
-		if r.aims.reads > 0 && name == string(atoll) {
-			reads, err := c.mostReads(ctx)
-			res.Reads, readsErr = max(res.Reads, reads), errors.Join(readsErr, err)
-		}
-	}
-	var err error
-	if res.Report, err = bench.Run(ctx, config); err != nil {
-		return nil, err
-	}
-	return res, readsErr
-}
-
-// config is the row's run without its servers.
-func (r *row) config(o *options) bench.Config {
-	config := r.load
-	config.Turns, config.Duration, config.WarmUp, config.Timeout, config.Repository = o.turns, o.duration, o.warmUp(), operationTimeout, "bench"
-	if config.Count == 0 {
-		config.Count = bench.MaxOperations
-	}
-	// What the workload does not go by must have a value all the same.
-	config.Blobs, config.Tags = max(config.Blobs, 1), max(config.Tags, 1)
-	return config
+	return res, err
 }

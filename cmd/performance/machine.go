@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -22,28 +23,26 @@ type machine struct {
 	Cores  int    `json:"cores"`
 	GiB    int    `json:"memory_gib"`
 	Kernel string `json:"kernel"`
-	// Atoll is the program's version, with its commit and that of Go; the others are as they say themselves.
-	Atoll          string `json:"atoll"`
-	DockerRegistry string `json:"docker_registry"`
-	Nginx          string `json:"nginx"`
+	// Atoll is the program's version, with its commit and that of Go. Others has those of what it is compared with.
+	Atoll  string `json:"atoll"`
+	Others string `json:"compared_with"`
 }
 
 // thisMachine asks the kernel, and each program for its version.
 func thisMachine(ctx context.Context, p programs) (m machine, err error) {
-	var faults [6]error
+	var faults [5]error
 	m.Cores = runtime.NumCPU()
 	m.CPU, faults[0] = procValue("/proc/cpuinfo", "model name", runtime.GOARCH) // not every architecture has names
 	m.GiB, faults[1] = memoryGiB()
 	m.Kernel, faults[2] = kernel()
-	m.Atoll, faults[3] = version(ctx, p.atoll, "version")
-	m.DockerRegistry, faults[4] = version(ctx, p.dockerRegistry, "--version")
-	m.Nginx, faults[5] = version(ctx, p.nginx, "-v")
+	m.Atoll, faults[3] = version(ctx, p[atoll], "version")
+	m.Others, faults[4] = otherVersions(ctx, p)
 	return m, errors.Join(faults[:]...)
 }
 
 // String is one line for people.
 func (m machine) String() string {
-	return fmt.Sprintf("%s, %d cores, %d GiB of memory, Linux %s; %s; %s; %s.", m.CPU, m.Cores, m.GiB, m.Kernel, m.Atoll, m.DockerRegistry, m.Nginx)
+	return fmt.Sprintf("%s, %d cores, %d GiB of memory, Linux %s; %s; compared with %s.", m.CPU, m.Cores, m.GiB, m.Kernel, m.Atoll, m.Others)
 }
 
 // procValue returns the first value with a name in a file of /proc, or what is to do without.
@@ -90,4 +89,27 @@ func version(ctx context.Context, program, flag string) (string, error) {
 		return "", fmt.Errorf("%s %s: %w: %s", program, flag, err, bytes.TrimSpace(out))
 	}
 	return strings.Join(strings.Fields(string(out)), " "), nil
+}
+
+// otherVersions names what atoll is compared with.
+func otherVersions(ctx context.Context, p programs) (string, error) {
+	if p[baseline] != "" {
+		return version(ctx, p[baseline], "version")
+	}
+	text := "distribution " + distributionVersion
+	if p[zot] == "" {
+		return text, nil
+	}
+	said, err := version(ctx, p[zot], "--version")
+	if err != nil {
+		return "", err
+	}
+	var logged struct {
+		Commit string `json:"commit"`
+		Build  string `json:"binary-type"`
+	}
+	if err := json.Unmarshal([]byte(said), &logged); err != nil {
+		return "", fmt.Errorf("read zot's version from %q: %w", said, err)
+	}
+	return fmt.Sprintf("%s and zot %s (%s)", text, logged.Commit, logged.Build), nil
 }

@@ -1,10 +1,9 @@
 // Command performance measures atoll against what else serves the same bytes on this machine,
 // and writes docs/performance.md, which says what the figures mean.
 //
-// It builds atoll and starts all servers itself: atoll's nodes, each a process, Debian's
-// docker-registry, and nginx. Each row of the table (rows.go) has servers of its own on empty
-// folders, and goes turn by turn, the reference first and atoll next, through the workloads of
-// cmd/bench. Trials (trial.go) have no reference: they kill nodes, leave them idle, or limit their links.
+// It starts all servers itself, with TLS: atoll's nodes, and as its peers distribution and zot. Each row of the table (rows.go)
+// has servers of its own on empty folders (setup.go). They take turns (compare.go) at a workload of cmd/bench, or at serving a
+// real client (client.go). Trials (trial.go) have no peers: they kill nodes, leave them idle, or roll out an image.
 package main
 
 import (
@@ -43,12 +42,7 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	results, err := l.measureAll(ctx)
-	err = errors.Join(err, l.close())
-	if len(results) > 0 {
-		// What was measured is told even if the rest failed.
-		err = errors.Join(err, printMemory(os.Stdout, results))
-	}
+	err = errors.Join(l.measureAll(ctx), l.close())
 	if err != nil || !o.write {
 		return err
 	}

@@ -4,48 +4,44 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 )
 
-// subnet has the clients at 254, and the nodes from 1 on.
-const subnet = "10.0.0."
+// subnet has the clients at 254, and the hosts from 1 on. Their names are in domain.
+const subnet, domain = "10.0.0.", "registry.test"
 
 // smallBuffers bounds the sockets of one namespace. All share one kernel's memory for TCP, which real machines don't: when it
 // runs out, packets are dropped and connections stall for minutes.
 const smallBuffers = "sysctl -q net.ipv4.tcp_rmem='4096 131072 393216' net.ipv4.tcp_wmem='4096 16384 262144'"
 
-// network gives each node a network namespace, with a link of limited speed to a bridge in this program's. The kernel carries
-// the packets: a switch in user space, like jepsen's, would take the cores that nodes need.
+// network gives each host a network namespace, with a link of limited speed to a bridge in this program's. Clients and other
+// hosts share that link. The kernel carries the packets: a switch in user space, like jepsen's, would take the cores that nodes need.
 type network struct {
 	folder string
+	// mbit is the speed of each link, each way.
+	mbit int
 	// keepers keep the namespaces, which have no names and so end with this program.
 	keepers []*process
 }
 
-// build returns a host for each node. The caller closes the network, also after an error.
-func (w *network) build(ctx context.Context, nodes, mbit int) (hosts []nodeHost, err error) {
-	devices, err := net.Interfaces()
-	if err != nil {
-		return nil, err
+// hosts adds n hosts. This program must have a namespace of its own. The caller closes the network, also after an error.
+func (w *network) hosts(ctx context.Context, n int) (hosts []host, err error) {
+	var commands []string
+	if len(w.keepers) == 0 {
+		commands = []string{smallBuffers, "ip link add name hub up type bridge", "ip address add " + subnet + "254/24 dev hub"}
 	}
-	for _, device := range devices {
-		if device.Flags&net.FlagUp != 0 {
-			return nil, fmt.Errorf("this row adds network devices, and %s is in use here: run the command as root behind 'unshare --net'", device.Name)
-		}
-	}
-	commands := []string{smallBuffers, "ip link add name hub up type bridge", "ip address add " + subnet + "254/24 dev hub"}
 	// The burst lets segments of 64 KiB pass whole. The queue drops nothing: TCP bounds what each connection has in it.
-	limit := fmt.Sprintf(" root tbf rate %dmbit burst 512kb limit 256mb", mbit)
-	for i := 1; i <= nodes; i++ {
+	limit := fmt.Sprintf(" root tbf rate %dmbit burst 512kb limit 256mb", w.mbit)
+	for range n {
 		keeper, err := startWith(func(cmd *exec.Cmd) { cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWNET }, filepath.Join(w.folder, "keepers.log"), "sleep", "infinity")
 		if err != nil {
 			return nil, err
 		}
 		w.keepers = append(w.keepers, keeper)
+		i := len(w.keepers)
 		inside, port, ip := fmt.Sprintf("nsenter --net --target %d ", keeper.pid()), fmt.Sprint("port", i), fmt.Sprint(subnet, i)
 		commands = append(commands,
 			fmt.Sprintf("ip link add name %s up master hub type veth peer name eth0 netns %d", port, keeper.pid()),
@@ -56,9 +52,9 @@ func (w *network) build(ctx context.Context, nodes, mbit int) (hosts []nodeHost,
 			inside+smallBuffers,
 			inside+"ip link set lo up",
 		)
-		hosts = append(hosts, nodeHost{
-			registry: ip + ":5000", peers: ip + ":5001", operations: ip + ":5002",
-			named: fmt.Sprintf("n%d.test:5000", i), enter: strings.Fields(inside),
+		hosts = append(hosts, host{
+			registry: ip + ":5000", cluster: ip + ":5001", operations: ip + ":5002",
+			named: fmt.Sprintf("n%d.%s:5000", i, domain), enter: strings.Fields(inside),
 		})
 	}
 	for _, command := range commands {

@@ -15,6 +15,8 @@ import (
 
 // options are the flags.
 type options struct {
+	// args are the flags as they were given.
+	args     []string
 	turns    int
 	duration time.Duration
 	// rows are the rows to measure, in the order of the table.
@@ -23,6 +25,9 @@ type options struct {
 	folder string
 	// program is the atoll to measure; empty for a build of this tree.
 	program string
+	// baseline is an atoll that takes the place of the peers, and profile a folder for CPU profiles. Both may be empty.
+	baseline, profile string
+	firstPort         int
 	// out is the folder for reports; empty for none.
 	out   string
 	write bool
@@ -48,26 +53,29 @@ const (
 
 const usage = `usage: go run ./cmd/performance [flags]
 
-Compare atoll, with one, three and five nodes, with docker-registry and nginx, which must be
-installed. See docs/performance.md. The rows of the comparison are:
+Compare atoll with distribution, which is built from source, and with zot if that is on the PATH.
+See docs/performance.md. The rows are:
 
 `
 
 // parseOptions reads flags.
 func parseOptions(args []string) (*options, error) {
-	o, only := &options{}, ""
+	o, only := &options{args: args}, ""
 	flags := flag.NewFlagSet("performance", flag.ContinueOnError)
 	flags.Usage = func() {
 		fmt.Fprint(flags.Output(), usage)
-		listRows(flags.Output())
+		o.listRows(flags.Output())
 		fmt.Fprintln(flags.Output())
 		flags.PrintDefaults()
 	}
 	flags.IntVar(&o.turns, "turns", defaultTurns, "turns of each server in a row")
 	flags.DurationVar(&o.duration, "duration", defaultDuration, "time in which a turn starts operations")
-	flags.StringVar(&only, "only", "", "rows to measure, separated by commas (default: all but elections and roll-out)")
+	flags.StringVar(&only, "only", "", "rows to measure, separated by commas; main stands for those up to containerd (default: all but elections and roll-out)")
 	flags.StringVar(&o.folder, "folder", defaultFolder, "folder on a disk, for a temporary folder with all data")
 	flags.StringVar(&o.program, "program", "", "path of the atoll to measure (default: a build of this tree)")
+	flags.StringVar(&o.baseline, "baseline", "", "path of another atoll, to compare with in place of distribution and zot")
+	flags.StringVar(&o.profile, "profile", "", "folder for a CPU profile of each node in each turn of a comparison; created if missing")
+	flags.IntVar(&o.firstPort, "first-port", defaultFirstPort, "lowest port on loopback that servers may use")
 	flags.StringVar(&o.out, "out", "", "folder for the reports, one JSON file per row; created if missing")
 	flags.BoolVar(&o.write, "write", false, "write docs/performance.md and its plot from all reports in --out, including those of earlier runs")
 	flags.DurationVar(&o.faultTime, "fault-time", time.Hour, "elections: how long faults go on")
@@ -82,7 +90,7 @@ func parseOptions(args []string) (*options, error) {
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
 	var err error
-	o.rows, err = chooseRows(only)
+	o.rows, err = o.chooseRows(only)
 	return o, errors.Join(err, o.validate())
 }
 
@@ -95,6 +103,7 @@ func (o *options) validate() error {
 		}
 	}
 	within("turns", o.turns, bench.MaxTurns)
+	within("first-port", o.firstPort, lastPort)
 	within("nodes", o.nodes, maxNodes)
 	within("link-mbit", o.linkMbit, maxLinkMbit)
 	within("clients", o.clients, bench.MaxClients)
@@ -102,8 +111,8 @@ func (o *options) validate() error {
 	if o.faultTime <= 0 || o.faultTime > maxFaultTime {
 		wrong = append(wrong, fmt.Errorf("--fault-time: %s is not between 0 and %s", o.faultTime, maxFaultTime))
 	}
-	if len(o.rows) > 1 && slices.ContainsFunc(o.rows, func(r row) bool { return r.linked }) {
-		wrong = append(wrong, errors.New("--only: roll-out needs a network of its own: run it alone"))
+	if o.write && (o.baseline != "" || o.profile != "") {
+		wrong = append(wrong, errors.New("--write is for undisturbed comparisons with the peers: leave out --baseline and --profile"))
 	}
 	if o.duration <= 0 || o.duration > maxDuration {
 		wrong = append(wrong, fmt.Errorf("--duration: %s is not between 0 and %s", o.duration, maxDuration))
@@ -118,12 +127,18 @@ func (o *options) validate() error {
 }
 
 // chooseRows returns the rows of a list separated by commas, or those of the table.
-func chooseRows(only string) (chosen []row, err error) {
+func (o *options) chooseRows(only string) (chosen []row, err error) {
 	if only == "" {
 		return rows(), nil
 	}
 	names := strings.Split(only, ",")
-	for _, r := range append(rows(), longRows()...) {
+	if i := slices.Index(names, "main"); i >= 0 {
+		names = slices.Delete(names, i, i+1)
+		for _, r := range mainRows() {
+			names = append(names, r.name)
+		}
+	}
+	for _, r := range append(rows(), longRows(o)...) {
 		if slices.Contains(names, r.name) {
 			chosen = append(chosen, r)
 			names = slices.DeleteFunc(names, func(name string) bool { return name == r.name })
@@ -136,8 +151,8 @@ func chooseRows(only string) (chosen []row, err error) {
 }
 
 // listRows prints the names of the rows.
-func listRows(w io.Writer) {
-	for _, r := range append(rows(), longRows()...) {
+func (o *options) listRows(w io.Writer) {
+	for _, r := range append(rows(), longRows(o)...) {
 		fmt.Fprintf(w, "  %-16s %s\n", r.name, r.what)
 	}
 }

@@ -33,7 +33,7 @@ type bar struct {
 // barsOf leaves out rows without an aim for their ratio.
 func barsOf(results []*result) (bars []bar) {
 	for _, r := range comparisons(results) {
-		ratio, aims := r.ours().Summary[r.row.by].Ratio, r.row.aims
+		ratio, aims := r.ratio(), r.row.aims
 		switch unit := unitOf(r.row.by).name; {
 		case aims.least > 0:
 			bars = append(bars, bar{

@@ -4,16 +4,19 @@ import (
 	"fmt"
 	"io"
 	"text/tabwriter"
+	"time"
+
+	"github.com/atollregistry/atoll/cmd/bench"
 )
 
-// printResult tells of one row.
-func printResult(w io.Writer, r *result) error {
-	fmt.Fprintf(w, "%s: %s\n", r.Row, r.row.what)
+// printResult tells of one row, and how long it took.
+func printResult(w io.Writer, r *result, took time.Duration) error {
+	fmt.Fprintf(w, "%s: %s (took %s)\n", r.Row, r.row.what, took.Round(time.Second))
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	if r.row.trial == nil {
 		printComparison(table, r)
 	}
-	for _, f := range r.Findings {
+	for _, f := range r.findings() {
 		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\n", f.What, f.Measured, f.Wanted, f.verdict())
 	}
 	if err := table.Flush(); err != nil {
@@ -24,26 +27,18 @@ func printResult(w io.Writer, r *result) error {
 }
 
 func printComparison(table io.Writer, r *result) {
-	checks, against := r.checks(), r.row.against
-	line := func(title, format string, args ...any) { fmt.Fprintf(table, "  "+title+"\t"+format+"\n", args...) }
-	if len(checks) > 0 {
-		line("wanted", "%s", aimsText(checks))
+	for _, one := range r.Report.Registries {
+		fmt.Fprintf(table, "  %s\t%s\tCPU %s\t%.1f cores busy\n", one.Name, r.speedText(&one), figure(&one, r.costMetric()), busyCores(one.Turns))
 	}
-	line("medians", "atoll %s, %s %s", figure(r.ours(), r.row.by), against, figure(r.reference(), r.row.by))
-	line("ratio", "%s", r.ratioText())
-	line("CPU", "atoll %s, %s %s", figure(r.ours(), r.costMetric()), against, figure(r.reference(), r.costMetric()))
-	line("memory", "%s in the largest node", r.memoryText())
-	if len(checks) > 0 {
-		line("verdict", "%s", verdict(checks))
-	}
+	checks := r.checks()
+	fmt.Fprintf(table, "  ratio to %s\t%s\t%s\t%s\n", r.reference().Name, r.ratioText(), aimsText(checks), verdict(checks))
 }
 
-// printMemory tells of the largest node of some rows.
-func printMemory(w io.Writer, results []*result) error {
-	c, row := memoryCheck(results)
-	if row == "" { // none had nodes
-		return nil
+// busyCores is how many cores a server and this program have used on average, which shows whether processors were the limit.
+func busyCores(turns []bench.Turn) float64 {
+	var cpu, wall float64
+	for _, turn := range turns {
+		cpu, wall = cpu+turn.Servers.CPUSeconds+turn.Client.CPUSeconds, wall+turn.Seconds
 	}
-	_, err := fmt.Fprintf(w, "memory of a node in any of these rows: %s in %s, wanted is %s: %s\n", c.short, row, c.aim, verdict([]check{c}))
-	return err
+	return cpu / wall
 }

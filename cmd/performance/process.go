@@ -65,9 +65,20 @@ func startWith(change func(*exec.Cmd), log string, argv ...string) (*process, er
 // environment is without the variables by which servers are configured, and without those of the Go runtime: what they
 // are told is in their command lines and files alone, and the rest is as they come.
 func environment(all []string) []string {
-	return slices.DeleteFunc(all, func(entry string) bool {
-		return strings.HasPrefix(entry, "GODEBUG=") || strings.HasPrefix(entry, "ATOLL_") || strings.HasPrefix(entry, "REGISTRY_")
+	prefixes := []string{"GODEBUG=", "GOGC=", "GOMEMLIMIT=", "GOMAXPROCS=", "ATOLL_", "REGISTRY_", "OTEL_"}
+	kept := slices.DeleteFunc(all, func(entry string) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(entry, prefix) })
 	})
+	// Without this, distribution spends time on sending traces to a collector that is not there.
+	return append(kept, "OTEL_TRACES_EXPORTER=none")
+}
+
+// runCommand runs a command to its end. An error has the last of what it printed.
+func runCommand(cmd *exec.Cmd) error {
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", cmd, err, bytes.TrimSpace(out[max(0, len(out)-maxLogTail):]))
+	}
+	return nil
 }
 
 func (p *process) pid() int { return p.cmd.Process.Pid }
@@ -128,9 +139,15 @@ func (p *process) signal(signal syscall.Signal) error {
 
 // children are the ids of the processes that it has started itself.
 func (p *process) children() (pids []int, err error) {
-	content, err := os.ReadFile(fmt.Sprintf("/proc/%[1]d/task/%[1]d/children", p.pid()))
+	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", p.pid()))
 	if err != nil {
 		return nil, fmt.Errorf("find what %s has started: %w", p.name(), err)
+	}
+	var content []byte
+	for _, path := range lists {
+		if list, err := os.ReadFile(path); err == nil { // Otherwise the thread has ended.
+			content = append(content, list...)
+		}
 	}
 	for _, field := range strings.Fields(string(content)) {
 		pid, err := strconv.Atoi(field)

@@ -53,17 +53,26 @@ func TestProcess(t *testing.T) {
 }
 
 func TestEnvironment(t *testing.T) {
-	got := environment([]string{"HOME=/root", "ATOLL_NAME=x", "REGISTRY_LOG_LEVEL=debug", "GODEBUG=gctrace=1", "PATH=/bin"})
-	if !slices.Equal(got, []string{"HOME=/root", "PATH=/bin"}) {
+	got := environment([]string{"HOME=/root", "ATOLL_NAME=x", "REGISTRY_LOG_LEVEL=debug", "GODEBUG=gctrace=1", "GOGC=400", "GOMAXPROCS=1", "PATH=/bin"})
+	if !slices.Equal(got, []string{"HOME=/root", "PATH=/bin", "OTEL_TRACES_EXPORTER=none"}) {
 		t.Errorf("servers get %q", got)
 	}
 }
 
-// Addresses are all different, and free.
-func TestFreeAddresses(t *testing.T) {
-	addresses, err := freeAddresses(20)
-	if err != nil || len(slices.Compact(slices.Sorted(slices.Values(addresses)))) != 20 {
-		t.Errorf("%q, %v", addresses, err)
+// No address is handed out twice, even if nothing listens there yet.
+func TestPorts(t *testing.T) {
+	free, seen := ports{next: 22_900}, map[string]bool{}
+	for range 2 {
+		hosts, err := free.hosts(2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, h := range hosts {
+			seen[h.registry], seen[h.cluster], seen[h.operations] = true, true, true
+		}
+	}
+	if len(seen) != 4*hostPorts {
+		t.Errorf("four hosts have the addresses %v", seen)
 	}
 }
 

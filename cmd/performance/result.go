@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,17 +18,42 @@ type result struct {
 	Row     string        `json:"row"`
 	Machine machine       `json:"machine"`
 	Report  *bench.Report `json:"report,omitempty"`
-	// Findings and NodeBytes, the most anonymous memory of a node, are what a trial has in place of a report.
-	Findings  []finding `json:"findings,omitempty"`
-	NodeBytes int64     `json:"largest_own_rss_bytes,omitempty"`
+	// Turns and Seconds are --turns and --duration.
+	Turns   int     `json:"turns"`
+	Seconds float64 `json:"duration_seconds"`
+	// Findings are what a trial has in place of a report.
+	Findings []finding `json:"findings,omitempty"`
+	// NodeBytes is the most anonymous memory that a node had at any time in the row.
+	NodeBytes int64 `json:"largest_own_rss_bytes,omitempty"`
 	// Reads is how often a node read shards for clients in a turn, of all nodes and turns the most; 0
 	// if that does not matter to the row.
 	Reads float64 `json:"most_shard_reads_of_a_node,omitempty"`
 }
 
-// reference and ours are the two that were measured.
-func (r *result) reference() *bench.RegistryReport { return &r.Report.Registries[0] }
-func (r *result) ours() *bench.RegistryReport      { return &r.Report.Registries[1] }
+// ours is atoll's report, and others are those of what it is compared with.
+func (r *result) ours() *bench.RegistryReport {
+	return &r.Report.Registries[len(r.Report.Registries)-1]
+}
+func (r *result) others() []bench.RegistryReport {
+	return r.Report.Registries[:len(r.Report.Registries)-1]
+}
+
+// reference is the fastest of the others, by its median.
+func (r *result) reference() *bench.RegistryReport {
+	byMedian := func(a, b bench.RegistryReport) int {
+		return cmp.Compare(a.Summary[r.row.by].Median, b.Summary[r.row.by].Median)
+	}
+	if unitOf(r.row.by) == seconds {
+		return new(slices.MinFunc(r.others(), byMedian))
+	}
+	return new(slices.MaxFunc(r.others(), byMedian))
+}
+
+// ratio compares atoll with the reference.
+func (r *result) ratio() *bench.Ratio { return r.ours().RatioTo(r.reference(), r.row.by) }
+
+// ofBuilds reports whether two builds of atoll were compared.
+func (r *result) ofBuilds() bool { return r.Report != nil && r.reference().Name == string(baseline) }
 
 // comparisons leaves out trials.
 func comparisons(results []*result) []*result {
@@ -42,8 +68,8 @@ func (r *result) complete() error {
 		}
 		return nil
 	}
-	if r.Report == nil || len(r.Report.Registries) != 2 {
-		return errors.New("it is no report of two servers")
+	if r.Report == nil || len(r.Report.Registries) < 2 {
+		return errors.New("it is no report of two servers or more")
 	}
 	for _, registry := range r.Report.Registries {
 		for _, turn := range registry.Turns {
@@ -55,7 +81,7 @@ func (r *result) complete() error {
 			}
 		}
 	}
-	if r.ours().Summary[r.row.by].Ratio == nil {
+	if r.ratio() == nil {
 		return fmt.Errorf("%s has no ratio of %s", r.Row, r.row.by)
 	}
 	return nil
@@ -67,34 +93,6 @@ func firstFault(turn bench.Turn) string {
 		return ""
 	}
 	return ", first error: " + turn.Errors[0].First
-}
-
-// nodeBytes is the most memory that one node has had.
-func (r *result) nodeBytes() (most int64) {
-	for _, turn := range r.ours().Turns {
-		if turn.Servers != nil {
-			most = max(most, turn.Servers.LargestBytes)
-		}
-	}
-	return most
-}
-
-// ownBytes is the most that one node has had without mapped files.
-func (r *result) ownBytes() (most int64) {
-	if r.row.trial != nil {
-		return r.NodeBytes
-	}
-	for _, turn := range r.ours().Turns {
-		if turn.Servers != nil {
-			most = max(most, turn.Servers.OwnBytes)
-		}
-	}
-	return most
-}
-
-// memoryText tells of the largest node.
-func (r *result) memoryText() string {
-	return fmt.Sprintf("%d MiB, own %d", r.nodeBytes()/mib, r.ownBytes()/mib)
 }
 
 // resultPath is where the result of a row is kept in a folder.
@@ -112,26 +110,38 @@ func (r *result) save(folder string) error {
 	return nil
 }
 
-// loadResults reads the results of all rows from a folder. It fails if one is missing, or
+// loadResult reads the result of a row from a folder.
+func loadResult(folder string, r row) (*result, error) {
+	loaded := &result{row: r}
+	encoded, err := os.ReadFile(resultPath(folder, r.name))
+	if err == nil {
+		err = json.Unmarshal(encoded, loaded)
+	}
+	if err == nil {
+		err = loaded.complete()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("report of the row %s: %w", r.name, err)
+	}
+	return loaded, nil
+}
+
+// loadResults reads the results for the page from a folder. It fails if that of a main row is missing, or if one
 // was taken on another machine, or with other programs, than the rest.
 func loadResults(folder string) (results []*result, err error) {
-	for _, r := range rows() {
-		encoded, err := os.ReadFile(resultPath(folder, r.name))
-		if errors.Is(err, os.ErrNotExist) {
+	for i, r := range rows() {
+		loaded, err := loadResult(folder, r)
+		switch missing := errors.Is(err, os.ErrNotExist); {
+		case missing && i >= len(mainRows()):
+			continue
+		case missing:
 			return nil, fmt.Errorf("%s has no report of the row %s: measure it with --only %s --out %s", folder, r.name, r.name, folder)
-		}
-		loaded := &result{row: r}
-		if err == nil {
-			err = json.Unmarshal(encoded, loaded)
-		}
-		if err == nil {
-			err = loaded.complete()
-		}
-		if err != nil {
-			return nil, fmt.Errorf("report of the row %s: %w", r.name, err)
-		}
-		if first := append(results, loaded)[0]; loaded.Machine != first.Machine {
-			return nil, fmt.Errorf("the reports of %s and %s in %s are of different machines or programs: measure all rows anew", first.Row, r.name, folder)
+		case err != nil:
+			return nil, err
+		case loaded.ofBuilds():
+			return nil, fmt.Errorf("the report of %s in %s compares two builds: measure it without --baseline", r.name, folder)
+		case len(results) > 0 && loaded.Machine != results[0].Machine:
+			return nil, fmt.Errorf("the reports of %s and %s in %s are of different machines or programs: measure all rows anew", results[0].Row, r.name, folder)
 		}
 		results = append(results, loaded)
 	}

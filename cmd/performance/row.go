@@ -6,28 +6,32 @@ import (
 	"github.com/atollregistry/atoll/cmd/bench"
 )
 
-// row is one line of the table: a workload that atoll and a reference do in turns, or a trial.
+// row is one line of the table: a workload that atoll and its peers do in turns, or a trial.
 type row struct {
 	// name is what --only and the reports call it; what tells people.
 	name, what string
 	// nodes is how many atoll has, and dead says that the last of them is killed once blobs are there.
 	nodes int
 	dead  bool
-	// trial, unless nil, takes the place of all from against on.
-	trial trial
-	// linked puts --nodes nodes on a network of their own.
-	linked bool
+	// linkMbit, unless 0, puts each node and each peer behind a link of that speed.
+	linkMbit int
+	// env is added to the environment of all servers.
+	env []string
 	// long rows run only if --only names them, and are not written to the page.
 	long bool
-	// against is what atoll is compared with.
-	against server
+	// trial, unless nil, takes the place of all that follows.
+	trial trial
 	// load is the workload, with what it goes by. The run adds servers, turns and times.
 	load bench.Config
-	// referenceTags is how many tags the reference has, if fewer than load.Tags; otherwise 0.
-	referenceTags int
+	// client, unless nil, does the operations.
+	client clientMaker
+	// noWarmUp is for operations that are so long that a warm-up would change nothing.
+	noWarmUp bool
+	// peerTags is how many tags the peers have, if fewer than load.Tags; otherwise 0.
+	peerTags int
 	// between is what is done with a server before each of its turns.
 	between between
-	// by is what the two are compared by.
+	// by is what the servers are compared by.
 	by bench.Metric
 	// aims are what is wanted; a row without any is only told.
 	aims aims
@@ -35,12 +39,10 @@ type row struct {
 
 // aims are what is wanted of a row. Those that are 0 don't count.
 type aims struct {
-	// least and most are bounds of how many times as much atoll has as the reference.
+	// least and most are bounds of how many times as much atoll has as the faster peer.
 	least, most float64
-	// cpuPerGB bounds what all nodes together take, in CPU seconds a GB.
-	cpuPerGB float64
-	// cpuRatio bounds the same as a multiple of the reference's.
-	cpuRatio float64
+	// p99 bounds the 99th percentile of the time of an operation.
+	p99 time.Duration
 	// reads bounds how often a node reads a blob's shards in a turn.
 	reads float64
 }
@@ -49,10 +51,14 @@ type aims struct {
 type server string
 
 const (
-	atoll          server = "atoll"
-	dockerRegistry server = "docker-registry"
-	nginx          server = "nginx"
+	atoll        server = "atoll"
+	distribution server = "distribution"
+	zot          server = "zot"
+	// baseline is another build of atoll.
+	baseline server = "baseline"
 )
+
+func (s server) isPeer() bool { return s == distribution || s == zot }
 
 // between is what is done with a server before each of its turns.
 type between int
@@ -83,5 +89,28 @@ func (r *row) limit(o *options) time.Duration {
 	if r.long {
 		return prepareTimeout + maxFaultTime
 	}
-	return prepareTimeout + time.Duration(2*o.turns)*(o.duration+o.warmUp()+turnMargin)
+	return prepareTimeout + time.Duration(3*o.turns)*(o.duration+o.warmUp()+turnMargin)
+}
+
+// hostsOf is how many hosts a server needs.
+func (r *row) hostsOf(s server) int {
+	if s.isPeer() {
+		return 1
+	}
+	return r.nodes
+}
+
+// config is the row's run without its servers.
+func (r *row) config(o *options) bench.Config {
+	config := r.load
+	config.Turns, config.Duration, config.Timeout, config.Repository = o.turns, o.duration, operationTimeout, "bench"
+	if !r.noWarmUp {
+		config.WarmUp = o.warmUp()
+	}
+	if config.Count == 0 {
+		config.Count = bench.MaxOperations
+	}
+	// What the workload does not go by must have a value all the same.
+	config.Size, config.Blobs, config.Tags = max(config.Size, bench.MinSize), max(config.Blobs, 1), max(config.Tags, 1)
+	return config
 }

@@ -16,6 +16,8 @@ type served interface {
 	start(ctx context.Context) error
 	// stop returns when none of its processes is left. It may be called at any time.
 	stop() error
+	// processes are those that run, once it has started.
+	processes() []*process
 	// place is where its files are.
 	place() *place
 	// registry is how it is reached.
@@ -33,10 +35,10 @@ type place struct {
 }
 
 // writePIDs says which processes are to be measured from now on.
-func (p *place) writePIDs(pids []int) error {
+func (p *place) writePIDs(processes []*process) error {
 	var words []string
-	for _, pid := range pids {
-		words = append(words, strconv.Itoa(pid))
+	for _, one := range processes {
+		words = append(words, strconv.Itoa(one.pid()))
 	}
 	return os.WriteFile(p.pids, []byte(strings.Join(words, " ")), 0o600)
 }

@@ -32,3 +32,4 @@ func (s *still) start(context.Context) error { s.starts++; return nil }
 func (s *still) stop() error                 { s.stops++; return nil }
 func (s *still) place() *place               { return &s.at }
 func (s *still) registry() bench.Registry    { return bench.Registry{} }
+func (s *still) processes() []*process       { return nil }

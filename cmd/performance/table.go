@@ -2,21 +2,19 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // resultsSection is what the page says of results: machine, table and plot.
 func resultsSection(results []*result) string {
 	var b strings.Builder
-	turns, seconds := leastTurns(comparisons(results))
-	fmt.Fprintf(&b, "%s\n\nMedians of %d turns of up to %g s.\n\n", escape(results[0].Machine.String()), turns, seconds)
-	b.WriteString("| what | wanted | atoll | compared with | ratio of medians (turns) | CPU of all servers: atoll, compared with | largest node | verdict |\n")
+	fmt.Fprintf(&b, "%s\n\n%s\n\n", escape(results[0].Machine.String()), turnsText(results))
+	fmt.Fprintf(&b, "| what | wanted | atoll | peers | ratio to the faster peer (turns) | CPU: atoll, that peer | largest node, of %d MiB | verdict |\n", maxNodeBytes/mib)
 	b.WriteString("|-|-|-|-|-|-|-|-|\n")
 	for _, r := range comparisons(results) {
 		writeLine(&b, resultCells(r)...)
 	}
-	c, row := memoryCheck(results)
-	writeLine(&b, "anonymous memory of a node, in any row", c.aim, c.short+", in "+row, "", "", "", c.short, verdict([]check{c}))
 	fmt.Fprintf(&b, "\n![How much of each aim was reached](%s)\n", strings.TrimPrefix(plotName, "docs/"))
 	writeFindings(&b, results)
 	return b.String()
@@ -26,8 +24,11 @@ func resultsSection(results []*result) string {
 func writeFindings(b *strings.Builder, results []*result) {
 	head := "\n| what | figure | wanted | median (turns) | verdict |\n|-|-|-|-|-|\n"
 	for _, r := range results {
+		if r.row.trial == nil {
+			continue
+		}
 		what := fmt.Sprintf("%s (`%s`)", escape(r.row.what), r.Row)
-		for _, f := range r.Findings {
+		for _, f := range r.findings() {
 			b.WriteString(head)
 			writeLine(b, what, f.What, f.Wanted, f.Measured, f.verdict())
 			head, what = "", ""
@@ -41,8 +42,8 @@ func resultCells(r *result) []string {
 	return []string{
 		fmt.Sprintf("%s (`%s`)", escape(r.row.what), r.Row),
 		aimsText(checks),
-		figure(r.ours(), r.row.by),
-		fmt.Sprintf("%s: %s", r.row.against, figure(r.reference(), r.row.by)),
+		r.speedText(r.ours()),
+		r.othersText(),
 		r.ratioText(),
 		figure(r.ours(), r.costMetric()) + ", " + figure(r.reference(), r.costMetric()),
 		r.memoryText(),
@@ -59,11 +60,23 @@ func escape(text string) string {
 	return strings.NewReplacer("|", `\|`, "<", "&lt;", "&", "&amp;").Replace(text)
 }
 
-// leastTurns is how many turns every row has had, and how long they were; both are the least.
-func leastTurns(results []*result) (turns int, seconds float64) {
-	turns, seconds = len(results[0].ours().Turns), results[0].Report.DurationSeconds
-	for _, r := range results {
-		turns, seconds = min(turns, len(r.ours().Turns)), min(seconds, r.Report.DurationSeconds)
+// turnsText says how long the rows were measured, and which were not.
+func turnsText(results []*result) string {
+	var settings []string
+	names := map[string][]string{}
+	for _, r := range rows() {
+		setting := "Not measured"
+		if i := slices.IndexFunc(results, func(one *result) bool { return one.Row == r.name }); i >= 0 {
+			setting = fmt.Sprintf("Measured with `--turns %d --duration %gs`", results[i].Turns, results[i].Seconds)
+		}
+		if names[setting] == nil {
+			settings = append(settings, setting)
+		}
+		names[setting] = append(names[setting], "`"+r.name+"`")
 	}
-	return turns, seconds
+	text := settings[0] + "."
+	for _, setting := range settings[1:] {
+		text += fmt.Sprintf(" %s: %s.", setting, strings.Join(names[setting], ", "))
+	}
+	return text
 }

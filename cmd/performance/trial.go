@@ -2,15 +2,13 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
 )
 
-// trial measures a running cluster against limits of its own, without a reference. A row without nodes has no cluster.
+// trial measures a running cluster against limits of its own, without peers. A row without nodes has no cluster.
 type trial func(ctx context.Context, l *lab, c *cluster) ([]finding, error)
 
 // finding is one figure of a trial.
@@ -53,45 +51,6 @@ func (b bounds) judge(what, unit string, turns []float64) finding {
 		What: what, Measured: fmt.Sprintf("%.2f %s (%.2f to %.2f)", median, unit, sorted[0], sorted[last]), Turns: turns,
 		Wanted: strings.Join(wanted, "; "), Met: (b.median == 0 || median <= b.median) && (b.each == 0 || sorted[last] <= b.each),
 	}
-}
-
-// try does a row's trial on a new cluster.
-func (l *lab) try(ctx context.Context, r row, folder string) (_ *result, err error) {
-	if err := os.MkdirAll(folder, 0o700); err != nil {
-		return nil, err
-	}
-	res := &result{row: r, Row: r.name, Machine: l.machine}
-	if r.nodes == 0 && !r.linked {
-		res.Findings, err = r.trial(ctx, l, nil)
-		return res, err
-	}
-	var hosts []nodeHost
-	if r.linked {
-		links := &network{folder: folder}
-		defer func() { err = errors.Join(err, links.close()) }()
-		hosts, err = links.build(ctx, l.options.nodes, l.options.linkMbit)
-	} else {
-		var addresses []string
-		addresses, err = freeAddresses(nodePorts * r.nodes)
-		hosts = onLoopback(addresses)
-	}
-	if err != nil {
-		return nil, err
-	}
-	c, err := newCluster(ctx, l.programs.atoll, folder, hosts)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, c.stop()) }()
-	if err := c.start(ctx); err != nil {
-		return nil, err
-	}
-	if res.Findings, err = r.trial(ctx, l, c); err != nil {
-		return nil, err
-	}
-	err = c.noteMemory()
-	res.NodeBytes = c.largest
-	return res, err
 }
 
 // sleep fails if ctx ends first.

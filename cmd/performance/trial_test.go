@@ -26,9 +26,9 @@ func TestBounds(t *testing.T) {
 }
 
 func TestTrialsHaveATableOfTheirOwn(t *testing.T) {
-	results := []*result{testResult(t, "push-3", 1.5, 3), testResult(t, "idle", 2, 0)}
+	results := []*result{testResult(t, "push-3", 1.5), testResult(t, "idle", 2)}
 	got := resultsSection(results)
-	for _, want := range []string{"(`idle`) | the leader | median at most 1 % | 2.00 % (2.00 to 2.00) | not met |", "120 MiB, in idle"} {
+	for _, want := range []string{"(`idle`) | the leader | median at most 1 % | 2.00 % (2.00 to 2.00) | not met |", "| largest node | at most 150 MiB | 150 MiB | met |"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in\n%s", want, got)
 		}

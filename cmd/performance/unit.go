@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/atollregistry/atoll/cmd/bench"
 )
@@ -13,6 +14,9 @@ type unit struct {
 	scale float64
 }
 
+// seconds is the unit of the rows in which less is better.
+var seconds = unit{"seconds", 1}
+
 // unitOf knows the metrics that rows go by.
 func unitOf(metric bench.Metric) unit {
 	switch metric {
@@ -20,8 +24,10 @@ func unitOf(metric bench.Metric) unit {
 		return unit{"MB/s", 1e-6}
 	case bench.OperationsPerSecond:
 		return unit{"operations/s", 1}
-	case bench.MaxSeconds:
-		return unit{"seconds", 1}
+	case bench.MaxSeconds, bench.P50Seconds:
+		return seconds
+	case bench.P99Seconds:
+		return unit{"ms", 1e3}
 	case bench.CPUPerGB:
 		return unit{"s/GB", 1}
 	case bench.CPUPerOperation:
@@ -61,6 +67,26 @@ func (r *result) costMetric() bench.Metric {
 
 // ratioText is the ratio of medians, with those of turns.
 func (r *result) ratioText() string {
-	ratio := r.ours().Summary[r.row.by].Ratio
+	ratio := r.ratio()
 	return fmt.Sprintf("%.2f (%.2f to %.2f)", ratio.OfMedians, ratio.Min, ratio.Max)
 }
+
+// speedText is what a server has reached, with the 99th percentile if the row has an aim for it.
+func (r *result) speedText(registry *bench.RegistryReport) string {
+	if r.row.aims.p99 > 0 {
+		return fmt.Sprintf("%s, p99 %s", figure(registry, r.row.by), figure(registry, bench.P99Seconds))
+	}
+	return figure(registry, r.row.by)
+}
+
+// othersText is what each of the others has reached.
+func (r *result) othersText() string {
+	var texts []string
+	for _, other := range r.others() {
+		texts = append(texts, other.Name+": "+r.speedText(&other))
+	}
+	return strings.Join(texts, "; ")
+}
+
+// memoryText is the anonymous memory of the largest node.
+func (r *result) memoryText() string { return fmt.Sprintf("%d MiB", r.NodeBytes/mib) }
