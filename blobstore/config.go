@@ -72,9 +72,11 @@ type Config struct {
 	// MaxOpenShards bounds the files kept open for later reads.
 	MaxOpenShards int
 
-	// CacheDir is the folder for the cache of whole blobs, and CacheBytes its maximum size; 0 disables it.
+	// CacheDir is the folder for the cache of popular blobs, and CacheBytes its maximum size; 0 disables it.
 	CacheDir   string
 	CacheBytes uint64
+	// IsDeleted reports whether a blob is known to exist no more, so that the cache drops it. It may be nil.
+	IsDeleted func(digest string) bool
 
 	// ScrubPeriod is the time in which every shard on this node is read once; 0 means only on request.
 	// ScrubBytesPerSecond bounds the pace.

@@ -75,6 +75,23 @@ func (s *Store) newExtentSource(extent *proto.Extent, l layout.Layout) *extentSo
 	return source
 }
 
+// extentSources carries an extent's source from one read to the next. The cache reads piece by piece, and would
+// otherwise wait for a hanging holder at each piece. Safe for concurrent use.
+type extentSources struct {
+	mu   sync.Mutex // guards last
+	last *extentSource
+}
+
+// of returns the source for a part's extent.
+func (e *extentSources) of(s *Store, p part) *extentSource {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.last == nil || !slices.Equal(e.last.id, p.extent.GetId()) {
+		e.last = s.newExtentSource(p.extent, p.layout)
+	}
+	return e.last
+}
+
 // trusted returns the current trust in each shard, by number.
 func (e *extentSource) trusted() []trust {
 	e.mu.Lock()

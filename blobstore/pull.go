@@ -19,7 +19,7 @@ type CacheStatus = cache.Status
 // IsReadError reports whether sending a file has failed because of the file, not the connection.
 func IsReadError(err error) bool { return cache.IsReadError(err) }
 
-// openCache opens the cache of whole blobs. It returns nil if the cache is disabled or can't be opened, since the node
+// openCache opens the cache. It returns nil if the cache is disabled or can't be opened, since the node
 // can do without.
 func openCache(cfg Config, first *Disk) *cache.Cache {
 	if cfg.CacheBytes == 0 {
@@ -30,6 +30,7 @@ func openCache(cfg Config, first *Disk) *cache.Cache {
 	}
 	opened, err := cache.Open(cache.Config{
 		Dir: cfg.CacheDir, Bytes: cfg.CacheBytes, Logger: cfg.Logger, RequireSpace: first.RequireSpace, Room: first.CacheRoom,
+		IsDeleted: cfg.IsDeleted,
 	})
 	if err != nil {
 		cfg.Logger.Error().Err(err).Msg("cannot open the cache; blobs are sent without it")
@@ -38,8 +39,8 @@ func openCache(cfg Config, first *Disk) *cache.Cache {
 	return opened
 }
 
-// Pull is Read for a client. A blob with a digest may come from this node's cache, or be added to it. Worthy blobs are
-// kept there, and others if all of them is read a second time. Blobs that are completely inline need no disk.
+// Pull is Read for a client. A blob with a digest may come from this node's cache, or be added to it. The pieces of
+// worthy blobs are kept there, and others if they are read a second time. Blobs that are completely inline need no disk.
 func (s *Store) Pull(ctx context.Context, digest string, extents []*proto.Extent, offset, length uint64, worthy bool) (io.ReadCloser, error) {
 	if areInline(extents) {
 		return s.Read(ctx, extents, offset, length)
@@ -54,10 +55,11 @@ func (s *Store) Pull(ctx context.Context, digest string, extents []*proto.Extent
 	if offset > size || length > size-offset {
 		return nil, fmt.Errorf("read blob: %d bytes from %d of %d: %w", length, offset, size, ErrInvalid)
 	}
+	sources := &extentSources{}
 	request := cache.Request{
 		Digest: digest, Size: size, Offset: offset, Length: length, Worthy: worthy,
 		Source: func(fill context.Context, offset, length uint64) (io.ReadCloser, error) {
-			return s.Read(traces.For(fill, ctx), extents, offset, length)
+			return s.readFrom(traces.For(fill, ctx), sources, extents, offset, length)
 		},
 	}
 	cached := s.cache.Open(ctx, request)
@@ -86,7 +88,7 @@ func (s *Store) isMirroredHere(extents []*proto.Extent) bool {
 	})
 }
 
-// Keeps reports whether this node's cache could take the blob.
+// Keeps reports whether this node's cache could take pieces of the blob.
 func (s *Store) Keeps(extents []*proto.Extent) bool {
 	return s.cache != nil && s.cache.Takes(blobSize(extents))
 }

@@ -27,9 +27,17 @@ const (
 // before are good. Its WriteTo writes cells without copying them. The reader is for one goroutine and must be closed.
 // Read fails with ErrInvalid if the range is not in the blob.
 func (s *Store) Read(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
+	return s.readFrom(ctx, nil, extents, offset, length)
+}
+
+// readFrom is Read for one of several reads that share what they learn about holders, unless sources is nil.
+func (s *Store) readFrom(ctx context.Context, sources *extentSources, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
 	parts, err := cutParts(extents, offset, length)
 	if err != nil {
 		return nil, fmt.Errorf("read blob: %w", err)
+	}
+	if sources != nil && len(parts) > 0 && !layout.IsInline(parts[0].extent) {
+		parts[0].source = sources.of(s, parts[0])
 	}
 	ctx, end, err := s.begin(ctx)
 	if err != nil {

@@ -85,7 +85,7 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 		return nil
 	}
 	s.worthy, s.arriving = x.redirected == redirect.DecidedHot || x.redirected == redirect.DecidedCrowd, arriving
-	if s.status == http.StatusOK {
+	if s.spans[0].Length == size { // One client with many ranges is no crowd.
 		defer g.redirects.Crowds.Join(x.reference, size)()
 	}
 	return g.sendExtents(ctx, x, s)

@@ -16,7 +16,7 @@ type sending struct {
 	extents []*proto.Extent
 	// arriving, if set, is read in place of extents.
 	arriving opener
-	// worthy says that this node should keep the whole blob.
+	// worthy says that this node should cache what it sends.
 	worthy bool
 	spans  []headers.Span
 	status int
@@ -147,6 +147,12 @@ func (c *contentWriter) SendFile(file *io.LimitedReader) (int64, error) {
 		return 0, err
 	}
 	return c.w.sendFile(file)
+}
+
+// CopiesFiles tells the blob store that the kernel can't send files on this connection, so that large writes are better.
+func (c *contentWriter) CopiesFiles() bool {
+	_, sends := c.w.ResponseWriter.(io.ReaderFrom)
+	return !sends || c.w.secured
 }
 
 // begin writes what precedes the content.

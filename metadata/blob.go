@@ -214,6 +214,16 @@ func (s *Store) Blobs(after string, limit int) (blobs []*proto.Blob, err error) 
 	return blobs, err
 }
 
+// LacksBlob reports whether this node's state has no record of a blob. It reports false if the state can't be read.
+func (s *Store) LacksBlob(digest string) bool {
+	known := false
+	err := s.machine.view(func(v view) (err error) {
+		known, err = v.record(bucketBlobs, keyOf(digest), &proto.BlobRecord{})
+		return err
+	})
+	return err == nil && !known
+}
+
 // StoredBlob returns a blob, whether or not any repository links it. Errors: ErrBlobUnknown, ErrUnavailable.
 func (s *Store) StoredBlob(ctx context.Context, digest string) (blob *proto.Blob, err error) {
 	if !isName(digest) {

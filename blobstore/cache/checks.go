@@ -2,6 +2,9 @@ package cache
 
 import "time"
 
+// TrustInterval is how long a synced file may be sent without Checks after all of it was checked.
+const TrustInterval = time.Hour
+
 // Checks verify a file while it is sent: each unit of it, such as a block, just before its first byte goes out. The
 // kernel sends files without looking at their content, so nobody else compares checksums. Nil Checks trust the file. They
 // are for one goroutine.

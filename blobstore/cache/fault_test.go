@@ -1,127 +1,171 @@
 package cache
 
 import (
-	"fmt"
+	"context"
+	"errors"
 	"io"
 	"os"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/iotest"
+	"testing/synctest"
 	"time"
 )
 
-// A process that has too many files open does not take that for a fault of the file.
-func TestTooManyFilesOpen(t *testing.T) {
-	r := start(t, t.TempDir(), 1<<30)
-	request := r.request("a", 1000, true, nil)
-	r.mustRead(request, true)
-	r.eventually("it came in", func(s Status) bool { return s.Fills == 1 })
-	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		t.Fatal(err)
+// No damage of a file reaches a client, and it costs only that piece.
+func TestDamage(t *testing.T) {
+	flip := func(at uint64) func(own, _ []byte) []byte {
+		return func(own, _ []byte) []byte { own[at] ^= 4; return own }
 	}
-	low := limit
-	low.Cur = 3 // less than there are
-	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &low); err != nil {
-		t.Fatal(err)
-	}
-	_, openErr := os.Open(os.DevNull)
-	reader := r.Open(t.Context(), request)
-	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		t.Fatal(err)
-	}
-	if openErr == nil || reader != nil {
-		t.Errorf("opened: %v, %v", openErr, reader)
-	}
-	r.mustRead(request, true)
-	if s := r.Status(); s.Rotten > 0 || s.Fills != 1 || s.Hits != 1 {
-		t.Errorf("%+v", s)
-	}
-}
-
-// A source that takes its time has no more to do for many readers than for one.
-func TestSlowSource(t *testing.T) {
-	r := start(t, t.TempDir(), 1<<30)
-	r.patience = 2 * time.Second // A busy disk takes less.
-	released := make(chan struct{})
-	request := r.request("a", 2*blockBytes, true, func(from io.Reader) io.Reader { <-released; return from })
-	var all sync.WaitGroup
-	for range 10 {
-		all.Go(func() { r.mustRead(request, true) })
-	}
-	r.eventually("they wait", func(s Status) bool { return s.Joins == 9 })
-	time.Sleep(r.patience + r.patience/4)
-	close(released)
-	all.Wait()
-	if r.reads[digestOf("a")] != 1 {
-		t.Errorf("it was read %d times", r.reads[digestOf("a")])
-	}
-}
-
-// A disk that hangs is not waited for.
-func TestDiskHangs(t *testing.T) {
-	r := start(t, t.TempDir(), 1<<30)
-	r.patience = 20 * time.Millisecond
-	released := make(chan struct{})
-	r.beforeSpace = func() { <-released }
-	request := r.request("a", 2*blockBytes, true, nil)
-	var all sync.WaitGroup
-	for range 10 {
-		all.Go(func() { r.mustRead(request, true) })
-	}
-	all.Wait()
-	close(released)
-	r.eventually("nothing is left of it", func(s Status) bool { return s.Abandoned > 0 && s.Blobs == 0 && s.Bytes == 0 })
-}
-
-// A folder that somebody removes is made again, and missed once, not by each client.
-func TestFolderRemoved(t *testing.T) {
-	r := start(t, t.TempDir(), 1<<30)
-	r.mustRead(r.request("kept", 1000, true, nil), true)
-	r.eventually("it came in", func(s Status) bool { return s.Fills == 1 })
-	if err := os.RemoveAll(r.cfg.Dir); err != nil {
-		t.Fatal(err)
-	}
-	r.mustRead(r.request("first", 1000, true, nil), true)
-	r.eventually("it failed", func(s Status) bool { return s.Failed == 1 })
-	for i := range 10 {
-		r.mustRead(r.request(fmt.Sprint(i), 1000, true, nil), false)
-	}
-	if lines := strings.Count(r.log.String(), "\n"); lines != 1 {
-		t.Errorf("%d lines in the log: %s", lines, r.log.String())
-	}
-	r.adapt()
-	r.mustRead(r.request("kept", 1000, true, nil), false)
-	r.mustRead(r.request("kept", 1000, true, nil), true)
-	r.eventually("it came in", func(s Status) bool { return s.Fills == 2 && s.Rotten == 1 && s.Blobs == 1 })
-}
-
-// What the disk has refused in part is not sent to those that have not had it yet.
-func TestDoubtfulFile(t *testing.T) {
-	r := start(t, t.TempDir(), 1<<30)
-	request := r.request("a", 3*blockBytes, true, func(from io.Reader) io.Reader {
-		return io.MultiReader(io.LimitReader(from, 2*blockBytes), &onRead{from, func() {
-			r.Cache.mu.Lock()
-			defer r.Cache.mu.Unlock()
-			if f := r.fills[nameOf("a")]; f != nil {
-				f.file.Close() // Writing fails from now on.
-			}
-		}})
-	})
-	reader := r.Open(t.Context(), request)
-	defer reader.Close()
-	if _, err := io.CopyN(io.Discard, reader, 100); err != nil {
-		t.Fatal(err)
-	}
-	r.eventually("it failed", func(s Status) bool { return s.Failed == 1 })
-	got := &comparing{want: r.content(digestOf("a"), 3*blockBytes)[100:]}
-	for _, path := range openPaths(t, r.cfg.Dir) {
-		if err := os.WriteFile(path, make([]byte, 3*blockBytes), 0); err != nil { // What the disk has instead.
-			t.Fatal(err)
+	for name, damage := range map[string]func(own, other []byte) []byte{
+		"first bit": flip(0), "last bit": flip(unit - 1), "checksum": flip(fileBytes(unit) - 1),
+		"cut off":       func(own, _ []byte) []byte { return own[:blockBytes] },
+		"zeros":         func(own, _ []byte) []byte { return make([]byte, len(own)) },
+		"another piece": func(_, other []byte) []byte { return other },
+	} {
+		for _, when := range []string{"overwritten", "rotten", "stopped"} {
+			t.Run(name+", "+when, func(t *testing.T) {
+				for _, w := range ways {
+					r, b := start(t, 100), newBlob(1, 2*unit, true)
+					r.pull(b)
+					path := r.files()[0]
+					own, ownErr := os.ReadFile(path)
+					other, otherErr := os.ReadFile(r.files()[1])
+					info, err := os.Stat(path)
+					must(t, errors.Join(ownErr, otherErr, err))
+					must(t, errors.Join(os.WriteFile(path, damage(own, other), 0), os.Chtimes(path, time.Time{}, info.ModTime())))
+					switch {
+					case when == "stopped":
+						r = r.restart()
+					case when == "overwritten":
+						must(t, os.Chtimes(path, time.Time{}, info.ModTime().Add(time.Second)))
+					case w == plain:
+						r.pass(pieceTrust)
+					}
+					r.client(b, 0, 2*unit).finish(w)
+					if _, err := os.Stat(path); err == nil || b.fetched.Load() > 3*unit {
+						t.Errorf("%s: the file: %v; %d bytes were fetched", w, err, b.fetched.Load())
+					}
+					if r.pull(b); !r.Has(b.digest) {
+						t.Errorf("%s: the piece does not come back", w)
+					}
+				}
+			})
 		}
 	}
-	if _, err := io.Copy(got, reader); err != nil || len(got.want) > 0 {
-		t.Errorf("read: %v, %d bytes are missing", err, len(got.want))
+}
+
+// failingSender fails after some bytes of each file.
+type failingSender struct {
+	io.Writer
+	err error
+}
+
+func (s failingSender) SendFile(file *io.LimitedReader) (int64, error) {
+	n, _ := io.CopyN(s.Writer, file, 100)
+	return n, os.NewSyscallError("sendfile", s.err)
+}
+
+func TestSendingFails(t *testing.T) {
+	r, b := start(t, 100), newBlob(1, unit, true)
+	gone, unlucky := r.client(b, 0, unit), r.client(b, 0, unit)
+	if _, err := io.Copy(failingSender{gone, syscall.EPIPE}, gone.ReadCloser); !errors.Is(err, syscall.EPIPE) || !r.Has(b.digest) {
+		t.Errorf("to a client that is gone: %v, %+v", err, r.Status())
 	}
+	if _, err := io.Copy(failingSender{unlucky, syscall.EIO}, unlucky.ReadCloser); err != nil || len(unlucky.left) > 0 {
+		t.Errorf("with a bad sector, %d bytes are missing: %v", len(unlucky.left), err)
+	}
+	must(t, errors.Join(gone.Close(), unlucky.Close()))
+	r.want(Status{Misses: 1, Joins: 1, Fills: 1, Rotten: 1})
+}
+
+// A failed fill costs its readers a try of their own, and if that fails too, they get an error.
+func TestSourceFails(t *testing.T) {
+	for name, fault := range map[string]func(io.Reader) io.Reader{
+		"error":     iotest.TimeoutReader,
+		"too short": func(from io.Reader) io.Reader { return io.LimitReader(from, unit-1) },
+		"too long":  func(from io.Reader) io.Reader { return io.MultiReader(from, strings.NewReader("more")) },
+	} {
+		r, b := start(t, 100), newBlob(1, unit, true)
+		var calls atomic.Int32
+		b.wrap = func(_ context.Context, from io.Reader) io.Reader {
+			if calls.Add(1) == 2 {
+				return from
+			}
+			return fault(from)
+		}
+		r.pull(b)
+		c := r.client(b, 0, unit)
+		if _, err := io.Copy(c, c.ReadCloser); err == nil {
+			t.Errorf("%s: the client is not told", name)
+		}
+		c.Close()
+		r.want(Status{Misses: 2, Failed: 2})
+		if r.adapt(); len(r.files()) > 0 {
+			t.Errorf("%s: %v are left", name, r.files())
+		}
+	}
+}
+
+// A disk that refuses is tried once, and again after the next look at it.
+func TestDiskRefuses(t *testing.T) {
+	for _, fault := range []func(*rig){
+		func(r *rig) { r.cfg.RequireSpace = func(int) error { return syscall.ENOSPC } },
+		func(r *rig) { must(t, os.RemoveAll(r.cfg.Dir)) },
+	} {
+		r, b := start(t, 100), newBlob(1, unit, true)
+		sound := r.cfg
+		fault(r)
+		r.pull(b, b, b)
+		r.want(Status{Misses: 3, Failed: 1, Passed: 2})
+		r.cfg = sound
+		r.adapt()
+		if r.pull(b); !r.Has(b.digest) {
+			t.Errorf("the cache does not recover: %+v", r.Status())
+		}
+	}
+}
+
+// Nobody waits long for a disk that hangs, and the fills that hang in it are bounded.
+func TestDiskHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, released, began := start(t, 1000), make(chan struct{}), time.Now()
+		r.cfg.RequireSpace = func(int) error { <-released; return nil }
+		if r.pull(newBlob(0, 10*unit, true)); time.Since(began) != diskPatience {
+			t.Errorf("a pull took %s", time.Since(began))
+		}
+		for i := range byte(maxFills) {
+			r.adapt()
+			r.pull(newBlob(i, 10, true))
+		}
+		close(released)
+		if r.work.Wait(); r.Status().Fills != maxFills {
+			t.Errorf("%d fills have hung", r.Status().Fills)
+		}
+	})
+}
+
+func TestSlowSourceIsWaitedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, b := start(t, 100), newBlob(1, unit, true)
+		b.wrap = func(_ context.Context, from io.Reader) io.Reader { time.Sleep(3 * diskPatience); return from }
+		if r.pull(b); b.fetched.Load() != unit {
+			t.Errorf("%d bytes were fetched", b.fetched.Load())
+		}
+	})
+}
+
+// A process that has too many files open does not take that for a fault of the file.
+func TestTooManyFilesOpen(t *testing.T) {
+	r, b := start(t, 100), newBlob(1, unit, true)
+	r.pull(b)
+	var limit syscall.Rlimit
+	must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 3, Max: limit.Max}))
+	r.pull(b)
+	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit))
+	r.pull(b)
+	r.want(Status{Blobs: 1, Bytes: unit, Hits: 1, Misses: 2, Fills: 1})
 }

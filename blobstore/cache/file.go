@@ -7,100 +7,131 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
+	"slices"
+	"time"
 )
 
-// A file has the blob's bytes; the CRC32C of each of their blocks, 4 bytes each (the last block may be shorter); and a
-// footer: "atollche", the blob's size in 8 bytes, and in 4 bytes the CRC32C of all checksums, the size and the blob's
-// name. Numbers are little endian.
+// A file has a piece's bytes, and then a checksum for each block of them, little endian. The checksum is the block's
+// CRC32C, begun at that of the file's name plus the block's number, so that sound bytes in the wrong place fail too.
 const (
-	blockBytes  = 1 << 20
-	magic       = "atollche"
-	footerBytes = 8 + 8 + 4
-	sumBytes    = 4
+	blockBytes = 32 << 10
+	sumBytes   = 4
 )
+
+// pieceTrust is how long the kernel may send an unmodified file after all of it was written or checked. That is short
+// enough for the bytes to come from the page cache, and not from the disk again.
+const pieceTrust = 10 * time.Second
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// errDamaged means that a file does not have the bytes that were written.
-var errDamaged = errors.New("damaged")
+var errDamaged = errors.New("the checksum does not match")
 
 func blocks(size uint64) uint64 { return (size + blockBytes - 1) / blockBytes }
 
-// contentBytes returns the size of the blob in a file of this size; ok is false if no blob makes such a file.
-func contentBytes(fileBytes int64) (size uint64, ok bool) {
-	if fileBytes <= footerBytes {
-		return 0, false
-	}
-	rest := uint64(fileBytes - footerBytes) // size + 4 * blocks(size)
-	n := (rest + blockBytes + sumBytes - 1) / (blockBytes + sumBytes)
-	if rest <= n*sumBytes {
-		return 0, false
-	}
-	size = rest - n*sumBytes
-	return size, blocks(size) == n
+// fileBytes returns the size of the file for a piece of a size.
+func fileBytes(size uint64) uint64 { return size + blocks(size)*sumBytes }
+
+// checksums are those of a piece's blocks, as they are in its file.
+type checksums struct {
+	seed uint32
+	raw  []byte
 }
 
-// trailer returns what follows the blob's bytes.
-func trailer(sums []uint32, name string, size uint64) []byte {
-	var out []byte
-	for _, sum := range sums {
-		out = binary.LittleEndian.AppendUint32(out, sum)
-	}
-	covered := crc32.Checksum(append(binary.LittleEndian.AppendUint64(out[:len(out):len(out)], size), name...), castagnoli)
-	out = append(out, magic...)
-	out = binary.LittleEndian.AppendUint64(out, size)
-	return binary.LittleEndian.AppendUint32(out, covered)
+func newChecksums(p *piece) checksums {
+	return checksums{crc32.Checksum([]byte(p.name().String()), castagnoli), make([]byte, blocks(p.size)*sumBytes)}
 }
 
-// fileBlobBytes returns the size of the blob in a complete file. It fails with errDamaged or the disk's error.
-func fileBlobBytes(path, name string) (uint64, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return 0, err
+// add takes in the piece's next bytes, which begin at an offset.
+func (s checksums) add(offset uint64, data []byte) {
+	for len(data) > 0 {
+		block, within := offset/blockBytes, offset%blockBytes
+		sum, n := s.seed+uint32(block), min(uint64(len(data)), blockBytes-within)
+		if within > 0 {
+			sum = s.of(block)
+		}
+		binary.LittleEndian.PutUint32(s.raw[block*sumBytes:], crc32.Update(sum, castagnoli, data[:n]))
+		offset, data = offset+n, data[n:]
 	}
-	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return 0, err
-	}
-	size, ok := contentBytes(info.Size())
-	if !ok {
-		return 0, fmt.Errorf("%d bytes: %w", info.Size(), errDamaged)
-	}
-	_, err = readSums(file, name, size)
-	return size, err
 }
 
-// checkBlock reads a block of a blob through buffer and compares it with its checksum. It fails with errDamaged or the
-// disk's error.
-func checkBlock(file *os.File, size, block uint64, want uint32, buffer []byte) error {
-	offset := block * blockBytes
-	length := min(blockBytes, size-offset)
-	sum := crc32.New(castagnoli)
-	content := struct{ io.Reader }{io.NewSectionReader(file, int64(offset), int64(length))}
-	n, err := io.CopyBuffer(struct{ io.Writer }{sum}, content, buffer)
-	if err == nil && (uint64(n) < length || sum.Sum32() != want) {
-		err = errDamaged
-	}
-	if err != nil {
-		return fmt.Errorf("block %d: %w", block, err)
+func (s checksums) of(block uint64) uint32 { return binary.LittleEndian.Uint32(s.raw[block*sumBytes:]) }
+
+// verify checks whole blocks, beginning with the given one.
+func (s checksums) verify(block uint64, data []byte) error {
+	for content := range slices.Chunk(data, blockBytes) {
+		if crc32.Update(s.seed+uint32(block), castagnoli, content) != s.of(block) {
+			return fmt.Errorf("block %d: %w", block, errDamaged)
+		}
+		block++
 	}
 	return nil
 }
 
-// readSums returns the checksums in the file of a blob of that size.
-func readSums(file *os.File, name string, size uint64) ([]uint32, error) {
-	n := blocks(size)
-	raw := make([]byte, n*sumBytes+footerBytes)
-	if _, err := file.ReadAt(raw, int64(size)); err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("checksums: %w", err)
+// pieceFile is the file of a complete piece, open for one reader. Its methods take offsets within the piece. They
+// return the file's faults as damage, and the receiver's as err.
+type pieceFile struct {
+	cache *Cache
+	piece *piece
+	file  *os.File
+	sums  checksums
+}
+
+func (c *Cache) openFile(p *piece) (*pieceFile, error) {
+	file, err := os.Open(c.path(p))
+	if err != nil {
+		return nil, err
 	}
-	sums := make([]uint32, n)
-	for i := range sums {
-		sums[i] = binary.LittleEndian.Uint32(raw[i*sumBytes:])
+	f := &pieceFile{cache: c, piece: p, file: file, sums: newChecksums(p)}
+	if _, err := file.ReadAt(f.sums.raw, int64(p.size)); err != nil {
+		return nil, errors.Join(fmt.Errorf("read the checksums: %w", err), file.Close())
 	}
-	if string(raw) != string(trailer(sums, name, size)) {
-		return nil, fmt.Errorf("checksums: %w", errDamaged)
+	return f, nil
+}
+
+// copySome writes the first of the bytes between two offsets, as many as fit into a buffer, after verifying them.
+func (f *pieceFile) copySome(w io.Writer, from, to uint64) (sent int64, damage, err error) {
+	buffer := borrowBuffer()
+	defer returnBuffer(buffer)
+	start := from / blockBytes * blockBytes
+	stop := min(start+uint64(len(*buffer)), blocks(to)*blockBytes, f.piece.size)
+	data := (*buffer)[:stop-start]
+	if _, damage = f.file.ReadAt(data, int64(start)); damage == nil {
+		damage = f.sums.verify(start/blockBytes, data)
 	}
-	return sums, nil
+	if damage != nil {
+		return 0, damage, nil
+	}
+	n, err := w.Write(data[from-start : min(to, stop)-start])
+	return int64(n), nil, err
+}
+
+// sendSome has the kernel send the first of the bytes between two offsets.
+func (f *pieceFile) sendSome(sender Sender, from, to uint64) (sent int64, damage, err error) {
+	if damage = f.check(from, to); damage == nil {
+		_, damage = f.file.Seek(int64(from), io.SeekStart)
+	}
+	if damage != nil {
+		return 0, damage, nil
+	}
+	return SendSome(sender, f.file, to-from)
+}
+
+// check verifies the bytes between two offsets, unless the file is still trusted.
+func (f *pieceFile) check(from, to uint64) error {
+	info, err := f.file.Stat()
+	if err != nil || f.cache.isTrusted(f.piece, info.ModTime()) {
+		return err
+	}
+	began := f.cache.now()
+	for at := from; at < to; {
+		n, damage, _ := f.copySome(io.Discard, at, to) // Discard does not fail.
+		if damage != nil {
+			return damage
+		}
+		at += uint64(n)
+	}
+	if to-from == f.piece.size {
+		f.cache.markIntact(f.piece, info.ModTime(), began)
+	}
+	return nil
 }

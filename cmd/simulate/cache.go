@@ -7,7 +7,8 @@ import (
 
 // cacheModel is what a node's cache keeps, by the rules of blobstore/cache: a blob stays if it is
 // worth it, or asked for a second time within a while; what was not used for longest goes first. It
-// knows of one pull at a time, which is all that these rules need.
+// knows of one pull at a time, which is all that these rules need. It treats a blob as one piece,
+// since the simulated clients pull whole blobs that are small beside the cache.
 type cacheModel struct {
 	limit, held uint64
 	byDigest    map[string]*list.Element
@@ -20,11 +21,8 @@ type cachedBlob struct {
 	size   uint64
 }
 
-// The bounds of blobstore/cache that matter here.
-const (
-	cacheShare  = 4                // one blob takes at most so much of a cache, and so much is left to what does not stay
-	cacheWindow = 10 * time.Minute // between two questions that count as a second one
-)
+// cacheWindow is the longest time between two requests of which the second has a blob kept.
+const cacheWindow = 10 * time.Minute
 
 func newCacheModel(limit uint64) *cacheModel {
 	return &cacheModel{limit: limit, byDigest: make(map[string]*list.Element), order: list.New(), asked: make(map[string]time.Duration)}
@@ -33,17 +31,11 @@ func newCacheModel(limit uint64) *cacheModel {
 // has says whether a blob is there.
 func (c *cacheModel) has(digest string) bool { return c.byDigest[digest] != nil }
 
-// takes says whether a blob of so many bytes could come in.
-func (c *cacheModel) takes(size uint64) bool { return size <= c.limit/cacheShare }
-
 // pull has a blob read through the cache, and says whether it was there.
 func (c *cacheModel) pull(digest string, size uint64, worthy bool, now time.Duration) (hit bool) {
 	if element := c.byDigest[digest]; element != nil {
 		c.order.MoveToFront(element)
 		return true
-	}
-	if !c.takes(size) {
-		return false
 	}
 	last, known := c.asked[digest]
 	c.asked[digest] = now
@@ -57,7 +49,7 @@ func (c *cacheModel) pull(digest string, size uint64, worthy bool, now time.Dura
 func (c *cacheModel) keep(digest string, size uint64) {
 	c.byDigest[digest] = c.order.PushFront(cachedBlob{digest, size})
 	c.held += size
-	for c.held > c.limit-c.limit/cacheShare {
+	for c.held > c.limit {
 		gone := c.order.Remove(c.order.Back()).(cachedBlob)
 		delete(c.byDigest, gone.digest)
 		c.held -= gone.size

@@ -46,7 +46,7 @@ func newCluster(count int, cacheBytes uint64) *cluster {
 // is asked keeps it. The order of the questions is the gateway's.
 func (c *cluster) redirects(at int, l *layer, now time.Duration, p policy) (to int, hot bool) {
 	n, home := c.nodes[at], c.home(at, l)
-	if turn, crowded := n.crowds.Next(l.digest); crowded && p.hot && n.cache.takes(l.size) {
+	if turn, crowded := n.crowds.Next(l.digest); crowded && p.hot {
 		count := len(c.nodes) // The others come first, from the next one on.
 		return (at + 1 + redirect.Deal(turn, count, (home-at+count)%count-1)) % count, true
 	}
@@ -54,7 +54,7 @@ func (c *cluster) redirects(at int, l *layer, now time.Duration, p policy) (to i
 	case l.size < redirectLeast, home == at, n.cache.has(l.digest), mirroredAt(l, n.info.ID):
 		return at, false
 	}
-	if p.hot && n.cache.takes(l.size) && n.popularity.NoteAmong(l.digest, l.size, len(c.nodes), time.Unix(0, 0).Add(now)) {
+	if p.hot && n.popularity.NoteAmong(l.digest, l.size, len(c.nodes), time.Unix(0, 0).Add(now)) {
 		return at, true
 	}
 	return home, false

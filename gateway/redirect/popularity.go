@@ -26,10 +26,10 @@ type Popularity struct {
 	asks *lru.LRU[string, *asking]
 }
 
-// asking counts the requests for a blob since a time.
+// asking counts the pulls of a blob since a time. A range counts as its part of one.
 type asking struct {
 	since time.Time
-	times int
+	pulls float64
 }
 
 // NewPopularity returns an empty count.
@@ -49,6 +49,12 @@ func (p *Popularity) Note(digest string, now time.Time) (hot bool) {
 // NoteAmong counts a request for a blob at one of so many nodes, and reports whether the blob is hot: served here instead
 // of redirected.
 func (p *Popularity) NoteAmong(digest string, size uint64, nodes int, now time.Time) (hot bool) {
+	return p.notePart(digest, 1, size, nodes, now)
+}
+
+// notePart is NoteAmong for a request that reads a part of the blob. So a blob gets hot after the same number of pulls,
+// into however many ranges they are cut.
+func (p *Popularity) notePart(digest string, part float64, size uint64, nodes int, now time.Time) (hot bool) {
 	redirects := hotAsks
 	if size > 0 && nodes > 0 {
 		redirects = min(max(int(homeBytes/size)/nodes, 1), mostAsks)
@@ -60,6 +66,7 @@ func (p *Popularity) NoteAmong(digest string, size uint64, nodes int, now time.T
 		a = &asking{since: now}
 		p.asks.Add(digest, a)
 	}
-	a.times++
-	return a.times > redirects
+	hot = a.pulls >= float64(redirects)
+	a.pulls += part
+	return hot
 }

@@ -46,7 +46,7 @@ type Home struct {
 	Self bool
 	// AtHand says that this node can serve the blob alone: it is in its cache, or whole on its disk.
 	AtHand bool
-	// Keeps says that this node could cache the whole blob.
+	// Keeps says that this node could cache pieces of the blob.
 	Keeps bool
 	// Nodes is how many serve clients; 0 if that is not known.
 	Nodes int
@@ -60,7 +60,7 @@ const (
 	DecidedRedirect Decision = "redirect"
 	DecidedOff      Decision = "off"      // disabled
 	DecidedSigned   Decision = "signed"   // redirected to here
-	DecidedRange    Decision = "range"    // a range: clients resume at the first URL
+	DecidedRange    Decision = "range"    // a range of a lazy or resumed pull
 	DecidedDeclined Decision = "declined" // the request opts out
 	DecidedAgent    Decision = "agent"    // this client is known to fail
 	DecidedPage     Decision = "page"     // browsers drop a page's origin on redirects
@@ -117,6 +117,10 @@ func (r *Redirects) Target(p Pull, blob *proto.Blob, now time.Time) (target stri
 	if why := r.optedOut(p); why != "" {
 		return "", why, nil
 	}
+	part, redirects := share(p.Request, blob.GetSize())
+	if !redirects {
+		return "", DecidedRange, nil
+	}
 	always := r.Mode == RedirectAlways
 	if !always && blob.GetSize() < uint64(r.MinBytes) {
 		return "", DecidedSmall, nil
@@ -141,7 +145,7 @@ func (r *Redirects) Target(p Pull, blob *proto.Blob, now time.Time) (target stri
 	if why := whyNotFollowed(home.URL, p.Origin); why != "" {
 		return "", why, nil
 	}
-	if !always && home.Keeps && r.Popularity.NoteAmong(p.Digest, blob.GetSize(), home.Nodes, now) {
+	if !always && home.Keeps && r.Popularity.notePart(p.Digest, part, blob.GetSize(), home.Nodes, now) {
 		return "", DecidedHot, nil
 	}
 	return r.signed(home.URL, p, now)
@@ -190,8 +194,6 @@ func (r *Redirects) optedOut(p Pull) Decision {
 		return DecidedOff
 	case p.Request.Header.Get("Origin") != "":
 		return DecidedPage
-	case p.Request.Header.Get("Range") != "":
-		return DecidedRange
 	case p.Query.Get(declineParameter) == "0" || p.Request.Header.Get(DeclineHeader) != "":
 		return DecidedDeclined
 	}

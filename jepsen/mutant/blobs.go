@@ -99,13 +99,8 @@ func brokenCache() []Mutant {
 		Name:   "cache-by-size",
 		Breaks: "a node's cache takes blobs of one size for each other",
 		Patches: []Patch{{File: "blobstore/cache/cache.go",
-			Old: `	name, ok := blobName(r.Digest)
-	if !ok {
-		return nil
-	}
-`,
-			New: `	name := fmt.Sprintf("sha256-%064d", r.Size)
-`}},
+			Old: `c.blobOf(r.Digest, r.Size)`,
+			New: `c.blobOf(fmt.Sprintf("sha256:%064d", r.Size), r.Size)`}},
 		Workloads: []string{"images"},
 		Nemesis:   "none",
 		Catches:   "wrong bytes: a layer comes as another one of its size. Manifests do not, since they are compared with their digests",

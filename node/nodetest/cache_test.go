@@ -29,11 +29,11 @@ func (m *Member) mustPull(digest string, content []byte) {
 	}
 }
 
-// kept waits until a blob is in a member's cache, and returns the name of its file.
+// kept waits until a blob of one piece is in a member's cache, and returns the name of its file.
 func (m *Member) kept(digest string) (path string) {
 	m.cluster.t.Helper()
 	m.cluster.Eventually(FormTimeout, "the blob is in the cache of "+m.Config.Name, func() error {
-		files, err := filepath.Glob(filepath.Join(m.Config.Home(), "cache", "sha256-"+digest[len("sha256:"):]+".*"))
+		files, err := filepath.Glob(filepath.Join(m.Config.Home(), "cache", "pieces", "sha256-"+digest[len("sha256:"):]+".*"))
 		if err == nil && len(files) != 1 {
 			err = fmt.Errorf("files %v", files)
 		}

@@ -47,7 +47,7 @@ type Config struct {
 	// ReserveBytes stays free on the data folder's file system, so that the Raft log can
 	// always grow; 0 means 5 % of it, at most 4 GiB.
 	ReserveBytes uint64 `koanf:"reserve-bytes"`
-	// CacheBytes bounds the whole blobs that the node keeps beside its shards, to send them
+	// CacheBytes bounds the pieces of blobs that the node keeps beside its shards, to send them
 	// from its own disk; 0 for none. They never take more than half of the free space.
 	CacheBytes uint64 `koanf:"cache-bytes"`
 	// DownAfter is how long a node must be unreachable before its shards are rebuilt on other

@@ -6,7 +6,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 )
 
-// cacheMetrics exports metrics of the cache of whole blobs.
+// cacheMetrics exports metrics of the cache of blobs.
 type cacheMetrics struct {
 	cache func() (blobstore.CacheStatus, bool)
 
@@ -20,13 +20,13 @@ func Cache(cache func() (blobstore.CacheStatus, bool)) prometheus.Collector {
 	}
 	return &cacheMetrics{
 		cache:   cache,
-		blobs:   describe("blobs", "Whole blobs in this node's cache, including those being filled."),
-		bytes:   describe("bytes", "Bytes of these blobs."),
+		blobs:   describe("blobs", "Blobs of which this node's cache has at least one piece."),
+		bytes:   describe("bytes", "Bytes of their pieces."),
 		limit:   describe("limit_bytes", "Bytes that they may have now; shrinks as the disk fills up."),
-		reads:   describe("reads_total", "Client reads of blobs that were cached (hit), being filled (join), or neither (miss).", "result"),
-		fills:   describe("fills_total", "Fills whose blob stayed (done), or was dropped because it had only one reader (passed), because that one disconnected (abandoned), or for another reason (failed).", "result"),
-		evicted: describe("evicted_total", "Blobs evicted for others, or for shards."),
-		rotten:  describe("rotten_total", "Blobs dropped because their content was damaged."),
+		reads:   describe("reads_total", "Requests for blobs or ranges that were cached (hit), shared their fills with a running request (join), or neither (miss).", "result"),
+		fills:   describe("fills_total", "Pieces that were fetched and kept (done), sent without being kept (passed), no longer wanted when they had come (abandoned), or could not be fetched or written (failed).", "result"),
+		evicted: describe("evicted_total", "Pieces evicted for others, or for shards."),
+		rotten:  describe("rotten_total", "Pieces dropped because their content was damaged."),
 	}
 }
 

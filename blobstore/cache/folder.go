@@ -1,0 +1,113 @@
+package cache
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// folder returns the folder of the pieces. Releases up to 0.2.0 kept whole blobs in the one above, and ignore it.
+func (c *Cache) folder() string { return filepath.Join(c.cfg.Dir, "pieces") }
+
+func (c *Cache) path(p *piece) string { return filepath.Join(c.folder(), p.name().String()) }
+
+// fileName is what the name of a piece's file says.
+type fileName struct {
+	digest                    string
+	blobBytes, offset, serial uint64
+}
+
+func (p *piece) name() fileName { return fileName{p.blob.digest, p.blob.size, p.offset, p.serial} }
+
+func (n fileName) String() string {
+	return fmt.Sprintf("%s.%d.%d.%d", strings.Replace(n.digest, ":", "-", 1), n.blobBytes, n.offset, n.serial)
+}
+
+func parseFileName(text string) (n fileName, ok bool) {
+	digest, numbers, _ := strings.Cut(text, ".")
+	n.digest = strings.Replace(digest, "-", ":", 1)
+	_, err := fmt.Sscanf(numbers, "%d.%d.%d", &n.blobBytes, &n.offset, &n.serial)
+	return n, err == nil && isDigest(n.digest) && n.offset < n.blobBytes && n.String() == text
+}
+
+// load adds the pieces in the folder, oldest first, and deletes all other files. It reads no content: that is checked
+// when it is sent.
+func (c *Cache) load() error {
+	if err := os.MkdirAll(c.folder(), 0o700); err != nil {
+		return err
+	}
+	wholeBlobs, err := listFiles(c.cfg.Dir)
+	if err != nil {
+		return err
+	}
+	for _, file := range wholeBlobs {
+		c.unlink(filepath.Join(c.cfg.Dir, file.name))
+	}
+	files, err := listFiles(c.folder())
+	for _, file := range files {
+		if !c.adopt(file) {
+			c.unlink(filepath.Join(c.folder(), file.name))
+		}
+	}
+	return err
+}
+
+// adopt adds the piece in a file, unless the file is unfinished, a duplicate or no piece at all.
+func (c *Cache) adopt(file listedFile) bool {
+	n, ok := parseFileName(file.name)
+	if !ok {
+		return false
+	}
+	c.serial = max(c.serial, n.serial)
+	if n.offset%c.pieceBytes != 0 || file.size != fileBytes(min(c.pieceBytes, n.blobBytes-n.offset)) {
+		return false
+	}
+	b := c.blobOf(n.digest, n.blobBytes)
+	if b.size != n.blobBytes || b.pieces[n.offset] != nil {
+		return false
+	}
+	p := c.add(b, n.offset, n.serial)
+	b.complete += p.size
+	c.release(p)
+	return true
+}
+
+type listedFile struct {
+	name     string
+	size     uint64
+	modified time.Time
+}
+
+// listFiles returns the regular files in a folder, oldest first.
+func listFiles(dir string) (files []listedFile, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil && info.Mode().IsRegular() {
+			files = append(files, listedFile{info.Name(), uint64(info.Size()), info.ModTime()})
+		}
+	}
+	slices.SortFunc(files, func(a, b listedFile) int { return a.modified.Compare(b.modified) })
+	return files, err
+}
+
+// emptyTrash deletes the files of dropped pieces.
+func (c *Cache) emptyTrash() {
+	c.mu.Lock()
+	trash := c.trash
+	c.trash = nil
+	c.mu.Unlock()
+	for _, p := range trash {
+		c.unlink(c.path(p))
+	}
+}
+
+func (c *Cache) unlink(path string) {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		c.cfg.Logger.Warn().Err(err).Msg("cannot delete a file of the cache")
+	}
+}
