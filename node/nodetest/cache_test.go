@@ -67,6 +67,9 @@ func TestHerd(t *testing.T) {
 	clients.Wait()
 	m.mustPull(digest, content) // If all the others came one after the other, it has to be asked for twice.
 	m.kept(digest)
+	if store := m.running().Metadata(); store.LacksBlob(digest) || !store.LacksBlob(Digest(content[1:])) {
+		t.Error("the cache would purge a blob that exists, or keep one that does not")
+	}
 	// Half of the bytes are on another node, whoever it is, and parts may have been read before the blob was here.
 	received := c.links.received.Load() - before
 	t.Logf("%d KiB came from other nodes for a blob of %d KiB", received>>10, len(content)>>10)
