@@ -34,6 +34,12 @@ const (
 	signatureAnnotation = "dev.cosignproject.cosign/signature"
 )
 
+// maxValues bounds the values of JSON in an envelope, and likewise in a statement's subjects. Once parsed, a value of three bytes can
+// take hundreds. A predicate may have any number: the envelope has it in base64, and it is not parsed.
+const maxValues = 10_000
+
+func hasTooManyValues(text []byte) bool { return bytes.Count(text, []byte(",")) >= maxValues }
+
 // signed is a signature of cosign in any of its forms, before it is verified.
 type signed struct {
 	// bundle has the signature, and what a keyless one comes with.
@@ -52,6 +58,9 @@ func (s signed) message() (message, signature []byte) {
 
 // parseCosign reads a layer of cosign.
 func parseCosign(e *evidence, content []byte) (s signed, err error) {
+	if hasTooManyValues(content) {
+		return s, fmt.Errorf("it has more than %d values", maxValues)
+	}
 	s.bundle = &protobundle.Bundle{}
 	lenient := protojson.UnmarshalOptions{DiscardUnknown: true}
 	switch {
@@ -75,6 +84,22 @@ func parseCosign(e *evidence, content []byte) (s signed, err error) {
 	return s, err
 }
 
+// subject is an artifact that a statement is about.
+type subject struct {
+	Digest map[string]string `json:"digest"`
+}
+
+type subjects []subject
+
+// UnmarshalJSON bounds them. It starts afresh, or a statement could go on filling them by repeating the key.
+func (s *subjects) UnmarshalJSON(text []byte) error {
+	if hasTooManyValues(text) {
+		return fmt.Errorf("its subjects have more than %d values", maxValues)
+	}
+	*s = nil
+	return json.Unmarshal(text, (*[]subject)(s))
+}
+
 // about returns the payload's predicate type, and whether it names a digest as its subject.
 func (s signed) about(digest string) (predicateType string, names bool, err error) {
 	if s.bundle.GetDsseEnvelope() == nil {
@@ -91,12 +116,9 @@ func (s signed) about(digest string) (predicateType string, names bool, err erro
 		}
 		return signaturePredicate, simple.Critical.Image.Digest == digest, err
 	}
-	type subject struct {
-		Digest map[string]string `json:"digest"`
-	}
 	var statement struct {
-		Subjects      []subject `json:"subject"`
-		PredicateType string    `json:"predicateType"`
+		Subjects      subjects `json:"subject"`
+		PredicateType string   `json:"predicateType"`
 	}
 	if err = json.Unmarshal(s.payload, &statement); err == nil && (statement.PredicateType == "" || len(statement.PredicateType) > maxQuotedBytes) {
 		err = fmt.Errorf("its predicate type must have 1 to %d bytes", maxQuotedBytes)
