@@ -110,3 +110,19 @@ func TestFeedsArePushedWhereTheStateSparesThem(t *testing.T) {
 		t.Errorf("%s is not %s", advisory.Repository, metadata.FeedRepository)
 	}
 }
+
+func TestNestedSubcomponentsAreNotParsed(t *testing.T) {
+	const depth = 1000
+	text := attested(`"status":"fixed","products":[` + strings.Repeat(`{"subcomponents":[`, depth) + strings.Repeat(`]}`, depth) + `]`)
+	var err error
+	// Each level would go over the whole text below it once more.
+	if allocations := testing.AllocsPerRun(1, func() { _, err = parseVEX(text) }); err != nil || allocations > depth {
+		t.Errorf("%.0f allocations: %v", allocations, err)
+	}
+}
+
+func TestADocumentHasBoundedValues(t *testing.T) {
+	if _, err := parseVEX(attested(`"status":"fixed","products":[` + strings.Repeat(`"",`, 250_000) + `""]`)); err == nil {
+		t.Error("it is taken")
+	}
+}

@@ -1,9 +1,11 @@
 package findings
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,12 +21,14 @@ const (
 	vexPredicate = "https://openvex.dev/ns"
 	// maxJustification bounds a justification, in characters.
 	maxJustification = 300
+	// maxDocumentValues bounds the values of JSON in a document. Once parsed, a value of three bytes can take hundreds.
+	maxDocumentValues = 200_000
 )
 
 // vexStatement is one of an OpenVEX document, of version 0.2 or 0.0.1.
 type vexStatement struct {
-	Vulnerability vexName   `json:"vulnerability"`
-	Products      []vexName `json:"products"`
+	Vulnerability vexName      `json:"vulnerability"`
+	Products      []vexProduct `json:"products"`
 	// Subcomponents is where version 0.0.1 has them.
 	Subcomponents []vexName `json:"subcomponents"`
 	Status        string    `json:"status"`
@@ -36,12 +40,11 @@ type vexStatement struct {
 
 // vexName is a vulnerability, a product or a part of one.
 type vexName struct {
-	ID            string            `json:"@id"`
-	Name          string            `json:"name"`
-	Aliases       []string          `json:"aliases"`
-	Identifiers   map[string]string `json:"identifiers"`
-	Hashes        map[string]string `json:"hashes"`
-	Subcomponents []vexName         `json:"subcomponents"`
+	ID          string            `json:"@id"`
+	Name        string            `json:"name"`
+	Aliases     []string          `json:"aliases"`
+	Identifiers map[string]string `json:"identifiers"`
+	Hashes      map[string]string `json:"hashes"`
 }
 
 // UnmarshalJSON also takes a plain string, as version 0.0.1 has it.
@@ -53,8 +56,27 @@ func (n *vexName) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*fields)(n))
 }
 
+// vexProduct is an image, and the packages in it that a statement is about. Those have no parts of their own.
+type vexProduct struct {
+	vexName
+	parts struct {
+		Subcomponents []vexName `json:"subcomponents"`
+	}
+}
+
+// UnmarshalJSON also takes a plain string.
+func (p *vexProduct) UnmarshalJSON(text []byte) error {
+	if err := json.Unmarshal(text, &p.vexName); err != nil || text[0] == '"' {
+		return err
+	}
+	return json.Unmarshal(text, &p.parts)
+}
+
 // parseVEX returns the statements of the OpenVEX document in an in-toto statement, each with its time in Timestamp.
 func parseVEX(attested []byte) ([]vexStatement, error) {
+	if bytes.Count(attested, []byte(",")) >= maxDocumentValues {
+		return nil, fmt.Errorf("it has more than %d values", maxDocumentValues)
+	}
 	var envelope struct {
 		Predicate struct {
 			Timestamp  time.Time      `json:"timestamp"`
@@ -90,8 +112,8 @@ func (s *vexStatement) covers(finding *vulnerabilities.Finding, digests ...strin
 	inParts := func(parts []vexName) bool {
 		return len(parts) == 0 || slices.ContainsFunc(parts, func(part vexName) bool { return part.isPackageOf(finding) })
 	}
-	isImage := func(product vexName) bool {
-		return slices.ContainsFunc(digests, product.hasDigest) && inParts(product.Subcomponents)
+	isImage := func(product vexProduct) bool {
+		return slices.ContainsFunc(digests, product.hasDigest) && inParts(product.parts.Subcomponents)
 	}
 	return inParts(s.Subcomponents) && (len(s.Products) == 0 || slices.ContainsFunc(s.Products, isImage))
 }
