@@ -184,7 +184,7 @@ type Examination struct {
 	Fixable uint32 `protobuf:"varint,2,opt,name=fixable,proto3" json:"fixable,omitempty"`
 	// The digest of the feed.
 	Feed string `protobuf:"bytes,3,opt,name=feed,proto3" json:"feed,omitempty"`
-	// Findings were left out because of these exceptions, and of statements by these signers. It counts while all of them do.
+	// Findings were left out by exceptions for these vulnerabilities, and by statements of these signers. It counts while all still apply.
 	Exceptions    []string `protobuf:"bytes,4,rep,name=exceptions,proto3" json:"exceptions,omitempty"`
 	Statements    []*Proof `protobuf:"bytes,5,rep,name=statements,proto3" json:"statements,omitempty"`
 	unknownFields protoimpl.UnknownFields

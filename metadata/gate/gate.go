@@ -52,7 +52,7 @@ func (c *Case) Examined(g *policy.Gate) bool {
 			found = e.GetFixable()
 		}
 		return policy.Severities(found)&g.Refused() == 0 &&
-			!slices.ContainsFunc(e.GetExceptions(), func(id string) bool { return !c.Rulings.lifts(id, g, c.Now) }) &&
+			!slices.ContainsFunc(e.GetExceptions(), func(id string) bool { return c.exception(g, id) == nil }) &&
 			!slices.ContainsFunc(e.GetStatements(), func(p *proto.Proof) bool { return !c.counts(p) })
 	})
 }

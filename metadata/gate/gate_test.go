@@ -193,3 +193,33 @@ func TestIsArchive(t *testing.T) {
 		}
 	}
 }
+
+// To extend an exception, an operator adds another one.
+func TestAnExtendedExceptionKeepsTheAdmission(t *testing.T) {
+	c, g := caseOf(exception(func(r *proto.Ruling) { r.Vulnerability = "CVE-1" })), gateOf(t, `vulnerabilities: {severity: high}`)
+	_, facts := c.Judge([]*policy.Gate{g}, found("high", ""))
+	for name, edit := range map[string]func(*proto.Ruling){
+		"the same":                  func(*proto.Ruling) {},
+		"for another vulnerability": func(r *proto.Ruling) { r.Vulnerability = "CVE-2" },
+		"for another image":         func(r *proto.Ruling) { r.Digest = "e" },
+		"for another repository":    func(r *proto.Ruling) { r.Repositories = "prod/db" },
+		"by the project":            func(r *proto.Ruling) { r.Project = "prod" },
+	} {
+		next := exception(func(r *proto.Ruling) { r.Id, r.Vulnerability = "next", "cve-1" })
+		edit(next)
+		c = caseOf(next)
+		if c.Admission = facts[0]; c.Admitted(g) != (name == "the same") {
+			t.Errorf("the next exception is %s, and admitted is %t", name, c.Admitted(g))
+		}
+	}
+}
+
+func TestRefusalForASignerOfOtherRepositories(t *testing.T) {
+	for pattern, want := range map[string]string{"dev/**": "no such signer counts in prod/app", "prod/**": "sign it"} {
+		c := caseOf()
+		c.Signer("release").Repositories = []string{pattern}
+		if verdict, _ := c.Judge([]*policy.Gate{gateOf(t, `signed-by: [release, typo]`)}, Evidence{}); !strings.Contains(verdict.Refusal(), want) {
+			t.Errorf("for a signer of %s: %s", pattern, verdict.Refusal())
+		}
+	}
+}

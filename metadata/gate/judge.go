@@ -147,10 +147,21 @@ func (c *Case) explainMissing(g *policy.Gate, predicateType, unread string) stri
 	switch known := func(name string) bool { return c.Signer(name) != nil }; {
 	case len(g.GetSignedBy()) > 0 && !slices.ContainsFunc(g.GetSignedBy(), known):
 		return lack + ", and there is no such signer: an operator can add one with 'atoll signer add'"
+	case len(g.GetSignedBy()) > 0 && !slices.ContainsFunc(g.GetSignedBy(), c.countsHere):
+		return fmt.Sprintf("%s, and no such signer counts in %s: an operator can change that with 'atoll signer change --repositories'", lack, c.Repository)
 	case unread != "":
 		return fmt.Sprintf("%s, as far as could be read (%s): %s", lack, unread, remedy)
 	}
 	return lack + ": " + remedy
+}
+
+// countsHere reports whether there is a signer of this name whose signatures count in the repository.
+func (c *Case) countsHere(name string) bool {
+	signer := c.Signer(name)
+	return signer != nil && (len(signer.GetRepositories()) == 0 || slices.ContainsFunc(signer.GetRepositories(), func(pattern string) bool {
+		scope, err := policy.ParseRepositories(pattern)
+		return err == nil && scope.Has(c.Repository)
+	}))
 }
 
 type examined struct {
@@ -194,8 +205,8 @@ func (c *Case) examine(g *policy.Gate, scan Scan) (e *proto.Examination, refused
 			exception := c.exception(g, slices.DeleteFunc(slices.Clone(finding.IDs), func(id string) bool { return id == "" })...)
 			if exception == nil {
 				refused = append(refused, finding)
-			} else if !slices.Contains(e.Exceptions, exception.GetId()) {
-				e.Exceptions = append(e.Exceptions, exception.GetId())
+			} else if !slices.Contains(e.Exceptions, exception.GetVulnerability()) {
+				e.Exceptions = append(e.Exceptions, exception.GetVulnerability())
 			}
 			continue
 		}

@@ -63,10 +63,9 @@ func (r *Rulings) Ban(repository, digest string, now time.Time) *proto.Ruling {
 	return nil
 }
 
-// lifts reports whether there is an exception with this id that counts at a gate.
-func (r *Rulings) lifts(id string, g *policy.Gate, now time.Time) bool {
-	ruling := r.byID[id]
-	return ruling != nil && !ruling.GetBan() && InForce(ruling, now) && (ruling.GetProject() == "" || ruling.GetProject() == g.Project)
+// lifts reports whether a ruling is an exception that counts at a gate.
+func lifts(ruling *proto.Ruling, g *policy.Gate, now time.Time) bool {
+	return !ruling.GetBan() && InForce(ruling, now) && (ruling.GetProject() == "" || ruling.GetProject() == g.Project)
 }
 
 // exception returns an exception of the manifest at a gate for one of the advisories, or nil. The empty id stands for the whole gate.
@@ -74,7 +73,7 @@ func (c *Case) exception(g *policy.Gate, advisories ...string) *proto.Ruling {
 	for _, digest := range []string{c.Digest, ""} {
 		for _, ruling := range c.Rulings.byDigest[digest] {
 			named := slices.ContainsFunc(advisories, func(id string) bool { return strings.EqualFold(id, ruling.GetVulnerability()) })
-			if named && ruling.scope.Has(c.Repository) && c.Rulings.lifts(ruling.GetId(), g, c.Now) {
+			if named && ruling.scope.Has(c.Repository) && lifts(ruling.Ruling, g, c.Now) {
 				return ruling.Ruling
 			}
 		}
