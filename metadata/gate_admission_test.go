@@ -1,8 +1,13 @@
 package metadata
 
 import (
+	"errors"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
 )
 
 func TestFirstPusherLastsAnHour(t *testing.T) {
@@ -26,4 +31,36 @@ func TestFirstPusherLastsAnHour(t *testing.T) {
 			t.Errorf("after %s it is %q, want %q: %v", after, got, want, err)
 		}
 	}
+}
+
+// Anything may be committed between a verdict and its Admit.
+func TestALateAdmit(t *testing.T) {
+	t.Parallel()
+	s, _ := openStore(t, StoreConfig{})
+	raiseTo(t, s, GatesLevel)
+	ctx, digest, signer := t.Context(), digestOf("m"), &proto.Signer{Name: "release", Key: "stolen"}
+	admit := func() error {
+		return s.Admit(ctx, []*proto.Admission{{Repository: "app", Digest: digest, Proofs: []*proto.Proof{{Signer: "release", Revision: signer.GetRevision()}}}})
+	}
+	check := func(when string, want bool, steps ...error) {
+		t.Helper()
+		c, err := s.LocalCase("app", digest, func(*gate.Case) bool { return false })
+		if err := errors.Join(append(steps, err)...); err != nil {
+			t.Fatalf("%s: %v", when, err)
+		}
+		if c.Admitted(&policy.Gate{Gate: &proto.Gate{SignedBy: []string{"release"}}}) != want {
+			t.Errorf("%s, admitted is %t", when, !want)
+		}
+	}
+	check("at first", false, s.PutManifest(ctx, putOf("app", "m", "v1")), s.PutSigner(ctx, signer, 0))
+	check("after the signer's removal", false, s.DeleteSigner(ctx, signer), admit())
+	next := &proto.Signer{Name: "release", Key: "new"}
+	check("with another key under its name", false, s.PutSigner(ctx, next, 0), admit())
+	signer = next
+	check("by the new key", true, admit())
+	check("after the manifest's deletion", false, s.DeleteManifest(ctx, "app", digest, nil))
+	if err := admit(); !errors.Is(err, ErrManifestUnknown) {
+		t.Errorf("admitting a deleted manifest: %v", err)
+	}
+	check("after another push", false, s.PutManifest(ctx, putOf("app", "m", "v1")))
 }

@@ -91,8 +91,7 @@ func (c *commandTx) unchangedSigner(name string, revision uint64) error {
 
 // publishedSigners has the state's signers in memory.
 type publishedSigners struct {
-	all  atomic.Pointer[[]*proto.Signer]
-	bell changeBell
+	all atomic.Pointer[[]*proto.Signer]
 }
 
 func (p *publishedSigners) publish(v view, level uint32) (err error) {
@@ -107,7 +106,6 @@ func (p *publishedSigners) publish(v view, level uint32) (err error) {
 		return err
 	}
 	p.all.Store(&signers)
-	p.bell.ring()
 	return nil
 }
 
@@ -123,9 +121,6 @@ func (s *Store) LocalSigner(name string) *proto.Signer {
 	}
 	return signers[i]
 }
-
-// SignersChanged returns a channel that is closed when LocalSigners has changed.
-func (s *Store) SignersChanged() <-chan struct{} { return s.machine.signers.bell.wait() }
 
 // SignerRevision returns the revision that a signer with this content has.
 func SignerRevision(signer *proto.Signer) uint64 {
