@@ -136,9 +136,14 @@ func (r *restore) compareRights(ctx context.Context) error {
 	if len(gains) > 0 {
 		gains = append(gains, "check those permissions with 'atoll policy check', and narrow them with 'atoll policy set'")
 	}
-	if before, err := r.archive.Policy(ctx); err != nil {
+	before, err := r.archive.Policy(ctx)
+	if err != nil {
 		return err
-	} else if len(before.GetImmutable()) > 0 && policy.Diff(&atoll.Policy{Immutable: before.GetImmutable()}, &atoll.Policy{Immutable: parsed.GetImmutable()}) != "" {
+	}
+	if len(before.GetGates()) > 0 && policy.Diff(&atoll.Policy{Gates: before.GetGates()}, &atoll.Policy{Gates: parsed.GetGates()}) != "" {
+		gains = append(gains, "the cluster's own policy has other gates than the backup's, so images that were refused may be served: check them with 'atoll gate list'")
+	}
+	if len(before.GetImmutable()) > 0 && policy.Diff(&atoll.Policy{Immutable: before.GetImmutable()}, &atoll.Policy{Immutable: parsed.GetImmutable()}) != "" {
 		gains = append(gains, "the cluster's own policy has other immutable tags than the backup's: check that it protects what it should")
 	}
 	r.summary.Warnings = gains

@@ -2,11 +2,13 @@ package findings
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -15,6 +17,9 @@ import (
 
 // failingRefreshes is from how many failures in a row the cluster counts as degraded.
 const failingRefreshes = 3
+
+// probeTime is how long the status waits for a feed that this node has not opened.
+const probeTime = time.Second
 
 func (f *Finder) status(ctx context.Context) (*vulnerabilities.Status, error) {
 	state, err := f.advisories(ctx)
@@ -64,10 +69,31 @@ func (f *Finder) lastRefresh(state *proto.Advisories) *proto.AdvisoryRefresh {
 }
 
 // Problems returns the lines for the cluster's status, from this node's state.
-func (f *Finder) Problems(context.Context) (problems, notes []string, err error) {
+func (f *Finder) Problems(ctx context.Context) (problems, notes []string, err error) {
 	state, err := f.Store.LocalAdvisories()
 	problems, notes = f.problems(state)
+	if active := state.GetActive(); active != nil && f.Store.UnfinishedRestore() == nil { // A restore brings its manifest later.
+		if fault := f.probe(ctx, active.GetDigest()); fault != nil {
+			problems = append(problems, unreadable(fault))
+		}
+	}
 	return problems, notes, err
+}
+
+// probe fails if a feed's manifest or config is missing, lost or damaged. Nodes that don't answer have their own lines in the status.
+func (f *Finder) probe(ctx context.Context, digest string) error {
+	f.mu.Lock()
+	opened := f.feeds[digest] != nil
+	f.mu.Unlock()
+	if opened {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	defer cancel()
+	if _, _, err := f.readFeed(ctx, metadata.FeedRepository, digest); isGone(err) || errors.Is(err, advisory.ErrDamaged) {
+		return err
+	}
+	return nil
 }
 
 func (f *Finder) problems(state *proto.Advisories) (problems, notes []string) {

@@ -13,6 +13,13 @@ import (
 // longWait is the time after which the status mentions that a layer of a new image waits.
 const longWait = 15 * time.Minute
 
+// failureShows is for how long the status mentions a layer that has used up its tries, and failuresLooked among how many layers of
+// each queue it looks for failures.
+const (
+	failureShows   = 24 * time.Hour
+	failuresLooked = 100
+)
+
 // outcomes are the labels of the phases in which a try can end.
 var outcomes = map[proto.LayerPhase]string{
 	proto.LayerPhase_LAYER_PHASE_EXAMINED:     "examined",
@@ -82,6 +89,27 @@ func (i *Inventory) Notes(now time.Time) (notes []string, err error) {
 		if len(first) > 0 && now.Sub(time.UnixMilli(first[0].State.GetTimeUnixMs())) > longWait {
 			return []string{fmt.Sprintf("layers have waited for more than %.0f minutes to be read for their packages, and %d are left: see 'atoll inventory status'",
 				longWait.Minutes(), counts.Waiting)}, nil
+		}
+	}
+	return i.failureNotes(now)
+}
+
+// failureNotes names a failure that is not the layer's fault. While every try fails, no layer is ever overdue.
+func (i *Inventory) failureNotes(now time.Time) ([]string, error) {
+	since := &metadata.QueuedLayer{State: &proto.LayerState{TimeUnixMs: now.Add(-failureShows).UnixMilli()}}
+	for _, queue := range []metadata.LayerQueue{metadata.LayersNotExamined, metadata.LayersNew, metadata.LayersBacklog} {
+		layers, err := i.store.LocalLayerQueue(queue, since, failuresLooked)
+		if err != nil {
+			return nil, err
+		}
+		tries, remedy := uint32(1), "it will be tried again"
+		if queue == metadata.LayersNotExamined {
+			tries, remedy = maxTries, "remove the cause, and run 'atoll inventory retry'"
+		}
+		for _, layer := range layers {
+			if layer.State.GetTries() >= tries {
+				return []string{fmt.Sprintf("a layer could not be read for its packages (%s): %s", layer.State.GetReason(), remedy)}, nil
+			}
 		}
 	}
 	return nil, nil
