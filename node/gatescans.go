@@ -18,8 +18,14 @@ func (p *parts) scanForGate(ctx context.Context, repository, digest string) (gat
 		return gate.Scan{}, err
 	}
 	scan := gate.Scan{Digest: digest, Unknown: result.Reason, Waiting: result.State == vulnerabilities.Waiting}
-	if result.State != vulnerabilities.Complete && scan.Unknown == "" {
+	switch {
+	case result.State == vulnerabilities.Complete:
+	case scan.Unknown == "":
 		scan.Unknown = "its vulnerabilities are not known: ask for an exception"
+	case scan.Waiting:
+		scan.Unknown += ": try again in a minute"
+	case p.cannotScan() == "": // Otherwise the reason has its remedy.
+		scan.Unknown += ": use another image, or ask for an exception"
 	}
 	if result.Feed != nil {
 		scan.Feed = result.Feed.Digest

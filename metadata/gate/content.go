@@ -54,6 +54,14 @@ func IsEvidence(content []byte) bool {
 	return len(manifest.Layers) > 0
 }
 
+// SuppliesParts reports whether an index has the bytes of a part, or another address for it. A client need not ask the registry for
+// such a part, so no gate would see its pull.
+func SuppliesParts(content []byte) bool {
+	type entry struct{ Data, URLs json.RawMessage }
+	var index struct{ Manifests []entry }
+	return json.Unmarshal(content, &index) != nil || slices.ContainsFunc(index.Manifests, func(e entry) bool { return e.Data != nil || e.URLs != nil })
+}
+
 // HeadBytes is how much IsArchive needs of a blob: one header of tar.
 const HeadBytes = 512
 

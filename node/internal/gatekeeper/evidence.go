@@ -16,15 +16,19 @@ import (
 // knownHeads is of how many blobs a node remembers whether they are archives.
 const knownHeads = 1 << 14
 
+// maxEvidenceBytes bounds an index and its parts together, if it is to count as evidence. Each pull of it reads them all.
+const maxEvidenceBytes = manifests.MaxBytes
+
 // errImage ends the look into an index at the first part that is no evidence.
 var errImage = errors.New("not evidence")
 
 // IsEvidence implements gateway.Gates. An index is evidence if all its parts are there and are evidence, as in the list of referrers
 // that clients without that API keep under a tag.
 func (k *Keeper) IsEvidence(ctx context.Context, repository string, top *proto.Manifest) (bool, error) {
+	var size uint64
 	whole, err := k.eachPart(ctx, subject{from: repository}, top, func(manifest *proto.Manifest) error {
-		switch {
-		case manifest == nil, len(manifest.GetOptionalBlobs()) > 0, isIndex(manifest) && len(manifest.GetBlobs()) > 0:
+		switch size += manifest.GetSize(); {
+		case manifest == nil, size > maxEvidenceBytes, len(manifest.GetOptionalBlobs()) > 0, isIndex(manifest) && len(manifest.GetBlobs()) > 0:
 			return errImage
 		case isIndex(manifest):
 			return nil
@@ -43,7 +47,7 @@ func (k *Keeper) IsEvidence(ctx context.Context, repository string, top *proto.M
 
 // holdsEvidence reports whether a manifest lists only evidence, and none of its blobs could be unpacked. One that is missing may.
 func (k *Keeper) holdsEvidence(ctx context.Context, repository string, manifest *proto.Manifest) (bool, error) {
-	if listed, err := k.listsEvidence(ctx, repository, manifest); err != nil || !listed {
+	if listed, err := k.checkContent(ctx, repository, manifest, gate.IsEvidence); err != nil || !listed {
 		return false, err
 	}
 	for _, blob := range manifest.GetBlobs() {
@@ -62,10 +66,10 @@ func (k *Keeper) holdsEvidence(ctx context.Context, repository string, manifest 
 
 func isAbsent(err error) bool { return isGone(err) || errors.Is(err, metadata.ErrBlobUnknown) }
 
-// listsEvidence is gate.IsEvidence for a manifest whose bytes may be in a blob.
-func (k *Keeper) listsEvidence(ctx context.Context, repository string, manifest *proto.Manifest) (bool, error) {
+// checkContent reports whether something holds of a manifest's bytes, which may be in a blob.
+func (k *Keeper) checkContent(ctx context.Context, repository string, manifest *proto.Manifest, holds func([]byte) bool) (bool, error) {
 	if !manifest.GetStoredAsBlob() {
-		return gate.IsEvidence(manifest.GetContent()), nil
+		return holds(manifest.GetContent()), nil
 	}
 	free, err := occupy(ctx, k.reading)
 	if err != nil {
@@ -80,7 +84,7 @@ func (k *Keeper) listsEvidence(ctx context.Context, repository string, manifest 
 	if err == nil && !reference.HasDigest(content, manifest.GetDigest()) {
 		err = refusal.ErrManifestDamaged
 	}
-	return err == nil && gate.IsEvidence(content), err
+	return err == nil && holds(content), err
 }
 
 // isArchive is gate.IsArchive for a blob of a repository.

@@ -158,9 +158,16 @@ func withoutInherited(result trust.Result, digest string) trust.Result {
 
 // gatherScans returns a scan for each platform that is present.
 func (k *Keeper) gatherScans(ctx context.Context, s subject, top *proto.Manifest) (scans []gate.Scan, _ error) {
+	var missing, supplied bool
 	whole, err := k.eachPart(ctx, s, top, func(manifest *proto.Manifest) error {
-		if manifest == nil || isIndex(manifest) && len(manifest.GetBlobs()) == 0 {
+		if manifest == nil {
+			missing = true
 			return nil
+		}
+		if isIndex(manifest) && len(manifest.GetBlobs()) == 0 {
+			supplies, err := k.checkContent(ctx, s.from, manifest, gate.SuppliesParts)
+			supplied = supplied || supplies
+			return err
 		}
 		if exempt, err := k.IsEvidence(ctx, s.from, manifest); err != nil || exempt {
 			return err
@@ -170,6 +177,10 @@ func (k *Keeper) gatherScans(ctx context.Context, s subject, top *proto.Manifest
 		scans = append(scans, scan)
 		return err
 	})
+	if missing && supplied {
+		scans = append(scans, gate.Scan{Digest: s.digest, Unknown: "its index has entries with data or URLs, and only platforms that are in the repository " +
+			"can be examined: push all its platforms, or ask for an exception"})
+	}
 	if !whole {
 		scans = append(scans, gate.Scan{Digest: s.digest, Unknown: fmt.Sprintf("it has more than %d parts, which are too many to examine: ask for an exception", maxParts)})
 	}

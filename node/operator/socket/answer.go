@@ -34,11 +34,14 @@ func (m Malformed) APIError() *api.Error {
 func Answer(w http.ResponseWriter, answer any, err error) {
 	var refused Refusal
 	var malformed Malformed
+	var said *api.Error
 	switch {
 	case errors.As(err, &malformed):
 		http.Error(w, malformed.Error(), http.StatusBadRequest)
 	case errors.As(err, &refused):
 		http.Error(w, refused.Error(), http.StatusConflict)
+	case errors.As(err, &said) && said.Status == http.StatusConflict:
+		http.Error(w, said.Message, http.StatusConflict)
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	default:
