@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/bench"
@@ -24,7 +23,7 @@ type clientMaker func(context.Context, *lab, []bench.Registry) (client, error)
 // newClient pushes the image to all servers, and returns the row's client.
 func (l *lab) newClient(ctx context.Context, r row, s *stage) (_ client, err error) {
 	if l.image == nil {
-		if l.image, err = newImage(filepath.Join(l.folder, "real-image"), imageSource, imageLayers); err != nil {
+		if l.image, err = newImage(l.folder, imageSource, imageLayers); err != nil {
 			return client{}, fmt.Errorf("make an image: %w", err)
 		}
 		fmt.Fprintf(l.progress, "the image has %d MB when compressed\n", l.image.bytes/1e6)

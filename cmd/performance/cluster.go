@@ -120,7 +120,9 @@ func (c *cluster) addUser(ctx context.Context) error {
 
 func (c *cluster) processes() (all []*process) {
 	for _, n := range c.living() {
-		all = append(all, n.process)
+		if n.process != nil {
+			all = append(all, n.process)
+		}
 	}
 	return all
 }

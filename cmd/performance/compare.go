@@ -32,7 +32,12 @@ func (l *lab) compare(ctx context.Context, s *stage, res *result) (err error) {
 	}
 	for _, one := range s.servers {
 		registry := l.registryOf(r, one)
+		fresh := r.between == empty && r.client == nil // It needs no emptying for its first turn.
 		registry.BeforeTurn = func(ctx context.Context) error {
+			if fresh {
+				fresh = false
+				return errors.Join(settle.do(ctx, one), s.awaitRest(ctx))
+			}
 			if with.beforeTurn != nil {
 				if err := with.beforeTurn(ctx); err != nil {
 					return err

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/containerd/containerd/v2/core/content"
 	"github.com/containerd/containerd/v2/core/remotes"
 	containerd "github.com/containerd/containerd/v2/core/remotes/docker"
 	"github.com/containerd/containerd/v2/core/transfer"
@@ -38,19 +39,20 @@ func newResolver(r bench.Registry) (_ remotes.Resolver, hangUp func()) {
 	return containerd.NewResolver(containerd.ResolverOptions{Hosts: hosts}), web.CloseIdleConnections
 }
 
+// ReaderAt opens a part of the image for containerd.
+func (i *image) ReaderAt(_ context.Context, part ocispec.Descriptor) (content.ReaderAt, error) {
+	return local.OpenReader(i.path(part))
+}
+
 // push puts the image into a registry.
 func (i *image) push(ctx context.Context, r bench.Registry) error {
-	store, err := local.NewStore(i.folder)
-	if err != nil {
-		return err
-	}
 	resolver, hangUp := newResolver(r)
 	defer hangUp()
 	pusher, err := resolver.Pusher(ctx, imageName(r))
 	if err != nil {
 		return err
 	}
-	return remotes.PushContent(ctx, pusher, i.manifest, store, nil, platforms.All, nil)
+	return remotes.PushContent(ctx, pusher, i.manifest, i, nil, platforms.All, nil)
 }
 
 func containerdFetch(_ context.Context, l *lab, _ []bench.Registry) (client, error) {
@@ -61,14 +63,6 @@ func containerdFetch(_ context.Context, l *lab, _ []bench.Registry) (client, err
 func (i *image) fetch(ctx context.Context, r bench.Registry) (moved int64, err error) {
 	resolver, hangUp := newResolver(r)
 	defer hangUp()
-	tunable, ok := resolver.(remotes.ResolverWithOptions)
-	if !ok {
-		return 0, errors.New("containerd's resolver takes no options for parallel ranges")
-	}
-	tunable.SetOptions(
-		transfer.WithMaxConcurrentDownloads(parallelRanges), transfer.WithConcurrentLayerFetchBuffer(rangeBytes),
-		transfer.WithDownloadLimiter(semaphore.NewWeighted(parallelRanges)),
-	)
 	name, manifest, err := resolver.Resolve(ctx, imageName(r))
 	if err != nil {
 		return 0, err
@@ -78,6 +72,18 @@ func (i *image) fetch(ctx context.Context, r bench.Registry) (moved int64, err e
 		return 0, err
 	}
 	if err := fetchAndVerify(ctx, fetcher, manifest); err != nil {
+		return 0, err
+	}
+	// Ranges begin only here: servers ignore them for manifests, and containerd would log that each time.
+	tunable, ok := resolver.(remotes.ResolverWithOptions)
+	if !ok {
+		return 0, errors.New("containerd's resolver takes no options for parallel ranges")
+	}
+	tunable.SetOptions(
+		transfer.WithMaxConcurrentDownloads(parallelRanges), transfer.WithConcurrentLayerFetchBuffer(rangeBytes),
+		transfer.WithDownloadLimiter(semaphore.NewWeighted(parallelRanges)),
+	)
+	if fetcher, err = resolver.Fetcher(ctx, name); err != nil {
 		return 0, err
 	}
 	group, ctx := errgroup.WithContext(ctx)

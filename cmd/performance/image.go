@@ -27,7 +27,7 @@ var imageLayers = []int64{150e6, 90e6, 45e6, 15e6}
 
 // image is an OCI image of real files, for real clients.
 type image struct {
-	// folder has its parts in blobs/sha256.
+	// folder has a file for each part.
 	folder   string
 	manifest ocispec.Descriptor
 	// blobs are the layers and the configuration.
@@ -110,11 +110,11 @@ func writeTar(w io.Writer, files []string) error {
 func (i *image) add(mediaType string, content []byte) (ocispec.Descriptor, error) {
 	part := ocispec.Descriptor{MediaType: mediaType, Digest: digest.FromBytes(content), Size: int64(len(content))}
 	i.bytes += part.Size
-	folder := filepath.Join(i.folder, "blobs", "sha256")
-	if err := os.MkdirAll(folder, 0o700); err != nil {
-		return part, err
-	}
-	return part, os.WriteFile(filepath.Join(folder, part.Digest.Encoded()), content, 0o600)
+	return part, os.WriteFile(i.path(part), content, 0o600)
+}
+
+func (i *image) path(part ocispec.Descriptor) string {
+	return filepath.Join(i.folder, part.Digest.Encoded())
 }
 
 func (i *image) addJSON(mediaType string, value any) (ocispec.Descriptor, error) {

@@ -75,6 +75,11 @@ func (p *peer) stop() error {
 	return p.process.stop()
 }
 
-func (p *peer) processes() []*process { return []*process{p.process} }
+func (p *peer) processes() []*process {
+	if p.process == nil {
+		return nil
+	}
+	return []*process{p.process}
+}
 
 func (p *peer) registry() bench.Registry { return p.anonymous(p.at) }

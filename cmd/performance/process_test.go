@@ -79,10 +79,10 @@ func TestPorts(t *testing.T) {
 // What is done before turns is done to the files that it is for.
 func TestBetween(t *testing.T) {
 	for _, test := range []struct {
-		between between
-		want    string
-		starts  int
-	}{{settle, "cache data kept", 0}, {cool, "data kept", 1}, {empty, "cache kept", 1}} {
+		between       between
+		want          string
+		starts, stops int
+	}{{settle, "cache data kept", 0, 0}, {cool, "data kept", 1, 1}, {empty, "cache kept", 1, 0}} {
 		s := newStill(t)
 		if err := test.between.do(t.Context(), s); err != nil {
 			t.Fatal(err)
@@ -95,8 +95,8 @@ func TestBetween(t *testing.T) {
 		for _, entry := range entries {
 			names = append(names, entry.Name())
 		}
-		if got := strings.Join(names, " "); got != test.want || s.starts != test.starts || s.stops != test.starts {
-			t.Errorf("%d: %q are left after %d starts and %d stops, want %q and %d", test.between, got, s.starts, s.stops, test.want, test.starts)
+		if got := strings.Join(names, " "); got != test.want || s.starts != test.starts || s.stops != test.stops {
+			t.Errorf("%d: %q are left after %d starts and %d stops, want %q, %d and %d", test.between, got, s.starts, s.stops, test.want, test.starts, test.stops)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -16,7 +17,7 @@ type served interface {
 	start(ctx context.Context) error
 	// stop returns when none of its processes is left. It may be called at any time.
 	stop() error
-	// processes are those that run, once it has started.
+	// processes are those that it has started last.
 	processes() []*process
 	// place is where its files are.
 	place() *place
@@ -43,18 +44,26 @@ func (p *place) writePIDs(processes []*process) error {
 	return os.WriteFile(p.pids, []byte(strings.Join(words, " ")), 0o600)
 }
 
+// discard ends a server whose data is no longer needed, without the seconds that an orderly stop takes.
+func discard(s served) (err error) {
+	for _, p := range s.processes() {
+		err = errors.Join(err, p.kill())
+	}
+	return err
+}
+
 // do gets a server ready for its next turn.
 func (b between) do(ctx context.Context, s served) error {
 	p := s.place()
 	if b == settle {
 		return syncDisk(p.folder)
 	}
-	if err := s.stop(); err != nil {
-		return err
-	}
-	gone := p.caches
+	end, gone := served.stop, p.caches
 	if b == empty {
-		gone = p.data
+		end, gone = discard, p.data
+	}
+	if err := end(s); err != nil {
+		return err
 	}
 	for _, path := range gone {
 		if err := os.RemoveAll(path); err != nil {

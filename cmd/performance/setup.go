@@ -88,7 +88,7 @@ func (s *stage) add(ctx context.Context, given setup) (err error) {
 
 func (s *stage) close() (err error) {
 	for _, one := range s.servers {
-		err = errors.Join(err, one.stop())
+		err = errors.Join(err, discard(one))
 	}
 	return errors.Join(err, s.links.close())
 }
