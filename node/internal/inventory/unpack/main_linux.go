@@ -13,9 +13,17 @@ import (
 
 	"github.com/google/osv-scalibr/log"
 	"github.com/klauspost/compress/zstd"
+	"golang.org/x/sys/unix"
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// pipeBytes is the largest pipe that Linux grants by default. With the usual 64 KiB, the node and the child wake each other all the time.
+	pipeBytes = 1 << 20
+	// garbagePercent is low since most of the heap is the spool's buffer. Collecting beside it costs less than as many new pages.
+	garbagePercent = 20
 )
 
 // Main is all that the child process does: it limits the process, reads a layer, and writes a proto.PackageList, compressed with
@@ -33,6 +41,10 @@ func Main(args []string, layer io.Reader, out io.Writer) error {
 	}
 	if err := limitProcess(uint64(memory), uint64(seconds)); err != nil {
 		return fmt.Errorf("limit the process: %w", err)
+	}
+	debug.SetGCPercent(garbagePercent)
+	if pipe, ok := layer.(*os.File); ok {
+		_, _ = unix.FcntlInt(pipe.Fd(), unix.F_SETPIPE_SZ, pipeBytes) // A smaller one is only slower.
 	}
 	log.SetLogger(silence{})
 	spool, err := newSpool(args[0], room)
