@@ -149,6 +149,14 @@ func testNotation(s *signing) {
 	}
 	s.refused("signer add vendor --identity O=Notary --ca "+certificates[0], "at least C, ST and O")
 	s.atoll("signer add vendor --repositories notation --identity C=US,ST=WA,O=Notary --ca " + certificates[0])
+	text, err := os.ReadFile(certificates[0])
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	block, _ := pem.Decode(text)
+	shown := s.atoll("signer show vendor")
+	s.atoll("signer change vendor --ca " + s.write("binary.cer", string(block.Bytes)))
+	s.atoll("signer show vendor", shown)
 	for format, byTag := range map[string]bool{"jws": true, "cose": false} {
 		name, remote := s.image("notation", format)
 		flags := []string{"sign", "--insecure-registry", "--signature-format=" + format, fmt.Sprint("--force-referrers-tag=", byTag), remote}

@@ -1,8 +1,11 @@
 package signers
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -11,6 +14,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api/signers"
+	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
 // maxFileBytes is more than a signer can have, so that the cluster refuses a file that was read in part.
@@ -79,7 +83,7 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) error {
 		if !cmd.Flags().Changed(name) {
 			continue
 		}
-		text, err := cli.ReadText(cmd.InOrStdin(), "--"+name, *value, maxFileBytes)
+		text, err := readFile(cmd.InOrStdin(), "--"+name, *value)
 		switch {
 		case err != nil:
 			return err
@@ -91,6 +95,25 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) error {
 		*value = text
 	}
 	return nil
+}
+
+// readFile returns the text of a file. Binary certificates (DER), which notation takes and Windows exports, become PEM.
+func readFile(stdin io.Reader, flag, path string) (string, error) {
+	if path == "-" {
+		return cli.ReadText(stdin, flag, path, maxFileBytes)
+	}
+	content, err := textfile.Read(path)
+	if err != nil {
+		return "", fmt.Errorf("read %s: %w", flag, err)
+	}
+	if _, err := x509.ParseCertificate(content); err == nil {
+		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: content})), nil
+	}
+	text, err := textfile.Decode(content[:min(len(content), maxFileBytes)])
+	if err != nil {
+		return "", fmt.Errorf("read %s %s: %w", flag, path, err)
+	}
+	return text, nil
 }
 
 func (f *settingFlags) send(cmd *cobra.Command, method, path string, body any) error {
