@@ -66,7 +66,7 @@ func printReports(w io.Writer, name string, reports []vulnerabilities.Report) (i
 func printReport(w io.Writer, r vulnerabilities.Report) error {
 	if all := slices.Concat(r.Findings, r.Suppressed); len(all) > 0 {
 		table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-		header := []string{"ID", "SEVERITY", "PACKAGE", "VERSION", "FIXED IN", "LAYER"}
+		header := []string{"ID", "SEVERITY", "PACKAGE", "VERSION", "FIXED IN", "LAYER", "FOUND IN"}
 		stated := slices.ContainsFunc(all, func(f vulnerabilities.Finding) bool { return f.Statement != nil })
 		if stated {
 			header = append(header, "STATEMENT")
@@ -74,7 +74,7 @@ func printReport(w io.Writer, r vulnerabilities.Report) error {
 		fmt.Fprintln(table, cli.Row(header...))
 		for _, f := range all {
 			_, layer, _ := strings.Cut(f.Layer, ":")
-			cells := []string{f.ID, string(f.Severity), f.Package, f.Version, cli.Dash(f.FixedIn()), layer[:min(len(layer), 12)]}
+			cells := []string{f.ID, string(f.Severity), f.Package, f.Version, cli.Dash(f.FixedIn()), layer[:min(len(layer), 12)], f.Path}
 			if stated {
 				cells = append(cells, cli.Dash(f.Stated()))
 			}
