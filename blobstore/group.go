@@ -1,6 +1,7 @@
 package blobstore
 
 import (
+	"math/bits"
 	"sync/atomic"
 
 	"github.com/atollregistry/atoll/blobstore/buffer"
@@ -69,7 +70,7 @@ type group struct {
 // is a single cell outside of the budget.
 func (s *Store) newGroup(p *part, must bool) *group {
 	l := p.layout
-	sp := cutSpan(l, p.offset, p.length, s.groupBytes())
+	sp := cutSpan(l, p.offset, p.length, s.groupBytes(l))
 	memory := s.tryReadMemory(sp.memoryBytes(l))
 	if memory == nil && !must {
 		return nil
@@ -97,9 +98,13 @@ func (g *group) room(number int) []byte {
 }
 
 // groupBytes returns how much a reader should fetch at once so that there is memory for all readers.
-func (s *Store) groupBytes() int {
+//
+// Groups of several stripes take at most half of that memory, and come in few sizes: the pool keeps idle buffers of each
+// size, and these add up while the number of readers changes.
+func (s *Store) groupBytes(l layout.Layout) int {
 	each := s.cfg.BufferBytes / readersShare / max(1, s.readers.Load()) / (1 + groupsAhead)
-	return int(min(maxGroupBytes, each))
+	half := 1 << bits.Len64(uint64(each/4)) // rounded down to a power of two
+	return min(maxGroupBytes, int(each), max(half, l.StripeBytes()))
 }
 
 // arrange sets pieces to the wanted bytes in the runs of the wanted shards.

@@ -112,7 +112,7 @@ func TestFillOutlivesItsClient(t *testing.T) {
 func TestSizeOfWrites(t *testing.T) {
 	const size = pieceBytes + 100
 	r, b := startWith(t, testConfig(t.TempDir(), 1<<30), pieceBytes), newBlob(1, size, true)
-	if c := r.client(b, 0, size).finish(plain); c.files != 3 {
+	if c := r.client(b, 0, size).finish(plain); c.files != 2 {
 		t.Errorf("a plain connection got %d files", c.files)
 	}
 	if c := r.client(b, 7, size).finish(secured); c.files > 0 || c.largest != copyBytes {

@@ -13,7 +13,7 @@ import (
 const (
 	// maxFills bounds the running fills, including those that hang in a disk. From maxFillsAhead on, fills begin only
 	// for pieces that a reader needs now.
-	maxFills, maxFillsAhead = 64, 16
+	maxFills, maxFillsAhead = 64, 8
 	// diskPatience is how long one disk operation of a fill may take before readers go on without it, since the disk may
 	// hang. For the source they wait as long as it takes: reading it themselves would not be faster.
 	diskPatience = 10 * time.Second

@@ -11,7 +11,7 @@ import (
 
 const (
 	// sendBytes is how much of a file the kernel sends at once. Each call wakes both ends.
-	sendBytes = 2 << 20
+	sendBytes = 4 << 20
 	// copyBytes is how much is written at once to a connection that can't take a file, as with TLS. A slow client keeps
 	// its buffer while it receives, so only maxCopyBuffers of a process are so large, and the others have one block.
 	copyBytes      = 256 << 10
