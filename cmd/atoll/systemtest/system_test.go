@@ -41,7 +41,9 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
-	giveWay()
+	if *layerGB == 0 { // A measurement keeps the priority that it was given.
+		giveWay()
+	}
 	code := m.Run()
 	if err := removeBuiltPrograms(); err != nil {
 		panic(err)
