@@ -38,7 +38,7 @@ type Pages struct {
 	api, registry http.Handler
 	// browsers lets people log in at issuers; nil for nobody.
 	browsers  *login.Browsers
-	templates map[string]*template.Template
+	templates map[string]func() *template.Template
 }
 
 // New returns the pages of an API.
@@ -85,18 +85,21 @@ func (p *Pages) Connect(registry http.Handler) { p.registry = registry }
 // pageTemplates are parsed once for all nodes of a process.
 var pageTemplates = sync.OnceValue(parseTemplates)
 
-// parseTemplates reads the templates, each with the layout around it.
-func parseTemplates() map[string]*template.Template {
+// parseTemplates reads the templates, each with the layout around it. Each page needs a copy of all parts, so it is made when it is
+// first shown.
+func parseTemplates() map[string]func() *template.Template {
 	layout := template.Must(template.New("layout.html").Funcs(wording.Functions).Funcs(template.FuncMap{"file": fileAddress, "markdown": markdown.Render, "tile": tileOf, "trimPrefix": strings.TrimPrefix}).ParseFS(templates, "templates/layout.html", "templates/parts/*.html"))
 	names, err := fs.Glob(templates, "templates/*.html")
 	if err != nil {
 		panic(err) // the pattern is ours
 	}
-	parsed := make(map[string]*template.Template)
+	parsed := make(map[string]func() *template.Template)
 	for _, name := range names {
 		page := strings.TrimSuffix(strings.TrimPrefix(name, "templates/"), ".html")
 		if page != "layout" {
-			parsed[page] = template.Must(template.Must(layout.Clone()).ParseFS(templates, name))
+			parsed[page] = sync.OnceValue(func() *template.Template {
+				return template.Must(template.Must(layout.Clone()).ParseFS(templates, name))
+			})
 		}
 	}
 	return parsed
@@ -178,7 +181,7 @@ func (p *Pages) show(w http.ResponseWriter, r *http.Request, status int, name st
 		v.Done = done[r.URL.Query().Get("done")]
 	}
 	var page bytes.Buffer
-	if err := p.templates[name].ExecuteTemplate(&page, "layout.html", v); err != nil {
+	if err := p.templates[name]().ExecuteTemplate(&page, "layout.html", v); err != nil {
 		panic(err) // the gateway logs it, and answers 500
 	}
 	send(w, r, status, page.Bytes())
