@@ -85,7 +85,7 @@ func (g *gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange 
 	return &exchange{
 		route: path,
 		r:     r,
-		w:     &response{ResponseWriter: w, control: control, now: g.now, secured: r.TLS != nil, idle: g.cfg.IdleTimeout},
+		w:     &response{ResponseWriter: w, control: control, now: g.now, request: r, idle: g.cfg.IdleTimeout},
 		body:  newBody(r, control, g.cfg.IdleTimeout, g.now),
 		query: query,
 		id:    requestID(r),

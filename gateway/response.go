@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/gateway/connection"
 )
 
 // response writes a response. It limits how long the client may take to receive, and records what was written.
@@ -15,8 +16,7 @@ type response struct {
 	http.ResponseWriter
 	control *http.ResponseController
 	now     func() time.Time
-	// secured says that the connection has TLS.
-	secured bool
+	request *http.Request
 	// idle is how long one write may take.
 	idle time.Duration
 	// armed is when the write deadline was last moved.
@@ -43,7 +43,7 @@ func (w *response) Write(p []byte) (int, error) {
 		w.WriteHeader(http.StatusOK)
 	}
 	w.arm()
-	n, err := w.ResponseWriter.Write(p)
+	n, err := connection.WriteBulk(w.ResponseWriter, w.request, p)
 	w.written += uint64(n)
 	if err != nil && w.err == nil {
 		w.err = err
@@ -65,7 +65,7 @@ const minSent = 64 << 10
 // sendFile sends a file. On a plain connection the kernel does so without copying.
 func (w *response) sendFile(file *io.LimitedReader) (sent int64, err error) {
 	to, ok := w.ResponseWriter.(io.ReaderFrom)
-	if !ok || w.secured {
+	if !ok || w.request.TLS != nil {
 		return io.Copy(struct{ io.Writer }{w}, file)
 	}
 	for size, again := file.N, true; again; {

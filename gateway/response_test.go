@@ -28,7 +28,7 @@ func TestSlowClientGetsAllOfAFile(t *testing.T) {
 			defer file.Close()
 			to.Header().Set("Content-Length", strconv.Itoa(len(content)))
 			now := func() time.Time { armed <- struct{}{}; return time.Now() }
-			w := &response{ResponseWriter: to, control: http.NewResponseController(to), now: now, idle: 2 * time.Second}
+			w := &response{ResponseWriter: to, request: &http.Request{}, control: http.NewResponseController(to), now: now, idle: 2 * time.Second}
 			_, err = w.sendFile(&io.LimitedReader{R: file, N: int64(len(content))})
 		}
 		if err != nil {
@@ -51,7 +51,7 @@ func TestSlowClientGetsAllOfAFile(t *testing.T) {
 // A feed of events flushes before it has anything to say. No refusal and no second header may follow that.
 func TestFlushStartsTheResponse(t *testing.T) {
 	to := httptest.NewRecorder()
-	w := &response{ResponseWriter: to, control: http.NewResponseController(to), now: time.Now, idle: time.Minute}
+	w := &response{ResponseWriter: to, request: &http.Request{}, control: http.NewResponseController(to), now: time.Now, idle: time.Minute}
 	if err := http.NewResponseController(w).Flush(); err != nil || !to.Flushed || w.status != http.StatusOK {
 		t.Errorf("flushed %t with status %d: %v", to.Flushed, w.status, err)
 	}

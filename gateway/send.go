@@ -152,7 +152,7 @@ func (c *contentWriter) SendFile(file *io.LimitedReader) (int64, error) {
 // CopiesFiles tells the blob store that the kernel can't send files on this connection, so that large writes are better.
 func (c *contentWriter) CopiesFiles() bool {
 	_, sends := c.w.ResponseWriter.(io.ReaderFrom)
-	return !sends || c.w.secured
+	return !sends || c.w.request.TLS != nil
 }
 
 // begin writes what precedes the content.

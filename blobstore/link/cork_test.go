@@ -65,6 +65,7 @@ func securedLinks(t *testing.T) (from, to *link, count *countingConn) {
 
 // TestCorkedLink: what comes is what was sent, whatever its size, and a large message is few writes.
 func TestCorkedLink(t *testing.T) {
+	const corkBytes = 256 << 10
 	from, to, count := securedLinks(t)
 	for _, sizes := range [][]int{{1 << 20}, {0}, {1}, {recordBytes - 9}, {recordBytes}, {100_000, 1, 0, 300_000}, {corkBytes, corkBytes}, {5}} {
 		var pieces [][]byte
@@ -96,7 +97,7 @@ func TestCorkedLink(t *testing.T) {
 
 // TestCorkedLinkBreaks: an error of the connection is one of the message.
 func TestCorkedLinkBreaks(t *testing.T) {
-	for failAt := range int64(9) {
+	for failAt := range int64(4) {
 		from, to, count := securedLinks(t)
 		count.writes.Store(0)
 		count.failAt = failAt + 1

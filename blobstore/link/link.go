@@ -87,8 +87,8 @@ func (l *link) send(head pb.Message, bulk ...[]byte) error {
 	if size < recordBytes || l.corked == nil {
 		return l.write(first, bulk)
 	}
-	l.corked.cork()
-	return errors.Join(l.write(first, bulk), l.corked.uncork())
+	l.corked.out.Hold(size)
+	return errors.Join(l.write(first, bulk), l.corked.out.Release())
 }
 
 func (l *link) write(first []byte, bulk [][]byte) error {

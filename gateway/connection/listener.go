@@ -43,7 +43,7 @@ func NewListener(listener net.Listener, cfg ListenerConfig) net.Listener {
 	if cfg.ProxyNotes == nil {
 		cfg.ProxyNotes = &proxies.Notes{}
 	}
-	l := &boundListener{Listener: listener, cfg: cfg}
+	l := &boundListener{Listener: listener, cfg: cfg, corked: make(chan struct{}, maxCorked)}
 	l.refused = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "atoll_gateway_connections_refused_total", Help: "Connections to the registry port that were closed at once, since there were too many.",
 	})
@@ -60,6 +60,8 @@ type boundListener struct {
 	cfg     ListenerConfig
 	open    atomic.Int64
 	refused prometheus.Counter
+	// corked has an element for each connection that is corked.
+	corked chan struct{}
 	// fullNoted and plainNoted are the times of the last warnings, in Unix nanoseconds.
 	fullNoted, plainNoted atomic.Int64
 }
@@ -88,7 +90,7 @@ func (l *boundListener) Accept() (net.Conn, error) {
 }
 
 func (l *boundListener) bind(conn *net.TCPConn) *boundConn {
-	bound := &boundConn{TCPConn: conn, listener: l, in: buffer.NewReadAhead(conn)}
+	bound := &boundConn{TCPConn: conn, listener: l, in: buffer.NewReadAhead(conn), out: buffer.NewCork(conn)}
 	if proxies.IsTrusted(bound.peer(), l.cfg.TrustedProxies) {
 		bound.header = proxies.NewHeader(conn, headerTimeout)
 		bound.in = buffer.NewReadAhead(bound.header)
@@ -122,6 +124,8 @@ type boundConn struct {
 	// header is the PROXY header of a trusted proxy; nil for other peers.
 	header *proxies.Header
 	in     *buffer.ReadAhead
+	out    *buffer.Cork
+	corked atomic.Bool
 	// checked is only used by net/http's reader, one goroutine at a time.
 	checked bool
 	closed  sync.Once
@@ -136,6 +140,9 @@ func (c *boundConn) Read(p []byte) (n int, err error) {
 	}
 	return n, err
 }
+
+// Write implements net.Conn.
+func (c *boundConn) Write(p []byte) (int, error) { return c.out.Write(p) }
 
 // peer is the other end of the connection: a proxy or the client.
 func (c *boundConn) peer() netip.Addr {

@@ -40,15 +40,19 @@ func NewServer(handler http.Handler, config *tls.Config, logger zerolog.Logger) 
 	}
 }
 
-// withConnection adds the connection's PROXY header to the context of its requests.
+// withConnection adds the connection and its PROXY header to the context of its requests.
 func withConnection(ctx context.Context, conn net.Conn) context.Context {
 	if secured, ok := conn.(*tls.Conn); ok {
 		conn = secured.NetConn()
 	}
-	if bound, ok := conn.(*boundConn); ok && bound.header != nil {
-		return bound.header.Within(ctx)
+	bound, ok := conn.(*boundConn)
+	if !ok {
+		return ctx
 	}
-	return ctx
+	if bound.header != nil {
+		ctx = bound.header.Within(ctx)
+	}
+	return context.WithValue(ctx, connKey{}, bound)
 }
 
 // errorLog logs errors of net/http, which are about broken connections.
