@@ -211,7 +211,7 @@ var olderDescriptionLabels = []string{"org.label-schema.description", "descripti
 
 // Description returns what the image says about itself: in an annotation, a label, or a chart's config. It may have any length.
 func (m MainImage) Description() string {
-	if text := cmp.Or(m.manifest.GetAnnotations()[descriptionKey], m.first.GetAnnotations()[descriptionKey]); text != "" {
+	if text := cmp.Or(annotatedDescription(m.manifest), annotatedDescription(m.first)); text != "" {
 		return text
 	}
 	var config struct {
@@ -224,6 +224,13 @@ func (m MainImage) Description() string {
 		text = cmp.Or(text, config.Config.Labels[label])
 	}
 	return cmp.Or(text, config.Description)
+}
+
+// annotatedDescription reads a manifest's content, since only the records of referrers have annotations.
+func annotatedDescription(manifest *proto.Manifest) string {
+	var content struct{ Annotations map[string]string }
+	_ = json.Unmarshal(manifest.GetContent(), &content) // A manifest that is stored as a blob has none here.
+	return content.Annotations[descriptionKey]
 }
 
 // oneLine returns the first paragraph of a text as one line, shortened to maxLineBytes.

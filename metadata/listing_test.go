@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -41,8 +42,9 @@ func (k *keeper) listingOf(repository string) RepositoryListing {
 func (k *keeper) annotated(repository, artifactType, description string, tags ...string) (digest string) {
 	k.t.Helper()
 	k.advance(time.Second)
-	manifest := manifestOf(fmt.Sprintf(`{"artifactType":%q,"about":%q}`, artifactType, fmt.Sprintf("%x", description)))
-	manifest.Annotations = map[string]string{descriptionKey: description}
+	content, err := json.Marshal(map[string]any{"artifactType": artifactType, "annotations": map[string]string{descriptionKey: description}})
+	noError(k.t, err)
+	manifest := manifestOf(string(content))
 	noError(k.t, k.put(repository, manifest, tags...))
 	return manifest.GetDigest()
 }

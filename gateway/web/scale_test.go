@@ -84,11 +84,10 @@ func openLargeRegistry(t testing.TB, many int) *largeRegistry {
 func (r *largeRegistry) fill(many int) {
 	ctx := metadata.WithAccount(r.Context(), "user:ann")
 	push := func(repository, tag, description string) {
-		annotations := map[string]string{"org.opencontainers.image.description": description}
 		content := fmt.Appendf(nil, `{"schemaVersion":2,"manifests":[],"annotations":{"org.opencontainers.image.description":%q}}`, description)
 		r.digest = fmt.Sprintf("sha256:%x", sha256.Sum256(content))
 		r.must(r.store.PutManifest(ctx, &proto.PutManifest{Repository: repository, Tags: []string{tag}, Manifest: &proto.Manifest{
-			Digest: r.digest, Content: content, Size: uint64(len(content)), MediaType: "application/vnd.oci.image.index.v1+json", Annotations: annotations,
+			Digest: r.digest, Content: content, Size: uint64(len(content)), MediaType: "application/vnd.oci.image.index.v1+json",
 		}}))
 	}
 	for n := range 60 {
