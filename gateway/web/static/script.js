@@ -8,6 +8,7 @@ document.addEventListener("click", async (event) => {
   try {
     await navigator.clipboard.writeText(text.textContent);
     button.textContent = "Copied";
+    setTimeout(() => { button.textContent = "Copy"; }, 2000);
   } catch { // Browsers have no clipboard for pages without TLS.
     getSelection().selectAllChildren(text);
   }
@@ -105,6 +106,7 @@ if (document.querySelector("[data-found]")) {
       try {
         const next = await load(address);
         if (text !== search.value) return;
+        dress(next);
         document.querySelector("[data-found]").replaceWith(next.querySelector("[data-found]"));
         history.replaceState(null, "", address); // so that it is there when one comes back
       } catch { // The button searches as well, and shows what is wrong.
