@@ -23,10 +23,19 @@ const (
 	demoKeyFile = "demo.pub"
 	// demoTimeout bounds the filling on a busy machine.
 	demoTimeout = 5 * time.Minute
+	// demoZones is the least number of zones of which one may fail.
+	demoZones = 3
 )
 
 // hasDemo reports whether the cluster in a folder was filled with the demo.
 func hasDemo(dir string) bool { return input.Exists(filepath.Join(dir, demoKeyFile)) }
+
+// spreadOverZones puts the nodes into made-up racks, so that the demo shows what may fail.
+func (p *clusterPlan) spreadOverZones() {
+	for i := range p.nodes {
+		p.nodes[i].zone = fmt.Sprint("rack-", i%demoZones+1)
+	}
+}
 
 // fillDemo fills the cluster unless an earlier start has. Its users get the password.
 func (d *cluster) fillDemo(ctx context.Context, password string) error {

@@ -3,9 +3,29 @@ package dev
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
+
+func TestDemoKeepsItsZones(t *testing.T) {
+	filled := t.TempDir()
+	if err := os.WriteFile(filepath.Join(filled, demoKeyFile), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		given options
+		zones bool
+	}{{options{data: t.TempDir()}, false}, {options{data: t.TempDir(), demo: true}, true}, {options{data: filled}, true}} {
+		plan, err := c.given.plan()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if argv := plan.argv("atoll", plan.nodes[2]); slices.Contains(argv, "--zone=rack-3") != c.zones {
+			t.Errorf("%+v starts %q", c.given, argv)
+		}
+	}
+}
 
 func TestDemoFillsOnlyANewCluster(t *testing.T) {
 	dir := t.TempDir()

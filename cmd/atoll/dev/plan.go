@@ -55,7 +55,7 @@ type clusterPlan struct {
 
 // nodePlan describes a node. All addresses are HOST:PORT.
 type nodePlan struct {
-	name                          string
+	name, zone                    string
 	registry, cluster, operations string
 	data                          string
 	certificate                   node.NodeCertificate
@@ -96,6 +96,9 @@ func (c options) plan() (clusterPlan, error) {
 		return clusterPlan{}, err
 	}
 	plan.shutdownTimeout = shutdownTimeout(c.set)
+	if c.demo || hasDemo(c.data) {
+		plan.spreadOverZones()
+	}
 	if len(last.Nodes) > 0 && last.Nodes[0].Cluster != plan.nodes[0].cluster {
 		return clusterPlan{}, fmt.Errorf("--listen: the nodes in %s expect each other at the ports that follow from %s: keep that port, or choose another --data",
 			c.data, before)
@@ -290,6 +293,9 @@ func (p clusterPlan) argv(executable string, n nodePlan) []string {
 		if p.isPrivate() {
 			argv = append(argv, "--auth-everybody-operates")
 		}
+	}
+	if n.zone != "" {
+		argv = append(argv, "--zone="+n.zone)
 	}
 	for _, other := range p.nodes {
 		argv = append(argv, "--join="+other.cluster)

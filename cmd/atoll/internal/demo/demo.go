@@ -164,6 +164,7 @@ func (f *filler) describe(ctx context.Context) error {
 var pulls = map[string]int{
 	"shop/web:2.4.1": 31, "shop/web:2.4.0": 9, "shop/api:1.9.3": 24, "shop/worker:0.9.12": 12, "shop/charts/shop:1.4.0": 7, "payments/ledger:3.2.0": 14,
 	"payments/gateway:1.0.7": 8, "platform/alpine:3.21": 18, "platform/postgres:17.2": 6, "ml/support-assistant:q4": 3, "tools/shopctl:1.8.0": 11,
+	"shop/web:2.3.5": 3, "shop/web:main-9fceb02": 1, "shop/api:1.9.2": 4, "platform/debian:12": 5, "ml/product-embeddings:2026.11": 2, "shop/sboms/till:5.1.0": 2,
 }
 
 func (f *filler) pull(ctx context.Context) error {

@@ -30,16 +30,21 @@ type pastDay struct {
 // past has the days of a scope, from today backwards.
 type past [trends.DaysKept]pastDay
 
+// pullsToday is the sum of the pulls of a repository's tags.
+func pullsToday(repository string) (sum int) {
+	for name, times := range pulls {
+		if strings.HasPrefix(name, repository+":") {
+			sum += times
+		}
+	}
+	return sum
+}
+
 // pastOf makes up the days of a repository: it grows with pushes on working days, shrinks a little now and then, and is pulled more
 // and more, but seldom on weekends.
 func pastOf(repository string, today time.Time) (days past) {
 	random := rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(repository))), 0))
-	popular := 2.0
-	for name, times := range pulls {
-		if strings.HasPrefix(name, repository+":") {
-			popular += float64(times)
-		}
-	}
+	popular := float64(pullsToday(repository))
 	share := 1.0
 	for ago := range days {
 		busy := 1.0
@@ -96,6 +101,19 @@ func (f *filler) usage(ctx context.Context, scope string) (usage contents.Usage,
 	return usage, err
 }
 
+// pullsOfImages divides the pulls of a repository among its images, in the proportions of today's.
+func (f *filler) pullsOfImages(repository string, total uint64) (records []*proto.ImportedRecord) {
+	for name, times := range pulls {
+		if strings.HasPrefix(name, repository+":") {
+			records = append(records, &proto.ImportedRecord{
+				Repository: repository, Target: &proto.Target{Digest: f.tagged[name].Digest.String(), PushedUnixMs: f.now.UnixMilli()},
+				Activity: &proto.Activity{Pulls: total * uint64(times) / uint64(pullsToday(repository)), PulledUnixMs: f.now.UnixMilli()},
+			})
+		}
+	}
+	return records
+}
+
 // importDays takes days whose shares are parts of a whole.
 func (f *filler) importDays(ctx context.Context, scope string, days *past, whole float64) error {
 	usage, err := f.usage(ctx, scope)
@@ -111,6 +129,7 @@ func (f *filler) importDays(ctx context.Context, scope string, days *past, whole
 			Day: &proto.UsageDay{BytesBefore: uint64(day.share / whole * float64(usage.Bytes)), Pulls: day.pulls},
 		})
 	}
+	part.Records = f.pullsOfImages(scope, total.Usage.Pulls)
 	encoded, err := pb.Marshal(part)
 	if err != nil {
 		return err
