@@ -40,12 +40,24 @@ var unlinked = []string{
 	"compare?repository=shop/web&from=2.4.0&to=2.4.1", "?search=web", "?search=nothing-like-it", "projects?search=nothing-like-it", "no-such-page",
 }
 
+// kinds has an artifact of each kind, since a crawl would reach maxAlike with images alone. The first links to what is attached to it.
+var kinds = []string{
+	"image?repository=shop/web&reference=2.4.1", "image?repository=shop/charts/shop&reference=1.4.0", "image?repository=ml/support-assistant&reference=q4",
+	"image?repository=shop/sboms/till&reference=5.1.0", "image?repository=tools/shopctl&reference=1.8.0",
+}
+
+// readLayerCommand is the first argument of the process that reads a layer.
+const readLayerCommand = "read-layer"
+
 // TestEveryPage follows all links, and has the browser look at each page that shows something in a way that none before it has.
 func TestEveryPage(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a browser")
 	}
-	c := nodetest.StartWithTokens(t, 1, func(m *nodetest.Member) { m.Config.Auth.Enabled = true })
+	c := nodetest.StartWithTokens(t, 1, func(m *nodetest.Member) {
+		m.Config.Auth.Enabled = true
+		m.Options = append(m.Options, node.WithLayerReader("/proc/self/exe", readLayerCommand))
+	})
 	m := c.Members[0]
 	admin := node.NewAccount{Name: operator, Kind: node.KindUser, Groups: []string{"admins"}, Password: password}
 	if _, err := node.CreateAccount(t.Context(), m.Config.Home(), admin); err != nil {
@@ -64,17 +76,21 @@ func TestEveryPage(t *testing.T) {
 		s.t, b.t = t, t
 	}
 
+	s.post("settings", "do", "inventory", "value", "false") // until the last stage, so that pages are seen with and without packages
 	look("empty", operator)
 	s.post("projects", "do", "create", "name", "empty", "visibility", "private")
 	look("empty-project", operator)
 
 	fillDemo(t, s)
-	look("demo", operator, unlinked...)
+	look("demo", operator, slices.Concat(kinds, unlinked)...)
 	look("member", "ann")
 	look("visitor", "", "login")
 
 	fillLongNames(t, c, s)
 	look("long", operator, "?search="+long, "check?subject="+longName(64), "departure?kind=user&do=remove&name="+longName(64))
+
+	fillTroubles(t, c, s)
+	look("troubles", operator, vulnerableImage, bannedImage, deletedRepository, "packages?repository=payments/ledger&reference=3.2.0", "find?package=curl")
 
 	for _, route := range web.New(nil).Routes() {
 		page, isPage := strings.CutPrefix(strings.TrimSuffix(route, "{$}"), "GET "+web.Prefix)
@@ -89,6 +105,9 @@ func fillDemo(t *testing.T, s *site) {
 	cluster := demo.Cluster{Host: s.m.Config.Registry.Listen, PlainHTTP: true, Client: s.client, Operator: socket.Node(s.m.Config.Home()), Password: password}
 	if _, err := demo.Fill(t.Context(), cluster); err != nil {
 		t.Fatal(err)
+	}
+	if _, page := s.ask(operator, http.MethodGet, "repository?name=ml/support-assistant", nil); !strings.Contains(page, "Drafts answers to customers") {
+		t.Error("a repository lacks the description that its model has in an annotation")
 	}
 	connect(t, s, "west", "shop+deploy", "Our other site")
 	s.post("project?name=shop", "do", "member-add", "kind", "user", "who", "anne", "role", "reader")
@@ -126,4 +145,6 @@ func fillLongNames(t *testing.T, c *nodetest.Cluster, s *site) {
 			t.Fatal(err)
 		}
 	}
+	readme := strings.ReplaceAll("# X\n\n[X](https://example.com) `X`\n\n| X | X |\n|-|-|\n| X | X |\n\n```\nX\n```\n", "X", longName(150))
+	s.post("repository?name="+repository, "do", "describe", "description", text[:250], "readme", readme)
 }
