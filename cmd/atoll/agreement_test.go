@@ -32,7 +32,7 @@ func TestCommandsAgree(t *testing.T) {
 }
 
 func checkSpellings(cmd *cobra.Command) (faults []string) {
-	for _, names := range [][2]string{{"repository", "repositories"}, {"action", "actions"}} {
+	for _, names := range [][2]string{{"repository", "repositories"}, {"action", "actions"}, {"sort", "order"}} {
 		one, other := cmd.Flag(names[0]), cmd.Flag(names[1])
 		if one != other {
 			faults = append(faults, fmt.Sprintf("--%s and --%s are not the same flag", names[0], names[1]))
@@ -50,6 +50,9 @@ func checkLifetimes(cmd *cobra.Command) (faults []string) {
 			faults = append(faults, "it has --"+f.Name+", but no --ttl")
 		}
 	})
+	if ttl != nil && strings.Contains(ttl.Usage, "(default") {
+		faults = append(faults, "the help of --ttl names a default beside the flag's own")
+	}
 	for _, lifetime := range []string{"12h", "30d"} {
 		if ttl != nil && ttl.Value.Set(lifetime) != nil {
 			faults = append(faults, "--ttl refuses "+lifetime)

@@ -64,7 +64,7 @@ func newRobotAddCommand() *cobra.Command {
 	own.addFlags(cmd.Flags())
 	secret.addFlag(cmd)
 	cmd.Flags().StringVar(&description, "description", "", "note for 'atoll robot list'")
-	cmd.Flags().Var(&ttl, "ttl", "lifetime of the secret, like 90d or 12h (default: unlimited)")
+	cmd.Flags().Var(&ttl, "ttl", "lifetime of the secret, like 90d or 12h; 0 for unlimited")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -127,7 +127,7 @@ on every node.`,
 	cli.AddDataFlag(cmd.Flags(), &data)
 	secret.addFlag(cmd)
 	cmd.Flags().Var(&keep, "keep", "how long older secrets stay valid")
-	cmd.Flags().Var(&ttl, "ttl", "lifetime of the new secret, 0 for unlimited (default: that of the newest one)")
+	cmd.Flags().Var(&ttl, "ttl", "lifetime of the new secret, 0 for unlimited; without this flag, that of the newest one")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

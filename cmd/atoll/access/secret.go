@@ -45,10 +45,15 @@ func ownRegistry(data string) (string, error) {
 	return places[0], nil
 }
 
+const (
+	day               = 24 * time.Hour
+	defaultSecretDays = 90
+)
+
 func newSecretAddCommand(data *string) *cobra.Command {
 	var description string
 	var days int
-	var ttl input.Lifetime
+	ttl := input.Lifetime(defaultSecretDays * day)
 	cmd := &cobra.Command{
 		Use: "add", Aliases: []string{"create"}, Short: "Create a personal secret and print it, once", Args: cobra.NoArgs,
 		Example: "  atoll secret add --description laptop --ttl 30d | docker login -u ann --password-stdin registry.example.net",
@@ -56,7 +61,6 @@ func newSecretAddCommand(data *string) *cobra.Command {
 			if err := cli.NotBoth(cmd, "ttl", "days"); err != nil {
 				return err
 			}
-			const day = 24 * time.Hour
 			wanted := map[string]any{"description": description}
 			switch lifetime := time.Duration(ttl); {
 			case !cmd.Flags().Changed("ttl"):
@@ -76,8 +80,8 @@ func newSecretAddCommand(data *string) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&description, "description", "", "what it is for")
-	cmd.Flags().Var(&ttl, "ttl", "lifetime of the secret, like 30d or 12h, at most 366d (default: 90d)")
-	cmd.Flags().IntVar(&days, "days", 90, "the same as --ttl, as a number of days")
+	cmd.Flags().Var(&ttl, "ttl", "lifetime of the secret, like 30d or 12h, at most 366d")
+	cmd.Flags().IntVar(&days, "days", defaultSecretDays, "the same as --ttl, as a number of days")
 	return cli.WithJSON(cmd)
 }
 

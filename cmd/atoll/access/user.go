@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node"
 )
@@ -29,7 +28,7 @@ func newUserAddCommand() *cobra.Command {
 	var data, description string
 	var groups []string
 	var passwordStdin, invite, asJSON bool
-	var ttl input.Lifetime
+	ttl := defaultInvitationTTL
 	cmd := &cobra.Command{
 		Use:     "add NAME",
 		Aliases: []string{"create"},
@@ -46,7 +45,7 @@ a link instead, by which the user sets the password. It works once.`,
 			case invite && passwordStdin:
 				return errors.New("an invited user chooses the password: use either --invite or --password-stdin")
 			case invite:
-				if made.Invite, err = inviteFor(cmd, ttl); err != nil {
+				if made.Invite, err = inviteFor(ttl); err != nil {
 					return err
 				}
 			case cmd.Flags().Changed("ttl"):

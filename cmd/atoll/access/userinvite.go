@@ -13,11 +13,14 @@ import (
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
-const invitationTTLHelp = "lifetime of the link, like 2d or 12h, at most 30d (default: 7d)"
+const (
+	invitationTTLHelp    = "lifetime of the link, like 2d or 12h, at most 30d"
+	defaultInvitationTTL = input.Lifetime(7 * day)
+)
 
 func newUserInviteCommand() *cobra.Command {
 	var data string
-	var ttl input.Lifetime
+	ttl := defaultInvitationTTL
 	var revoke, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "invite NAME",
@@ -30,7 +33,7 @@ logins and personal secrets.`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			change, done := node.AccountChange{Kind: node.KindUser, Uninvite: revoke}, "is no longer invited"
 			if !revoke {
-				if change.Invite, err = inviteFor(cmd, ttl); err != nil {
+				if change.Invite, err = inviteFor(ttl); err != nil {
 					return err
 				}
 				done = "is invited"
@@ -56,8 +59,8 @@ logins and personal secrets.`,
 }
 
 // inviteFor refuses --ttl 0, which for a robot's secret means for ever.
-func inviteFor(cmd *cobra.Command, ttl input.Lifetime) (*access.Invite, error) {
-	if ttl == 0 && cmd.Flags().Changed("ttl") {
+func inviteFor(ttl input.Lifetime) (*access.Invite, error) {
+	if ttl == 0 {
 		return nil, errors.New("every invitation expires: give --ttl a duration of at most 30d")
 	}
 	return &access.Invite{TTL: time.Duration(ttl)}, nil

@@ -5,8 +5,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// otherSpelling has the flags that some commands have in the singular, and others in the plural.
-var otherSpelling = map[string]string{"repository": "repositories", "repositories": "repository", "action": "actions", "actions": "action"}
+// otherSpelling has the flags that some commands have under one name, and others under another.
+var otherSpelling = map[string]string{
+	"repository": "repositories", "repositories": "repository", "action": "actions", "actions": "action", "sort": "order", "order": "sort",
+}
 
 // acceptBothSpellings makes every command take such a flag by its other name as well.
 func acceptBothSpellings(cmd *cobra.Command) {
