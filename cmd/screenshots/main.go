@@ -26,6 +26,8 @@ func main() {
 var pictures = []picture{
 	{file: "pages-home.webp", page: "", width: 1280, height: 760},
 	{file: "pages-project.webp", page: "project?name=shop", width: 1280, height: 720},
+	{file: "pages-repository.webp", page: "repository?name=shop/web", width: 1280, height: 780},
+	{file: "pages-usage.webp", page: "usage", width: 1280, height: 900},
 	{file: "pages-image.webp", page: "image?repository=shop/web&reference=2.4.1", width: 1280, height: 820, dark: true},
 	{file: "pages-cluster.webp", page: "cluster", width: 1280, height: 760},
 }
