@@ -8,9 +8,6 @@ import (
 )
 
 const (
-	// minRangeBytes is the smallest closed range that is redirected. Lazy pullers ask for less, and would keep the URL of
-	// that one node for as long as their container runs.
-	minRangeBytes = 4 << 20
 	// An open range that begins at a multiple of chunkAlignment is a chunk of a parallel download. Any other resumes a
 	// broken download, and must not go back to the node that has just failed.
 	chunkAlignment = 1 << 20
@@ -28,11 +25,9 @@ func share(r *http.Request, size uint64) (part float64, redirects bool) {
 	if err != nil || len(spans) != 1 {
 		return 0, false
 	}
-	span := spans[0]
-	if strings.HasSuffix(wanted, "-") {
-		return float64(min(span.Length, chunkBytes)) / float64(size), span.Offset%chunkAlignment == 0
+	// Lazy pullers and proxies that cache slices ask for closed ranges, and take a redirect for a failure.
+	if !strings.HasSuffix(wanted, "-") {
+		return 0, false
 	}
-	// stargz-snapshotter and SOCI send this header. They prefetch large ranges, and take a redirect for a failure then.
-	lazy := r.Header.Get("Accept-Encoding") == "identity"
-	return float64(span.Length) / float64(size), span.Length >= minRangeBytes && !lazy
+	return float64(min(spans[0].Length, chunkBytes)) / float64(size), spans[0].Offset%chunkAlignment == 0
 }

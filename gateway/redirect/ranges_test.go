@@ -26,7 +26,7 @@ func TestRangesCountAsPartsOfPulls(t *testing.T) {
 		{"", "identity", 5, DecidedHot},
 		{"bytes=0-", "", 5 * 8, DecidedHot},
 		{"bytes=8388608-", "identity", 5 * 8, DecidedHot},
-		{"bytes=1-4194304", "", 5 * 16, DecidedHot},
+		{"bytes=4194304-8388607", "", 0, DecidedRange}, // a slice of nginx
 		{"bytes=1-4194304", "identity", 0, DecidedRange},
 		{"bytes=8388609-", "", 0, DecidedRange},
 		{"bytes=0-1", "", 0, DecidedRange},
