@@ -449,7 +449,10 @@ func (p *parts) openServices(n *Node) (err error) {
 	cfg.Parity, cfg.CapacityBytes, cfg.ReserveBytes, cfg.BufferBytes = p.cfg.Parity, p.cfg.Capacity, p.cfg.ReserveBytes, p.cfg.Limits.BufferBytes
 	cfg.ScrubPeriod, cfg.ScrubBytesPerSecond = p.cfg.Scrub.Period, p.cfg.Scrub.BytesPerSecond
 	cfg.CacheDir, cfg.CacheBytes = filepath.Join(p.folder.Path, datafolder.CacheDir), p.cfg.CacheBytes
-	cfg.Level, cfg.IsDeleted = p.store.Level, p.store.LacksBlob
+	cfg.Level = p.store.Level
+	if !n.rescuing { // The cache may have the only copy of a blob whose record the cluster has lost.
+		cfg.IsDeleted = p.store.LacksBlob
+	}
 	if n.tune != nil {
 		n.tune(&cfg)
 	}

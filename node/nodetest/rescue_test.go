@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
@@ -92,7 +93,12 @@ func (c *Cluster) must(errs ...error) {
 }
 
 func (m *Member) rescue(discard bool) (report string, err error) {
-	n, err := node.New(m.Config, m.logger(), node.WithDialer(m.cluster.links.dialer(m.Config.Cluster.Address)))
+	keepsCache := node.WithBlobstore(func(cfg *blobstore.Config) {
+		if cfg.IsDeleted != nil {
+			m.cluster.t.Error("a rescue that takes a minute would purge the lost layers from the cache")
+		}
+	})
+	n, err := node.New(m.Config, m.logger(), keepsCache, node.WithDialer(m.cluster.links.dialer(m.Config.Cluster.Address)))
 	if err != nil {
 		return "", err
 	}
