@@ -48,7 +48,7 @@ func (r *result) checks() (all []check) {
 		all = append(all, check{fmt.Sprintf("p99 at most %d ms", aims.p99.Milliseconds()), "p99 " + figure(r.ours(), bench.P99Seconds), atMost(p99, aims.p99.Seconds())})
 	}
 	if aims.reads > 0 {
-		all = append(all, check{"no node reads a shard twice", fmt.Sprintf("a node read shards %s times", plain(r.Reads)), atMost(r.Reads, aims.reads)})
+		all = append(all, check{"at most one cache miss per node", fmt.Sprintf("a node had %s cache misses", plain(r.Reads)), atMost(r.Reads, aims.reads)})
 	}
 	if done, failed := r.Report.Counts(); failed > 0 {
 		all = append(all, check{"no operation fails", fmt.Sprintf("%d of %d operations failed", failed, done+failed), 0})

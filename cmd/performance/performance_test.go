@@ -66,7 +66,7 @@ func TestVerdict(t *testing.T) {
 		{"push-5", 1, func(r *result) { r.NodeBytes += mib }, "not met: memory 151 MiB"},
 		{"image", 1, func(r *result) { r.others()[0].Name = string(baseline) }, ""},
 		{"herd", 1.3, nil, "met"},
-		{"herd", 1.2, func(r *result) { r.Reads = 2 }, "not met: a node read shards 2.0 times"},
+		{"herd", 1.2, func(r *result) { r.Reads = 2 }, "not met: a node had 2.0 cache misses"},
 		{"push-1", 2, func(r *result) { r.ours().Turns[0].Failed = 3 }, "not met: 3 of 303 operations failed"},
 	} {
 		r := testResult(t, test.row, test.ratio)

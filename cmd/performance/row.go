@@ -43,7 +43,7 @@ type aims struct {
 	least, most float64
 	// p99 bounds the 99th percentile of the time of an operation.
 	p99 time.Duration
-	// reads bounds how often a node reads a blob's shards in a turn.
+	// reads bounds a node's cache misses in a turn.
 	reads float64
 }
 

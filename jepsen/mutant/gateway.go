@@ -40,7 +40,7 @@ func brokenGateway() []Mutant {
 		Patches: []Patch{
 			{File: "gateway/manifestcontent.go",
 				Old: "g.blobs.Pull(ctx, digest, ",
-				New: "g.blobs.Pull(ctx, reference.DigestOf(reference.SHA256, nil), "},
+				New: "g.blobs.Pull(ctx, reference.DigestOf(reference.SHA256, fmt.Append(nil, blob.GetSize())), "},
 			{File: "gateway/manifestcontent.go",
 				Old: "\tif reference.HasDigest(content, digest) {\n\t\treturn content, nil\n\t}\n",
 				New: "\tif len(content) > 0 {\n\t\treturn content, nil\n\t}\n"},
