@@ -21,12 +21,12 @@ func Cache(cache func() (blobstore.CacheStatus, bool)) prometheus.Collector {
 	return &cacheMetrics{
 		cache:   cache,
 		blobs:   describe("blobs", "Blobs of which this node's cache has at least one piece."),
-		bytes:   describe("bytes", "Bytes of their pieces."),
-		limit:   describe("limit_bytes", "Bytes that they may have now; shrinks as the disk fills up."),
+		bytes:   describe("bytes", "Bytes in this node's cache."),
+		limit:   describe("limit_bytes", "Bytes that the cache may hold now; shrinks as the disk fills up."),
 		reads:   describe("reads_total", "Requests for blobs or ranges that were cached (hit), shared their fills with a running request (join), or neither (miss).", "result"),
 		fills:   describe("fills_total", "Pieces that were fetched and kept (done), sent without being kept (passed), no longer wanted when they had come (abandoned), or could not be fetched or written (failed).", "result"),
 		evicted: describe("evicted_total", "Pieces evicted for others, or for shards."),
-		rotten:  describe("rotten_total", "Pieces dropped because their content was damaged."),
+		rotten:  describe("rotten_total", "Pieces dropped because their file was damaged or gone."),
 	}
 }
 
