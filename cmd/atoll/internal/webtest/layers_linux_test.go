@@ -1,7 +1,7 @@
 package webtest
 
 import (
-	"log"
+	"fmt"
 	"os"
 	"testing"
 
@@ -14,6 +14,7 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	}
 	if err := node.ReadLayer(os.Args[2:], os.Stdin, os.Stdout); err != nil {
-		log.Fatal(err)
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
 	}
 }
