@@ -22,7 +22,7 @@ import (
 const atollRoot = "../.."
 
 func TestMutantsAreWholeAndDiffer(t *testing.T) {
-	workloads := []string{"register", "images", "uploads", "collect", "listing", "multitag", "quorumless", "retention", "feed"}
+	workloads := []string{"register", "images", "uploads", "collect", "listing", "multitag", "quorumless", "retention", "feed", "gate"}
 	nemeses := []string{
 		"none", "kill", "kill-leader", "kill-all", "pause", "pause-leader", "halves", "isolate-leader", "one-way", "bridge", "flap",
 		"latency", "loss", "reorder", "bandwidth", "slow-disk", "late-holder", "strand-leader", "full-disk", "eio-read", "eio-sync", "power-one", "power-some", "power-all",
