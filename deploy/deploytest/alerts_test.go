@@ -3,6 +3,8 @@
 package deploytest
 
 import (
+	"archive/zip"
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -407,4 +409,26 @@ func TestAlertOfAnExpiringSecret(t *testing.T) {
 	_, err = node.RemoveAccount(t.Context(), home, "robot", "ci")
 	check(t, err)
 	p.expect("the robot is removed")
+}
+
+func TestAlertOfOldAdvisories(t *testing.T) {
+	runsNodes(t)
+	needPromtool(t)
+	var export bytes.Buffer
+	archive := zip.NewWriter(&export)
+	record, err := archive.Create("CVE-2020-1000.json")
+	check(t, err)
+	_, err = record.Write([]byte(`{"id":"CVE-2020-1000","modified":"2020-01-01T00:00:00Z","affected":[{"package":{"ecosystem":"Debian:12","name":"zlib"},
+		"ranges":[{"type":"ECOSYSTEM","events":[{"introduced":"0"},{"fixed":"1.0-1"}]}]}]}`))
+	check(t, err)
+	check(t, archive.Close())
+	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(export.Bytes()) }))
+	defer source.Close()
+
+	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity = capacity })
+	p, home := watch(t, c), c.Members[0].Config.Home()
+	check(t, remote.AskAPI(t.Context(), home, "PUT", "/settings/advisories.source?value="+url.QueryEscape(source.URL+"/Debian/all.zip"), &struct{}{}))
+	p.expect("the newest advisory is years old", "AtollAdvisoriesOld")
+	check(t, remote.AskAPI(t.Context(), home, "PUT", "/settings/advisories.max-age?value=0", &struct{}{}))
+	p.expect("advisories may have any age")
 }
