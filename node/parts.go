@@ -1,0 +1,400 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/rs/zerolog"
+	"google.golang.org/grpc"
+
+	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/events"
+	"github.com/atollregistry/atoll/gateway/directory"
+	"github.com/atollregistry/atoll/gateway/limit"
+	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/proxies"
+	"github.com/atollregistry/atoll/gateway/upstream"
+	"github.com/atollregistry/atoll/gateway/webhook"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/backup"
+	"github.com/atollregistry/atoll/node/datafolder"
+	"github.com/atollregistry/atoll/node/debug"
+	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/internal/findings"
+	"github.com/atollregistry/atoll/node/internal/gatekeeper"
+	"github.com/atollregistry/atoll/node/internal/inventory"
+	"github.com/atollregistry/atoll/node/internal/trust"
+	"github.com/atollregistry/atoll/node/internal/upkeepmetrics"
+	"github.com/atollregistry/atoll/node/lineage"
+	"github.com/atollregistry/atoll/node/membership"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/peers"
+	"github.com/atollregistry/atoll/node/settings"
+	"github.com/atollregistry/atoll/node/space"
+	"github.com/atollregistry/atoll/node/tracing"
+	"github.com/atollregistry/atoll/node/transport"
+	"github.com/atollregistry/atoll/node/transport/line"
+	"github.com/atollregistry/atoll/node/upgrade"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// parts are the parts of an open node.
+type parts struct {
+	cfg settings.Config
+	log zerolog.Logger
+
+	folder    *datafolder.Folder
+	knownID   string // cluster that the folder named when it was opened
+	listeners listeners
+	cluster   *transport.Listener
+	// credentials identify this node to the others.
+	credentials identity.Credentials
+	lifetime    time.Duration // of certificates that this node signs
+	gate        *transport.Gate
+	// published receives a token when the records that the gate follows may have changed.
+	published chan struct{}
+	pool      *transport.Pool
+	// addresses has the addresses of nodes that have moved.
+	addresses  *transport.AddressBook
+	machine    *metadata.Machine
+	applier    applier // machine, as the replica has it
+	store      *metadata.Store
+	replica    *consensus.Replica
+	blobs      *blobstore.Store
+	sweeps     atomic.Pointer[blobstore.Store] // blobs, for noteDropped and noteCaughtUp
+	eraLength  time.Duration                   // of leadership
+	peers      *peers.Watcher
+	membership *membership.Service
+	ready      *readiness
+	places     limit.Places   // for clients
+	proxies    []netip.Prefix // that are trusted
+	proxyNotes proxies.Notes
+	fullness   *fullness
+	upgrades   *upgrade.Tracker
+	space      *space.Keeper
+	inventory  *inventory.Inventory
+	backups    *backup.Schedule
+	tracing    *tracing.Tracing
+	began      time.Time
+	self       *atoll.Node
+	rpc        *grpc.Server
+	lines      *line.Server
+	links      *blobstore.LinkServer
+	metrics    *prometheus.Registry
+	handler    http.Handler // of clients' requests
+	upstreams  *upstream.Upstreams
+	verifier   *trust.Verifier
+	findings   *findings.Finder
+	keeper     *gatekeeper.Keeper
+	// api answers below /api/; run adds its routes.
+	api      *api.API
+	events   *events.Events
+	webhooks *webhook.Webhooks
+	registry *http.Server
+	// untraced is handler for the node's own requests, which begin no traces.
+	untraced http.Handler
+	// guard keeps the node from connecting to what trusts it.
+	guard *outbound.Guard
+	// certificates provides the certificate that clients see, clientAuthority verifies theirs;
+	// nil if not used.
+	certificates    gateway.Certificates
+	clientAuthority *gateway.ClientAuthority
+	// acme is certificates if an ACME authority signs them; else nil.
+	acme *gateway.ACME
+	// htpasswd has the users of a password file; nil without one.
+	htpasswd *gateway.Htpasswd
+	// logins are the directory and the issuers.
+	logins  []operator.LoginSource
+	issuers []gateway.Issuer
+	// directory is nil without one, and recorder without logins.
+	directory *directory.Directory
+	recorder  *login.Recorder
+	guesses   login.Guesses
+	// followed are the files that can be replaced while the node runs, by setting.
+	followed map[string]operator.Follower
+	// layerReader is the Node's.
+	layerReader []string
+	// configFault and shown are the Node's.
+	configFault *operator.ConfigFault
+	shown       *debug.Settings
+	// audit is the audit log; nil for none.
+	audit *gateway.AuditLog
+
+	closers []func() error // in the order of opening
+}
+
+// open opens the node from the disk up. On an error it closes what it has opened.
+func (n *Node) open(ctx context.Context) (p *parts, err error) {
+	p = &parts{cfg: n.cfg, log: n.log, lifetime: n.lifetime, published: make(chan struct{}, 1), began: time.Now(), metrics: prometheus.NewRegistry(), followed: make(map[string]operator.Follower), configFault: n.configFault, shown: &n.shown}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, p.close())
+		}
+	}()
+	p.layerReader = n.layerReader
+	p.metrics.MustRegister(newBuildMetric(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	if p.folder, err = datafolder.Open(n.cfg.Home(), n.cfg.Name); err != nil {
+		return p, err
+	}
+	p.closers = append(p.closers, p.folder.Close)
+	if err := p.folder.CheckRecovered(); err != nil {
+		return p, err
+	}
+	if err := p.folder.CheckRescued(); err != nil && !n.rescuing {
+		return p, err
+	}
+	p.knownID = p.folder.Identity.ClusterID
+	if p.credentials, err = n.openCredentials(ctx, p.folder); err != nil {
+		return p, err
+	}
+	own := p.credentials.TLS()
+	own.Log = p.component("cluster")
+	if err := p.listen(); err != nil {
+		return p, err
+	}
+	if p.self, err = n.describe(p.folder); err != nil {
+		return p, err
+	}
+	if p.tracing, err = tracing.Open(ctx, n.cfg.Tracing, p.self, p.metrics, p.component("tracing")); err != nil {
+		return p, err
+	}
+	p.closers = append(p.closers, p.tracing.Close)
+	p.cluster = transport.NewListener(p.listeners.cluster, own, n.dial, p.component("cluster"))
+	p.closers = append(p.closers, p.cluster.Close)
+	if err := p.openMetadata(n, own); err != nil {
+		return p, err
+	}
+	return p, p.openServices(n)
+}
+
+func (p *parts) component(name string) zerolog.Logger {
+	return p.log.With().Str("component", name).Logger()
+}
+
+// wholeBlocksLevel is the level from which the journal of Raft's log has a format that the first release can't read.
+const wholeBlocksLevel = 2
+
+// openMetadata opens the state machine and the Raft replica under it.
+func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
+	dir := p.folder.Path
+	// Checksums protect each record, but damage to a key or an inner page would hide a record, and clients would be told that
+	// what they pushed does not exist. So the whole state is verified first.
+	p.machine, err = metadata.OpenMachine(metadata.MachineConfig{
+		Dir: filepath.Join(dir, datafolder.StateDir), Logger: p.component("metadata"), Fatal: n.die, Published: p.notePublished, Dropped: p.noteDropped, Verify: true,
+	})
+	if errors.Is(err, metadata.ErrCorrupt) {
+		err = fmt.Errorf("%w; start the node with an empty data folder: it gets everything from the others", err)
+	}
+	if err != nil {
+		return err
+	}
+	p.closers = append(p.closers, p.closeMachine)
+	if err := errors.Join(p.checkOwnAddress(), p.checkOwnRole()); err != nil {
+		return err
+	}
+	if err := p.openGate(); err != nil {
+		return err
+	}
+	p.addresses = transport.NewAddressBook(p.machine.Nodes)
+	p.pool = transport.NewPool(own, n.dial, p.clusterID, p.addresses.NodeAt)
+	p.closers = append(p.closers, p.pool.Close)
+
+	cfg := p.folder.Consensus(p.self.ClusterAddress, n.die)
+	cfg.Logger, cfg.GroupID, cfg.Holds = p.component("consensus"), p.clusterID, p.gate.CheckConn
+	cfg.Whereabouts, cfg.Places, cfg.KeepVoters = p.addresses.AddressesOf, p.nodePlaces, p.keepsVoters
+	cfg.WholeBlocks = func() bool { return p.machine.Level() >= wholeBlocksLevel }
+	cfg.GuardRollbacks, cfg.CaughtUp = func() bool { return p.machine.Level() >= guardLevel }, p.noteCaughtUp
+	cfg.ScaleTimeouts(cmp.Or(p.cfg.Cluster.ElectionTimeout, settings.DefaultElectionTimeout))
+	cfg.MustHaveState = p.folder.Identity.ClusterID != "" && !p.folder.Identity.Rejoining
+	p.applier.StateMachine = through[consensus.StateMachine](n.seams.Machine, p.machine)
+	p.replica, err = consensus.Open(cfg, &p.applier, raftNetwork{&p.cluster.Raft, p.pool})
+	if err != nil {
+		return err
+	}
+	p.closers = append(p.closers, func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), p.cfg.ShutdownTimeout)
+		defer cancel()
+		return p.replica.Close(ctx)
+	})
+	p.store = metadata.NewStore(p.machine, through(n.seams.Log, p.tracing.Log(p.replica)), metadata.StoreConfig{
+		CutOff: p.isCutOff, FoundsWithInventory: len(p.layerReader) > 0,
+		Logger: p.component("metadata"), BlobGrace: p.cfg.Collect.Grace, UntaggedAge: p.cfg.Collect.UntaggedAge(), ChangeAge: p.cfg.Collect.EventAge(), ExpireInterval: p.cfg.Collect.Interval,
+		HistoryAge: p.cfg.Retention.History, TrailAge: p.cfg.Retention.Trail, Notice: p.cfg.Retention.Notice,
+		AvailableReads: p.cfg.Reads == settings.ReadsAvailable, Now: p.now, Passed: p.peersPassed,
+	})
+	return nil
+}
+
+// now returns the time for commands.
+func (p *parts) now() time.Time {
+	if p.peers == nil { // while the node is being opened
+		return time.Now()
+	}
+	return p.peers.Now()
+}
+
+func (p *parts) peersPassed() (time.Time, bool) { return p.peers.Passed() }
+
+// closeMachine closes the state, unless the disk hangs: the state then continues from its last sync at the next start.
+func (p *parts) closeMachine() error {
+	closed := make(chan error, 1)
+	go func() { closed <- p.machine.Close() }() // ends with the disk's answer
+	select {
+	case err := <-closed:
+		return err
+	case <-time.After(p.cfg.ShutdownTimeout):
+		return fmt.Errorf("close state: the disk has not answered for %s", p.cfg.ShutdownTimeout)
+	}
+}
+
+// notePublished is called by the state machine, and must not block it.
+func (p *parts) notePublished() {
+	select {
+	case p.published <- struct{}{}:
+	default: // the gate will look anyway
+	}
+}
+
+// openGate opens the gate and adopts the state's authority.
+func (p *parts) openGate() error {
+	p.gate = transport.NewGate(p.machine.Nodes, p.published, p.component("cluster"))
+	p.gate.InGroup = func(id string) bool { return membership.InGroup(p.replica, id) }
+	p.gate.Cluster, p.gate.Credentials, p.gate.Authority = p.cluster, p.credentials, p.machine.Authority
+	p.cluster.Gate = p.gate
+	if err := p.credentials.Adopt(p.machine.Authority()); err != nil {
+		return err
+	}
+	return p.renewExpired()
+}
+
+// renewExpired replaces this node's certificate if it has expired, unless the node was removed.
+func (p *parts) renewExpired() error {
+	authority := p.machine.Authority()
+	if transport.WasRemoved(p.machine.Nodes(), p.self.Id) {
+		authority = nil
+	}
+	return p.credentials.RenewExpired(p.self, authority, p.lifetime, p.log)
+}
+
+// clusterID returns the id of this node's cluster; empty for none. A node that rejoins takes it
+// from its data folder until its state has arrived: nodes of the former cluster must not take
+// it for one of theirs.
+func (p *parts) clusterID() string {
+	return cmp.Or(p.machine.ClusterID(), p.knownID)
+}
+
+// lineage returns the lineage of this node's cluster.
+func (p *parts) lineage() lineage.Lineage {
+	return lineage.Lineage{ID: p.clusterID(), Recoveries: p.machine.Recoveries()}
+}
+
+// raftNetwork is the cluster port as consensus needs it.
+type raftNetwork struct {
+	*transport.ProtocolListener
+	*transport.Pool
+}
+
+// openServices opens the blob store and the servers on top of everything.
+func (p *parts) openServices(n *Node) (err error) {
+	p.fullness = &fullness{taken: p.places.Taken, elsewhere: func() bool { return p.peers.HavePlaces() }}
+	p.ready = &readiness{readIndex: p.replica.ReadIndex, crowded: p.fullness.isCrowded, witness: p.cfg.Witness}
+	p.peers = peers.New(p.self.Id, p.pool, p.members, p.component("peers"))
+	p.peers.OwnHeartbeat, p.peers.OwnRoom, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.room, p.lineage, p.hear
+	hold, err := upgrade.OpenHold(p.folder.Path)
+	if err != nil {
+		return err
+	}
+	p.upgrades = &upgrade.Tracker{Store: p.store, Peers: p.peers, Hold: hold}
+	p.space = space.New(p.store, p.component("space"))
+	p.openBackups()
+
+	cfg := blobstore.DefaultConfig()
+	cfg.Dir, cfg.Logger = filepath.Join(p.folder.Path, datafolder.ShardsDir), p.component("blobstore")
+	for _, dir := range p.cfg.Data[1:] {
+		cfg.MoreDirs = append(cfg.MoreDirs, filepath.Join(dir, datafolder.ShardsDir))
+	}
+	cfg.Parity, cfg.CapacityBytes, cfg.ReserveBytes, cfg.BufferBytes = p.cfg.Parity, p.cfg.Capacity, p.cfg.ReserveBytes, p.cfg.Limits.BufferBytes
+	cfg.ScrubPeriod, cfg.ScrubBytesPerSecond = p.cfg.Scrub.Period, p.cfg.Scrub.BytesPerSecond
+	cfg.CacheDir, cfg.CacheBytes = filepath.Join(p.folder.Path, datafolder.CacheDir), p.cfg.CacheBytes
+	cfg.Level = p.store.Level
+	if !n.rescuing { // The cache may have the only copy of a blob whose record the cluster has lost.
+		cfg.IsDeleted = p.store.LacksBlob
+	}
+	if n.tune != nil {
+		n.tune(&cfg)
+	}
+	p.eraLength = max(cfg.SweepGrace/2, minEraLength) // two eras are as long as the grace
+	if p.blobs, err = blobstore.Open(cfg, p.peers, through[blobstore.Catalog](n.seams.Catalog, p.store)); err != nil {
+		return err
+	}
+	p.space.ReadFrom(p.blobs)
+	p.verifier = trust.New(p.store, p.blobs)
+	p.inventory = inventory.New(p.store, p.blobs)
+	p.openFindings()
+	p.sweeps.Store(p.blobs)
+	p.closers = append(p.closers, p.blobs.Close)
+	known := &operator.Operations{Access: access.Access{Store: p.store}, Self: p.self, Replica: p.replica, Blobs: p.blobs, Peers: p.peers}
+	p.metrics.MustRegister(newClusterMetrics(p), upkeepmetrics.Repair(known.Repair, p.blobs.ScrubStatus, p.component("metrics")), upkeepmetrics.Cache(p.blobs.Cache))
+
+	p.rpc = transport.NewServer(p.clusterID, p.gate.MayCall, p.tracing.Calls())
+	p.lines = transport.NewLineServer(p.clusterID, p.gate.MayCall)
+	p.blobs.Register(p.rpc)
+	p.links = p.blobs.LinkServer(func(conn net.Conn, clusterID string) error { return p.gate.AdmitLink(conn, clusterID, p.clusterID()) })
+	p.links.Tracer = p.tracing.Tracer()
+	p.membership = &membership.Service{
+		Self: p.self, Store: p.store, Replica: p.replica, Peers: p.peers, Pool: p.pool, Log: p.component("membership"), ClusterID: p.clusterID,
+		Joining: &p.upgrades.Joining, Gate: p.gate, Lifetime: p.lifetime, Addresses: p.addresses, Began: p.began,
+	}
+	for _, server := range []grpc.ServiceRegistrar{p.rpc, p.lines} {
+		p.replica.Register(server)
+		atoll.RegisterMembershipServer(server, p.membership)
+	}
+	if p.credentials.ByToken() {
+		p.cluster.Enroll = identity.NewEnroller(p.store, p.clusterID, p.lifetime, p.component("enrolment")).Serve
+	}
+	return p.openGateway(n.seams.Handler)
+}
+
+// members returns the nodes that are not removed.
+func (p *parts) members() []*atoll.Node {
+	return slices.DeleteFunc(slices.Clone(p.store.LocalNodes()), func(node *atoll.Node) bool {
+		return node.State == atoll.NodeState_NODE_STATE_REMOVED
+	})
+}
+
+// close closes everything in reverse order, and returns all errors.
+func (p *parts) close() error {
+	var errs []error
+	for i := len(p.closers) - 1; i >= 0; i-- {
+		errs = append(errs, p.closers[i]())
+	}
+	return errors.Join(errs...)
+}
+
+// noteDropped is called by the state machine with extents that have left the records, and must not block it. Those that come
+// while the node is being opened are left to the sweep.
+func (p *parts) noteDropped(dropped []metadata.DroppedExtent) {
+	blobs := p.sweeps.Load()
+	if blobs == nil {
+		return
+	}
+	for _, d := range dropped {
+		blobs.Dropped(d.Extent, d.Unread)
+	}
+}
