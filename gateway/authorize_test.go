@@ -24,7 +24,7 @@ func TestEveryHandlerNeedsRights(t *testing.T) {
 	for about, handlers := range s.gateway.handlers {
 		for method := range handlers {
 			_, said := neededRights[about][method]
-			if elsewhere := slices.Contains([]operation{opRoot, opBase, opCatalog, opToken}, about); said == elsewhere {
+			if elsewhere := slices.Contains([]operation{opRoot, opBase, opCatalog, opSearch, opToken}, about); said == elsewhere {
 				t.Errorf("%s %s: the rights that it needs are said: %t", method, about, said)
 			}
 		}

@@ -49,7 +49,8 @@ func TestRepositoriesAreDescribedAndFound(t *testing.T) {
 	if rows := strings.Count(s.http(http.StatusOK, http.MethodGet, "/ui/repository?name=shop/api", ""), `<div class="names">`); rows != 1 {
 		t.Errorf("two tags of one image and its signature have %d rows", rows)
 	}
-	page("repository?name=shop/api&contains=9fceb", "main-9fceb02", "!>latest</a>")
+	tags, _, _ := strings.Cut(s.http(http.StatusOK, http.MethodGet, "/ui/repository?name=shop/api&contains=9fceb", ""), "<h2>Activity")
+	s.has("the tags that were found", tags, "main-9fceb02", "!>latest</a>")
 	page("repository?name=shop/api&contains="+url.QueryEscape(`"><i>`), "No tag contains", "!<i>")
 	page("repositories?text="+url.QueryEscape(`"><i>no`)+"&project="+url.QueryEscape(`"><i>`), "Nothing found", "!<i>")
 

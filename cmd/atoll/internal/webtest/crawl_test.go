@@ -90,6 +90,7 @@ func (s *site) crawl(user string, more []string) (novel []string) {
 		switch {
 		case response.StatusCode == http.StatusUnauthorized && user == "":
 			page = "login"
+		case response.StatusCode == http.StatusNotFound && strings.Contains(body, "Restore repository"): // Activity leads there.
 		case response.StatusCode >= http.StatusBadRequest && linked:
 			if s.learn(page, []string{response.Status}) { // It is told once.
 				s.t.Errorf("%q links to %q: %s: %s", shorten(from), shorten(address), response.Status, faultOf(body))
