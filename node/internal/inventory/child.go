@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -60,6 +61,10 @@ func (c child) read(ctx context.Context, layer io.Reader, room uint64) (packed [
 	cmd := exec.CommandContext(ctx, c.program[0], c.program[1:]...)
 	cmd.Args = append(cmd.Args, c.dir, strconv.FormatUint(min(room, 1<<62), 10), strconv.FormatInt(c.memoryBytes, 10), strconv.Itoa(int(c.cpuTime.Seconds())))
 	cmd.Env = []string{"GOMAXPROCS=1"} // The node's own may have secrets.
+	// The child must not outlive a node that is killed. Go ends no thread that is locked like this.
+	cmd.SysProcAttr = endingWithThread()
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
 	out, complaint := &head{limit: maxListBytes}, &head{limit: maxComplaintBytes}
 	cmd.Stdout, cmd.Stderr = out, complaint
 	pipe, err := cmd.StdinPipe()

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package inventory
+
+import "syscall"
+
+// endingWithThread does nothing here, since nodes run only on Linux.
+func endingWithThread() *syscall.SysProcAttr { return nil }
