@@ -31,6 +31,8 @@ type fill struct {
 	err  error
 	// diskSince is when the current disk operation began; nil if there is none.
 	diskSince atomic.Pointer[time.Time]
+	// readable is how much CopyHeld may read already, with its checksums. The cache's lock guards it.
+	readable uint64
 
 	// Only the fill's goroutine uses these.
 	file    *os.File
