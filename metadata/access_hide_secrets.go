@@ -11,12 +11,12 @@ import (
 // People type secrets where names belong, and names get into logs. Secrets made by atoll are recognised by their form,
 // wherever they are. Passwords have none, so code that logs names must keep them out itself.
 
-// secretForms matches a robot's secret, even a truncated one; that of a session or an invitation; a join token, which contains its id; and a signed token
+// secretForms matches a robot's secret, even a truncated one; that of a session or an invitation; an edge's token; a join token, which contains its id; and a signed token
 // from any issuer (RFC 7519).
-var secretForms = regexp.MustCompile(`atoll[si]?_[A-Za-z0-9_-]{24,}|atoll1\.[A-Za-z0-9._-]{24,}|eyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}(\.[A-Za-z0-9_-]*)?`)
+var secretForms = regexp.MustCompile(`atoll[sie]?_[A-Za-z0-9_-]{24,}|atoll1\.[A-Za-z0-9._-]{24,}|eyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}(\.[A-Za-z0-9_-]*)?`)
 
 // secretBeginnings are the prefixes in secretForms. Most texts have none of them, which is quick to check.
-var secretBeginnings = [][]byte{[]byte(secretPrefix), []byte(sessionPrefix), []byte(invitationPrefix), []byte("atoll1."), []byte("eyJ")}
+var secretBeginnings = [][]byte{[]byte(secretPrefix), []byte(sessionPrefix), []byte(invitationPrefix), []byte(edgeTokenPrefix), []byte("atoll1."), []byte("eyJ")}
 
 // HideSecrets replaces secrets of known forms in a text by their ids. A text without secrets is returned as it is.
 func HideSecrets(text []byte) []byte {

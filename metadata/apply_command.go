@@ -238,7 +238,7 @@ func (c *commandTx) runAccess(command *proto.Command) error {
 	}
 }
 
-// runOutbound dispatches the commands about upstreams, mirrors and webhooks.
+// runOutbound dispatches the commands about upstreams, edges, mirrors and webhooks.
 func (c *commandTx) runOutbound(command *proto.Command) error {
 	switch body := command.GetBody().(type) {
 	case *proto.Command_PutUpstream:
@@ -249,6 +249,10 @@ func (c *commandTx) runOutbound(command *proto.Command) error {
 		return c.deleteUpstream(body.DeleteUpstream.GetName())
 	case *proto.Command_ActivateFeed, *proto.Command_NoteFeedRefresh, *proto.Command_AnnounceFindings:
 		return c.runAdvisories(command)
+	case *proto.Command_PutEdgeGroup:
+		return c.putEdgeGroup(body.PutEdgeGroup.GetGroup())
+	case *proto.Command_DeleteEdgeGroup:
+		return c.deleteEdgeGroup(body.DeleteEdgeGroup)
 	case *proto.Command_PutMirror:
 		return c.putMirror(body.PutMirror)
 	case *proto.Command_DeleteMirror:

@@ -129,6 +129,11 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Mirror.platforms":               3,
 	"atoll.v1.MirrorRun.paused_until_unix_ms": MirrorPauseLevel,
 
+	"atoll.v1.Command.put_edge_group":      EdgesLevel,
+	"atoll.v1.Command.delete_edge_group":   EdgesLevel,
+	"atoll.v1.CHANGE_ACTION_EDGES_CHANGED": EdgesLevel,
+	"atoll.v1.CHANGE_ACTION_EDGES_DELETED": EdgesLevel,
+
 	"atoll.v1.Command.put_signer":           SignersLevel,
 	"atoll.v1.Command.delete_signer":        SignersLevel,
 	"atoll.v1.CHANGE_ACTION_SIGNER_CHANGED": SignersLevel,

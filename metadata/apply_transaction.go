@@ -141,6 +141,9 @@ func (c *commandTx) carryOut(command *proto.Command) (*proto.Result, error) {
 		err = c.recordOperation(c.collected[collected:])
 	}
 	if err == nil {
+		err = c.callForReview()
+	}
+	if err == nil {
 		err = c.saveUsage()
 	}
 	if refused := (*refusal)(nil); errors.As(err, &refused) {

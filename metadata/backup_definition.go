@@ -23,6 +23,7 @@ const (
 	DefinesSigner   = "signer"   // proto.Signer
 	DefinesUpstream = "upstream" // proto.Upstream
 	DefinesFeed     = "feed"     // proto.AdvisoryFeed
+	DefinesEdges    = "edges"    // proto.EdgeGroup, without its key and tokens
 	DefinesMirror   = "mirror"   // proto.PutMirror, which also says which cluster the source was
 	DefinesWebhook  = "webhook"  // proto.Webhook
 )
@@ -44,6 +45,11 @@ func (s *Store) Definitions() (all []Definition, err error) {
 	}
 	if err := s.defineGates(define); err != nil {
 		return nil, fmt.Errorf("read admissions: %w", err)
+	}
+	for _, group := range s.LocalEdgeGroups() {
+		define(DefinesEdges, group.GetName(), &proto.EdgeGroup{
+			Name: group.GetName(), Open: group.GetOpen(), OfflineMs: group.GetOfflineMs(), Warmers: group.GetWarmers(), Rules: group.GetRules(), Images: group.GetImages(),
+		})
 	}
 	for _, mirror := range s.LocalMirrors() {
 		progress, err := s.MirrorProgress(mirror)

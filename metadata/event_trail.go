@@ -56,6 +56,10 @@ func (c *commandTx) recordOperation(collected []collectedRecord) error {
 		return record(proto.ChangeAction_CHANGE_ACTION_NODE_CHANGED, node.GetName())
 	case *proto.Command_ActivateFeed:
 		return record(proto.ChangeAction_CHANGE_ACTION_ADVISORIES_CHANGED, body.ActivateFeed.GetFeed().GetDigest())
+	case *proto.Command_PutEdgeGroup:
+		return record(proto.ChangeAction_CHANGE_ACTION_EDGES_CHANGED, body.PutEdgeGroup.GetGroup().GetName())
+	case *proto.Command_DeleteEdgeGroup:
+		return record(proto.ChangeAction_CHANGE_ACTION_EDGES_DELETED, body.DeleteEdgeGroup.GetName())
 	case *proto.Command_PutMirror:
 		return record(proto.ChangeAction_CHANGE_ACTION_MIRROR_CHANGED, body.PutMirror.GetMirror().GetName())
 	case *proto.Command_DeleteMirror:

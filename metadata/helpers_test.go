@@ -262,6 +262,8 @@ func formatValue(t testing.TB, b bucket, key, value []byte) string {
 		m = &proto.Project{}
 	case bucketAccountUse:
 		m = &proto.AccountUse{}
+	case bucketEdgeGroups:
+		m = &proto.EdgeGroup{}
 	case bucketSigners:
 		m = &proto.Signer{}
 	case bucketLayers:

@@ -77,6 +77,7 @@ type Machine struct {
 	mirrors     publishedMirrors
 	rulings     atomic.Pointer[gate.Rulings]
 	signers     publishedSigners
+	edges       publishedEdges
 
 	recoveries atomic.Pointer[[]*proto.Recovery]
 	access     access
@@ -169,7 +170,7 @@ func (m *Machine) publish(known *policy.Compiled) error {
 		if err != nil {
 			return err
 		}
-		err = errors.Join(m.access.publish(v, settings, known), m.mirrors.publish(v, level), m.signers.publish(v, level))
+		err = errors.Join(m.access.publish(v, settings, known), m.mirrors.publish(v, level), m.signers.publish(v, level), m.edges.publish(v, level))
 		if err == nil && known == nil { // Otherwise announce has seen to them.
 			err = errors.Join(m.publishWebhooks(v, level), m.publishRulings(v))
 		}

@@ -105,6 +105,8 @@ const (
 
 	bucketAccountUse bucket = "account-use" // name
 
+	bucketEdgeGroups bucket = "edge-groups" // name
+
 	bucketSigners bucket = "signers" // name
 
 	bucketAdmissions bucket = "admissions" // repository 0 digest
@@ -138,6 +140,9 @@ func stateBuckets(level uint32) []bucket {
 	}
 	if level >= ProjectsLevel {
 		buckets = append(buckets, bucketProjects)
+	}
+	if level >= EdgesLevel {
+		buckets = append(buckets, bucketEdgeGroups)
 	}
 	if level >= SignersLevel {
 		buckets = append(buckets, bucketSigners)

@@ -10,7 +10,7 @@ import (
 // MaxUpstreams bounds the upstreams of a cluster.
 const MaxUpstreams = maxUpstreams
 
-// Precheck refuses a command that the cluster's level does not allow, or that has an invalid account or invalid times in its settings.
+// Precheck refuses a command that the cluster's level does not allow, or that has an invalid account, group of edges, or times in its settings.
 // It proposes nothing, and is for those who check many changes before they make the first. Errors: ErrLevel, ErrInvalid.
 func (s *Store) Precheck(command *proto.Command) error {
 	if err := checkLevel(command, s.Level()); err != nil {
@@ -19,6 +19,8 @@ func (s *Store) Precheck(command *proto.Command) error {
 	switch body := command.GetBody().(type) {
 	case *proto.Command_PutAccount:
 		return asInvalid(checkAccount(body.PutAccount.GetAccount()))
+	case *proto.Command_PutEdgeGroup:
+		return asInvalid(checkEdgeGroup(body.PutEdgeGroup.GetGroup()))
 	case *proto.Command_PutSettings:
 		return asInvalid(checkAges(body.PutSettings.GetSettings()))
 	}

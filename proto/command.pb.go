@@ -266,6 +266,8 @@ type Command struct {
 	//	*Command_PutLogin
 	//	*Command_PutSigner
 	//	*Command_DeleteSigner
+	//	*Command_PutEdgeGroup
+	//	*Command_DeleteEdgeGroup
 	//	*Command_PutAuthority
 	//	*Command_PutJoinToken
 	//	*Command_RedeemJoinToken
@@ -852,6 +854,24 @@ func (x *Command) GetDeleteSigner() *DeleteSigner {
 	return nil
 }
 
+func (x *Command) GetPutEdgeGroup() *PutEdgeGroup {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutEdgeGroup); ok {
+			return x.PutEdgeGroup
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDeleteEdgeGroup() *DeleteEdgeGroup {
+	if x != nil {
+		if x, ok := x.Body.(*Command_DeleteEdgeGroup); ok {
+			return x.DeleteEdgeGroup
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetPutAuthority() *PutAuthority {
 	if x != nil {
 		if x, ok := x.Body.(*Command_PutAuthority); ok {
@@ -1286,6 +1306,14 @@ type Command_DeleteSigner struct {
 	DeleteSigner *DeleteSigner `protobuf:"bytes,181,opt,name=delete_signer,json=deleteSigner,proto3,oneof"`
 }
 
+type Command_PutEdgeGroup struct {
+	PutEdgeGroup *PutEdgeGroup `protobuf:"bytes,250,opt,name=put_edge_group,json=putEdgeGroup,proto3,oneof"`
+}
+
+type Command_DeleteEdgeGroup struct {
+	DeleteEdgeGroup *DeleteEdgeGroup `protobuf:"bytes,251,opt,name=delete_edge_group,json=deleteEdgeGroup,proto3,oneof"`
+}
+
 type Command_PutAuthority struct {
 	PutAuthority *PutAuthority `protobuf:"bytes,70,opt,name=put_authority,json=putAuthority,proto3,oneof"`
 }
@@ -1487,6 +1515,10 @@ func (*Command_PutLogin) isCommand_Body() {}
 func (*Command_PutSigner) isCommand_Body() {}
 
 func (*Command_DeleteSigner) isCommand_Body() {}
+
+func (*Command_PutEdgeGroup) isCommand_Body() {}
+
+func (*Command_DeleteEdgeGroup) isCommand_Body() {}
 
 func (*Command_PutAuthority) isCommand_Body() {}
 
@@ -5582,8 +5614,9 @@ var File_command_proto protoreflect.FileDescriptor
 const file_command_proto_rawDesc = "" +
 	"\n" +
 	"\rcommand.proto\x12\batoll.v1\x1a\x0eadvisory.proto\x1a\n" +
+	"edge.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
-	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xdc'\n" +
+	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xe7(\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -5666,7 +5699,9 @@ const file_command_proto_rawDesc = "" +
 	"\tput_login\x18B \x01(\v2\x12.atoll.v1.PutLoginH\x00R\bputLogin\x125\n" +
 	"\n" +
 	"put_signer\x18\xb4\x01 \x01(\v2\x13.atoll.v1.PutSignerH\x00R\tputSigner\x12>\n" +
-	"\rdelete_signer\x18\xb5\x01 \x01(\v2\x16.atoll.v1.DeleteSignerH\x00R\fdeleteSigner\x12=\n" +
+	"\rdelete_signer\x18\xb5\x01 \x01(\v2\x16.atoll.v1.DeleteSignerH\x00R\fdeleteSigner\x12?\n" +
+	"\x0eput_edge_group\x18\xfa\x01 \x01(\v2\x16.atoll.v1.PutEdgeGroupH\x00R\fputEdgeGroup\x12H\n" +
+	"\x11delete_edge_group\x18\xfb\x01 \x01(\v2\x19.atoll.v1.DeleteEdgeGroupH\x00R\x0fdeleteEdgeGroup\x12=\n" +
 	"\rput_authority\x18F \x01(\v2\x16.atoll.v1.PutAuthorityH\x00R\fputAuthority\x12>\n" +
 	"\x0eput_join_token\x18G \x01(\v2\x16.atoll.v1.PutJoinTokenH\x00R\fputJoinToken\x12G\n" +
 	"\x11redeem_join_token\x18H \x01(\v2\x19.atoll.v1.RedeemJoinTokenH\x00R\x0fredeemJoinToken\x12G\n" +
@@ -6161,53 +6196,55 @@ var file_command_proto_goTypes = []any{
 	(*QueueOldLayers)(nil),         // 69: atoll.v1.QueueOldLayers
 	(*PutSigner)(nil),              // 70: atoll.v1.PutSigner
 	(*DeleteSigner)(nil),           // 71: atoll.v1.DeleteSigner
-	(*ActivateFeed)(nil),           // 72: atoll.v1.ActivateFeed
-	(*NoteFeedRefresh)(nil),        // 73: atoll.v1.NoteFeedRefresh
-	(*AnnounceFindings)(nil),       // 74: atoll.v1.AnnounceFindings
-	(*Admit)(nil),                  // 75: atoll.v1.Admit
-	(*NoteExemptRead)(nil),         // 76: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),              // 77: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),           // 78: atoll.v1.DeleteRuling
-	(*PutMirror)(nil),              // 79: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 80: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 81: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 82: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 83: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 84: atoll.v1.AdvanceWebhooks
-	(*SetEventAside)(nil),          // 85: atoll.v1.SetEventAside
-	(*PutUpstream)(nil),            // 86: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 87: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 88: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 89: atoll.v1.DeleteProject
-	(*Recovery)(nil),               // 90: atoll.v1.Recovery
-	(*Node)(nil),                   // 91: atoll.v1.Node
-	(NodeState)(0),                 // 92: atoll.v1.NodeState
-	(*Extent)(nil),                 // 93: atoll.v1.Extent
-	(*HashState)(nil),              // 94: atoll.v1.HashState
-	(*Manifest)(nil),               // 95: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 96: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 97: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 98: atoll.v1.Tag
-	(*Change)(nil),                 // 99: atoll.v1.Change
-	(*Settings)(nil),               // 100: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 101: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 102: atoll.v1.ImportedDay
-	(*Activity)(nil),               // 103: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 104: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 105: atoll.v1.Usage
-	(*SigningKey)(nil),             // 106: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 107: atoll.v1.ShardRef
-	(Liveness)(0),                  // 108: atoll.v1.Liveness
-	(*Account)(nil),                // 109: atoll.v1.Account
-	(*AccountUse)(nil),             // 110: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 111: atoll.v1.Policy
-	(*Session)(nil),                // 112: atoll.v1.Session
-	(*LoginRecord)(nil),            // 113: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 114: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 115: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 116: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 117: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 118: atoll.v1.RegistryCertificate
+	(*PutEdgeGroup)(nil),           // 72: atoll.v1.PutEdgeGroup
+	(*DeleteEdgeGroup)(nil),        // 73: atoll.v1.DeleteEdgeGroup
+	(*ActivateFeed)(nil),           // 74: atoll.v1.ActivateFeed
+	(*NoteFeedRefresh)(nil),        // 75: atoll.v1.NoteFeedRefresh
+	(*AnnounceFindings)(nil),       // 76: atoll.v1.AnnounceFindings
+	(*Admit)(nil),                  // 77: atoll.v1.Admit
+	(*NoteExemptRead)(nil),         // 78: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),              // 79: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),           // 80: atoll.v1.DeleteRuling
+	(*PutMirror)(nil),              // 81: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 82: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 83: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 84: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 85: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 86: atoll.v1.AdvanceWebhooks
+	(*SetEventAside)(nil),          // 87: atoll.v1.SetEventAside
+	(*PutUpstream)(nil),            // 88: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 89: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 90: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 91: atoll.v1.DeleteProject
+	(*Recovery)(nil),               // 92: atoll.v1.Recovery
+	(*Node)(nil),                   // 93: atoll.v1.Node
+	(NodeState)(0),                 // 94: atoll.v1.NodeState
+	(*Extent)(nil),                 // 95: atoll.v1.Extent
+	(*HashState)(nil),              // 96: atoll.v1.HashState
+	(*Manifest)(nil),               // 97: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 98: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 99: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 100: atoll.v1.Tag
+	(*Change)(nil),                 // 101: atoll.v1.Change
+	(*Settings)(nil),               // 102: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 103: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 104: atoll.v1.ImportedDay
+	(*Activity)(nil),               // 105: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 106: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 107: atoll.v1.Usage
+	(*SigningKey)(nil),             // 108: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 109: atoll.v1.ShardRef
+	(Liveness)(0),                  // 110: atoll.v1.Liveness
+	(*Account)(nil),                // 111: atoll.v1.Account
+	(*AccountUse)(nil),             // 112: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 113: atoll.v1.Policy
+	(*Session)(nil),                // 114: atoll.v1.Session
+	(*LoginRecord)(nil),            // 115: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 116: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 117: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 118: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 119: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 120: atoll.v1.RegistryCertificate
 }
 var file_command_proto_depIdxs = []int32{
 	64,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -6260,93 +6297,95 @@ var file_command_proto_depIdxs = []int32{
 	53,  // 47: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
 	70,  // 48: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
 	71,  // 49: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
-	55,  // 50: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
-	56,  // 51: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
-	57,  // 52: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
-	58,  // 53: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
-	59,  // 54: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
-	3,   // 55: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	72,  // 56: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
-	73,  // 57: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
-	74,  // 58: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
-	75,  // 59: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
-	76,  // 60: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
-	77,  // 61: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
-	78,  // 62: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
-	79,  // 63: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	80,  // 64: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	81,  // 65: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	82,  // 66: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	83,  // 67: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	84,  // 68: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
-	85,  // 69: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	86,  // 70: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	87,  // 71: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
-	17,  // 72: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	88,  // 73: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	89,  // 74: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
-	49,  // 75: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	90,  // 76: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	91,  // 77: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	92,  // 78: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	93,  // 79: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	94,  // 80: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	7,   // 81: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	93,  // 82: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	7,   // 83: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	95,  // 84: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	93,  // 85: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	14,  // 86: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	18,  // 87: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	96,  // 88: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	16,  // 89: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	97,  // 90: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	14,  // 91: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	14,  // 92: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	14,  // 93: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	14,  // 94: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	98,  // 95: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	98,  // 96: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	25,  // 97: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	25,  // 98: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	28,  // 99: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	34,  // 100: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	99,  // 101: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	36,  // 102: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	37,  // 103: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	100, // 104: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	101, // 105: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	102, // 106: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	25,  // 107: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	103, // 108: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	104, // 109: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	105, // 110: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	106, // 111: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	40,  // 112: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	93,  // 113: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	107, // 114: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	108, // 115: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	100, // 116: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	100, // 117: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	109, // 118: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	109, // 119: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	109, // 120: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	110, // 121: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	111, // 122: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	112, // 123: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	113, // 124: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	114, // 125: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	115, // 126: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	116, // 127: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	117, // 128: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	118, // 129: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	0,   // 130: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	62,  // 131: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	132, // [132:132] is the sub-list for method output_type
-	132, // [132:132] is the sub-list for method input_type
-	132, // [132:132] is the sub-list for extension type_name
-	132, // [132:132] is the sub-list for extension extendee
-	0,   // [0:132] is the sub-list for field type_name
+	72,  // 50: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
+	73,  // 51: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
+	55,  // 52: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
+	56,  // 53: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
+	57,  // 54: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
+	58,  // 55: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
+	59,  // 56: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
+	3,   // 57: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
+	74,  // 58: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
+	75,  // 59: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
+	76,  // 60: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
+	77,  // 61: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
+	78,  // 62: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
+	79,  // 63: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
+	80,  // 64: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
+	81,  // 65: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	82,  // 66: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	83,  // 67: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	84,  // 68: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	85,  // 69: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	86,  // 70: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	87,  // 71: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
+	88,  // 72: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	89,  // 73: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	17,  // 74: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
+	90,  // 75: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	91,  // 76: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	49,  // 77: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
+	92,  // 78: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	93,  // 79: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	94,  // 80: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	95,  // 81: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	96,  // 82: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	7,   // 83: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	95,  // 84: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	7,   // 85: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	97,  // 86: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	95,  // 87: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	14,  // 88: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	18,  // 89: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	98,  // 90: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	16,  // 91: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	99,  // 92: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	14,  // 93: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	14,  // 94: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	14,  // 95: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	14,  // 96: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	100, // 97: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	100, // 98: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	25,  // 99: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	25,  // 100: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	28,  // 101: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	34,  // 102: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	101, // 103: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	36,  // 104: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	37,  // 105: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	102, // 106: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	103, // 107: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	104, // 108: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	25,  // 109: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	105, // 110: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	106, // 111: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	107, // 112: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	108, // 113: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	40,  // 114: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	95,  // 115: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	109, // 116: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	110, // 117: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	102, // 118: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	102, // 119: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	111, // 120: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	111, // 121: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	111, // 122: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	112, // 123: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	113, // 124: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	114, // 125: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	115, // 126: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	116, // 127: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	117, // 128: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	118, // 129: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	119, // 130: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	120, // 131: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	0,   // 132: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	62,  // 133: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	134, // [134:134] is the sub-list for method output_type
+	134, // [134:134] is the sub-list for method input_type
+	134, // [134:134] is the sub-list for extension type_name
+	134, // [134:134] is the sub-list for extension extendee
+	0,   // [0:134] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -6355,6 +6394,7 @@ func file_command_proto_init() {
 		return
 	}
 	file_advisory_proto_init()
+	file_edge_proto_init()
 	file_gate_proto_init()
 	file_listing_proto_init()
 	file_days_proto_init()
@@ -6415,6 +6455,8 @@ func file_command_proto_init() {
 		(*Command_PutLogin)(nil),
 		(*Command_PutSigner)(nil),
 		(*Command_DeleteSigner)(nil),
+		(*Command_PutEdgeGroup)(nil),
+		(*Command_DeleteEdgeGroup)(nil),
 		(*Command_PutAuthority)(nil),
 		(*Command_PutJoinToken)(nil),
 		(*Command_RedeemJoinToken)(nil),

@@ -64,6 +64,8 @@ const (
 	ChangeAction_CHANGE_ACTION_UPSTREAM_DELETED ChangeAction = 116
 	ChangeAction_CHANGE_ACTION_SIGNER_CHANGED   ChangeAction = 180
 	ChangeAction_CHANGE_ACTION_SIGNER_DELETED   ChangeAction = 181
+	ChangeAction_CHANGE_ACTION_EDGES_CHANGED    ChangeAction = 250
+	ChangeAction_CHANGE_ACTION_EDGES_DELETED    ChangeAction = 251
 	// A node is drained, active again, or removed.
 	ChangeAction_CHANGE_ACTION_NODE_CHANGED ChangeAction = 15
 	// Another feed of advisories is active, or none.
@@ -107,6 +109,8 @@ var (
 		116: "CHANGE_ACTION_UPSTREAM_DELETED",
 		180: "CHANGE_ACTION_SIGNER_CHANGED",
 		181: "CHANGE_ACTION_SIGNER_DELETED",
+		250: "CHANGE_ACTION_EDGES_CHANGED",
+		251: "CHANGE_ACTION_EDGES_DELETED",
 		15:  "CHANGE_ACTION_NODE_CHANGED",
 		211: "CHANGE_ACTION_ADVISORIES_CHANGED",
 		16:  "CHANGE_ACTION_WEBHOOK_CHANGED",
@@ -145,6 +149,8 @@ var (
 		"CHANGE_ACTION_UPSTREAM_DELETED":      116,
 		"CHANGE_ACTION_SIGNER_CHANGED":        180,
 		"CHANGE_ACTION_SIGNER_DELETED":        181,
+		"CHANGE_ACTION_EDGES_CHANGED":         250,
+		"CHANGE_ACTION_EDGES_DELETED":         251,
 		"CHANGE_ACTION_NODE_CHANGED":          15,
 		"CHANGE_ACTION_ADVISORIES_CHANGED":    211,
 		"CHANGE_ACTION_WEBHOOK_CHANGED":       16,
@@ -5440,7 +5446,8 @@ const file_records_proto_rawDesc = "" +
 	"\aproblem\x18\t \x01(\tR\aproblem\"=\n" +
 	"\rACMEChallenge\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\tR\x05token*\xfb\t\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token*\xbf\n" +
+	"\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
@@ -5466,7 +5473,9 @@ const file_records_proto_rawDesc = "" +
 	"\x1eCHANGE_ACTION_UPSTREAM_CHANGED\x10s\x12\"\n" +
 	"\x1eCHANGE_ACTION_UPSTREAM_DELETED\x10t\x12!\n" +
 	"\x1cCHANGE_ACTION_SIGNER_CHANGED\x10\xb4\x01\x12!\n" +
-	"\x1cCHANGE_ACTION_SIGNER_DELETED\x10\xb5\x01\x12\x1e\n" +
+	"\x1cCHANGE_ACTION_SIGNER_DELETED\x10\xb5\x01\x12 \n" +
+	"\x1bCHANGE_ACTION_EDGES_CHANGED\x10\xfa\x01\x12 \n" +
+	"\x1bCHANGE_ACTION_EDGES_DELETED\x10\xfb\x01\x12\x1e\n" +
 	"\x1aCHANGE_ACTION_NODE_CHANGED\x10\x0f\x12%\n" +
 	" CHANGE_ACTION_ADVISORIES_CHANGED\x10\xd3\x01\x12!\n" +
 	"\x1dCHANGE_ACTION_WEBHOOK_CHANGED\x10\x10\x12!\n" +

@@ -28,6 +28,8 @@ type Tag struct {
 	SubjectExists bool
 	// NameDecides has a tag that is named after another digest count as attached, whatever its manifest is, as below level 3.
 	NameDecides bool
+	// Warm says that edges keep it.
+	Warm bool
 }
 
 // Image is what the rules know of a manifest.
@@ -44,6 +46,8 @@ type Image struct {
 	MediaType string
 	// SubjectExists says that some repository has its subject.
 	SubjectExists bool
+	// Warm says that edges keep it.
+	Warm bool
 	Content
 }
 
@@ -119,7 +123,7 @@ func (g *graph) keepTags(rules *policy.Retention, tags []Tag) {
 			n.Reason, n.Since = Expired, latest(n.Since, tag.Pushed.Add(content.ExpiresAfter))
 		}
 		switch {
-		case tag.Immutable, rules.Names(tag.Name), n.keptElsewhere:
+		case tag.Immutable, tag.Warm, rules.Names(tag.Name), n.keptElsewhere:
 			n.Since = forever
 		case n.needed:
 			n.Since = tag.Pushed
@@ -178,7 +182,7 @@ func (g *graph) keepImages(rules *policy.Retention, images []Image) {
 		born := cmp.Or(image.SourcePushed, image.Pushed)
 		used := latest(born, image.Pulled)
 		switch n := &nodes[i]; {
-		case n.keptElsewhere:
+		case n.keptElsewhere, image.Warm:
 			n.Since = forever
 		case !n.needed:
 			if image.Untagged.After(image.Pushed) { // Otherwise it has arrived without a tag.

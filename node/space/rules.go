@@ -3,6 +3,7 @@ package space
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -53,6 +54,9 @@ func (k *Keeper) judge(ctx context.Context, repository string, doubts bool) (*ve
 		inForce: time.UnixMilli(max(found.Policy.GetRetentionChangedUnixMs(), found.Project.GetRetentionChangedUnixMs(), k.store.LocalSettings().GetRetentionResumedUnixMs())),
 	}
 	tags, images := factsOf(found, compiled)
+	if err := k.markWarm(repository, tags, images); err != nil {
+		return nil, fmt.Errorf("find what edges keep of repository %s: %w", repository, err)
+	}
 	if k.store.Level() < metadata.TagOriginLevel { // Leaders of both releases must delete the same.
 		for i := range tags {
 			tags[i].Copied, tags[i].FirstPushed, tags[i].NameDecides = false, time.Time{}, true
@@ -74,6 +78,27 @@ func (k *Keeper) judge(ctx context.Context, repository string, doubts bool) (*ve
 		return nil, fmt.Errorf("read the images of repository %s: %w", repository, err)
 	}
 	return v, nil
+}
+
+// markWarm marks the tags and images that a group of edges keeps warm.
+func (k *Keeper) markWarm(repository string, tags []retention.Tag, images []retention.Image) error {
+	warm := map[string]bool{}
+	for _, group := range k.store.LocalEdgeGroups() {
+		kept, err := k.store.LocalWarmImages(group, []string{repository}, math.MaxInt)
+		if err != nil {
+			return err
+		}
+		for _, image := range kept {
+			warm[image.GetTag()], warm[image.GetDigest()] = true, true
+		}
+	}
+	for i := range tags {
+		tags[i].Warm = warm[tags[i].Name]
+	}
+	for i := range images {
+		images[i].Warm = warm[images[i].Digest]
+	}
+	return nil
 }
 
 func factsOf(found *metadata.Inventory, compiled *policy.Compiled) ([]retention.Tag, []retention.Image) {
