@@ -72,7 +72,7 @@ linters:
             - {pkg: github.com/letsencrypt/pebble, desc: "an authority, for tests"}
             - {pkg: github.com/miekg/dns, desc: "a name server, for tests"}
             - {pkg: github.com/google/go-containerregistry, desc: "a client, for tests"}
-            - {pkg: github.com/containerd, desc: "a client, for tests"}
+            - {pkg: github.com/containerd/containerd, desc: "a client, for tests"}
             - {pkg: github.com/regclient/regclient, desc: "a client, for tests"}
             - {pkg: github.com/chromedp, desc: "a browser, for tests"}
             - {pkg: go.uber.org/goleak, desc: "for tests"}

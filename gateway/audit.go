@@ -45,6 +45,9 @@ func (g *gateway) audit(x *exchange, status int, err error) {
 		Time: x.begun, Event: event, Result: auditResult(status, err), Subject: x.who.Name(), Method: string(x.who.Method), Token: x.who.TokenID,
 		Repository: truncate(x.repository), Upload: x.upload, Request: x.r.Method, Status: status, RequestID: x.id,
 	}
+	if x.edge != nil {
+		record.Edge = x.edge.String()
+	}
 	if x.origin.Client.IsValid() {
 		record.Client = x.origin.Client.String()
 	}
@@ -80,7 +83,7 @@ func (x *exchange) auditEvent(status int, err error, pulls bool) string {
 		return audit.EventLogin
 	case x.login.Tried && !x.who.Presented && (status == http.StatusUnauthorized || status == http.StatusTooManyRequests):
 		return audit.EventLogin
-	case x.operation == opToken || x.operation == opUnknown || x.operation == opPreflight || status == http.StatusMethodNotAllowed:
+	case x.operation == opToken || x.operation == opUnknown || x.operation == opPreflight || x.operation == opEdge || status == http.StatusMethodNotAllowed:
 		return ""
 	case status == http.StatusUnauthorized && (!x.login.TokenSent || errors.Is(err, refusal.ErrInsufficientScope)):
 		return ""

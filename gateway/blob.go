@@ -56,6 +56,9 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 		return x.reply(http.StatusNotModified)
 	}
 	if x.r.Method == http.MethodGet && arriving == nil {
+		if x.edge != nil {
+			return x.replyGrant(size)
+		}
 		target, why, err := g.redirects.Target(x.pull(), blob, g.now())
 		if err != nil {
 			return err

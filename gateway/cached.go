@@ -129,7 +129,7 @@ func (x *exchange) mayBeProbing() bool {
 
 // checkCachedRights fails unless the client may pull a cached repository by the name in the request.
 func (g *gateway) checkCachedRights(x *exchange, name string) error {
-	if g.auth == nil || isOperator(x.r) {
+	if g.auth == nil || isOperator(x.r) || x.edgeOpens(name) {
 		return nil
 	}
 	who := x.who
@@ -143,6 +143,9 @@ func (g *gateway) checkCachedRights(x *exchange, name string) error {
 func (g *gateway) permitRepository(ctx context.Context, x *exchange, needed policy.Rights) error {
 	if name := g.cfg.Upstreams.Names().Prefixed(x.repository); name != "" && needed == policy.Pull {
 		return g.checkCachedRights(x, name)
+	}
+	if needed == policy.Pull && x.edgeOpens(x.repository) {
+		return nil
 	}
 	err := g.checkRights(x.who, x.repository, needed)
 	if err != nil && needed == policy.Pull && g.takeShort(ctx, x) {

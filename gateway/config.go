@@ -69,6 +69,8 @@ type Config struct {
 	Upstreams *upstream.Upstreams
 	// Gates decides which manifests may be served; nil for all.
 	Gates Gates
+	// Edges knows the edges; nil for none.
+	Edges Edges
 	// Usage counts pulls; nil for not.
 	Usage Usage
 	// Audit is the audit log; nil for none. AuditPulls records pulls too.

@@ -49,6 +49,8 @@ type exchange struct {
 	// it was there already.
 	mounted     bool
 	mountedFrom string
+	// edge has passed the request on; nil if the client asks directly.
+	edge Edge
 	// cached is nil for an own repository.
 	cached *cachedPull
 	// exemption is why the client gets a manifest that gates refuse, for the audit log; empty if it does not.

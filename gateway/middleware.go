@@ -57,7 +57,7 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if x.upload == "" && x.operation == opUpload {
 		x.upload = clipText(x.reference)
 	}
-	event := g.logLevel(status, cut)
+	event := g.logLevel(x.operation, status, cut)
 	if span := trace.SpanFromContext(r.Context()); span.IsRecording() {
 		x.describeSpan(span, status, cut)
 		event.Stringer("trace_id", span.SpanContext().TraceID())
@@ -125,8 +125,10 @@ func clipError(err error) error {
 }
 
 // logLevel returns a warning if the cluster could not serve the request, an error if atoll itself is at fault.
-func (g *gateway) logLevel(status int, cut bool) *zerolog.Event {
+func (g *gateway) logLevel(o operation, status int, cut bool) *zerolog.Event {
 	switch {
+	case o == opEdge && (status < http.StatusBadRequest || status == statusClientGone):
+		return g.cfg.Logger.Debug() // Thousands of edges report all the time.
 	case status == http.StatusInternalServerError:
 		return g.cfg.Logger.Error()
 	case status >= http.StatusInternalServerError || cut:
@@ -152,6 +154,9 @@ func (g *gateway) dispatch(ctx context.Context, x *exchange) error {
 	if g.allowOrigin(x) {
 		x.route, x.methodLabel = route{operation: opPreflight}, x.r.Method
 		return x.reply(http.StatusNoContent)
+	}
+	if x.operation == opEdge {
+		return g.serveEdge(ctx, x)
 	}
 	if beside := g.besides(x.operation); beside != nil {
 		return g.serveBeside(ctx, x, beside)
@@ -182,6 +187,9 @@ func (g *gateway) dispatch(ctx context.Context, x *exchange) error {
 		return err
 	}
 	defer leave()
+	if err := g.identifyEdge(ctx, x); err != nil {
+		return err
+	}
 	ctx, err = g.authorize(ctx, x)
 	if err != nil {
 		return err

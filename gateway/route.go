@@ -29,6 +29,7 @@ const (
 	opAPI       // everything below /api/
 	opPages     // everything below /ui/
 	opSearch    // docker search
+	opEdge      // everything below /edge/
 )
 
 // String returns the name in logs and metrics.
@@ -62,6 +63,8 @@ func (o operation) String() string {
 		return "pages"
 	case opSearch:
 		return "search"
+	case opEdge:
+		return "edge"
 	default:
 		return "unknown"
 	}
@@ -115,6 +118,8 @@ func splitPath(path string) route {
 	switch elements[0] {
 	case "api":
 		return route{operation: opAPI}
+	case "edge":
+		return route{operation: opEdge}
 	case "ui":
 		return route{operation: opPages}
 	}

@@ -29,6 +29,7 @@ func (p *parts) capabilities(operations *operator.Operations) capabilities {
 		p.upstreamCapability(operations),
 		p.webhookCapability(operations),
 		p.mirrorCapability(operations),
+		p.edgeCapability(operations),
 		p.advisoryCapability(operations),
 		p.importCapability(operations),
 		p.inventoryCapability(operations),

@@ -44,12 +44,13 @@ func (p *parts) openGateway(seam func(http.Handler) http.Handler) (err error) {
 		return err
 	}
 	p.openGates()
+	p.openEdges()
 	pages := web.New(p.api)
 	if auth != nil {
 		pages.LogInBy(auth.Browsers)
 	}
 	p.untraced = through(seam, gateway.New(gateway.Config{
-		API: p.api, Pages: pages, Usage: p.store, PullEvents: p.webhooks, Upstreams: p.upstreams, Gates: p.keeper,
+		API: p.api, Pages: pages, Usage: p.store, PullEvents: p.webhooks, Upstreams: p.upstreams, Gates: p.keeper, Edges: p.edges,
 		Logger: logger, Metrics: p.metrics,
 		MaxConcurrentUploads: p.cfg.Limits.Uploads, MaxConcurrentPulls: p.cfg.Limits.Pulls, Places: &p.places,
 		Homes: homes{p.self.Id, p.peers.Nodes, p.members, p.peers.ServesClients, p.blobs.AtHand, p.blobs.Keeps}, Redirect: gateway.RedirectMode(p.cfg.Registry.Redirect),

@@ -35,6 +35,7 @@ import (
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/internal/edgehub"
 	"github.com/atollregistry/atoll/node/internal/findings"
 	"github.com/atollregistry/atoll/node/internal/gatekeeper"
 	"github.com/atollregistry/atoll/node/internal/inventory"
@@ -102,6 +103,7 @@ type parts struct {
 	verifier   *trust.Verifier
 	findings   *findings.Finder
 	keeper     *gatekeeper.Keeper
+	edges      *edgehub.Hub
 	// api answers below /api/; run adds its routes.
 	api      *api.API
 	events   *events.Events

@@ -37,6 +37,7 @@ func (p *parts) stop(work context.Context, cancel context.CancelFunc, clients *c
 		clients.Begin(p.ready.isWatched(quiet))
 	}
 	p.events.End()
+	p.edges.End()
 	ctx, done := context.WithTimeout(context.Background(), p.cfg.ShutdownTimeout)
 	defer done()
 	p.flushPulls(work)

@@ -62,7 +62,9 @@ type AuditRecord struct {
 	Code    string `json:"code,omitempty"`
 	Reason  string `json:"reason,omitempty"`
 	// Client is the client's address, RequestID identifies the request in other logs.
-	Client    string `json:"client,omitempty"`
+	Client string `json:"client,omitempty"`
+	// Edge is the group and name of the edge that has passed the request on. Client is its address then.
+	Edge      string `json:"edge,omitempty"`
 	RequestID string `json:"request_id,omitempty"`
 	// Node is the node's name.
 	Node string `json:"node,omitempty"`

@@ -38,7 +38,7 @@ var menuSections = []menuSection{
 		{"inventory", "Inventory", toOperators},
 	}},
 	{"cluster", "Cluster", []tab{
-		{"cluster", "Nodes", toOperators}, {"upgrade", "Upgrade", toOperators}, {"garbage", "Garbage", toOperators}, {"tokens", "Join tokens", toOperators},
+		{"cluster", "Nodes", toOperators}, {"edges", "Edges", toOperators}, {"upgrade", "Upgrade", toOperators}, {"garbage", "Garbage", toOperators}, {"tokens", "Join tokens", toOperators},
 		{"tasks", "Tasks", toOperators}, {"settings", "Settings", toOperators}, {"apply", "Dump and apply", toOperators},
 	}},
 	{"access", "Access", []tab{

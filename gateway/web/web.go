@@ -66,6 +66,7 @@ func New(api http.Handler) *Pages {
 	p.addPermissions()
 	p.addGates()
 	p.addSigners()
+	p.addEdges()
 	p.addTasks()
 	p.addLogins()
 	p.addDeparture()
@@ -252,6 +253,8 @@ var done = map[string]string{
 	"member-add": "Member added.", "member-role": "Role changed.", "member-remove": "Member removed.", "member-leave": "You have left the project.",
 	"robot-add": "Robot added.", "robot-secret": "Secret created.", "robot-disable": "Robot disabled.", "robot-enable": "Robot enabled.", "robot-remove": "Robot removed.",
 	"immutable-add": "Rule added.", "retention-add": "Rule added.", "rule-remove": "Rule removed.", "rules-save": "Rules saved.",
+	"edges-save": "Group saved.", "edges-remove-group": "Group removed.", "edges-remove": "Edge removed.", "edges-revoke": "Token revoked.",
+	"edges-warm": "The edges fetch the image.", "edges-stop": "The image is no longer kept warm.", "edges-rule": "Rule added.", "edges-remove-rule": "Rule removed.",
 	"signer-save": "Signer saved.", "signer-remove": "Signer removed.",
 	"inventory-retry": "The layers will be read anew.",
 	"advisories-load": "Load started. It shows here once the feed is active.", "advisories-unload": "Advisories unloaded.", "advisories-schedule": "Schedule saved.",

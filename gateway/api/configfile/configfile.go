@@ -4,16 +4,17 @@ package configfile
 // File is what a cluster is to have, or a part of that. Each section maps names to objects.
 type File struct {
 	// Note, here and in each object, is written above it as a comment.
-	Note      string              `yaml:"-"`
-	Settings  map[string]string   `yaml:"settings,omitempty" doc:"The settings of the cluster, as 'atoll settings list' names them."`
-	Policy    Rules               `yaml:"policy,omitempty" doc:"The policy of the cluster, as for 'atoll policy set'."`
-	Projects  map[string]Project  `yaml:"projects,omitempty" doc:"Projects by name."`
-	Users     map[string]User     `yaml:"users,omitempty" doc:"Users by name."`
-	Robots    map[string]Robot    `yaml:"robots,omitempty" doc:"Robots by name. That of a project is named PROJECT+NAME."`
-	Signers   map[string]Signer   `yaml:"signers,omitempty" doc:"Signers by name."`
-	Webhooks  map[string]Webhook  `yaml:"webhooks,omitempty" doc:"Webhooks by name. That of a project is named PROJECT+NAME."`
-	Upstreams map[string]Upstream `yaml:"upstreams,omitempty" doc:"Upstreams by the prefix of their repositories, like docker.io."`
-	Mirrors   map[string]Mirror   `yaml:"mirrors,omitempty" doc:"Mirrors by name."`
+	Note       string               `yaml:"-"`
+	Settings   map[string]string    `yaml:"settings,omitempty" doc:"The settings of the cluster, as 'atoll settings list' names them."`
+	Policy     Rules                `yaml:"policy,omitempty" doc:"The policy of the cluster, as for 'atoll policy set'."`
+	Projects   map[string]Project   `yaml:"projects,omitempty" doc:"Projects by name."`
+	Users      map[string]User      `yaml:"users,omitempty" doc:"Users by name."`
+	Robots     map[string]Robot     `yaml:"robots,omitempty" doc:"Robots by name. That of a project is named PROJECT+NAME."`
+	Signers    map[string]Signer    `yaml:"signers,omitempty" doc:"Signers by name."`
+	Webhooks   map[string]Webhook   `yaml:"webhooks,omitempty" doc:"Webhooks by name. That of a project is named PROJECT+NAME."`
+	Upstreams  map[string]Upstream  `yaml:"upstreams,omitempty" doc:"Upstreams by the prefix of their repositories, like docker.io."`
+	Mirrors    map[string]Mirror    `yaml:"mirrors,omitempty" doc:"Mirrors by name."`
+	EdgeGroups map[string]EdgeGroup `yaml:"edge-groups,omitempty" doc:"Groups of edges by name."`
 }
 
 // Project is a project with its members and rules.
@@ -137,3 +138,18 @@ type Value struct {
 
 // Secret is a Value whose Text, in a file, can only be Hidden.
 type Secret Value
+
+// EdgeGroup has the settings of a group of edges. Its tokens, and the images that were warmed once, are not configuration.
+type EdgeGroup struct {
+	Open    []string   `yaml:"open,omitempty,flow" doc:"Patterns of the repositories that everybody may pull who reaches one of its edges."`
+	Offline string     `yaml:"offline,omitempty" doc:"For how long an edge that is cut off goes on serving those, like 7d. By default not at all."`
+	Warmers []string   `yaml:"warmers,omitempty,flow" doc:"The users, robots and groups that may warm images, like robot:ci."`
+	Warm    []WarmRule `yaml:"warm,omitempty" doc:"The rules that warm images when they are pushed."`
+}
+
+// WarmRule keeps the tags warm that were pushed last to each of some repositories.
+type WarmRule struct {
+	Repositories string `yaml:"repositories" doc:"A name, or a pattern like team/**."`
+	Tags         string `yaml:"tags,omitempty" doc:"A pattern like v* or semver:stable. By default all."`
+	Newest       uint64 `yaml:"newest,omitempty" doc:"How many tags of each repository are kept. By default 1."`
+}

@@ -84,6 +84,12 @@ func show(v reflect.Value) string {
 		return strings.Join(slices.Sorted(maps.Keys(value)), ", ")
 	case []string:
 		return strings.Join(value, ", ")
+	case []WarmRule:
+		words := make([]string, len(value))
+		for i, rule := range value {
+			words[i] = fmt.Sprintf("the newest %d of %s:%s", rule.Newest, rule.Repositories, rule.Tags)
+		}
+		return strings.Join(words, "; ")
 	case []Permission:
 		words := make([]string, len(value))
 		for i, rule := range value {

@@ -30,6 +30,7 @@ func Write(f *File) ([]byte, error) {
 	writeAll(w, "webhooks", f.Webhooks, func(h Webhook) string { return h.Note })
 	writeAll(w, "upstreams", f.Upstreams, func(u Upstream) string { return u.Note })
 	writeAll(w, "mirrors", f.Mirrors, func(m Mirror) string { return m.Note })
+	writeAll(w, "edge-groups", f.EdgeGroups, func(EdgeGroup) string { return "" })
 	return w.Bytes(), w.err
 }
 

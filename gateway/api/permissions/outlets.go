@@ -9,10 +9,11 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// AccessOutlet is a webhook that is sent events, or a mirror that copies images to another registry.
+// AccessOutlet is a webhook that is sent events, a mirror that copies images to another registry, or a group of edges that opens
+// repositories to everybody who reaches it.
 type AccessOutlet struct {
-	Kind         string   `json:"kind" enum:"webhook,mirror"`
-	Name         string   `json:"name,omitempty" doc:"Absent unless you manage it."`
+	Kind         string   `json:"kind" enum:"webhook,mirror,edges"`
+	Name         string   `json:"name,omitempty" doc:"That of a webhook or mirror is absent unless you manage it."`
 	Target       string   `json:"target,omitempty" doc:"The scheme and host that it sends to. Absent unless you manage it."`
 	Repositories []string `json:"repositories" doc:"Those of its patterns that match here."`
 	Paused       bool     `json:"paused,omitempty"`
@@ -20,6 +21,9 @@ type AccessOutlet struct {
 
 // String says in words what goes where.
 func (o AccessOutlet) String() string {
+	if o.Kind == "edges" {
+		return "everybody who reaches an edge of the group " + o.Name + " may pull, without a login"
+	}
 	what, paused := "events", ""
 	if o.Kind == "mirror" {
 		what = "images"
@@ -53,6 +57,11 @@ func (r *routes) outlets(ctx context.Context, rules *policy.Compiled, scope poli
 	for _, mirror := range r.Store.LocalMirrors() {
 		if mirror.GetPushes() && (scope.Tree || !rules.Cached(scope.Name)) { // Mirrors leave out what an upstream fills.
 			add("mirror", mirror, func() bool { return false })
+		}
+	}
+	for _, group := range r.Store.LocalEdgeGroups() {
+		if open := survey.Matching(rules.Opening(group.GetOpen(), scope.Name)); len(open) > 0 {
+			outlets = append(outlets, AccessOutlet{Kind: "edges", Name: group.GetName(), Repositories: open})
 		}
 	}
 	return outlets

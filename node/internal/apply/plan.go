@@ -72,6 +72,7 @@ func (p *plan) make(ctx context.Context) error {
 	p.planWebhooks()
 	p.planUpstreams()
 	p.planMirrors()
+	p.planEdgeGroups()
 	p.checkCaller()
 	p.doubtMembers(ctx)
 	return cmp.Or(p.unread, ctx.Err())
@@ -79,7 +80,7 @@ func (p *plan) make(ctx context.Context) error {
 
 func (p *plan) isEmpty() bool {
 	f := p.in.File
-	return len(f.Settings)+len(f.Policy)+len(f.Projects)+len(f.Users)+len(f.Robots)+len(f.Signers)+len(f.Webhooks)+len(f.Upstreams)+len(f.Mirrors) == 0
+	return len(f.Settings)+len(f.Policy)+len(f.Projects)+len(f.Users)+len(f.Robots)+len(f.Signers)+len(f.Webhooks)+len(f.Upstreams)+len(f.Mirrors)+len(f.EdgeGroups) == 0
 }
 
 // prunes reports whether objects of a kind go if the files leave them out. That takes their section: files without it say nothing of them.

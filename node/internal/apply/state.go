@@ -22,6 +22,7 @@ type state struct {
 	upstreams map[string]*proto.Upstream
 	mirrors   map[string]*proto.Mirror
 	signers   map[string]*proto.Signer
+	edges     map[string]*proto.EdgeGroup
 }
 
 // read returns the cluster's state, with all that was acknowledged before.
@@ -32,7 +33,7 @@ func (e *Engine) read(ctx context.Context) (*state, error) {
 	s := &state{
 		settings: e.Store.LocalSettings(), projects: map[string]*proto.Project{}, accounts: map[string]*proto.Account{},
 		webhooks: byName(e.Store.LocalWebhooks()), upstreams: byName(e.Store.LocalUpstreams()), mirrors: byName(e.Store.LocalMirrors()),
-		signers: byName(e.Store.LocalSigners()),
+		signers: byName(e.Store.LocalSigners()), edges: byName(e.Store.LocalEdgeGroups()),
 	}
 	var err error
 	s.policy, err = e.Store.Policy(ctx)
@@ -42,7 +43,7 @@ func (e *Engine) read(ctx context.Context) (*state, error) {
 }
 
 func (s *state) clone() *state {
-	return &state{s.settings, s.policy, maps.Clone(s.projects), maps.Clone(s.accounts), maps.Clone(s.webhooks), maps.Clone(s.upstreams), maps.Clone(s.mirrors), maps.Clone(s.signers)}
+	return &state{s.settings, s.policy, maps.Clone(s.projects), maps.Clone(s.accounts), maps.Clone(s.webhooks), maps.Clone(s.upstreams), maps.Clone(s.mirrors), maps.Clone(s.signers), maps.Clone(s.edges)}
 }
 
 func byName[T interface{ GetName() string }](records []T) map[string]T {
@@ -80,13 +81,14 @@ func (e *Engine) dump(ctx context.Context, _ *struct{}) (*configfile.ConfigDump,
 	text, err := configfile.Write(&configfile.File{
 		Note:     "Made by 'atoll dump'. " + configfile.Hidden + " stands for a secret that the cluster keeps.",
 		Settings: e.Space.SetIn(s.settings), Policy: policyText(s.policy),
-		Projects:  dumpAll(s.projects, func(p *proto.Project) (configfile.Project, bool) { return dumpProject(p, s.settings), true }),
-		Users:     dumpAll(s.accounts, func(a *proto.Account) (configfile.User, bool) { return userOf(a), !isRobot(a) }),
-		Robots:    dumpAll(s.accounts, func(a *proto.Account) (configfile.Robot, bool) { return robotOf(a), isRobot(a) }),
-		Signers:   dumpAll(s.signers, func(s *proto.Signer) (configfile.Signer, bool) { return signerOf(s), true }),
-		Webhooks:  dumpAll(s.webhooks, func(h *proto.Webhook) (configfile.Webhook, bool) { return dumpWebhook(h), true }),
-		Upstreams: dumpAll(s.upstreams, func(u *proto.Upstream) (configfile.Upstream, bool) { return upstreamOf(u), !u.GetRemoving() }),
-		Mirrors:   dumpAll(s.mirrors, func(m *proto.Mirror) (configfile.Mirror, bool) { return mirrorOf(m), true }),
+		Projects:   dumpAll(s.projects, func(p *proto.Project) (configfile.Project, bool) { return dumpProject(p, s.settings), true }),
+		Users:      dumpAll(s.accounts, func(a *proto.Account) (configfile.User, bool) { return userOf(a), !isRobot(a) }),
+		Robots:     dumpAll(s.accounts, func(a *proto.Account) (configfile.Robot, bool) { return robotOf(a), isRobot(a) }),
+		Signers:    dumpAll(s.signers, func(s *proto.Signer) (configfile.Signer, bool) { return signerOf(s), true }),
+		EdgeGroups: dumpAll(s.edges, func(g *proto.EdgeGroup) (configfile.EdgeGroup, bool) { return edgeGroupOf(g), true }),
+		Webhooks:   dumpAll(s.webhooks, func(h *proto.Webhook) (configfile.Webhook, bool) { return dumpWebhook(h), true }),
+		Upstreams:  dumpAll(s.upstreams, func(u *proto.Upstream) (configfile.Upstream, bool) { return upstreamOf(u), !u.GetRemoving() }),
+		Mirrors:    dumpAll(s.mirrors, func(m *proto.Mirror) (configfile.Mirror, bool) { return mirrorOf(m), true }),
 	})
 	return &configfile.ConfigDump{Text: string(text)}, err
 }

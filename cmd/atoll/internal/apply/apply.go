@@ -28,8 +28,8 @@ func NewDumpCommand() *cobra.Command {
 	var data string
 	cmd := &cobra.Command{
 		Use: "dump", Short: "Print all that is configured in the cluster, without secrets", Args: cobra.NoArgs,
-		Long: `Print the settings, the policy, and all projects, users, robots, signers, webhooks, upstreams and
-mirrors, as a file for 'atoll apply'. It has no images and no secrets, so it is no backup.`,
+		Long: `Print the settings, the policy, and all projects, users, robots, signers, webhooks, upstreams,
+mirrors and groups of edges, as a file for 'atoll apply'. It has no images and no secrets, so it is no backup.`,
 		Example: "  atoll dump > cluster.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dump, err := cli.Call[configfile.ConfigDump](cmd.Context(), data, http.MethodGet, path, nil)

@@ -1,0 +1,166 @@
+package edges
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// DefaultTokenLife is how long a token lasts unless another time is given.
+const DefaultTokenLife = 30 * 24 * time.Hour
+
+// EdgeGroup is a group of edges.
+type EdgeGroup struct {
+	Name           string      `json:"name"`
+	Open           []string    `json:"open"`
+	OfflineSeconds int64       `json:"offline_seconds"`
+	Warmers        []string    `json:"warmers"`
+	Rules          []WarmRule  `json:"rules"`
+	Tokens         []EdgeToken `json:"tokens" doc:"Those that are valid."`
+}
+
+// Offline returns for how long its edges serve without the cluster.
+func (g EdgeGroup) Offline() time.Duration { return time.Duration(g.OfflineSeconds) * time.Second }
+
+// EdgeGroupSettings change a group. What is left out stays.
+type EdgeGroupSettings struct {
+	Open           *[]string `json:"open,omitempty" doc:"Patterns of the repositories that everybody may pull who reaches one of its edges."`
+	OfflineSeconds *int64    `json:"offline_seconds,omitempty" minimum:"0" maximum:"315360000" doc:"For how long an edge that is cut off goes on serving those."`
+	Warmers        *[]string `json:"warmers,omitempty" doc:"The users, robots and groups that may warm the images which they may pull, like robot:ci."`
+}
+
+// EdgeToken lets any number of edges enrol in a group.
+type EdgeToken struct {
+	ID        uint64    `json:"id"`
+	Token     string    `json:"token,omitempty" doc:"The secret. Only the answer that makes it has it."`
+	Created   time.Time `json:"created"`
+	CreatedBy string    `json:"created_by"`
+	Expires   time.Time `json:"expires"`
+}
+
+// NewEdgeToken is a token to make.
+type NewEdgeToken struct {
+	Seconds int64 `json:"seconds,omitempty" minimum:"0" maximum:"315360000" doc:"How long it lasts: 30 days by default, and ten years at most."`
+}
+
+func showToken(t *proto.EdgeToken) EdgeToken {
+	return EdgeToken{ID: t.GetSerial(), Created: time.UnixMilli(t.GetCreatedUnixMs()).UTC(), CreatedBy: t.GetCreatedBy(), Expires: time.UnixMilli(t.GetExpiresUnixMs()).UTC()}
+}
+
+func showGroup(g *proto.EdgeGroup) EdgeGroup {
+	shown := EdgeGroup{
+		Name: g.GetName(), Open: append([]string{}, g.GetOpen()...), OfflineSeconds: g.GetOfflineMs() / 1000,
+		Warmers: append([]string{}, g.GetWarmers()...), Rules: []WarmRule{}, Tokens: []EdgeToken{},
+	}
+	for _, rule := range g.GetRules() {
+		shown.Rules = append(shown.Rules, showRule(rule))
+	}
+	for _, record := range g.GetTokens() {
+		if token := showToken(record); token.Expires.After(time.Now()) {
+			shown.Tokens = append(shown.Tokens, token)
+		}
+	}
+	return shown
+}
+
+func (r *routes) listGroups(ctx context.Context, page *api.Page) (api.List[EdgeGroup], error) {
+	list := api.List[EdgeGroup]{Items: []EdgeGroup{}}
+	if err := r.store.CatchUpForContent(ctx); err != nil {
+		return list, err
+	}
+	for _, group := range r.store.LocalEdgeGroups() {
+		if len(list.Items) == page.Limit {
+			list.Next = list.Items[page.Limit-1].Name
+			break
+		}
+		if group.GetName() > page.After {
+			list.Items = append(list.Items, showGroup(group))
+		}
+	}
+	return list, nil
+}
+
+func (r *routes) getGroup(ctx context.Context, in *NamedGroup) (EdgeGroup, error) {
+	group, err := r.find(ctx, in.Group)
+	return showGroup(group), err
+}
+
+func (r *routes) setGroup(ctx context.Context, in *struct {
+	NamedGroup
+	Body EdgeGroupSettings
+}) (shown EdgeGroup, err error) {
+	err = r.edit(ctx, "edge group set", in.Group, true, func(group *proto.EdgeGroup) (string, error) {
+		if in.Body.Open != nil {
+			if group.Open = *in.Body.Open; len(group.Open) == 0 {
+				group.OfflineMs = 0 // Closing must not fail for the sake of this.
+			}
+		}
+		if in.Body.OfflineSeconds != nil {
+			group.OfflineMs = *in.Body.OfflineSeconds * 1000
+		}
+		if in.Body.Warmers != nil {
+			group.Warmers = *in.Body.Warmers
+		}
+		shown = showGroup(group)
+		return fmt.Sprintf("open %v; offline %v; warmers %v", shown.Open, shown.Offline(), shown.Warmers), nil
+	})
+	return shown, err
+}
+
+func (r *routes) removeGroup(ctx context.Context, in *NamedGroup) (EdgeGroup, error) {
+	group, err := r.find(ctx, in.Group)
+	if err = cmp.Or(err, r.trail.CheckAudit()); err != nil {
+		return EdgeGroup{}, err
+	}
+	err = r.store.DeleteEdgeGroup(ctx, group)
+	r.trail.RecordChange(ctx, "edge group remove", in.Group, "", err)
+	return showGroup(group), err
+}
+
+func (r *routes) createToken(ctx context.Context, in *struct {
+	NamedGroup
+	Body NewEdgeToken
+}) (shown EdgeToken, err error) {
+	life := cmp.Or(time.Duration(in.Body.Seconds)*time.Second, DefaultTokenLife)
+	err = r.edit(ctx, "edge token", in.Group, true, func(group *proto.EdgeGroup) (string, error) {
+		secret, token := metadata.AddEdgeToken(group, api.CallerOf(ctx).Name(), time.Now(), life)
+		shown = showToken(token)
+		shown.Token = secret
+		return fmt.Sprintf("token %d, until %s", shown.ID, shown.Expires.Format(time.RFC3339)), nil
+	})
+	return shown, err
+}
+
+func (r *routes) revokeToken(ctx context.Context, in *struct {
+	NamedGroup
+	ID          uint64 `path:"id" minimum:"1"`
+	RemoveEdges bool   `query:"remove_edges" doc:"Also remove all edges that have enrolled with it, even if it is no longer valid."`
+}) (shown EdgeGroup, err error) {
+	err = r.edit(ctx, "edge revoke", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+		what := fmt.Sprint("token ", in.ID)
+		if in.ID > group.GetLastToken() {
+			return what, unknown("edge_token", "group %s has no %s: see the list of its tokens", in.Group, what)
+		}
+		dropToken(group, in.ID)
+		if shown = showGroup(group); in.RemoveEdges {
+			metadata.AddEdgeRemoval(group, "", in.ID, time.Now())
+			what += ", and its edges"
+		}
+		return what, nil
+	})
+	return shown, err
+}
+
+func hasToken(group *proto.EdgeGroup, id uint64) bool {
+	return slices.ContainsFunc(group.GetTokens(), func(t *proto.EdgeToken) bool { return t.GetSerial() == id })
+}
+
+func dropToken(group *proto.EdgeGroup, id uint64) {
+	group.Tokens = slices.DeleteFunc(group.Tokens, func(t *proto.EdgeToken) bool { return t.GetSerial() == id })
+}

@@ -1,0 +1,278 @@
+package edges
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// DefaultWarmLife is how long a warmed image is kept unless another time is given.
+	DefaultWarmLife = 24 * time.Hour
+	// maxLacking bounds the edges that a WarmProgress names.
+	maxLacking = 1000
+	idBytes    = 6
+)
+
+// WarmRule keeps the tags warm that were pushed last to each of some repositories.
+type WarmRule struct {
+	Repositories string `json:"repositories" doc:"A name, or a pattern like team/**."`
+	Tags         string `json:"tags,omitempty" doc:"A pattern like v* or semver:stable. By default * for all."`
+	Newest       uint32 `json:"newest,omitempty" doc:"How many tags of each repository are kept. By default 1."`
+}
+
+// Record returns the rule with its defaults, as the state has it.
+func (w WarmRule) Record() *proto.WarmRule {
+	return &proto.WarmRule{Repositories: w.Repositories, Tags: cmp.Or(w.Tags, "*"), Newest: cmp.Or(w.Newest, 1)}
+}
+
+// String says what it keeps.
+func (w WarmRule) String() string {
+	return fmt.Sprintf("%s:%s (newest %d)", w.Repositories, w.Tags, w.Newest)
+}
+
+func showRule(rule *proto.WarmRule) WarmRule {
+	return WarmRule{rule.GetRepositories(), rule.GetTags(), rule.GetNewest()}
+}
+
+// WarmImage is an image that the edges of a group keep.
+type WarmImage struct {
+	ID         string    `json:"id"`
+	Repository string    `json:"repository"`
+	Tag        string    `json:"tag,omitempty"`
+	Digest     string    `json:"digest"`
+	Until      time.Time `json:"until,omitzero" doc:"Absent if a rule keeps it."`
+}
+
+// ShowImage returns a record with its id.
+func ShowImage(i *proto.WarmImage) WarmImage {
+	sum := sha256.Sum256(fmt.Appendln(nil, i.GetRepository(), i.GetTag(), i.GetDigest(), i.GetUntilUnixMs()))
+	shown := WarmImage{ID: hex.EncodeToString(sum[:idBytes]), Repository: i.GetRepository(), Tag: i.GetTag(), Digest: i.GetDigest()}
+	if i.GetUntilUnixMs() != 0 {
+		shown.Until = time.UnixMilli(i.GetUntilUnixMs()).UTC()
+	}
+	return shown
+}
+
+// String returns the name by which it was warmed.
+func (i WarmImage) String() string {
+	if i.Tag == "" {
+		return i.Repository + "@" + i.Digest
+	}
+	return i.Repository + ":" + i.Tag
+}
+
+// WarmSet is what a group keeps warm, as far as the caller may pull it.
+type WarmSet struct {
+	Rules  []WarmRule  `json:"rules"`
+	Images []WarmImage `json:"images"`
+}
+
+// NewWarmImage is an image to warm.
+type NewWarmImage struct {
+	Repository string `json:"repository" maxLength:"255"`
+	Reference  string `json:"reference" maxLength:"255" doc:"A digest, or a tag, which stands for the image that it names now."`
+	Seconds    int64  `json:"seconds,omitempty" minimum:"0" maximum:"31536000" doc:"How long edges keep it at least: a day by default, and a year at most."`
+}
+
+// WarmProgress is how far the edges of a group are with an image. Those that were stopped don't count.
+type WarmProgress struct {
+	WarmImage
+	Edges      int           `json:"edges"`
+	Warm       int           `json:"warm" doc:"The edges that have it."`
+	Fetching   int           `json:"fetching" doc:"The edges that are on their way. The rest have failed, or are away."`
+	Stopped    int           `json:"stopped"`
+	Percent    int           `json:"percent"`
+	Lacking    []LackingEdge `json:"lacking" doc:"The first 1,000 edges that don't have it, with those that were stopped."`
+	Unanswered []string      `json:"unanswered,omitempty" doc:"Nodes that have not answered. Edges that only these have heard from are missing."`
+}
+
+// LackingEdge is an edge that does not have an image.
+type LackingEdge struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+}
+
+// asWarmer returns a group in which the caller may warm. Others don't learn whether it exists.
+func (r *routes) asWarmer(ctx context.Context, name string) (*proto.EdgeGroup, error) {
+	group, err := r.find(ctx, name)
+	if who := api.CallerOf(ctx); !r.api.Operates(ctx) && !who.Subject.IsAmong(group.GetWarmers()) {
+		return nil, denied(who.Explained(who.Name() + " may not warm the edges of " + name + ": that requires the operate permission, or being one of the group's warmers"))
+	}
+	return group, err
+}
+
+// reaches reports whether the caller may warm all that a name or pattern stands for.
+func (r *routes) reaches(ctx context.Context, pattern string) bool {
+	if !strings.Contains(pattern, "*") && r.api.Rights(ctx, pattern).Has(policy.Pull) {
+		return true
+	}
+	return r.api.Operates(ctx) || r.api.PullsAll(ctx, pattern)
+}
+
+// checkWarmer fails unless the caller may warm these repositories. Warming puts their bytes on hosts, as a pull does.
+func (r *routes) checkWarmer(ctx context.Context, group, pattern string) error {
+	if _, err := r.asWarmer(ctx, group); err != nil || r.reaches(ctx, pattern) {
+		return err
+	}
+	return denied(api.CallerOf(ctx).Name() + " may not warm " + pattern + ": that requires the permission to pull all of it")
+}
+
+func denied(message string) error {
+	return &api.Error{Status: http.StatusForbidden, Code: "denied", Message: message}
+}
+
+func (r *routes) listWarm(ctx context.Context, in *NamedGroup) (WarmSet, error) {
+	group, err := r.asWarmer(ctx, in.Group)
+	if err != nil {
+		return WarmSet{}, err
+	}
+	images, err := r.fleet.Warm(ctx, in.Group)
+	return WarmSet{
+		Rules:  slices.DeleteFunc(showGroup(group).Rules, func(rule WarmRule) bool { return !r.reaches(ctx, rule.Repositories) }),
+		Images: slices.DeleteFunc(append([]WarmImage{}, images...), func(image WarmImage) bool { return !r.reaches(ctx, image.Repository) }),
+	}, err
+}
+
+func (r *routes) warm(ctx context.Context, in *struct {
+	NamedGroup
+	Body NewWarmImage
+}) (WarmImage, error) {
+	if err := r.checkWarmer(ctx, in.Group, in.Body.Repository); err != nil {
+		return WarmImage{}, err
+	}
+	found, tag, err := r.store.ImageRecords(ctx, in.Body.Repository, in.Body.Reference)
+	if err != nil {
+		return WarmImage{}, fmt.Errorf("look up %s in %s: %w", in.Body.Reference, in.Body.Repository, err)
+	}
+	until := time.Now().Add(cmp.Or(time.Duration(in.Body.Seconds)*time.Second, DefaultWarmLife))
+	image := &proto.WarmImage{Repository: in.Body.Repository, Digest: found.Manifest.GetDigest(), UntilUnixMs: until.UnixMilli()}
+	if tag != nil {
+		image.Tag = in.Body.Reference
+	}
+	shown := ShowImage(image)
+	return shown, r.edit(ctx, "warm", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+		others := slices.DeleteFunc(group.Images, func(i *proto.WarmImage) bool { return ShowImage(i).String() == shown.String() })
+		group.Images = slices.Insert(others, 0, image) // Edges that are short of room keep the first ones.
+		return fmt.Sprintf("%s (%s), until %s", shown, shown.Digest, shown.Until.Format(time.RFC3339)), nil
+	})
+}
+
+// ImageQuery has a request name an image of a group.
+type ImageQuery struct {
+	NamedGroup
+	Repository string `query:"repository" required:"true" maxLength:"255"`
+	Reference  string `query:"reference" required:"true" maxLength:"255" doc:"Its tag or digest."`
+}
+
+func (q ImageQuery) names(image WarmImage) bool {
+	return image.Repository == q.Repository && (image.Tag == q.Reference || image.Digest == q.Reference)
+}
+
+func (r *routes) stopWarming(ctx context.Context, in *ImageQuery) (shown WarmImage, err error) {
+	if err := r.checkWarmer(ctx, in.Group, in.Repository); err != nil {
+		return shown, err
+	}
+	named := func(i *proto.WarmImage) bool { return in.names(ShowImage(i)) }
+	err = r.edit(ctx, "warm stop", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+		at := slices.IndexFunc(group.Images, named)
+		if at < 0 {
+			return "", unknown("warm_image", "nobody has warmed %s of %s in group %s: if a rule keeps it, remove the rule", in.Reference, in.Repository, in.Group)
+		}
+		shown = ShowImage(group.Images[at])
+		group.Images = slices.DeleteFunc(group.Images, named)
+		return shown.String(), nil
+	})
+	return shown, err
+}
+
+func (r *routes) progress(ctx context.Context, in *ImageQuery) (WarmProgress, error) {
+	kept, err := r.listWarm(ctx, &in.NamedGroup)
+	if err != nil {
+		return WarmProgress{}, err
+	}
+	at := slices.IndexFunc(kept.Images, in.names)
+	if at < 0 {
+		return WarmProgress{}, unknown("warm_image", "group %s does not keep %s of %s warm: it may have been deleted or replaced; warm it again", in.Group, in.Reference, in.Repository)
+	}
+	return progressOf(kept.Images[at], r.fleet.All(ctx, Query{Group: in.Group, Image: kept.Images[at].ID})), nil
+}
+
+func progressOf(image WarmImage, edges EdgeList) WarmProgress {
+	p := WarmProgress{WarmImage: image, Lacking: []LackingEdge{}, Unanswered: edges.Unanswered}
+	for _, edge := range edges.Items {
+		if edge.State != Stopped {
+			p.Edges++
+		} else {
+			p.Stopped++
+		}
+		var reason string
+		switch w := edge.Warming; {
+		case edge.State != Online:
+			reason = "it is " + edge.State
+		case w.Warm > 0:
+			p.Warm, p.Percent = p.Warm+1, p.Percent+100
+			continue
+		case w.Problem != "":
+			reason = w.Problem
+		default:
+			percent := int(min(99, 100*w.Bytes/max(1, w.Size)))
+			p.Fetching, p.Percent, reason = p.Fetching+1, p.Percent+percent, fmt.Sprintf("it has fetched %d%%", percent)
+		}
+		if len(p.Lacking) < maxLacking {
+			p.Lacking = append(p.Lacking, LackingEdge{edge.Name, reason})
+		}
+	}
+	p.Percent /= max(1, p.Edges)
+	return p
+}
+
+func (r *routes) setRule(ctx context.Context, in *struct {
+	NamedGroup
+	Body WarmRule
+}) (WarmRule, error) {
+	if err := r.checkWarmer(ctx, in.Group, in.Body.Repositories); err != nil {
+		return WarmRule{}, err
+	}
+	rule := in.Body.Record()
+	return showRule(rule), r.edit(ctx, "warm rule add", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+		group.Rules = append(slices.DeleteFunc(group.Rules, hasPatterns(rule.GetRepositories(), rule.GetTags())), rule)
+		return showRule(rule).String(), nil
+	})
+}
+
+func (r *routes) removeRule(ctx context.Context, in *struct {
+	NamedGroup
+	Repositories string `query:"repositories" required:"true" maxLength:"255"`
+	Tags         string `query:"tags" default:"*" maxLength:"255"`
+}) (shown WarmRule, err error) {
+	if err := r.checkWarmer(ctx, in.Group, in.Repositories); err != nil {
+		return shown, err
+	}
+	err = r.edit(ctx, "warm rule remove", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+		at := slices.IndexFunc(group.Rules, hasPatterns(in.Repositories, in.Tags))
+		if at < 0 {
+			return "", unknown("warm_rule", "group %s has no rule for %s:%s: see the list of what it keeps warm", in.Group, in.Repositories, in.Tags)
+		}
+		shown = showRule(group.Rules[at])
+		group.Rules = slices.Delete(group.Rules, at, at+1)
+		return shown.String(), nil
+	})
+	return shown, err
+}
+
+func hasPatterns(repositories, tags string) func(*proto.WarmRule) bool {
+	return func(rule *proto.WarmRule) bool {
+		return rule.GetRepositories() == repositories && rule.GetTags() == tags
+	}
+}

@@ -1,0 +1,132 @@
+package edgehub
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// A grant lasts for minGrantLife, plus the time that its bytes take at slowestRate, so that no fetch has to renew it.
+const (
+	minGrantLife = 10 * time.Minute
+	maxGrantLife = 24 * time.Hour
+	slowestRate  = 100 << 10 // bytes a second
+)
+
+// Caller is the edge behind a request. It implements gateway.Edge.
+type Caller struct {
+	edgewire.Edge
+	// Authority is that of its group.
+	Authority *edgewire.Authority
+	group     *proto.EdgeGroup
+	policy    *policy.Compiled
+}
+
+type verifiedPass struct {
+	edge      edgewire.Edge
+	until     time.Time
+	seed      []byte
+	authority *edgewire.Authority
+}
+
+var errUnknown = refuse(http.StatusForbidden, edgewire.CodeUnknown, "this edge's credentials have expired, or its group was removed: it has to enrol again")
+
+func removed(edge edgewire.Edge) error {
+	return refuse(http.StatusForbidden, edgewire.CodeRemoved, "edge %s was removed from group %s: to bring it back, start it with a new token", edge.Name, edge.Group)
+}
+
+// Identify implements gateway.Edges.
+func (h *Hub) Identify(ctx context.Context, pass string) (gateway.Edge, error) {
+	caller, err := h.identify(ctx, pass)
+	if err != nil {
+		return nil, err
+	}
+	return caller, nil
+}
+
+// identify knows of every removal that was acknowledged, unless there is no quorum. It refuses only with one, since a refusal ends the edge.
+func (h *Hub) identify(ctx context.Context, pass string) (*Caller, error) {
+	if err := h.cfg.Store.CatchUpForContent(ctx); err != nil {
+		return nil, err
+	}
+	return h.identifyQuickly(ctx, pass)
+}
+
+// identifyQuickly admits by this node's state, and asks the leader only before it refuses.
+func (h *Hub) identifyQuickly(ctx context.Context, pass string) (*Caller, error) {
+	if caller, err := h.identifyLocally(pass); err == nil {
+		return caller, nil
+	}
+	if err := h.cfg.Store.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	return h.identifyLocally(pass)
+}
+
+func (h *Hub) identifyLocally(pass string) (*Caller, error) {
+	known, found := h.passes.Get(pass)
+	if !found {
+		name, until := edgewire.Peek(pass)
+		group := h.cfg.Store.LocalEdgeGroup(name)
+		if group == nil {
+			return nil, errUnknown
+		}
+		known = verifiedPass{until: until, seed: group.GetSeed(), authority: edgewire.NewAuthority(name, group.GetSeed())}
+		if known.authority.Verify(edgewire.PurposePass, pass, &known.edge) != nil || known.edge.Group != name {
+			return nil, errUnknown
+		}
+		h.passes.Add(pass, known)
+	}
+	switch group := h.cfg.Store.LocalEdgeGroup(known.edge.Group); {
+	case !bytes.Equal(group.GetSeed(), known.seed) || time.Now().After(known.until):
+		return nil, errUnknown
+	case metadata.IsEdgeRemoved(group, known.edge.Name, known.edge.Token):
+		return nil, removed(known.edge)
+	default:
+		return &Caller{known.edge, known.authority, group, h.cfg.Store.LocalPolicy()}, nil
+	}
+}
+
+// Admits reports whether an edge still belongs to its group, by this node's state.
+func (h *Hub) Admits(edge edgewire.Edge) bool {
+	group := h.cfg.Store.LocalEdgeGroup(edge.Group)
+	return group != nil && !metadata.IsEdgeRemoved(group, edge.Name, edge.Token)
+}
+
+// String implements gateway.Edge.
+func (c *Caller) String() string { return c.Group + "/" + c.Name }
+
+// Opens implements gateway.Edge.
+func (c *Caller) Opens(repository string) bool { return c.policy.Opens(c.group.GetOpen(), repository) }
+
+// OpensOffline implements gateway.Edge.
+func (c *Caller) OpensOffline(repository string) bool {
+	return c.group.GetOfflineMs() > 0 && c.Opens(repository)
+}
+
+// Grant implements gateway.Edge.
+func (c *Caller) Grant(repository, digest string, size uint64) (string, error) {
+	return c.grantAfter(0, repository, digest, size)
+}
+
+// grantAfter is Grant for a blob that has to wait for other bytes.
+func (c *Caller) grantAfter(ahead uint64, repository, digest string, size uint64) (string, error) {
+	life := min(maxGrantLife, minGrantLife+time.Duration((ahead+size)/slowestRate)*time.Second)
+	return c.Authority.Sign(edgewire.PurposeGrant, edgewire.Grant{Edge: c.ID, Repository: repository, Digest: digest, Size: size}, time.Now().Add(life))
+}
+
+// Granted returns the blob of a grant for this edge, if its repository still has it.
+func (h *Hub) Granted(ctx context.Context, c *Caller, signed string) (*proto.Blob, error) {
+	var grant edgewire.Grant
+	if err := c.Authority.Verify(edgewire.PurposeGrant, signed, &grant); err != nil || grant.Edge != c.ID {
+		return nil, refuse(http.StatusForbidden, "denied", "the grant has expired, or is not for edge %s: pull again", c)
+	}
+	return h.cfg.Store.Blob(ctx, grant.Repository, grant.Digest)
+}

@@ -1,0 +1,169 @@
+package edgehub
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+
+	"github.com/containerd/platforms"
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/atollregistry/atoll/gateway/inprocess"
+	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/manifests"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+// These bound the parts of a warm image for one platform.
+const (
+	maxImageManifests     = 64
+	maxImageManifestBytes = 6 << 20
+	maxImageBlobs         = 5000
+)
+
+// resolver gathers the contents of one image for one edge. It reads through the registry, so gates apply and cached repositories
+// are filled, but no pull is counted.
+type resolver struct {
+	*Hub
+	caller     *Caller
+	repository string
+	platform   v1.Platform
+	contents   edgewire.Contents
+	granted    map[string]bool
+	// manifestBytes and blobBytes are the sizes of what it has gathered.
+	manifestBytes, blobBytes uint64
+}
+
+// resolve grants the blobs of an image in the edge's orders. It is the only way to a blob without a client's right.
+func (h *Hub) resolve(ctx context.Context, c *Caller, in edgewire.Resolve) (edgewire.Contents, error) {
+	platform, err := platforms.Parse(in.Platform)
+	if err != nil {
+		return edgewire.Contents{}, invalid("%.80q is no platform: start the edge with one like linux/amd64", in.Platform)
+	}
+	current, err := h.plan(ctx, c.Group)
+	if err != nil {
+		return edgewire.Contents{}, err
+	}
+	at := slices.IndexFunc(current.orders.Warm, func(image edgewire.Image) bool { return image.ID == in.ID })
+	if at < 0 {
+		return edgewire.Contents{}, refuse(http.StatusForbidden, "denied", "group %s no longer keeps this image warm", c.Group)
+	}
+	image := current.orders.Warm[at]
+	r := resolver{Hub: h, caller: c, repository: image.Repository, platform: platform, granted: map[string]bool{}}
+	if err := r.add(ctx, image.Digest); err != nil || !c.OpensOffline(image.Repository) {
+		return edgewire.Contents{Grants: r.contents.Grants}, err
+	}
+	if image.Tag != "" {
+		tagged, err := h.cfg.Store.ManifestByTag(ctx, image.Repository, image.Tag)
+		if err != nil && !isAbsence(err) {
+			return edgewire.Contents{}, err
+		}
+		r.contents.Tagged = tagged.GetDigest() == image.Digest
+	}
+	return r.contents, nil
+}
+
+func (r *resolver) add(ctx context.Context, digest string) error {
+	answer, err := r.get(ctx, "/manifests/"+digest)
+	if err != nil {
+		return err
+	}
+	content, err := io.ReadAll(answer.Body)
+	answer.Body.Close()
+	if err != nil {
+		return fmt.Errorf("read manifest %s: %w", digest, err)
+	}
+	manifest, err := manifests.Parse(content, answer.Header.Get("Content-Type"))
+	if err != nil {
+		return fmt.Errorf("parse manifest %s: %w", digest, err)
+	}
+	r.contents.Manifests = append(r.contents.Manifests, edgewire.Manifest{Digest: digest, MediaType: manifest.GetMediaType(), Content: content})
+	r.manifestBytes += uint64(len(content))
+	if len(r.contents.Manifests) > maxImageManifests || r.manifestBytes > maxImageManifestBytes || len(r.granted)+len(manifest.GetBlobs()) > maxImageBlobs {
+		return invalid("the image has more than %d manifests, %d bytes of them, or %d blobs: warm its parts by their digests", maxImageManifests, maxImageManifestBytes, maxImageBlobs)
+	}
+	for _, blob := range manifest.GetBlobs() {
+		if err := r.grant(ctx, blob.GetDigest()); err != nil {
+			return err
+		}
+	}
+	parts := partsFor(content, r.platform)
+	if len(parts) == 0 && len(manifest.GetManifests()) > 0 {
+		return invalid("the image has nothing for %s: build it for that platform too", platforms.Format(r.platform))
+	}
+	for _, part := range parts {
+		if err := r.add(ctx, part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// partsFor returns the manifest of an index that containerd would choose. If none is for the platform, it returns those that name none.
+func partsFor(content []byte, platform v1.Platform) (digests []string) {
+	var index v1.Index
+	_ = json.Unmarshal(content, &index) // It has been parsed before.
+	var best *v1.Descriptor
+	matcher := platforms.Only(platform)
+	for _, part := range index.Manifests {
+		if part.Platform == nil {
+			digests = append(digests, part.Digest.String())
+		} else if matcher.Match(*part.Platform) && (best == nil || matcher.Less(*part.Platform, *best.Platform)) {
+			best = &part
+		}
+	}
+	if best != nil {
+		return []string{best.Digest.String()}
+	}
+	return digests
+}
+
+func (r *resolver) grant(ctx context.Context, digest string) error {
+	if r.granted[digest] {
+		return nil
+	}
+	blob, err := r.cfg.Store.Blob(ctx, r.repository, digest)
+	size := blob.GetSize()
+	if isAbsence(err) {
+		size, err = r.fill(ctx, digest)
+	}
+	if err != nil {
+		return err
+	}
+	grant, err := r.caller.grantAfter(r.blobBytes, r.repository, digest, size)
+	r.granted[digest], r.blobBytes, r.contents.Grants = true, r.blobBytes+size, append(r.contents.Grants, grant)
+	return err
+}
+
+// fill has the cluster fetch a blob of a cached repository, and returns its size.
+func (r *resolver) fill(ctx context.Context, digest string) (uint64, error) {
+	answer, err := r.get(ctx, "/blobs/"+digest)
+	if err != nil {
+		return 0, err
+	}
+	defer answer.Body.Close()
+	size, err := io.Copy(io.Discard, answer.Body)
+	return uint64(size), err
+}
+
+// get asks the registry, and passes its refusal on in its own words.
+func (r *resolver) get(ctx context.Context, path string) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, inprocess.URL+"/v2/"+r.repository+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	who := login.Identity{Method: login.MethodOperator, Presented: true, Duty: "warm:" + r.caller.String()}
+	answer, err := inprocess.Transport{Handler: r.cfg.Registry, Who: who}.RoundTrip(request)
+	if err != nil || answer.StatusCode == http.StatusOK {
+		return answer, err
+	}
+	defer answer.Body.Close()
+	var refused struct{ Errors []struct{ Message string } }
+	if json.NewDecoder(answer.Body).Decode(&refused) != nil || len(refused.Errors) == 0 {
+		return nil, fmt.Errorf("read %s: %s", request.URL.Path, answer.Status)
+	}
+	return nil, refuse(answer.StatusCode, "image_refused", "%s", refused.Errors[0].Message)
+}

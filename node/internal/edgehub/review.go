@@ -1,0 +1,69 @@
+package edgehub
+
+import (
+	"context"
+	"errors"
+
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+// reviewsAtOnce keeps the reviews of thousands of edges from taking a node's processors.
+const reviewsAtOnce = 2
+
+// review returns what an edge must drop: blobs that no repository has, and manifests that are no longer for everybody at its site.
+func (h *Hub) review(ctx context.Context, c *Caller, held edgewire.Holdings) (drop edgewire.Holdings, err error) {
+	if max(len(held.Blobs), len(held.Manifests)) > edgewire.MaxHoldings {
+		return drop, invalid("a review has at most %d blobs, and as many manifests", edgewire.MaxHoldings)
+	}
+	if err := h.cfg.Store.CatchUp(ctx); err != nil {
+		return drop, err
+	}
+	if err := h.reviews.Acquire(ctx, 1); err != nil {
+		return drop, err
+	}
+	defer h.reviews.Release(1)
+	for _, digest := range held.Blobs {
+		if repositories, _, err := h.cfg.Store.BlobRepositories(ctx, digest, "", 1); err != nil {
+			return drop, err
+		} else if len(repositories) == 0 {
+			drop.Blobs = append(drop.Blobs, digest)
+		}
+	}
+	for _, manifest := range held.Manifests {
+		switch stays, err := h.staysOpen(ctx, c, manifest); {
+		case err != nil && !isAbsence(err):
+			return drop, err
+		case !stays:
+			drop.Manifests = append(drop.Manifests, manifest)
+		case manifest.Used:
+			h.cfg.Store.NoteUse(policy.Subject{}.String(), manifest.Repository, manifest.Tag, manifest.Digest)
+		}
+	}
+	return drop, nil
+}
+
+// staysOpen reports whether an edge may go on serving a manifest offline. A tag that has moved stays as the edge has last seen it.
+func (h *Hub) staysOpen(ctx context.Context, c *Caller, held edgewire.HeldManifest) (bool, error) {
+	if !c.OpensOffline(held.Repository) {
+		return false, nil
+	}
+	manifest, err := h.cfg.Store.Manifest(ctx, held.Repository, held.Digest)
+	if err == nil && held.Tag != "" {
+		_, err = h.cfg.Store.ManifestByTag(ctx, held.Repository, held.Tag)
+	}
+	if err != nil {
+		return false, err
+	}
+	verdict, passes, err := h.cfg.Gates.Look(held.Repository, held.Digest)
+	if err != nil || passes || verdict.Ban() != nil {
+		return passes, err
+	}
+	return h.cfg.Gates.IsEvidence(ctx, held.Repository, manifest)
+}
+
+func isAbsence(err error) bool {
+	return errors.Is(err, metadata.ErrRepositoryUnknown) || errors.Is(err, metadata.ErrManifestUnknown) ||
+		errors.Is(err, metadata.ErrTagUnknown) || errors.Is(err, metadata.ErrBlobUnknown)
+}

@@ -1,0 +1,119 @@
+package edgehub
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api/edges"
+	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// tallyEvery is how often the leader counts the edges for its metrics.
+	tallyEvery = 30 * time.Second
+	// tokenNotice is how long before the end of a group's last token the status tells of it.
+	tokenNotice = 7 * 24 * time.Hour
+)
+
+// tally counts the edges of a group.
+type tally struct {
+	group  *proto.EdgeGroup
+	states map[string]int
+	failed int
+}
+
+func (h *Hub) tally(ctx context.Context) map[string]*tally {
+	tallies := map[string]*tally{}
+	for _, group := range h.cfg.Store.LocalEdgeGroups() {
+		tallies[group.GetName()] = &tally{group: group, states: map[string]int{edges.Online: 0, edges.Away: 0, edges.Stopped: 0}}
+	}
+	for _, edge := range h.All(ctx, edges.Query{}).Items {
+		if t := tallies[edge.Group]; t != nil {
+			if t.states[edge.State]++; edge.State == edges.Online && edge.Warming.Problem != "" {
+				t.failed++
+			}
+		}
+	}
+	return tallies
+}
+
+// lastToken returns until when edges can enrol, in Unix milliseconds; 0 if the group has no token.
+func (t *tally) lastToken() (last int64) {
+	for _, token := range t.group.GetTokens() {
+		last = max(last, token.GetExpiresUnixMs())
+	}
+	return last
+}
+
+// Problems returns the lines for the status. They are only notes: clients pull from the cluster when their edge fails.
+func (h *Hub) Problems(ctx context.Context) (problems, notes []string, err error) {
+	tallies := h.tally(ctx)
+	for _, group := range h.cfg.Store.LocalEdgeGroups() {
+		name, t := group.GetName(), tallies[group.GetName()]
+		if t == nil {
+			continue
+		}
+		online, away := t.states[edges.Online], t.states[edges.Away]
+		if away > 0 {
+			notes = append(notes, fmt.Sprintf("group %s has lost touch with %d of %d edges: 'atoll edge list --group %[1]s' names them", name, away, online+away))
+		}
+		if t.failed > 0 {
+			notes = append(notes, fmt.Sprintf("warming fails on %d of %d edges of group %s: 'atoll edge list --group %[3]s' says why", t.failed, online, name))
+		}
+		if end := time.UnixMilli(t.lastToken()); online > 0 && time.Until(end).Abs() < tokenNotice {
+			notes = append(notes, fmt.Sprintf("no new edge can join group %s after %s: make a token with 'atoll edge token --group %[1]s'", name, end.UTC().Format(time.DateOnly)))
+		}
+		if p := h.lastPlan(name); p != nil && p.cutShort {
+			notes = append(notes, fmt.Sprintf("the rules of group %s match more than %d images, and only the first are kept warm: narrow them", name, maxWarm))
+		}
+	}
+	return nil, notes, nil
+}
+
+// Lead counts the edges for the metrics until ctx ends.
+func (h *Hub) Lead(ctx context.Context) {
+	defer h.tallies.Store(nil)
+	for loop.Sleep(ctx, planRest) == nil {
+		changed := h.cfg.Store.EdgesChanged()
+		h.tallies.Store(new(h.tally(ctx)))
+		select {
+		case <-changed:
+		case <-time.After(tallyEvery):
+		case <-ctx.Done():
+		}
+	}
+}
+
+var (
+	edgesDesc  = prometheus.NewDesc("atoll_edges", "Edges that have reported within the last hour, by their state. Only the leader has it.", []string{"group", "state"}, nil)
+	failedDesc = prometheus.NewDesc("atoll_edges_warm_failed", "Edges that can't get an image which they should keep warm. Only the leader has it.", []string{"group"}, nil)
+	tokenDesc  = prometheus.NewDesc("atoll_edges_token_expiry_timestamp_seconds", "When the last token of a group expires, Unix time. Only the leader has it.", []string{"group"}, nil)
+)
+
+// Describe implements prometheus.Collector.
+func (h *Hub) Describe(descriptions chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{edgesDesc, failedDesc, tokenDesc} {
+		descriptions <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (h *Hub) Collect(metrics chan<- prometheus.Metric) {
+	tallies := h.tallies.Load()
+	if tallies == nil {
+		return
+	}
+	for name, t := range *tallies {
+		for state, count := range t.states {
+			metrics <- prometheus.MustNewConstMetric(edgesDesc, prometheus.GaugeValue, float64(count), name, state)
+		}
+		metrics <- prometheus.MustNewConstMetric(failedDesc, prometheus.GaugeValue, float64(t.failed), name)
+		if last := t.lastToken(); last > 0 {
+			metrics <- prometheus.MustNewConstMetric(tokenDesc, prometheus.GaugeValue, float64(last/1000), name)
+		}
+	}
+}

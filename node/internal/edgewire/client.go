@@ -1,0 +1,163 @@
+package edgewire
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/headers"
+)
+
+const (
+	// connectTimeout bounds a connection's setup, and again its handshake.
+	connectTimeout = 3 * time.Second
+	// idleTimeout is short, since thousands of edges would use up the connections of the nodes.
+	idleTimeout     = 10 * time.Second
+	idleConnections = 8
+)
+
+// Client is how an edge talks to its cluster. Callers bound their requests by contexts.
+type Client struct {
+	urls      []string
+	transport *http.Transport
+	// turn selects the URL. It moves on when that one fails.
+	turn     atomic.Uint32
+	identity atomic.Pointer[identity]
+}
+
+type identity struct {
+	Credentials
+	certificate tls.Certificate
+	authority   *x509.Certificate
+}
+
+// NewClient returns a client without credentials. The URLs have no slash at their ends, and nil roots are the system's.
+func NewClient(urls []string, roots *x509.CertPool) *Client {
+	c := &Client{urls: urls, transport: &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext,
+		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, TLSHandshakeTimeout: connectTimeout,
+		IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: idleConnections, DisableCompression: true,
+	}}
+	c.turn.Store(rand.Uint32N(uint32(len(urls))))
+	return c
+}
+
+// Use sets or replaces the credentials. Until then, the client can only enrol.
+func (c *Client) Use(key ed25519.PrivateKey, credentials Credentials) error {
+	authority, rootErr := x509.ParseCertificate(credentials.Authority)
+	leaf, err := x509.ParseCertificate(credentials.Certificate)
+	if err = errors.Join(rootErr, err); err != nil {
+		return fmt.Errorf("read the edge's certificate: %w", err)
+	}
+	c.identity.Store(&identity{credentials, tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}, authority})
+	return nil
+}
+
+// Self returns who this edge is.
+func (c *Client) Self() Edge { return c.identity.Load().Edge }
+
+// Issued returns about when its credentials were made.
+func (c *Client) Issued() time.Time { return c.identity.Load().certificate.Leaf.NotBefore }
+
+// Close closes the connections that are not in use.
+func (c *Client) Close() { c.transport.CloseIdleConnections() }
+
+func (c *Client) url(turn uint32) string { return c.urls[turn%uint32(len(c.urls))] }
+
+// NewRequest returns a request with the edge's pass, for a path from the registry's root.
+func (c *Client) NewRequest(ctx context.Context, method, path string, body io.Reader) (*http.Request, error) {
+	r, err := http.NewRequestWithContext(ctx, method, c.url(c.turn.Load())+path, body)
+	if own := c.identity.Load(); err == nil && own != nil {
+		r.Header.Set(headers.EdgePass, own.Pass)
+	}
+	return r, err
+}
+
+// Do sends a request, and follows no redirect. If the node fails or does not answer in time, later requests go to the next URL.
+func (c *Client) Do(r *http.Request) (*http.Response, error) {
+	answer, err := c.transport.RoundTrip(r)
+	if err != nil && !errors.Is(context.Cause(r.Context()), context.Canceled) || err == nil && answer.StatusCode >= http.StatusBadGateway {
+		if turn := c.turn.Load(); strings.HasPrefix(r.URL.String(), c.url(turn)+"/") {
+			c.turn.CompareAndSwap(turn, turn+1)
+		}
+	}
+	return answer, err
+}
+
+// Call sends a message to a path below Prefix, and reads the answer into out unless that is nil. A refusal is an *Error.
+func (c *Client) Call(ctx context.Context, path string, in, out any) error {
+	content, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	r, err := c.NewRequest(ctx, http.MethodPost, Prefix+path, bytes.NewReader(content))
+	if err != nil {
+		return err
+	}
+	r.Header.Set("Content-Type", "application/json")
+	answer, err := c.Do(r)
+	if err != nil {
+		return fmt.Errorf("ask %s: %w", r.URL, err)
+	}
+	defer answer.Body.Close()
+	content, err = io.ReadAll(io.LimitReader(answer.Body, maxAnswerBytes))
+	if answer.StatusCode >= http.StatusMultipleChoices {
+		if refused := api.ReadError(content); refused != nil {
+			return refused
+		}
+		return fmt.Errorf("%s answers %s: check that the cluster runs a release with edges, and that its balancer passes this path on", r.URL, answer.Status)
+	}
+	if err == nil && out != nil {
+		err = json.Unmarshal(content, out)
+	}
+	if err != nil {
+		return fmt.Errorf("read the answer of %s: %w", r.URL, err)
+	}
+	return nil
+}
+
+// Verify reads what the group's authority has signed into claims, which is a pointer, unless it has expired.
+func (c *Client) Verify(purpose, signed string, claims any) error {
+	return verify(c.identity.Load().authority.PublicKey, purpose, signed, claims, clockSkew)
+}
+
+// ReadGrant verifies a grant.
+func (c *Client) ReadGrant(signed string) (Grant, error) {
+	grant := Grant{Signed: signed}
+	err := c.Verify(PurposeGrant, signed, &grant)
+	return grant, err
+}
+
+// PeerTLS returns the configuration for both ends of a connection between edges of one group. It follows renewals.
+func (c *Client) PeerTLS() *tls.Config {
+	roots := x509.NewCertPool()
+	roots.AddCert(c.identity.Load().authority)
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13, ServerName: peerName, RootCAs: roots, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &c.identity.Load().certificate, nil },
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &c.identity.Load().certificate, nil
+		},
+	}
+}
+
+// PeerID returns the ID of the edge at the other end of a connection; empty if there is none.
+func PeerID(state *tls.ConnectionState) string {
+	if state == nil || len(state.VerifiedChains) == 0 {
+		return ""
+	}
+	return state.PeerCertificates[0].Subject.CommonName
+}
