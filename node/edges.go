@@ -21,6 +21,7 @@ func (p *parts) openEdges() {
 		Registry: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.untraced.ServeHTTP(w, r) }),
 	})
 	atoll.RegisterEdgesServer(p.rpc, p.edges.Service())
+	p.serveSwarms()
 }
 
 func (p *parts) edgeCapability(operations *operator.Operations) capability {

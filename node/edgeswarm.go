@@ -1,0 +1,74 @@
+package node
+
+import (
+	"context"
+	"io"
+	"net/http"
+
+	"github.com/atollregistry/atoll/gateway/upstream"
+	"github.com/atollregistry/atoll/node/internal/edgehub"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+	"github.com/atollregistry/atoll/node/internal/swarm"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// trackerTopic is under which nodes relay the reports of edges.
+const trackerTopic = "track"
+
+// serveSwarms adds the routes by which edges get blobs, and learn which neighbour has them.
+func (p *parts) serveSwarms() {
+	tracker := swarm.NewTracker(p.rankTrackers, func(ctx context.Context, node string, question []byte) ([]byte, error) {
+		return p.edges.Ask(ctx, node, trackerTopic, question)
+	})
+	p.edges.Answer(trackerTopic, tracker.Answer)
+	p.edges.Handle("POST "+swarm.PathFrames, p.seed)
+	p.edges.Handle("POST "+swarm.PathTrack, func(w http.ResponseWriter, r *http.Request, c *edgehub.Caller) error {
+		var progress swarm.Progress
+		if err := edgewire.ReadJSON(w, r, &progress); err != nil {
+			return err
+		}
+		blob, err := p.edges.Granted(r.Context(), c, progress.Grant)
+		if err != nil {
+			return err
+		}
+		assignment, err := tracker.Assign(r.Context(), c.Authority, c.Edge, swarm.Blob{Digest: blob.GetDigest(), Size: blob.GetSize()}, progress.Report)
+		if err != nil {
+			return err
+		}
+		return edgewire.WriteJSON(w, assignment)
+	})
+}
+
+// rankTrackers returns the nodes that answer, in the order in which they are responsible for a swarm.
+func (p *parts) rankTrackers(key string) []string {
+	ids := []string{p.peers.Self()}
+	for _, node := range p.store.LocalNodes() {
+		serves := node.GetState() != atoll.NodeState_NODE_STATE_REMOVED && !node.GetWitness()
+		if id := node.GetId(); id != p.peers.Self() && serves && p.peers.Reachable(id) {
+			ids = append(ids, id)
+		}
+	}
+	upstream.Rank(ids, key)
+	return ids
+}
+
+// seed sends an edge the frames of a blob.
+func (p *parts) seed(w http.ResponseWriter, r *http.Request, c *edgehub.Caller) error {
+	var want swarm.Want
+	if err := edgewire.ReadJSON(w, r, &want); err != nil {
+		return err
+	}
+	blob, err := p.edges.Granted(r.Context(), c, want.Right)
+	if err != nil {
+		return err
+	}
+	open := func(offset, length uint64) (io.ReadCloser, error) {
+		return p.blobs.Pull(r.Context(), blob.GetDigest(), blob.GetExtents(), offset, length, false)
+	}
+	err = swarm.Seed(w, c.Authority, swarm.Blob{Digest: blob.GetDigest(), Size: blob.GetSize()}, want.From, open)
+	if err != nil && r.Context().Err() == nil {
+		log := p.component("edges")
+		log.Warn().Err(err).Str("blob", blob.GetDigest()).Stringer("edge", c).Msg("cannot send a blob to an edge")
+	}
+	return nil // The answer has begun.
+}

@@ -1,0 +1,22 @@
+package edgewire
+
+import "crypto/ed25519"
+
+// SignatureBytes is the size of a detached signature.
+const SignatureBytes = ed25519.SignatureSize
+
+// detached returns what a detached signature covers. No token or certificate begins with a zero byte.
+func detached(purpose string, message []byte) []byte {
+	return append([]byte("\x00"+purpose+"\x00"), message...)
+}
+
+// SignDetached returns a signature that does not contain its message, and never expires.
+func (a *Authority) SignDetached(purpose string, message []byte) []byte {
+	return ed25519.Sign(a.key, detached(purpose, message))
+}
+
+// IsSigned reports whether the group's authority has made a detached signature.
+func (c *Client) IsSigned(purpose string, message, signature []byte) bool {
+	key, ok := c.identity.Load().authority.PublicKey.(ed25519.PublicKey)
+	return ok && ed25519.Verify(key, detached(purpose, message), signature)
+}

@@ -1,0 +1,132 @@
+package swarm
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/node/edge/chain"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+const (
+	// Blobs below minSharedBytes come from the cluster, for which a report would be about as much work.
+	minSharedBytes = 1 << 20
+	// An edge that needs a parent tries trackAttempts times to reach the tracker, and then reads from the cluster.
+	trackAttempts = 3
+	trackTimeout  = 5 * time.Second
+	// minInterval is the shortest time between regular reports, and over which a rate is measured.
+	minInterval = time.Second
+	// A blob that is in use is offered again after offerInterval, since trackers forget. The store remembers maxOffered.
+	offerInterval = 10 * time.Minute
+	maxOffered    = 1024
+)
+
+// guide reports a feed's progress to the tracker, and cuts its stream when the tracker names another parent.
+type guide struct {
+	store  *Store
+	grant  edgewire.Grant
+	offset atomic.Uint64
+	stop   func()
+
+	mu      sync.Mutex // guards what follows, and is held during a report, so that answers take effect in order
+	current Assignment
+	cut     context.CancelCauseFunc
+	// received is the store's count at the time of the last report.
+	received uint64
+	reported time.Time
+}
+
+// shares reports whether the edge exchanges a blob with its neighbours.
+func (s *Store) shares(grant edgewire.Grant) bool {
+	return s.cfg.Listener != nil && grant.Signed != "" && grant.Size >= minSharedBytes
+}
+
+// advance records which frame the feed needs. The first call joins the swarm.
+func (g *guide) advance(ctx context.Context, index uint64) {
+	g.offset.Store(index * contentBytes)
+	if g.stop == nil {
+		g.received = g.store.received.Load()
+		g.ask(ctx, chain.Parent{}, "")
+		g.stop = loop.Start(ctx, g.run)
+	}
+}
+
+// direct returns whom a new stream should read from. cut is called when that changes.
+func (g *guide) direct(cut context.CancelCauseFunc) Assignment {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.cut = cut
+	return g.current
+}
+
+// ask gets a parent for a feed that has none, or whose parent has failed.
+func (g *guide) ask(ctx context.Context, failed chain.Parent, fault chain.Fault) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.current, _ = g.store.track(ctx, g.grant, g.report(failed, fault)) // Without an answer, that is the cluster.
+}
+
+// run reports regularly. While no tracker answers, the stream goes on.
+func (g *guide) run(ctx context.Context) {
+	for pause := minInterval; loop.Sleep(ctx, pause) == nil; {
+		g.mu.Lock()
+		if next, err := g.store.track(ctx, g.grant, g.report(g.current.Parent, "")); err == nil || isRefusal(err) {
+			if next.Parent != g.current.Parent && g.cut != nil {
+				g.cut(errReassigned) // After a refusal the feed turns to the cluster, which refuses it too.
+			}
+			g.current, pause = next, max(minInterval, time.Duration(next.IntervalMS)*time.Millisecond)
+		}
+		g.mu.Unlock()
+	}
+}
+
+// report returns the next report. The caller holds the lock.
+func (g *guide) report(parent chain.Parent, fault chain.Fault) chain.Report {
+	received := g.store.received.Load()
+	rate := float64(received-g.received) / max(minInterval, time.Since(g.reported)).Seconds()
+	g.received, g.reported = received, time.Now()
+	return chain.Report{Offset: g.offset.Load(), Rate: uint64(rate), Parent: parent, Fault: fault}
+}
+
+func (g *guide) close() {
+	if g.stop != nil {
+		g.stop()
+	}
+}
+
+// track sends a report to the tracker.
+func (s *Store) track(ctx context.Context, grant edgewire.Grant, r chain.Report) (Assignment, error) {
+	r.Zone, r.Address = s.cfg.Zone, s.cfg.Address
+	for attempt := 1; ; attempt++ {
+		var a Assignment
+		asking, cancel := context.WithTimeout(ctx, trackTimeout)
+		err := s.cfg.Client.Call(asking, PathTrack, Progress{grant.Signed, r}, &a)
+		cancel()
+		switch {
+		case err == nil:
+			return a, nil
+		case attempt == trackAttempts:
+			s.cfg.Log.Warn().Err(err).Str("blob", grant.Digest).Msg("cannot ask the cluster for a neighbour")
+			return Assignment{}, err
+		case isRefusal(err), loop.Sleep(ctx, retryPause.After(attempt)) != nil:
+			return Assignment{}, err
+		}
+	}
+}
+
+// offer tells the tracker in the background that a blob is here, if all of it is, unless the tracker knows.
+func (s *Store) offer(grant edgewire.Grant) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	last, _ := s.offered.Get(grant.Digest)
+	if time.Since(last) < offerInterval || !s.shares(grant) || !s.cache.Has(grant.Digest) || s.ctx.Err() != nil {
+		return
+	}
+	s.offered.Add(grant.Digest, time.Now())
+	s.work.Go(func() {
+		_, _ = s.track(s.ctx, grant, chain.Report{Offset: grant.Size, Done: true}) // Without it, others have one parent less.
+	})
+}

@@ -1,0 +1,115 @@
+// Package swarm moves the bytes of blobs from the cluster to edges, and from edge to edge.
+//
+// An edge keeps blobs in a Store. Nodes run Seed, which cuts a blob into signed frames, and a Tracker, which tells each
+// edge whom to read them from. DESIGN.md has the invariants and the failure cases.
+package swarm
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/atollregistry/atoll/node/edge/chain"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+// The paths below edgewire.Prefix. Each takes a POST.
+const (
+	PathFrames = "/frames" // Want, answered by a stream. Edges serve it too.
+	PathTrack  = "/track"  // Progress, answered by Assignment
+)
+
+const (
+	purposeFrame  = "frame"
+	purposeTicket = "ticket"
+)
+
+// A frame has contentBytes of a blob, or what is left of it, and then the cluster's signature.
+const (
+	frameBytes   = chain.FrameBytes
+	contentBytes = frameBytes - edgewire.SignatureBytes
+)
+
+// A stream is a series of these marks.
+const (
+	markWaiting byte = iota // The sender is alive, but does not have the next frame yet.
+	markFrame               // The next frame follows.
+	markExpired             // The ticket has expired, and the stream ends.
+)
+
+// sendTimeout is how long a receiver may take for one frame.
+const sendTimeout = 2 * time.Minute
+
+// Want asks for a blob's frames, from one of them to the last.
+type Want struct {
+	// Right is a grant for a node, and a ticket for an edge.
+	Right string `json:"right"`
+	From  uint64 `json:"from"`
+}
+
+// Progress is a report to the tracker about the blob of a grant.
+type Progress struct {
+	Grant string `json:"grant"`
+	chain.Report
+}
+
+// Assignment tells an edge whom to read from, and when to report again.
+type Assignment struct {
+	Parent     chain.Parent `json:"parent,omitzero"`
+	Ticket     string       `json:"ticket,omitempty"`
+	IntervalMS int64        `json:"interval_ms"`
+}
+
+// ticket allows one edge to read one blob from one other.
+type ticket struct {
+	Blob
+	Parent string `json:"parent"`
+	Child  string `json:"child"`
+}
+
+// Blob names a blob.
+type Blob struct {
+	Digest string `json:"digest"`
+	Size   uint64 `json:"size"`
+}
+
+func blobOf(grant edgewire.Grant) Blob { return Blob{grant.Digest, grant.Size} }
+
+func (b Blob) frames() uint64 { return (b.Size + contentBytes - 1) / contentBytes }
+
+// framedSize returns the size of all frames, which is what the blob takes in an edge's cache.
+func (b Blob) framedSize() uint64 { return b.Size + b.frames()*edgewire.SignatureBytes }
+
+func (b Blob) frameSize(index uint64) uint64 { return min(frameBytes, b.framedSize()-index*frameBytes) }
+
+// contentSize is the inverse of framedSize.
+func contentSize(framed uint64) uint64 {
+	return framed - (framed+frameBytes-1)/frameBytes*edgewire.SignatureBytes
+}
+
+func splitFrame(frame []byte) (content, signature []byte) {
+	at := len(frame) - edgewire.SignatureBytes
+	return frame[:at], frame[at:]
+}
+
+// statement returns what a frame's signature says: that the blob has this content in this place.
+func (b Blob) statement(index uint64, content []byte) []byte {
+	return fmt.Appendf(nil, "%s %d %x", b.Digest, index, sha256.Sum256(content))
+}
+
+// send writes a mark, has rest write what follows it unless that is nil, and flushes both.
+func send(w http.ResponseWriter, mark byte, rest func() error) error {
+	control := http.NewResponseController(w)
+	err := control.SetWriteDeadline(time.Now().Add(sendTimeout))
+	if err == nil {
+		_, err = w.Write([]byte{mark})
+	}
+	if err == nil && rest != nil {
+		err = rest()
+	}
+	if err == nil {
+		err = control.Flush()
+	}
+	return err
+}

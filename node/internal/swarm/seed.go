@@ -1,0 +1,36 @@
+package swarm
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+// Seed is a node's answer to a Want: it reads the blob, and sends it in signed frames. open must return only verified
+// bytes. After an error the stream is short, which the edge notices. An edge that hangs up is no error.
+func Seed(w http.ResponseWriter, signer *edgewire.Authority, b Blob, from uint64, open func(offset, length uint64) (io.ReadCloser, error)) error {
+	w.Header().Set("Content-Type", "application/octet-stream")
+	if from >= b.frames() {
+		return nil
+	}
+	source, err := open(from*contentBytes, b.Size-from*contentBytes)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	buffer := make([]byte, b.frameSize(from))
+	for index := from; index < b.frames(); index++ {
+		frame := buffer[:b.frameSize(index)]
+		content, signature := splitFrame(frame)
+		if _, err := io.ReadFull(source, content); err != nil {
+			return fmt.Errorf("read at byte %d: %w", index*contentBytes, err)
+		}
+		copy(signature, signer.SignDetached(purposeFrame, b.statement(index, content)))
+		if send(w, markFrame, func() error { _, err := w.Write(frame); return err }) != nil {
+			break
+		}
+	}
+	return nil
+}

@@ -1,0 +1,126 @@
+package swarm
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	"golang.org/x/net/netutil"
+
+	"github.com/atollregistry/atoll/gateway/connection"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+const (
+	// maxChildren bounds the streams to neighbours, and maxConnections their connections.
+	maxChildren    = 64
+	maxConnections = 4 * maxChildren
+	// connectTimeout bounds each step of setting up a stream between edges, and maxMessageBytes what they say meanwhile.
+	connectTimeout  = 15 * time.Second
+	maxMessageBytes = 8 << 10
+	// waitingInterval is how often an edge tells its child that it is still waiting for the next frame.
+	waitingInterval = 500 * time.Millisecond
+	// ticketInterval is how often the ticket of a running stream is checked again.
+	ticketInterval = 10 * time.Second
+)
+
+// serve answers neighbours until the store is closed.
+func (s *Store) serve() {
+	routes := http.NewServeMux()
+	routes.HandleFunc("POST "+edgewire.Prefix+PathFrames, s.serveFrames)
+	server := connection.NewServer(http.MaxBytesHandler(routes, maxMessageBytes), nil, s.cfg.Log)
+	server.ReadTimeout, server.MaxHeaderBytes = connectTimeout, maxMessageBytes
+	context.AfterFunc(s.ctx, func() { server.Close() })
+	err := server.Serve(tls.NewListener(netutil.LimitListener(s.cfg.Listener, maxConnections), s.cfg.Client.PeerTLS()))
+	if s.ctx.Err() == nil {
+		s.cfg.Log.Error().Err(err).Msg("cannot serve neighbours any more: restart the edge")
+	}
+}
+
+// serveFrames answers a Want with what the edge has, or is fetching anyway.
+func (s *Store) serveFrames(w http.ResponseWriter, r *http.Request) {
+	var want Want
+	if err := edgewire.ReadJSON(w, r, &want); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	b, err := s.checkTicket(r, want.Right)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusForbidden)
+		return
+	}
+	select {
+	case s.children <- struct{}{}:
+		defer func() { <-s.children }()
+	default:
+		http.Error(w, "this edge feeds too many others already", http.StatusServiceUnavailable)
+		return
+	}
+	for index, checked := want.From, time.Now(); index < b.frames() && err == nil; index++ {
+		if time.Since(checked) >= ticketInterval {
+			if _, err := s.checkTicket(r, want.Right); err != nil {
+				_ = send(w, markExpired, nil) // The stream ends either way.
+				return
+			}
+			checked = time.Now()
+		}
+		if err = s.awaitForChild(w, b, index); err == nil {
+			err = send(w, markFrame, func() error { return s.copyFrame(w, b, index) })
+		}
+	}
+}
+
+// checkTicket returns the blob that a neighbour may read here.
+func (s *Store) checkTicket(r *http.Request, signed string) (Blob, error) {
+	var t ticket
+	err := s.cfg.Client.Verify(purposeTicket, signed, &t)
+	if err == nil && (t.Parent != s.cfg.Client.Self().ID || t.Child != edgewire.PeerID(r.TLS)) {
+		err = errors.New("the ticket is for other edges")
+	}
+	return t.Blob, err
+}
+
+// awaitForChild returns when the cache has a frame, and shows the child meanwhile that this edge is alive.
+func (s *Store) awaitForChild(w http.ResponseWriter, b Blob, index uint64) error {
+	alive := time.NewTicker(waitingInterval)
+	defer alive.Stop()
+	for {
+		moved, err := s.expect(b, index)
+		if moved == nil {
+			return err
+		}
+		select {
+		case <-moved:
+		case <-alive.C:
+			if err := send(w, markWaiting, nil); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// expect returns a channel to wait on if a frame is on its way, and an error if it is neither that nor here.
+func (s *Store) expect(b Blob, index uint64) (<-chan struct{}, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.cache.Holds(b.Digest, index*frameBytes) {
+		return nil, nil
+	}
+	if d := s.nearest(b.Digest, index); d != nil {
+		return d.moved, nil
+	}
+	return nil, errNotHeld
+}
+
+func (s *Store) copyFrame(w io.Writer, b Blob, index uint64) error {
+	n, err := s.cache.CopyHeld(w, b.Digest, index*frameBytes, b.frameSize(index))
+	if n < b.frameSize(index) || err != nil {
+		return cmp.Or(err, errNotHeld)
+	}
+	s.toNeighbours.Add(contentSize(n))
+	return nil
+}

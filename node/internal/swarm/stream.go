@@ -1,0 +1,151 @@
+package swarm
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+// watchInterval is how often a stream is checked for silence.
+const watchInterval = 250 * time.Millisecond
+
+var (
+	errSilent     = errors.New("the sender has fallen silent")
+	errStarved    = errors.New("the sender is alive, but brings no frame")
+	errWrong      = errors.New("the cluster has not signed these bytes")
+	errReassigned = errors.New("the edge has a new parent or ticket")
+)
+
+// stream reads frames from one sender, in one request.
+type stream struct {
+	store *Store
+	grant edgewire.Grant
+	from  Assignment
+	next  uint64
+	ctx   context.Context
+	cut   context.CancelCauseFunc
+	body  io.ReadCloser
+	// reading is set while the edge waits for a frame. quiet counts the checks since the last byte, and starved those
+	// since the last frame.
+	reading        atomic.Bool
+	quiet, starved atomic.Int64
+}
+
+func (s *stream) isFromNeighbour() bool { return s.from.Parent.ID != "" }
+
+// watch cuts the stream if the sender is silent for too long. Any byte counts, so a slow link is not silent. It counts
+// its own checks and not the time, so that a sender is not blamed for a while in which this process did not run.
+func (s *stream) watch(patience time.Duration) {
+	for loop.Sleep(s.ctx, watchInterval) == nil {
+		switch {
+		case !s.reading.Load():
+		case s.quiet.Add(1) > int64(patience/watchInterval):
+			s.cut(errSilent)
+		case s.starved.Add(1) > int64(starveTime/watchInterval) && s.isFromNeighbour():
+			s.cut(errStarved)
+		}
+	}
+}
+
+// read fills in the next frame and verifies it.
+func (s *stream) read(frame []byte) error {
+	if err := s.receive(frame); err != nil {
+		return cmp.Or(context.Cause(s.ctx), err)
+	}
+	content, signature := splitFrame(frame)
+	if !s.store.cfg.Client.IsSigned(purposeFrame, blobOf(s.grant).statement(s.next, content), signature) {
+		s.store.wrong.Add(1)
+		return fmt.Errorf("frame %d: %w", s.next, errWrong)
+	}
+	if s.next++; s.isFromNeighbour() {
+		s.store.fromNeighbours.Add(uint64(len(content)))
+	} else {
+		s.store.fromCluster.Add(uint64(len(content)))
+	}
+	return nil
+}
+
+func (s *stream) receive(frame []byte) (err error) {
+	s.starved.Store(0)
+	s.reading.Store(true)
+	defer s.reading.Store(false)
+	if s.body == nil {
+		err = s.connect()
+	}
+	mark := []byte{markWaiting}
+	for err == nil && mark[0] == markWaiting {
+		_, err = io.ReadFull(s.body, mark)
+		s.quiet.Store(0)
+	}
+	if mark[0] == markExpired && s.isFromNeighbour() {
+		return errReassigned
+	}
+	for err == nil && len(frame) > 0 {
+		var n int
+		n, err = s.body.Read(frame)
+		frame = frame[n:]
+		s.quiet.Store(0)
+		s.store.received.Add(uint64(n))
+	}
+	switch {
+	case len(frame) == 0:
+		return nil
+	case errors.Is(err, io.EOF):
+		return fmt.Errorf("the sender has ended the stream before frame %d", s.next)
+	}
+	return err
+}
+
+func (s *stream) connect() error {
+	answer, err := s.request()
+	if err != nil {
+		return err
+	}
+	if s.body = answer.Body; answer.StatusCode == http.StatusOK {
+		s.quiet.Store(0)
+		return nil
+	}
+	said, _ := io.ReadAll(io.LimitReader(s.body, maxMessageBytes)) // The status is enough.
+	if refused := api.ReadError(said); refused != nil && !s.isFromNeighbour() {
+		return refused
+	}
+	return fmt.Errorf("the sender answers %s: %.200q", answer.Status, bytes.TrimSpace(said))
+}
+
+func (s *stream) request() (*http.Response, error) {
+	const path = edgewire.Prefix + PathFrames
+	want, err := json.Marshal(Want{Right: cmp.Or(s.from.Ticket, s.grant.Signed), From: s.next})
+	if err != nil {
+		return nil, err
+	}
+	if s.isFromNeighbour() {
+		r, err := http.NewRequestWithContext(s.ctx, http.MethodPost, "https://"+s.from.Parent.Address+path, bytes.NewReader(want))
+		if err != nil {
+			return nil, err
+		}
+		return s.store.neighbours.RoundTrip(r)
+	}
+	r, err := s.store.cfg.Client.NewRequest(s.ctx, http.MethodPost, path, bytes.NewReader(want))
+	if err != nil {
+		return nil, err
+	}
+	return s.store.cfg.Client.Do(r)
+}
+
+func (s *stream) close() {
+	s.cut(nil)
+	if s.body != nil {
+		s.body.Close()
+	}
+}

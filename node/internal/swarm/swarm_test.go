@@ -1,0 +1,163 @@
+package swarm
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/atollregistry/atoll/node/edge/chain"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+// line returns edges that have begun to fetch a blob one after the other.
+func (r *rig) line(g edgewire.Grant, count int) (edges []*Store) {
+	for i := range count {
+		edges = append(edges, r.edge(roomy))
+		r.must(r.read(edges[i], g, 0, mib/2))
+	}
+	return edges
+}
+
+func TestEdgesFeedEachOtherWhileTheyReceive(t *testing.T) {
+	r := newHeldRig(t)
+	g := r.blob(5 * mib)
+	edges := r.line(g, 6)
+	r.release()
+	var fromCluster uint64
+	for _, s := range edges {
+		r.must(r.pull(s, g))
+		fromCluster += s.Stats().FromCluster
+	}
+	if fromCluster > 2*g.Size { // It is one copy, unless the machine is so slow that the first two change places.
+		t.Errorf("the cluster has sent %d bytes of a blob of %d", fromCluster, g.Size)
+	}
+}
+
+func TestPullsSurviveDeadEdges(t *testing.T) {
+	for name, noTracker := range map[string]bool{"with a tracker": false, "without one": true} {
+		t.Run(name, func(t *testing.T) {
+			r := newHeldRig(t)
+			g := r.blob(3 * mib)
+			edges := r.line(g, 5)
+			r.noTracker.Store(noTracker)
+			for _, dead := range []int{0, 2, 3} {
+				edges[dead].Close()
+			}
+			r.release()
+			for _, s := range []*Store{edges[4], edges[1]} {
+				r.must(r.pull(s, g))
+				if got := s.Stats(); got.FromCluster+got.FromNeighbours != g.Size {
+					t.Errorf("the edge did not go on at the same frame: %+v", got)
+				}
+			}
+		})
+	}
+}
+
+func TestBadNeighboursAreReplaced(t *testing.T) {
+	const second = 1 + frameBytes
+	for name, c := range map[string]struct {
+		answer func(right, other []byte) []byte
+		wrong  uint64
+	}{
+		"a changed byte": {func(right, _ []byte) []byte { right[second+9]++; return right }, 1},
+		"another frame":  {func(right, _ []byte) []byte { return right[second:] }, 1},
+		"another blob":   {func(_, other []byte) []byte { return other }, 1},
+		"frozen":         {func(right, _ []byte) []byte { return right[:second+9000] }, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			s, g := r.edge(roomy), r.blob(mib)
+			answer := c.answer(r.stream(g), r.stream(r.blob(mib)))
+			r.pretend(g, func(w http.ResponseWriter, _ *http.Request) {
+				w.Write(answer)
+				<-t.Context().Done()
+			})
+			r.must(r.pull(s, g))
+			if got := s.Stats(); got.WrongPieces != c.wrong || got.FromCluster == 0 {
+				t.Errorf("the edge says %+v", got)
+			}
+		})
+	}
+}
+
+func TestANeighbourThatOnlyPromisesIsReplaced(t *testing.T) {
+	r := newRig(t)
+	g := r.blob(mib)
+	r.pretend(g, func(w http.ResponseWriter, _ *http.Request) {
+		for pace := time.Tick(waitingInterval); send(w, markWaiting, nil) == nil; {
+			<-pace
+		}
+	})
+	r.must(r.pull(r.edge(roomy), g))
+}
+
+func TestASlowLinkIsNotSilent(t *testing.T) {
+	r := newRig(t)
+	s, g := r.edge(roomy), r.blob(mib)
+	stream := r.stream(g)
+	r.pretend(g, func(w http.ResponseWriter, _ *http.Request) {
+		pace := time.Tick(neighbourPatience.First / 20) // So the first frame takes longer than any silence may.
+		for part := range slices.Chunk(stream[:frameBytes], frameBytes/32) {
+			w.Write(part)
+			<-pace
+		}
+		w.Write(stream[frameBytes:])
+	})
+	r.must(r.pull(s, g))
+	if got := s.Stats(); got.FromNeighbours != g.Size {
+		t.Errorf("the edge says %+v", got)
+	}
+}
+
+func TestARemovedEdgeStopsFetching(t *testing.T) {
+	r := newHeldRig(t)
+	g := r.blob(2 * mib)
+	edges := r.line(g, 2)
+	r.refuses.Store(true)
+	if err := r.pull(edges[1], g); !isRefusal(err) {
+		t.Errorf("the pull ends with %v", err)
+	}
+}
+
+func TestNeighboursNeedATicket(t *testing.T) {
+	r := newRig(t)
+	parent, child, g := r.edge(roomy), r.edge(roomy), r.blob(100)
+	r.must(r.pull(parent, g))
+	from, to := parent.cfg.Client.Self().ID, child.cfg.Client.Self().ID
+	for name, c := range map[string]struct {
+		signer        *edgewire.Authority
+		parent, child string
+		life          time.Duration
+	}{
+		"valid":          {r.signer, from, to, time.Hour},
+		"expired":        {r.signer, from, to, -time.Hour},
+		"another child":  {r.signer, from, from, time.Hour},
+		"another parent": {r.signer, to, to, time.Hour},
+		"another group":  {edgewire.NewAuthority("g", []byte(strings.Repeat("x", 32))), from, to, time.Hour},
+	} {
+		signed, err := c.signer.Sign(purposeTicket, ticket{blobOf(g), c.parent, c.child}, time.Now().Add(c.life))
+		r.must(err)
+		s := &stream{store: child, grant: g, from: Assignment{Parent: chain.Parent{ID: from, Address: parent.cfg.Address}, Ticket: signed}}
+		s.ctx, s.cut = context.WithCancelCause(t.Context())
+		if err := s.read(make([]byte, blobOf(g).frameSize(0))); (err == nil) != (name == "valid") {
+			t.Errorf("%s: the read returns %v", name, err)
+		}
+		s.close()
+	}
+}
+
+func TestGroupsAndSitesAreApart(t *testing.T) {
+	r := newRig(t)
+	for _, c := range []struct{ id, group, zone, parent string }{
+		{"1", "g", "a/1", ""}, {"2", "h", "a/1", ""}, {"3", "g", "b/1", ""}, {"4", "g", "a/2", "1"},
+	} {
+		a, err := r.tracker.Assign(t.Context(), r.signer, edgewire.Edge{ID: c.id, Group: c.group}, Blob{}, chain.Report{Zone: c.zone, Address: "host:1"})
+		if err != nil || a.Parent.ID != c.parent {
+			t.Errorf("%+v gets the parent %q: %v", c, a.Parent.ID, err)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package swarm
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
+	"github.com/atollregistry/atoll/node/edge/chain"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+const (
+	// maxTracked bounds the members of all swarms on one node. Beyond it, the swarm that was quiet longest is forgotten.
+	maxTracked = 100_000
+	// maxFieldBytes bounds each text in a report.
+	maxFieldBytes = 300
+	// relayTimeout is how long a node waits for a swarm's tracker before it turns to the next.
+	relayTimeout = 2 * time.Second
+	// ticketLife is how long a ticket is valid. Each report brings a new one.
+	ticketLife = time.Minute
+)
+
+// Tracker is a node's part in choosing parents. Any node takes an edge's report, and relays it to the one that keeps
+// the swarm in its memory.
+type Tracker struct {
+	rank func(key string) []string
+	ask  func(ctx context.Context, node string, question []byte) ([]byte, error)
+
+	mu      sync.Mutex // guards what follows
+	swarms  *simplelru.LRU[string, *chain.Swarm]
+	members int
+}
+
+// NewTracker returns a tracker. rank lists the nodes that answer, in the order in which they are responsible for a key.
+// ask calls Answer on one of them.
+func NewTracker(rank func(key string) []string, ask func(ctx context.Context, node string, question []byte) ([]byte, error)) *Tracker {
+	t := &Tracker{rank: rank, ask: ask}
+	t.swarms, _ = simplelru.NewLRU(maxTracked, func(_ string, s *chain.Swarm) { t.members -= s.Len() }) // The size is valid.
+	return t
+}
+
+// relayed is a report on its way between nodes.
+type relayed struct {
+	Swarm  string       `json:"swarm"`
+	Edge   string       `json:"edge"`
+	Report chain.Report `json:"report"`
+}
+
+// Assign answers the report of an edge that has shown a grant for the blob.
+func (t *Tracker) Assign(ctx context.Context, signer *edgewire.Authority, edge edgewire.Edge, b Blob, r chain.Report) (a Assignment, err error) {
+	longest := max(len(r.Zone), len(r.Address), len(r.Parent.ID), len(r.Parent.Address), len(r.Fault))
+	if _, _, err := net.SplitHostPort(r.Address); err != nil || longest > maxFieldBytes {
+		return a, &edgewire.Error{Status: http.StatusBadRequest, Code: "invalid", Message: fmt.Sprintf(
+			"the edge's report is not valid: set --peer-address to HOST:PORT, and keep it and --zone within %d bytes", maxFieldBytes)}
+	}
+	site, _, _ := strings.Cut(r.Zone, "/")
+	a, err = t.relay(ctx, relayed{edge.Group + " " + b.Digest + " " + site, edge.ID, r})
+	if err == nil && a.Parent.ID != "" {
+		a.Ticket, err = signer.Sign(purposeTicket, ticket{b, a.Parent.ID, edge.ID}, time.Now().Add(ticketLife))
+	}
+	return a, err
+}
+
+func (t *Tracker) relay(ctx context.Context, r relayed) (a Assignment, err error) {
+	question, err := json.Marshal(r)
+	if err != nil {
+		return a, err
+	}
+	for _, node := range t.rank(r.Swarm) {
+		var answer []byte
+		asking, cancel := context.WithTimeout(ctx, relayTimeout)
+		answer, err = t.ask(asking, node, question)
+		cancel()
+		if err == nil {
+			err = json.Unmarshal(answer, &a)
+			break
+		}
+	}
+	return a, err
+}
+
+// Answer records a report that a node has relayed to this one.
+func (t *Tracker) Answer(_ context.Context, question []byte) ([]byte, error) {
+	var r relayed
+	if err := json.Unmarshal(question, &r); err != nil {
+		return nil, fmt.Errorf("read an edge's report: %w", err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s, ok := t.swarms.Get(r.Swarm)
+	if !ok {
+		s = &chain.Swarm{}
+		t.swarms.Add(r.Swarm, s)
+	}
+	before := s.Len()
+	parent := s.Report(r.Edge, r.Report, time.Now())
+	t.members += s.Len() - before
+	for t.members > maxTracked {
+		t.swarms.RemoveOldest()
+	}
+	return json.Marshal(Assignment{Parent: parent, IntervalMS: s.Interval().Milliseconds()})
+}
