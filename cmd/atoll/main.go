@@ -25,6 +25,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/events"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/advisories"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/apply"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/edges"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/projects"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/signers"
@@ -34,6 +35,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/serve/systemd"
 	"github.com/atollregistry/atoll/cmd/atoll/upstreams"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/edge"
 )
 
 func main() {
@@ -54,11 +56,12 @@ const (
 	exitUnreadable = 2
 	// exitRemoved is for a node that was removed from its cluster, whose cluster was recovered without it, that is a copy
 	// of a running node, or that has writes which its cluster has lost. Service managers should not start it again.
+	// The same holds for an edge that its cluster refuses.
 	exitRemoved = 3
 )
 
 func exitCode(err error) int {
-	if errors.Is(err, node.ErrRemoved) || errors.Is(err, node.ErrSuperseded) || errors.Is(err, node.ErrCopy) || errors.Is(err, node.ErrWritesLost) {
+	if errors.Is(err, node.ErrRemoved) || errors.Is(err, node.ErrSuperseded) || errors.Is(err, node.ErrCopy) || errors.Is(err, node.ErrWritesLost) || errors.Is(err, edge.ErrRefused) {
 		return exitRemoved
 	}
 	if errors.Is(err, cluster.ErrUnreadable) || errors.Is(err, cluster.ErrUnanswered) {
@@ -98,6 +101,7 @@ func newRootCommand() *cobra.Command {
 			contents.NewUsageCommand(), contents.NewDeleteCommand(), cluster.NewRetentionCommand(), contents.NewInventoryCommand(),
 		}},
 		cli.Section{Title: "Move images in and out", Commands: []*cobra.Command{moving.NewImportCommand(), moving.NewExportCommand(), upstreams.NewCommand(), mirrors.NewCommand()}},
+		cli.Section{Title: "Bring images close to hosts", Commands: []*cobra.Command{edges.NewCommand(), edges.NewWarmCommand()}},
 		cli.Section{Title: "Follow changes", Commands: []*cobra.Command{events.NewLogCommand(), events.NewCommand(), events.NewWebhookCommand()}},
 		cli.Section{Title: "Control access", Commands: []*cobra.Command{
 			access.NewLoginCommand(), access.NewLogoutCommand(), access.NewPasswdCommand(), access.NewSecretCommand(),

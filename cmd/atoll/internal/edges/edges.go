@@ -1,0 +1,133 @@
+// Package edges has the commands that run, manage and warm edges.
+package edges
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api/edges"
+)
+
+// NewCommand returns the command 'atoll edge'.
+func NewCommand() *cobra.Command {
+	return cli.NewGroup("edge", "Run caches on hosts, in racks or at remote sites",
+		`An edge serves pulls from its own disk and from its neighbours, while tags, rights and gates
+stay with the cluster. Make a token for a group with 'atoll edge token', and start any number
+of edges with it.`,
+		newServeCommand(), newListCommand(), newRemoveCommand(), newTokenCommand(), newTokensCommand(), newRevokeCommand(), newGroupCommand())
+}
+
+// target is whom a command asks, and about which group.
+type target struct{ data, group string }
+
+// addTo gives a command --json and the flags that say whom to ask.
+func (t *target) addTo(cmd *cobra.Command) *cobra.Command {
+	cli.AddDataFlag(cmd.Flags(), &t.data)
+	return cli.WithJSON(cmd)
+}
+
+// withGroup is addTo for a command that requires --group.
+func (t *target) withGroup(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringVar(&t.group, "group", "", "the `name` of the group of edges")
+	return t.addTo(cmd)
+}
+
+// ask sends a request for a path below that of the group.
+func ask[T any](cmd *cobra.Command, t target, method, path string, query url.Values, body any) (*T, error) {
+	if t.group == "" {
+		return nil, errors.New("the group of edges is missing: name it with --group")
+	}
+	return cli.Send[T](cmd.Context(), t.data, method, "/edge-groups/"+url.PathEscape(t.group)+path, query, body)
+}
+
+// printTable prints rows for people, or the answer with --json.
+func printTable(cmd *cobra.Command, answer any, rows [][]string) error {
+	return cli.Print(cmd, answer, func(w io.Writer) error {
+		table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+		for _, row := range rows {
+			fmt.Fprintln(table, cli.Row(row...))
+		}
+		return table.Flush()
+	})
+}
+
+func warnUnanswered(cmd *cobra.Command, nodes []string) {
+	if len(nodes) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no answer from %s: edges that have reported only there are left out\n", strings.Join(nodes, ", "))
+	}
+}
+
+func newListCommand() *cobra.Command {
+	var t target
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the edges, what they hold, and where their bytes came from", Args: cobra.NoArgs,
+		Long:    "List the edges that have reported within the last hour. The counts of bytes begin when an edge starts.",
+		Example: "  atoll edge list --group gpu",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all := []edges.Edge{}
+			for query := (url.Values{"group": {t.group}, "limit": {"1000"}}); ; {
+				page, err := cli.Call[edges.EdgeList](cmd.Context(), t.data, http.MethodGet, "/edges", query)
+				if err != nil {
+					return err
+				}
+				warnUnanswered(cmd, page.Unanswered)
+				if all = append(all, page.Items...); page.Next == "" {
+					break
+				}
+				query.Set("after", page.Next)
+			}
+			rows := [][]string{{"GROUP", "NAME", "ZONE", "STATE", "BLOBS", "HOLDS", "SERVED", "FROM CLUSTER", "FROM NEIGHBOURS", "WARM"}}
+			for _, e := range all {
+				u, size, warm := e.Usage, input.FormatBytes, strconv.Itoa(e.Warming.Warm)
+				if e.Warming.Problem != "" {
+					warm += ", but not " + e.Warming.Problem
+				}
+				rows = append(rows, []string{
+					e.Group, e.Name, cli.Dash(e.Zone), e.State, fmt.Sprint(u.Blobs), size(u.Bytes) + " of " + size(u.Limit),
+					size(u.Served), size(u.FromCluster), size(u.FromNeighbours), warm,
+				})
+			}
+			return printTable(cmd, all, rows)
+		},
+	}
+	cmd.Flags().StringVar(&t.group, "group", "", "list only the group of this `name`")
+	return t.addTo(cmd)
+}
+
+func newRemoveCommand() *cobra.Command {
+	var t target
+	var revoke, force bool
+	cmd := &cobra.Command{
+		Use: "remove NAME --group GROUP", Short: "Shut an edge out, and have it delete its cache", Args: cobra.ExactArgs(1),
+		Long: `Remove an edge. It gets nothing more, deletes its cache and exits. Its name can enrol again only
+with a token that is made later. Whoever has its token can still enrol under another name, so
+add --revoke-token if the host is not to be trusted. An edge that is only switched off needs no removal.`,
+		Example: "  atoll edge remove host17 --group gpu --revoke-token",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			query := url.Values{"revoke_token": {strconv.FormatBool(revoke)}, "force": {strconv.FormatBool(force)}}
+			removed, err := ask[edges.RemovedEdge](cmd, t, http.MethodDelete, "/edges/"+url.PathEscape(args[0]), query, nil)
+			switch {
+			case err != nil:
+				return err
+			case revoke:
+				return cli.Printf(cmd, removed, "edge %s removed, and token %d revoked: the other edges go on, but new ones need another token\n", args[0], removed.Token)
+			case removed.TokenValid:
+				return cli.Printf(cmd, removed, "edge %s removed\nits token still enrols other names: to end that, run 'atoll edge revoke %d --group %s'\n", args[0], removed.Token, t.group)
+			}
+			return cli.Printf(cmd, removed, "edge %s removed\n", args[0])
+		},
+	}
+	cmd.Flags().BoolVar(&revoke, "revoke-token", false, "also revoke the token with which it has enrolled")
+	cmd.Flags().BoolVar(&force, "force", false, "remove it although it is not in the list of edges")
+	return t.withGroup(cmd)
+}

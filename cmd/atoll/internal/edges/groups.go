@@ -1,0 +1,95 @@
+package edges
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api/edges"
+	"github.com/atollregistry/atoll/metadata/policy"
+)
+
+func newGroupCommand() *cobra.Command {
+	return cli.NewGroup("group", "Say what the edges of a group open, and who may warm them",
+		"The edges of a group share their settings and their warm images, and feed each other.",
+		newGroupListCommand(), newGroupSetCommand(), newGroupRemoveCommand())
+}
+
+var groupList = cli.List[edges.EdgeGroup]{
+	Path: "/edge-groups", Columns: []string{"NAME", "OPEN", "OFFLINE", "WARMERS", "RULES", "TOKENS"},
+	Row: func(g edges.EdgeGroup) []string {
+		offline := "-"
+		if g.OfflineSeconds > 0 {
+			offline = policy.FormatAge(g.Offline())
+		}
+		return []string{g.Name, cli.Dash(strings.Join(g.Open, ",")), offline, cli.Dash(strings.Join(g.Warmers, ",")), strconv.Itoa(len(g.Rules)), strconv.Itoa(len(g.Tokens))}
+	},
+}
+
+func newGroupListCommand() *cobra.Command {
+	var t target
+	return t.addTo(&cobra.Command{
+		Use: "list", Short: "List the groups of edges", Example: "  atoll edge group list", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			asJSON, _ := cmd.Flags().GetBool("json") // addTo has added it.
+			return groupList.Print(cmd, t.data, asJSON)
+		},
+	})
+}
+
+func newGroupSetCommand() *cobra.Command {
+	var t target
+	var open, warmers []string
+	var offline time.Duration
+	cmd := &cobra.Command{
+		Use: "set GROUP", Short: "Change the settings of a group, or make it", Args: cobra.ExactArgs(1),
+		Long: `Change the given settings of a group. A list replaces the one before, and "" empties it.
+What a group opens can be pulled without a login by everybody who reaches one of its edges.
+A pattern reaches into a private project only if it begins with the project's name.`,
+		Example: "  atoll edge group set ship --open 'apps/**' --offline 7d --warmer robot:ci",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var settings edges.EdgeGroupSettings
+			if cmd.Flags().Changed("open") {
+				settings.Open = &open
+			}
+			if cmd.Flags().Changed("warmer") {
+				settings.Warmers = &warmers
+			}
+			if cmd.Flags().Changed("offline") {
+				settings.OfflineSeconds = new(int64(offline.Seconds()))
+			}
+			group, err := ask[edges.EdgeGroup](cmd, target{t.data, args[0]}, http.MethodPatch, "", nil, settings)
+			if err != nil {
+				return err
+			}
+			if len(open) > 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "everybody who reaches an edge of %s may now pull %s without a login\n", group.Name, strings.Join(open, ", "))
+			}
+			return printTable(cmd, group, [][]string{groupList.Columns, groupList.Row(*group)})
+		},
+	}
+	cmd.Flags().StringSliceVar(&open, "open", nil, "`patterns` of the repositories that need no login at its edges")
+	cmd.Flags().Var(input.NewDurationFlag(&offline, 0), "offline", "for how long an edge that is cut off goes on serving those; 0 for not at all")
+	cmd.Flags().StringSliceVar(&warmers, "warmer", nil, "the `subjects` that may warm images besides operators, like robot:ci")
+	return t.addTo(cmd)
+}
+
+func newGroupRemoveCommand() *cobra.Command {
+	var t target
+	return t.addTo(&cobra.Command{
+		Use: "remove GROUP", Short: "Remove a group, whose edges and tokens stop working at once", Example: "  atoll edge group remove gpu", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			group, err := ask[edges.EdgeGroup](cmd, target{t.data, args[0]}, http.MethodDelete, "", nil, nil)
+			if err != nil {
+				return err
+			}
+			return cli.Printf(cmd, group, "group %s removed: its edges serve nothing until they get a new token\n", group.Name)
+		},
+	})
+}

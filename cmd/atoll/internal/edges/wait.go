@@ -1,0 +1,108 @@
+package edges
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/edges"
+)
+
+const (
+	// outagePatience is for how long a wait outlasts a cluster that does not answer, or that has lost sight of some edges.
+	outagePatience = time.Minute
+	barWidth       = 30
+	// lineEvery is how often the progress is printed where there is no terminal.
+	lineEvery = 10 * time.Second
+)
+
+var polls = loop.Backoff{First: 100 * time.Millisecond, Max: time.Second}
+
+// await follows an image until no edge is fetching it any more, and fails unless all have it.
+func await(cmd *cobra.Command, t target, image *edges.WarmImage, timeout time.Duration) error {
+	p, err := follow(cmd, t, image, time.Now().Add(timeout))
+	if err != nil {
+		return fmt.Errorf("wait for %s: %w", image, err)
+	}
+	warnUnanswered(cmd, p.Unanswered)
+	return cli.Print(cmd, p, func(w io.Writer) error {
+		fmt.Fprintf(w, "%s is on %d of %s\n", image, p.Warm, cli.Count(p.Edges, "edge"))
+		for _, edge := range p.Lacking {
+			fmt.Fprintf(w, "not on %s: %s\n", edge.Name, cli.OneLine(edge.Reason))
+		}
+		switch {
+		case p.Edges == 0:
+			return fmt.Errorf("no edge of group %s is running: those that start will fetch the image", t.group)
+		case p.Warm < p.Edges:
+			return fmt.Errorf("the image is missing on %s, where warming goes on: run the command again to wait for it", cli.Count(p.Edges-p.Warm, "edge"))
+		}
+		return nil
+	})
+}
+
+func follow(cmd *cobra.Command, t target, image *edges.WarmImage, deadline time.Time) (*edges.WarmProgress, error) {
+	bar := newBar(cmd.ErrOrStderr())
+	defer bar.clear()
+	query := url.Values{"repository": {image.Repository}, "reference": {image.Digest}}
+	// When a node dies, its edges are missing from the count until they have reported to another.
+	most, whole := 0, time.Now()
+	for poll := 1; ; poll++ {
+		p, err := ask[edges.WarmProgress](cmd, t, http.MethodGet, "/progress", query, nil)
+		if refused, ok := errors.AsType[*api.Error](err); ok && refused.Status < http.StatusInternalServerError {
+			return nil, err
+		}
+		patient := time.Since(whole) < outagePatience
+		if err == nil && (p.Edges+p.Stopped >= most || !patient) {
+			if most, whole = p.Edges+p.Stopped, time.Now(); p.Fetching == 0 {
+				return p, nil
+			}
+			bar.show(p)
+		}
+		if err != nil && !patient || time.Now().After(deadline) {
+			return p, err
+		}
+		if err := loop.Sleep(cmd.Context(), polls.After(poll)); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// bar shows progress in one line of a terminal, and elsewhere by a line now and then.
+type bar struct {
+	w        io.Writer
+	terminal bool
+	printed  time.Time
+}
+
+func newBar(w io.Writer) *bar {
+	file, ok := w.(*os.File)
+	return &bar{w, ok && term.IsTerminal(int(file.Fd())), time.Now()}
+}
+
+func (b *bar) show(p *edges.WarmProgress) {
+	line := fmt.Sprintf("[%-*s] %3d%%  on %d of %s", barWidth, strings.Repeat("=", barWidth*p.Percent/100), p.Percent, p.Warm, cli.Count(p.Edges, "edge"))
+	if b.terminal {
+		b.clear()
+		fmt.Fprint(b.w, line)
+	} else if time.Since(b.printed) >= lineEvery {
+		b.printed = time.Now()
+		fmt.Fprintln(b.w, line)
+	}
+}
+
+func (b *bar) clear() {
+	if b.terminal {
+		fmt.Fprint(b.w, "\r\x1b[K")
+	}
+}

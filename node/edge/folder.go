@@ -1,0 +1,63 @@
+package edge
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/consensus/linux"
+)
+
+// An edge touches only these names in its folder. Each may be deleted while it does not run.
+const (
+	lockFile        = "edge.lock"
+	identityFile    = "edge-identity.json"
+	leaseFile       = "edge-offline.json"
+	blobsFolder     = "edge-blobs"
+	manifestsFolder = "edge-manifests"
+)
+
+type folder string
+
+func (f folder) path(name string) string { return filepath.Join(string(f), name) }
+
+// lock makes the folder, and keeps other edges out of it until the file is closed.
+func (f folder) lock() (*os.File, error) {
+	if err := os.MkdirAll(string(f), 0o700); err != nil {
+		return nil, fmt.Errorf("--data: %w", err)
+	}
+	file, err := os.OpenFile(f.path(lockFile), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("--data: %w", err)
+	}
+	if err := linux.Lock(file); err != nil {
+		file.Close()
+		return nil, fmt.Errorf("lock folder %s: %w: if another edge uses it, give each its own", f, err)
+	}
+	return file, nil
+}
+
+// load reports whether a file could be read. One that is damaged counts as missing.
+func (f folder) load(name string, into any) bool {
+	content, err := os.ReadFile(f.path(name))
+	return err == nil && json.Unmarshal(content, into) == nil
+}
+
+func (f folder) save(name string, value any) error {
+	content, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(f.path(name), content)
+}
+
+// wipe deletes all that the edge has got from its cluster.
+func (f folder) wipe() (err error) {
+	for _, name := range []string{leaseFile, manifestsFolder, blobsFolder, identityFile} {
+		err = errors.Join(err, os.RemoveAll(f.path(name)))
+	}
+	return err
+}

@@ -1,0 +1,130 @@
+package edge
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+const (
+	// callTimeout bounds a call that the cluster answers at once. It is longer than an election.
+	callTimeout = 15 * time.Second
+	// renewAfter is the age at which credentials are renewed, and renewEvery how often the edge looks at that.
+	renewAfter = 24 * time.Hour
+	renewEvery = time.Hour
+)
+
+var retries = loop.Backoff{First: 250 * time.Millisecond, Max: 15 * time.Second}
+
+// pause sleeps for between half of a time and all of it, so that edges which have failed together don't come back together.
+func pause(ctx context.Context, d time.Duration) error { return loop.Sleep(ctx, d/2+rand.N(d/2)) }
+
+// identity is the edge's key, with what the cluster has issued for it.
+type identity struct {
+	Key ed25519.PrivateKey `json:"key"`
+	edgewire.Credentials
+}
+
+// isFor is false on a host that was cloned with the folder, which has to enrol under its own name.
+func (i *identity) isFor(name string) bool {
+	return i != nil && len(i.Key) == ed25519.PrivateKeySize && i.Edge.Name == name
+}
+
+func hasCode(err error, code string) bool {
+	refused, ok := errors.AsType[*edgewire.Error](err)
+	return ok && refused.Code == code
+}
+
+// startAnew empties the folder, and takes an identity into use. If it is given none, it enrols.
+func (p *process) startAnew(ctx context.Context, who *identity) (*identity, error) {
+	if err := p.folder.wipe(); err != nil {
+		return nil, fmt.Errorf("empty the cache: %w", err)
+	}
+	for failures := 1; who == nil; failures++ {
+		token, err := p.token()
+		if err != nil {
+			return nil, err
+		}
+		if who, err = p.enroll(ctx, token); errors.Is(err, ErrRefused) {
+			return nil, err
+		} else if err != nil {
+			p.cfg.Log.Warn().Err(err).Msg("the edge can't enrol yet, and tries again")
+			if err := pause(ctx, retries.After(failures)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return who, p.use(who)
+}
+
+func (p *process) token() (string, error) {
+	if p.cfg.TokenFile == "" {
+		return "", fmt.Errorf("%w without a token: make one with 'atoll edge token', and give it with --token-file", ErrRefused)
+	}
+	token, err := textfile.ReadSecret(p.cfg.TokenFile)
+	if err != nil {
+		return "", fmt.Errorf("--token-file: %w", err)
+	}
+	return token, nil
+}
+
+func (p *process) enroll(ctx context.Context, token string) (*identity, error) {
+	_, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return nil, err
+	}
+	who, err := p.certify(ctx, edgewire.PathEnroll, key, token)
+	if hasCode(err, edgewire.CodeToken) || hasCode(err, edgewire.CodeRemoved) {
+		err = fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+	return who, err
+}
+
+// certify asks for credentials for a key.
+func (p *process) certify(ctx context.Context, path string, key ed25519.PrivateKey, token string) (*identity, error) {
+	request, err := edgewire.NewCertificateRequest(key)
+	if err != nil {
+		return nil, err
+	}
+	who := &identity{Key: key}
+	if err := p.call(ctx, callTimeout, path, edgewire.Enrollment{Token: token, Name: p.cfg.Name, Request: request}, &who.Credentials); err != nil {
+		return nil, err
+	}
+	return who, nil
+}
+
+func (p *process) call(ctx context.Context, timeout time.Duration, path string, in, out any) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return p.client.Call(ctx, path, in, out)
+}
+
+func (p *process) use(who *identity) error {
+	if err := p.client.Use(who.Key, who.Credentials); err != nil {
+		return err
+	}
+	return p.folder.save(identityFile, who)
+}
+
+// keepRenewed renews the credentials every day, so that they have most of their life left when the site is cut off.
+func (p *process) keepRenewed(ctx context.Context, key ed25519.PrivateKey) {
+	for ended := ctx.Err(); ended == nil; ended = pause(ctx, renewEvery) {
+		if time.Since(p.client.Issued()) < renewAfter {
+			continue
+		}
+		who, err := p.certify(ctx, edgewire.PathRenew, key, "")
+		if err == nil {
+			err = p.use(who)
+		}
+		if err != nil && ctx.Err() == nil {
+			p.cfg.Log.Warn().Err(err).Msg("the edge can't renew its credentials, and tries again within an hour")
+		}
+	}
+}

@@ -1,0 +1,190 @@
+package edge
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"sync"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/gateway/manifests"
+	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+// An edge keeps at most so many tags and manifests for the time offline, with so much content.
+const (
+	maxKeptManifests     = 4000
+	maxKeptManifestBytes = 8 << 20
+)
+
+// keptManifest is what the cluster has last said about a tag or digest of an open repository.
+type keptManifest struct {
+	// Name is how clients ask for the repository: see pull.alias.
+	Name       string `json:"name"`
+	Repository string `json:"repository"`
+	// Tag is empty in the entry of a digest. Only that has content.
+	Tag  string `json:"tag,omitempty"`
+	Size int64  `json:"size"`
+	edgewire.Manifest
+
+	// blobs are the digests that its content names.
+	blobs map[string]bool
+	used  bool
+}
+
+func keyOf(name, reference string) string {
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(name+"\x00"+reference)))
+}
+
+func (m *keptManifest) key() string {
+	if m.Tag != "" {
+		return keyOf(m.Name, m.Tag)
+	}
+	return keyOf(m.Name, m.Digest)
+}
+
+// check reports whether the content has its digest, and notes its blobs.
+func (m *keptManifest) check() bool {
+	if m.Tag != "" {
+		return reference.CheckDigest(m.Digest) == nil
+	}
+	parsed, err := manifests.Parse(m.Content, m.MediaType)
+	m.blobs, m.Size = map[string]bool{}, int64(len(m.Content))
+	for _, blob := range parsed.GetBlobs() {
+		m.blobs[blob.GetDigest()] = true
+	}
+	return err == nil && reference.HasDigest(m.Content, m.Digest)
+}
+
+// manifestStore has the manifests that the edge may serve offline, in memory and in one file each. While the cluster answers, none
+// of them is served.
+type manifestStore struct {
+	folder folder
+	log    zerolog.Logger
+
+	mu    sync.Mutex
+	all   *simplelru.LRU[string, *keptManifest]
+	bytes int
+}
+
+func openManifests(f folder, log zerolog.Logger) (*manifestStore, error) {
+	s := &manifestStore{folder: f, log: log}
+	s.all, _ = simplelru.NewLRU(maxKeptManifests, func(key string, m *keptManifest) { // The size is positive.
+		s.bytes -= len(m.Content)
+		os.Remove(f.path(key))
+	})
+	if err := os.MkdirAll(string(f), 0o700); err != nil {
+		return nil, err
+	}
+	files, err := os.ReadDir(string(f))
+	for _, file := range files {
+		if m := new(keptManifest); f.load(file.Name(), m) && m.key() == file.Name() && m.check() {
+			s.add(m)
+		} else {
+			os.Remove(f.path(file.Name()))
+		}
+	}
+	return s, err
+}
+
+func (s *manifestStore) add(m *keptManifest) {
+	s.all.Add(m.key(), m)
+	for s.bytes += len(m.Content); s.bytes > maxKeptManifestBytes; {
+		s.all.RemoveOldest()
+	}
+}
+
+// keep records a manifest's tag if it has one, and its content if it has that.
+func (s *manifestStore) keep(m keptManifest) {
+	tagged, whole := m, m
+	tagged.Content, whole.Tag = nil, ""
+	if m.Content != nil {
+		s.put(&whole)
+	}
+	if m.Tag != "" {
+		s.put(&tagged)
+	}
+}
+
+func (s *manifestStore) put(m *keptManifest) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if old, found := s.all.Get(m.key()); found && old.Digest == m.Digest && old.Repository == m.Repository || !m.check() {
+		return
+	}
+	s.all.Remove(m.key()) // If the write fails, no older answer stays on the disk.
+	s.add(m)
+	if err := s.folder.save(m.key(), m); err != nil {
+		s.log.Warn().Err(err).Str("repository", m.Repository).Msg("the edge can't store a manifest, and won't have it offline after a restart")
+	}
+}
+
+func (s *manifestStore) forget(name, reference string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all.Remove(keyOf(name, reference))
+}
+
+// find returns a manifest by its tag or digest. It has no content if clients have only ever looked at its tag.
+func (s *manifestStore) find(name, reference string) (m keptManifest, found bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	named, found := s.all.Get(keyOf(name, reference))
+	if !found {
+		return m, false
+	}
+	m = *named
+	if whole, found := s.all.Get(keyOf(name, m.Digest)); found {
+		m.Content = whole.Content
+	}
+	return m, true
+}
+
+// noteUse has the next review tell the cluster that a manifest was pulled.
+func (s *manifestStore) noteUse(m keptManifest) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if kept, found := s.all.Peek(m.key()); found {
+		kept.used = true
+	}
+}
+
+// names reports whether a manifest of a repository names a blob. Only that makes the blob open.
+func (s *manifestStore) names(name, digest string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, m := range s.all.Values() {
+		if m.Name == name && m.blobs[digest] {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *manifestStore) held() (held []edgewire.HeldManifest) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, m := range s.all.Values() {
+		held = append(held, edgewire.HeldManifest{Key: m.key(), Repository: m.Repository, Tag: m.Tag, Digest: m.Digest, Used: m.used})
+	}
+	return held
+}
+
+// reviewed acts on the cluster's answer about some of held. A tag that has moved meanwhile stays.
+func (s *manifestStore) reviewed(told, drop []edgewire.HeldManifest) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, held := range told {
+		if m, found := s.all.Peek(held.Key); found && held.Used {
+			m.used = false
+		}
+	}
+	for _, held := range drop {
+		if m, found := s.all.Peek(held.Key); found && m.Digest == held.Digest {
+			s.all.Remove(held.Key)
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package edge
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/manifests"
+	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+// alias is the name under which the edge keeps what the cluster has taken from another repository than the one in the path, as
+// it does for the short name of a cached one. containerd's parameter ns says which registry it means.
+func (x *pull) alias() string { return x.repository + " of " + x.r.URL.Query().Get("ns") }
+
+// relayManifest passes a manifest on, and keeps it if the cluster says that it is open.
+func (x *pull) relayManifest(answer *http.Response) error {
+	kept := keptManifest{Name: x.repository, Repository: answer.Header.Get(headers.EdgeOpen), Size: answer.ContentLength}
+	if answer.StatusCode == http.StatusNotFound {
+		x.manifests.forget(x.alias(), x.reference)
+		x.manifests.forget(x.repository, x.reference)
+	}
+	if answer.StatusCode != http.StatusOK || kept.Repository == "" {
+		return x.relay(answer, answer.Body)
+	}
+	kept.Digest, kept.MediaType = answer.Header.Get("Docker-Content-Digest"), answer.Header.Get("Content-Type")
+	if kept.Repository != x.repository {
+		kept.Name = x.alias()
+	} else {
+		x.manifests.forget(x.alias(), x.reference)
+	}
+	if !strings.Contains(x.reference, ":") {
+		kept.Tag = x.reference
+	}
+	if known, _ := x.manifests.find(kept.Name, kept.Digest); known.Content != nil || x.r.Method == http.MethodHead {
+		x.manifests.keep(kept)
+		return x.relay(answer, answer.Body)
+	}
+	var err error
+	if kept.Content, err = io.ReadAll(io.LimitReader(answer.Body, manifests.MaxBytes)); err != nil {
+		return fmt.Errorf("read the manifest from the cluster: %w", err)
+	}
+	x.manifests.keep(kept)
+	return x.relay(answer, bytes.NewReader(kept.Content))
+}
+
+// offlineAnswer returns what answers the request without the cluster; nil if the edge may not, or has nothing.
+func (x *pull) offlineAnswer() func() error {
+	if !x.lease.holds() {
+		return nil
+	}
+	if strings.TrimSuffix(x.r.URL.Path, "/") == "/v2" { // There is no challenge, since the token service is away too.
+		return func() error {
+			x.w.Header().Set("Content-Type", "application/json")
+			return x.reply(http.StatusOK, strings.NewReader("{}"))
+		}
+	}
+	// The last is the full name of a cached repository, by which it was warmed.
+	for _, name := range []string{x.alias(), x.repository, x.r.URL.Query().Get("ns") + "/" + x.repository} {
+		switch x.kind {
+		case "manifests":
+			if kept, found := x.manifests.find(name, x.reference); found && (kept.Content != nil || x.r.Method == http.MethodHead) {
+				return func() error { return x.sendKept(kept) }
+			}
+		case "blobs":
+			if !x.manifests.names(name, x.reference) {
+				continue
+			}
+			if held, size := x.blobs.Held(x.reference); held == size && (size > 0 || reference.HasDigest(nil, x.reference)) {
+				return func() error { return x.sendBlob(edgewire.Grant{Digest: x.reference, Size: size}) }
+			}
+		}
+	}
+	return nil
+}
+
+func (x *pull) serveOffline(answer func() error) error {
+	x.offline = true
+	headers.Warn(x.w.Header(), "this edge is cut off from its cluster: this may be out of date")
+	return answer()
+}
+
+func (x *pull) sendKept(kept keptManifest) error {
+	x.manifests.noteUse(kept)
+	x.cfg.Log.Info().Str("repository", kept.Repository).Str("tag", kept.Tag).Str("digest", kept.Digest).Str("client", x.r.RemoteAddr).Msg("offline pull")
+	x.describe(kept.Digest, kept.MediaType, uint64(kept.Size))
+	return x.reply(http.StatusOK, bytes.NewReader(kept.Content))
+}
+
+// describe sets the headers of content.
+func (x *pull) describe(digest, mediaType string, length uint64) {
+	header := x.w.Header()
+	header.Set("Docker-Content-Digest", digest)
+	header.Set("Etag", `"`+digest+`"`)
+	header.Set("Content-Type", mediaType)
+	header.Set("Content-Length", strconv.FormatUint(length, 10))
+}

@@ -1,0 +1,203 @@
+package edge
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+	"github.com/atollregistry/atoll/node/internal/swarm"
+	"github.com/atollregistry/atoll/node/upgrade"
+)
+
+const (
+	// cutOffAfter is how many reports in a row must fail. One fails whenever a node dies.
+	cutOffAfter = 3
+	// newsEvery is how often an edge that waits for orders looks whether it has something new to report.
+	newsEvery = time.Second
+	// farewellTimeout bounds its last report.
+	farewellTimeout = time.Second
+)
+
+// busyReports are the pauses between reports while each has news.
+var busyReports = loop.Backoff{First: 200 * time.Millisecond, Max: 4 * time.Second}
+
+var errNews = errors.New("the edge has something new to report")
+
+// session is an edge with one identity, and all that it has got under that.
+type session struct {
+	*process
+	blobs     *swarm.Store
+	manifests *manifestStore
+	lease     *lease
+	warmer    *warmer
+	grants    *lru.Cache[grantKey, recentGrant]
+	// connected says that the cluster takes its reports, and cutOff that the cluster does not answer. At first neither is known.
+	connected, cutOff atomic.Bool
+	// reviewDue has a value while a review is wanted.
+	reviewDue chan struct{}
+
+	// These belong to the goroutine that reports.
+	orders       edgewire.Orders
+	stopWarming  func()
+	refusedToken string
+}
+
+// runSession serves until ctx ends, the edge is removed, or it has had to enrol again. Only then it returns an identity.
+func (p *process) runSession(ctx context.Context, who *identity) (next *identity, err error) {
+	s := &session{process: p, lease: openLease(p.folder), reviewDue: make(chan struct{}, 1), stopWarming: func() {}}
+	s.grants, _ = lru.New[grantKey, recentGrant](maxRecentGrants) // The size is positive.
+	if s.manifests, err = openManifests(folder(p.folder.path(manifestsFolder)), p.cfg.Log); err != nil {
+		return nil, err
+	}
+	if s.blobs, err = p.openBlobs(); err != nil {
+		return nil, err
+	}
+	defer s.blobs.Close()
+	s.warmer = &warmer{session: s}
+	p.session.Store(s)
+	defer p.session.Store(nil)
+	p.cfg.Log.Info().Str("group", who.Edge.Group).Str("name", who.Edge.Name).Str("listen", p.cfg.Listen).Msg("the edge serves")
+
+	background, cancel := context.WithCancel(ctx)
+	var workers sync.WaitGroup
+	workers.Go(func() { p.keepRenewed(background, who.Key) })
+	workers.Go(func() { s.keepReviewed(background) })
+	next = s.stayInTouch(ctx)
+	cancel()
+	s.stopWarming()
+	workers.Wait()
+	if ctx.Err() != nil {
+		last := s.report()
+		last.Stopping, last.Prompt = true, true
+		_ = s.call(context.WithoutCancel(ctx), farewellTimeout, edgewire.PathReport, last, nil) // Otherwise it is listed as away.
+	}
+	return next, nil
+}
+
+func (s *session) report() edgewire.Report {
+	stats := s.blobs.Stats()
+	report := edgewire.Report{
+		Orders: s.orders.Version, Zone: s.cfg.Zone, Platform: s.cfg.Platform, Release: upgrade.Release(),
+		Usage: edgewire.Usage{
+			Blobs: stats.Blobs, Bytes: stats.Bytes, Limit: s.cfg.MaxBytes,
+			Served: s.metrics.served.Load(), FromCluster: stats.FromCluster, FromNeighbours: stats.FromNeighbours,
+		},
+	}
+	report.Warm, report.Warming = s.warmer.progress()
+	return report
+}
+
+// stayInTouch reports and takes orders for as long as the session lasts.
+func (s *session) stayInTouch(ctx context.Context) (next *identity) {
+	var last edgewire.Report
+	for failures, busy := 0, 0; ctx.Err() == nil; {
+		report := s.report()
+		if busy++; failures == 0 && !s.cutOff.Load() && reflect.DeepEqual(report, last) {
+			busy = 0
+		}
+		orders, err := s.send(ctx, report, busy > 0)
+		switch {
+		case ctx.Err() != nil, errors.Is(err, errNews):
+		case err == nil:
+			if last, failures = report, 0; orders.Version != s.orders.Version {
+				busy = 0
+			}
+			s.follow(ctx, orders)
+			_ = pause(ctx, busyReports.After(busy))
+		case hasCode(err, edgewire.CodeRemoved):
+			s.cfg.Log.Warn().Err(err).Msg("the edge deletes its cache")
+			return nil
+		default:
+			if hasCode(err, edgewire.CodeUnknown) {
+				if next = s.enrollAgain(ctx); next != nil {
+					return next
+				}
+			}
+			if failures++; failures >= cutOffAfter {
+				s.loseTouch(err)
+			}
+			_ = pause(ctx, retries.After(failures))
+		}
+	}
+	return nil
+}
+
+// send sends a report. Unless it is prompt, the cluster answers only when there are new orders, and news end the wait with errNews.
+func (s *session) send(ctx context.Context, report edgewire.Report, prompt bool) (orders edgewire.Orders, err error) {
+	if report.Prompt = prompt; prompt {
+		err = s.call(ctx, callTimeout, edgewire.PathReport, report, &orders)
+		return orders, err
+	}
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer loop.Start(waiting, func(ctx context.Context) {
+		for loop.Sleep(ctx, newsEvery) == nil {
+			if s.cutOff.Load() || !reflect.DeepEqual(s.report(), report) {
+				cancel()
+			}
+		}
+	})()
+	if err = s.call(waiting, edgewire.Hold+callTimeout, edgewire.PathReport, report, &orders); err != nil && waiting.Err() != nil {
+		err = errNews
+	}
+	return orders, err
+}
+
+// follow acts on the answer to a report.
+func (s *session) follow(ctx context.Context, orders edgewire.Orders) {
+	old := s.orders
+	if orders.Version != old.Version {
+		s.orders = orders
+	}
+	s.renewLease(time.Duration(s.orders.OfflineSeconds) * time.Second)
+	s.cutOff.Store(false)
+	returned := !s.connected.Swap(true)
+	if returned {
+		s.cfg.Log.Info().Msg("the edge is in touch with its cluster")
+	}
+	if returned || s.orders.Review != old.Review {
+		s.wantReview()
+	}
+	if s.orders.Open != old.Open || !slices.Equal(s.orders.Warm, old.Warm) {
+		s.stopWarming()
+		s.warmer.order(s.orders.Warm, s.orders.Open != old.Open)
+		s.stopWarming = loop.Start(ctx, s.warmer.run)
+	}
+}
+
+func (s *session) renewLease(length time.Duration) {
+	if err := s.lease.renew(length); err != nil {
+		s.cfg.Log.Warn().Err(err).Msg("the edge can't record for how long it may serve offline")
+	}
+}
+
+func (s *session) loseTouch(err error) {
+	if s.connected.Store(false); !s.cutOff.Swap(true) {
+		s.cfg.Log.Warn().Err(err).Bool("serves_offline", s.lease.holds()).Msg("the edge has lost touch with its cluster, and keeps trying")
+	}
+}
+
+// enrollAgain tries each new token once, for an edge whose credentials the cluster does not know. Until that works, the edge serves
+// nothing but keeps its cache: a wrong address in a balancer must not end a whole fleet.
+func (s *session) enrollAgain(ctx context.Context) (next *identity) {
+	s.renewLease(0)
+	s.grants.Purge()
+	token, err := s.token()
+	if err == nil && token != s.refusedToken {
+		if next, err = s.enroll(ctx, token); errors.Is(err, ErrRefused) {
+			s.refusedToken = token
+		}
+	}
+	if err != nil {
+		s.cfg.Log.Error().Err(err).Msg("the cluster does not know this edge any more: put a new token into its file")
+	}
+	return next
+}
