@@ -40,6 +40,9 @@ func newCredentials(folder string) (c credentials, err error) {
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(certificateLife),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
+	for i := range fleetNodes { // Edges have nobody to resolve the names.
+		template.IPAddresses = append(template.IPAddresses, net.ParseIP(fmt.Sprint(subnet, i+1)))
+	}
 	certDER, certErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	keyDER, keyErr := x509.MarshalPKCS8PrivateKey(key)
 	if err := errors.Join(certErr, keyErr); err != nil {

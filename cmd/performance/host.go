@@ -25,6 +25,8 @@ type host struct {
 	named string
 	// enter stands before a command that is to run there.
 	enter []string
+	// keeper is the id of a process in its network namespace, if it has one of its own.
+	keeper int
 }
 
 // url is where clients reach it.

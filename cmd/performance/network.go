@@ -54,7 +54,7 @@ func (w *network) hosts(ctx context.Context, n int) (hosts []host, err error) {
 		)
 		hosts = append(hosts, host{
 			registry: ip + ":5000", cluster: ip + ":5001", operations: ip + ":5002",
-			named: fmt.Sprintf("n%d.%s:5000", i, domain), enter: strings.Fields(inside),
+			named: fmt.Sprintf("n%d.%s:5000", i, domain), enter: strings.Fields(inside), keeper: keeper.pid(),
 		})
 	}
 	for _, command := range commands {

@@ -35,6 +35,8 @@ type options struct {
 	faultTime time.Duration
 	// The size of the roll-out.
 	nodes, linkMbit, clients, imageMB int
+	// The size of the rows with and without edges.
+	fleetHosts, fleetMbit, fleetMiB int
 }
 
 // warmUp is how long operations run before each turn that don't count.
@@ -70,7 +72,7 @@ func parseOptions(args []string) (*options, error) {
 	}
 	flags.IntVar(&o.turns, "turns", defaultTurns, "turns of each server in a row")
 	flags.DurationVar(&o.duration, "duration", defaultDuration, "time in which a turn starts operations")
-	flags.StringVar(&only, "only", "", "rows to measure, separated by commas; main stands for those up to containerd (default: all but elections and roll-out)")
+	flags.StringVar(&only, "only", "", "rows to measure, separated by commas; main stands for those up to containerd (default: all before elections)")
 	flags.StringVar(&o.folder, "folder", defaultFolder, "folder on a disk, for a temporary folder with all data")
 	flags.StringVar(&o.program, "program", "", "path of the atoll to measure (default: a build of this tree)")
 	flags.StringVar(&o.baseline, "baseline", "", "path of another atoll, to compare with in place of distribution and zot")
@@ -83,6 +85,9 @@ func parseOptions(args []string) (*options, error) {
 	flags.IntVar(&o.linkMbit, "link-mbit", 1000, "roll-out: Mbit/s of each node's link, each way")
 	flags.IntVar(&o.clients, "clients", 500, "roll-out: number of clients")
 	flags.IntVar(&o.imageMB, "image-mb", 1000, "roll-out: size of the image in MB")
+	flags.IntVar(&o.fleetHosts, "fleet-hosts", 10, "rows with and without edges: number of hosts")
+	flags.IntVar(&o.fleetMbit, "fleet-mbit", 40, "rows with and without edges: Mbit/s of each host's and node's link, each way")
+	flags.IntVar(&o.fleetMiB, "fleet-mib", 96, "rows with and without edges: size of the image in MiB")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
@@ -106,6 +111,9 @@ func (o *options) validate() error {
 	within("first-port", o.firstPort, lastPort)
 	within("nodes", o.nodes, maxNodes)
 	within("link-mbit", o.linkMbit, maxLinkMbit)
+	within("fleet-hosts", o.fleetHosts, maxFleetHosts)
+	within("fleet-mbit", o.fleetMbit, maxLinkMbit)
+	within("fleet-mib", o.fleetMiB, maxImageMB)
 	within("clients", o.clients, bench.MaxClients)
 	within("image-mb", o.imageMB, maxImageMB)
 	if o.faultTime <= 0 || o.faultTime > maxFaultTime {

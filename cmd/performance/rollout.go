@@ -8,12 +8,15 @@ import (
 	"github.com/atollregistry/atoll/cmd/bench"
 )
 
+// layerPercents are the shares of an image's layers.
+var layerPercents = []int64{50, 20, 15, 10, 4, 1}
+
 // rollingOut is the roll-out of docs/scale.md as a trial. least is the share of the nodes' links that clients must get.
 func rollingOut(least float64) trial {
 	return func(ctx context.Context, l *lab, c *cluster) ([]finding, error) {
 		o := l.options
 		var layers []int64
-		for _, percent := range []int64{50, 20, 15, 10, 4, 1} {
+		for _, percent := range layerPercents {
 			layers = append(layers, int64(o.imageMB)*1e6*percent/100)
 		}
 		if _, err := c.newElections(); err != nil {

@@ -18,6 +18,8 @@ type setup struct {
 	hosts           []host
 	// env is added to the environment.
 	env []string
+	// links adds further hosts to a row with limited links.
+	links *network
 }
 
 // startServer starts one of the server's processes.
@@ -50,7 +52,7 @@ func (s *stage) open(ctx context.Context, l *lab, r row, folder string) error {
 	s.links = network{folder: folder, mbit: r.linkMbit}
 	free := ports{next: l.options.firstPort}
 	for _, name := range l.programs.serversOf(r) {
-		given := setup{credentials: l.credentials, name: name, program: l.programs[name], folder: filepath.Join(folder, string(name)), env: r.env}
+		given := setup{credentials: l.credentials, name: name, program: l.programs[name], folder: filepath.Join(folder, string(name)), env: r.env, links: &s.links}
 		err := os.Mkdir(given.folder, 0o700)
 		if err != nil {
 			return err
