@@ -26,11 +26,16 @@ func run(args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("simulate", flag.ContinueOnError)
 	seed := flags.Uint64("seed", 1, "seed of all that is random")
 	write := flags.String("write", "", "file for the page, such as docs/scale.md; without it the page is printed")
+	edges := flags.Bool("edges", false, "print only the table of roll-outs with edges")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if flags.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	}
+	if *edges {
+		_, err := fmt.Fprintln(out, edgesTable(*seed))
+		return err
 	}
 	text, err := page(*seed)
 	if err != nil {

@@ -29,6 +29,7 @@ func page(seed uint64) (string, error) {
 		"policies": func() (string, error) { return policyTable(seed, 10) },
 		"rollouts": func() (string, error) { return table(seed, rolloutHead, sizes, rolloutRow) },
 		"repairs":  func() (string, error) { return table(seed, repairHead, sizes, repairRow) },
+		"edges":    func() string { return edgesTable(seed) },
 		"seed":     func() uint64 { return seed },
 	}
 	parsed, err := template.New("page").Funcs(functions).Parse(pageText)
