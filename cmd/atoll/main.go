@@ -28,6 +28,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/edges"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/projects"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/pull"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/signers"
 	"github.com/atollregistry/atoll/cmd/atoll/manual"
 	"github.com/atollregistry/atoll/cmd/atoll/mirrors"
@@ -100,7 +101,7 @@ func newRootCommand() *cobra.Command {
 			contents.NewRepositoryCommand(), contents.NewTagCommand(), contents.NewImageCommand(), contents.NewSearchCommand(), contents.NewFindCommand(), contents.NewCopyCommand(),
 			contents.NewUsageCommand(), contents.NewDeleteCommand(), cluster.NewRetentionCommand(), contents.NewInventoryCommand(),
 		}},
-		cli.Section{Title: "Move images in and out", Commands: []*cobra.Command{moving.NewImportCommand(), moving.NewExportCommand(), upstreams.NewCommand(), mirrors.NewCommand()}},
+		cli.Section{Title: "Move images in and out", Commands: []*cobra.Command{moving.NewImportCommand(), moving.NewExportCommand(), pull.NewCommand(), upstreams.NewCommand(), mirrors.NewCommand()}},
 		cli.Section{Title: "Bring images close to hosts", Commands: []*cobra.Command{edges.NewCommand(), edges.NewWarmCommand()}},
 		cli.Section{Title: "Follow changes", Commands: []*cobra.Command{events.NewLogCommand(), events.NewCommand(), events.NewWebhookCommand()}},
 		cli.Section{Title: "Control access", Commands: []*cobra.Command{

@@ -28,6 +28,8 @@ type login struct {
 	retrying    http.RoundTripper
 	agent, user string
 	password    func() (string, error)
+	// tokenService is Config.TokenService.
+	tokenService string
 
 	// basic says that the registry has asked for the password itself.
 	basic atomic.Bool
@@ -65,6 +67,9 @@ func (l *login) do(r *http.Request, scopes []string) (*http.Response, error) {
 		return response, err
 	}
 	asked := challengeOf(response)
+	if asked.scheme != "" && l.tokenService != "" {
+		asked.scheme, asked.realm = "bearer", l.tokenService
+	}
 	if asked.service == "harbor-registry" {
 		l.harbor.Store(true)
 	}

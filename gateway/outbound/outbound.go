@@ -60,6 +60,8 @@ type Config struct {
 	User, Password string
 	// ReadPassword, if set, takes the place of Password. It is called whenever the password is sent.
 	ReadPassword func() (string, error)
+	// TokenService, if set, is the only URL that gets the password, whatever the registry's challenges ask for.
+	TokenService string
 	// CA has certificates in PEM, which are trusted beside the system's: blobs often come from another host.
 	CA string
 	// Guard, if set, judges every request and connection, also those for tokens and after redirects.
@@ -124,7 +126,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	return &Client{base: base, role: cfg.Role, transport: t, login: &login{
 		base: base, transport: t, retrying: &retry.Transport{Base: t, Policy: func() retry.Policy { return policy }},
-		agent: cmp.Or(cfg.Agent, Agent), user: cfg.User, password: password, sparesLogins: cfg.Role == Upstream,
+		agent: cmp.Or(cfg.Agent, Agent), user: cfg.User, password: password, sparesLogins: cfg.Role == Upstream, tokenService: cfg.TokenService,
 	}}, nil
 }
 

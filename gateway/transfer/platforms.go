@@ -57,7 +57,8 @@ func ParsePlatforms(typed []string) (Platforms, error) {
 	return platforms, nil
 }
 
-func (p Platforms) has(platform *v1.Platform) bool {
+// Has reports whether a platform is among them.
+func (p Platforms) Has(platform *v1.Platform) bool {
 	architecture := cmp.Or(kernelNames[platform.Architecture], platform.Architecture)
 	name := platform.OS + "/" + architecture
 	return slices.Contains(p, name) || slices.Contains(p, name+"/"+cmp.Or(platform.Variant, usualVariants[architecture]))
@@ -74,7 +75,7 @@ func (p Platforms) exclude(index []byte) (excluded map[string]bool, all bool) {
 	for _, entry := range listed.Manifests {
 		switch digest := entry.Digest.String(); {
 		case entry.Platform == nil || entry.Platform.OS == "" || entry.Platform.OS == "unknown":
-		case p.has(entry.Platform):
+		case p.Has(entry.Platform):
 			chosen[digest] = true
 			delete(excluded, digest)
 		case !chosen[digest]:

@@ -34,14 +34,18 @@ func (m *Manifest) FileNames() []string {
 
 // fileName names a layer of an artifact of a kind. chart is the name and version of that artifact, if it is one.
 func fileName(layer Descriptor, kind Kind, chart string) string {
-	name, mediaType := layer.Name(), layer.MediaType
-	switch {
-	case name == "":
+	if layer.Name() == "" {
 		return madeUpName(layer, kind, chart)
-	case packagingOf(mediaType) != "", layer.Annotations["io.deis.oras.content.unpack"] == "true":
-		return strings.TrimSuffix(name, archiveSuffix(mediaType)) + archiveSuffix(mediaType)
 	}
-	return name // Unless told otherwise, oras calls any file a tar.
+	return strings.TrimSuffix(layer.Name(), layer.Archive()) + layer.Archive()
+}
+
+// Archive returns ".tar", ".tar.gz" or ".tar.zst" for a layer into which a tool has packed files; empty for one that is a file itself.
+func (d Descriptor) Archive() string {
+	if packagingOf(d.MediaType) == "" && d.Annotations["io.deis.oras.content.unpack"] != "true" {
+		return "" // Unless told otherwise, oras calls any file a tar.
+	}
+	return archiveSuffix(d.MediaType)
 }
 
 func madeUpName(layer Descriptor, kind Kind, chart string) string {

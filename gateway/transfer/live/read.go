@@ -14,6 +14,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2/errdef"
 	"oras.land/oras-go/v2/registry/remote"
+	"oras.land/oras-go/v2/registry/remote/auth"
 
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/outbound"
@@ -231,6 +232,32 @@ func (r *Registry) Blob(ctx context.Context, repository, digest string) (io.Read
 		return nil, 0, r.explainRead(err)
 	}
 	return explained{body, r}, found.Size, nil
+}
+
+// BlobFrom reads a blob from an offset below its size. The caller has checked the digest's form, and asks again after a break.
+func (r *Registry) BlobFrom(ctx context.Context, repository, digest string, offset int64) (io.ReadCloser, error) {
+	ctx = auth.AppendRepositoryScope(ctx, r.repository(repository).Reference, auth.ActionPull)
+	q, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s://%s/v2/%s/blobs/%s", r.base.Scheme, r.base.Host, repository, digest), nil)
+	if err != nil {
+		return nil, err
+	}
+	q.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+	response, err := r.client.Do(q)
+	if err != nil {
+		return nil, r.explain(err)
+	}
+	switch response.StatusCode {
+	case http.StatusPartialContent:
+	case http.StatusOK: // A proxy may drop the range.
+		_, err = io.CopyN(io.Discard, response.Body, offset)
+	default:
+		err = outbound.ErrorOf(response)
+	}
+	if err != nil {
+		response.Body.Close()
+		return nil, r.explainRead(err)
+	}
+	return explained{response.Body, r}, nil
 }
 
 // explained is a body whose errors are explained.

@@ -2,6 +2,7 @@
 package direct
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
@@ -15,18 +16,25 @@ import (
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
+// Login takes the place of what 'atoll login' has kept, as far as it is set. CA has certificates in PEM.
+type Login struct{ User, Password, CA string }
+
 // Cluster returns the cluster that the flags of cli.AddDataFlag name, once it has answered. release closes its connections.
 func Cluster(ctx context.Context, data string) (registry *live.Registry, release func(), err error) {
-	places, err := cli.Places(data)
-	if err != nil {
+	if registry, release, err = Open(data, Login{}); err != nil {
 		return nil, nil, err
 	}
-	cfg, authorization := outbound.Config{URL: places[0]}, ""
-	if !remote.IsServer(cfg.URL) {
-		cfg.URL, cfg.Dial = "http://admin", func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return cli.AskNode(data, func(folder string) (net.Conn, error) { return socket.Dial(ctx, folder) })
-		}
-	} else if authorization, cfg.CA, err = remote.Credentials(cfg.URL); err != nil {
+	if err := registry.Ping(ctx); err != nil {
+		release()
+		return nil, nil, err
+	}
+	return registry, release, nil
+}
+
+// Open is Cluster with a login, and connects to nothing yet.
+func Open(data string, login Login) (registry *live.Registry, release func(), err error) {
+	cfg, authorization, err := configure(data, login)
+	if err != nil {
 		return nil, nil, err
 	}
 	client, err := outbound.New(cfg)
@@ -40,12 +48,53 @@ func Cluster(ctx context.Context, data string) (registry *live.Registry, release
 		}
 		return client.Do(q)
 	}))
-	if err == nil {
-		err = registry.Ping(ctx)
-	}
+	return registry, client.Close, err
+}
+
+// Edge returns an edge of that cluster. The login goes only to the cluster, so the edge sees no more than tokens for what is pulled.
+// warn gets the warnings that the edge sends with manifests.
+func Edge(address, data string, login Login, warn func(string)) (registry *live.Registry, release func(), err error) {
+	cluster, authorization, err := configure(data, login)
 	if err != nil {
-		client.Close()
 		return nil, nil, err
 	}
-	return registry, client.Close, nil
+	cfg := outbound.Config{URL: address, CA: cluster.CA, User: cluster.User, Password: cluster.Password}
+	if session, found := strings.CutPrefix(authorization, "Bearer "); found {
+		cfg.User, cfg.Password = "session", session // A session is a password for any name.
+	}
+	if cfg.User != "" {
+		cfg.TokenService = cluster.URL + "/token"
+	}
+	client, err := outbound.New(cfg)
+	if err != nil {
+		return nil, nil, err
+	}
+	registry, err = live.New(address, live.ClientFunc(func(q *http.Request) (*http.Response, error) {
+		response, err := client.Do(q)
+		if err == nil && strings.Contains(q.URL.Path, "/manifests/") {
+			for _, warning := range response.Header.Values("Warning") {
+				warn(strings.Trim(strings.TrimPrefix(warning, "299 - "), `"`))
+			}
+		}
+		return response, err
+	}))
+	return registry, client.Close, err
+}
+
+// configure says how to reach the cluster. authorization is the header of a kept login, if that is used.
+func configure(data string, login Login) (cfg outbound.Config, authorization string, err error) {
+	places, err := cli.Places(data)
+	if err != nil {
+		return cfg, "", err
+	}
+	if !remote.IsServer(places[0]) {
+		return outbound.Config{URL: "http://admin", CA: login.CA, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return cli.AskNode(data, func(folder string) (net.Conn, error) { return socket.Dial(ctx, folder) })
+		}}, "", nil
+	}
+	authorization, ca, err := remote.Credentials(places[0])
+	if login.User != "" {
+		authorization = ""
+	}
+	return outbound.Config{URL: places[0], User: login.User, Password: login.Password, CA: cmp.Or(login.CA, ca)}, authorization, err
 }
