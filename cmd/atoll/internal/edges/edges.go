@@ -24,7 +24,7 @@ func NewCommand() *cobra.Command {
 		`An edge serves pulls from its own disk and from its neighbours, while tags, rights and gates
 stay with the cluster. Make a token for a group with 'atoll edge token', and start any number
 of edges with it.`,
-		newServeCommand(), newListCommand(), newRemoveCommand(), newTokenCommand(), newTokensCommand(), newRevokeCommand(), newGroupCommand())
+		newServeCommand(), newContainerdCommand(), newListCommand(), newRemoveCommand(), newTokenCommand(), newTokensCommand(), newRevokeCommand(), newGroupCommand())
 }
 
 // target is whom a command asks, and about which group.

@@ -17,6 +17,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/serve/systemd"
 	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/edge"
 )
@@ -82,6 +83,7 @@ func (f *serveFlags) run(cmd *cobra.Command) error {
 			f.Log.Warn().Err(err).Msg("systemd can't be told that the edge is ready")
 		}
 	}
+	defer loop.Start(cmd.Context(), feedWatchdog)()
 	return edge.Run(cmd.Context(), f.Config)
 }
 

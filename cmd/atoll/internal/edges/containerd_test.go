@@ -1,0 +1,53 @@
+package edges
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// That containerd understands the file is shown in cmd/atoll/systemtest.
+func TestContainerdKeepsTheSettingsOfOthers(t *testing.T) {
+	dir := t.TempDir()
+	write := func(name, content string) string {
+		name = filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		return name
+	}
+	const theirs, works = `server = "https://192.0.2.1"`, "<nil>"
+	hosts, empty := write("a.example_5000_/hosts.toml", theirs), write("b.example/ca.crt", "")
+	for _, step := range []struct{ args, says, has string }{
+		{"a.example:5000", "--replace", theirs},
+		{"b.example", "ca.crt would no longer apply", theirs},
+		{"a.example:5000 --remove", "edit it yourself", theirs},
+		{"../a.example", "the registry's host", theirs},
+		{"a.example:5000 --replace --edge 127.0.0.1:5000", "take URLs", theirs},
+		{"a.example:5000 --replace --ca-file " + empty, "--ca-file", theirs},
+		{"a.example:5000 --replace", works, `[host."http://127.0.0.1:5000"]`},
+		{"a.example:5000 --edge http://[::1]:500", works, `[host."http://[::1]:500"]`},
+		{"a.example:5000 --remove", works, theirs},
+		{"c.example", works, theirs},
+		{"c.example --remove", works, theirs},
+		{"c.example --remove", works, theirs},
+	} {
+		cmd := newContainerdCommand()
+		cmd.SetArgs(append(strings.Fields(step.args), "--dir", dir))
+		cmd.SetOut(io.Discard)
+		cmd.SetErr(io.Discard)
+		if err := cmd.Execute(); !strings.Contains(fmt.Sprint(err), step.says) {
+			t.Errorf("%s: %v, want %q", step.args, err, step.says)
+		}
+		if content, err := os.ReadFile(hosts); !strings.Contains(string(content), step.has) {
+			t.Errorf("after %s the file has %q, %v, want %q", step.args, content, err, step.has)
+		}
+	}
+	if left, err := os.ReadDir(dir); len(left) != 2 {
+		t.Errorf("the folders are %v, %v", left, err)
+	}
+}
