@@ -36,6 +36,8 @@ const (
 type options struct {
 	// nodes is the number of nodes; 0 for as many as the folder has, or defaultNodes in a new one.
 	nodes int
+	// edges is the number of edges; nil for as many as before.
+	edges *int
 	// listen is the balancer's address; empty for the previous one, or defaultListen in a new folder.
 	listen string
 	// data is the folder of the cluster.
@@ -55,7 +57,7 @@ type options struct {
 
 // NewCommand returns the command 'atoll dev'.
 func NewCommand() *cobra.Command {
-	cfg, auth := options{}, false
+	cfg, auth, edges := options{}, false, 0
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a whole cluster on this machine",
@@ -88,12 +90,16 @@ models and signatures. That turns on --auth, unless you give --auth=false.`,
 			if cmd.Flags().Changed("auth") {
 				cfg.auth = &auth
 			}
+			if cmd.Flags().Changed("edges") {
+				cfg.edges = &edges
+			}
 			cfg.executable, cfg.out = executable, cmd.OutOrStdout()
 			return newCluster(cfg).Run(cmd.Context())
 		},
 	}
 	flags := cmd.Flags()
 	flags.IntVar(&cfg.nodes, "nodes", 0, fmt.Sprintf("number of nodes, 1 to %d (default: as before, or %d)", maxNodes, defaultNodes))
+	flags.IntVar(&edges, "edges", 0, fmt.Sprintf("number of edges, 0 to %d; edge i uses the ports 10+i, 110+i and 210+i above the balancer's (default: as before, or 0)", maxEdges))
 	flags.StringVar(&cfg.listen, "listen", "", "listen address of the balancer; node i uses the ports i, 100+i and 200+i above it (default: as before, or "+defaultListen+")")
 	flags.StringVar(&cfg.data, "data", "./atoll-data", "data folder `DIR`, created if missing")
 	flags.BoolVar(&auth, "auth", false, "use TLS and require login (default: as before, or off)")
@@ -115,6 +121,9 @@ type cluster struct {
 	parent int
 	// releaseChildren releases the thread that the children are tied to.
 	releaseChildren func()
+	// edges start once the nodes are ready. releaseEdges is releaseChildren for them.
+	edges        []*clusterEdge
+	releaseEdges func()
 }
 
 func newCluster(cfg options) *cluster {
@@ -160,6 +169,7 @@ func (d *cluster) Run(ctx context.Context) error {
 	if err == nil {
 		err = d.watch(ctx, hangups)
 	}
+	err = errors.Join(err, d.stopEdges())
 	listener.Close()
 	err = errors.Join(err, d.stop())
 	select { // Clients may still have to read what the nodes have sent.
@@ -242,7 +252,7 @@ func (d *cluster) start() error {
 }
 
 func (d *cluster) writeFile() error {
-	file := File{Registry: d.plan.url}
+	file := File{Registry: d.plan.url, Edges: d.describeEdges()}
 	for _, n := range d.nodes {
 		file.Nodes = append(file.Nodes, Node{
 			ID:         n.plan.name,
@@ -262,6 +272,7 @@ func (d *cluster) watch(ctx context.Context, hangups hangups) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
+		d.lookAtEdges()
 		changed := false
 		for _, n := range d.nodes {
 			changed = n.look(ctx) || changed

@@ -17,6 +17,7 @@ type File struct {
 	// Registry is the balancer's URL.
 	Registry string `json:"registry"`
 	Nodes    []Node `json:"nodes"`
+	Edges    []Edge `json:"edges,omitempty"`
 }
 
 // Node describes a node.
@@ -28,6 +29,18 @@ type Node struct {
 	Operations string `json:"operations"`
 	Data       string `json:"data"`
 	// Argv starts the node again after it was killed.
+	Argv []string `json:"argv"`
+}
+
+// Edge describes an edge.
+type Edge struct {
+	ID string `json:"id"`
+	// PID is that of the process which dev has started; absent before that.
+	PID        int    `json:"pid,omitempty"`
+	Registry   string `json:"registry"`
+	Operations string `json:"operations"`
+	Data       string `json:"data"`
+	// Argv starts the edge again after it was killed.
 	Argv []string `json:"argv"`
 }
 

@@ -81,6 +81,11 @@ func (d *cluster) formation() formation {
 // formed prints the addresses of the cluster and what to try next.
 func (d *cluster) formed(ctx context.Context, began time.Time) error {
 	d.report.quiet.Store(false)
+	if err := d.startEdges(ctx); ctx.Err() != nil {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("start the edges: %w\nto run the cluster without them, give --edges 0", err)
+	}
 	login, password := d.openDoor(ctx)
 	if d.cfg.demo {
 		if err := d.fillDemo(ctx, password); ctx.Err() != nil {
@@ -97,6 +102,7 @@ func (d *cluster) formed(ctx context.Context, began time.Time) error {
 	for _, n := range d.nodes {
 		fmt.Fprintf(&b, "  %-8s  %s://%s   pid %d, log %s\n", n.plan.name, d.plan.scheme(), n.plan.registry, n.pid, n.logPath())
 	}
+	b.WriteString(d.edgeTour())
 	if d.cfg.demo {
 		d.report.text(b.String() + login + d.demoTour())
 		return nil

@@ -44,6 +44,7 @@ type clusterPlan struct {
 	// dir is the absolute data folder.
 	dir   string
 	nodes []nodePlan
+	edges []edgePlan
 	// auth turns on login, and TLS with the certificate.
 	auth        bool
 	certificate node.RegistryCertificate
@@ -90,6 +91,9 @@ func (c options) plan() (clusterPlan, error) {
 	}
 	plan, err := planCluster(listen, c.data, nodes, auth)
 	if err != nil {
+		return clusterPlan{}, err
+	}
+	if err := plan.planEdges(c.edges, last); err != nil {
 		return clusterPlan{}, err
 	}
 	if plan.settings, err = settingFlags(c.set); err != nil {
@@ -213,20 +217,24 @@ func (p clusterPlan) claimPorts() (net.Listener, error) {
 			{n.cluster, "the cluster port of " + n.name},
 			{n.operations, "the operations port of " + n.name},
 		} {
-			probe, err := net.Listen("tcp", port.address)
-			if err == nil {
-				err = probe.Close()
-			}
-			faults = append(faults, portFault(port.address, port.use, err))
+			faults = append(faults, probePort(port.address, port.use))
 		}
 	}
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(append(faults, p.edgePortFaults()...)...); err != nil {
 		if balancer != nil {
 			balancer.Close()
 		}
 		return nil, fmt.Errorf("%w\nstop the program that uses it, or choose other ports with --listen HOST:PORT", err)
 	}
 	return balancer, nil
+}
+
+func probePort(address, use string) error {
+	probe, err := net.Listen("tcp", address)
+	if err == nil {
+		err = probe.Close()
+	}
+	return portFault(address, use, err)
 }
 
 func portFault(address, use string, err error) error {

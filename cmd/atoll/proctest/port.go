@@ -16,7 +16,7 @@ const (
 	portsPerTest, firstTestPort, maxPortTests = 301, 12000, 60
 )
 
-// FreePort finds a port for a registry whose nodes' ports, up to 9, 109 and 209 above it, are free too.
+// FreePort finds a port for a registry whose nodes' and edges' ports, up to 19, 119 and 219 above it, are free too.
 func FreePort(t *testing.T) int {
 	t.Helper()
 	for range maxPortTests {
@@ -27,7 +27,7 @@ func FreePort(t *testing.T) int {
 		}
 		free := true
 		for _, first := range []int{port, port + 100, port + 200} {
-			for at := first; at < first+10 && free; at++ {
+			for at := first; at < first+20 && free; at++ {
 				listener, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(at)))
 				if free = err == nil; free {
 					listener.Close()
