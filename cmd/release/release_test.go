@@ -162,13 +162,15 @@ func TestFiles(t *testing.T) {
 		"Version: 1.2.0~test.1", "Maintainer: "+testMaintainer, "Architecture: "+runtime.GOARCH, "/etc/atoll.yaml", "atoll/purge-data")
 	sh.run(`for script in deb/DEBIAN/{pre,post}{inst,rm}; do sh -n $script; done`)
 	sh.run(`rpm --dbpath $PWD/db -qp --scripts --qf '%{VERSION}\n[%{FILEMODES:perms} %{FILEGROUPNAME} %{FILENAMES} %{FILEFLAGS:fflags}\n]' $DIST/*.rpm`,
-		"1.2.0~test.1", "useradd", "-rwxr-xr-x root /usr/bin/atoll", "-rw-r----- atoll /etc/atoll.yaml cn", "/usr/lib/systemd/system/atoll.service")
+		"1.2.0~test.1", "useradd", "-rwxr-xr-x root /usr/bin/atoll", "-rw-r----- atoll /etc/atoll.yaml cn", "/usr/lib/systemd/system/atoll.service",
+		"/usr/lib/systemd/system/atoll-edge.service", "/etc/default/atoll-edge cn")
 	sh.run(`tar -xf $DIST/*.tar.gz; cmp atoll_*/atoll deb/usr/bin/atoll; atoll_*/atoll version`, "atoll v"+testVersion, nativePlatform)
 	sh.run(`tar -xOf $DIST/*.tgz atoll/Chart.yaml`, "\nversion: "+testVersion, "\nappVersion: "+testVersion)
 	sh.run(`skopeo --insecure-policy copy --all oci-archive:$(ls $DIST/*_oci.tar):`+testVersion+` oci:copy:one; skopeo inspect oci:copy:one`,
 		`"org.opencontainers.image.version": "`+testVersion, `"Architecture": "`+runtime.GOARCH)
 
 	sh.run(`systemd-analyze security --offline=true --threshold=19 deb/lib/systemd/system/atoll.service`)
+	sh.run(`systemd-analyze security --offline=true --threshold=19 deb/lib/systemd/system/atoll-edge.service`)
 	sh.run(`. deb/usr/share/bash-completion/completions/atoll; complete -p atoll`)
 	sh.run(`zcat deb/usr/share/man/man1/atoll-user-add.1.gz | groff -man -Tutf8 -P-cbu`, "atoll user add NAME", "--password-stdin", "atoll-user(1)")
 	if warnings := sh.run(`zcat deb/usr/share/man/man1/* | groff -man -Tutf8 -ww -z 2>&1`); warnings != "" {

@@ -5,19 +5,23 @@ package deploytest
 import (
 	"archive/zip"
 	"bytes"
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,8 +29,10 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/edge"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
@@ -259,7 +265,8 @@ func TestAlertsOfANode(t *testing.T) {
 	}
 	p.expectAnswers("the mirror has run", []string{"atoll_mirror_tags_total == 2"})
 	p.expect("all is well, and clients make mistakes")
-	p.expectAnswers("all metrics of rules and dashboard exist", metricName.FindAllString(read(t, rulesFile)+read(t, dashboardFile), -1))
+	needsEdges := func(metric string) bool { return strings.HasPrefix(metric, "atoll_edge") } // TestAlertsOfEdges has those.
+	p.expectAnswers("all metrics of rules and dashboard exist", slices.DeleteFunc(metricName.FindAllString(read(t, rulesFile)+read(t, dashboardFile), -1), needsEdges))
 	p.expectAnswers("all panels show something", dashboardQueries(t))
 
 	check(t, os.RemoveAll(filepath.Dir(sound.Audit.File)))
@@ -431,4 +438,39 @@ func TestAlertOfOldAdvisories(t *testing.T) {
 	p.expect("the newest advisory is years old", "AtollAdvisoriesOld")
 	check(t, remote.AskAPI(t.Context(), home, "PUT", "/settings/advisories.max-age?value=0", &struct{}{}))
 	p.expect("advisories may have any age")
+}
+
+func TestAlertsOfEdges(t *testing.T) {
+	runsNodes(t)
+	needPromtool(t)
+	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity = 4 * capacity })
+	p, cfg := watch(t, c), c.Members[0].Config
+	post := func(path string, body map[string]any) (answer struct{ Token string }) {
+		check(t, remote.SendAPI(t.Context(), cfg.Home(), "POST", "/edge-groups/gpu"+path, body, &answer))
+		return answer
+	}
+	network := httptest.NewServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: cfg.Registry.Listen}))
+	defer network.Close()
+	port := proctest.FreePort(t)
+	host := edge.Config{
+		Join: []string{network.URL}, Name: "host", Data: t.TempDir(), MaxBytes: capacity,
+		TokenFile: write(t, filepath.Join(t.TempDir(), "token"), post("/tokens", map[string]any{"seconds": 6 * day.Seconds()}).Token),
+		Listen:    fmt.Sprint("127.0.0.1:", port), MetricsListen: fmt.Sprint("127.0.0.1:", port+1),
+	}
+	defer loop.Start(t.Context(), func(ctx context.Context) {
+		if err := edge.Run(ctx, host); err != nil {
+			t.Error(err)
+		}
+	})()
+	p.targets[host.Name] = host.MetricsListen
+	p.clients = func() { proctest.HTTPStatus(t, "http://"+host.Listen+"/v2/app/manifests/v1") }
+
+	_, err := c.PushImage("app", "v1", [][]byte{nodetest.Bytes(1, capacity)}, c.Members...)
+	check(t, err)
+	post("/warm", map[string]any{"repository": "app", "reference": "v1"})
+	p.expect("the token ends in six days, and an image is too large for the edge", "AtollEdgeTokenExpiring", "AtollWarmingFailing")
+	post("/tokens", map[string]any{})
+	p.expect("there is a new token", "AtollWarmingFailing")
+	check(t, network.Config.Close())
+	p.expect("the edge is cut off", "AtollEdgesAway", "AtollEdgesCutOff", "AtollEdgeRequestsFailing")
 }

@@ -118,6 +118,9 @@ func TestHelmRefusesMistakes(t *testing.T) {
 		"apply.files.teams=a":                                 "teams",
 		`apply.files.a\.yaml=a,apply.configMapName=b`:         "choose one",
 		"service.nodePort=30000":                              "service.type",
+		"edges.enabled=true":                                  "set host, or service.clusterIP",
+		"edges.enabled=true,host=a,edges.ports.pull=5300":     "one port twice",
+		"edges.maxSize=20":                                    "maxSize",
 	} {
 		if _, err := helmTemplate("--set", values); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", values, err, want)

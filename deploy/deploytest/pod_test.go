@@ -91,6 +91,7 @@ func (p *pod) command(c container, argv []string) *exec.Cmd {
 	cmd := exec.Command("sh", "-ec", script+`exec env -i "$@"`, "sh")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	fields := map[string]string{"metadata.name": p.Metadata.Name, "metadata.labels['topology.kubernetes.io/zone']": "zone-of-" + p.Metadata.Name}
+	fields["spec.nodeName"], fields["status.hostIP"] = "host-of-"+p.Metadata.Name, p.host.Address().String()
 	var known []string
 	for _, variable := range c.Env {
 		value := strings.NewReplacer(known...).Replace(variable.Value)

@@ -64,6 +64,27 @@ httpRoute:
   enabled: false
   parentRefs: []
 
+# A cache on each host, through which containerd pulls: docs/edge-hosts.md.
+edges:
+  enabled: false
+  tokenSecretName: ""      # a Secret with the key token, from 'atoll edge token'; default: NAME-edge-token
+  caConfigMapName: ""      # a ConfigMap with the ca.crt of the registry's certificate, unless that is public or the chart's own
+  hostPath: ""             # default: /var/cache/atoll-edges/NAMESPACE/NAME
+  maxSize: 20GiB
+  zone: $(HOST_ZONE)       # SITE or SITE/RACK, which may use the variables of extraEnv
+  ports: {pull: 5000, peers: 5300, metrics: 5301} # of the host
+  containerd:
+    enabled: true          # write hosts.toml
+    configPath: /etc/containerd/certs.d
+    replace: false         # also where the hosts have other settings for this registry
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+  priorityClassName: ""
+  serviceAccountName: ""
+  nodeSelector: {kubernetes.io/os: linux}
+  tolerations: [{operator: Exists}]
+  extraEnv: []
+
 # Keeps the cluster port among the nodes. The lists name peers as a NetworkPolicy does; an empty one admits everybody.
 networkPolicy:
   enabled: false

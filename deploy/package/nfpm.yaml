@@ -19,6 +19,9 @@ contents:
   - {src: atoll, dst: /usr/bin/atoll}
   - {src: deploy/atoll.service, dst: /lib/systemd/system/atoll.service, packager: deb}
   - {src: deploy/atoll.service, dst: /usr/lib/systemd/system/atoll.service, packager: rpm}
+  - {src: deploy/atoll-edge.service, dst: /lib/systemd/system/atoll-edge.service, packager: deb}
+  - {src: deploy/atoll-edge.service, dst: /usr/lib/systemd/system/atoll-edge.service, packager: rpm}
+  - {src: deploy/package/edge-settings, dst: /etc/default/atoll-edge, type: config|noreplace}
   - {src: atoll.yaml, dst: /etc/atoll.yaml, type: config|noreplace, file_info: {group: atoll, mode: 0640}}
   - {dst: /etc/atoll, type: dir}
   - {src: deploy/package/logrotate, dst: /etc/logrotate.d/atoll, type: config|noreplace}

@@ -62,12 +62,12 @@ groups:
           description: Keep its data folder as it is, and run 'atoll rescue' on its machine.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/rescue.md
 
-      # 502 is the failure of an upstream or an issuer.
+      # 502 is the failure of an upstream or an issuer. The reports of idle edges would hide what clients get.
       - alert: AtollRequestsFailing
         expr: |-
-          sum by (namespace, job) (rate(atoll_gateway_requests_total{status=~"5..",status!="502"}[5m]))
-            / sum by (namespace, job) (rate(atoll_gateway_requests_total[5m])) > 0.05
-          and sum by (namespace, job) (increase(atoll_gateway_requests_total{status=~"5..",status!="502"}[5m])) > 3
+          sum by (namespace, job) (rate(atoll_gateway_requests_total{operation!="edge",status=~"5..",status!="502"}[5m]))
+            / sum by (namespace, job) (rate(atoll_gateway_requests_total{operation!="edge"}[5m])) > 0.05
+          and sum by (namespace, job) (increase(atoll_gateway_requests_total{operation!="edge",status=~"5..",status!="502"}[5m])) > 3
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -334,6 +334,58 @@ groups:
           summary: The restore of a backup into {{ $labels.job }} is unfinished.
           description: "Unless it is still running, continue it with 'atoll restore --resume', or end it with 'atoll restore abandon'."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/restore.md#while-a-restore-is-unfinished
+
+      - alert: AtollEdgesAway
+        expr: |
+          max by (namespace, job, group) (atoll_edges{state="away"})
+            > max by (namespace, job, group) (atoll_edges{state="online"}) / 9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} edges of group {{ $labels.group }} have ceased to report."
+          description: "'atoll edge list' names them. Their hosts pull from the cluster meanwhile."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/edge-hosts.md#alerts
+
+      - alert: AtollWarmingFailing
+        expr: max by (namespace, job, group) (atoll_edges_warm_failed) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} edges of group {{ $labels.group }} can't get an image that they should keep warm."
+          description: "'atoll edge list' says why."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/edge-hosts.md#alerts
+
+      - alert: AtollEdgeTokenExpiring
+        expr: |
+          max by (namespace, job, group) (atoll_edges_token_expiry_timestamp_seconds) - time() < 7 * 86400
+            and on (namespace, job, group) atoll_edges{state="online"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The last token of group {{ $labels.group }} has less than 7 days left.
+          description: "Running edges go on, but new hosts will get none. Make a token with 'atoll edge token'."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/edge-hosts.md#alerts
+
+      - alert: AtollEdgesCutOff
+        expr: count by (namespace, job) (max_over_time(atoll_edge_connected[5m]) == 0)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} edges run, but don't reach their cluster."
+          description: The query atoll_edge_connected == 0 names them, and their logs say why.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/edge-hosts.md#alerts
+
+      - alert: AtollEdgeRequestsFailing
+        expr: |
+          count by (namespace, job) (
+            sum without (result) (rate(atoll_edge_requests_total{result="failed"}[10m]))
+              / sum without (result) (rate(atoll_edge_requests_total[10m])) > 0.25)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} edges fail more than a quarter of their requests."
+          description: Their logs say why. Their hosts pull from the cluster meanwhile.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/edge-hosts.md#alerts
 
       - alert: AtollQuotaNearlyUsed
         expr: max by (namespace, job) (atoll_quota_warnings and on (namespace, job, instance) atoll_ready == 1) > 0

@@ -89,6 +89,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'atoll_gateway_requests_total{job="atoll",instance="n1",status="404"}', values: 0+90x9 900+90x11}
+      - {series: 'atoll_gateway_requests_total{job="atoll",instance="n1",operation="edge",status="200"}', values: 0+100000x21}
       - {series: 'atoll_gateway_requests_total{job="atoll",instance="n1",status="503"}', values: 0+4x9 936+900x11}
     alert_rule_test:
       - {alertname: AtollRequestsFailing, eval_time: 19m, exp_alerts: []}
@@ -445,6 +446,65 @@ tests:
       - expr: ALERTS{alertname="AtollRestoreUnfinished"}
         eval_time: 70m
         exp_samples: [{labels: 'ALERTS{alertname="AtollRestoreUnfinished",alertstate="firing",severity="warning",job="atoll"}', value: 1}]
+
+  - name: AtollEdgesAway
+    interval: 1m
+    input_series:
+      - {series: 'atoll_edges{group="gpu",job="atoll",state="away"}', values: 10x9 11x16}
+      - {series: 'atoll_edges{group="gpu",job="atoll",state="online"}', values: 90x9 89x16}
+    alert_rule_test:
+      - {alertname: AtollEdgesAway, eval_time: 24m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollEdgesAway"}
+        eval_time: 25m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollEdgesAway",alertstate="firing",severity="warning",group="gpu",job="atoll"}', value: 1}]
+
+  - name: AtollWarmingFailing
+    interval: 1m
+    input_series:
+      - {series: 'atoll_edges_warm_failed{group="gpu",job="atoll"}', values: 0x9 1x31}
+    alert_rule_test:
+      - {alertname: AtollWarmingFailing, eval_time: 39m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollWarmingFailing"}
+        eval_time: 40m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollWarmingFailing",alertstate="firing",severity="warning",group="gpu",job="atoll"}', value: 1}]
+
+  - name: AtollEdgeTokenExpiring
+    interval: 1m
+    input_series:
+      - {series: 'atoll_edges_token_expiry_timestamp_seconds{group="gpu",job="atoll"}', values: 605370x26}
+      - {series: 'atoll_edges{group="gpu",job="atoll",state="online"}', values: 1x26}
+      - {series: 'atoll_edges_token_expiry_timestamp_seconds{group="unused",job="atoll"}', values: 1x26}
+    alert_rule_test:
+      - {alertname: AtollEdgeTokenExpiring, eval_time: 24m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollEdgeTokenExpiring"}
+        eval_time: 25m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollEdgeTokenExpiring",alertstate="firing",severity="warning",group="gpu",job="atoll"}', value: 1}]
+
+  - name: AtollEdgesCutOff
+    interval: 1m
+    input_series:
+      - {series: 'atoll_edge_connected{job="atoll-edges",instance="h1"}', values: 1x5 0x15}
+    alert_rule_test:
+      - {alertname: AtollEdgesCutOff, eval_time: 19m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollEdgesCutOff"}
+        eval_time: 21m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollEdgesCutOff",alertstate="firing",severity="warning",job="atoll-edges"}', value: 1}]
+
+  - name: AtollEdgeRequestsFailing
+    interval: 1m
+    input_series:
+      - {series: 'atoll_edge_requests_total{job="atoll-edges",instance="h1",result="failed"}', values: 0+1x9 100+100x16}
+      - {series: 'atoll_edge_requests_total{job="atoll-edges",instance="h1",result="served"}', values: 0+10x26}
+    alert_rule_test:
+      - {alertname: AtollEdgeRequestsFailing, eval_time: 24m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollEdgeRequestsFailing"}
+        eval_time: 25m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollEdgeRequestsFailing",alertstate="firing",severity="warning",job="atoll-edges"}', value: 1}]
 
   - name: AtollQuotaNearlyUsed
     interval: 1m

@@ -8,3 +8,7 @@ scrape_configs:
     scrape_interval: 30s
     static_configs:
       - targets: [n1.example.net:5200, n2.example.net:5200, n3.example.net:5200]
+  # Edges, if you have any, in a job with another name. They need --metrics-listen :5301.
+  # - job_name: atoll-edges
+  #   static_configs:
+  #     - targets: [host1.example.net:5301, host2.example.net:5301]

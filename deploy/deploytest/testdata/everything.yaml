@@ -21,3 +21,13 @@ podAnnotations: {a: "1"}
 extraEnv: [{name: GOMAXPROCS, value: "2"}, {name: ATOLL_ZONE, value: a}]
 maxUnavailable: 0
 recover: {node: atoll-1, flags: [--rejoin, --yes]}
+edges:
+  enabled: true
+  tokenSecretName: token
+  caConfigMapName: trust
+  hostPath: /mnt/cache
+  zone: site1/$(RACK)
+  containerd: {enabled: false}
+  priorityClassName: high
+  serviceAccountName: edge
+  extraEnv: [{name: RACK, value: "7"}]

@@ -17,7 +17,8 @@ spec:
 {{- $names := concat $service (list "localhost" (ternary "" $host $isAddress)) | compact | uniq }}
 {{- $addresses := list "127.0.0.1" .Values.service.clusterIP (ternary $host "" $isAddress) | compact | uniq }}
 {{- $hosts := concat $names $addresses | join "," }}
-{{- $old := lookup "v1" "Secret" .Release.Namespace $name -}}
+{{- $old := lookup "v1" "Secret" .Release.Namespace $name }}
+{{- $ca := dig "data" "ca.crt" "" $old | b64dec -}}
 apiVersion: v1
 kind: Secret
 metadata:
@@ -34,8 +35,20 @@ data:
   {{- /* 825 days are the most that macOS accepts. The authority's key is dropped, so it signs nothing else. */}}
   {{- $authority := genCAWithKey "atoll registry authority" 825 (genPrivateKey "ecdsa") }}
   {{- $certificate := genSignedCertWithKey "atoll registry" $addresses $names 825 $authority (genPrivateKey "ecdsa") }}
+  {{- $ca = $authority.Cert }}
   ca.crt: {{ b64enc $authority.Cert }}
   tls.crt: {{ b64enc $certificate.Cert }}
   tls.key: {{ b64enc $certificate.Key }}
   {{- end }}
+{{- if (.Values.edges).enabled }}
+---
+# For the edges. If their pods named the Secret, every host could read the registry's key.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  {{- include "atoll.metadata" . | nindent 2 }}
+data:
+  ca.crt: {{ quote $ca }}
+{{- end }}
 {{- end }}
