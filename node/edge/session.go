@@ -103,15 +103,19 @@ func (s *session) stayInTouch(ctx context.Context) (next *identity) {
 		if busy++; failures == 0 && !s.cutOff.Load() && reflect.DeepEqual(report, last) {
 			busy = 0
 		}
+		began := time.Now()
 		orders, err := s.send(ctx, report, busy > 0)
 		switch {
 		case ctx.Err() != nil, errors.Is(err, errNews):
 		case err == nil:
+			rest := busyReports.After(busy)
 			if last, failures = report, 0; orders.Version != s.orders.Version {
-				busy = 0
+				busy, rest = 0, busyReports.First
+			} else if busy == 0 && time.Since(began) < edgewire.Hold/2 {
+				rest = busyReports.Max // The node is stopping, and waits for its requests to cease.
 			}
 			s.follow(ctx, orders)
-			_ = pause(ctx, busyReports.After(busy))
+			_ = pause(ctx, rest)
 		case hasCode(err, edgewire.CodeRemoved):
 			s.cfg.Log.Warn().Err(err).Msg("the edge deletes its cache")
 			return nil
