@@ -76,7 +76,7 @@ func costOfProcess(t *testing.T, pid int) (busy time.Duration, mebibytes int) {
 // Edges write nothing to Raft, a change reaches them at once, and those that vanish are listed as away.
 func TestIdleEdges(t *testing.T) {
 	besideOthers(t)
-	const hold = 25 * time.Second
+	const hold = 50 * time.Second
 	count, atoll := max(*idleEdges, 100), program(t, "atoll")
 	c := startDev(t, t.TempDir(), "--nodes=1", "--auth")
 	only, data, roots := c.file().Nodes[0], "--data="+c.dir, x509.NewCertPool()
@@ -120,7 +120,7 @@ func TestIdleEdges(t *testing.T) {
 	if *idleEdges > 0 {
 		began := time.Now()
 		first, _ := costOfProcess(t, only.PID)
-		time.Sleep(3 * hold) // This is the time that is measured.
+		time.Sleep(hold) // This is the time that is measured.
 		last, memory := costOfProcess(t, only.PID)
 		share := (last - first).Seconds() / time.Since(began).Seconds()
 		if t.Logf("with %d idle edges, the node takes %.1f%% of a core and %d MiB", count, 100*share, memory); share >= 0.1 {
@@ -132,7 +132,7 @@ func TestIdleEdges(t *testing.T) {
 		t.Error("edges write to Raft")
 	}
 	command(t, atoll, "edge", "group", "set", "gpu", "--open=app", data)
-	proctest.Eventually(t, hold-5*time.Second, "all edges have new orders", func() bool { return ordered.Load() == 2*int64(count) })
+	proctest.Eventually(t, hold/2, "all edges have new orders", func() bool { return ordered.Load() == 2*int64(count) })
 	allAre("online")
 	if vanish(); !errors.Is(all.Wait(), context.Canceled) {
 		t.Error(all.Wait())

@@ -32,8 +32,8 @@ const (
 	maxAnswerBytes  = 16 << 20
 	// MaxHoldings bounds the blobs, and the manifests, of one review.
 	MaxHoldings = 500
-	// Hold is how long a node holds a report back for new orders. Some balancers end requests after 30 s.
-	Hold = 25 * time.Second
+	// Hold is how long a node holds a report back for new orders. Most balancers end a request after 60 s.
+	Hold = 50 * time.Second
 )
 
 // Error is a refusal by the cluster.
