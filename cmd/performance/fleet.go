@@ -21,6 +21,11 @@ const (
 	rackHosts = 10
 	// edgeMirror is where each host's client reaches its edge.
 	edgeMirror = loopback + ":5000"
+	// pushLink is for the push, which is not measured.
+	pushLink = "rate 10gbit burst 4mb limit 256mb"
+	// fleetLink has a burst of far less than a frame, so that each hop takes its time. Its queue drops what would wait
+	// long, as a switch does. An endless one would delay every packet by seconds at these rates.
+	fleetLink = "rate %dmbit burst 72kb latency 400ms"
 )
 
 // fleet is hosts that pull one image, each in a network namespace of its own.
@@ -52,13 +57,14 @@ func onFleet(measure func(*fleet, context.Context) ([]finding, error)) trial {
 	return func(ctx context.Context, l *lab, c *cluster) ([]finding, error) {
 		f := &fleet{cluster: c, image: fleetImage{cluster: c}, bytes: int64(l.options.fleetMiB) * mib}
 		hosts, err := c.links.hosts(ctx, l.options.fleetHosts)
-		if err != nil {
+		if err := errors.Join(err, c.links.useLargePackets(ctx)); err != nil {
 			return nil, err
 		}
 		for i, h := range hosts {
 			f.hosts = append(f.hosts, &fleetHost{host: h, rack: i / rackHosts, data: filepath.Join(c.folder, fmt.Sprint("edge", i))})
 		}
-		if err := f.image.push(ctx, f.bytes); err != nil {
+		err = errors.Join(c.links.reshape(ctx, pushLink), f.image.push(ctx, f.bytes), c.links.reshape(ctx, fmt.Sprintf(fleetLink, c.links.mbit)))
+		if err != nil {
 			return nil, fmt.Errorf("push the image: %w", err)
 		}
 		findings, err := measure(f, ctx)

@@ -57,12 +57,45 @@ func (w *network) hosts(ctx context.Context, n int) (hosts []host, err error) {
 			named: fmt.Sprintf("n%d.%s:5000", i, domain), enter: strings.Fields(inside), keeper: keeper.pid(),
 		})
 	}
+	return hosts, runAll(ctx, commands)
+}
+
+// useLargePackets spares the processors when there are many hosts: the kernel's work for each packet would exceed
+// atoll's. The links get jumbo frames, and TCP uses Linux's default CUBIC, since BBR sets a timer for each packet.
+func (w *network) useLargePackets(ctx context.Context) error {
+	var commands []string
+	for i, keeper := range w.keepers {
+		inside := fmt.Sprintf("nsenter --net --target %d ", keeper.pid())
+		commands = append(commands,
+			fmt.Sprintf("ip link set port%d mtu 9000", i+1),
+			inside+"ip link set eth0 mtu 9000",
+			inside+"sysctl -q net.ipv4.tcp_min_tso_segs=7",
+			inside+"ip route replace "+subnet+"0/24 dev eth0 congctl cubic",
+			inside+"ip route replace local "+loopback+" dev lo congctl cubic",
+		)
+	}
+	return runAll(ctx, commands)
+}
+
+// reshape changes both directions of all links. The parameters are those of tc-tbf(8).
+func (w *network) reshape(ctx context.Context, parameters string) error {
+	var commands []string
+	for i, keeper := range w.keepers {
+		commands = append(commands,
+			fmt.Sprintf("tc qdisc replace dev port%d root tbf %s", i+1, parameters),
+			fmt.Sprintf("nsenter --net --target %d tc qdisc replace dev eth0 root tbf %s", keeper.pid(), parameters),
+		)
+	}
+	return runAll(ctx, commands)
+}
+
+func runAll(ctx context.Context, commands []string) error {
 	for _, command := range commands {
 		if out, err := exec.CommandContext(ctx, "sh", "-c", command).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("%s: %w: %s", command, err, out)
+			return fmt.Errorf("%s: %w: %s", command, err, out)
 		}
 	}
-	return hosts, nil
+	return nil
 }
 
 func (w *network) close() (err error) {

@@ -86,7 +86,7 @@ func parseOptions(args []string) (*options, error) {
 	flags.IntVar(&o.clients, "clients", 500, "roll-out: number of clients")
 	flags.IntVar(&o.imageMB, "image-mb", 1000, "roll-out: size of the image in MB")
 	flags.IntVar(&o.fleetHosts, "fleet-hosts", 10, "rows with and without edges: number of hosts")
-	flags.IntVar(&o.fleetMbit, "fleet-mbit", 40, "rows with and without edges: Mbit/s of each host's and node's link, each way")
+	flags.IntVar(&o.fleetMbit, "fleet-mbit", 20, "rows with and without edges: Mbit/s of each host's and node's link, each way")
 	flags.IntVar(&o.fleetMiB, "fleet-mib", 96, "rows with and without edges: size of the image in MiB")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
