@@ -50,6 +50,7 @@ func AddEdgeRemoval(group *proto.EdgeGroup, name string, token uint64, now time.
 	}
 	group.Removals = slices.DeleteFunc(group.Removals, func(r *proto.EdgeRemoval) bool { return r.GetName() == name && r.GetToken() == token })
 	group.Removals = append(group.Removals, &proto.EdgeRemoval{Name: name, Token: token, UntilUnixMs: until + margin.Milliseconds()})
+	group.Epoch++
 }
 
 // IsEdgeRemoved reports whether a group shuts out the edge that has enrolled under a name with a token.

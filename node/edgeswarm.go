@@ -31,12 +31,16 @@ func (p *parts) serveSwarms() {
 		if err != nil {
 			return err
 		}
-		assignment, err := tracker.Assign(r.Context(), c.Authority, c.Edge, swarm.Blob{Digest: blob.GetDigest(), Size: blob.GetSize()}, progress.Report)
+		assignment, err := tracker.Assign(r.Context(), c.Authority, c.Edge, c.Epoch(), swarmBlob(blob), progress.Report)
 		if err != nil {
 			return err
 		}
 		return edgewire.WriteJSON(w, assignment)
 	})
+}
+
+func swarmBlob(blob *atoll.Blob) swarm.Blob {
+	return swarm.Blob{Digest: blob.GetDigest(), Size: blob.GetSize()}
 }
 
 // rankTrackers returns the nodes that answer, in the order in which they are responsible for a swarm.
@@ -65,7 +69,7 @@ func (p *parts) seed(w http.ResponseWriter, r *http.Request, c *edgehub.Caller) 
 	open := func(offset, length uint64) (io.ReadCloser, error) {
 		return p.blobs.Pull(r.Context(), blob.GetDigest(), blob.GetExtents(), offset, length, false)
 	}
-	err = swarm.Seed(w, c.Authority, swarm.Blob{Digest: blob.GetDigest(), Size: blob.GetSize()}, want.From, open)
+	err = swarm.Seed(w, c.Authority, swarmBlob(blob), want.From, open, func() bool { return p.edges.Admits(c.Edge) })
 	if err != nil && r.Context().Err() == nil {
 		log := p.component("edges")
 		log.Warn().Err(err).Str("blob", blob.GetDigest()).Stringer("edge", c).Msg("cannot send a blob to an edge")

@@ -41,8 +41,10 @@ type EdgeGroup struct {
 	Images  []*WarmImage `protobuf:"bytes,8,rep,name=images,proto3" json:"images,omitempty"`
 	Tokens  []*EdgeToken `protobuf:"bytes,9,rep,name=tokens,proto3" json:"tokens,omitempty"`
 	// The serial number of the last token that was made.
-	LastToken     uint64         `protobuf:"varint,10,opt,name=last_token,json=lastToken,proto3" json:"last_token,omitempty"`
-	Removals      []*EdgeRemoval `protobuf:"bytes,11,rep,name=removals,proto3" json:"removals,omitempty"`
+	LastToken uint64         `protobuf:"varint,10,opt,name=last_token,json=lastToken,proto3" json:"last_token,omitempty"`
+	Removals  []*EdgeRemoval `protobuf:"bytes,11,rep,name=removals,proto3" json:"removals,omitempty"`
+	// Rises with each removal. Edges take no ticket of an earlier epoch, so they need no list of those that were removed.
+	Epoch         uint64 `protobuf:"varint,12,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -152,6 +154,13 @@ func (x *EdgeGroup) GetRemovals() []*EdgeRemoval {
 		return x.Removals
 	}
 	return nil
+}
+
+func (x *EdgeGroup) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
 }
 
 // WarmRule keeps the tags warm that were pushed last to each of some repositories.
@@ -627,7 +636,7 @@ var File_edge_proto protoreflect.FileDescriptor
 const file_edge_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"edge.proto\x12\batoll.v1\"\xf2\x02\n" +
+	"edge.proto\x12\batoll.v1\"\x88\x03\n" +
 	"\tEdgeGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x12\n" +
@@ -642,7 +651,8 @@ const file_edge_proto_rawDesc = "" +
 	"\n" +
 	"last_token\x18\n" +
 	" \x01(\x04R\tlastToken\x121\n" +
-	"\bremovals\x18\v \x03(\v2\x15.atoll.v1.EdgeRemovalR\bremovals\"Z\n" +
+	"\bremovals\x18\v \x03(\v2\x15.atoll.v1.EdgeRemovalR\bremovals\x12\x14\n" +
+	"\x05epoch\x18\f \x01(\x04R\x05epoch\"Z\n" +
 	"\bWarmRule\x12\"\n" +
 	"\frepositories\x18\x01 \x01(\tR\frepositories\x12\x12\n" +
 	"\x04tags\x18\x02 \x01(\tR\x04tags\x12\x16\n" +

@@ -161,6 +161,7 @@ func (s *session) follow(ctx context.Context, orders edgewire.Orders) {
 	if orders.Version != old.Version {
 		s.orders = orders
 	}
+	s.blobs.SetEpoch(s.orders.Epoch)
 	s.renewLease(time.Duration(s.orders.OfflineSeconds) * time.Second)
 	s.cutOff.Store(false)
 	returned := !s.connected.Swap(true)

@@ -103,6 +103,9 @@ func (h *Hub) Admits(edge edgewire.Edge) bool {
 // String implements gateway.Edge.
 func (c *Caller) String() string { return c.Group + "/" + c.Name }
 
+// Epoch returns that of its group, at the moment when the edge was admitted.
+func (c *Caller) Epoch() uint64 { return c.group.GetEpoch() }
+
 // Opens implements gateway.Edge.
 func (c *Caller) Opens(repository string) bool { return c.policy.Opens(c.group.GetOpen(), repository) }
 

@@ -91,7 +91,7 @@ func (p *plan) fill(ctx context.Context, store *metadata.Store, group *proto.Edg
 	records, err := store.LocalWarmImages(group, repositories, maxWarm+1)
 	p.cutShort = len(records) > maxWarm
 	open := versionOf(group.GetOpen(), group.GetOfflineMs())
-	p.orders = edgewire.Orders{OfflineSeconds: group.GetOfflineMs() / 1000, Open: open, Review: versionOf(p.basis.reviews, open)}
+	p.orders = edgewire.Orders{OfflineSeconds: group.GetOfflineMs() / 1000, Epoch: group.GetEpoch(), Open: open, Review: versionOf(p.basis.reviews, open)}
 	for _, record := range records[:min(len(records), maxWarm)] {
 		image := edges.ShowImage(record)
 		p.images = append(p.images, image)

@@ -124,6 +124,8 @@ type Progress struct {
 type Orders struct {
 	Version        string `json:"version"`
 	OfflineSeconds int64  `json:"offline_seconds,omitempty"`
+	// Epoch rises when an edge of the group is removed. That ends all tickets of earlier epochs.
+	Epoch uint64 `json:"epoch,omitempty"`
 	// Open changes with what the group opens offline.
 	Open string `json:"open,omitempty"`
 	// Review changes when edges may hold something that they must drop.

@@ -79,6 +79,8 @@ func (f *feed) read(ctx context.Context, index uint64) ([]byte, error) {
 			f.store.cfg.Log.Warn().Err(err).Str("blob", f.grant.Digest).Msg("no neighbour delivers; fetching the rest from the cluster")
 			f.close()
 		case errors.Is(err, errReassigned):
+		case errors.Is(err, errExpired):
+			f.guide.ask(ctx, parent, "")
 		case parent.ID != "":
 			f.replace(ctx, parent, err)
 		default:

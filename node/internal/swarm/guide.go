@@ -62,11 +62,11 @@ func (g *guide) direct(cut context.CancelCauseFunc) Assignment {
 	return g.current
 }
 
-// ask gets a parent for a feed that has none, or whose parent has failed.
-func (g *guide) ask(ctx context.Context, failed chain.Parent, fault chain.Fault) {
+// ask gets a parent for a feed that has none, or whose parent has failed. Without a fault, it renews the ticket.
+func (g *guide) ask(ctx context.Context, parent chain.Parent, fault chain.Fault) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.current, _ = g.store.track(ctx, g.grant, g.report(failed, fault)) // Without an answer, that is the cluster.
+	g.current, _ = g.store.track(ctx, g.grant, g.report(parent, fault)) // Without an answer, that is the cluster.
 }
 
 // run reports regularly. While no tracker answers, the stream goes on.

@@ -35,7 +35,7 @@ const (
 const (
 	markWaiting byte = iota // The sender is alive, but does not have the next frame yet.
 	markFrame               // The next frame follows.
-	markExpired             // The ticket has expired, and the stream ends.
+	markExpired             // The ticket has expired or is of an earlier epoch, and the stream ends.
 )
 
 // sendTimeout is how long a receiver may take for one frame.
@@ -66,6 +66,7 @@ type ticket struct {
 	Blob
 	Parent string `json:"parent"`
 	Child  string `json:"child"`
+	Epoch  uint64 `json:"epoch"`
 }
 
 // Blob names a blob.

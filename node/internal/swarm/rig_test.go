@@ -39,6 +39,7 @@ type rig struct {
 	released           chan struct{}
 	release            func()
 	noTracker, refuses atomic.Bool
+	epoch              atomic.Uint64
 }
 
 func newRig(t *testing.T) *rig {
@@ -83,13 +84,13 @@ func (r *rig) answer(w http.ResponseWriter, request *http.Request) error {
 	if message.Right != "" {
 		return Seed(w, r.signer, b, message.From, func(offset, length uint64) (io.ReadCloser, error) {
 			return io.NopCloser(io.NewSectionReader(held{content, r.released}, int64(offset), int64(length))), nil
-		})
+		}, func() bool { return !r.refuses.Load() })
 	}
 	var edge edgewire.Edge
 	if err := r.signer.Verify(edgewire.PurposePass, request.Header.Get(headers.EdgePass), &edge); err != nil {
 		return err
 	}
-	a, err := r.tracker.Assign(request.Context(), r.signer, edge, b, message.Report)
+	a, err := r.tracker.Assign(request.Context(), r.signer, edge, r.epoch.Load(), b, message.Report)
 	if err != nil {
 		return err
 	}

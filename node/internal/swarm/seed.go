@@ -9,8 +9,9 @@ import (
 )
 
 // Seed is a node's answer to a Want: it reads the blob, and sends it in signed frames. open must return only verified
-// bytes. After an error the stream is short, which the edge notices. An edge that hangs up is no error.
-func Seed(w http.ResponseWriter, signer *edgewire.Authority, b Blob, from uint64, open func(offset, length uint64) (io.ReadCloser, error)) error {
+// bytes, and admitted is asked before each frame. After an error the stream is short, which the edge notices. An edge
+// that hangs up or is no longer admitted is no error.
+func Seed(w http.ResponseWriter, signer *edgewire.Authority, b Blob, from uint64, open func(offset, length uint64) (io.ReadCloser, error), admitted func() bool) error {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	if from >= b.frames() {
 		return nil
@@ -28,7 +29,7 @@ func Seed(w http.ResponseWriter, signer *edgewire.Authority, b Blob, from uint64
 			return fmt.Errorf("read at byte %d: %w", index*contentBytes, err)
 		}
 		copy(signature, signer.SignDetached(purposeFrame, b.statement(index, content)))
-		if send(w, markFrame, func() error { _, err := w.Write(frame); return err }) != nil {
+		if !admitted() || send(w, markFrame, func() error { _, err := w.Write(frame); return err }) != nil {
 			break
 		}
 	}

@@ -48,7 +48,7 @@ func (s *Store) serveFrames(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	b, err := s.checkTicket(r, want.Right)
+	t, err := s.checkTicket(r, want.Right)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
@@ -60,28 +60,29 @@ func (s *Store) serveFrames(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "this edge feeds too many others already", http.StatusServiceUnavailable)
 		return
 	}
-	for index, checked := want.From, time.Now(); index < b.frames() && err == nil; index++ {
+	for index, checked := want.From, time.Now(); index < t.frames() && s.awaitForChild(w, t.Blob, index) == nil; index++ {
 		if time.Since(checked) >= ticketInterval {
-			if _, err := s.checkTicket(r, want.Right); err != nil {
-				_ = send(w, markExpired, nil) // The stream ends either way.
-				return
-			}
+			_, err = s.checkTicket(r, want.Right)
 			checked = time.Now()
 		}
-		if err = s.awaitForChild(w, b, index); err == nil {
-			err = send(w, markFrame, func() error { return s.copyFrame(w, b, index) })
+		if err != nil || t.Epoch < s.epoch.Load() {
+			_ = send(w, markExpired, nil) // The stream ends either way.
+			return
+		}
+		if send(w, markFrame, func() error { return s.copyFrame(w, t.Blob, index) }) != nil {
+			return
 		}
 	}
 }
 
-// checkTicket returns the blob that a neighbour may read here.
-func (s *Store) checkTicket(r *http.Request, signed string) (Blob, error) {
+// checkTicket reads a ticket, if it is for this edge and the neighbour that shows it.
+func (s *Store) checkTicket(r *http.Request, signed string) (ticket, error) {
 	var t ticket
 	err := s.cfg.Client.Verify(purposeTicket, signed, &t)
 	if err == nil && (t.Parent != s.cfg.Client.Self().ID || t.Child != edgewire.PeerID(r.TLS)) {
 		err = errors.New("the ticket is for other edges")
 	}
-	return t.Blob, err
+	return t, err
 }
 
 // awaitForChild returns when the cache has a frame, and shows the child meanwhile that this edge is alive.

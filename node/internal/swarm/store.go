@@ -57,6 +57,9 @@ type Store struct {
 	// received counts bytes as they arrive, and the others are those of Stats.
 	received, fromCluster, fromNeighbours, toNeighbours, replaced, wrong atomic.Uint64
 
+	// epoch is the earliest whose tickets are valid.
+	epoch atomic.Uint64
+
 	mu        sync.Mutex // guards what follows, and is taken before the cache's lock
 	downloads []*download
 	// offered says when the tracker was last told that a blob is here.
@@ -137,6 +140,9 @@ func (s *Store) Digests() []string { return s.cache.Digests() }
 
 // Pin replaces the set of blobs that don't give way to others.
 func (s *Store) Pin(digests []string) { s.cache.Pin(digests) }
+
+// SetEpoch ends the tickets of earlier epochs. Neighbours that still belong to the group get new ones, and go on.
+func (s *Store) SetEpoch(epoch uint64) { s.epoch.Store(epoch) }
 
 // Drop ends a blob's downloads and deletes it.
 func (s *Store) Drop(digest string) {

@@ -24,7 +24,8 @@ var (
 	errSilent     = errors.New("the sender has fallen silent")
 	errStarved    = errors.New("the sender is alive, but brings no frame")
 	errWrong      = errors.New("the cluster has not signed these bytes")
-	errReassigned = errors.New("the edge has a new parent or ticket")
+	errReassigned = errors.New("the edge has a new parent")
+	errExpired    = errors.New("the ticket has expired")
 )
 
 // stream reads frames from one sender, in one request.
@@ -89,7 +90,7 @@ func (s *stream) receive(frame []byte) (err error) {
 		s.quiet.Store(0)
 	}
 	if mark[0] == markExpired && s.isFromNeighbour() {
-		return errReassigned
+		return errExpired
 	}
 	for err == nil && len(frame) > 0 {
 		var n int

@@ -123,6 +123,47 @@ func TestARemovedEdgeStopsFetching(t *testing.T) {
 	}
 }
 
+// A removed edge may ignore that its reports are refused, so its senders must end the streams.
+func TestSendersDropARemovedEdge(t *testing.T) {
+	for _, sender := range []string{"a node", "a neighbour"} {
+		t.Run(sender, func(t *testing.T) {
+			r := newHeldRig(t)
+			g, frame := r.blob(3*mib), make([]byte, frameBytes)
+			s, remove := &stream{store: r.edge(roomy), grant: g}, func() { r.refuses.Store(true) }
+			if sender == "a neighbour" {
+				parent := r.line(g, 1)[0]
+				r.must(s.store.cfg.Client.Call(t.Context(), PathTrack, Progress{g.Signed, chain.Report{Address: s.store.cfg.Address}}, &s.from))
+				remove = func() { parent.SetEpoch(r.epoch.Add(1)) }
+			}
+			s.ctx, s.cut = context.WithCancelCause(t.Context())
+			defer s.close()
+			for range mib / contentBytes {
+				r.must(s.read(frame))
+			}
+			remove()
+			r.release()
+			if s.read(frame) == nil {
+				t.Error("the edge gets another frame")
+			}
+		})
+	}
+}
+
+func TestTheOthersGoOnAfterARemoval(t *testing.T) {
+	r := newHeldRig(t)
+	g := r.blob(3 * mib)
+	edges := r.line(g, 3)
+	r.epoch.Store(1)
+	for _, s := range edges {
+		s.SetEpoch(1)
+	}
+	r.release()
+	r.must(r.pull(edges[2], g))
+	if got := edges[2].Stats(); got.FromNeighbours != g.Size || got.Replaced > 0 {
+		t.Errorf("the edge says %+v", got)
+	}
+}
+
 func TestNeighboursNeedATicket(t *testing.T) {
 	r := newRig(t)
 	parent, child, g := r.edge(roomy), r.edge(roomy), r.blob(100)
@@ -139,7 +180,7 @@ func TestNeighboursNeedATicket(t *testing.T) {
 		"another parent": {r.signer, to, to, time.Hour},
 		"another group":  {edgewire.NewAuthority("g", []byte(strings.Repeat("x", 32))), from, to, time.Hour},
 	} {
-		signed, err := c.signer.Sign(purposeTicket, ticket{blobOf(g), c.parent, c.child}, time.Now().Add(c.life))
+		signed, err := c.signer.Sign(purposeTicket, ticket{blobOf(g), c.parent, c.child, 0}, time.Now().Add(c.life))
 		r.must(err)
 		s := &stream{store: child, grant: g, from: Assignment{Parent: chain.Parent{ID: from, Address: parent.cfg.Address}, Ticket: signed}}
 		s.ctx, s.cut = context.WithCancelCause(t.Context())
@@ -155,7 +196,7 @@ func TestGroupsAndSitesAreApart(t *testing.T) {
 	for _, c := range []struct{ id, group, zone, parent string }{
 		{"1", "g", "a/1", ""}, {"2", "h", "a/1", ""}, {"3", "g", "b/1", ""}, {"4", "g", "a/2", "1"},
 	} {
-		a, err := r.tracker.Assign(t.Context(), r.signer, edgewire.Edge{ID: c.id, Group: c.group}, Blob{}, chain.Report{Zone: c.zone, Address: "host:1"})
+		a, err := r.tracker.Assign(t.Context(), r.signer, edgewire.Edge{ID: c.id, Group: c.group}, 0, Blob{}, chain.Report{Zone: c.zone, Address: "host:1"})
 		if err != nil || a.Parent.ID != c.parent {
 			t.Errorf("%+v gets the parent %q: %v", c, a.Parent.ID, err)
 		}

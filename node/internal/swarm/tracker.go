@@ -53,8 +53,8 @@ type relayed struct {
 	Report chain.Report `json:"report"`
 }
 
-// Assign answers the report of an edge that has shown a grant for the blob.
-func (t *Tracker) Assign(ctx context.Context, signer *edgewire.Authority, edge edgewire.Edge, b Blob, r chain.Report) (a Assignment, err error) {
+// Assign answers the report of an edge that has shown a grant for the blob, and belongs to its group in that epoch.
+func (t *Tracker) Assign(ctx context.Context, signer *edgewire.Authority, edge edgewire.Edge, epoch uint64, b Blob, r chain.Report) (a Assignment, err error) {
 	longest := max(len(r.Zone), len(r.Address), len(r.Parent.ID), len(r.Parent.Address), len(r.Fault))
 	if _, _, err := net.SplitHostPort(r.Address); err != nil || longest > maxFieldBytes {
 		return a, &edgewire.Error{Status: http.StatusBadRequest, Code: "invalid", Message: fmt.Sprintf(
@@ -63,7 +63,7 @@ func (t *Tracker) Assign(ctx context.Context, signer *edgewire.Authority, edge e
 	site, _, _ := strings.Cut(r.Zone, "/")
 	a, err = t.relay(ctx, relayed{edge.Group + " " + b.Digest + " " + site, edge.ID, r})
 	if err == nil && a.Parent.ID != "" {
-		a.Ticket, err = signer.Sign(purposeTicket, ticket{b, a.Parent.ID, edge.ID}, time.Now().Add(ticketLife))
+		a.Ticket, err = signer.Sign(purposeTicket, ticket{b, a.Parent.ID, edge.ID, epoch}, time.Now().Add(ticketLife))
 	}
 	return a, err
 }
