@@ -148,13 +148,18 @@ func (f *fill) end(err error) {
 	close(f.done)
 }
 
+// patience returns how much longer the disk may take.
+func (f *fill) patience() time.Duration {
+	if since := f.diskSince.Load(); since != nil {
+		return diskPatience - time.Since(*since)
+	}
+	return diskPatience
+}
+
 // await reports whether the file has become complete. It gives up when ctx ends or the disk hangs.
 func (f *fill) await(ctx context.Context) bool {
 	for {
-		patience := diskPatience
-		if since := f.diskSince.Load(); since != nil {
-			patience -= time.Since(*since)
-		}
+		patience := f.patience()
 		if patience <= 0 {
 			f.cache.pause()
 			return false

@@ -1,14 +1,15 @@
 package cache
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 )
 
 // folder returns the folder of the pieces. Releases up to 0.2.0 kept whole blobs in the one above, and ignore it.
@@ -49,7 +50,8 @@ func (c *Cache) load() error {
 		c.unlink(filepath.Join(c.cfg.Dir, file.name))
 	}
 	files, err := listFiles(c.folder())
-	for _, file := range files {
+	for i, file := range files {
+		files[i] = listedFile{} // The names take half as much memory as the index.
 		if !c.adopt(file) {
 			c.unlink(filepath.Join(c.folder(), file.name))
 		}
@@ -77,22 +79,36 @@ func (c *Cache) adopt(file listedFile) bool {
 	return true
 }
 
+// listBatch is how many entries of a folder are read at a time. A large cache has hundreds of thousands.
+const listBatch = 1024
+
 type listedFile struct {
 	name     string
 	size     uint64
-	modified time.Time
+	modified int64
 }
 
 // listFiles returns the regular files in a folder, oldest first.
 func listFiles(dir string) (files []listedFile, err error) {
-	entries, err := os.ReadDir(dir)
-	for _, entry := range entries {
-		if info, err := entry.Info(); err == nil && info.Mode().IsRegular() {
-			files = append(files, listedFile{info.Name(), uint64(info.Size()), info.ModTime()})
+	folder, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer folder.Close()
+	for err == nil {
+		var entries []fs.DirEntry
+		entries, err = folder.ReadDir(listBatch)
+		for _, entry := range entries {
+			if info, err := entry.Info(); err == nil && info.Mode().IsRegular() {
+				files = append(files, listedFile{entry.Name(), uint64(info.Size()), info.ModTime().UnixNano()})
+			}
 		}
 	}
-	slices.SortFunc(files, func(a, b listedFile) int { return a.modified.Compare(b.modified) })
-	return files, err
+	if !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	slices.SortFunc(files, func(a, b listedFile) int { return cmp.Compare(a.modified, b.modified) })
+	return files, nil
 }
 
 // emptyTrash deletes the files of dropped pieces.

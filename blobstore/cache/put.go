@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -115,6 +116,17 @@ func (c *Cache) Holds(digest string, offset uint64) bool {
 	return bytes > 0
 }
 
+// Hangs reports whether the piece with a blob's byte at an offset is being written to a disk that does not answer. If
+// so, the cache takes no new pieces for a while.
+func (c *Cache) Hangs(digest string, offset uint64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p, _ := c.held(digest, offset)
+	hangs := p != nil && p.fill != nil && p.fill.patience() <= 0
+	c.paused = c.paused || hangs
+	return hangs
+}
+
 // CopyHeld writes a blob's bytes from an offset on, at most so many and from one piece. It stops without an error where
 // they are missing or damaged.
 func (c *Cache) CopyHeld(w io.Writer, digest string, offset, most uint64) (copied uint64, err error) {
@@ -177,6 +189,21 @@ func (c *Cache) FirstGap(digest string) (offset uint64) {
 	return offset
 }
 
+// Check drops those of a blob's idle pieces whose files are missing or have another size. It reads no content.
+func (c *Cache) Check(digest string) {
+	var pieces []*piece
+	c.mu.Lock()
+	if b := c.blobs[digest]; b != nil {
+		pieces = slices.DeleteFunc(slices.Collect(maps.Values(b.pieces)), func(p *piece) bool { return p.users > 0 })
+	}
+	c.mu.Unlock()
+	for _, p := range pieces {
+		if info, err := os.Stat(c.path(p)); err != nil || uint64(info.Size()) != fileBytes(p.size) {
+			c.dropDamaged(p, cmp.Or(err, errSize))
+		}
+	}
+}
+
 // Digests returns the blobs of which anything is here.
 func (c *Cache) Digests() []string {
 	c.mu.Lock()
@@ -184,7 +211,7 @@ func (c *Cache) Digests() []string {
 	return slices.Collect(maps.Keys(c.blobs))
 }
 
-// Pin replaces the set of blobs that Put does not evict. They still give way when the disk fills up.
+// Pin replaces the set of blobs that Put does not evict. When the disk fills up, they give way last.
 func (c *Cache) Pin(digests []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -53,6 +53,7 @@ func (c *Cache) adapt() {
 	c.mu.Lock()
 	if c.paused = err != nil; !c.paused {
 		c.status.LimitBytes = min(c.cfg.Bytes, (room+c.status.Bytes)/roomShare)
+		c.evictUnpinned(0)
 		for c.status.Bytes > c.status.LimitBytes && c.idle.Len() > 0 {
 			c.evict(oldest(&c.idle))
 		}
