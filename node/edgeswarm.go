@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/node/internal/edgehub"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
@@ -12,8 +14,12 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// trackerTopic is under which nodes relay the reports of edges.
-const trackerTopic = "track"
+const (
+	// trackerTopic is under which nodes relay the reports of edges.
+	trackerTopic = "track"
+	// maxEdgeStreams bounds the blobs that a node sends to edges at a time. Each has a frame in memory, and further ones wait.
+	maxEdgeStreams = 1024
+)
 
 // serveSwarms adds the routes by which edges get blobs, and learn which neighbour has them.
 func (p *parts) serveSwarms() {
@@ -21,7 +27,8 @@ func (p *parts) serveSwarms() {
 		return p.edges.Ask(ctx, node, trackerTopic, question)
 	})
 	p.edges.Answer(trackerTopic, tracker.Answer)
-	p.edges.Handle("POST "+swarm.PathFrames, p.seed)
+	streams := semaphore.NewWeighted(maxEdgeStreams)
+	p.edges.Handle("POST "+swarm.PathFrames, func(w http.ResponseWriter, r *http.Request, c *edgehub.Caller) error { return p.seed(w, r, c, streams) })
 	p.edges.Handle("POST "+swarm.PathTrack, func(w http.ResponseWriter, r *http.Request, c *edgehub.Caller) error {
 		var progress swarm.Progress
 		if err := edgewire.ReadJSON(w, r, &progress); err != nil {
@@ -57,11 +64,15 @@ func (p *parts) rankTrackers(key string) []string {
 }
 
 // seed sends an edge the frames of a blob.
-func (p *parts) seed(w http.ResponseWriter, r *http.Request, c *edgehub.Caller) error {
+func (p *parts) seed(w http.ResponseWriter, r *http.Request, c *edgehub.Caller, streams *semaphore.Weighted) error {
 	var want swarm.Want
 	if err := edgewire.ReadJSON(w, r, &want); err != nil {
 		return err
 	}
+	if err := streams.Acquire(r.Context(), 1); err != nil {
+		return err
+	}
+	defer streams.Release(1)
 	blob, err := p.edges.Granted(r.Context(), c, want.Right)
 	if err != nil {
 		return err

@@ -77,6 +77,9 @@ type member struct {
 	standing standing
 	// faults counts the parents that have failed it since it last got a frame. At maxFaults it stays.
 	faults int
+	// misses counts the parents that were done and have failed it, and missed is when the last one did.
+	misses int
+	missed time.Time
 	// slowSince is when it began to be slow. owed is the rate that it missed when its parent was replaced for that.
 	slowSince time.Time
 	owed      uint64

@@ -112,6 +112,20 @@ func TestAnEdgeThatReachesNobodyTakesTheCluster(t *testing.T) {
 	}
 }
 
+func TestFewEdgesThatHaveVanishedAreTried(t *testing.T) {
+	s := begin(t, "")
+	s.say("a1 a2 a3 a4", Report{Offset: far, Done: true})
+	s.now = s.now.Add(time.Hour)
+	s.say("a5", Report{})
+	s.say("a5", Report{Parent: Parent{ID: "a4"}, Fault: Gone})
+	s.say("a5", Report{Parent: Parent{ID: "a3"}, Fault: Gone})
+	s.say("a5", Report{Offset: 1})
+	s.expect("a1", "a2", "a5")
+	s.say("a1", Report{Offset: far, Done: true})
+	s.say("a5", Report{Offset: 2})
+	s.expect("a1 a5", "a2")
+}
+
 func TestBothEndsOfASlowStreamAreTried(t *testing.T) {
 	s := begin(t, "a1 a2 a3 a4")
 	s.say("a1 a2", Report{Offset: far, Rate: fast})

@@ -60,6 +60,9 @@ func (s *Swarm) choose(m *member, hasPlace func(*member) bool) (best *member) {
 
 // mayFeed reports whether m is fit to be child's parent. Only suspects have to wait for a parent that is behind them.
 func (m *member) mayFeed(child *member) bool {
+	if m.Done && child.misses >= maxMisses && m.seen.Before(child.missed) {
+		return false
+	}
 	return m.placed && m.standing <= min(child.standing, suspect) && (m.Offset >= child.Offset || child.standing != good)
 }
 

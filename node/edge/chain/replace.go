@@ -5,6 +5,8 @@ import "time"
 const (
 	// maxFaults is how many parents in a row may fail an edge before it is sent to the cluster. The fault may be its own.
 	maxFaults = 6
+	// Edges that are done send no reports, so they may have vanished long ago. An edge tries maxMisses of them.
+	maxMisses = 2
 	// An edge is slow if its parent is more than leadBytes ahead, and it has received no more than 1/parentShare of its
 	// parent's rate, or 1/bestShare of the swarm's best, for slowFor. No rate is slow by itself.
 	leadBytes   = 4 << 20
@@ -19,6 +21,9 @@ const (
 func (m *member) blame() {
 	if m.parent == nil || m.parent.id != m.Parent.ID {
 		return
+	}
+	if m.parent.Done {
+		m.misses, m.missed = m.misses+1, m.seen
 	}
 	if m.Fault == Wrong {
 		m.parent.standing = barred

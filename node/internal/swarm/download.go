@@ -25,12 +25,15 @@ const (
 	lingerTime = 30 * time.Second
 	// maxBegins bounds the downloads that a reader begins for one frame.
 	maxBegins = 3
+	// hangInterval is how often a reader that waits looks whether the disk hangs.
+	hangInterval = time.Second
 )
 
 var (
 	errNotHeld = errors.New("the edge does not have all of the blob, and has no grant to fetch it")
 	errBusy    = errors.New("the edge fetches too many blobs at once: try again later")
 	errEvicted = errors.New("other blobs have taken its room in the cache: raise --max-size")
+	errHangs   = errors.New("the edge's disk does not answer: check it")
 	errDropped = errors.New("the blob was deleted from the edge")
 )
 
@@ -43,14 +46,14 @@ type download struct {
 	// serve ranges far from it: they read from the cluster, up to the next piece that is here.
 	main   bool
 	cancel context.CancelCauseFunc
-	// ended is closed at its end, and asked is signalled when wanted has risen.
+	// ended is closed at its end, and asked is signalled when wanted or owed has risen.
 	ended, asked chan struct{}
 
-	// The store's lock guards these. next is the frame that it is fetching, and wanted the farthest that a reader has
-	// asked for. moved is closed and replaced when next or err changes.
-	next, wanted uint64
-	err          error
-	moved        chan struct{}
+	// The store's lock guards these. next is the frame that it is fetching, wanted the farthest that a reader has asked
+	// for, and owed the farthest that a neighbour has. moved is closed and replaced when next or err changes.
+	next, wanted, owed uint64
+	err                error
+	moved              chan struct{}
 }
 
 // await returns when the cache has a frame. It begins a download if none is about to bring it.
@@ -71,10 +74,14 @@ func (s *Store) await(ctx context.Context, grant edgewire.Grant, index uint64) (
 				return err
 			}
 		}
+		if d.hangs() {
+			return errHangs
+		}
 		moved := d.moved
 		s.mu.Unlock()
 		select {
 		case <-moved:
+		case <-time.After(hangInterval):
 		case <-ctx.Done():
 		}
 		s.mu.Lock()
@@ -89,13 +96,20 @@ func (s *Store) want(digest string, index uint64) {
 	for _, d := range s.downloads {
 		if d.Digest == digest && d.wanted < index && index < d.next+reachFrames {
 			d.wanted = index
-			select {
-			case d.asked <- struct{}{}:
-			default:
-			}
+			d.wake()
 		}
 	}
 }
+
+func (d *download) wake() {
+	select {
+	case d.asked <- struct{}{}:
+	default:
+	}
+}
+
+// hangs reports whether the download is stuck in the disk. The caller holds the lock.
+func (d *download) hangs() bool { return d.store.cache.Hangs(d.Digest, d.next*frameBytes) }
 
 // nearest returns the download that will come to a frame first, or nil. The caller holds the lock.
 func (s *Store) nearest(digest string, index uint64) (nearest *download) {
@@ -187,7 +201,7 @@ func (d *download) isFarAhead() bool {
 	if !d.main {
 		lead = min(lead, pieceFrames)
 	}
-	return d.next > d.wanted+lead
+	return d.next > max(d.wanted+lead, d.owed) // A lead over neighbours would add up along the chain.
 }
 
 func (d *download) moveTo(index uint64) {

@@ -99,7 +99,7 @@ func (g *guide) close() {
 
 // track sends a report to the tracker.
 func (s *Store) track(ctx context.Context, grant edgewire.Grant, r chain.Report) (Assignment, error) {
-	r.Zone, r.Address = s.cfg.Zone, s.cfg.Address
+	r.Zone, r.Address = s.cfg.Zone, *s.address.Load()
 	for attempt := 1; ; attempt++ {
 		var a Assignment
 		asking, cancel := context.WithTimeout(ctx, trackTimeout)

@@ -6,12 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
-// maxBypasses bounds the readers that bypass the cache. Each has one frame in memory, and further ones wait.
-const maxBypasses = 32
+const (
+	// maxBypasses bounds the readers that bypass the cache. Each has one frame in memory, and further ones wait.
+	maxBypasses = 32
+	// A range of up to shortBytes, such as the footer that a lazy pull reads first, waits only shortWait for the bytes
+	// before it.
+	shortBytes, shortWait = 1 << 20, 2 * time.Second
+)
+
+var errAhead = errors.New("a short range is far ahead of the download")
 
 // Open returns a reader of a blob's bytes, which fetches what is missing. If the grant is not signed, it reads only from
 // the disk. The reader must be closed, and is for one goroutine.
@@ -20,7 +28,7 @@ func (s *Store) Open(ctx context.Context, grant edgewire.Grant, offset, length u
 		return nil, fmt.Errorf("read %s: it has %d bytes, not %d from byte %d on", grant.Digest, grant.Size, length, offset)
 	}
 	s.offer(grant)
-	return &reader{store: s, ctx: ctx, grant: grant, position: offset, end: offset + length}, nil
+	return &reader{store: s, ctx: ctx, grant: grant, position: offset, end: offset + length, short: length <= shortBytes && offset >= shortBytes}, nil
 }
 
 // reader gives a client the content of frames.
@@ -29,6 +37,7 @@ type reader struct {
 	ctx           context.Context
 	grant         edgewire.Grant
 	position, end uint64
+	short         bool
 	// bypass brings frames from the cluster after the cache could not. unread is what is left of the last one's content.
 	bypass *feed
 	unread []byte
@@ -62,7 +71,7 @@ func (r *reader) copySome(w io.Writer, most uint64) error {
 	for tries := 0; r.bypass == nil; tries++ {
 		err := errEvicted
 		if tries < maxBegins {
-			err = r.store.await(r.ctx, r.grant, index)
+			err = r.await(index)
 		}
 		if err == nil {
 			n, err := r.store.cache.CopyHeld(w, r.grant.Digest, index*frameBytes+within, most)
@@ -85,6 +94,15 @@ func (r *reader) copySome(w io.Writer, most uint64) error {
 	return err
 }
 
+func (r *reader) await(index uint64) error {
+	if !r.short {
+		return r.store.await(r.ctx, r.grant, index)
+	}
+	ctx, cancel := context.WithTimeoutCause(r.ctx, shortWait, errAhead)
+	defer cancel()
+	return r.store.await(ctx, r.grant, index)
+}
+
 // beginBypass makes the reader go on without the cache. It returns why the cache has failed if that would not help.
 func (r *reader) beginBypass(why error) error {
 	if r.grant.Signed == "" || r.ctx.Err() != nil || errors.Is(why, errDropped) || errors.Is(why, errNoCluster) {
@@ -95,7 +113,9 @@ func (r *reader) beginBypass(why error) error {
 	case <-r.ctx.Done():
 		return context.Cause(r.ctx)
 	}
-	r.store.cfg.Log.Warn().Err(why).Str("blob", r.grant.Digest).Msg("passing a blob on from the cluster without keeping it")
+	if !errors.Is(why, errAhead) {
+		r.store.cfg.Log.Warn().Err(why).Str("blob", r.grant.Digest).Msg("passing a blob on from the cluster without keeping it")
+	}
 	r.bypass = r.store.newFeed(r.grant, false)
 	return nil
 }

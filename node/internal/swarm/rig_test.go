@@ -35,7 +35,7 @@ type rig struct {
 	tracker *Tracker
 	url     string
 	blobs   sync.Map
-	// The cluster sends no byte beyond the first MiB of a blob before release is called.
+	// The cluster sends no byte of a blob's second to tenth MiB before release is called.
 	released           chan struct{}
 	release            func()
 	noTracker, refuses atomic.Bool
@@ -103,7 +103,7 @@ type held struct {
 }
 
 func (h held) ReadAt(p []byte, offset int64) (int, error) {
-	if int(offset)+len(p) > mib {
+	if int(offset)+len(p) > mib && offset < 10*mib {
 		<-h.released
 	}
 	return copy(p, h.content[offset:]), nil

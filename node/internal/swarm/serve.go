@@ -111,7 +111,9 @@ func (s *Store) expect(b Blob, index uint64) (<-chan struct{}, error) {
 	if s.cache.Holds(b.Digest, index*frameBytes) {
 		return nil, nil
 	}
-	if d := s.nearest(b.Digest, index); d != nil {
+	if d := s.nearest(b.Digest, index); d != nil && !d.hangs() {
+		d.owed = max(d.owed, index)
+		d.wake()
 		return d.moved, nil
 	}
 	return nil, errNotHeld

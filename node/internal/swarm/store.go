@@ -59,6 +59,8 @@ type Store struct {
 
 	// epoch is the earliest whose tickets are valid.
 	epoch atomic.Uint64
+	// address is where neighbours reach the edge now.
+	address atomic.Pointer[string]
 
 	mu        sync.Mutex // guards what follows, and is taken before the cache's lock
 	downloads []*download
@@ -67,7 +69,11 @@ type Store struct {
 }
 
 // Open opens a store with what an earlier process has left, and serves neighbours until it is closed.
-func Open(cfg Config) (s *Store, err error) {
+func Open(cfg Config) (*Store, error) {
+	return open(cfg, func(int) error { return nil }) // The cache leaves half of the free space, and an edge needs no reserve.
+}
+
+func open(cfg Config, requireSpace func(int) error) (s *Store, err error) {
 	s = &Store{
 		cfg: cfg, bypasses: make(chan struct{}, maxBypasses), children: make(chan struct{}, maxChildren),
 		neighbours: &http.Transport{
@@ -75,13 +81,11 @@ func Open(cfg Config) (s *Store, err error) {
 			TLSClientConfig: cfg.Client.PeerTLS(), DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: maxMessageBytes,
 		},
 	}
+	s.SetAddress(cfg.Address)
 	if s.offered, err = simplelru.NewLRU[string, time.Time](maxOffered, nil); err != nil {
 		return nil, err
 	}
-	s.cache, err = cache.Open(cache.Config{
-		Dir: cfg.Dir, Bytes: cfg.Bytes, Logger: cfg.Log, Room: s.freeBytes,
-		RequireSpace: func(int) error { return nil }, // The cache leaves half of the free space, and an edge needs no reserve.
-	})
+	s.cache, err = cache.Open(cache.Config{Dir: cfg.Dir, Bytes: cfg.Bytes, Logger: cfg.Log, Room: s.freeBytes, RequireSpace: requireSpace})
 	if err != nil {
 		return nil, err
 	}
@@ -117,6 +121,7 @@ func (s *Store) Fetch(ctx context.Context, grant edgewire.Grant) error {
 	if limit := s.cache.Status().LimitBytes; b.framedSize() > limit {
 		return fmt.Errorf("%s needs %d bytes, but the edge may use only %d: raise --max-size, or free space on its disk", b.Digest, b.framedSize(), limit)
 	}
+	s.Check(b.Digest)
 	s.offer(grant)
 	for index := range b.frames() {
 		if err := s.await(ctx, grant, index); err != nil {
@@ -140,6 +145,12 @@ func (s *Store) Digests() []string { return s.cache.Digests() }
 
 // Pin replaces the set of blobs that don't give way to others.
 func (s *Store) Pin(digests []string) { s.cache.Pin(digests) }
+
+// Check forgets the pieces of a blob whose files somebody has deleted.
+func (s *Store) Check(digest string) { s.cache.Check(digest) }
+
+// SetAddress replaces Config.Address.
+func (s *Store) SetAddress(address string) { s.address.Store(&address) }
 
 // SetEpoch ends the tickets of earlier epochs. Neighbours that still belong to the group get new ones, and go on.
 func (s *Store) SetEpoch(epoch uint64) { s.epoch.Store(epoch) }

@@ -113,3 +113,26 @@ func TestDropEndsADownload(t *testing.T) {
 		t.Errorf("a read returns %v, and the edge has %v in %v", err, s.Digests(), files(s))
 	}
 }
+
+func TestAPullGoesPastADiskThatHangs(t *testing.T) {
+	r := newRig(t)
+	s, err := open(r.config(roomy), func(int) error { <-t.Context().Done(); return nil })
+	r.must(err)
+	t.Cleanup(s.Close)
+	r.must(r.pull(s, r.blob(2*mib)))
+}
+
+func TestAFooterDoesNotWaitForTheBlob(t *testing.T) {
+	r := newHeldRig(t)
+	g := r.blob(11 * mib)
+	r.must(r.read(r.edge(roomy), g, g.Size-51, 51))
+}
+
+func TestFetchBringsDeletedFilesBack(t *testing.T) {
+	r := newRig(t)
+	s, g := r.edge(roomy), r.blob(mib)
+	r.must(s.Fetch(t.Context(), g))
+	r.must(os.Remove(files(s)[0]))
+	r.must(s.Fetch(t.Context(), g))
+	r.must(r.pull(s, unsigned(g)))
+}

@@ -36,6 +36,28 @@ func TestEdgesFeedEachOtherWhileTheyReceive(t *testing.T) {
 	}
 }
 
+func TestAClientThatHangsUpHoldsNoNeighbourUp(t *testing.T) {
+	r := newRig(t)
+	parent, child, g := r.edge(24*mib), r.edge(roomy), r.blob(20*mib)
+	r.must(r.read(parent, g, 0, 100))
+	r.must(r.pull(child, g))
+	if got := child.Stats(); got.FromNeighbours != g.Size {
+		t.Errorf("the child says %+v", got)
+	}
+}
+
+func TestNeighboursLearnANewAddress(t *testing.T) {
+	r := newHeldRig(t)
+	cfg, g := r.config(roomy), r.blob(2*mib)
+	cfg.Address = r.config(roomy).Address
+	parent := r.open(cfg)
+	parent.SetAddress(cfg.Listener.Addr().String())
+	r.must(r.read(parent, g, 0, 100))
+	if got := r.line(g, 1)[0].Stats(); got.FromNeighbours == 0 {
+		t.Errorf("the child says %+v", got)
+	}
+}
+
 func TestPullsSurviveDeadEdges(t *testing.T) {
 	for name, noTracker := range map[string]bool{"with a tracker": false, "without one": true} {
 		t.Run(name, func(t *testing.T) {
