@@ -68,7 +68,7 @@ func (l *login) do(r *http.Request, scopes []string) (*http.Response, error) {
 	}
 	asked := challengeOf(response)
 	if asked.scheme != "" && l.tokenService != "" {
-		asked.scheme, asked.realm = "bearer", l.tokenService
+		asked.scheme, asked.realm, asked.scope = "bearer", l.tokenService, "" // Whoever asks does not choose the token's rights either.
 	}
 	if asked.service == "harbor-registry" {
 		l.harbor.Store(true)

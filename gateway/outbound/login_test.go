@@ -202,3 +202,31 @@ func TestARefusedRepositoryStopsNoOther(t *testing.T) {
 		t.Errorf("the private repository: %v; the other: %v", private, err)
 	}
 }
+
+func TestAFixedTokenServiceIgnoresTheChallengesScope(t *testing.T) {
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, `{"token":"for%s"}`, r.URL.Query()["scope"])
+	}))
+	defer service.Close()
+	greedy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if w.Header().Set("Got", r.Header.Get("Authorization")); r.Header.Get("Authorization") == "" {
+			w.Header().Set("Www-Authenticate", `Bearer realm="http://`+r.Host+`",scope="repository:other:push"`)
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	defer greedy.Close()
+	client, err := New(Config{URL: greedy.URL, User: "ann", Password: "s3cret", TokenService: service.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, greedy.URL+"/v2/app/manifests/v1", nil)
+	answer, err := client.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	if got := answer.Header.Get("Got"); !strings.HasPrefix(got, "Bearer for") || strings.Contains(got, "other") {
+		t.Errorf("the registry gets %q", got)
+	}
+}
