@@ -56,6 +56,7 @@ func (g *gateway) identifyEdge(ctx context.Context, x *exchange) (err error) {
 	x.w.Header().Add("Vary", headers.EdgePass) // No proxy may give others what is open only through this edge.
 	x.edge, err = g.cfg.Edges.Identify(ctx, pass)
 	if refused := api.ErrorOf(err); refused != nil && refused.Status == http.StatusForbidden {
+		x.w.Header().Set(headers.EdgeRefused, refused.Code)
 		return refusal.New(refusal.ErrDenied, refused.Message, nil)
 	}
 	return err
@@ -66,8 +67,15 @@ func (x *exchange) edgeOpens(repository string) bool {
 }
 
 // tellEdge says whether the edge may keep a manifest for everybody. It may not if only this client has got it past a gate.
-func (x *exchange) tellEdge() {
-	if x.edge != nil && x.exemption == "" && x.edge.OpensOffline(x.repository) {
+func (g *gateway) tellEdge(x *exchange, gated bool, digest string) {
+	if x.edge == nil || x.exemption != "" || !x.edge.OpensOffline(x.repository) {
+		return
+	}
+	open := true
+	if gated && x.r.Method == http.MethodHead && g.mayPush(x) {
+		_, open, _ = g.cfg.Gates.Look(x.repository, digest) // In doubt it is not.
+	}
+	if open {
 		x.w.Header().Set(headers.EdgeOpen, x.repository)
 	}
 }

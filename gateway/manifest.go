@@ -40,7 +40,7 @@ func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 		return err
 	}
 	g.countPull(x, digest)
-	x.tellEdge()
+	g.tellEdge(x, gated, digest)
 	etag := `"` + digest + `"`
 	header := x.w.Header()
 	header.Set("Etag", etag)

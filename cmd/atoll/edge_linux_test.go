@@ -2,214 +2,23 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
-	"encoding/pem"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"net"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
-
-	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/gateway/api/edges"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/edge"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
-
-const edgeRights = `rules:
-- {repositories: ["**"], subjects: ["robot:ci"], rights: [push, delete, operate]}
-- {repositories: ["team/**"], subjects: ["robot:kubelet"], rights: [pull]}
-- {repositories: ["other/**"], subjects: ["robot:other"], rights: [pull]}
-`
-
-// edgeSite is a site with robots, and with a balancer for edges that terminates TLS and sends each request to the next node.
-type edgeSite struct {
-	*gatedSite
-	balancer *httptest.Server
-	// While cut is set the balancer breaks all connections, and while frozen is it answers nothing.
-	cut, frozen atomic.Bool
-	turn        atomic.Uint64
-}
-
-func startEdgeSite(t *testing.T, nodes int, configure ...func(*node.Config)) *edgeSite {
-	s := &edgeSite{gatedSite: &gatedSite{startSite(t, nodes, append(configure, enableLogins)...), t.TempDir(), map[string]string{}}}
-	for _, name := range []string{"ci", "other", "kubelet"} {
-		s.secrets[name] = s.atoll("robot add " + name)
-	}
-	for _, m := range s.Members {
-		m.User = url.UserPassword("ci", s.secrets["ci"])
-	}
-	s.policy(edgeRights)
-	proxy := &httputil.ReverseProxy{
-		Rewrite: func(r *httputil.ProxyRequest) {
-			r.SetURL(&url.URL{Scheme: "http", Host: s.Members[s.turn.Add(1)%uint64(nodes)].Config.Registry.Listen})
-		},
-		Transport:    &http.Transport{DisableKeepAlives: true},
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
-	}
-	s.balancer = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.frozen.Load() {
-			_, _ = io.Copy(io.Discard, r.Body)
-			<-r.Context().Done()
-		}
-		if s.cut.Load() {
-			panic(http.ErrAbortHandler)
-		}
-		proxy.ServeHTTP(w, r)
-	}))
-	t.Cleanup(s.balancer.Close)
-	s.write("ca.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.balancer.Certificate().Raw})))
-	s.newToken()
-	return s
-}
-
-func (s *edgeSite) write(name, text string) string {
-	s.t.Helper()
-	path := filepath.Join(s.dir, name)
-	if err := errors.Join(os.WriteFile(path+".new", []byte(text), 0o600), os.Rename(path+".new", path)); err != nil {
-		s.t.Fatal(err)
-	}
-	return path
-}
-
-func (s *edgeSite) newToken() { s.write("token", s.atoll("edge token --group gpu")+"\r\n") }
-
-func (s *edgeSite) setCut(cut bool) {
-	s.cut.Store(cut)
-	s.frozen.Store(false)
-	s.balancer.CloseClientConnections()
-}
-
-// edgeImage has the paths of an image's parts below /v2/, and the bytes of its layer.
-type edgeImage struct {
-	digest, tag, manifest, blob string
-	layer                       []byte
-}
-
-func (s *edgeSite) image(repository, tag string) edgeImage {
-	digest := s.push(repository, tag)
-	layer := nodetest.Bytes(s.layers.Load(), layerBytes)
-	return edgeImage{digest, repository + "/manifests/" + tag, repository + "/manifests/" + digest, repository + "/blobs/" + nodetest.Digest(layer), layer}
-}
-
-type testEdge struct {
-	s       *edgeSite
-	cfg     edge.Config
-	address string
-	log     proctest.Output
-	stop    func()
-	ended   chan struct{}
-	err     error
-}
-
-func (s *edgeSite) newEdge(name string) *testEdge {
-	e := &testEdge{s: s, cfg: edge.Config{
-		Join: []string{s.balancer.URL}, CAFile: filepath.Join(s.dir, "ca.crt"), TokenFile: filepath.Join(s.dir, "token"),
-		Data: s.t.TempDir(), MaxBytes: 16 << 20, Name: name, Platform: "linux/amd64", Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0",
-	}}
-	e.cfg.Log = zerolog.New(&e.log)
-	s.t.Cleanup(func() {
-		if e.stop(); s.t.Failed() {
-			s.t.Logf("edge %s: %v\n%s", name, e.err, &e.log)
-		}
-	})
-	return e
-}
-
-func (e *testEdge) launch() *testEdge {
-	ctx, cancel := context.WithCancel(context.Background())
-	listening := make(chan string, 1)
-	e.ended, e.cfg.Listening = make(chan struct{}), func(a net.Addr) { listening <- a.String() }
-	e.stop = func() { cancel(); <-e.ended }
-	go func() { e.err = edge.Run(ctx, e.cfg); close(e.ended) }()
-	select {
-	case e.address = <-listening:
-	case <-e.ended:
-	}
-	return e
-}
-
-func (e *testEdge) start() *testEdge {
-	e.s.t.Helper()
-	e.launch().s.await("the edge is ready", func() bool { return proctest.HTTPStatus(e.s.t, "http://"+e.address+"/readyz") == http.StatusOK })
-	return e
-}
-
-func (e *testEdge) isRefused(says string) {
-	e.s.t.Helper()
-	select {
-	case <-e.ended:
-		e.s.has("the edge's end", fmt.Sprint("status ", exitCode(e.err), " ", e.err), "status 3", says)
-	case <-time.After(nodetest.FormTimeout):
-		e.s.t.Fatal("the edge goes on")
-	}
-}
-
-// send returns the status, the header and the body of the answer to a robot, or to nobody.
-func (e *testEdge) send(robot, method, path string, header ...string) string {
-	r, err := http.NewRequest(method, "http://"+e.address+"/v2/"+path, nil)
-	if err != nil {
-		return err.Error()
-	}
-	if r.Close = true; robot != "" {
-		r.SetBasicAuth(robot, e.s.secrets[robot])
-	}
-	for i := 0; i < len(header); i += 2 {
-		r.Header.Set(header[i], header[i+1])
-	}
-	answer, err := http.DefaultClient.Do(r)
-	if err != nil {
-		return err.Error()
-	}
-	defer answer.Body.Close()
-	body, _ := io.ReadAll(answer.Body) // The digest tells.
-	if answer.Header.Get("Content-Type") == "application/octet-stream" {
-		body = []byte(bytesOf(body))
-	}
-	return fmt.Sprintf("status %d %v %s", answer.StatusCode, answer.Header, body)
-}
-
-func bytesOf(content []byte) string { return "bytes of " + nodetest.Digest(content) }
-
-func (e *testEdge) get(robot, path string, says ...string) {
-	e.s.t.Helper()
-	e.s.has(e.cfg.Name+": "+path, e.send(robot, http.MethodGet, path), says...)
-}
-
-// pulls asks as containerd does.
-func (e *testEdge) pulls(robot string, image edgeImage, says ...string) {
-	e.s.t.Helper()
-	const ns = "?ns=registry.example.net"
-	e.s.has(image.tag, e.send(robot, http.MethodHead, image.tag+ns), append(says, "status 200", image.digest)...)
-	e.get(robot, image.manifest+ns, append(says, "status 200", nodetest.Digest(image.layer), "!Atoll-Edge")...)
-	e.get(robot, image.blob+ns, append(says, "status 200", bytesOf(image.layer), "!Atoll-Edge")...)
-}
-
-// stores reports whether a file in the edge's folder has the beginning of some content.
-func (e *testEdge) stores(content []byte) (found bool) {
-	_ = filepath.WalkDir(e.cfg.Data, func(path string, _ fs.DirEntry, _ error) error { // Files come and go.
-		stored, _ := os.ReadFile(path)
-		found = found || bytes.Contains(stored, content[:min(len(content), 64)])
-		return nil
-	})
-	return found
-}
 
 func TestEdgesLeaveDecisionsToTheCluster(t *testing.T) {
 	s := startEdgeSite(t, 3)
@@ -302,7 +111,7 @@ func TestRemovedEdgesGetNothing(t *testing.T) {
 	s.refused("edge remove on --group gpu", "check the name")
 	s.atoll("edge remove one --group gpu", "atoll edge revoke 1")
 	s.http(403, "GET", "/v2/"+image.blob, "", "Atoll-Edge", identity.Pass)
-	for _, path := range []string{"report", "renew", "resolve", "review"} {
+	for _, path := range []string{"report", "renew", "resolve", "review", "frames", "track"} {
 		s.has(path, s.http(403, "POST", "/edge/v1/"+path, "{}", "Atoll-Edge", identity.Pass), "edge_removed")
 	}
 	if one.isRefused("was removed"); one.stores(image.layer) {
@@ -325,7 +134,8 @@ func TestRemovedEdgesGetNothing(t *testing.T) {
 	one.start().pulls("kubelet", image)
 	s.atoll("edge group remove gpu")
 	s.atoll("edge group set gpu")
-	one.get("kubelet", image.blob, "!status 200")
+	s.atoll("status", "no edge can serve in group gpu")
+	one.get("kubelet", image.blob, "status 503")
 	s.newToken()
 	s.await("the edge has found the new token", func() bool { return strings.Contains(one.send("kubelet", "GET", image.blob), bytesOf(image.layer)) })
 }
@@ -348,111 +158,6 @@ func TestForeverReachesEdges(t *testing.T) {
 			t.Errorf("%s has also dropped the other image", e.cfg.Name)
 		}
 	}
-}
-
-func TestEdgesAreWarmed(t *testing.T) {
-	s := startEdgeSite(t, 1)
-	intel, arm := s.image("team/model", "intel"), s.image("team/model", "arm")
-	s.refused("warm team/model:intel --group gpu --wait", "no edge of group gpu is running")
-	s.atoll("warm stop team/model:intel --group gpu")
-	s.refused("warm team/model:none --group gpu", "none")
-	one, two := s.newEdge("one").start(), s.newEdge("two")
-	two.cfg.Platform = "linux/arm64"
-	two.start()
-	platforms := strings.NewReplacer(intel.digest+`"`, intel.digest+`","platform":{"os":"linux","architecture":"amd64"}`,
-		arm.digest+`"`, arm.digest+`","platform":{"os":"linux","architecture":"arm64","variant":"v8"}`)
-	for tag, content := range map[string]string{"7": index(intel.digest, arm.digest), "half": index(intel.digest)} {
-		s.http(201, "PUT", "/v2/team/model/manifests/"+tag, platforms.Replace(content), "Content-Type", "application/vnd.oci.image.index.v1+json")
-	}
-	s.atoll("warm team/model:7 --group gpu --wait", "on 2 of 2 edges")
-	if !one.stores(intel.layer) || !two.stores(arm.layer) || one.stores(arm.layer) || two.stores(intel.layer) {
-		t.Error("the edges don't have just their own platforms")
-	}
-	one.get("", intel.blob, "status 401")
-	fails := func(image string, says ...string) {
-		t.Helper()
-		out, err := s.try("warm --group gpu --wait " + image)
-		s.has(image, fmt.Sprint(out, err), append(says, "the image is missing")...)
-	}
-	fails("team/model:half", "on 1 of 2", "not on two: team/model: the image has nothing for linux/arm64")
-	s.atoll("status", "warming fails on 1 of 2 edges")
-	s.has("the page", s.http(200, "GET", "/ui/edges?group=gpu", ""), "nothing for linux/arm64", "team/model:7")
-	two.stop()
-	s.atoll("gate ban " + s.push("team/model", "bad") + " --reason malware")
-	fails("team/model:bad", "malware", "not on two")
-	if _, err := s.PushImage("team/model", "huge", [][]byte{make([]byte, 15<<20)}, s.Members...); err != nil {
-		t.Fatal(err)
-	}
-	fails("team/model:huge", "raise --max-size")
-
-	warmAs := func(robot string) string {
-		return s.as(robot, s.Members[0], "POST", "/api/v1/edge-groups/gpu/warm", `{"repository":"team/model","reference":"7"}`)
-	}
-	s.has("no warmer", warmAs("kubelet"), "status 403")
-	s.atoll("edge group set gpu --warmer robot:kubelet,robot:other")
-	s.has("a warmer", warmAs("kubelet"), "status 200")
-	s.has("a warmer that may not pull", warmAs("other"), "status 403")
-	s.has("its list", s.as("other", s.Members[0], "GET", "/api/v1/edge-groups/gpu/warm", ""), "status 200", "!team")
-	s.has("its rule", s.as("other", s.Members[0], "PUT", "/api/v1/edge-groups/gpu/rules", `{"repositories":"**"}`), "status 403")
-}
-
-func TestEdgeRulesWarmAndSpare(t *testing.T) {
-	s := startEdgeSite(t, 1)
-	e := s.newEdge("one").start()
-	s.atoll("warm rule add team/** --tags v* --newest 2 --group gpu")
-	for _, tag := range []string{"v1", "v2", "v3"} {
-		image := s.image("team/app", tag)
-		s.await(tag+" is warm", func() bool { return e.stores(image.layer) })
-	}
-	s.image("team/app", "nightly")
-	s.atoll("warm list --group gpu", "team/app:v2", "team/app:v3", "!app:v1", "!nightly")
-	s.policy(edgeRights + `retention: [{repositories: ["**"], keep: {newest: 1}}]`)
-	s.atoll("retention run")
-	e.get("ci", "team/app/tags/list", `["nightly","v2","v3"]`)
-	s.atoll("warm rule remove team/** --tags v* --group gpu")
-	s.atoll("retention plan", "tag v2", "tag v3")
-}
-
-func TestEdgeThatIsCutOff(t *testing.T) {
-	s := startEdgeSite(t, 1)
-	s.atoll("edge group set gpu --open apps/**")
-	pulled, warmed, banned, closed := s.image("apps/web", "v1"), s.image("apps/db", "v1"), s.image("apps/web", "bad"), s.image("team/app", "v1")
-	e := s.newEdge("ship").start()
-	e.pulls("", pulled)
-	s.setCut(true)
-	e.get("", pulled.tag, "status 503") // The group does not allow it yet.
-	s.setCut(false)
-
-	s.atoll("edge group set gpu --offline 1d")
-	e.stop()
-	e.start()
-	s.atoll("warm apps/db:v1 --group gpu --wait")
-	e.pulls("", pulled, "!Warning")
-	e.pulls("", banned)
-	e.pulls("kubelet", closed)
-	s.atoll("gate ban " + banned.digest + " --reason malware")
-	s.await("the edge knows of the ban", func() bool { return !e.stores([]byte(banned.digest)) })
-	s.frozen.Store(true)
-	e.pulls("", pulled, "cut off")
-	s.setCut(true)
-	moved := s.image("apps/web", "v1")
-	e.stop()
-	e.start().get("", "", "status 200")
-	e.pulls("", pulled, "cut off")
-	e.pulls("", warmed, "cut off")
-	for _, path := range []string{closed.tag, closed.blob, strings.Replace(closed.blob, "team/app", "apps/web", 1), banned.tag, banned.blob} {
-		e.get("kubelet", path, "status 503")
-	}
-	if e.stores([]byte(s.secrets["kubelet"])) || e.stores([]byte("Basic ")) || e.stores([]byte("atolle_")) {
-		t.Error("the edge stores a secret")
-	}
-
-	s.setCut(false)
-	s.await("the edge is back", func() bool { return strings.Contains(e.send("", "HEAD", moved.tag), moved.digest) })
-	s.atoll("edge group set gpu --offline 1s")
-	s.await("the edge has the new orders", func() bool { _, err := s.try("warm apps/db:v1 --group gpu --wait"); return err == nil })
-	s.setCut(true)
-	s.await("its time is over", func() bool { return strings.Contains(e.send("", "GET", warmed.tag), "status 503") })
 }
 
 func TestEdgeGroupsInFilesAndPages(t *testing.T) {
@@ -489,4 +194,59 @@ func TestEdgeGroupsInFilesAndPages(t *testing.T) {
 func TestEdgeNamesAllMistakes(t *testing.T) {
 	err := edge.Run(t.Context(), edge.Config{Join: []string{"http://registry.invalid", "https://ann:hunter22@registry.invalid"}, Name: "a b", Zone: "/rack", TLSKey: "key"})
 	(&site{t: t}).has("the error", fmt.Sprint(err), "--plain-http", "without a login", "--data", "--name", "--zone", "--max-size", "--tls-cert", "!hunter22")
+}
+
+func TestEdgesFeedEachOtherThroughAnyNode(t *testing.T) {
+	s, layer := startEdgeSite(t, 3), nodetest.Bytes(99, 3<<20)
+	if _, err := s.PushImage("team/app", "v1", [][]byte{layer}, s.Members...); err != nil {
+		t.Fatal(err)
+	}
+	s.atoll("edge remove gone --group gpu --force") // Tickets must have the new epoch.
+	for _, name := range []string{"one", "two", "three"} {
+		s.newEdge(name).start().get("kubelet", "team/app/blobs/"+nodetest.Digest(layer), bytesOf(layer))
+	}
+	s.await("two edges have it from neighbours", func() bool {
+		var sum uint64
+		for _, e := range printed[[]edges.Edge](s.site, "edge list") {
+			sum += e.Usage.FromNeighbours
+		}
+		return sum == 2*uint64(len(layer))
+	})
+}
+
+func TestEdgeLetsAClientWaitForASlowBlob(t *testing.T) {
+	s := startEdgeSite(t, 1)
+	s.atoll("edge group set gpu --open team/**")
+	e, image := s.newEdge("one").start(), s.image("team/app", "v1")
+	_, release := s.holdFrames()
+	answer, err := (&http.Client{Timeout: time.Minute}).Get("http://" + e.address + "/v2/" + image.blob)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	release()
+	if got, err := io.ReadAll(answer.Body); !bytes.Equal(got, image.layer) {
+		t.Errorf("the client gets %s with %d bytes: %v", answer.Status, len(got), err)
+	}
+}
+
+func TestEdgeEnrolmentsAreBounded(t *testing.T) {
+	s := startEdgeSite(t, 1)
+	s.await("wrong tokens are throttled", func() (throttled bool) {
+		for range 100 {
+			throttled = strings.Contains(s.as("other", s.Members[0], "POST", "/edge/v1/enroll", `{"name":"x","token":"wrong"}`), "status 429")
+		}
+		return throttled
+	})
+	s.fault.Store(new(func(_ http.ResponseWriter, r *http.Request) bool { r.Header.Del("Atoll-Edge"); return false }))
+	e := s.newEdge("one").launch()
+	s.await("the edge names the header", func() bool { return strings.Contains(e.log.String(), "no header Atoll-Edge") })
+	if enrolled := strings.Count(e.log.String(), "the edge serves"); enrolled != 1 {
+		t.Errorf("the edge has enrolled %d times", enrolled)
+	}
+	s.newToken()
+	s.atoll("edge remove one --group gpu --force --revoke-tokens")
+	if left := printed[[]edges.EdgeToken](s.site, "edge tokens --group gpu"); len(left) > 0 {
+		t.Errorf("the host may still have one of %v", left)
+	}
 }

@@ -8,4 +8,6 @@ const (
 	EdgeGrant = "Atoll-Edge-Grant"
 	// EdgeOpen says that the edge may serve a manifest to anybody while it is cut off. It has the repository's full name.
 	EdgeOpen = "Atoll-Edge-Open"
+	// EdgeRefused says that a refusal is about the edge, and not about its client.
+	EdgeRefused = "Atoll-Edge-Refused"
 )

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/edges"
@@ -80,9 +81,9 @@ func (p *Pages) sendEdgeForm(r *http.Request, do, path string, made *edges.EdgeT
 	case "remove-group":
 		return p.ask(r, http.MethodDelete, path, nil, nil)
 	case "remove":
-		return p.ask(r, http.MethodDelete, query(path+"/edges/"+pathPart(text("name")), "revoke_token", text("revoke")), nil, nil)
-	case "warm":
-		image, err := reference.ParseReference(text("image"))
+		return p.ask(r, http.MethodDelete, query(path+"/edges/"+pathPart(text("name")), "revoke_tokens", text("revoke")), nil, nil)
+	case "warm": // No host is guessed, since the names of cached repositories begin with one.
+		image, err := reference.ParseReference("https://registry/" + strings.TrimPrefix(text("image"), api.ClientOf(r.Context()).Host+"/"))
 		if err != nil {
 			return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: err.Error()}
 		}

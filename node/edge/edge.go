@@ -74,7 +74,8 @@ func (p *process) work(ctx context.Context) error {
 	if !p.folder.load(identityFile, &who) || !who.isFor(p.cfg.Name) || p.client.Use(who.Key, who.Credentials) != nil {
 		who = nil
 	}
-	for next := (*identity)(nil); ctx.Err() == nil; who = nil {
+	var next *identity
+	for sessions := 1; ctx.Err() == nil; sessions, who = sessions+1, nil {
 		var err error
 		if who == nil {
 			if who, err = p.startAnew(ctx, next); err != nil {
@@ -84,6 +85,7 @@ func (p *process) work(ctx context.Context) error {
 		if next, err = p.runSession(ctx, who); err != nil {
 			return err
 		}
+		_ = pause(ctx, retries.After(sessions)) // A balancer that leads to two clusters would end one after the other.
 	}
 	return nil
 }

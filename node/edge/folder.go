@@ -48,7 +48,7 @@ func (f folder) load(name string, into any) bool {
 
 func (f folder) save(name string, value any) error {
 	content, err := json.Marshal(value)
-	if err != nil {
+	if err := errors.Join(err, os.MkdirAll(string(f), 0o700)); err != nil { // Somebody may have deleted the folder.
 		return err
 	}
 	return durable.WriteFile(f.path(name), content)

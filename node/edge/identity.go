@@ -68,9 +68,13 @@ func (p *process) token() (string, error) {
 	if p.cfg.TokenFile == "" {
 		return "", fmt.Errorf("%w without a token: make one with 'atoll edge token', and give it with --token-file", ErrRefused)
 	}
-	token, err := textfile.ReadSecret(p.cfg.TokenFile)
+	text, err := textfile.ReadText(p.cfg.TokenFile)
 	if err != nil {
 		return "", fmt.Errorf("--token-file: %w", err)
+	}
+	token, _ := textfile.Word([]byte(text)) // The text has been decoded.
+	if token == "" {
+		return "", fmt.Errorf("--token-file %s is empty: put the output of 'atoll edge token' into it", p.cfg.TokenFile)
 	}
 	return token, nil
 }
@@ -110,7 +114,10 @@ func (p *process) use(who *identity) error {
 	if err := p.client.Use(who.Key, who.Credentials); err != nil {
 		return err
 	}
-	return p.folder.save(identityFile, who)
+	if err := p.folder.save(identityFile, who); err != nil {
+		p.cfg.Log.Warn().Err(err).Msg("the edge can't store its credentials, and may need a token at its next start: check its disk")
+	}
+	return nil
 }
 
 // keepRenewed renews the credentials every day, so that they have most of their life left when the site is cut off.

@@ -79,6 +79,13 @@ func (x *pull) offlineAnswer() func() error {
 	return nil
 }
 
+func (x *pull) whyNotOffline() string {
+	if !x.lease.holds() {
+		return "the edge's group allows no time offline, or that time is over"
+	}
+	return "the edge has not kept this as part of an open image"
+}
+
 func (x *pull) serveOffline(answer func() error) error {
 	x.offline = true
 	headers.Warn(x.w.Header(), "this edge is cut off from its cluster: this may be out of date")

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/reference"
 )
 
@@ -43,7 +45,7 @@ var errClientGone = errors.New("the client has stopped reading")
 
 // servePull answers a client. Whatever goes wrong, the client learns it at once, so that it can go to its next host.
 func (p *process) servePull(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Docker-Distribution-Api-Version", "registry/2.0")
+	w.Header().Set(versionHeader, "registry/2.0")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Cache-Control", "private, no-cache, no-transform")
 	x := &pull{session: p.session.Load(), w: w, r: r}
@@ -65,7 +67,7 @@ func (p *process) servePull(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case err != nil && r.Context().Err() == nil && !errors.Is(err, errClientGone), x.status >= http.StatusInternalServerError:
 		result = resultFailed
-		p.cfg.Log.Warn().Err(err).Int("status", x.status).Str("repository", x.repository).Str("kind", x.kind).Msg("the edge could not serve a request")
+		p.cfg.Log.Warn().Err(err).Int("status", cmp.Or(x.status, http.StatusServiceUnavailable)).Str("path", r.URL.Path).Msg("the edge could not serve a request")
 	case x.status >= http.StatusBadRequest:
 		result = resultRefused
 	case x.offline:
@@ -75,7 +77,7 @@ func (p *process) servePull(w http.ResponseWriter, r *http.Request) {
 	if err != nil && begun {
 		panic(http.ErrAbortHandler) // Only a broken connection tells the client that the answer is incomplete.
 	} else if err != nil {
-		x.refuse(http.StatusServiceUnavailable, "UNAVAILABLE", fmt.Sprintf("edge %s can't serve this: %v: pull from %s", p.cfg.Name, err, p.cfg.Join[0]))
+		x.refuse(http.StatusServiceUnavailable, "UNAVAILABLE", fmt.Sprintf("edge %s can't serve this: %v: try %s", p.cfg.Name, err, p.cfg.Join[0]))
 	}
 }
 
@@ -98,18 +100,20 @@ func (x *pull) serve() error {
 		if x.r.Context().Err() != nil {
 			return err
 		}
-		if x.loseTouch(err); fallback != nil {
+		if x.inDoubt.Store(true); fallback != nil {
 			return x.serveOffline(fallback)
 		}
-		return fmt.Errorf("the cluster does not answer (%w)", err)
+		return fmt.Errorf("the cluster does not answer (%w), and %s", err, x.whyNotOffline())
 	}
 	defer answer.Body.Close()
 	switch {
+	case answer.Header.Get(headers.EdgeRefused) != "":
+		return errors.New("the cluster no longer accepts this edge, whose log says why")
 	case isOutage(answer) && fallback != nil:
 		return x.serveOffline(fallback)
 	case x.kind == "blobs" && answer.StatusCode == http.StatusNoContent:
 		return x.sendGranted(answer)
-	case x.kind == "manifests":
+	case x.kind == "manifests" && !isOutage(answer):
 		return x.relayManifest(answer)
 	}
 	return x.relay(answer, answer.Body)

@@ -21,6 +21,9 @@ var (
 // stallTimeout is how long the cluster may be silent within an answer.
 const stallTimeout = time.Minute
 
+// versionHeader is in every answer of a node or an edge.
+const versionHeader = "Docker-Distribution-Api-Version"
+
 var errSilent = errors.New("it was silent for too long")
 
 // Only these headers pass an edge, so that a client can neither speak as the edge nor see its grants.
@@ -40,7 +43,10 @@ func copyHeaders(to, from http.Header, names ...string) {
 	}
 }
 
-func isOutage(answer *http.Response) bool { return answer.StatusCode >= http.StatusBadGateway }
+// isOutage includes the refusals that no node has made, such as the 404 of an ingress that has lost its route.
+func isOutage(answer *http.Response) bool {
+	return answer.StatusCode >= http.StatusBadGateway || answer.StatusCode >= http.StatusBadRequest && answer.Header.Get(versionHeader) == ""
+}
 
 // askCluster passes the client's request on. It tries again where another node may do better.
 func (x *pull) askCluster(waits []time.Duration) (answer *http.Response, err error) {

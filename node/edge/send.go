@@ -5,9 +5,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"net/http"
+	"sync"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
@@ -16,10 +19,10 @@ const (
 	// A client that reads a blob in ranges is not asked about again for rangeGrantLife.
 	rangeGrantLife  = time.Minute
 	maxRecentGrants = 1000
-	// firstByteTimeout is how long a client waits for a blob to begin, before it is told to try its next host.
-	firstByteTimeout = 20 * time.Second
-	copyBytes        = 32 << 10
-	blobType         = "application/octet-stream"
+	// headerDelay is how long the header of a blob waits for the first byte.
+	headerDelay = 10 * time.Second
+	copyBytes   = 32 << 10
+	blobType    = "application/octet-stream"
 )
 
 // grantKey is a hash of a request's URL and credentials.
@@ -74,27 +77,40 @@ func (x *pull) sendBlob(grant edgewire.Grant) error {
 	if len(spans) == 1 {
 		span, status = spans[0], http.StatusPartialContent
 	}
-	body := bufio.NewReaderSize(http.NoBody, copyBytes)
-	if x.r.Method == http.MethodGet && span.Length > 0 {
-		ctx, cancel := context.WithCancel(x.r.Context())
-		defer cancel()
-		late := time.AfterFunc(firstByteTimeout, cancel)
-		from, err := x.blobs.Open(ctx, grant, span.Offset, span.Length)
-		if err == nil {
-			defer from.Close()
-			body.Reset(from)
-			_, err = body.Peek(1) // Clients go to their next host after a refusal, but not always after a broken answer.
+	begin := sync.OnceFunc(func() {
+		if header.Set("Accept-Ranges", "bytes"); status == http.StatusPartialContent {
+			header.Set("Content-Range", span.ContentRange(grant.Size))
 		}
-		if !late.Stop() {
-			err = errSilent
-		}
-		if err != nil {
-			return fmt.Errorf("fetch blob %s: %w", grant.Digest, err)
-		}
+		x.describe(grant.Digest, blobType, span.Length)
+		x.begin(status)
+	})
+	if x.r.Method == http.MethodHead || span.Length == 0 {
+		begin()
+		return nil
 	}
-	if header.Set("Accept-Ranges", "bytes"); status == http.StatusPartialContent {
-		header.Set("Content-Range", span.ContentRange(grant.Size))
+	from, err := x.blobs.Open(x.r.Context(), grant, span.Offset, span.Length)
+	if err != nil {
+		return err
 	}
-	x.describe(grant.Digest, blobType, span.Length)
-	return x.reply(status, body)
+	defer from.Close()
+	body := bufio.NewReaderSize(from, copyBytes)
+	if err := x.awaitFirstByte(body, begin); err != nil {
+		return err
+	}
+	begin()
+	_, err = io.Copy(x, body)
+	return err
+}
+
+// awaitFirstByte holds the answer back for a while, since clients go to their next host after a refusal, but not always after a
+// broken answer. Then it sends the header: the end of a long chain has to wait, and clients are more patient with a body.
+func (x *pull) awaitFirstByte(body *bufio.Reader, begin func()) error {
+	defer loop.Start(x.r.Context(), func(ctx context.Context) {
+		if loop.Sleep(ctx, headerDelay) == nil {
+			begin()
+			_ = http.NewResponseController(x.w).Flush() // If the client has gone, the request ends.
+		}
+	})()
+	_, err := body.Peek(1)
+	return err
 }

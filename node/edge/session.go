@@ -20,6 +20,8 @@ import (
 const (
 	// cutOffAfter is how many reports in a row must fail. One fails whenever a node dies.
 	cutOffAfter = 3
+	// doubtTimeout bounds the one report that decides this after a client's request got no answer.
+	doubtTimeout = 4 * time.Second
 	// newsEvery is how often an edge that waits for orders looks whether it has something new to report.
 	newsEvery = time.Second
 	// farewellTimeout bounds its last report.
@@ -41,6 +43,8 @@ type session struct {
 	grants    *lru.Cache[grantKey, recentGrant]
 	// connected says that the cluster takes its reports, and cutOff that the cluster does not answer. At first neither is known.
 	connected, cutOff atomic.Bool
+	// inDoubt says that the cluster has not answered a client's request. That may be the request's fault, so a report decides.
+	inDoubt atomic.Bool
 	// reviewDue has a value while a review is wanted.
 	reviewDue chan struct{}
 
@@ -57,10 +61,11 @@ func (p *process) runSession(ctx context.Context, who *identity) (next *identity
 	if s.manifests, err = openManifests(folder(p.folder.path(manifestsFolder)), p.cfg.Log); err != nil {
 		return nil, err
 	}
-	if s.blobs, err = p.openBlobs(); err != nil {
+	var closeBlobs func()
+	if s.blobs, closeBlobs, err = p.openBlobs(ctx); err != nil {
 		return nil, err
 	}
-	defer s.blobs.Close()
+	defer closeBlobs()
 	s.warmer = &warmer{session: s}
 	p.session.Store(s)
 	defer p.session.Store(nil)
@@ -99,12 +104,15 @@ func (s *session) report() edgewire.Report {
 func (s *session) stayInTouch(ctx context.Context) (next *identity) {
 	var last edgewire.Report
 	for failures, busy := 0, 0; ctx.Err() == nil; {
-		report := s.report()
-		if busy++; failures == 0 && !s.cutOff.Load() && reflect.DeepEqual(report, last) {
+		report, doubted := s.report(), s.inDoubt.Swap(false)
+		if busy++; failures == 0 && !doubted && reflect.DeepEqual(report, last) {
 			busy = 0
 		}
-		began := time.Now()
-		orders, err := s.send(ctx, report, busy > 0)
+		began, timeout := time.Now(), callTimeout
+		if doubted && !s.cutOff.Load() {
+			timeout = doubtTimeout
+		}
+		orders, err := s.send(ctx, report, busy > 0, timeout)
 		switch {
 		case ctx.Err() != nil, errors.Is(err, errNews):
 		case err == nil:
@@ -125,7 +133,7 @@ func (s *session) stayInTouch(ctx context.Context) (next *identity) {
 					return next
 				}
 			}
-			if failures++; failures >= cutOffAfter {
+			if failures++; failures >= cutOffAfter || doubted {
 				s.loseTouch(err)
 			}
 			_ = pause(ctx, retries.After(failures))
@@ -135,21 +143,21 @@ func (s *session) stayInTouch(ctx context.Context) (next *identity) {
 }
 
 // send sends a report. Unless it is prompt, the cluster answers only when there are new orders, and news end the wait with errNews.
-func (s *session) send(ctx context.Context, report edgewire.Report, prompt bool) (orders edgewire.Orders, err error) {
+func (s *session) send(ctx context.Context, report edgewire.Report, prompt bool, timeout time.Duration) (orders edgewire.Orders, err error) {
 	if report.Prompt = prompt; prompt {
-		err = s.call(ctx, callTimeout, edgewire.PathReport, report, &orders)
+		err = s.call(ctx, timeout, edgewire.PathReport, report, &orders)
 		return orders, err
 	}
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer loop.Start(waiting, func(ctx context.Context) {
 		for loop.Sleep(ctx, newsEvery) == nil {
-			if s.cutOff.Load() || !reflect.DeepEqual(s.report(), report) {
+			if s.inDoubt.Load() || !reflect.DeepEqual(s.report(), report) {
 				cancel()
 			}
 		}
 	})()
-	if err = s.call(waiting, edgewire.Hold+callTimeout, edgewire.PathReport, report, &orders); err != nil && waiting.Err() != nil {
+	if err = s.call(waiting, edgewire.Hold+timeout, edgewire.PathReport, report, &orders); err != nil && waiting.Err() != nil {
 		err = errNews
 	}
 	return orders, err

@@ -96,6 +96,9 @@ func (w *warmer) stillHas(image *warmImage) bool {
 			return false
 		}
 	}
+	for digest := range image.sizes {
+		w.blobs.Check(digest)
+	}
 	bytes, size := w.held(image)
 	return bytes == size
 }
@@ -126,6 +129,7 @@ func (w *warmer) pin(wanted *warmImage) (fits bool) {
 }
 
 func (w *warmer) fetch(ctx context.Context, image *warmImage) error {
+	before, _ := w.manifests.find(image.Repository, image.Tag)
 	var contents edgewire.Contents
 	if err := w.call(ctx, resolveTimeout, edgewire.PathResolve, edgewire.Resolve{ID: image.ID, Platform: w.cfg.Platform}, &contents); err != nil {
 		return err
@@ -153,6 +157,9 @@ func (w *warmer) fetch(ctx context.Context, image *warmImage) error {
 	}
 	if err := fetching.Wait(); err != nil {
 		return err
+	}
+	if now, _ := w.manifests.find(image.Repository, image.Tag); now.Digest != before.Digest && now.Digest != image.Digest {
+		contents.Tagged = false // A client has seen the tag move meanwhile.
 	}
 	w.keepManifests(image, contents)
 	return nil

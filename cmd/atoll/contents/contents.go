@@ -3,7 +3,6 @@ package contents
 
 import (
 	"cmp"
-	"fmt"
 	"net/url"
 	"strings"
 	"time"
@@ -18,20 +17,6 @@ func parse(data, text string) (reference.Reference, error) {
 		text = "https://" + text // so that the host is taken for one, whatever follows
 	}
 	return reference.ParseReference(text)
-}
-
-// parseExact is parse for commands that change something. It guesses no host: docker.io/library/nginx is a repository's
-// name, and what names another registry is refused.
-func parseExact(data, text string) (reference.Reference, error) {
-	_, address, hasScheme := strings.Cut(text, "://")
-	host, name := cli.CutHost(data, cmp.Or(address, text))
-	if first, rest, below := strings.Cut(name, "/"); host == "" && below && (hasScheme || strings.Contains(first, ":")) {
-		if cli.IsRemote(data) {
-			return reference.Reference{}, fmt.Errorf("%s is not the registry that this command asks: name it with --server, or leave it out", first)
-		}
-		name = rest
-	}
-	return reference.ParseReference("https://registry/" + name)
 }
 
 // latest is the tag of a reference without any, as for other clients.

@@ -51,13 +51,13 @@ the copy gets the source's tag. You need permission to pull the source and push 
 	return cli.WithJSON(cmd)
 }
 
-// parseInside is parseExact that drops no unknown host: other tools copy between registries with the same words.
+// parseInside is cli.ParseImage that drops no unknown host: other tools copy between registries with the same words.
 func parseInside(data, text string) (reference.Reference, error) {
 	_, name := cli.CutHost(data, text)
 	if first, _, below := strings.Cut(name, "/"); below && strings.Contains(first, ":") {
 		return reference.Reference{}, fmt.Errorf("%s names a registry, and a copy stays inside this cluster: leave the host out, or use 'atoll import' or 'atoll mirror'", text)
 	}
-	return parseExact(data, text)
+	return cli.ParseImage(data, text)
 }
 
 func printCopied(w io.Writer, from string, copied *copies.Copied) error {

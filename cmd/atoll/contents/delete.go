@@ -117,7 +117,7 @@ func statusOf(err error) int {
 // expand returns what an argument names.
 func (d *deleter) expand(arg string) (found []reference.Reference, err error) {
 	if !strings.ContainsAny(arg, wildcards) {
-		ref, err := resolve(d.cmd.Context(), *d.data, arg, parseExact)
+		ref, err := resolve(d.cmd.Context(), *d.data, arg, cli.ParseImage)
 		if err == nil && d.dryRun && (!d.forever || ref.Tag == "") {
 			err = d.exists(ref)
 		}

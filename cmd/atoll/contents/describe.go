@@ -27,7 +27,7 @@ then shows what its image says: that of the tag latest, or else the newest.`,
 		Example: "  atoll repository describe shop/api 'Catalogue, cart and orders' --readme README.md",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := parseExact(*data, args[0])
+			ref, err := cli.ParseImage(*data, args[0])
 			if err != nil {
 				return err
 			}

@@ -20,7 +20,7 @@ import (
 
 // parseTag reads a reference that has to name a tag.
 func parseTag(data, text string) (reference.Reference, error) {
-	ref, err := parseExact(data, text)
+	ref, err := cli.ParseImage(data, text)
 	if err == nil && (ref.Tag == "" || ref.Digest != "") {
 		err = fmt.Errorf("%s is not REPOSITORY:TAG", text)
 	}
@@ -139,7 +139,7 @@ func newImageRestoreCommand(data *string) *cobra.Command {
 		Short: "Bring back a deleted image by its digest, without a tag",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := resolve(cmd.Context(), *data, args[0], parseExact)
+			ref, err := resolve(cmd.Context(), *data, args[0], cli.ParseImage)
 			if err != nil || ref.Digest == "" {
 				return cmp.Or(err, fmt.Errorf("%s is not REPOSITORY@DIGEST: 'atoll image list --deleted' shows digests, and 'atoll tag restore' takes tags", args[0]))
 			}
@@ -161,7 +161,7 @@ func newRepositoryRestoreCommand(data *string) *cobra.Command {
 pushed since stay as they are. This requires the push permission.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := parseExact(*data, args[0])
+			ref, err := cli.ParseImage(*data, args[0])
 			if err != nil || ref.Tag != "" || ref.Digest != "" {
 				return cmp.Or(err, fmt.Errorf("%s is an image: restore it with 'atoll tag restore', or name only the repository", args[0]))
 			}

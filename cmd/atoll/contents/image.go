@@ -77,7 +77,7 @@ An image with an immutable tag can't be deleted, nor one that an index lists.`,
 		Example: "  atoll image delete team/app:1.2",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := resolve(cmd.Context(), *data, args[0], parseExact)
+			ref, err := resolve(cmd.Context(), *data, args[0], cli.ParseImage)
 			switch {
 			case err != nil:
 				return err

@@ -129,7 +129,7 @@ func newRepositoryDeleteCommand(data *string) *cobra.Command {
 refused while a tag is immutable.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			ref, err := parseExact(*data, args[0])
+			ref, err := cli.ParseImage(*data, args[0])
 			if err != nil {
 				return err
 			}

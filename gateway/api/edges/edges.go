@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +29,8 @@ type Fleet interface {
 	All(ctx context.Context, query Query) EdgeList
 	// Warm returns the images that the edges of a group are ordered to keep.
 	Warm(ctx context.Context, group string) ([]WarmImage, error)
+	// Refresh has the cluster get a manifest of a cached repository from its upstream, as a pull would.
+	Refresh(ctx context.Context, group, repository, reference string) error
 }
 
 // Query says which edges are wanted, in the order of their keys.
@@ -85,7 +88,7 @@ type EdgeWarming struct {
 // EdgeList is a page of edges.
 type EdgeList struct {
 	api.List[Edge]
-	Unanswered []string `json:"unanswered,omitempty" doc:"Nodes that have not answered. Edges that only these have heard from are missing."`
+	Unanswered []string `json:"unanswered,omitempty" doc:"Nodes that have ceased to answer lately. Their edges are missing until they have reported to another."`
 }
 
 // NamedGroup has a request name a group.
@@ -139,36 +142,33 @@ func (r *routes) list(ctx context.Context, in *struct {
 	return r.fleet.Page(ctx, Query{Group: in.Group, After: in.After, Limit: in.Limit}), err
 }
 
-// RemovedEdge says what has become of the token of an edge that was removed.
+// RemovedEdge says which tokens are left after an edge was removed.
 type RemovedEdge struct {
-	Token      uint64 `json:"token,omitempty" doc:"The id of the token with which it has enrolled, if that is known."`
-	TokenValid bool   `json:"token_valid" doc:"Whoever has that token can still enrol under another name."`
+	ValidTokens []uint64 `json:"valid_tokens" doc:"The ids of the group's tokens. If the host has one, it can still enrol under another name."`
 }
 
 func (r *routes) remove(ctx context.Context, in *struct {
 	NamedGroup
-	Name        string `path:"name" maxLength:"253"`
-	RevokeToken bool   `query:"revoke_token" doc:"Also revoke the token with which it has enrolled."`
-	Force       bool   `query:"force" doc:"Remove it although it is not in the list of edges."`
+	Name         string `path:"name" maxLength:"253"`
+	RevokeTokens bool   `query:"revoke_tokens" doc:"Also revoke all tokens of the group, since the host may have any of them."`
+	Force        bool   `query:"force" doc:"Remove it although it is not in the list of edges."`
 }) (removed RemovedEdge, err error) {
 	if _, err := r.find(ctx, in.Group); err != nil {
 		return removed, err
 	}
-	for _, edge := range r.fleet.All(ctx, Query{Group: in.Group}).Items {
-		if edge.Name == in.Name {
-			removed.Token = edge.Token
-		}
-	}
-	if removed.Token == 0 && (!in.Force || in.RevokeToken) || !metadata.IsEdgeName(in.Name) {
-		return removed, unknown("edge", "no edge %s of group %s has reported lately: check the name, or force its removal and revoke its token separately", in.Name, in.Group)
+	isIt := func(edge Edge) bool { return edge.Name == in.Name }
+	if !metadata.IsEdgeName(in.Name) || !in.Force && !slices.ContainsFunc(r.fleet.All(ctx, Query{Group: in.Group}).Items, isIt) {
+		return removed, unknown("edge", "no edge %s of group %s has reported lately: check the name, or remove it with --force", in.Name, in.Group)
 	}
 	err = r.edit(ctx, "edge remove", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
 		metadata.AddEdgeRemoval(group, in.Name, group.GetLastToken(), time.Now())
-		if in.RevokeToken {
-			dropToken(group, removed.Token)
-			return fmt.Sprintf("%s, and token %d", in.Name, removed.Token), nil
+		if removed.ValidTokens = []uint64{}; in.RevokeTokens {
+			group.Tokens = nil
+			return in.Name + ", and all tokens", nil
 		}
-		removed.TokenValid = hasToken(group, removed.Token)
+		for _, token := range group.GetTokens() {
+			removed.ValidTokens = append(removed.ValidTokens, token.GetSerial())
+		}
 		return in.Name, nil
 	})
 	return removed, err
@@ -206,7 +206,7 @@ func (r *routes) edit(ctx context.Context, event, name string, creates bool, cha
 }
 
 func unknownGroup(name string) error {
-	return unknown("edge_group", "there is no group of edges %s: see the list of groups", name)
+	return unknown("edge_group", "there is no group of edges %s: 'atoll edge group list' names them", name)
 }
 
 func unknown(kind, format string, args ...any) error {

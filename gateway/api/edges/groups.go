@@ -145,9 +145,9 @@ func (r *routes) revokeToken(ctx context.Context, in *struct {
 	err = r.edit(ctx, "edge revoke", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
 		what := fmt.Sprint("token ", in.ID)
 		if in.ID > group.GetLastToken() {
-			return what, unknown("edge_token", "group %s has no %s: see the list of its tokens", in.Group, what)
+			return what, unknown("edge_token", "group %s has no %s: 'atoll edge tokens --group %[1]s' lists them", in.Group, what)
 		}
-		dropToken(group, in.ID)
+		group.Tokens = slices.DeleteFunc(group.Tokens, func(t *proto.EdgeToken) bool { return t.GetSerial() == in.ID })
 		if shown = showGroup(group); in.RemoveEdges {
 			metadata.AddEdgeRemoval(group, "", in.ID, time.Now())
 			what += ", and its edges"
@@ -155,12 +155,4 @@ func (r *routes) revokeToken(ctx context.Context, in *struct {
 		return what, nil
 	})
 	return shown, err
-}
-
-func hasToken(group *proto.EdgeGroup, id uint64) bool {
-	return slices.ContainsFunc(group.GetTokens(), func(t *proto.EdgeToken) bool { return t.GetSerial() == id })
-}
-
-func dropToken(group *proto.EdgeGroup, id uint64) {
-	group.Tokens = slices.DeleteFunc(group.Tokens, func(t *proto.EdgeToken) bool { return t.GetSerial() == id })
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -94,7 +95,7 @@ type WarmProgress struct {
 	Stopped    int           `json:"stopped"`
 	Percent    int           `json:"percent"`
 	Lacking    []LackingEdge `json:"lacking" doc:"The first 1,000 edges that don't have it, with those that were stopped."`
-	Unanswered []string      `json:"unanswered,omitempty" doc:"Nodes that have not answered. Edges that only these have heard from are missing."`
+	Unanswered []string      `json:"unanswered,omitempty" doc:"Nodes that have ceased to answer lately. Their edges are missing until they have reported to another."`
 }
 
 // LackingEdge is an edge that does not have an image.
@@ -151,21 +152,44 @@ func (r *routes) warm(ctx context.Context, in *struct {
 	if err := r.checkWarmer(ctx, in.Group, in.Body.Repository); err != nil {
 		return WarmImage{}, err
 	}
-	found, tag, err := r.store.ImageRecords(ctx, in.Body.Repository, in.Body.Reference)
+	image, err := r.lookUp(ctx, in.Group, in.Body)
 	if err != nil {
-		return WarmImage{}, fmt.Errorf("look up %s in %s: %w", in.Body.Reference, in.Body.Repository, err)
+		return WarmImage{}, err
 	}
-	until := time.Now().Add(cmp.Or(time.Duration(in.Body.Seconds)*time.Second, DefaultWarmLife))
-	image := &proto.WarmImage{Repository: in.Body.Repository, Digest: found.Manifest.GetDigest(), UntilUnixMs: until.UnixMilli()}
-	if tag != nil {
-		image.Tag = in.Body.Reference
-	}
-	shown := ShowImage(image)
-	return shown, r.edit(ctx, "warm", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
-		others := slices.DeleteFunc(group.Images, func(i *proto.WarmImage) bool { return ShowImage(i).String() == shown.String() })
-		group.Images = slices.Insert(others, 0, image) // Edges that are short of room keep the first ones.
-		return fmt.Sprintf("%s (%s), until %s", shown, shown.Digest, shown.Until.Format(time.RFC3339)), nil
+	image.UntilUnixMs = time.Now().Add(cmp.Or(time.Duration(in.Body.Seconds)*time.Second, DefaultWarmLife)).UnixMilli()
+	name := ShowImage(image).String()
+	hasName := func(i *proto.WarmImage) bool { return ShowImage(i).String() == name }
+	err = r.edit(ctx, "warm", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+		if at := slices.IndexFunc(group.Images, hasName); at >= 0 && group.Images[at].GetDigest() == image.GetDigest() {
+			image.UntilUnixMs = max(image.GetUntilUnixMs(), group.Images[at].GetUntilUnixMs()+1) // The id has to change.
+		}
+		group.Images = slices.Insert(slices.DeleteFunc(group.Images, hasName), 0, image) // Edges that are short of room keep the first ones.
+		return fmt.Sprintf("%s (%s), until %s", name, image.GetDigest(), ShowImage(image).Until.Format(time.RFC3339)), nil
 	})
+	return ShowImage(image), err
+}
+
+// lookUp returns the image that a pull would get now, whatever gates say.
+func (r *routes) lookUp(ctx context.Context, group string, wanted NewWarmImage) (*proto.WarmImage, error) {
+	image := &proto.WarmImage{Repository: wanted.Repository, Digest: wanted.Reference}
+	if reference.ValidTag(wanted.Reference) {
+		image.Tag = wanted.Reference
+	}
+	if !reference.ValidRepository(wanted.Repository) || image.Tag == "" && reference.CheckDigest(wanted.Reference) != nil {
+		return nil, &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: fmt.Sprintf("%q is no image: name a repository, and a tag or digest", ShowImage(image))}
+	}
+	var upstreamErr error
+	if r.store.LocalPolicy().Cached(wanted.Repository) {
+		upstreamErr = r.fleet.Refresh(ctx, group, wanted.Repository, wanted.Reference)
+	}
+	found, _, err := r.store.ImageRecords(ctx, wanted.Repository, wanted.Reference)
+	if refused := api.ErrorOf(cmp.Or(upstreamErr, err)); err != nil && refused != nil && refused.Status == http.StatusNotFound {
+		return nil, unknown("manifest", "there is no image %s: 'atoll tag list %s' shows its tags, and images of an upstream begin with its name", ShowImage(image), wanted.Repository)
+	} else if err != nil {
+		return nil, fmt.Errorf("look up %s: %w", ShowImage(image), cmp.Or(upstreamErr, err))
+	}
+	image.Digest = found.Manifest.GetDigest()
+	return image, nil
 }
 
 // ImageQuery has a request name an image of a group.
@@ -262,7 +286,7 @@ func (r *routes) removeRule(ctx context.Context, in *struct {
 	err = r.edit(ctx, "warm rule remove", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
 		at := slices.IndexFunc(group.Rules, hasPatterns(in.Repositories, in.Tags))
 		if at < 0 {
-			return "", unknown("warm_rule", "group %s has no rule for %s:%s: see the list of what it keeps warm", in.Group, in.Repositories, in.Tags)
+			return "", unknown("warm_rule", "group %s has no rule for %s:%s: give both patterns as 'atoll warm list' shows them, the second with --tags", in.Group, in.Repositories, in.Tags)
 		}
 		shown = showRule(group.Rules[at])
 		group.Rules = slices.Delete(group.Rules, at, at+1)

@@ -3,6 +3,8 @@ package permissions
 import (
 	"context"
 	"net/url"
+	"slices"
+	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -10,9 +12,9 @@ import (
 )
 
 // AccessOutlet is a webhook that is sent events, a mirror that copies images to another registry, or a group of edges that opens
-// repositories to everybody who reaches it.
+// repositories to everybody who reaches it, or keeps them warm.
 type AccessOutlet struct {
-	Kind         string   `json:"kind" enum:"webhook,mirror,edges"`
+	Kind         string   `json:"kind" enum:"webhook,mirror,edges,warming"`
 	Name         string   `json:"name,omitempty" doc:"That of a webhook or mirror is absent unless you manage it."`
 	Target       string   `json:"target,omitempty" doc:"The scheme and host that it sends to. Absent unless you manage it."`
 	Repositories []string `json:"repositories" doc:"Those of its patterns that match here."`
@@ -23,6 +25,9 @@ type AccessOutlet struct {
 func (o AccessOutlet) String() string {
 	if o.Kind == "edges" {
 		return "everybody who reaches an edge of the group " + o.Name + " may pull, without a login"
+	}
+	if o.Kind == "warming" {
+		return "the edges of the group " + o.Name + " fetch the images that it keeps warm, and so can whoever has its token"
 	}
 	what, paused := "events", ""
 	if o.Kind == "mirror" {
@@ -63,8 +68,24 @@ func (r *routes) outlets(ctx context.Context, rules *policy.Compiled, scope poli
 		if open := survey.Matching(rules.Opening(group.GetOpen(), scope.Name)); len(open) > 0 {
 			outlets = append(outlets, AccessOutlet{Kind: "edges", Name: group.GetName(), Repositories: open})
 		}
+		if warm := survey.Matching(warmPatterns(group)); len(warm) > 0 {
+			outlets = append(outlets, AccessOutlet{Kind: "warming", Name: group.GetName(), Repositories: warm})
+		}
 	}
 	return outlets
+}
+
+func warmPatterns(group *proto.EdgeGroup) (patterns []string) {
+	for _, rule := range group.GetRules() {
+		patterns = append(patterns, rule.GetRepositories())
+	}
+	for _, image := range group.GetImages() {
+		if image.GetUntilUnixMs() > time.Now().UnixMilli() {
+			patterns = append(patterns, image.GetRepository())
+		}
+	}
+	slices.Sort(patterns)
+	return slices.Compact(patterns)
 }
 
 // outlet is what webhooks and mirrors have in common.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
@@ -36,7 +37,10 @@ type verifiedPass struct {
 	authority *edgewire.Authority
 }
 
-var errUnknown = refuse(http.StatusForbidden, edgewire.CodeUnknown, "this edge's credentials have expired, or its group was removed: it has to enrol again")
+var (
+	errUnknown = refuse(http.StatusForbidden, edgewire.CodeUnknown, "this edge's credentials have expired, or its group was removed or restored from a backup: it has to enrol again")
+	errNoPass  = refuse(http.StatusForbidden, "denied", "the request has no header %s: check that no proxy drops it", headers.EdgePass)
+)
 
 func removed(edge edgewire.Edge) error {
 	return refuse(http.StatusForbidden, edgewire.CodeRemoved, "edge %s was removed from group %s: to bring it back, start it with a new token", edge.Name, edge.Group)
@@ -61,6 +65,9 @@ func (h *Hub) identify(ctx context.Context, pass string) (*Caller, error) {
 
 // identifyQuickly admits by this node's state, and asks the leader only before it refuses.
 func (h *Hub) identifyQuickly(ctx context.Context, pass string) (*Caller, error) {
+	if pass == "" {
+		return nil, errNoPass
+	}
 	if caller, err := h.identifyLocally(pass); err == nil {
 		return caller, nil
 	}

@@ -13,6 +13,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
@@ -42,6 +43,7 @@ type Hub struct {
 	// passes are those that were verified. That would be much of the cost of a report.
 	passes   *lru.Cache[string, verifiedPass]
 	presence presence
+	refusals *rate.Limiter
 	reviews  *semaphore.Weighted
 	// planning is held while a plan is made. plans has a *plan for each group's name.
 	planning sync.Mutex
@@ -60,6 +62,7 @@ func New(cfg Config) *Hub {
 	h := &Hub{
 		cfg: cfg, mux: http.NewServeMux(), topics: map[string]func(context.Context, []byte) ([]byte, error){},
 		presence: presence{groups: map[string]map[string]*sighting{}}, reviews: semaphore.NewWeighted(reviewsAtOnce), ended: ending.Done(), End: end,
+		refusals: rate.NewLimiter(refusalsPerSecond, refusalBurst),
 	}
 	h.passes, _ = lru.New[string, verifiedPass](maxEdges) // The size is positive.
 	h.route("POST "+edgewire.PathEnroll, h.enroll)

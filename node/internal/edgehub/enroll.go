@@ -12,6 +12,9 @@ import (
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
+// Anybody can try to enrol, so a node refuses and records only so many attempts. Valid ones are not limited.
+const refusalsPerSecond, refusalBurst = 1, 60
+
 // enroll gives credentials for a token. It writes nothing to the state.
 func (h *Hub) enroll(w http.ResponseWriter, r *http.Request) error {
 	var in edgewire.Enrollment
@@ -25,6 +28,9 @@ func (h *Hub) enroll(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	credentials, err := h.redeem(in)
+	if err != nil && !h.refusals.Allow() {
+		return refuse(http.StatusTooManyRequests, "too_many_requests", "this node has refused too many enrolments lately: check the token, and try again")
+	}
 	if h.cfg.Audit != nil {
 		record := audit.AuditRecord{
 			Time: time.Now(), Event: "edge enroll", Result: audit.ResultOK, Client: api.ClientOf(r.Context()).Address,

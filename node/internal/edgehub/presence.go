@@ -183,7 +183,7 @@ func (h *Hub) Page(ctx context.Context, query edges.Query) (list edges.EdgeList)
 			page, answered := h.askPresence(ctx, member.GetId(), query)
 			mu.Lock()
 			defer mu.Unlock()
-			if !answered {
+			if !answered && h.cfg.Peers.Silence(member.GetId()) < awayAfter { // Later, its edges have turned to other nodes.
 				list.Unanswered = append(list.Unanswered, member.GetName())
 			}
 			for _, edge := range page {

@@ -33,6 +33,8 @@ type resolver struct {
 	platform   v1.Platform
 	contents   edgewire.Contents
 	granted    map[string]bool
+	// matched says that it has come to a manifest that is no index. Of several indexes within one, any may have the platform.
+	matched bool
 	// manifestBytes and blobBytes are the sizes of what it has gathered.
 	manifestBytes, blobBytes uint64
 }
@@ -53,7 +55,10 @@ func (h *Hub) resolve(ctx context.Context, c *Caller, in edgewire.Resolve) (edge
 	}
 	image := current.orders.Warm[at]
 	r := resolver{Hub: h, caller: c, repository: image.Repository, platform: platform, granted: map[string]bool{}}
-	if err := r.add(ctx, image.Digest); err != nil || !c.OpensOffline(image.Repository) {
+	if err = r.add(ctx, image.Digest); err == nil && !r.matched {
+		err = invalid("the image has nothing for %s: build it for that platform too", platforms.Format(platform))
+	}
+	if err != nil || !c.OpensOffline(image.Repository) {
 		return edgewire.Contents{Grants: r.contents.Grants}, err
 	}
 	if image.Tag != "" {
@@ -90,11 +95,8 @@ func (r *resolver) add(ctx context.Context, digest string) error {
 			return err
 		}
 	}
-	parts := partsFor(content, r.platform)
-	if len(parts) == 0 && len(manifest.GetManifests()) > 0 {
-		return invalid("the image has nothing for %s: build it for that platform too", platforms.Format(r.platform))
-	}
-	for _, part := range parts {
+	r.matched = r.matched || len(manifest.GetManifests()) == 0
+	for _, part := range partsFor(content, r.platform) {
 		if err := r.add(ctx, part); err != nil {
 			return err
 		}
@@ -149,14 +151,27 @@ func (r *resolver) fill(ctx context.Context, digest string) (uint64, error) {
 	return uint64(size), err
 }
 
-// get asks the registry, and passes its refusal on in its own words.
 func (r *resolver) get(ctx context.Context, path string) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, inprocess.URL+"/v2/"+r.repository+path, nil)
+	return r.read(ctx, r.caller.String(), r.repository+path)
+}
+
+// Refresh implements edges.Fleet.
+func (h *Hub) Refresh(ctx context.Context, group, repository, reference string) error {
+	answer, err := h.read(ctx, group, repository+"/manifests/"+reference)
+	if err != nil {
+		return err
+	}
+	return answer.Body.Close()
+}
+
+// read asks the registry for a path below /v2/ on behalf of a group or an edge, and passes its refusal on in its own words.
+func (h *Hub) read(ctx context.Context, behalf, path string) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, inprocess.URL+"/v2/"+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	who := login.Identity{Method: login.MethodOperator, Presented: true, Duty: "warm:" + r.caller.String()}
-	answer, err := inprocess.Transport{Handler: r.cfg.Registry, Who: who}.RoundTrip(request)
+	who := login.Identity{Method: login.MethodOperator, Presented: true, Duty: "warm:" + behalf}
+	answer, err := inprocess.Transport{Handler: h.cfg.Registry, Who: who}.RoundTrip(request)
 	if err != nil || answer.StatusCode == http.StatusOK {
 		return answer, err
 	}

@@ -67,6 +67,9 @@ func (h *Hub) Problems(ctx context.Context) (problems, notes []string, err error
 		if end := time.UnixMilli(t.lastToken()); online > 0 && time.Until(end).Abs() < tokenNotice {
 			notes = append(notes, fmt.Sprintf("no new edge can join group %s after %s: make a token with 'atoll edge token --group %[1]s'", name, end.UTC().Format(time.DateOnly)))
 		}
+		if group.GetLastToken() == 0 {
+			notes = append(notes, fmt.Sprintf("no edge can serve in group %s, which is new or restored: give its edges a token from 'atoll edge token --group %[1]s'", name))
+		}
 		if p := h.lastPlan(name); p != nil && p.cutShort {
 			notes = append(notes, fmt.Sprintf("the rules of group %s match more than %d images, and only the first are kept warm: narrow them", name, maxWarm))
 		}

@@ -109,7 +109,9 @@ func (c *Client) Call(ctx context.Context, path string, in, out any) error {
 	}
 	r.Header.Set("Content-Type", "application/json")
 	answer, err := c.Do(r)
-	if err != nil {
+	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+		return fmt.Errorf("ask %s: %w: give the registry's CA with --ca-file", r.URL, err)
+	} else if err != nil {
 		return fmt.Errorf("ask %s: %w", r.URL, err)
 	}
 	defer answer.Body.Close()
@@ -118,7 +120,7 @@ func (c *Client) Call(ctx context.Context, path string, in, out any) error {
 		if refused := api.ReadError(content); refused != nil {
 			return refused
 		}
-		return fmt.Errorf("%s answers %s: check that the cluster runs a release with edges, and that its balancer passes this path on", r.URL, answer.Status)
+		return fmt.Errorf("%s answers %s: check the scheme and path of --join, that the cluster runs a release with edges, and that its balancer passes this path on", r.URL, answer.Status)
 	}
 	if err == nil && out != nil {
 		err = json.Unmarshal(content, out)

@@ -2,7 +2,6 @@
 package direct
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"net/http"
@@ -96,5 +95,5 @@ func configure(data string, login Login) (cfg outbound.Config, authorization str
 	if login.User != "" {
 		authorization = ""
 	}
-	return outbound.Config{URL: places[0], User: login.User, Password: login.Password, CA: cmp.Or(login.CA, ca)}, authorization, err
+	return outbound.Config{URL: places[0], User: login.User, Password: login.Password, CA: strings.TrimSpace(login.CA + "\n" + ca)}, authorization, err
 }

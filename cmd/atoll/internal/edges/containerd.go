@@ -49,6 +49,9 @@ config_path for registries names the folder.`,
 			if !hostForm.MatchString(args[0]) {
 				return errors.New("give the registry's host as the names of images have it, like registry.example.net or registry.example.net:5000")
 			}
+			if f.registry == "" && args[0] != "docker.io" { // containerd knows Docker Hub's, but would take plain HTTP for this machine.
+				f.registry = "https://" + args[0]
+			}
 			dir, change, done := f.folder(args[0]), f.write, "has containerd ask "+f.edge+" first"
 			if f.remove {
 				change, done = removeHosts, "names no edge any more"
@@ -84,6 +87,9 @@ func (f *containerdFlags) folder(host string) string {
 func (f *containerdFlags) write(dir string) error {
 	if !urlForm.MatchString(f.edge) || f.registry != "" && !urlForm.MatchString(f.registry) {
 		return errors.New("--edge and --registry take URLs like http://127.0.0.1:5000 and https://registry.example.net")
+	}
+	if strings.Contains(f.edge, "[") { // containerd 1 can't parse that in a table's name, and then ignores the whole file.
+		return errors.New("--edge has an IPv6 address, which not every containerd can read: give a name, like http://localhost:5000")
 	}
 	registryCA, err := readCA("--ca-file", f.registryCA)
 	edgeCA, edgeErr := readCA("--edge-ca-file", f.edgeCA)

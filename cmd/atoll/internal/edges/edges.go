@@ -110,24 +110,26 @@ func newRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "remove NAME --group GROUP", Short: "Shut an edge out, and have it delete its cache", Args: cobra.ExactArgs(1),
 		Long: `Remove an edge. It gets nothing more, deletes its cache and exits. Its name can enrol again only
-with a token that is made later. Whoever has its token can still enrol under another name, so
-add --revoke-token if the host is not to be trusted. An edge that is only switched off needs no removal.`,
-		Example: "  atoll edge remove host17 --group gpu --revoke-token",
+with a token that is made later. Whoever has a token can still enrol under another name, so
+add --revoke-tokens if the host is not to be trusted. An edge that is only switched off needs no removal.`,
+		Example: "  atoll edge remove host17 --group gpu --revoke-tokens",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			query := url.Values{"revoke_token": {strconv.FormatBool(revoke)}, "force": {strconv.FormatBool(force)}}
+			query := url.Values{"revoke_tokens": {strconv.FormatBool(revoke)}, "force": {strconv.FormatBool(force)}}
 			removed, err := ask[edges.RemovedEdge](cmd, t, http.MethodDelete, "/edges/"+url.PathEscape(args[0]), query, nil)
 			switch {
 			case err != nil:
 				return err
 			case revoke:
-				return cli.Printf(cmd, removed, "edge %s removed, and token %d revoked: the other edges go on, but new ones need another token\n", args[0], removed.Token)
-			case removed.TokenValid:
-				return cli.Printf(cmd, removed, "edge %s removed\nits token still enrols other names: to end that, run 'atoll edge revoke %d --group %s'\n", args[0], removed.Token, t.group)
+				return cli.Printf(cmd, removed, "edge %s removed, and all tokens of its group revoked: the other edges go on, but new ones need a new token\n", args[0])
 			}
-			return cli.Printf(cmd, removed, "edge %s removed\n", args[0])
+			var hints strings.Builder
+			for _, id := range removed.ValidTokens {
+				fmt.Fprintf(&hints, "token %d still enrols other names: if the host has it, run 'atoll edge revoke %[1]d --group %s'\n", id, t.group)
+			}
+			return cli.Printf(cmd, removed, "edge %s removed\n%s", args[0], &hints)
 		},
 	}
-	cmd.Flags().BoolVar(&revoke, "revoke-token", false, "also revoke the token with which it has enrolled")
+	cmd.Flags().BoolVar(&revoke, "revoke-tokens", false, "also revoke all tokens of the group, since the host may have any of them")
 	cmd.Flags().BoolVar(&force, "force", false, "remove it although it is not in the list of edges")
 	return t.withGroup(cmd)
 }

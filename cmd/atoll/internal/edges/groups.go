@@ -56,10 +56,10 @@ A pattern reaches into a private project only if it begins with the project's na
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var settings edges.EdgeGroupSettings
 			if cmd.Flags().Changed("open") {
-				settings.Open = &open
+				settings.Open = new(trimmed(open))
 			}
 			if cmd.Flags().Changed("warmer") {
-				settings.Warmers = &warmers
+				settings.Warmers = new(trimmed(warmers))
 			}
 			if cmd.Flags().Changed("offline") {
 				settings.OfflineSeconds = new(int64(offline.Seconds()))
@@ -69,7 +69,10 @@ A pattern reaches into a private project only if it begins with the project's na
 				return err
 			}
 			if len(open) > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "everybody who reaches an edge of %s may now pull %s without a login\n", group.Name, strings.Join(open, ", "))
+				fmt.Fprintf(cmd.ErrOrStderr(), "everybody who reaches an edge of %s may now pull %s without a login\n", group.Name, strings.Join(group.Open, ", "))
+			}
+			if len(group.Tokens) == 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: group %s is new or has no valid token: check its name, or run 'atoll edge token --group %[1]s'\n", group.Name)
 			}
 			return printTable(cmd, group, [][]string{groupList.Columns, groupList.Row(*group)})
 		},
@@ -78,6 +81,14 @@ A pattern reaches into a private project only if it begins with the project's na
 	cmd.Flags().Var(input.NewDurationFlag(&offline, 0), "offline", "for how long an edge that is cut off goes on serving those; 0 for not at all")
 	cmd.Flags().StringSliceVar(&warmers, "warmer", nil, "the `subjects` that may warm images besides operators, like robot:ci")
 	return t.addTo(cmd)
+}
+
+func trimmed(list []string) []string {
+	words := make([]string, len(list))
+	for i, word := range list {
+		words[i] = strings.TrimSpace(word)
+	}
+	return words
 }
 
 func newGroupRemoveCommand() *cobra.Command {

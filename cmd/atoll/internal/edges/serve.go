@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -24,6 +25,10 @@ import (
 
 // variablePrefix begins the name of the variable that stands in for a flag of 'atoll edge serve'.
 const variablePrefix = "ATOLL_EDGE_"
+
+// garbagePercent is GOGC unless that is set. Moving bytes makes little garbage, and most of a large edge's heap is the index of
+// its cache, which would otherwise count twice.
+const garbagePercent = 25
 
 type serveFlags struct {
 	edge.Config
@@ -82,6 +87,9 @@ func (f *serveFlags) run(cmd *cobra.Command) error {
 		if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
 			f.Log.Warn().Err(err).Msg("systemd can't be told that the edge is ready")
 		}
+	}
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(garbagePercent)
 	}
 	defer loop.Start(cmd.Context(), feedWatchdog)()
 	return edge.Run(cmd.Context(), f.Config)

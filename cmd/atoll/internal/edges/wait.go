@@ -21,7 +21,7 @@ import (
 
 const (
 	// outagePatience is for how long a wait outlasts a cluster that does not answer, or that has lost sight of some edges.
-	outagePatience = time.Minute
+	outagePatience = 90 * time.Second
 	barWidth       = 30
 	// lineEvery is how often the progress is printed where there is no terminal.
 	lineEvery = 10 * time.Second
@@ -45,7 +45,7 @@ func await(cmd *cobra.Command, t target, image *edges.WarmImage, timeout time.Du
 		case p.Edges == 0:
 			return fmt.Errorf("no edge of group %s is running: those that start will fetch the image", t.group)
 		case p.Warm < p.Edges:
-			return fmt.Errorf("the image is missing on %s, where warming goes on: run the command again to wait for it", cli.Count(p.Edges-p.Warm, "edge"))
+			return fmt.Errorf("the image is missing on %s, where warming goes on: see the reasons, and run the command again once they are gone", cli.Count(p.Edges-p.Warm, "edge"))
 		}
 		return nil
 	})
@@ -63,7 +63,7 @@ func follow(cmd *cobra.Command, t target, image *edges.WarmImage, deadline time.
 			return nil, err
 		}
 		patient := time.Since(whole) < outagePatience
-		if err == nil && (p.Edges+p.Stopped >= most || !patient) {
+		if err == nil && (p.Edges+p.Stopped >= most && len(p.Unanswered) == 0 || !patient) {
 			if most, whole = p.Edges+p.Stopped, time.Now(); p.Fetching == 0 {
 				return p, nil
 			}

@@ -12,7 +12,6 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api/edges"
-	"github.com/atollregistry/atoll/gateway/reference"
 )
 
 // NewWarmCommand returns the command 'atoll warm'.
@@ -53,8 +52,7 @@ or are away, and then fails itself. It requires operate, or being one of the gro
 }
 
 func (t target) image(text string) (edges.NewWarmImage, error) {
-	_, text = cli.CutHost(t.data, text)
-	named, err := reference.ParseReference(text)
+	named, err := cli.ParseImage(t.data, text)
 	return edges.NewWarmImage{Repository: named.Repository, Reference: cmp.Or(named.Digest, named.Tag, "latest")}, err
 }
 

@@ -54,7 +54,7 @@ With --edge, the files come through that edge, and from the cluster if the edge 
 	flags.StringVar(&o.platform, "platform", "", "the `platform` to take from an index (default this machine's)")
 	flags.StringVar(&o.user, "user", "", "log in with this `name` of a robot or user, instead of by 'atoll login'")
 	flags.StringVar(&o.passwordFile, "password-file", "", "the `file` with the password for --user")
-	flags.StringVar(&o.caFile, "ca", "", "the `file` with the CAs of the registry and the edge, beside the system's")
+	flags.StringVar(&o.caFile, "ca", "", "the `file` with the CAs of the registry and the edge, beside those of the system and your login")
 	flags.IntVar(&o.parallel, "parallel", defaultParallel, "how many files are fetched at a time")
 	flags.BoolVar(&o.overwrite, "overwrite", false, "replace files in the folder that differ")
 	return cli.WithJSON(cmd)
@@ -91,9 +91,11 @@ func (o *options) run(cmd *cobra.Command, text string) error {
 
 // image parses the argument. A host at its beginning names the registry, unless a flag does.
 func (o *options) image(cmd *cobra.Command, text string) (reference.Reference, error) {
-	_, text = cli.CutHost(o.data, text)
+	if host, _ := cli.CutHost(o.data, text); host != "" || cmd.Flags().Changed("server") || cmd.Flags().Changed("data") {
+		return cli.ParseImage(o.data, text)
+	}
 	image, err := reference.ParseReference(text)
-	if err != nil || cmd.Flags().Changed("server") || cmd.Flags().Changed("data") {
+	if err != nil {
 		return image, err
 	}
 	if end := strings.LastIndex(text, "/"+image.Repository); end > 0 {
@@ -106,6 +108,8 @@ func (o *options) check() error {
 	switch {
 	case o.to == "" || o.to == "-":
 		return errors.New("the folder for the files is missing: name it with --to")
+	case o.edge != "" && !strings.Contains(o.edge, "://"):
+		return fmt.Errorf("--edge %q is no URL: write one like http://127.0.0.1:5000", o.edge)
 	case o.parallel < 1 || o.parallel > maxParallel:
 		return fmt.Errorf("--parallel: %d is not between 1 and %d", o.parallel, maxParallel)
 	case (o.user == "") != (o.passwordFile == ""):
