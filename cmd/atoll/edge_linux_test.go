@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -249,4 +250,29 @@ func TestEdgeEnrolmentsAreBounded(t *testing.T) {
 	if left := printed[[]edges.EdgeToken](s.site, "edge tokens --group gpu"); len(left) > 0 {
 		t.Errorf("the host may still have one of %v", left)
 	}
+}
+
+func TestEdgeRenewsOldCredentials(t *testing.T) {
+	s := startEdgeSite(t, 1)
+	e, image := s.newEdge("one").start(), s.image("team/app", "v1")
+	e.stop()
+	s.atoll("edge revoke 1 --group gpu")                                                       // So it can't enrol instead.
+	file, old := filepath.Join(e.cfg.Data, "edge-identity.json"), s.balancer.Certificate().Raw // That one is from 1970.
+	var identity map[string]any
+	content, readErr := os.ReadFile(file)
+	if err := errors.Join(readErr, json.Unmarshal(content, &identity)); err != nil {
+		t.Fatal(err)
+	}
+	identity["certificate"] = old
+	content, _ = json.Marshal(identity)
+	if err := os.WriteFile(file, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	e.start()
+	s.await("the edge has stored a new certificate", func() bool {
+		var stored struct{ Certificate []byte }
+		content, _ := os.ReadFile(file)
+		return json.Unmarshal(content, &stored) == nil && !bytes.Equal(stored.Certificate, old)
+	})
+	e.pulls("kubelet", image)
 }

@@ -60,7 +60,7 @@ func newSite(t *testing.T, mounts string, names ...string) *site {
 		m := shell{t, []string{"docker", "exec", "--workdir=/root", "--env=DEBIAN_FRONTEND=noninteractive", s.container(name)}}
 		t.Cleanup(func() {
 			if t.Failed() {
-				t.Log(m.try(`journalctl --lines 30 --unit atoll --unit haproxy`))
+				t.Log(m.try(`journalctl --lines 30 --unit atoll --unit atoll-edge --unit haproxy`))
 			}
 			s.host.run(`docker rm --force --volumes ` + s.container(name))
 		})

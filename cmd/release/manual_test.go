@@ -112,3 +112,28 @@ func TestProduction(t *testing.T) {
 	awaitSeries(`ALERTS{alertname="AtollNodeDown",name="n1"}`) // pending: it fires after minutes
 	admin.run(`skopeo copy --all docker://registry.example.net/atoll oci:pulled; skopeo copy --all oci:pulled docker://registry.example.net/again`)
 }
+
+// docs/edge-hosts.md starts an edge, and its unit does what the page says.
+func TestEdgeUnit(t *testing.T) {
+	const pull = `skopeo copy --all --src-tls-verify=false --src-creds ann:$(cat password) docker://127.0.0.1:5000/atoll:` + testVersion + ` oci:$(mktemp -d)`
+	s := newSite(t, "", "n1", "admin")
+	n1, host := s.machines["n1"], s.machines["admin"]
+	s.machines["each host"] = host
+	n1.run(`apt install /dist/*.deb; atoll certs --registry --dir tls registry.example.net; install -m 640 -g atoll tls/registry.* /etc/atoll
+		printf 'bootstrap: true\nregistry.listen: ":443"\n' >> /etc/atoll.yaml; systemctl start atoll; atoll health --wait 1m
+		atoll import /dist/*_oci.tar; atoll user add ann --group admins > password; atoll edge token --group hosts > edge.token
+		scp password edge.token tls/ca.crt admin:`)
+	host.run(`apt install /dist/*.deb; install -D -m 644 ca.crt /etc/ssl/certs/registry.pem`)
+	s.follow(steps(t, "edge-hosts.md")...)
+	n1.await(`atoll edge list | grep 'admin .* online'`)
+	host.run(pull+`; cat /etc/containerd/certs.d/registry.example.net/hosts.toml`, "http://127.0.0.1:5000")
+
+	t.Log("the watchdog replaces an edge that is frozen")
+	host.run(`systemctl kill --signal STOP atoll-edge`)
+	host.await(`journalctl --unit atoll-edge | grep 'Watchdog timeout'; ` + pull)
+
+	t.Log("a removed edge stays down")
+	n1.run(`atoll edge remove admin --group hosts`)
+	host.await(`systemctl is-failed atoll-edge`)
+	host.run(`systemctl show atoll-edge --property ExecMainStatus; [ ! -e /var/cache/atoll-edge/edge-blobs ]`, "ExecMainStatus=3")
+}

@@ -1,4 +1,4 @@
-# Written by '.ci/chart -update' from the chart with the hash 822c140dddc460eb7ac8a16a16f330a56be3e8d6969471feecd2f9e909b5e08b.
+# Written by '.ci/chart -update' from the chart with the hash 1f66bf9e2e71ce034464dd7451254f82fa9b19fd343c3a4310d89867498b1e06.
 ---
 # Source: atoll/templates/disruptionbudget.yaml
 apiVersion: policy/v1
