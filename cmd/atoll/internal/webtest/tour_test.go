@@ -90,7 +90,8 @@ func TestEveryPage(t *testing.T) {
 	look("long", operator, "?search="+long, "check?subject="+longName(64), "departure?kind=user&do=remove&name="+longName(64))
 
 	fillTroubles(t, c, s)
-	look("troubles", operator, vulnerableImage, bannedImage, deletedRepository, "packages?repository=payments/ledger&reference=3.2.0", "find?package=curl")
+	fillEdges(t, c, s)
+	look("troubles", operator, "edges", edgeGroupPage, vulnerableImage, bannedImage, deletedRepository, "packages?repository=payments/ledger&reference=3.2.0", "find?package=curl")
 
 	for _, route := range web.New(nil).Routes() {
 		page, isPage := strings.CutPrefix(strings.TrimSuffix(route, "{$}"), "GET "+web.Prefix)
