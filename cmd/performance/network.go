@@ -61,7 +61,8 @@ func (w *network) hosts(ctx context.Context, n int) (hosts []host, err error) {
 }
 
 // useLargePackets spares the processors when there are many hosts: the kernel's work for each packet would exceed
-// atoll's. The links get jumbo frames, and TCP uses Linux's default CUBIC, since BBR sets a timer for each packet.
+// atoll's. The links get jumbo frames, sent seven at a time.
+// TCP uses Linux's default CUBIC, since BBR sets a timer for each packet.
 func (w *network) useLargePackets(ctx context.Context) error {
 	var commands []string
 	for i, keeper := range w.keepers {
