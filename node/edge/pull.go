@@ -43,7 +43,7 @@ type pull struct {
 
 var errClientGone = errors.New("the client has stopped reading")
 
-// servePull answers a client. Whatever goes wrong, the client learns it at once, so that it can go to its next host.
+// servePull answers a client. A failure is a refusal, after which it goes to its next host, or else breaks the answer that has begun.
 func (p *process) servePull(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(versionHeader, "registry/2.0")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
