@@ -78,6 +78,7 @@ func (s *signing) attach(repository string, artifacts ...signtest.Artifact) {
 	}
 }
 
+// The parts share a cluster and run in any order, so each keeps its signers to its own repositories.
 func TestSigners(t *testing.T) {
 	shared := startSite(t, 1)
 	for name, test := range map[string]func(*signing){
@@ -222,6 +223,6 @@ func testSignersInFiles(s *signing) {
 	s.atoll("apply --prune --json -f "+s.write("dump.yaml", dump), `"changes": []`)
 	s.atoll("signer show filed --json", before)
 	s.refused("apply -f "+s.write("bad.yaml", "signers:\n  filed:\n    issuer: https://example.com\n"), "bad.yaml:2: ")
-	s.atoll("apply --prune -f "+s.write("none.yaml", "signers:\n  other: {key: {file: cosign.pub}}\n"), "filed")
+	s.atoll("apply --prune -f "+s.write("none.yaml", "signers:\n  other: {key: {file: cosign.pub}, repositories: [files]}\n"), "filed")
 	s.atoll("signer list", "!filed")
 }
