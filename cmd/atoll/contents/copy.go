@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/reference"
 )
@@ -51,13 +52,13 @@ the copy gets the source's tag. You need permission to pull the source and push 
 	return cli.WithJSON(cmd)
 }
 
-// parseInside is cli.ParseImage that drops no unknown host: other tools copy between registries with the same words.
+// parseInside is imagename.Parse that drops no unknown host: other tools copy between registries with the same words.
 func parseInside(data, text string) (reference.Reference, error) {
 	_, name := cli.CutHost(data, text)
 	if first, _, below := strings.Cut(name, "/"); below && strings.Contains(first, ":") {
 		return reference.Reference{}, fmt.Errorf("%s names a registry, and a copy stays inside this cluster: leave the host out, or use 'atoll import' or 'atoll mirror'", text)
 	}
-	return cli.ParseImage(data, text)
+	return imagename.Parse(data, text)
 }
 
 func printCopied(w io.Writer, from string, copied *copies.Copied) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -117,7 +118,7 @@ func statusOf(err error) int {
 // expand returns what an argument names.
 func (d *deleter) expand(arg string) (found []reference.Reference, err error) {
 	if !strings.ContainsAny(arg, wildcards) {
-		ref, err := resolve(d.cmd.Context(), *d.data, arg, cli.ParseImage)
+		ref, err := resolve(d.cmd.Context(), *d.data, arg, imagename.Parse)
 		if err == nil && d.dryRun && (!d.forever || ref.Tag == "") {
 			err = d.exists(ref)
 		}

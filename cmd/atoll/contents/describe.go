@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 )
 
@@ -27,7 +28,7 @@ then shows what its image says: that of the tag latest, or else the newest.`,
 		Example: "  atoll repository describe shop/api 'Catalogue, cart and orders' --readme README.md",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := cli.ParseImage(*data, args[0])
+			ref, err := imagename.Parse(*data, args[0])
 			if err != nil {
 				return err
 			}

@@ -17,7 +17,7 @@ import (
 // shortForm matches the beginning of a digest, as tables show it.
 var shortForm = regexp.MustCompile(`^(sha256:|sha512:)?[0-9a-f]{6,63}$`)
 
-// resolve reads a reference with parse or cli.ParseImage, and completes its digest if that is short.
+// resolve reads a reference with parse or imagename.Parse, and completes its digest if that is short.
 func resolve(ctx context.Context, data, text string, read func(data, text string) (reference.Reference, error)) (reference.Reference, error) {
 	name, short, _ := strings.Cut(text, "@")
 	if !shortForm.MatchString(short) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -20,7 +21,7 @@ import (
 
 // parseTag reads a reference that has to name a tag.
 func parseTag(data, text string) (reference.Reference, error) {
-	ref, err := cli.ParseImage(data, text)
+	ref, err := imagename.Parse(data, text)
 	if err == nil && (ref.Tag == "" || ref.Digest != "") {
 		err = fmt.Errorf("%s is not REPOSITORY:TAG", text)
 	}
@@ -139,7 +140,7 @@ func newImageRestoreCommand(data *string) *cobra.Command {
 		Short: "Bring back a deleted image by its digest, without a tag",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := resolve(cmd.Context(), *data, args[0], cli.ParseImage)
+			ref, err := resolve(cmd.Context(), *data, args[0], imagename.Parse)
 			if err != nil || ref.Digest == "" {
 				return cmp.Or(err, fmt.Errorf("%s is not REPOSITORY@DIGEST: 'atoll image list --deleted' shows digests, and 'atoll tag restore' takes tags", args[0]))
 			}
@@ -161,7 +162,7 @@ func newRepositoryRestoreCommand(data *string) *cobra.Command {
 pushed since stay as they are. This requires the push permission.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := cli.ParseImage(*data, args[0])
+			ref, err := imagename.Parse(*data, args[0])
 			if err != nil || ref.Tag != "" || ref.Digest != "" {
 				return cmp.Or(err, fmt.Errorf("%s is an image: restore it with 'atoll tag restore', or name only the repository", args[0]))
 			}

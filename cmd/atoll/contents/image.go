@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 )
 
@@ -77,7 +78,7 @@ An image with an immutable tag can't be deleted, nor one that an index lists.`,
 		Example: "  atoll image delete team/app:1.2",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := resolve(cmd.Context(), *data, args[0], cli.ParseImage)
+			ref, err := resolve(cmd.Context(), *data, args[0], imagename.Parse)
 			switch {
 			case err != nil:
 				return err

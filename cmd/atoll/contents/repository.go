@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 )
 
@@ -129,7 +130,7 @@ func newRepositoryDeleteCommand(data *string) *cobra.Command {
 refused while a tag is immutable.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			ref, err := cli.ParseImage(*data, args[0])
+			ref, err := imagename.Parse(*data, args[0])
 			if err != nil {
 				return err
 			}

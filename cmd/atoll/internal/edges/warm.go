@@ -11,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/edges"
 )
 
@@ -52,7 +53,7 @@ or are away, and then fails itself. It requires operate, or being one of the gro
 }
 
 func (t target) image(text string) (edges.NewWarmImage, error) {
-	named, err := cli.ParseImage(t.data, text)
+	named, err := imagename.Parse(t.data, text)
 	return edges.NewWarmImage{Repository: named.Repository, Reference: cmp.Or(named.Digest, named.Tag, "latest")}, err
 }
 

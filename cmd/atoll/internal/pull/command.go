@@ -17,6 +17,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/gateway/transfer"
@@ -92,7 +93,7 @@ func (o *options) run(cmd *cobra.Command, text string) error {
 // image parses the argument. A host at its beginning names the registry, unless a flag does.
 func (o *options) image(cmd *cobra.Command, text string) (reference.Reference, error) {
 	if host, _ := cli.CutHost(o.data, text); host != "" || cmd.Flags().Changed("server") || cmd.Flags().Changed("data") {
-		return cli.ParseImage(o.data, text)
+		return imagename.Parse(o.data, text)
 	}
 	image, err := reference.ParseReference(text)
 	if err != nil {
