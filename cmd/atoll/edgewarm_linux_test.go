@@ -96,3 +96,16 @@ func TestEdgesWarmImagesOfUpstreams(t *testing.T) {
 	}
 	e.get("ci", "hub.invalid/team/app/blobs/"+nodetest.Digest(layer), bytesOf(layer))
 }
+
+func TestWarmWaitsForTheEdgesOfAFailedNode(t *testing.T) {
+	s := startEdgeSite(t, 3)
+	image, failing := s.image("team/app", "v1"), s.Members[2]
+	near, far := s.newEdge("near"), s.newEdge("far")
+	near.cfg.Join, far.cfg.Join = []string{s.Members[0].URL()}, []string{failing.URL()}
+	near.start()
+	far.start()
+	failing.Crash()
+	s.await("the cluster takes writes", func() bool { _, err := s.try("warm team/app:v1 --group gpu"); return err == nil })
+	s.await("one edge is warm", func() bool { return near.stores(image.layer) })
+	s.refused("warm team/app:v1 --group gpu --wait --timeout 3s", failing.Config.Name)
+}

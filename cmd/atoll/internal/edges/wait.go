@@ -31,7 +31,7 @@ var polls = loop.Backoff{First: 100 * time.Millisecond, Max: time.Second}
 
 // await follows an image until no edge is fetching it any more, and fails unless all have it.
 func await(cmd *cobra.Command, t target, image *edges.WarmImage, timeout time.Duration) error {
-	p, err := follow(cmd, t, image, time.Now().Add(timeout))
+	p, counted, err := follow(cmd, t, image, time.Now().Add(timeout))
 	if err != nil {
 		return fmt.Errorf("wait for %s: %w", image, err)
 	}
@@ -42,6 +42,10 @@ func await(cmd *cobra.Command, t target, image *edges.WarmImage, timeout time.Du
 			fmt.Fprintf(w, "not on %s: %s\n", edge.Name, cli.OneLine(edge.Reason))
 		}
 		switch {
+		case len(p.Unanswered) > 0:
+			return fmt.Errorf("the edges that report to %s may lack the image: run the command again in a minute, when they have turned to other nodes", strings.Join(p.Unanswered, ", "))
+		case !counted:
+			return errors.New("some edges have left the count during the wait, and may lack the image: look at 'atoll edge list', and run the command again")
 		case p.Edges == 0:
 			return fmt.Errorf("no edge of group %s is running: those that start will fetch the image", t.group)
 		case p.Warm < p.Edges:
@@ -51,7 +55,8 @@ func await(cmd *cobra.Command, t target, image *edges.WarmImage, timeout time.Du
 	})
 }
 
-func follow(cmd *cobra.Command, t target, image *edges.WarmImage, deadline time.Time) (*edges.WarmProgress, error) {
+// follow returns the last progress. counted is false if the deadline came while edges were missing from it.
+func follow(cmd *cobra.Command, t target, image *edges.WarmImage, deadline time.Time) (last *edges.WarmProgress, counted bool, err error) {
 	bar := newBar(cmd.ErrOrStderr())
 	defer bar.clear()
 	query := url.Values{"repository": {image.Repository}, "reference": {image.Digest}}
@@ -60,20 +65,20 @@ func follow(cmd *cobra.Command, t target, image *edges.WarmImage, deadline time.
 	for poll := 1; ; poll++ {
 		p, err := ask[edges.WarmProgress](cmd, t, http.MethodGet, "/progress", query, nil)
 		if refused, ok := errors.AsType[*api.Error](err); ok && refused.Status < http.StatusInternalServerError {
-			return nil, err
+			return nil, false, err
 		}
 		patient := time.Since(whole) < outagePatience
-		if err == nil && (p.Edges+p.Stopped >= most && len(p.Unanswered) == 0 || !patient) {
+		if counted = err == nil && (p.Edges+p.Stopped >= most && len(p.Unanswered) == 0 || !patient); counted {
 			if most, whole = p.Edges+p.Stopped, time.Now(); p.Fetching == 0 {
-				return p, nil
+				return p, true, nil
 			}
 			bar.show(p)
 		}
 		if err != nil && !patient || time.Now().After(deadline) {
-			return p, err
+			return p, counted, err
 		}
 		if err := loop.Sleep(cmd.Context(), polls.After(poll)); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 	}
 }
