@@ -16,8 +16,8 @@ func TestEdgeThatIsCutOff(t *testing.T) {
 	e.get("", pulled.tag, "status 503") // The group does not allow it yet.
 	s.setCut(false)
 
+	e.stop() // Without a lease, it is ready only when it has the new orders.
 	s.atoll("edge group set gpu --offline 1d")
-	e.stop()
 	e.start()
 	s.atoll("warm apps/db:v1 --group gpu --wait")
 	e.pulls("", pulled, "!Warning")

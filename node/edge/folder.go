@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -46,6 +47,11 @@ func (f folder) load(name string, into any) bool {
 	return err == nil && json.Unmarshal(content, into) == nil
 }
 
+func (f folder) lacks(name string) bool {
+	_, err := os.Stat(f.path(name))
+	return errors.Is(err, os.ErrNotExist)
+}
+
 func (f folder) save(name string, value any) error {
 	content, err := json.Marshal(value)
 	if err := errors.Join(err, os.MkdirAll(string(f), 0o700)); err != nil { // Somebody may have deleted the folder.
@@ -54,10 +60,19 @@ func (f folder) save(name string, value any) error {
 	return durable.WriteFile(f.path(name), content)
 }
 
-// wipe deletes all that the edge has got from its cluster.
-func (f folder) wipe() (err error) {
-	for _, name := range []string{leaseFile, manifestsFolder, blobsFolder, identityFile} {
-		err = errors.Join(err, os.RemoveAll(f.path(name)))
+// delete deletes files so that no crash brings them back. They may be missing.
+func (f folder) delete(names ...string) (err error) {
+	if len(names) == 0 {
+		return nil
+	}
+	for _, name := range names {
+		err = cmp.Or(err, os.RemoveAll(f.path(name)))
+	}
+	if synced := durable.SyncFolder(string(f)); !errors.Is(synced, os.ErrNotExist) {
+		return cmp.Or(err, synced)
 	}
 	return err
 }
+
+// wipe deletes all that the edge has got from its cluster.
+func (f folder) wipe() error { return f.delete(leaseFile, manifestsFolder, blobsFolder, identityFile) }

@@ -61,7 +61,7 @@ func (p *process) startAnew(ctx context.Context, who *identity) (*identity, erro
 			}
 		}
 	}
-	return who, p.use(who)
+	return who, p.client.Use(who.Key, who.Credentials)
 }
 
 func (p *process) token() (string, error) {
@@ -110,28 +110,21 @@ func (p *process) call(ctx context.Context, timeout time.Duration, path string, 
 	return p.client.Call(ctx, path, in, out)
 }
 
-func (p *process) use(who *identity) error {
-	if err := p.client.Use(who.Key, who.Credentials); err != nil {
-		return err
-	}
-	if err := p.folder.save(identityFile, who); err != nil {
-		p.cfg.Log.Warn().Err(err).Msg("the edge can't store its credentials, and may need a token at its next start: check its disk")
-	}
-	return nil
-}
-
 // keepRenewed renews the credentials every day, so that they have most of their life left when the site is cut off.
-func (p *process) keepRenewed(ctx context.Context, key ed25519.PrivateKey) {
+func (s *session) keepRenewed(ctx context.Context) {
 	for ended := ctx.Err(); ended == nil; ended = pause(ctx, renewEvery) {
-		if time.Since(p.client.Issued()) < renewAfter {
+		if time.Since(s.client.Issued()) < renewAfter {
 			continue
 		}
-		who, err := p.certify(ctx, edgewire.PathRenew, key, "")
+		who, err := s.certify(ctx, edgewire.PathRenew, s.identity.Load().Key, "")
 		if err == nil {
-			err = p.use(who)
+			err = s.client.Use(who.Key, who.Credentials)
 		}
-		if err != nil && ctx.Err() == nil {
-			p.cfg.Log.Warn().Err(err).Msg("the edge can't renew its credentials, and tries again within an hour")
+		if err == nil {
+			s.identity.Store(who)
+			s.recorder.changed()
+		} else if ctx.Err() == nil {
+			s.cfg.Log.Warn().Err(err).Msg("the edge can't renew its credentials, and tries again within an hour")
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package edge
 
 import (
-	"os"
 	"sync/atomic"
 	"time"
 )
@@ -11,33 +10,30 @@ const leaseSaveEvery = 5 * time.Minute
 
 // lease is until when the edge may serve without its cluster. Each answered report renews it.
 type lease struct {
-	folder folder
-	until  atomic.Pointer[time.Time]
-	// saved is the end that the file has.
-	saved time.Time
+	// recorded is the end that the file should have. It is never after until.
+	until, recorded atomic.Pointer[time.Time]
+	files           *recorder
 }
 
-func openLease(f folder) *lease {
-	l := &lease{folder: f}
-	f.load(leaseFile, &l.saved)
-	l.until.Store(new(l.saved))
+func newLease(files *recorder) *lease {
+	l, until := &lease{files: files}, files.stored.until
+	l.until.Store(&until)
+	l.recorded.Store(&until)
 	return l
 }
 
 func (l *lease) holds() bool { return time.Now().Before(*l.until.Load()) }
 
-// renew is not safe for concurrent use. A lease that gets shorter is saved at once, and also on a full disk it does not stay longer.
-func (l *lease) renew(length time.Duration) error {
+// renew is for one goroutine. A lease that gets shorter is recorded at once.
+func (l *lease) renew(length time.Duration) {
 	var until time.Time
 	if length > 0 {
 		until = time.Now().Add(length).Round(0) // By the wall clock, so that the time counts in which the host sleeps.
 	}
 	l.until.Store(&until)
-	if until.Before(l.saved) {
-		os.Remove(l.folder.path(leaseFile))
-	} else if until.Sub(l.saved) <= min(leaseSaveEvery, length/10) {
-		return nil
+	if gain := until.Sub(*l.recorded.Load()); gain < 0 || gain > min(leaseSaveEvery, length/10) {
+		l.recorded.Store(&until)
+		l.files.changed()
+		l.files.flush()
 	}
-	l.saved = until
-	return l.folder.save(leaseFile, until)
 }

@@ -3,11 +3,9 @@ package edge
 import (
 	"crypto/sha256"
 	"fmt"
-	"os"
 	"sync"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
-	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -59,35 +57,39 @@ func (m *keptManifest) check() bool {
 	return err == nil && reference.HasDigest(m.Content, m.Digest)
 }
 
-// manifestStore has the manifests that the edge may serve offline, in memory and in one file each. While the cluster answers, none
-// of them is served.
+// manifestStore has the manifests that the edge may serve offline. While the cluster answers, none of them is served.
 type manifestStore struct {
-	folder folder
-	log    zerolog.Logger
+	// files learns of each change under the lock, so that a flush covers all that its caller has seen.
+	files *recorder
 
 	mu    sync.Mutex
 	all   *simplelru.LRU[string, *keptManifest]
 	bytes int
 }
 
-func openManifests(f folder, log zerolog.Logger) (*manifestStore, error) {
-	s := &manifestStore{folder: f, log: log}
-	s.all, _ = simplelru.NewLRU(maxKeptManifests, func(key string, m *keptManifest) { // The size is positive.
+func newManifestStore(files *recorder) *manifestStore {
+	s := &manifestStore{files: files}
+	s.all, _ = simplelru.NewLRU(maxKeptManifests, func(_ string, m *keptManifest) { // The size is positive.
 		s.bytes -= len(m.Content)
-		os.Remove(f.path(key))
+		files.changed()
 	})
-	if err := os.MkdirAll(string(f), 0o700); err != nil {
-		return nil, err
-	}
-	files, err := os.ReadDir(string(f))
-	for _, file := range files {
-		if m := new(keptManifest); f.load(file.Name(), m) && m.key() == file.Name() && m.check() {
+	for _, m := range files.stored.manifests {
+		if m != nil {
 			s.add(m)
-		} else {
-			os.Remove(f.path(file.Name()))
 		}
 	}
-	return s, err
+	return s
+}
+
+// snapshot returns all manifests by their keys. Their exported fields never change.
+func (s *manifestStore) snapshot() map[string]*keptManifest {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make(map[string]*keptManifest, s.all.Len())
+	for _, key := range s.all.Keys() {
+		all[key], _ = s.all.Peek(key)
+	}
+	return all
 }
 
 func (s *manifestStore) add(m *keptManifest) {
@@ -107,6 +109,7 @@ func (s *manifestStore) keep(m keptManifest) {
 	if m.Tag != "" {
 		s.put(&tagged)
 	}
+	s.files.flush()
 }
 
 func (s *manifestStore) put(m *keptManifest) {
@@ -115,17 +118,16 @@ func (s *manifestStore) put(m *keptManifest) {
 	if old, found := s.all.Get(m.key()); found && old.Digest == m.Digest && old.Repository == m.Repository || !m.check() {
 		return
 	}
-	s.all.Remove(m.key()) // If the write fails, no older answer stays on the disk.
+	s.all.Remove(m.key())
 	s.add(m)
-	if err := s.folder.save(m.key(), m); err != nil {
-		s.log.Warn().Err(err).Str("repository", m.Repository).Msg("the edge can't store a manifest, and won't have it offline after a restart")
-	}
+	s.files.changed()
 }
 
 func (s *manifestStore) forget(name, reference string) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.all.Remove(keyOf(name, reference))
+	s.mu.Unlock()
+	s.files.flush()
 }
 
 // find returns a manifest by its tag or digest. It has no content if clients have only ever looked at its tag.
@@ -175,6 +177,7 @@ func (s *manifestStore) held() (held []edgewire.HeldManifest) {
 
 // reviewed acts on the cluster's answer about some of held. A tag that has moved meanwhile stays.
 func (s *manifestStore) reviewed(told, drop []edgewire.HeldManifest) {
+	defer s.files.flush()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, held := range told {

@@ -16,9 +16,12 @@ const (
 	reviewTimeout = 2 * time.Minute
 )
 
-func (s *session) wantReview() {
+func (s *session) wantReview() { wake(s.reviewDue) }
+
+// wake leaves a value in a channel with room for one.
+func wake(due chan<- struct{}) {
 	select {
-	case s.reviewDue <- struct{}{}:
+	case due <- struct{}{}:
 	default:
 	}
 }
@@ -46,6 +49,8 @@ func (s *session) keepReviewed(ctx context.Context) {
 // review tells the cluster all that the edge holds, and drops what the cluster names.
 func (s *session) review(ctx context.Context) error {
 	blobs, manifests := s.blobs.Digests(), s.manifests.held()
+	var doomed []string
+	defer func() { s.doom(doomed) }()
 	for len(blobs)+len(manifests) > 0 {
 		held := edgewire.Holdings{Blobs: blobs[:min(len(blobs), edgewire.MaxHoldings)], Manifests: manifests[:min(len(manifests), edgewire.MaxHoldings)]}
 		var drop edgewire.Holdings
@@ -53,13 +58,36 @@ func (s *session) review(ctx context.Context) error {
 			return err
 		}
 		s.manifests.reviewed(held.Manifests, drop.Manifests)
-		for _, digest := range drop.Blobs {
-			s.blobs.Drop(digest)
-		}
-		if len(drop.Blobs)+len(drop.Manifests) > 0 {
-			s.cfg.Log.Info().Int("blobs", len(drop.Blobs)).Int("manifests", len(drop.Manifests)).Msg("the edge has dropped what is deleted or no longer open")
+		if doomed = append(doomed, drop.Blobs...); len(drop.Manifests) > 0 {
+			s.cfg.Log.Info().Int("manifests", len(drop.Manifests)).Msg("the edge has dropped manifests that are deleted or no longer open")
 		}
 		blobs, manifests = blobs[len(held.Blobs):], manifests[len(held.Manifests):]
 	}
 	return nil
+}
+
+// doom replaces the blobs that wait for their deletion. Each whole review names all that are left.
+func (s *session) doom(blobs []string) {
+	select {
+	case <-s.doomed:
+	default:
+	}
+	if len(blobs) > 0 {
+		s.doomed <- blobs
+	}
+}
+
+// keepDropping deletes blobs apart from the reviews, so that an edge whose disk hangs still learns of bans.
+func (s *session) keepDropping(ctx context.Context) {
+	for {
+		select {
+		case blobs := <-s.doomed:
+			for _, digest := range blobs {
+				s.blobs.Drop(digest)
+			}
+			s.cfg.Log.Info().Int("blobs", len(blobs)).Msg("the edge has dropped blobs that are deleted")
+		case <-ctx.Done():
+			return
+		}
+	}
 }

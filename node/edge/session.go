@@ -36,6 +36,8 @@ var errNews = errors.New("the edge has something new to report")
 // session is an edge with one identity, and all that it has got under that.
 type session struct {
 	*process
+	identity  atomic.Pointer[identity]
+	recorder  *recorder
 	blobs     *swarm.Store
 	manifests *manifestStore
 	lease     *lease
@@ -47,6 +49,8 @@ type session struct {
 	inDoubt atomic.Bool
 	// reviewDue has a value while a review is wanted.
 	reviewDue chan struct{}
+	// doomed has the blobs that the last review has named, until their deletion begins.
+	doomed chan []string
 
 	// These belong to the goroutine that reports.
 	orders       edgewire.Orders
@@ -56,11 +60,15 @@ type session struct {
 
 // runSession serves until ctx ends, the edge is removed, or it has had to enrol again. Only then it returns an identity.
 func (p *process) runSession(ctx context.Context, who *identity) (next *identity, err error) {
-	s := &session{process: p, lease: openLease(p.folder), reviewDue: make(chan struct{}, 1), stopWarming: func() {}}
+	s := &session{process: p, reviewDue: make(chan struct{}, 1), doomed: make(chan []string, 1), stopWarming: func() {}}
 	s.grants, _ = lru.New[grantKey, recentGrant](maxRecentGrants) // The size is positive.
-	if s.manifests, err = openManifests(folder(p.folder.path(manifestsFolder)), p.cfg.Log); err != nil {
+	if s.recorder, err = openRecorder(p.folder, p.cfg.Log); err != nil {
 		return nil, err
 	}
+	s.identity.Store(who)
+	s.lease, s.manifests = newLease(s.recorder), newManifestStore(s.recorder)
+	defer loop.Start(context.WithoutCancel(ctx), func(ctx context.Context) { s.recorder.run(ctx, s.record) })()
+	s.recorder.flush()
 	var closeBlobs func()
 	if s.blobs, closeBlobs, err = p.openBlobs(ctx); err != nil {
 		return nil, err
@@ -68,14 +76,15 @@ func (p *process) runSession(ctx context.Context, who *identity) (next *identity
 	defer closeBlobs()
 	s.warmer = &warmer{session: s}
 	p.session.Store(s)
-	defer p.session.Store(nil)
 	p.cfg.Log.Info().Str("group", who.Edge.Group).Str("name", who.Edge.Name).Str("listen", p.cfg.Listen).Msg("the edge serves")
 
 	background, cancel := context.WithCancel(ctx)
 	var workers sync.WaitGroup
-	workers.Go(func() { p.keepRenewed(background, who.Key) })
+	workers.Go(func() { s.keepRenewed(background) })
+	workers.Go(func() { s.keepDropping(background) })
 	workers.Go(func() { s.keepReviewed(background) })
 	next = s.stayInTouch(ctx)
+	p.session.Store(nil) // What follows may hang in the disk.
 	cancel()
 	s.stopWarming()
 	workers.Wait()
@@ -85,6 +94,10 @@ func (p *process) runSession(ctx context.Context, who *identity) (next *identity
 		_ = s.call(context.WithoutCancel(ctx), farewellTimeout, edgewire.PathReport, last, nil) // Otherwise it is listed as away.
 	}
 	return next, nil
+}
+
+func (s *session) record() record {
+	return record{identity: s.identity.Load(), until: *s.lease.recorded.Load(), manifests: s.manifests.snapshot()}
 }
 
 func (s *session) report() edgewire.Report {
@@ -170,7 +183,7 @@ func (s *session) follow(ctx context.Context, orders edgewire.Orders) {
 		s.orders = orders
 	}
 	s.blobs.SetEpoch(s.orders.Epoch)
-	s.renewLease(time.Duration(s.orders.OfflineSeconds) * time.Second)
+	s.lease.renew(time.Duration(s.orders.OfflineSeconds) * time.Second)
 	s.cutOff.Store(false)
 	returned := !s.connected.Swap(true)
 	if returned {
@@ -186,12 +199,6 @@ func (s *session) follow(ctx context.Context, orders edgewire.Orders) {
 	}
 }
 
-func (s *session) renewLease(length time.Duration) {
-	if err := s.lease.renew(length); err != nil {
-		s.cfg.Log.Warn().Err(err).Msg("the edge can't record for how long it may serve offline")
-	}
-}
-
 func (s *session) loseTouch(err error) {
 	if s.connected.Store(false); !s.cutOff.Swap(true) {
 		s.cfg.Log.Warn().Err(err).Bool("serves_offline", s.lease.holds()).Msg("the edge has lost touch with its cluster, and keeps trying")
@@ -201,7 +208,7 @@ func (s *session) loseTouch(err error) {
 // enrollAgain tries each new token once, for an edge whose credentials the cluster does not know. Until that works, the edge serves
 // nothing but keeps its cache: a wrong address in a balancer must not end a whole fleet.
 func (s *session) enrollAgain(ctx context.Context) (next *identity) {
-	s.renewLease(0)
+	s.lease.renew(0)
 	s.grants.Purge()
 	token, err := s.token()
 	if err == nil && token != s.refusedToken {

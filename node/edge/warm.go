@@ -74,7 +74,7 @@ func (w *warmer) run(ctx context.Context) {
 	w.pin(nil)
 	for round := 1; len(w.images) > 0; round++ {
 		for _, image := range w.images {
-			if image.warm && w.stillHas(image) {
+			if image.warm && w.stillHas(ctx, image) {
 				continue
 			}
 			err := w.fetch(ctx, image)
@@ -90,14 +90,14 @@ func (w *warmer) run(ctx context.Context) {
 }
 
 // stillHas also counts as a use of the image's manifests, which keeps them.
-func (w *warmer) stillHas(image *warmImage) bool {
+func (w *warmer) stillHas(ctx context.Context, image *warmImage) bool {
 	for _, reference := range image.references {
 		if _, found := w.manifests.find(image.Repository, reference); !found {
 			return false
 		}
 	}
 	for digest := range image.sizes {
-		w.blobs.Check(digest)
+		w.blobs.Check(ctx, digest)
 	}
 	bytes, size := w.held(image)
 	return bytes == size

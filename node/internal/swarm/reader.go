@@ -74,7 +74,7 @@ func (r *reader) copySome(w io.Writer, most uint64) error {
 			err = r.await(index)
 		}
 		if err == nil {
-			n, err := r.store.cache.CopyHeld(w, r.grant.Digest, index*frameBytes+within, most)
+			n, err := r.copyHeld(w, index*frameBytes+within, most)
 			if r.position += n; n > 0 || err != nil {
 				return err
 			}
@@ -92,6 +92,18 @@ func (r *reader) copySome(w io.Writer, most uint64) error {
 	n, err := w.Write(r.unread[:most])
 	r.position, r.unread = r.position+uint64(n), r.unread[n:]
 	return err
+}
+
+// copyHeld copies from the disk. If that hangs, a reader that may fetch the blob begins to bypass it, and the others wait.
+func (r *reader) copyHeld(w io.Writer, offset, most uint64) (uint64, error) {
+	if r.grant.Signed == "" {
+		return r.store.cache.CopyHeld(w, r.grant.Digest, offset, most)
+	}
+	n, err := r.store.copyOrGiveUp(w, r.grant.Digest, offset, most)
+	if errors.Is(err, errHangs) {
+		err = r.beginBypass(err)
+	}
+	return n, err
 }
 
 func (r *reader) await(index uint64) error {

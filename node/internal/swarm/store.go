@@ -57,6 +57,10 @@ type Store struct {
 	// received counts bytes as they arrive, and the others are those of Stats.
 	received, fromCluster, fromNeighbours, toNeighbours, replaced, wrong atomic.Uint64
 
+	// hungReads counts the reads of the disk that were given up, and have not returned.
+	hungReads atomic.Int32
+	// checking has an element while a Check uses the disk.
+	checking chan struct{}
 	// epoch is the earliest whose tickets are valid.
 	epoch atomic.Uint64
 	// address is where neighbours reach the edge now.
@@ -75,7 +79,7 @@ func Open(cfg Config) (*Store, error) {
 
 func open(cfg Config, requireSpace func(int) error) (s *Store, err error) {
 	s = &Store{
-		cfg: cfg, bypasses: make(chan struct{}, maxBypasses), children: make(chan struct{}, maxChildren),
+		cfg: cfg, bypasses: make(chan struct{}, maxBypasses), children: make(chan struct{}, maxChildren), checking: make(chan struct{}, 1),
 		neighbours: &http.Transport{
 			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: connectTimeout,
 			TLSClientConfig: cfg.Client.PeerTLS(), DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: maxMessageBytes,
@@ -121,7 +125,7 @@ func (s *Store) Fetch(ctx context.Context, grant edgewire.Grant) error {
 	if limit := s.cache.Status().LimitBytes; b.framedSize() > limit {
 		return fmt.Errorf("%s needs %d bytes, but the edge may use only %d: raise --max-size, or free space on its disk", b.Digest, b.framedSize(), limit)
 	}
-	s.Check(b.Digest)
+	s.Check(ctx, b.Digest)
 	s.offer(grant)
 	for index := range b.frames() {
 		if err := s.await(ctx, grant, index); err != nil {
@@ -145,9 +149,6 @@ func (s *Store) Digests() []string { return s.cache.Digests() }
 
 // Pin replaces the set of blobs that don't give way to others.
 func (s *Store) Pin(digests []string) { s.cache.Pin(digests) }
-
-// Check forgets the pieces of a blob whose files somebody has deleted.
-func (s *Store) Check(digest string) { s.cache.Check(digest) }
 
 // SetAddress replaces Config.Address.
 func (s *Store) SetAddress(address string) { s.address.Store(&address) }

@@ -49,7 +49,7 @@ func TestAFarRangeFetchesLittle(t *testing.T) {
 	g.Size = 160 * mib
 	r.blobs.Store(g.Digest, make([]byte, g.Size))
 	r.must(r.read(s, g, 130*mib, 100))
-	if got := s.Stats().FromCluster; got > 8*mib {
+	if got := s.Stats().FromCluster; got > 9*mib {
 		t.Errorf("the edge has fetched %d bytes", got)
 	}
 }

@@ -1,0 +1,219 @@
+package edge
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/consensus/durable"
+)
+
+const (
+	// flushPatience is how long a round of writing may take before the edge goes on without waiting for it.
+	flushPatience = 2 * time.Second
+	// roundEvery is the longest pause between rounds, after which files that somebody has deleted are back.
+	roundEvery = time.Minute
+)
+
+var errUnfinished = errors.New("further manifests are left for the next round")
+
+// record is what an edge needs beside its blobs to start without its cluster.
+type record struct {
+	identity *identity
+	// until is the end of the lease.
+	until time.Time
+	// manifests are by their keys, which are the names of their files. A file whose content is unknown has nil.
+	manifests map[string]*keptManifest
+}
+
+// recorder makes the folder follow the record in memory. Only its goroutine uses these files, so a disk that hangs holds no lock.
+type recorder struct {
+	folder, manifests folder
+	log               zerolog.Logger
+	// stored is what the files have. It belongs to the goroutine.
+	stored record
+	// due has a value while a round is wanted.
+	due chan struct{}
+
+	mu sync.Mutex // guards what follows
+	// Each of these is closed at the end of a round. next is the next to begin, owed the one with the last change, and overdue the
+	// last for which somebody has waited in vain.
+	next, owed, overdue chan struct{}
+}
+
+// openRecorder reads the record that an earlier process has left. Manifests without a lease may be outdated, and count as damaged.
+func openRecorder(f folder, log zerolog.Logger) (*recorder, error) {
+	r := &recorder{folder: f, manifests: folder(f.path(manifestsFolder)), log: log, due: make(chan struct{}, 1), next: make(chan struct{})}
+	r.owed, r.overdue = r.next, make(chan struct{})
+	close(r.overdue)
+	f.load(identityFile, &r.stored.identity)
+	leased := f.load(leaseFile, &r.stored.until)
+	files, err := os.ReadDir(string(r.manifests))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	r.stored.manifests = map[string]*keptManifest{}
+	for _, file := range files {
+		m := new(keptManifest)
+		if !leased || !r.manifests.load(file.Name(), m) || m.key() != file.Name() || !m.check() {
+			m = nil
+		}
+		r.stored.manifests[file.Name()] = m
+	}
+	return r, nil
+}
+
+// changed follows each change in memory. It never waits.
+func (r *recorder) changed() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.owed = r.next
+	wake(r.due)
+}
+
+// flush returns when the files have all changes so far, or when the disk has failed or is too slow.
+func (r *recorder) flush() {
+	r.mu.Lock()
+	owed, overdue := r.owed, r.overdue
+	r.mu.Unlock()
+	select {
+	case <-overdue:
+	default:
+		return
+	}
+	select {
+	case <-owed:
+	case <-time.After(flushPatience):
+		r.log.Warn().Str("folder", string(r.folder)).Msg("the edge goes on without waiting for its disk, which is slow or hangs")
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.overdue = owed
+	}
+}
+
+// run writes a round at its start, for each change, from time to time, and once more when ctx has ended.
+func (r *recorder) run(ctx context.Context, current func() record) {
+	for failures, last := 0, false; !last; {
+		last = ctx.Err() != nil
+		rest := roundEvery
+		if err := r.round(current); errors.Is(err, errUnfinished) {
+			last = false
+			continue
+		} else if err != nil {
+			if failures++; failures == 1 {
+				r.log.Warn().Err(err).Msg("the edge can't store what it needs to start without its cluster, and keeps trying: check its disk")
+			}
+			rest = retries.After(failures)
+		} else if failures > 0 {
+			failures = 0
+			r.log.Info().Msg("the edge's files are up to date again")
+		}
+		select {
+		case <-r.due:
+		case <-time.After(rest):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// round deletes first: that makes room, and if a write fails, no older answer stays on the disk. Without the lease, a manifest that
+// can't be deleted is not served after a restart.
+func (r *recorder) round(current func() record) error {
+	r.mu.Lock()
+	defer close(r.next)
+	r.next = make(chan struct{})
+	r.mu.Unlock()
+
+	wanted := current()
+	r.forgetMissing(wanted)
+	err := r.deleteManifests(wanted)
+	if err != nil || wanted.until.Before(r.stored.until) {
+		err = errors.Join(err, r.deleteLease())
+	}
+	if err == nil {
+		err = errors.Join(r.saveLease(wanted), r.saveManifests(wanted))
+	}
+	return errors.Join(err, r.saveIdentity(wanted))
+}
+
+// forgetMissing has the round store again what somebody has deleted. What is outdated stays, until its deletion is synced.
+func (r *recorder) forgetMissing(wanted record) {
+	if r.folder.lacks(identityFile) {
+		r.stored.identity = nil
+	}
+	if !wanted.until.Before(r.stored.until) && r.folder.lacks(leaseFile) {
+		r.stored.until = time.Time{}
+	}
+	maps.DeleteFunc(r.stored.manifests, func(key string, m *keptManifest) bool { return m == wanted.manifests[key] && r.manifests.lacks(key) })
+}
+
+func (r *recorder) deleteManifests(wanted record) error {
+	var stale []string
+	for key, m := range r.stored.manifests {
+		if m == nil || m != wanted.manifests[key] {
+			stale = append(stale, key)
+		}
+	}
+	if err := r.manifests.delete(stale...); err != nil {
+		return err
+	}
+	for _, key := range stale {
+		delete(r.stored.manifests, key)
+	}
+	return nil
+}
+
+// saveManifests stops when nobody waits for the round any more, so that no deletion waits behind thousands of writes.
+func (r *recorder) saveManifests(wanted record) error {
+	began := time.Now()
+	for key, m := range wanted.manifests {
+		if r.stored.manifests[key] == m {
+			continue
+		}
+		if err := r.manifests.save(key, m); err != nil {
+			r.stored.manifests[key], r.stored.manifests[key+durable.NewSuffix] = nil, nil
+			return err
+		}
+		if r.stored.manifests[key] = m; time.Since(began) > flushPatience {
+			return errUnfinished
+		}
+	}
+	return nil
+}
+
+func (r *recorder) deleteLease() error {
+	if err := r.folder.delete(leaseFile); err != nil {
+		return err
+	}
+	r.stored.until = time.Time{}
+	return nil
+}
+
+func (r *recorder) saveLease(wanted record) error {
+	if wanted.until.Equal(r.stored.until) {
+		return nil
+	}
+	if err := r.folder.save(leaseFile, wanted.until); err != nil {
+		r.folder.load(leaseFile, &r.stored.until) // The file has either end.
+		return err
+	}
+	r.stored.until = wanted.until
+	return nil
+}
+
+func (r *recorder) saveIdentity(wanted record) error {
+	if reflect.DeepEqual(wanted.identity, r.stored.identity) {
+		return nil
+	}
+	if err := r.folder.save(identityFile, wanted.identity); err != nil {
+		return err
+	}
+	r.stored.identity = wanted.identity
+	return nil
+}
