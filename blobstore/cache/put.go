@@ -19,7 +19,7 @@ var (
 	// ErrHeld means that a piece is in the cache already, or is being written.
 	ErrHeld = errors.New("the cache has the piece already")
 	// ErrNoRoom means that the cache can't take a piece now.
-	ErrNoRoom = errors.New("the cache is full of pinned blobs, or its disk is full or failing")
+	ErrNoRoom = errors.New("the cache is full of blobs that are kept warm, or its disk is full or failing")
 )
 
 // Put adds a blob's piece at an offset, and has write supply all its bytes. They can be read while they are

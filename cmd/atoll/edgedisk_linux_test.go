@@ -2,7 +2,9 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
@@ -85,16 +88,34 @@ func (e *testEdge) awaitLog(text string) {
 	e.s.await("the edge logs "+text, func() bool { return strings.Contains(e.log.String(), text) })
 }
 
+func (e *testEdge) withMetrics() *testEdge {
+	e.cfg.MetricsListen = fmt.Sprint("127.0.0.1:", proctest.FreePort(e.s.t))
+	return e
+}
+
+func (e *testEdge) awaitMetric(line string) {
+	e.s.t.Helper()
+	e.s.await(line, func() bool {
+		answer, err := http.Get("http://" + e.cfg.MetricsListen + "/metrics")
+		e.must(err)
+		defer answer.Body.Close()
+		metrics, err := io.ReadAll(answer.Body)
+		return err == nil && strings.Contains(string(metrics), "\n"+line+"\n")
+	})
+}
+
 func TestEdgeServesWhileAWriteHangs(t *testing.T) {
 	s, e := startShip(t)
 	e.pulls("", s.image("apps/web", "v1"))
-	e.restart()
+	e.stop()
+	e.withMetrics().start()
 	release := e.hang(e.files("edge-manifests/*"), durable.NewSuffix)
 	moved, other := s.image("apps/web", "v1"), s.image("apps/db", "v1")
 	e.pulls("", moved, "!Warning")
 	e.pulls("", other, "!Warning")
 	s.setCut(true)
 	e.pulls("", moved, "cut off")
+	e.awaitMetric("atoll_edge_files_outdated 1")
 
 	release()
 	s.await("the edge stores again", func() bool { return e.stores([]byte(other.digest)) })
@@ -148,11 +169,12 @@ func TestEdgeStartsOnAFullDisk(t *testing.T) {
 	e, image, ballast := s.newEdge("ship"), s.image("apps/web", "v1"), filepath.Join(disk, "ballast")
 	e.cfg.Data = disk
 	e.must(os.WriteFile(ballast, make([]byte, 4<<20), 0o600))
-	e.start().pulls("", image)
+	e.withMetrics().start().pulls("", image)
+	e.awaitMetric("atoll_edge_files_outdated 1")
 
 	// Once there is room, the edge stores all that it needs to start without its cluster.
 	e.must(os.Remove(ballast))
-	e.awaitLog("up to date again")
+	e.awaitMetric("atoll_edge_files_outdated 0")
 	s.setCut(true)
 	e.restart().get("", image.tag, image.digest, "cut off")
 }

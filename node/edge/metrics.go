@@ -45,12 +45,13 @@ var (
 	wrongDesc     = describe("atoll_edge_wrong_pieces_total", "Pieces that failed their verification.")
 	cacheDesc     = describe("atoll_edge_cache_bytes", "Bytes of blobs on the edge's disk.")
 	limitDesc     = describe("atoll_edge_cache_limit_bytes", "The edge's disk budget.")
+	outdatedDesc  = describe("atoll_edge_files_outdated", "1 while the disk does not take what the edge needs to start without its cluster.")
 	warmDesc      = describe("atoll_edge_warm_images", "Images that the edge should keep warm, by their state.", "state")
 )
 
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{connectedDesc, servedDesc, fetchedDesc, fedDesc, replacedDesc, wrongDesc, cacheDesc, limitDesc, warmDesc} {
+	for _, d := range []*prometheus.Desc{connectedDesc, servedDesc, fetchedDesc, fedDesc, replacedDesc, wrongDesc, cacheDesc, limitDesc, outdatedDesc, warmDesc} {
 		descriptions <- d
 	}
 }
@@ -63,7 +64,7 @@ func (m *metrics) Collect(metrics chan<- prometheus.Metric) {
 	counter := func(d *prometheus.Desc, value uint64, labels ...string) {
 		metrics <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(value), labels...)
 	}
-	var connected, failed uint64
+	var connected, outdated, failed uint64
 	s := m.session.Load()
 	if s != nil && s.connected.Load() {
 		connected = 1
@@ -80,6 +81,10 @@ func (m *metrics) Collect(metrics chan<- prometheus.Metric) {
 	counter(wrongDesc, stats.WrongPieces)
 	gauge(cacheDesc, stats.Bytes)
 	gauge(limitDesc, stats.LimitBytes)
+	if s.recorder.failing.Load() || s.recorder.isOverdue() {
+		outdated = 1
+	}
+	gauge(outdatedDesc, outdated)
 	warm, others := s.warmer.progress()
 	for _, image := range others {
 		if image.Problem != "" {

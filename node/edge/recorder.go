@@ -7,6 +7,7 @@ import (
 	"os"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -40,6 +41,8 @@ type recorder struct {
 	stored record
 	// due has a value while a round is wanted.
 	due chan struct{}
+	// failing is set from a round that has failed until one has stored everything.
+	failing atomic.Bool
 
 	mu sync.Mutex // guards what follows
 	// Each of these is closed at the end of a round. next is the next to begin, owed the one with the last change, and overdue the
@@ -79,14 +82,12 @@ func (r *recorder) changed() {
 
 // flush returns when the files have all changes so far, or when the disk has failed or is too slow.
 func (r *recorder) flush() {
-	r.mu.Lock()
-	owed, overdue := r.owed, r.overdue
-	r.mu.Unlock()
-	select {
-	case <-overdue:
-	default:
+	if r.isOverdue() {
 		return
 	}
+	r.mu.Lock()
+	owed := r.owed
+	r.mu.Unlock()
 	select {
 	case <-owed:
 	case <-time.After(flushPatience):
@@ -94,6 +95,17 @@ func (r *recorder) flush() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.overdue = owed
+	}
+}
+
+func (r *recorder) isOverdue() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	select {
+	case <-r.overdue:
+		return false
+	default:
+		return true
 	}
 }
 
@@ -106,11 +118,11 @@ func (r *recorder) run(ctx context.Context, current func() record) {
 			last = false
 			continue
 		} else if err != nil {
-			if failures++; failures == 1 {
+			if failures++; !r.failing.Swap(true) {
 				r.log.Warn().Err(err).Msg("the edge can't store what it needs to start without its cluster, and keeps trying: check its disk")
 			}
 			rest = retries.After(failures)
-		} else if failures > 0 {
+		} else if r.failing.Swap(false) {
 			failures = 0
 			r.log.Info().Msg("the edge's files are up to date again")
 		}

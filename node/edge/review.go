@@ -59,7 +59,7 @@ func (s *session) review(ctx context.Context) error {
 		}
 		s.manifests.reviewed(held.Manifests, drop.Manifests)
 		if doomed = append(doomed, drop.Blobs...); len(drop.Manifests) > 0 {
-			s.cfg.Log.Info().Int("manifests", len(drop.Manifests)).Msg("the edge has dropped manifests that are deleted or no longer open")
+			s.cfg.Log.Info().Int("manifests", len(drop.Manifests)).Msg("the edge has dropped manifests that are deleted, banned or no longer open")
 		}
 		blobs, manifests = blobs[len(held.Blobs):], manifests[len(held.Manifests):]
 	}

@@ -34,11 +34,12 @@ func (s *Store) copyOrGiveUp(w io.Writer, digest string, offset, most uint64) (c
 	if s.hungReads.Load() >= maxHungReads {
 		return 0, errHangs
 	}
-	h, ended := handover{make(chan []byte), make(chan error), make(chan struct{})}, make(chan error, 1)
+	h, ended := handover{make(chan []byte), make(chan error), make(chan struct{})}, make(chan struct{})
 	defer close(h.gone)
+	var result error
 	go func() {
-		_, err := s.cache.CopyHeld(h, digest, offset, most)
-		ended <- err
+		defer close(ended)
+		_, result = s.cache.CopyHeld(h, digest, offset, most)
 	}()
 	for {
 		select {
@@ -46,8 +47,8 @@ func (s *Store) copyOrGiveUp(w io.Writer, digest string, offset, most uint64) (c
 			n, err := w.Write(data)
 			copied += uint64(n)
 			h.written <- err
-		case err := <-ended:
-			return copied, err
+		case <-ended:
+			return copied, result
 		case <-time.After(readPatience):
 			s.hungReads.Add(1)
 			go func() { <-ended; s.hungReads.Add(-1) }()
