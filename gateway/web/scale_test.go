@@ -53,7 +53,7 @@ func (r *largeRegistry) must(err error) {
 }
 
 func openLargeRegistry(t testing.TB, many int) *largeRegistry {
-	store, _ := membertest.OpenStore(t)
+	store, log := membertest.OpenStore(t)
 	r := &largeRegistry{TB: t, store: store}
 	r.must(store.PutNode(t.Context(), &proto.Node{Id: "n1", Name: "n1"}, ""))
 	for level := metadata.OldestLevel + 1; level <= metadata.NewestLevel; level++ {
@@ -68,6 +68,7 @@ func openLargeRegistry(t testing.TB, many int) *largeRegistry {
 		}))
 	}
 	r.fill(many)
+	r.must(log.Machine.Sync()) // Otherwise a timer commits the last records while a page is measured.
 	a := api.New(api.Config{Policy: store.LocalPolicy, Unexpected: func(_ context.Context, err error) { t.Error(err) }})
 	contents.Register(a, store, nil, nil)
 	events.Register(a, store)
