@@ -1,0 +1,150 @@
+package flow
+
+import (
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// promptBytes is how much a connection may send without a turn after it has received something. So handshakes, headers and small
+// answers never wait behind transfers.
+const promptBytes = 8 << 10
+
+// Conn is a connection whose large writes take turns with the others of its lane. It belongs below TLS.
+type Conn struct {
+	net.Conn
+	// Source is what Read reads: the connection, or a reader that has taken it over.
+	Source io.Reader
+	// state reads the socket.
+	state func() (socketState, bool)
+	// lane is nil for a connection that is not paced.
+	lane *lane
+	// turn receives the number of bytes that a waiting write may send; 0 if the connection was closed.
+	turn chan int
+	// waits counts how often the lane has left a write waiting.
+	waits atomic.Uint64
+	// heard is set if bytes have arrived since the last write.
+	heard atomic.Bool
+	// unbraked counts the bytes that were read since the last look at the link's delay.
+	unbraked atomic.Int64
+	// pending is how many bytes have had their turn, but are not in the socket yet.
+	pending atomic.Int64
+
+	writing sync.Mutex // guards credit
+	// credit is what is left of the last turn.
+	credit int
+
+	deadlineMu sync.Mutex // guards deadline
+	deadline   time.Time
+}
+
+// NewConn returns a connection that is paced once it has joined a lane of a Pacer.
+func NewConn(conn net.Conn) *Conn {
+	socket := socketOf(conn)
+	return &Conn{Conn: conn, Source: conn, turn: make(chan int, 1), state: func() (socketState, bool) { return readSocket(socket) }}
+}
+
+// NetConn returns the connection below.
+func (c *Conn) NetConn() net.Conn { return c.Conn }
+
+// Read implements net.Conn.
+func (c *Conn) Read(p []byte) (int, error) {
+	n, err := c.Source.Read(p)
+	if n > 0 && c.lane != nil {
+		c.heard.Store(true)
+		c.lane.pacer.noteRead(c, n)
+	}
+	return n, err
+}
+
+// Write implements net.Conn.
+func (c *Conn) Write(p []byte) (int, error) {
+	return c.send(len(p), func(offset, bytes int) (int, error) { return c.Conn.Write(p[offset : offset+bytes]) })
+}
+
+// ReadFrom implements io.ReaderFrom, so that the kernel can send a part of a file.
+func (c *Conn) ReadFrom(r io.Reader) (int64, error) {
+	file, ok := r.(*io.LimitedReader)
+	if !ok {
+		return io.Copy(struct{ io.Writer }{c}, r)
+	}
+	sent, err := c.send(int(file.N), func(_, bytes int) (int, error) {
+		part := &io.LimitedReader{R: file.R, N: int64(bytes)}
+		n, err := io.Copy(c.Conn, part)
+		file.N -= int64(bytes) - part.N
+		return int(n), err
+	})
+	return int64(sent), err
+}
+
+// send calls write for one part of size bytes after the other, until one comes out short.
+func (c *Conn) send(size int, write func(offset, bytes int) (int, error)) (sent int, err error) {
+	if c.lane == nil {
+		return write(0, size)
+	}
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if c.heard.Swap(false) {
+		c.credit = max(c.credit, promptBytes)
+	}
+	for sent < size {
+		if c.credit < size-sent {
+			c.credit += c.lane.tryTurn(c, size-sent-c.credit)
+		}
+		if c.credit == 0 {
+			c.credit = c.awaitTurn()
+		}
+		if c.credit == 0 {
+			return sent, net.ErrClosed
+		}
+		bytes := min(c.credit, size-sent)
+		n, err := write(sent, bytes)
+		c.pending.Store(0)
+		c.credit -= n
+		c.lane.pacer.sent.Add(uint64(n))
+		sent += n
+		if err != nil || n < bytes {
+			return sent, err
+		}
+	}
+	return sent, nil
+}
+
+// awaitTurn returns how much may be sent. The wait is this node's doing, so it does not count against the write deadline.
+func (c *Conn) awaitTurn() int {
+	began := time.Now()
+	c.lane.enqueue(c)
+	bytes := <-c.turn
+	c.deadlineMu.Lock()
+	defer c.deadlineMu.Unlock()
+	if c.deadline.After(began) {
+		c.deadline = c.deadline.Add(time.Since(began))
+		_ = c.Conn.SetWriteDeadline(c.deadline) // The write reports a closed connection.
+	}
+	return bytes
+}
+
+// SetWriteDeadline implements net.Conn.
+func (c *Conn) SetWriteDeadline(deadline time.Time) error {
+	c.deadlineMu.Lock()
+	defer c.deadlineMu.Unlock()
+	c.deadline = deadline
+	return c.Conn.SetWriteDeadline(deadline)
+}
+
+// SetDeadline implements net.Conn.
+func (c *Conn) SetDeadline(deadline time.Time) error {
+	return errors.Join(c.SetReadDeadline(deadline), c.SetWriteDeadline(deadline))
+}
+
+// Close implements net.Conn.
+func (c *Conn) Close() error {
+	err := c.Conn.Close()
+	if c.lane != nil {
+		c.lane.dismiss(c)
+	}
+	return err
+}

@@ -1,0 +1,186 @@
+package flow
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// minWindowBytes is how much a lane may always have under way.
+	minWindowBytes = 128 << 10
+	// turnsPerWindow is how many connections of a full lane send at once: enough to fill the link while some recover from a loss.
+	turnsPerWindow = 8
+	// windowsPerRound bounds the wait for a turn. In a larger crowd the turns get smaller, down to minTurnBytes.
+	windowsPerRound = 16
+	minTurnBytes    = 4 << 10
+	// The kernel does not announce acknowledgements, so a full lane polls. Its pauses grow from firstPoll to lastPoll, and by
+	// pollPerConn for each connection that it has to look at.
+	firstPoll   = 500 * time.Microsecond
+	lastPoll    = 8 * time.Millisecond
+	pollPerConn = 20 * time.Microsecond
+)
+
+// lane limits the bytes that a group of connections has under way to a window: what they have lately delivered within the lane's
+// delay. The queues on their path then stay about that short, whatever the speed of the link. Safe for concurrent use.
+type lane struct {
+	pacer *Pacer
+	// delay is how long the lane's bytes may wait in queues.
+	delay time.Duration
+
+	mu sync.Mutex // guards what follows
+	// sending has the bytes of each connection that have had their turn, and are not known to have arrived.
+	sending map[*Conn]int
+	// load is the part of them that is under way.
+	load    int
+	waiting []*Conn
+	polling bool
+	// delivered is the sum of the bytes that have arrived, fading with their age. It was last updated at settled.
+	delivered float64
+	settled   time.Time
+	// roundTrip is the shortest one to the lane's node; 0 for clients, who have many.
+	roundTrip time.Duration
+	// slack widens the window of clients while the link shows no queue.
+	slack int
+	// full is how long writes have waited since takeFull.
+	full time.Duration
+}
+
+func newLane(pacer *Pacer, delay time.Duration) *lane {
+	return &lane{pacer: pacer, delay: delay, sending: map[*Conn]int{}, settled: time.Now()}
+}
+
+func (l *lane) window() int { return minWindowBytes + int(l.delivered) + l.slack }
+
+// tryTurn returns how many of the wanted bytes a connection may send without waiting.
+func (l *lane) tryTurn(c *Conn, wanted int) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.waiting) > 0 {
+		return 0
+	}
+	if l.load+wanted > l.window() || time.Since(l.settled) > l.delay {
+		l.settle()
+	}
+	bytes := min(wanted, l.window()-l.load)
+	if bytes < min(wanted, minTurnBytes) {
+		return 0
+	}
+	l.charge(c, bytes)
+	return bytes
+}
+
+func (l *lane) charge(c *Conn, bytes int) {
+	c.pending.Store(int64(bytes))
+	l.sending[c] += bytes
+	l.load += bytes
+}
+
+// enqueue has a turn sent to a connection when those before it have had theirs.
+func (l *lane) enqueue(c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.waiting = append(l.waiting, c)
+	if !l.polling {
+		l.polling = true
+		go l.poll() // ends when nobody waits
+	}
+}
+
+// dismiss ends the wait of a connection that was closed.
+func (l *lane) dismiss(c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if at := slices.Index(l.waiting, c); at >= 0 {
+		l.waiting = slices.Delete(l.waiting, at, at+1)
+		c.turn <- 0
+	}
+}
+
+func (l *lane) poll() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for pause := firstPoll; len(l.waiting) > 0; pause = min(2*pause, lastPoll) {
+		sleep := pause + time.Duration(len(l.sending))*pollPerConn
+		began := time.Now()
+		l.mu.Unlock()
+		time.Sleep(sleep)
+		l.mu.Lock()
+		l.full += time.Since(began)
+		l.settle()
+		l.giveTurns()
+		if l == l.pacer.clients {
+			l.pacer.wake()
+		}
+	}
+	l.polling = false
+}
+
+func (l *lane) giveTurns() {
+	turns := max(turnsPerWindow, len(l.waiting)/windowsPerRound)
+	bytes := max(minTurnBytes, (l.window()-l.slack)/turns)
+	for len(l.waiting) > 0 && l.load < l.window() {
+		c := l.waiting[0]
+		l.waiting = l.waiting[1:]
+		l.charge(c, bytes)
+		c.turn <- bytes
+	}
+	for _, c := range l.waiting {
+		c.waits.Add(1)
+	}
+}
+
+// settle asks the kernel what has arrived. Bytes for a receiver that has stopped reading or answering are in no queue of the
+// network, so they don't count as load.
+func (l *lane) settle() {
+	arrived := 0
+	l.load = 0
+	for c, charged := range l.sending {
+		pending := int(c.pending.Load())
+		state, _ := c.state()
+		left := min(charged, pending+state.unacknowledged)
+		arrived += charged - left
+		l.sending[c] = left
+		if left == 0 {
+			delete(l.sending, c)
+		}
+		if !state.timedOut {
+			l.load += min(left, state.room)
+		}
+		if l != l.pacer.clients && state.roundTrip > 0 && (l.roundTrip == 0 || state.roundTrip < l.roundTrip) {
+			l.roundTrip = state.roundTrip
+		}
+	}
+	// The window of clients follows all that the node delivers, so that shards can't push them off the link.
+	if l == l.pacer.clients {
+		arrived += int(l.pacer.deliveredToNodes.Swap(0))
+	} else {
+		l.pacer.deliveredToNodes.Add(int64(arrived))
+	}
+	now := time.Now()
+	fading := math.Exp(-float64(now.Sub(l.settled)) / float64(l.delay+2*l.roundTrip))
+	l.delivered = (l.delivered + float64(arrived)) * fading
+	l.settled = now
+	l.slack = min(l.slack, 2*l.load) // Slack that is not used would let the next crowd in all at once.
+}
+
+// adjustSlack widens the window if the link has room, and otherwise narrows it.
+func (l *lane) adjustSlack(linkHasRoom bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if linkHasRoom {
+		l.slack += l.window() / 4
+	} else {
+		l.slack -= l.slack / 4
+	}
+}
+
+// takeFull returns how long writes have waited since the last call.
+func (l *lane) takeFull() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	full := l.full
+	l.full = 0
+	return full
+}

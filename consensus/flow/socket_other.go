@@ -1,0 +1,8 @@
+//go:build !linux
+
+package flow
+
+import "syscall"
+
+// readSocket knows nothing here.
+func readSocket(syscall.RawConn) (socketState, bool) { return socketState{}, false }

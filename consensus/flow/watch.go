@@ -1,0 +1,80 @@
+// Package flow judges transfers by whether their bytes move (watch.go, meter.go), and shares a node's network link among them
+// (pacer.go, lane.go, conn.go). DESIGN.md has the reasons.
+package flow
+
+import (
+	"sync"
+	"time"
+)
+
+// looksPerLimit is how often a Watchdog reads the progress within its limit.
+const looksPerLimit = 16
+
+// Watchdog notices a step that makes no progress, however long the step takes in all. It is armed before each step, and disarmed
+// after it. Safe for concurrent use.
+type Watchdog struct {
+	progress func() uint64
+	stalled  func()
+
+	mu    sync.Mutex // guards what follows
+	timer *time.Timer
+	// pause is the time between two looks; 0 while the watchdog is disarmed.
+	pause time.Duration
+	seen  uint64
+	// idleLooks counts looks instead of time, so that a process that was suspended does not blame the other end.
+	idleLooks int
+}
+
+// NewWatchdog returns a disarmed watchdog. Any change in the result of progress counts as progress. stalled is called at most once
+// for each Arm, in a goroutine of its own.
+func NewWatchdog(progress func() uint64, stalled func()) *Watchdog {
+	return &Watchdog{progress: progress, stalled: stalled}
+}
+
+// Arm begins a step that may go without progress for as long as limit.
+func (w *Watchdog) Arm(limit time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.pause = max(limit/looksPerLimit, 1)
+	w.idleLooks = 0
+	if w.timer == nil {
+		w.timer = time.AfterFunc(w.pause, w.look)
+		return
+	}
+	w.timer.Reset(w.pause)
+}
+
+// Disarm ends the step.
+func (w *Watchdog) Disarm() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.pause = 0
+	if w.timer != nil {
+		w.timer.Stop()
+	}
+}
+
+func (w *Watchdog) look() {
+	if w.hasStalled() {
+		w.stalled()
+	}
+}
+
+func (w *Watchdog) hasStalled() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.pause == 0 {
+		return false
+	}
+	w.idleLooks++
+	if now := w.progress(); now != w.seen {
+		w.seen = now
+		w.idleLooks = 0
+	}
+	if w.idleLooks < looksPerLimit {
+		w.timer.Reset(w.pause)
+		return false
+	}
+	w.pause = 0
+	return true
+}

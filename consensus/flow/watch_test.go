@@ -1,0 +1,36 @@
+package flow
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestSlowIsNotStalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		go func() { // takes 1 MiB in about two minutes, and then nothing
+			for range 32 {
+				time.Sleep(4 * time.Second)
+				_, _ = io.CopyN(io.Discard, far, 32<<10)
+			}
+		}()
+		meter := NewMeter(near)
+		meter.Arm(5 * time.Second)
+		if _, err := meter.Write(make([]byte, 1<<20)); err != nil {
+			t.Fatalf("a slow write fails: %v", err)
+		}
+		meter.Disarm()
+		time.Sleep(time.Hour)
+		began := time.Now()
+		meter.Arm(5 * time.Second)
+		_, err := meter.Write([]byte{0})
+		if took := time.Since(began); !errors.Is(err, os.ErrDeadlineExceeded) || took < 5*time.Second || took > 6*time.Second {
+			t.Errorf("a write that stands still ends after %s with %v", took, err)
+		}
+	})
+}
