@@ -59,7 +59,8 @@ type Config struct {
 	// CommitTimeout is how soon an idle leader tells the followers its commit
 	// index; they wait for it before they answer a read. Default 50 ms.
 	CommitTimeout time.Duration
-	// NetworkTimeout bounds each of Raft's calls. A snapshot gets that much for every 4 MiB. Default 5 s.
+	// NetworkTimeout is how long one of Raft's calls may move no byte. The other node gets that much more time for every 4 MiB
+	// that it has to store before it answers. Default 5 s.
 	NetworkTimeout time.Duration
 
 	// ProposeTimeout bounds Propose. It is long enough for an election and a retry. Default 10 s.
@@ -98,6 +99,10 @@ type Config struct {
 	// KeepVoters reports whether the number of voters matters more than the loss of a zone. Otherwise there are as few as three
 	// voters if more can't be spread. Nil for never.
 	KeepVoters func() bool
+
+	// Impaired reports whether the node with that id, which may be this one, works so badly that another one should lead
+	// (impaired.go). It must not block. Nil for never.
+	Impaired func(nodeID string) bool
 
 	// wrapLog lets tests put a failing disk below the log.
 	wrapLog func(diskLog) diskLog

@@ -114,6 +114,7 @@ type Replica struct {
 	// membership is a lock for changes of the configuration.
 	membership chan struct{}
 	handover   handover
+	impairment impairment
 	autopilot  *pilot
 	guard      *guard
 	// slowestPreVote is the longest time, in nanoseconds, that a voter has taken to answer since this node last had a leader.
@@ -242,6 +243,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	running.Go(func() { r.watchLeadership(ctx) })
 	running.Go(func() { r.watchSilence(ctx) })
 	running.Go(func() { r.watchCandidacy(ctx) })
+	running.Go(func() { r.watchImpairment(ctx) })
 	running.Go(func() { r.guard.run(ctx) })
 	running.Go(func() { r.adaptTimeouts(ctx) })
 	running.Go(func() { r.autopilot.run(ctx) })

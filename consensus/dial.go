@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/flow"
 )
 
 // How long an unreachable node is dialled depends on the message:
@@ -26,8 +28,12 @@ const (
 )
 
 // Dial implements raft.StreamLayer. to comes from nodeAt.
-func (s *streams) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return s.dial(to, timeout, dialPatience)
+func (s *streams) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn, error) {
+	conn, err := s.dial(to, min(dialTimeout, s.stallTimeout), dialPatience)
+	if err != nil {
+		return nil, err
+	}
+	return &watchedConn{Conn: conn, meter: flow.NewMeter(conn), stallTimeout: s.stallTimeout}, nil
 }
 
 // promptStreams are streams for calls that can't wait for dialPatience. They only open connections.

@@ -145,8 +145,8 @@ func (r *Replica) transferTo(ctx context.Context, heirs []raft.Server) error {
 	return fmt.Errorf("transfer leadership: %w", errors.Join(refusals...))
 }
 
-// heirs returns the other voters that answer, with their answers: the one with the longest log first, and witnesses last. The
-// library would choose by what it sent last, and might choose a dead one.
+// heirs returns the other voters that answer, with their answers: the one with the longest log first, and impaired ones and
+// witnesses last. The library would choose by what it sent last, and might choose a dead one.
 func (r *Replica) heirs(ctx context.Context) ([]raft.Server, map[raft.ServerID]*proto.RaftStatsResponse) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -159,7 +159,8 @@ func (r *Replica) heirs(ctx context.Context) ([]raft.Server, map[raft.ServerID]*
 	stats := r.askStats(ctx, others)
 	others = slices.DeleteFunc(others, func(s raft.Server) bool { return stats[s.ID] == nil })
 	slices.SortStableFunc(others, func(a, b raft.Server) int {
-		return cmp.Or(compareTrueFirst(!r.isWitness(string(a.ID)), !r.isWitness(string(b.ID))),
+		return cmp.Or(compareTrueFirst(!r.isImpaired(string(a.ID)), !r.isImpaired(string(b.ID))),
+			compareTrueFirst(!r.isWitness(string(a.ID)), !r.isWitness(string(b.ID))),
 			cmp.Compare(stats[b.ID].LastLogIndex, stats[a.ID].LastLogIndex))
 	})
 	return others, stats

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -196,6 +197,9 @@ func (w *wire) Close() error {
 
 // endpoint is one node's Network.
 type endpoint struct {
+	// callsFail lets only Raft's own messages leave the node.
+	callsFail atomic.Bool
+
 	id       string
 	group    func() string
 	network  *testNetwork
@@ -217,6 +221,9 @@ func (e *endpoint) Dial(address string, timeout time.Duration) (net.Conn, error)
 }
 
 func (e *endpoint) Conn(address string) (grpc.ClientConnInterface, error) {
+	if e.callsFail.Load() {
+		return nil, net.ErrClosed
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if conn := e.conns[address]; conn != nil {

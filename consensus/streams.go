@@ -4,6 +4,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/rs/zerolog"
@@ -18,6 +19,8 @@ type streams struct {
 	holds   func(net.Conn, string) error // Config.Holds
 	address address                      // of this node in the configuration
 	log     zerolog.Logger
+	// stallTimeout is Config.NetworkTimeout.
+	stallTimeout time.Duration
 	// whereabouts is Config.Whereabouts.
 	whereabouts func(nodeID, address string) []string
 	// raft is nil until it runs.
@@ -43,7 +46,7 @@ func (a address) String() string  { return string(a) }
 func newStreams(network Network, cfg *Config) *streams {
 	return &streams{
 		network: network, id: cfg.NodeID, group: cfg.GroupID, holds: cfg.Holds, address: address(cfg.Address), log: cfg.Logger, whereabouts: cfg.Whereabouts,
-		attempts: newAttempts(), closing: make(chan struct{}), conns: make(map[*streamConn]struct{}),
+		stallTimeout: cfg.NetworkTimeout, attempts: newAttempts(), closing: make(chan struct{}), conns: make(map[*streamConn]struct{}),
 	}
 }
 
@@ -123,6 +126,9 @@ type streamConn struct {
 	greeting sync.Once
 	refused  error
 }
+
+// NetConn returns the connection below, for a flow.Meter.
+func (c *streamConn) NetConn() net.Conn { return c.Conn }
 
 // Read implements net.Conn.
 func (c *streamConn) Read(p []byte) (int, error) {

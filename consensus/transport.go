@@ -17,9 +17,6 @@ const (
 	// elects another leader (hashicorp/raft issue 612, grafana/pyroscope pull 5518). And the transport must see every answer
 	// in AppendEntries.
 	raftCallsInFlight = 1
-	// snapshotBytesPerTimeout is how much of a snapshot a node must take within
-	// each Config.NetworkTimeout, on average.
-	snapshotBytesPerTimeout = 4 << 20
 )
 
 // transport is the library's, but addresses nodes by id as well, so that a connection reaches that very node. A node whose disk was
@@ -82,6 +79,9 @@ func (t transport) appendPatiently(to raft.Server, args *raft.AppendEntriesReque
 // appendChecked sends entries, and first has the guard check the follower if that asks for it. held says that the error is the
 // guard's, and may pass with a clearance or a check.
 func (t transport) appendChecked(to raft.Server, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (held bool, err error) {
+	if args.Term == t.guard.replica.impairment.resignedTerm.Load() {
+		return false, errImpaired
+	}
 	if err := t.guard.checkTerm(args.Term); err != nil {
 		return errors.Is(err, errRolledBack), err
 	}
@@ -133,6 +133,9 @@ func (t transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args
 
 // RequestPreVote implements raft.WithPreVote.
 func (t transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if t.guard.replica.impairment.abstains.Load() {
+		return errImpaired
+	}
 	began := time.Now()
 	if err := t.beforeVote(id, target, anyTerm, args.LastLogTerm, args.LastLogIndex); err != nil {
 		return err
@@ -188,8 +191,7 @@ func newTransport(cfg *Config, streams *streams, guard *guard, backing *backing)
 			MsgpackUseNewTimeFormat: true,
 		})
 	}
-	patient := library(streams, raftConnPool, cfg.NetworkTimeout)
-	patient.TimeoutScale = snapshotBytesPerTimeout
+	patient := library(streams, raftConnPool, 0) // Its connections watch their own progress instead.
 	// A candidate waits for up to twice the timeout. Connections are not kept: most would be broken by the next election, and each
 	// would cost a vote.
 	prompt := library(promptStreams{streams, cfg.ElectionTimeout}, 0, 2*cfg.ElectionTimeout)
