@@ -34,8 +34,8 @@ const (
 	// nodeWait is how long a write waits for enough healthy nodes before it is refused. It covers a restart of a node,
 	// and one that was suspected wrongly.
 	nodeWait = 10 * time.Second
-	// memoryWait is how long an append waits for memory before it is refused. While others wait, slow clients keep
-	// theirs for at most patience.
+	// memoryWait is how long the queue for memory may stand still before an append is refused. While others wait, slow
+	// clients keep theirs for at most patience.
 	memoryWait = 10 * time.Second
 	// closeWait bounds how long Close waits for cancelled work. A disk that hangs can keep it forever.
 	closeWait = 5 * time.Second
@@ -66,11 +66,15 @@ type Store struct {
 	directReads *semaphore.Weighted
 	// appends counts running appends, which share the budget.
 	appends atomic.Int64
+	// memoryGrants counts the stripes that appends have got after a wait.
+	memoryGrants atomic.Uint64
 	// readers counts open readers, and reading the bytes of the budget that they hold.
 	readers, reading atomic.Int64
-	// These are semaphores: fetches for groups being fetched, diskReads for this node's reads of its own disk, and
-	// rebuilds for rebuilds outside of the budget.
-	fetches, diskReads, rebuilds chan struct{}
+	// These are semaphores: fetches for groups being fetched for clients, repairFetches for those that restore redundancy,
+	// diskReads for this node's reads of its own disk, rebuilds for rebuilds outside of the budget, and spills for groups
+	// being written to scratch files.
+	fetches, repairFetches, diskReads, rebuilds, spills chan struct{}
+	hedges                                              hedges
 	// repairStatus is the repairer's status while this node leads.
 	repairStatus atomic.Pointer[RepairStatus]
 	// damaged counts the shards that were found lost or corrupt when read.
@@ -110,6 +114,8 @@ func Open(cfg Config, cluster Cluster, catalog Catalog) (*Store, error) {
 		reports:   upkeep.NewReports(catalog, cfg.Logger),
 		running:   make(map[*context.CancelCauseFunc]struct{}),
 
+		repairFetches: make(chan struct{}, maxFetches),
+		spills:        make(chan struct{}, maxFetches),
 		reconnectWait: reconnectWait,
 		memoryWait:    memoryWait,
 		patience:      patience,

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -108,6 +109,10 @@ type testNode struct {
 	address  string
 	listener net.Listener
 	served   sync.WaitGroup
+
+	// bytesPerSecond slows each connection to the node down, unless it is 0. sent counts what the others have read from it.
+	bytesPerSecond, sent atomic.Int64
+	setAside             atomic.Bool
 
 	mu       sync.Mutex
 	sick     bool // answers no heartbeats
@@ -251,6 +256,7 @@ func (n *testNode) Nodes() []NodeInfo {
 	for _, other := range n.cluster.nodes {
 		other.mu.Lock()
 		info := NodeInfo{ID: other.id, Zone: other.zone, Healthy: !other.sick, Down: other.down, Draining: other.draining, FreeBytes: 1 << 40, CapacityBytes: 1 << 40}
+		info.SetAside = other.setAside.Load()
 		if other.full && !other.stale && other != n { // Its own disk is asked when it writes.
 			info.FreeBytes = 0
 		}

@@ -41,16 +41,16 @@ type Config struct {
 
 	// BufferBytes is the memory budget for stripes of all readers and writers together.
 	BufferBytes int64
-	// HedgeDelay is how long a read of a shard may take before other shards are read instead.
+	// HedgeDelay is the least time that a read of a shard gets before a faster holder is asked instead.
 	HedgeDelay time.Duration
-	// LateDelay is the minimum time that the last holders of an extent get to finish after it has become durable on the
+	// LateDelay is the minimum time that the last holders of an extent may stand still after it has become durable on the
 	// others. Then they are left behind, and the extent tolerates one failure less until it is repaired. So this must
 	// cover an fsync on a healthy disk under load.
 	LateDelay time.Duration
 	// StallTimeout is how long a holder may make no progress in a write before it is given up.
 	StallTimeout time.Duration
 
-	// ReadTimeout is how long one read of a shard may take in all. It matters only if, after HedgeDelay, there are no
+	// ReadTimeout is how long one read of a shard may make no progress. It matters only if, after HedgeDelay, there are no
 	// other shards to read: then a slow answer is better than none, and giving up early on an overloaded node would
 	// only add to its load.
 	ReadTimeout time.Duration

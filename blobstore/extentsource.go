@@ -23,7 +23,7 @@ const (
 	trustLocal    trust = iota // on this node's disk
 	trustNear                  // on a healthy node in this node's zone
 	trustPeer                  // on another healthy node
-	trustDoubtful              // on an unhealthy node, or recently late
+	trustDoubtful              // on a node that is unhealthy or set aside, or recently late
 	trustLast                  // has failed this reader, or is reported damaged
 	trustNone                  // on no node
 )
@@ -36,6 +36,8 @@ type extentSource struct {
 	holders []string
 	// hasty is set if the reader does not wait for absent holders, because its caller tries again.
 	hasty bool
+	// repairs is set if the reader restores redundancy, and so does not queue behind clients.
+	repairs bool
 	// order ranks equally good shards. It is random, which spreads the load, but the same for all groups, so that each
 	// disk reads on sequentially.
 	order []int
@@ -64,6 +66,8 @@ func (s *Store) newExtentSource(extent *proto.Extent, l layout.Layout) *extentSo
 			source.trust[number] = trustLast
 		case holder == s.cluster.Self():
 			source.trust[number] = trustLocal
+		case nodes[holder].SetAside:
+			source.trust[number] = trustDoubtful
 		case nodes[holder].Healthy && zone != "" && nodes[holder].Zone == zone:
 			source.trust[number] = trustNear
 		case nodes[holder].Healthy:
@@ -78,6 +82,9 @@ func (s *Store) newExtentSource(extent *proto.Extent, l layout.Layout) *extentSo
 // extentSources carries an extent's source from one read to the next. The cache reads piece by piece, and would
 // otherwise wait for a hanging holder at each piece. Safe for concurrent use.
 type extentSources struct {
+	// repairs is that of the sources.
+	repairs bool
+
 	mu   sync.Mutex // guards last
 	last *extentSource
 }
@@ -88,6 +95,7 @@ func (e *extentSources) of(s *Store, p part) *extentSource {
 	defer e.mu.Unlock()
 	if e.last == nil || !slices.Equal(e.last.id, p.extent.GetId()) {
 		e.last = s.newExtentSource(p.extent, p.layout)
+		e.last.repairs = e.repairs
 	}
 	return e.last
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/link"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -46,6 +47,8 @@ type extentWriter struct {
 	changed chan struct{}
 	cancel  context.CancelFunc
 	ended   bool
+	// reviewed is when the placement was last found to be good.
+	reviewed time.Time
 }
 
 // openExtent places a new extent and returns once every holder has accepted its shard. A node that does not is
@@ -102,8 +105,28 @@ func (s *Store) planExtent(ctx context.Context, plan extentPlan) (placement, err
 }
 
 // place is one attempt of planExtent.
+//
+// A push leaves out the nodes that are set aside, unless the extent would then survive less.
 func (s *Store) place(plan extentPlan) (placement, error) {
-	v := layout.NewSurvey(s.rules(), s.nodesWithout(plan))
+	nodes := s.nodesWithout(plan)
+	withAll, err := s.placeOn(nodes, plan)
+	if err != nil || plan.patient || !slices.ContainsFunc(nodes, func(n NodeInfo) bool { return n.SetAside }) {
+		return withAll, err
+	}
+	nodes = slices.Clone(nodes)
+	for i, n := range nodes {
+		nodes[i].Healthy = n.Healthy && !n.SetAside
+	}
+	without, err := s.placeOn(nodes, plan)
+	if err != nil || without.layout.Parity < withAll.layout.Parity || without.zones == nil && withAll.zones != nil {
+		return withAll, nil
+	}
+	return without, nil
+}
+
+// placeOn places an extent on the healthy ones of these nodes.
+func (s *Store) placeOn(nodes []NodeInfo, plan extentPlan) (placement, error) {
+	v := layout.NewSurvey(s.rules(), nodes)
 	chosen, err := layout.Choose(v.Nodes, plan.small, plan.parity, v.Rules)
 	if err != nil {
 		return placement{}, err
@@ -141,7 +164,7 @@ func (s *Store) nodesWithout(plan extentPlan) []NodeInfo {
 
 func (s *Store) newExtentWriter(ctx context.Context, l layout.Layout, nodes []string) *extentWriter {
 	ctx, cancel := context.WithCancel(ctx)
-	w := &extentWriter{store: s, id: newExtentID(), layout: l, changed: make(chan struct{}, len(nodes)), cancel: cancel}
+	w := &extentWriter{store: s, id: newExtentID(), layout: l, changed: make(chan struct{}, len(nodes)), cancel: cancel, reviewed: time.Now()}
 	for number, node := range nodes {
 		h := &holder{
 			store: s,
@@ -227,6 +250,24 @@ func (w *extentWriter) newCells(st *stripe, data [][]byte) []*cell {
 // hasFailed reports whether a holder has failed, so that the extent should end.
 func (w *extentWriter) hasFailed() bool { return len(w.failedNodes()) > 0 }
 
+// reviewInterval is how often a running extent looks whether one of its holders was set aside.
+const reviewInterval = time.Second
+
+// isHeldUp reports whether a holder was set aside, and a new extent would do without it.
+func (w *extentWriter) isHeldUp(next extentPlan) bool {
+	if time.Since(w.reviewed) < reviewInterval {
+		return false
+	}
+	w.reviewed = time.Now()
+	for _, n := range w.store.cluster.Nodes() {
+		if n.SetAside && slices.ContainsFunc(w.holders, func(h *holder) bool { return h.node == n.ID }) {
+			placed, err := w.store.place(next)
+			return err == nil && !slices.Contains(placed.nodes, n.ID)
+		}
+	}
+	return false
+}
+
 // failedNodes returns the nodes of the holders that failed so far.
 func (w *extentWriter) failedNodes() []string {
 	var nodes []string
@@ -259,29 +300,26 @@ func (w *extentWriter) holderErrors() error {
 	return errors.Join(errs...)
 }
 
-// finish ends the extent and returns it with the holders whose shards are durable. Once it is safe, the others get as
-// much time again, but at least Config.LateDelay; a patient writer waits for all. It fails with ErrTooFewShards if the
-// extent can't be read.
+// finish ends the extent and returns it with the holders whose shards are durable. Once it is safe, the others may go
+// without progress for as much time again, but at least Config.LateDelay; a patient writer waits for all. It fails with
+// ErrTooFewShards if the extent can't be read.
 func (w *extentWriter) finish(ctx context.Context) (extent *proto.Extent, err error) {
 	era := w.store.catalog.Era() // must come before any shard is named, so that the sweep can't find one in an earlier era
 	w.end(false)
 	defer w.cancel()
 	began := time.Now()
-	var late <-chan time.Time
+	var late *flow.Watchdog
 	for settled := 0; settled < len(w.holders); {
 		select {
 		case <-w.changed:
 			settled++
-		case <-late:
-			w.giveUpLate()
-			late = nil
 		case <-ctx.Done():
 			return nil, fmt.Errorf("finish extent: %w", context.Cause(ctx))
 		}
-		if late == nil && !w.patient && w.safe() {
-			timer := time.NewTimer(max(w.store.cfg.LateDelay, time.Since(began)))
-			defer timer.Stop()
-			late = timer.C
+		if late == nil && settled < len(w.holders) && !w.patient && w.safe() {
+			late = flow.NewWatchdog(w.unsettledProgress, w.giveUpLate)
+			late.Arm(max(w.store.cfg.LateDelay, time.Since(began)))
+			defer late.Disarm()
 		}
 	}
 	w.suspectFailed()
@@ -320,6 +358,16 @@ func (w *extentWriter) safe() bool {
 
 // errLate means that a holder was given up because the others had long finished.
 var errLate = errors.New("later than the others")
+
+// unsettledProgress returns how many bytes the holders have taken that are still at work.
+func (w *extentWriter) unsettledProgress() (moved uint64) {
+	for _, h := range w.holders {
+		if !h.isSettled() {
+			moved += h.progress.Moved()
+		}
+	}
+	return moved
+}
 
 func (w *extentWriter) giveUpLate() {
 	for _, h := range w.holders {

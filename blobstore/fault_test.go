@@ -8,8 +8,10 @@ import (
 	"net"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/blobstore/link"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -78,7 +80,7 @@ func (n *testNode) waitConnected(to *testNode) {
 	n.cluster.t.Helper()
 	run := layout.ShardRun{ExtentID: newExtentID(), Layout: layout.Layout{Data: 1, Cell: 1, Size: 1}, Cells: 1}
 	eventually(n.cluster.t, waitLimit, "connection is back", func() bool {
-		err := n.store.readRun(context.Background(), to.id, run, make([]byte, 1))
+		err := n.store.readRun(context.Background(), to.id, run, make([]byte, 1), &link.Progress{})
 		return errors.Is(err, ErrShardUnknown)
 	})
 }
@@ -137,13 +139,26 @@ func (f *frozenConn) wait() {
 	}
 }
 
+// carry takes the time that a slow link needs for so many bytes.
+func (f *frozenConn) carry(bytes int) {
+	if rate := f.target.bytesPerSecond.Load(); rate > 0 {
+		time.Sleep(time.Duration(bytes) * time.Second / time.Duration(rate))
+	}
+}
+
 func (f *frozenConn) Write(p []byte) (int, error) {
 	f.wait()
+	f.carry(len(p))
 	return f.Conn.Write(p)
 }
 
 func (f *frozenConn) Read(p []byte) (int, error) {
+	if f.target.bytesPerSecond.Load() > 0 {
+		p = p[:min(len(p), 16<<10)]
+	}
 	n, err := f.Conn.Read(p)
+	f.target.sent.Add(int64(n))
+	f.carry(n)
 	f.wait()
 	return n, err
 }

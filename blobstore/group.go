@@ -58,6 +58,9 @@ type group struct {
 	// memory is for the wanted shards, from the fetch on; kept has the other memory that pieces refer to.
 	memory *readMemory
 	kept   []*readMemory
+	// overdrawn is set if the budget had no memory for the group. Its bytes then wait in spilled, if the disk allows.
+	overdrawn bool
+	spilled   *spill
 
 	// done is closed when the fetch has ended. Then err is its error, and pieces are the wanted bytes that have not
 	// been consumed yet.
@@ -67,7 +70,7 @@ type group struct {
 }
 
 // newGroup takes the next group from a part. Without memory for it, it returns nil, unless must is set: then the group
-// is a single cell outside of the budget.
+// is a single stripe outside of the budget.
 func (s *Store) newGroup(p *part, must bool) *group {
 	l := p.layout
 	sp := cutSpan(l, p.offset, p.length, s.groupBytes(l))
@@ -76,12 +79,12 @@ func (s *Store) newGroup(p *part, must bool) *group {
 		return nil
 	}
 	if memory == nil { // fetch will overdraw it.
-		sp = cutSpan(l, p.offset, p.length, 1)
+		sp = cutSpan(l, p.offset, p.length, l.StripeBytes())
 	}
 	if p.source == nil {
 		p.source = s.newExtentSource(p.extent, l)
 	}
-	g := &group{span: sp, store: s, source: p.source, offset: p.offset, memory: memory, done: make(chan struct{})}
+	g := &group{span: sp, store: s, source: p.source, offset: p.offset, memory: memory, overdrawn: memory == nil, done: make(chan struct{})}
 	p.offset += uint64(sp.bytes)
 	p.length -= uint64(sp.bytes)
 	return g
@@ -97,14 +100,15 @@ func (g *group) room(number int) []byte {
 	return g.memory.buf.Data[(number-g.firstShard)*size:][:size]
 }
 
-// groupBytes returns how much a reader should fetch at once so that there is memory for all readers.
+// groupBytes returns how much a reader should fetch at once so that there is memory for all readers. It is at least a stripe:
+// with less, this node's parity is of no use, and a missing cell costs k others.
 //
 // Groups of several stripes take at most half of that memory, and come in few sizes: the pool keeps idle buffers of each
 // size, and these add up while the number of readers changes.
 func (s *Store) groupBytes(l layout.Layout) int {
 	each := s.cfg.BufferBytes / readersShare / max(1, s.readers.Load()) / (1 + groupsAhead)
 	half := 1 << bits.Len64(uint64(each/4)) // rounded down to a power of two
-	return min(maxGroupBytes, int(each), max(half, l.StripeBytes()))
+	return min(maxGroupBytes, max(half, l.StripeBytes()))
 }
 
 // arrange sets pieces to the wanted bytes in the runs of the wanted shards.
@@ -133,7 +137,7 @@ func (g *group) consume(n int) {
 func (g *group) exhausted() bool {
 	select {
 	case <-g.done:
-		return g.err == nil && len(g.pieces) == 0
+		return g.err == nil && len(g.pieces) == 0 && g.spilled.isEmpty()
 	default:
 		return false
 	}
@@ -142,8 +146,10 @@ func (g *group) exhausted() bool {
 // release returns the group's memory once it is done.
 func (g *group) release() {
 	g.pieces = nil
+	g.spilled.close()
 	if g.memory != nil {
 		g.memory.release()
+		g.memory = nil
 	}
 	for _, memory := range g.kept {
 		memory.release()

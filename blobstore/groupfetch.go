@@ -1,6 +1,7 @@
 package blobstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/loop"
 )
 
@@ -36,7 +36,7 @@ type fetchState int
 const (
 	fetchIdle    fetchState = iota // not requested
 	fetchRunning                   // requested
-	fetchLate                      // requested more than Config.HedgeDelay ago
+	fetchLate                      // requested, but so slow that a spare is requested too
 	fetchGood                      // here, and verified
 	fetchFailed
 )
@@ -47,10 +47,13 @@ type shardFetch struct {
 	state fetchState
 	err   error // the last one, after a failure
 	// away means that the holder could not be reached.
-	away    bool
-	buf     []byte
-	memory  *readMemory
-	started time.Time
+	away   bool
+	buf    []byte
+	memory *readMemory
+	read   *shardRead
+	// moved is the read's progress at the last look, and still how long it has not changed.
+	moved uint64
+	still time.Duration
 }
 
 type shardResult struct {
@@ -64,9 +67,13 @@ func (g *group) fetch(ctx context.Context) {
 	defer close(g.done)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	places := g.store.fetches
+	if g.source.repairs {
+		places = g.store.repairFetches
+	}
 	select {
-	case g.store.fetches <- struct{}{}:
-		defer func() { <-g.store.fetches }()
+	case places <- struct{}{}:
+		defer func() { <-places }()
 	case <-ctx.Done():
 		g.err = context.Cause(ctx)
 		return
@@ -74,6 +81,9 @@ func (g *group) fetch(ctx context.Context) {
 	g.err = g.fetchSpan(ctx)
 	if g.stripes > 1 && errors.Is(g.err, ErrTooFewShards) && errors.Is(g.err, ErrChecksum) {
 		g.err = g.fetchStripes(ctx)
+	}
+	if g.err == nil && g.overdrawn {
+		g.spill(ctx)
 	}
 }
 
@@ -119,7 +129,7 @@ func (f *groupFetch) gather(ctx context.Context) error {
 			return err
 		}
 	}
-	began := time.Now()
+	var stranded time.Time // when no read was left for the first time
 	hedge := time.NewTicker(f.store.cfg.HedgeDelay)
 	defer hedge.Stop()
 	for !f.complete() {
@@ -127,7 +137,8 @@ func (f *groupFetch) gather(ctx context.Context) error {
 			return err
 		}
 		if f.count(fetchRunning)+f.count(fetchLate) == 0 {
-			if err := f.retryUnreachable(ctx, began); err != nil {
+			stranded = cmp.Or(stranded, time.Now())
+			if err := f.retryUnreachable(ctx, stranded); err != nil {
 				return err
 			}
 		}
@@ -240,35 +251,19 @@ func (f *groupFetch) startRead(ctx context.Context, number int) error {
 		}
 		shard.buf, shard.memory = memory.buf.Data, memory
 	}
-	shard.state, shard.started = fetchRunning, time.Now()
+	read := f.store.hedges.begin(f.source.holders[number], run.Bytes())
+	shard.state = fetchRunning
+	shard.read = read
+	shard.still = 0
 	buf, memory := shard.buf, shard.memory
 	memory.retain()
 	f.store.goWork(func() { // ends with ctx, or when the disk answers
-		err := f.store.readShard(ctx, f.source.holders[number], run, buf)
+		err := f.store.readRun(ctx, read.node, run, buf, &read.progress)
+		f.store.hedges.end(read, err == nil)
 		memory.release()
 		f.results <- shardResult{number: number, err: err}
 	})
 	return nil
-}
-
-// readShard is readRun with limits: on concurrent reads of this node's disk, which may hang, and on the time of other
-// nodes.
-func (s *Store) readShard(ctx context.Context, node string, run layout.ShardRun, buf []byte) error {
-	if node == s.cluster.Self() {
-		select {
-		case s.diskReads <- struct{}{}:
-			defer func() { <-s.diskReads }()
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	limited, cancel := context.WithTimeoutCause(ctx, s.cfg.ReadTimeout, errStalled)
-	defer cancel()
-	err := s.readRun(limited, node, run, buf)
-	if err != nil && ctx.Err() == nil && errors.Is(context.Cause(limited), errStalled) {
-		return errStalled
-	}
-	return err
 }
 
 // spareMemory returns memory for a shard that helps to rebuild another. Outside of the budget, maxRebuilds bounds it;
@@ -305,22 +300,6 @@ func (f *groupFetch) fail(number int, err error) {
 		f.store.noteFailure(f.source, number, err)
 	}
 	shard.state, shard.err, shard.away = fetchFailed, err, status.Code(err) == codes.Unavailable
-}
-
-// noteLate marks reads that take long. One that exceeds even the read timeout hangs in a disk and is given up, though
-// its result may still come.
-func (f *groupFetch) noteLate() {
-	for number := range f.shards {
-		shard := &f.shards[number]
-		took := time.Since(shard.started)
-		switch {
-		case shard.state == fetchRunning && took >= f.store.cfg.HedgeDelay:
-			shard.state = fetchLate
-			f.source.noteLate(number)
-		case shard.state == fetchLate && took >= f.store.cfg.ReadTimeout+f.store.cfg.HedgeDelay:
-			f.fail(number, errStalled)
-		}
-	}
 }
 
 // finish rebuilds missing shards and arranges the wanted bytes.

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/link"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -39,7 +41,11 @@ type holder struct {
 	changed chan<- struct{}
 	once    sync.Once
 	err     error
-	watch   watchdog
+
+	// watch gives the holder up when progress stands still during a step. writing are the cells of the last write.
+	watch    *flow.Watchdog
+	progress link.Progress
+	writing  atomic.Pointer[[]*cell]
 }
 
 // run sends the shard until it is settled and the queue is closed. If a disk hangs, run may return much later, since
@@ -47,12 +53,12 @@ type holder struct {
 func (h *holder) run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	h.watch.init(func(stuck []*cell) {
+	h.watch = flow.NewWatchdog(h.progress.Moved, func() {
 		h.settle(errStalled)
 		cancel()
-		h.abandon(stuck)
+		h.abandon()
 	})
-	defer h.watch.disarm()
+	defer h.watch.Disarm()
 	h.settle(h.feed(ctx))
 	for c := range h.cells {
 		c.release()
@@ -60,9 +66,11 @@ func (h *holder) run(ctx context.Context) {
 }
 
 // abandon releases all cells, including those still to come, while run may hang in a disk write.
-func (h *holder) abandon(stuck []*cell) {
-	for _, c := range stuck {
-		c.abandon()
+func (h *holder) abandon() {
+	if stuck := h.writing.Load(); stuck != nil {
+		for _, c := range *stuck {
+			c.abandon()
+		}
 	}
 	for c := range h.cells {
 		c.release()
@@ -93,9 +101,9 @@ func (h *holder) isSettled() bool {
 // feed opens the shard, sends its cells and commits it.
 func (h *holder) feed(ctx context.Context) error {
 	stall := h.store.cfg.StallTimeout
-	h.watch.arm(stall, nil)
-	sink, err := h.store.openSink(ctx, h.node, h.header)
-	h.watch.disarm()
+	h.watch.Arm(stall)
+	sink, err := h.store.openSink(ctx, h.node, h.header, &h.progress)
+	h.watch.Disarm()
 	if err != nil {
 		return fmt.Errorf("open: %w", err)
 	}
@@ -115,9 +123,10 @@ func (h *holder) feed(ctx context.Context) error {
 		for _, c := range batch {
 			trailer.CellChecksums = append(trailer.CellChecksums, c.checksum)
 		}
-		h.watch.arm(stall, batch)
+		h.writing.Store(&batch)
+		h.watch.Arm(stall)
 		err = sink.write(batch)
-		h.watch.disarm()
+		h.watch.Disarm()
 		if err != nil {
 			return fmt.Errorf("write: %w", err)
 		}
@@ -127,9 +136,9 @@ func (h *holder) feed(ctx context.Context) error {
 		return context.Canceled
 	}
 	trailer.ExtentSize = h.size
-	h.watch.arm(commitStalls*stall, nil)
+	h.watch.Arm(commitStalls * stall)
 	err = sink.commit(trailer)
-	h.watch.disarm()
+	h.watch.Disarm()
 	if err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
@@ -147,9 +156,9 @@ func (h *holder) next(sink shardSink, beat *time.Ticker) ([]*cell, error) {
 			}
 			return h.gather(first), nil
 		case <-beat.C:
-			h.watch.arm(h.store.cfg.StallTimeout, nil)
+			h.watch.Arm(h.store.cfg.StallTimeout)
 			err := sink.beat()
-			h.watch.disarm()
+			h.watch.Disarm()
 			if err != nil {
 				return nil, err
 			}

@@ -30,7 +30,7 @@ type shardSink interface {
 }
 
 // openSink begins a shard on a node and returns once the node has accepted it.
-func (s *Store) openSink(ctx context.Context, node string, header *proto.ShardHeader) (shardSink, error) {
+func (s *Store) openSink(ctx context.Context, node string, header *proto.ShardHeader, progress *link.Progress) (shardSink, error) {
 	if node == s.cluster.Self() {
 		writer, err := s.disks.Create(header)
 		if err != nil {
@@ -38,7 +38,7 @@ func (s *Store) openSink(ctx context.Context, node string, header *proto.ShardHe
 		}
 		return &diskSink{writer: writer}, nil
 	}
-	writer, err := s.links.Create(ctx, node, header)
+	writer, err := s.links.CreateWatched(ctx, node, header, progress)
 	if err != nil {
 		return nil, err
 	}
@@ -102,28 +102,32 @@ func (p peerSink) commit(trailer *proto.ShardTrailer) error { return p.writer.Co
 func (p peerSink) close() { p.writer.Abort() }
 
 // readRun reads cells of a shard from its holder into buf, which must have the size of the run, and checks them.
-func (s *Store) readRun(ctx context.Context, node string, run layout.ShardRun, buf []byte) error {
-	read := s.readPeer
+func (s *Store) readRun(ctx context.Context, node string, run layout.ShardRun, buf []byte, progress *link.Progress) (err error) {
+	var checksums []uint32
 	if node == s.cluster.Self() {
-		read = s.readDisk
+		checksums, err = s.readDisk(ctx, run, buf)
+	} else {
+		checksums, err = s.links.ReadCellsWatched(ctx, node, run.Request(), buf, progress)
 	}
-	checksums, err := read(ctx, node, run, buf)
 	if err != nil {
 		return err
 	}
 	return run.Verify(checksums, buf)
 }
 
-func (s *Store) readDisk(_ context.Context, _ string, run layout.ShardRun, buf []byte) ([]uint32, error) {
+// readDisk bounds the concurrent reads of this node's disks, which may hang.
+func (s *Store) readDisk(ctx context.Context, run layout.ShardRun, buf []byte) ([]uint32, error) {
+	select {
+	case s.diskReads <- struct{}{}:
+		defer func() { <-s.diskReads }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	checksums, data, err := s.disks.ReadCells(run.Request(), buf)
 	if err == nil && len(data) != len(buf) {
 		err = fmt.Errorf("%d bytes instead of %d: %w", len(data), len(buf), ErrChecksum)
 	}
 	return checksums, err
-}
-
-func (s *Store) readPeer(ctx context.Context, node string, run layout.ShardRun, buf []byte) ([]uint32, error) {
-	return s.links.ReadCells(ctx, node, run.Request(), buf)
 }
 
 // suspect reports a node that has failed in a transfer.

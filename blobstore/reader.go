@@ -157,6 +157,9 @@ func (r *reader) next() ([]byte, error) {
 			r.err = fmt.Errorf("read blob: %w", r.cause())
 			continue
 		}
+		if first.err == nil {
+			first.err = first.unspill()
+		}
 		if first.err != nil {
 			r.err = fmt.Errorf("read extent %x at byte %d: %w", first.source.id, first.offset, first.err)
 			continue

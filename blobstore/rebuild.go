@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -21,10 +22,10 @@ func (s *Store) rebuildShard(ctx context.Context, extent *proto.Extent, number i
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r := &rebuild{store: s, stalled: make(chan struct{}), disks: s.disks.Serving()}
-	r.watch.init(r.stall)
+	r.watch = flow.NewWatchdog(func() uint64 { return 0 }, r.stall) // A disk shows no progress within a step.
 	done := make(chan error, 1)
 	s.goWork(func() { // ends with ctx, or when the disk answers
-		defer r.watch.disarm()
+		defer r.watch.Disarm()
 		done <- r.run(ctx, extent, number)
 	})
 	select {
@@ -38,7 +39,7 @@ func (s *Store) rebuildShard(ctx context.Context, extent *proto.Extent, number i
 // rebuild rebuilds one shard on a disk that may hang.
 type rebuild struct {
 	store *Store
-	watch watchdog
+	watch *flow.Watchdog
 	once  sync.Once
 	// stalled is closed when the disk hangs.
 	stalled chan struct{}
@@ -49,7 +50,7 @@ type rebuild struct {
 }
 
 // stall is called when a step has taken too long.
-func (r *rebuild) stall([]*cell) {
+func (r *rebuild) stall() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, d := range r.disks {
@@ -60,8 +61,8 @@ func (r *rebuild) stall([]*cell) {
 
 // within runs a step that should take no longer than limit. If it does, stall is called.
 func (r *rebuild) within(limit time.Duration, step func() error) error {
-	r.watch.arm(limit, nil)
-	defer r.watch.disarm()
+	r.watch.Arm(limit)
+	defer r.watch.Disarm()
 	return step()
 }
 
@@ -94,6 +95,7 @@ func (r *rebuild) run(ctx context.Context, extent *proto.Extent, number int) err
 		return r.within(commitStalls*stall, func() error { return s.disks.SyncName(extent.GetId(), uint32(number)) })
 	}
 	source := s.newExtentSource(extent, l)
+	source.repairs = true
 	source.hasty = true // A task that fails late would delay the others in its batch.
 	if extent.GetHolders()[number] == s.cluster.Self() {
 		source.distrust(number) // Use intact cells of the old shard only as a last resort.

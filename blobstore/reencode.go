@@ -51,7 +51,7 @@ func (s *Store) reencode(ctx context.Context, extent *proto.Extent) ([]*proto.Ex
 
 // storeAgain reads an extent back and stores it with the appender that newAppender returns.
 func (s *Store) storeAgain(ctx context.Context, extent *proto.Extent, newAppender func(io.Reader) *appender) ([]*proto.Extent, error) {
-	source, err := s.Read(ctx, []*proto.Extent{extent}, 0, extent.GetSize())
+	source, err := s.readFrom(ctx, &extentSources{repairs: true}, []*proto.Extent{extent}, 0, extent.GetSize())
 	if err != nil {
 		return nil, fmt.Errorf("store extent %x again: %w", extent.GetId(), err)
 	}

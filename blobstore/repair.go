@@ -59,7 +59,7 @@ func (s *Store) Repair(ctx context.Context, tasks []*proto.RepairTask) ([]error,
 // repairAll carries out tasks and returns an error for each.
 func (s *Store) repairAll(ctx context.Context, tasks []*proto.RepairTask) []error {
 	errs := make([]error, len(tasks))
-	moves := &moveBatch{catalog: s.catalog}
+	moves := &moveBatch{catalog: s.catalog, recorded: time.Now()}
 	var group errgroup.Group
 	group.SetLimit(int(max(1, s.catalog.LocalSettings().GetRepairConcurrency())))
 	for i, task := range tasks {
@@ -138,22 +138,26 @@ func noGain(extent *proto.Extent, fresh *proto.Layout) error {
 // to be repeated if the node dies.
 const movesAtOnce = 100
 
+// movesInterval is the time after which fewer moves are recorded, since a shard protects nothing without its record.
+const movesInterval = 2 * time.Second
+
 // moveBatch collects moves and records them together.
 type moveBatch struct {
 	catalog Catalog
 
-	mu    sync.Mutex
-	moves []*proto.ShardMove
+	mu       sync.Mutex
+	moves    []*proto.ShardMove
+	recorded time.Time
 }
 
-// add adds a move, and records the collected ones if there are many. An error may be about other moves; later tasks
+// add adds a move, and records the collected ones if that is due. An error may be about other moves; later tasks
 // will then find their shards intact.
 func (b *moveBatch) add(ctx context.Context, move *proto.ShardMove) error {
 	b.mu.Lock()
 	b.moves = append(b.moves, move)
-	full := len(b.moves) >= movesAtOnce
+	due := len(b.moves) >= movesAtOnce || time.Since(b.recorded) >= movesInterval
 	b.mu.Unlock()
-	if !full {
+	if !due {
 		return nil
 	}
 	return b.record(ctx)
@@ -164,6 +168,7 @@ func (b *moveBatch) record(ctx context.Context) error {
 	b.mu.Lock()
 	moves := b.moves
 	b.moves = nil
+	b.recorded = time.Now()
 	b.mu.Unlock()
 	if len(moves) == 0 {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -232,8 +233,8 @@ func (a *appender) recut(ctx context.Context, st *stripe, l layout.Layout) (*str
 	return st, nil
 }
 
-// stream writes stripes to the extent until it is full, the source has ended or is too slow, or a holder has failed. It
-// takes over the reference to the first stripe.
+// stream writes stripes to the extent until it is full, the source has ended or is too slow, or a holder has failed or is
+// set aside. It takes over the reference to the first stripe.
 func (a *appender) stream(ctx context.Context, w *extentWriter, st *stripe) error {
 	for {
 		slow, err := a.fill(st, w.layout.StripeBytes())
@@ -243,7 +244,7 @@ func (a *appender) stream(ctx context.Context, w *extentWriter, st *stripe) erro
 		}
 		st.release()
 		full := w.layout.Size+uint64(w.layout.StripeBytes()) > uint64(a.store.cfg.MaxExtentBytes)
-		if err != nil || a.ended || slow || full || w.hasFailed() {
+		if err != nil || a.ended || slow || full || w.hasFailed() || w.isHeldUp(a.plan(false)) {
 			return err
 		}
 		if err := a.gather(); err != nil || a.ended {
@@ -271,21 +272,28 @@ func shareCell(l layout.Layout, cfg Config, appends int64) int {
 }
 
 // acquire returns an empty stripe. It waits while too many are in flight, in this append or in all of them. The wait
-// ends, since others don't need a new stripe to finish theirs, and hanging holders and slow clients are given up. After
-// Store.memoryWait it fails with ErrBusy.
+// ends, since others don't need a new stripe to finish theirs, and hanging holders and slow clients are given up. It fails
+// with ErrBusy if no append has got memory for Store.memoryWait.
 func (a *appender) acquire(ctx context.Context, bytes int) (*stripe, error) {
 	select {
 	case a.room <- struct{}{}:
 	case <-ctx.Done():
 		return nil, fmt.Errorf("wait for stripe: %w", context.Cause(ctx))
 	}
-	limited, cancel := context.WithTimeoutCause(ctx, a.store.memoryWait, ErrBusy)
-	defer cancel()
-	buf, err := a.store.buffers.Acquire(limited, bytes)
+	if buf := a.store.buffers.TryAcquire(bytes); buf != nil {
+		return newStripe(buf, a.room), nil
+	}
+	waiting, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watch := flow.NewWatchdog(a.store.memoryGrants.Load, func() { cancel(ErrBusy) })
+	watch.Arm(a.store.memoryWait)
+	defer watch.Disarm()
+	buf, err := a.store.buffers.Acquire(waiting, bytes)
 	if err != nil {
 		<-a.room
-		return nil, fmt.Errorf("%w: %w", context.Cause(limited), err)
+		return nil, fmt.Errorf("%w: %w", context.Cause(waiting), err)
 	}
+	a.store.memoryGrants.Add(1)
 	return newStripe(buf, a.room), nil
 }
 

@@ -8,6 +8,8 @@ type NodeInfo struct {
 	Zone string
 	// Healthy is false while the node does not answer or is suspected.
 	Healthy bool
+	// SetAside nodes work, but so badly that clients should wait for them only if no other node will do.
+	SetAside bool
 	// Down nodes have not answered for so long that their shards are rebuilt.
 	Down bool
 	// Draining nodes serve their shards but take no new ones.

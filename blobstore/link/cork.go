@@ -21,6 +21,9 @@ func NewCorkedConn(conn net.Conn) *CorkedConn {
 	return &CorkedConn{Conn: conn, in: buffer.NewReadAhead(conn), out: buffer.NewCork(conn)}
 }
 
+// NetConn returns the connection below.
+func (c *CorkedConn) NetConn() net.Conn { return c.Conn }
+
 // Read implements net.Conn.
 func (c *CorkedConn) Read(p []byte) (int, error) { return c.in.Read(p) }
 

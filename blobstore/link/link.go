@@ -13,6 +13,8 @@ import (
 	"net"
 
 	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/consensus/flow"
 )
 
 // Links are separate from gRPC's connections but use the same certificates. A link carries one call after the other.
@@ -45,6 +47,8 @@ var errLink = errors.New("not a message of a link")
 // link is one end of a connection for shards. One goroutine may send while another receives.
 type link struct {
 	conn net.Conn
+	// meter reads and writes conn.
+	meter *flow.Meter
 	// sending is the buffer for a message's first record, and receiving that for a head.
 	sending, receiving []byte
 	prefix             [linkPrefixBytes]byte
@@ -52,7 +56,7 @@ type link struct {
 }
 
 func newLink(conn net.Conn) *link {
-	l := &link{conn: conn}
+	l := &link{conn: conn, meter: flow.NewMeter(conn)}
 	if secured, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		l.corked, _ = secured.NetConn().(*CorkedConn)
 	}
@@ -92,14 +96,14 @@ func (l *link) send(head pb.Message, bulk ...[]byte) error {
 }
 
 func (l *link) write(first []byte, bulk [][]byte) error {
-	if _, err := l.conn.Write(first); err != nil {
+	if _, err := l.meter.Write(first); err != nil {
 		return err
 	}
 	for _, piece := range bulk {
 		if len(piece) == 0 {
 			continue
 		}
-		if _, err := l.conn.Write(piece); err != nil {
+		if _, err := l.meter.Write(piece); err != nil {
 			return err
 		}
 	}
@@ -110,7 +114,7 @@ func (l *link) write(first []byte, bulk [][]byte) error {
 // the size of its bulk, which the caller reads. Errors: io.EOF if the other end has closed the link before the message,
 // errLink.
 func (l *link) receive(head pb.Message, maxHead uint32) (hasHead bool, bulkBytes int, err error) {
-	if _, err := io.ReadFull(l.conn, l.prefix[:]); err != nil {
+	if _, err := io.ReadFull(l.meter, l.prefix[:]); err != nil {
 		return false, 0, err
 	}
 	headBytes, bulk := binary.BigEndian.Uint32(l.prefix[:]), binary.BigEndian.Uint32(l.prefix[4:])
@@ -124,7 +128,7 @@ func (l *link) receive(head pb.Message, maxHead uint32) (hasHead bool, bulkBytes
 	if headBytes > linkMemoryBytes {
 		l.receiving = nil
 	}
-	if _, err := io.ReadFull(l.conn, encoded); err != nil {
+	if _, err := io.ReadFull(l.meter, encoded); err != nil {
 		return false, 0, unexpectedEnd(err)
 	}
 	if err := pb.Unmarshal(encoded, head); err != nil {
@@ -135,7 +139,7 @@ func (l *link) receive(head pb.Message, maxHead uint32) (hasHead bool, bulkBytes
 
 // receiveBulk fills buf with the next part of a message's bulk.
 func (l *link) receiveBulk(buf []byte) error {
-	_, err := io.ReadFull(l.conn, buf)
+	_, err := io.ReadFull(l.meter, buf)
 	return unexpectedEnd(err)
 }
 

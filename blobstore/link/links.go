@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -17,8 +18,9 @@ import (
 )
 
 const (
-	// idleLinks is how many idle links to a node are kept for later calls, and linkIdle for how long.
-	idleLinks = 16
+	// idleLinks is how many idle links to a node are kept for later calls, and linkIdle for how long. They cover all reads that
+	// a store runs at once, so that a crowd causes no handshakes.
+	idleLinks = 48
 	linkIdle  = time.Minute
 	// linkAge is the age at which a link is replaced, so that new certificates come into use.
 	linkAge = 10 * time.Minute
@@ -46,8 +48,8 @@ type Links struct {
 	// idle has the links without a call, by node, most recently used last.
 	idle   map[string][]*idleLink
 	failed map[string]dialFailure
-	// dials has a semaphore for each node, for the links being opened.
-	dials  map[string]chan struct{}
+	// dials has a queue for each node.
+	dials  map[string]*dialQueue
 	closed bool
 	// sweep closes links that stay idle after the last call.
 	sweep *time.Timer
@@ -59,6 +61,12 @@ type idleLink struct {
 	opened, used time.Time
 }
 
+// dialQueue bounds the links that are being opened to a node.
+type dialQueue struct {
+	places chan struct{}
+	opened atomic.Uint64
+}
+
 type dialFailure struct {
 	err   error
 	until time.Time
@@ -67,19 +75,20 @@ type dialFailure struct {
 // NewLinks returns an empty set of links, which are opened as calls need them.
 func NewLinks(cluster dialer) *Links {
 	return &Links{
-		cluster: cluster, idle: make(map[string][]*idleLink), failed: make(map[string]dialFailure), dials: make(map[string]chan struct{}),
+		cluster: cluster, idle: make(map[string][]*idleLink), failed: make(map[string]dialFailure), dials: make(map[string]*dialQueue),
 	}
 }
 
 // take returns a link to a node for one call, and whether an earlier call has used it.
-func (p *Links) take(ctx context.Context, node string) (l *idleLink, reused bool, err error) {
+func (p *Links) take(ctx context.Context, node string, progress *Progress) (l *idleLink, reused bool, err error) {
 	if l, err := p.takeIdle(node); l != nil || err != nil {
 		return l, true, err
 	}
 	dials := p.dialsOf(node)
+	progress.await(dials)
 	select {
-	case dials <- struct{}{}:
-		defer func() { <-dials }()
+	case dials.places <- struct{}{}:
+		defer func() { <-dials.places }()
 	case <-ctx.Done():
 		return nil, false, ctx.Err()
 	}
@@ -90,6 +99,7 @@ func (p *Links) take(ctx context.Context, node string) (l *idleLink, reused bool
 	began := time.Now()
 	conn, err := p.cluster.Dial(ctx, node)
 	if err == nil {
+		dials.opened.Add(1)
 		return &idleLink{link: newLink(conn), opened: time.Now()}, false, nil
 	}
 	// Only the text of the error is kept: if the dial has timed out, that is the node's fault, not the caller's.
@@ -115,11 +125,11 @@ func (p *Links) takeIdle(node string) (*idleLink, error) {
 	return nil, p.failed[node].err
 }
 
-func (p *Links) dialsOf(node string) chan struct{} {
+func (p *Links) dialsOf(node string) *dialQueue {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.dials[node] == nil {
-		p.dials[node] = make(chan struct{}, maxDials)
+		p.dials[node] = &dialQueue{places: make(chan struct{}, maxDials)}
 	}
 	return p.dials[node]
 }
@@ -213,16 +223,17 @@ type shardCall struct {
 }
 
 // call makes a call to a node and returns once the node has accepted it. The caller must end or abort it.
-func (p *Links) call(ctx context.Context, node string, call *proto.ShardCall) (*shardCall, error) {
+func (p *Links) call(ctx context.Context, node string, call *proto.ShardCall, progress *Progress) (*shardCall, error) {
 	call.ClusterId, call.NodeId = p.cluster.ClusterID(), node
 	if deadline, ok := ctx.Deadline(); ok {
 		call.TimeoutMs = uint64(max(time.Until(deadline).Milliseconds(), 1))
 	}
 	for {
-		l, reused, err := p.take(ctx, node)
+		l, reused, err := p.take(ctx, node, progress)
 		if err != nil {
 			return nil, callError(ctx, err)
 		}
+		progress.follow(l.meter)
 		c := &shardCall{ctx: ctx, links: p, node: node, link: l, answer: &proto.ShardAnswer{}}
 		c.stop = context.AfterFunc(ctx, l.abort)
 		if err = l.send(call); err == nil {

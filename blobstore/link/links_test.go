@@ -69,7 +69,7 @@ func TestUnreachableNodeIsToBlame(t *testing.T) {
 	}})
 	defer links.Close()
 	call := func(ctx context.Context) error {
-		_, err := links.call(ctx, "away", &proto.ShardCall{Read: &proto.ReadShardRequest{}})
+		_, err := links.call(ctx, "away", &proto.ShardCall{Read: &proto.ReadShardRequest{}}, &Progress{})
 		return err
 	}
 	cancelled, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
@@ -137,7 +137,7 @@ func TestStoppedWriter(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			call, err := links.call(testContext(t), testServerID, &proto.ShardCall{Write: shard.Header})
+			call, err := links.call(testContext(t), testServerID, &proto.ShardCall{Write: shard.Header}, &Progress{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -22,7 +22,7 @@ const (
 	// serverLinkIdle is how long the server keeps an idle link. It is longer than clients do, so that they don't use a
 	// link that is being closed.
 	serverLinkIdle = 2 * linkIdle
-	// answerTimeout bounds how long a client may take to read an answer of up to layout.MaxReadBytes.
+	// answerTimeout bounds how long a client may take no byte of an answer.
 	answerTimeout = time.Minute
 	// drainTimeout bounds how long the server reads and drops what a client still sends after a refusal. If it closed
 	// the link at once, the client might not get the answer.
@@ -177,8 +177,9 @@ func reply(l *link, answer *proto.ShardAnswer, err error, bulk ...[]byte) bool {
 		s := status.Convert(toStatus(err))
 		answer, bulk = &proto.ShardAnswer{Code: uint32(s.Code()), Error: s.Message()}, nil
 	}
-	return l.conn.SetWriteDeadline(time.Now().Add(answerTimeout)) == nil && l.send(answer, bulk...) == nil &&
-		l.conn.SetWriteDeadline(time.Time{}) == nil
+	l.meter.Arm(answerTimeout)
+	defer l.meter.Disarm()
+	return l.send(answer, bulk...) == nil
 }
 
 // answerRead sends cells from a pooled buffer.
@@ -266,10 +267,9 @@ var errLinkBroken = errors.New("link broken")
 func (s *Service) receiveShard(l *link, w *disk.ShardWriter) (*proto.ShardTrailer, error) {
 	for {
 		trailer := &proto.ShardTrailer{}
-		if err := l.conn.SetReadDeadline(time.Now().Add(s.writerTimeout)); err != nil {
-			return nil, fmt.Errorf("%w: %w", errLinkBroken, err)
-		}
+		l.meter.Arm(s.writerTimeout)
 		last, bulk, err := l.receive(trailer, maxHeadBytes)
+		l.meter.Disarm()
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errLinkBroken, err)
 		}
@@ -291,10 +291,9 @@ func (s *Service) receivePieces(l *link, w *disk.ShardWriter, bulk int) error {
 	defer piece.Release()
 	for bulk > 0 {
 		data := piece.Data[:min(bulk, pieceBytes)]
-		err := l.conn.SetReadDeadline(time.Now().Add(s.writerTimeout))
-		if err == nil {
-			err = l.receiveBulk(data)
-		}
+		l.meter.Arm(s.writerTimeout)
+		err := l.receiveBulk(data)
+		l.meter.Disarm()
 		if err != nil {
 			return fmt.Errorf("%w: %w", errLinkBroken, err)
 		}

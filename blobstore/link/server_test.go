@@ -136,7 +136,7 @@ func (m shardMessage) send(l *link) error {
 // send writes a shard by messages and returns the answer.
 func send(t testing.TB, links *Links, node string, header *proto.ShardHeader, messages ...shardMessage) (*proto.ShardAnswer, error) {
 	t.Helper()
-	call, err := links.call(testContext(t), node, &proto.ShardCall{Write: header})
+	call, err := links.call(testContext(t), node, &proto.ShardCall{Write: header}, &Progress{})
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +170,7 @@ func messagesOf(s *disktest.Shard, pieceBytes int) (messages []shardMessage) {
 func checkRemote(ctx context.Context, links *Links, s *disktest.Shard, first, cells int) error {
 	call, err := links.call(ctx, testServerID, &proto.ShardCall{Read: &proto.ReadShardRequest{
 		ExtentId: s.Header.GetExtentId(), ShardNumber: s.Header.GetShardNumber(), FirstCell: uint32(first), Cells: uint32(cells),
-	}})
+	}}, &Progress{})
 	if err != nil {
 		return err
 	}
@@ -301,7 +301,7 @@ func TestServerEndsNonsense(t *testing.T) {
 		})
 	}
 	links := s.connect(t)
-	call, err := links.call(testContext(t), testServerID, &proto.ShardCall{})
+	call, err := links.call(testContext(t), testServerID, &proto.ShardCall{}, &Progress{})
 	if !errors.Is(err, layout.ErrInvalid) || call != nil {
 		t.Errorf("neither a read nor a write: %v", err)
 	}
@@ -351,7 +351,7 @@ func TestServerDropsAbandonedShards(t *testing.T) {
 			ctx, cancel := context.WithCancel(testContext(t))
 			defer cancel()
 			links := s.connect(t)
-			call, err := links.call(ctx, testServerID, &proto.ShardCall{Write: shard.Header})
+			call, err := links.call(ctx, testServerID, &proto.ShardCall{Write: shard.Header}, &Progress{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -502,7 +502,7 @@ func TestShutdown(t *testing.T) {
 	shard := disktest.NewShard(1, 256<<10, 2<<20)
 	begin := func() *shardCall {
 		t.Helper()
-		call, err := links.call(testContext(t), testServerID, &proto.ShardCall{Write: shard.Header})
+		call, err := links.call(testContext(t), testServerID, &proto.ShardCall{Write: shard.Header}, &Progress{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -611,7 +611,7 @@ func BenchmarkReadShard(b *testing.B) {
 	buf := make([]byte, 1<<20)
 	for b.Loop() {
 		request.FirstCell = (request.GetFirstCell() + 4) % uint32(shard.Layout.Stripes())
-		call, err := links.call(ctx, testServerID, &proto.ShardCall{Read: request})
+		call, err := links.call(ctx, testServerID, &proto.ShardCall{Read: request}, &Progress{})
 		if err == nil {
 			err = call.link.receiveBulk(buf)
 		}

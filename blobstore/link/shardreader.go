@@ -11,10 +11,15 @@ import (
 
 // ReadCells reads cells of a shard from the node that holds it into buf, which must have their exact size. It returns
 // their checksums, which the caller has to verify.
-func (p *Links) ReadCells(ctx context.Context, node string, request *proto.ReadShardRequest, buf []byte) (_ []uint32, err error) {
+func (p *Links) ReadCells(ctx context.Context, node string, request *proto.ReadShardRequest, buf []byte) ([]uint32, error) {
+	return p.ReadCellsWatched(ctx, node, request, buf, &Progress{})
+}
+
+// ReadCellsWatched is ReadCells for a caller that watches the progress.
+func (p *Links) ReadCellsWatched(ctx context.Context, node string, request *proto.ReadShardRequest, buf []byte, progress *Progress) (_ []uint32, err error) {
 	span := traces.Call(ctx, spanRead, node)
 	defer func() { span.End(err) }()
-	call, err := p.call(ctx, node, &proto.ShardCall{Read: request, Traceparent: span.Parent()})
+	call, err := p.call(ctx, node, &proto.ShardCall{Read: request, Traceparent: span.Parent()}, progress)
 	if err != nil {
 		return nil, err
 	}

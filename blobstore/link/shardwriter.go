@@ -27,8 +27,13 @@ type ShardWriter struct {
 
 // Create begins a shard on a node and returns once the node has accepted it.
 func (p *Links) Create(ctx context.Context, node string, header *proto.ShardHeader) (*ShardWriter, error) {
+	return p.CreateWatched(ctx, node, header, &Progress{})
+}
+
+// CreateWatched is Create for a caller that watches the progress of the whole shard.
+func (p *Links) CreateWatched(ctx context.Context, node string, header *proto.ShardHeader, progress *Progress) (*ShardWriter, error) {
 	span := traces.Call(ctx, spanWrite, node)
-	call, err := p.call(ctx, node, &proto.ShardCall{Write: header, Traceparent: span.Parent()})
+	call, err := p.call(ctx, node, &proto.ShardCall{Write: header, Traceparent: span.Parent()}, progress)
 	if err != nil {
 		span.End(err)
 		return nil, err

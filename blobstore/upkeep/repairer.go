@@ -39,8 +39,6 @@ const (
 	extentRestMin, extentRestMax = 2 * time.Second, 5 * time.Minute
 	// maxFailed bounds the extents that rest. Beyond it, all are tried again.
 	maxFailed = 100_000
-	// batchTimeout is the time for a batch, in addition to the time that a slow disk needs for its bytes.
-	batchTimeout = 5 * time.Minute
 	// SlowBytesPerSecond is the slowest speed at which a disk is still used.
 	SlowBytesPerSecond = 1 << 20
 )
@@ -315,18 +313,13 @@ func (r *Repairer) mayTry(extent *proto.Extent) bool {
 	return !r.inWork[key] && !r.now().Before(r.failed[key].Until)
 }
 
-// carryOut makes a node carry out a batch.
+// carryOut makes a node carry out a batch. That has no deadline, since the node gives up each step that stands still, and the
+// call ends when the node stops answering.
 func (r *Repairer) carryOut(ctx context.Context, node string, jobs []layout.Job) batchResult {
-	tasks, size := make([]*proto.RepairTask, len(jobs)), int64(0)
+	tasks := make([]*proto.RepairTask, len(jobs))
 	for i, j := range jobs {
-		tasks[i], size = j.Task, size+j.Bytes
+		tasks[i] = j.Task
 	}
-	slowest := int64(SlowBytesPerSecond)
-	if limit := int64(r.Catalog.LocalSettings().GetRepairBytesPerSecond()); limit > 0 {
-		slowest = min(slowest, limit/2+1)
-	}
-	ctx, cancel := context.WithTimeout(ctx, batchTimeout+time.Duration(size/slowest)*time.Second)
-	defer cancel()
 	errs, err := r.CarryOut(ctx, node, tasks)
 	return batchResult{node: node, errs: errs, err: err}
 }

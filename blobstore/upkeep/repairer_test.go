@@ -145,7 +145,7 @@ func TestRepairOfTheHopelessKeepsNobodyWaiting(t *testing.T) {
 			if bad > batchHopeless {
 				t.Fatalf("%s gets %d extents that can't be read", node, bad)
 			}
-			*clock = clock.Add(batchTimeout)
+			*clock = clock.Add(5 * time.Minute)
 			r.settle(batchResult{node: node, err: context.DeadlineExceeded})
 		}
 		*clock = clock.Add(nodeRest + time.Second)

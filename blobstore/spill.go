@@ -1,0 +1,127 @@
+package blobstore
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/atollregistry/atoll/blobstore/buffer"
+)
+
+const (
+	// spillBlockBytes is how much of a spilled group is in memory: one TLS record.
+	spillBlockBytes = 16 << 10
+	// spillPatience is how long a reader waits for a scratch file before it keeps its group in memory.
+	spillPatience = time.Second
+)
+
+// spill has the bytes of a group in a scratch file. When there are more readers than the budget has stripes, most of them wait for
+// their clients. In this way they hold little memory meanwhile, and nothing is fetched twice.
+type spill struct {
+	file *os.File
+	// blocks are those that have not been read yet.
+	blocks []spillBlock
+	memory *buffer.Buffer
+}
+
+type spillBlock struct {
+	bytes    int
+	checksum uint32
+}
+
+// spill moves the group's pieces to a scratch file. They stay in memory if the disk is full, fails or hangs.
+func (g *group) spill(ctx context.Context) {
+	if g.bytes <= spillBlockBytes {
+		return
+	}
+	select {
+	case g.store.spills <- struct{}{}:
+	default:
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, spillPatience)
+	defer cancel()
+	pieces := slices.Clone(g.pieces)
+	memories := append([]*readMemory{g.memory}, g.kept...)
+	for _, memory := range memories {
+		memory.retain()
+	}
+	written := make(chan *spill)
+	g.store.goWork(func() { // ends when the disk answers
+		spilled := g.store.writeSpill(pieces, g.bytes)
+		for _, memory := range memories {
+			memory.release()
+		}
+		<-g.store.spills
+		select {
+		case written <- spilled:
+		case <-ctx.Done():
+			spilled.close()
+		}
+	})
+	select {
+	case spilled := <-written:
+		if spilled != nil {
+			g.release()
+			g.spilled = spilled
+		}
+	case <-ctx.Done():
+	}
+}
+
+// writeSpill returns nil if the disk does not take the pieces. The disk's own probe reports why.
+func (s *Store) writeSpill(pieces [][]byte, bytes int) *spill {
+	disks := s.disks.Serving()
+	if len(disks) == 0 {
+		return nil
+	}
+	file, err := disks[0].Scratch(bytes)
+	if err != nil {
+		return nil
+	}
+	spilled := &spill{file: file, memory: s.buffers.Overdraw(spillBlockBytes)}
+	offset := 0
+	for _, piece := range pieces {
+		if _, err := file.WriteAt(piece, int64(offset)); err != nil {
+			spilled.close()
+			return nil
+		}
+		offset += len(piece)
+		for block := range slices.Chunk(piece, spillBlockBytes) {
+			spilled.blocks = append(spilled.blocks, spillBlock{bytes: len(block), checksum: crc32.ChecksumIEEE(block)})
+		}
+	}
+	return spilled
+}
+
+// unspill makes the next block of the scratch file the group's piece, if the last one is consumed. Errors: ErrDisk, ErrChecksum.
+func (g *group) unspill() error {
+	s := g.spilled
+	if len(g.pieces) > 0 || s.isEmpty() {
+		return nil
+	}
+	block := s.blocks[0]
+	data := s.memory.Data[:block.bytes]
+	if _, err := io.ReadFull(s.file, data); err != nil {
+		return fmt.Errorf("read scratch file: %w: %s", ErrDisk, err.Error()) // An io.EOF must not pass for the blob's end.
+	}
+	if crc32.ChecksumIEEE(data) != block.checksum {
+		return fmt.Errorf("read scratch file: %w", ErrChecksum)
+	}
+	s.blocks = s.blocks[1:]
+	g.pieces = [][]byte{data}
+	return nil
+}
+
+func (s *spill) isEmpty() bool { return s == nil || len(s.blocks) == 0 }
+
+func (s *spill) close() {
+	if s != nil {
+		_ = s.file.Close() // Its bytes are not needed any more.
+		s.memory.Release()
+	}
+}
