@@ -59,6 +59,8 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 		if x.edge != nil {
 			return x.replyGrant(size)
 		}
+		x.w.transfer = g.cfg.Backlog.Begin(x.pull(), size)
+		defer x.w.transfer.End()
 		target, why, err := g.redirects.Target(x.pull(), blob, g.now())
 		if err != nil {
 			return err
@@ -87,16 +89,17 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 		x.w.WriteHeader(s.status)
 		return nil
 	}
-	s.worthy, s.arriving = x.redirected == redirect.DecidedHot || x.redirected == redirect.DecidedCrowd, arriving
-	if s.spans[0].Length == size { // One client with many ranges is no crowd.
-		defer g.redirects.Crowds.Join(x.reference, size)()
-	}
+	s.worthy = x.redirected == redirect.DecidedHot
+	s.arriving = arriving
 	return g.sendExtents(ctx, x, s)
 }
 
 // pull returns what redirects and signatures depend on.
 func (x *exchange) pull() redirect.Pull {
-	return redirect.Pull{Request: x.r, Query: x.query, Path: blobPath(x.repository, x.reference), Origin: x.origin, Repository: x.repository, Digest: x.reference}
+	return redirect.Pull{
+		Request: x.r, Query: x.query, Path: blobPath(x.repository, x.reference), Origin: x.origin,
+		Repository: x.repository, Digest: x.reference, Transfer: x.w.transfer,
+	}
 }
 
 // blobType is the type of every blob. It must not be empty: stargz-snapshotter parses it.

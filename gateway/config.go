@@ -12,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/proxies"
+	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/gateway/upstream"
 )
 
@@ -24,6 +25,8 @@ type Config struct {
 	// MaxConcurrentUploads limits the requests that send blob bytes at the same time. Each holds buffers of the blob
 	// store. Default 256.
 	MaxConcurrentUploads int
+	// Backlog counts what this node has yet to send, for Homes that are a redirect.LoadSharer; nil for redirects without regard to load.
+	Backlog *redirect.Backlog
 	// MaxConcurrentPulls limits the requests that receive blob bytes at the same time. Default 1024.
 	MaxConcurrentPulls int
 	// LimitWait is how long a request waits for a slot before it is refused with 503 (uploads) or 429 (pulls). Default

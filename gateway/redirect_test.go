@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -325,10 +326,14 @@ func FuzzSignature(f *testing.F) {
 	})
 }
 
-// crowdedHome has one neighbour, and every blob.
+// crowdedHome has every blob, and one neighbour with seven clients.
 type crowdedHome struct{ oneHome }
 
 func (crowdedHome) Neighbours() []string { return []string{"http://n2.test"} }
+
+func (crowdedHome) Offer(_ context.Context, _ string, offer redirect.Offer) bool {
+	return offer.Suits(7 * offer.Bytes)
+}
 
 // stalledClient takes no bytes until it is let go.
 type stalledClient struct {
@@ -346,7 +351,7 @@ func (c stalledClient) Write([]byte) (int, error) {
 func TestRunningPullsMakeACrowd(t *testing.T) {
 	r, content := newRedirecting(t), make([]byte, 16<<20)
 	digest := reference.DigestOf(reference.SHA256, content)
-	handler := New(Config{Homes: crowdedHome{oneHome{Self: true, Keeps: true}}}, r.metadata, r.blobs)
+	handler := New(Config{Homes: crowdedHome{oneHome{Self: true, Keeps: true}}, Backlog: &redirect.Backlog{}}, r.metadata, r.blobs)
 	handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v2/app/blobs/uploads/?digest="+digest, bytes.NewReader(content)))
 	pull := func(w http.ResponseWriter) {
 		handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://n1.test/v2/app/blobs/"+digest, nil))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway/connection"
+	"github.com/atollregistry/atoll/gateway/redirect"
 )
 
 // response writes a response. It limits how long the client may take to receive, and records what was written.
@@ -24,6 +25,8 @@ type response struct {
 	// status is 0 until the header was written.
 	status  int
 	written uint64
+	// transfer is told what was written; nil if the response is not in the node's backlog.
+	transfer *redirect.Transfer
 	// err is the first write error: the client has gone or stopped reading.
 	err error
 }
@@ -45,6 +48,7 @@ func (w *response) Write(p []byte) (int, error) {
 	w.arm()
 	n, err := connection.WriteBulk(w.ResponseWriter, w.request, p)
 	w.written += uint64(n)
+	w.transfer.Sent(w.written)
 	if err != nil && w.err == nil {
 		w.err = err
 	}
@@ -77,6 +81,7 @@ func (w *response) sendFile(file *io.LimitedReader) (sent int64, err error) {
 		again = errors.Is(err, os.ErrDeadlineExceeded) && n >= minSent && sent == size-file.N
 	}
 	w.written += uint64(sent)
+	w.transfer.Sent(w.written)
 	// An error of the disk is not the client's.
 	if err != nil && w.err == nil && !blobstore.IsReadError(err) {
 		w.err = err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/proto"
@@ -100,7 +101,9 @@ func (s *sending) copySpans(x *exchange, reader io.Reader, n int, buffers *sync.
 		if n > 1 { // a single span may use the reader's own WriteTo
 			source = io.LimitReader(reader, int64(next.Length))
 		}
+		w.hurryHeader()
 		sent, err := copyPooled(w, source, buffers)
+		w.stopHurry()
 		switch {
 		case x.w.err != nil:
 			return fmt.Errorf("send %s: %w", x.reference, x.w.err)
@@ -131,6 +134,33 @@ type contentWriter struct {
 	w      *response
 	status int
 	head   string
+	// hurry sends the header if the content is late, and hurried is done when it has.
+	hurry   *time.Timer
+	hurried sync.WaitGroup
+}
+
+// headerPatience is how long the header waits for the first bytes of content. Until then a failure can still be told by a status. On
+// full links the bytes may take longer than the 30 s for which some clients wait for a header.
+const headerPatience = 15 * time.Second
+
+// hurryHeader sends the header after headerPatience. Nothing may use the response until stopHurry has returned.
+func (c *contentWriter) hurryHeader() {
+	if c.w.started() {
+		return
+	}
+	c.hurried.Add(1)
+	c.hurry = time.AfterFunc(headerPatience, func() {
+		defer c.hurried.Done()
+		c.w.WriteHeader(c.status)
+		_ = c.w.FlushError() // The next write shows that the client has gone.
+	})
+}
+
+func (c *contentWriter) stopHurry() {
+	if c.hurry != nil && !c.hurry.Stop() {
+		c.hurried.Wait()
+	}
+	c.hurry = nil
 }
 
 // Write implements io.Writer.
@@ -157,6 +187,7 @@ func (c *contentWriter) CopiesFiles() bool {
 
 // begin writes what precedes the content.
 func (c *contentWriter) begin() error {
+	c.stopHurry()
 	if !c.w.started() {
 		c.w.WriteHeader(c.status)
 	}

@@ -17,6 +17,7 @@ import (
 // CONTRIBUTING.md has the checklist for a new one.
 func (p *parts) capabilities(operations *operator.Operations) capabilities {
 	return capabilities{
+		p.networkCapability(),
 		p.backupCapability(operations),
 		p.retentionCapability(),
 		p.listingCapability(),

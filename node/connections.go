@@ -25,7 +25,7 @@ func (p *parts) clientListener() net.Listener {
 	}
 	listener := gateway.NewListener(p.listeners.registry, gateway.ListenerConfig{
 		MaxConnections: limit, PlainHTTP: p.cfg.Registry.PlainHTTP, Logger: p.component("gateway"), Metrics: p.metrics,
-		TrustedProxies: p.proxies, ProxyNotes: &p.proxyNotes,
+		TrustedProxies: p.proxies, ProxyNotes: &p.proxyNotes, Pacer: p.cluster.Pacer,
 	})
 	p.places.Watch(listener)
 	return listener

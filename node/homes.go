@@ -1,7 +1,13 @@
 package node
 
 import (
+	"context"
+	"math/rand/v2"
 	"slices"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway"
@@ -21,9 +27,11 @@ type homes struct {
 	atHand func(digest string, extents []*atoll.Extent) bool
 	// keeps reports whether this node could cache a whole blob.
 	keeps func(extents []*atoll.Extent) bool
+	// conn returns the connection to a node.
+	conn func(id string) (grpc.ClientConnInterface, error)
 }
 
-var _ redirect.Neighbourhood = homes{}
+var _ redirect.LoadSharer = homes{}
 
 // Home implements gateway.Homes. A holder that clients can't reach, or that might be dead, is
 // no home, unless it is this node, which the client has reached.
@@ -39,7 +47,7 @@ func (h homes) Home(digest string, extents []*atoll.Extent) gateway.Home {
 	return gateway.Home{URL: urls[id], Self: id == h.self, AtHand: h.atHand(digest, extents), Keeps: h.keeps(extents), Nodes: len(nodes)}
 }
 
-// Neighbours implements redirect.Neighbourhood with the nodes of this one's zone. Another zone may be far from them.
+// Neighbours implements redirect.LoadSharer with the nodes of this one's zone. Another zone may be far from them.
 func (h homes) Neighbours() (urls []string) {
 	members := h.members()
 	self := slices.IndexFunc(members, func(member *atoll.Node) bool { return member.Id == h.self })
@@ -52,4 +60,24 @@ func (h homes) Neighbours() (urls []string) {
 		}
 	}
 	return urls
+}
+
+// Offer implements redirect.LoadSharer. Releases up to 0.3.0 can't tell their load, so they get the pulls of which they are the home,
+// and an even share of the others.
+func (h homes) Offer(ctx context.Context, url string, offer redirect.Offer) bool {
+	members := h.members()
+	at := slices.IndexFunc(members, func(member *atoll.Node) bool { return member.Id != h.self && member.RedirectUrl == url })
+	if at < 0 {
+		return false
+	}
+	conn, err := h.conn(members[at].Id)
+	if err != nil {
+		return false
+	}
+	request := &atoll.OfferPullRequest{Digest: offer.Digest, Bytes: offer.Bytes, Backlog: offer.Backlog, Home: offer.Home}
+	answer, err := atoll.NewNetworkClient(conn).OfferPull(ctx, request)
+	if status.Code(err) == codes.Unimplemented {
+		return offer.Home || rand.IntN(len(members)) == 0
+	}
+	return answer.GetAccepted()
 }

@@ -13,6 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/node/internal/health"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/rs/zerolog"
@@ -28,6 +31,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/proxies"
+	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/gateway/webhook"
 	"github.com/atollregistry/atoll/metadata"
@@ -81,6 +85,8 @@ type parts struct {
 	sweeps     atomic.Pointer[blobstore.Store] // blobs, for noteDropped and noteCaughtUp
 	eraLength  time.Duration                   // of leadership
 	peers      *peers.Watcher
+	health     *health.Monitor
+	backlog    redirect.Backlog
 	membership *membership.Service
 	ready      *readiness
 	places     limit.Places   // for clients
@@ -178,6 +184,7 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 	}
 	p.closers = append(p.closers, p.tracing.Close)
 	p.cluster = transport.NewListener(p.listeners.cluster, own, n.dial, p.component("cluster"))
+	p.cluster.Pacer = flow.NewPacer()
 	p.closers = append(p.closers, p.cluster.Close)
 	if err := p.openMetadata(n, own); err != nil {
 		return p, err
@@ -215,6 +222,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	}
 	p.addresses = transport.NewAddressBook(p.machine.Nodes)
 	p.pool = transport.NewPool(own, n.dial, p.clusterID, p.addresses.NodeAt)
+	p.pool.Pacer = p.cluster.Pacer
 	p.closers = append(p.closers, p.pool.Close)
 
 	cfg := p.folder.Consensus(p.self.ClusterAddress, n.die)
@@ -222,6 +230,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	cfg.Whereabouts, cfg.Places, cfg.KeepVoters = p.addresses.AddressesOf, p.nodePlaces, p.keepsVoters
 	cfg.WholeBlocks = func() bool { return p.machine.Level() >= wholeBlocksLevel }
 	cfg.GuardRollbacks, cfg.CaughtUp = func() bool { return p.machine.Level() >= guardLevel }, p.noteCaughtUp
+	cfg.Impaired = p.isImpaired
 	cfg.ScaleTimeouts(cmp.Or(p.cfg.Cluster.ElectionTimeout, settings.DefaultElectionTimeout))
 	cfg.MustHaveState = p.folder.Identity.ClusterID != "" && !p.folder.Identity.Rejoining
 	p.applier.StateMachine = through[consensus.StateMachine](n.seams.Machine, p.machine)
@@ -318,6 +327,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	p.ready = &readiness{readIndex: p.replica.ReadIndex, crowded: p.fullness.isCrowded, witness: p.cfg.Witness}
 	p.peers = peers.New(p.self.Id, p.pool, p.members, p.component("peers"))
 	p.peers.OwnHeartbeat, p.peers.OwnRoom, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.room, p.lineage, p.hear
+	p.openHealth()
 	hold, err := upgrade.OpenHold(p.folder.Path)
 	if err != nil {
 		return err
@@ -366,6 +376,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	for _, server := range []grpc.ServiceRegistrar{p.rpc, p.lines} {
 		p.replica.Register(server)
 		atoll.RegisterMembershipServer(server, p.membership)
+		atoll.RegisterNetworkServer(server, networkService{health: p.health, backlog: &p.backlog})
 	}
 	if p.credentials.ByToken() {
 		p.cluster.Enroll = identity.NewEnroller(p.store, p.clusterID, p.lifetime, p.component("enrolment")).Serve

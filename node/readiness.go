@@ -31,6 +31,8 @@ type readiness struct {
 	readIndex func(context.Context) error
 	// crowded reports whether clients are better off on another node; nil for never.
 	crowded func() bool
+	// impaired returns what is wrong with this node's network; nil for never.
+	impaired func() error
 	// witness is set on a node that serves no clients. It is ready while it is a member with a quorum.
 	witness bool
 
@@ -205,6 +207,9 @@ func (f *fullness) now() bool {
 // forClients returns an error if a balancer should not send new clients to this node.
 func (r *readiness) forClients() error {
 	err := r.forWrites()
+	if err == nil && r.impaired != nil {
+		err = r.impaired()
+	}
 	if err == nil && r.crowded != nil && r.crowded() {
 		err = errFull
 	}

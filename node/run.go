@@ -114,7 +114,7 @@ func (p *parts) newOperations(tasks *task.Tasks) *operator.Operations {
 		Self: p.self, Machine: p.machine, Replica: p.replica, Blobs: p.blobs, Peers: p.peers, Ready: p.ready.forWrites, Upgrades: p.upgrades,
 		Registry: gateway.AsOperator(p.handler), Certificates: p.certificates, ProxyNotes: &p.proxyNotes, Followed: p.followed,
 		Warnings: p.cfg.Warnings, ConfigFault: p.configFault, Counted: &operator.Counts{}, DownAfter: p.cfg.DownAfter,
-		Tasks: tasks, Logins: p.logins, Space: p.space, TracingNotes: p.tracing.Notes, Join: p.cfg.Join,
+		Tasks: tasks, Logins: p.logins, Space: p.space, TracingNotes: p.tracing.Notes, Join: p.cfg.Join, MeasureLink: p.health.MeasureLink,
 	}
 }
 

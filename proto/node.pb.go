@@ -23,6 +23,55 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type LinkFault_Kind int32
+
+const (
+	LinkFault_KIND_UNSPECIFIED         LinkFault_Kind = 0
+	LinkFault_KIND_SLOW                LinkFault_Kind = 1
+	LinkFault_KIND_LOSES_LARGE_PACKETS LinkFault_Kind = 2
+)
+
+// Enum value maps for LinkFault_Kind.
+var (
+	LinkFault_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "KIND_SLOW",
+		2: "KIND_LOSES_LARGE_PACKETS",
+	}
+	LinkFault_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED":         0,
+		"KIND_SLOW":                1,
+		"KIND_LOSES_LARGE_PACKETS": 2,
+	}
+)
+
+func (x LinkFault_Kind) Enum() *LinkFault_Kind {
+	p := new(LinkFault_Kind)
+	*p = x
+	return p
+}
+
+func (x LinkFault_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LinkFault_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_node_proto_enumTypes[0].Descriptor()
+}
+
+func (LinkFault_Kind) Type() protoreflect.EnumType {
+	return &file_node_proto_enumTypes[0]
+}
+
+func (x LinkFault_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LinkFault_Kind.Descriptor instead.
+func (LinkFault_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{7, 0}
+}
+
 type IdentifyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A random number by which the caller finds out whether two addresses lead to the same process; 0 for none.
@@ -282,7 +331,11 @@ func (x *JoinResponse) GetClusterId() string {
 type HeartbeatRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node that asks.
-	NodeId        string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// Its view of the network; missing from 0.3.0 and before.
+	Links *Links `protobuf:"bytes,2,opt,name=links,proto3" json:"links,omitempty"`
+	// Zeros that fill a packet of the full size. The answer repeats them.
+	Padding       []byte `protobuf:"bytes,3,opt,name=padding,proto3" json:"padding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -322,6 +375,20 @@ func (x *HeartbeatRequest) GetNodeId() string {
 		return x.NodeId
 	}
 	return ""
+}
+
+func (x *HeartbeatRequest) GetLinks() *Links {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *HeartbeatRequest) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
 }
 
 type HeartbeatResponse struct {
@@ -374,7 +441,8 @@ type HeartbeatResponse struct {
 	// The cluster address that the answering node has on record for the node that asks.
 	CallerAddress string `protobuf:"bytes,28,opt,name=caller_address,json=callerAddress,proto3" json:"caller_address,omitempty"`
 	// Which members the node does not reach; missing from 0.2.0 and before.
-	Links *Links `protobuf:"bytes,29,opt,name=links,proto3" json:"links,omitempty"`
+	Links   *Links `protobuf:"bytes,29,opt,name=links,proto3" json:"links,omitempty"`
+	Padding []byte `protobuf:"bytes,40,opt,name=padding,proto3" json:"padding,omitempty"`
 	// The node's backups on a schedule; missing if it makes none.
 	Backup        *BackupReport `protobuf:"bytes,135,opt,name=backup,proto3" json:"backup,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -614,6 +682,13 @@ func (x *HeartbeatResponse) GetLinks() *Links {
 	return nil
 }
 
+func (x *HeartbeatResponse) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
+}
+
 func (x *HeartbeatResponse) GetBackup() *BackupReport {
 	if x != nil {
 		return x.Backup
@@ -625,9 +700,17 @@ func (x *HeartbeatResponse) GetBackup() *BackupReport {
 type Links struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For how long each has been asked in vain, by id.
-	SilentMs      map[string]int64 `protobuf:"bytes,1,rep,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SilentMs map[string]int64 `protobuf:"bytes,1,rep,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// What the node's probes have found, by id. This and the rest is missing from 0.3.0 and before.
+	Faults map[string]*LinkFault `protobuf:"bytes,2,rep,name=faults,proto3" json:"faults,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The ids of the members to which the node has more to send than the network takes.
+	Congested []string `protobuf:"bytes,3,rep,name=congested,proto3" json:"congested,omitempty"`
+	// True while the node holds back its clients because its link is full.
+	Busy bool `protobuf:"varint,4,opt,name=busy,proto3" json:"busy,omitempty"`
+	// The node's traffic in the direction that has more.
+	BytesPerSecond uint64 `protobuf:"varint,5,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Links) Reset() {
@@ -667,6 +750,383 @@ func (x *Links) GetSilentMs() map[string]int64 {
 	return nil
 }
 
+func (x *Links) GetFaults() map[string]*LinkFault {
+	if x != nil {
+		return x.Faults
+	}
+	return nil
+}
+
+func (x *Links) GetCongested() []string {
+	if x != nil {
+		return x.Congested
+	}
+	return nil
+}
+
+func (x *Links) GetBusy() bool {
+	if x != nil {
+		return x.Busy
+	}
+	return false
+}
+
+func (x *Links) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
+// What is wrong with the way to another node, or with the way back.
+type LinkFault struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  LinkFault_Kind         `protobuf:"varint,1,opt,name=kind,proto3,enum=atoll.v1.LinkFault_Kind" json:"kind,omitempty"`
+	// Whether it concerns what the other node receives, and what it sends.
+	Receiving bool `protobuf:"varint,2,opt,name=receiving,proto3" json:"receiving,omitempty"`
+	Sending   bool `protobuf:"varint,3,opt,name=sending,proto3" json:"sending,omitempty"`
+	// What a slow link carries, and what the link to a third node does.
+	BytesPerSecond      uint64 `protobuf:"varint,4,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	UsualBytesPerSecond uint64 `protobuf:"varint,5,opt,name=usual_bytes_per_second,json=usualBytesPerSecond,proto3" json:"usual_bytes_per_second,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
+}
+
+func (x *LinkFault) Reset() {
+	*x = LinkFault{}
+	mi := &file_node_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LinkFault) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LinkFault) ProtoMessage() {}
+
+func (x *LinkFault) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LinkFault.ProtoReflect.Descriptor instead.
+func (*LinkFault) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *LinkFault) GetKind() LinkFault_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return LinkFault_KIND_UNSPECIFIED
+}
+
+func (x *LinkFault) GetReceiving() bool {
+	if x != nil {
+		return x.Receiving
+	}
+	return false
+}
+
+func (x *LinkFault) GetSending() bool {
+	if x != nil {
+		return x.Sending
+	}
+	return false
+}
+
+func (x *LinkFault) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
+func (x *LinkFault) GetUsualBytesPerSecond() uint64 {
+	if x != nil {
+		return x.UsualBytesPerSecond
+	}
+	return 0
+}
+
+type EchoMessage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EchoMessage) Reset() {
+	*x = EchoMessage{}
+	mi := &file_node_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EchoMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EchoMessage) ProtoMessage() {}
+
+func (x *EchoMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EchoMessage.ProtoReflect.Descriptor instead.
+func (*EchoMessage) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{8}
+}
+
+// The fields are those of redirect.Offer.
+type OfferPullRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Backlog       uint64                 `protobuf:"varint,3,opt,name=backlog,proto3" json:"backlog,omitempty"`
+	Home          bool                   `protobuf:"varint,4,opt,name=home,proto3" json:"home,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OfferPullRequest) Reset() {
+	*x = OfferPullRequest{}
+	mi := &file_node_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OfferPullRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OfferPullRequest) ProtoMessage() {}
+
+func (x *OfferPullRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OfferPullRequest.ProtoReflect.Descriptor instead.
+func (*OfferPullRequest) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *OfferPullRequest) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *OfferPullRequest) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *OfferPullRequest) GetBacklog() uint64 {
+	if x != nil {
+		return x.Backlog
+	}
+	return 0
+}
+
+func (x *OfferPullRequest) GetHome() bool {
+	if x != nil {
+		return x.Home
+	}
+	return false
+}
+
+type OfferPullResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Accepted      bool                   `protobuf:"varint,1,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OfferPullResponse) Reset() {
+	*x = OfferPullResponse{}
+	mi := &file_node_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OfferPullResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OfferPullResponse) ProtoMessage() {}
+
+func (x *OfferPullResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OfferPullResponse.ProtoReflect.Descriptor instead.
+func (*OfferPullResponse) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *OfferPullResponse) GetAccepted() bool {
+	if x != nil {
+		return x.Accepted
+	}
+	return false
+}
+
+type MeasureLinkRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MeasureLinkRequest) Reset() {
+	*x = MeasureLinkRequest{}
+	mi := &file_node_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MeasureLinkRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MeasureLinkRequest) ProtoMessage() {}
+
+func (x *MeasureLinkRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MeasureLinkRequest.ProtoReflect.Descriptor instead.
+func (*MeasureLinkRequest) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *MeasureLinkRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+// Fields are 0 if the measurement has failed before their step.
+type MeasureLinkResponse struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	RoundTripUs      int64                  `protobuf:"varint,1,opt,name=round_trip_us,json=roundTripUs,proto3" json:"round_trip_us,omitempty"`
+	LargePacketsPass bool                   `protobuf:"varint,2,opt,name=large_packets_pass,json=largePacketsPass,proto3" json:"large_packets_pass,omitempty"`
+	LargePacketsLost bool                   `protobuf:"varint,3,opt,name=large_packets_lost,json=largePacketsLost,proto3" json:"large_packets_lost,omitempty"`
+	BytesPerSecond   uint64                 `protobuf:"varint,4,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	Error            string                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *MeasureLinkResponse) Reset() {
+	*x = MeasureLinkResponse{}
+	mi := &file_node_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MeasureLinkResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MeasureLinkResponse) ProtoMessage() {}
+
+func (x *MeasureLinkResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MeasureLinkResponse.ProtoReflect.Descriptor instead.
+func (*MeasureLinkResponse) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *MeasureLinkResponse) GetRoundTripUs() int64 {
+	if x != nil {
+		return x.RoundTripUs
+	}
+	return 0
+}
+
+func (x *MeasureLinkResponse) GetLargePacketsPass() bool {
+	if x != nil {
+		return x.LargePacketsPass
+	}
+	return false
+}
+
+func (x *MeasureLinkResponse) GetLargePacketsLost() bool {
+	if x != nil {
+		return x.LargePacketsLost
+	}
+	return false
+}
+
+func (x *MeasureLinkResponse) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
+func (x *MeasureLinkResponse) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // BackupReport is what a node last saw in its folder for backups.
 type BackupReport struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -691,7 +1151,7 @@ type BackupReport struct {
 
 func (x *BackupReport) Reset() {
 	*x = BackupReport{}
-	mi := &file_node_proto_msgTypes[7]
+	mi := &file_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +1163,7 @@ func (x *BackupReport) String() string {
 func (*BackupReport) ProtoMessage() {}
 
 func (x *BackupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[7]
+	mi := &file_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,7 +1176,7 @@ func (x *BackupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReport.ProtoReflect.Descriptor instead.
 func (*BackupReport) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{7}
+	return file_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BackupReport) GetFolder() string {
@@ -796,7 +1256,7 @@ type CollectSettings struct {
 
 func (x *CollectSettings) Reset() {
 	*x = CollectSettings{}
-	mi := &file_node_proto_msgTypes[8]
+	mi := &file_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +1268,7 @@ func (x *CollectSettings) String() string {
 func (*CollectSettings) ProtoMessage() {}
 
 func (x *CollectSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[8]
+	mi := &file_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +1281,7 @@ func (x *CollectSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectSettings.ProtoReflect.Descriptor instead.
 func (*CollectSettings) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{8}
+	return file_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CollectSettings) GetGraceMs() int64 {
@@ -865,7 +1325,7 @@ type UpgradeHold struct {
 
 func (x *UpgradeHold) Reset() {
 	*x = UpgradeHold{}
-	mi := &file_node_proto_msgTypes[9]
+	mi := &file_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -877,7 +1337,7 @@ func (x *UpgradeHold) String() string {
 func (*UpgradeHold) ProtoMessage() {}
 
 func (x *UpgradeHold) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[9]
+	mi := &file_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -890,7 +1350,7 @@ func (x *UpgradeHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeHold.ProtoReflect.Descriptor instead.
 func (*UpgradeHold) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{9}
+	return file_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UpgradeHold) GetHeld() bool {
@@ -917,7 +1377,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_node_proto_msgTypes[10]
+	mi := &file_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -929,7 +1389,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[10]
+	mi := &file_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -942,7 +1402,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{10}
+	return file_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RenewRequest) GetSigningRequest() []byte {
@@ -961,7 +1421,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_node_proto_msgTypes[11]
+	mi := &file_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1433,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[11]
+	mi := &file_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1446,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{11}
+	return file_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RenewResponse) GetIssued() *IssuedCertificate {
@@ -1011,7 +1471,7 @@ type IssuedCertificate struct {
 
 func (x *IssuedCertificate) Reset() {
 	*x = IssuedCertificate{}
-	mi := &file_node_proto_msgTypes[12]
+	mi := &file_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1023,7 +1483,7 @@ func (x *IssuedCertificate) String() string {
 func (*IssuedCertificate) ProtoMessage() {}
 
 func (x *IssuedCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[12]
+	mi := &file_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1036,7 +1496,7 @@ func (x *IssuedCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssuedCertificate.ProtoReflect.Descriptor instead.
 func (*IssuedCertificate) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{12}
+	return file_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *IssuedCertificate) GetChain() [][]byte {
@@ -1079,7 +1539,7 @@ type EnrollRequest struct {
 
 func (x *EnrollRequest) Reset() {
 	*x = EnrollRequest{}
-	mi := &file_node_proto_msgTypes[13]
+	mi := &file_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +1551,7 @@ func (x *EnrollRequest) String() string {
 func (*EnrollRequest) ProtoMessage() {}
 
 func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[13]
+	mi := &file_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +1564,7 @@ func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollRequest.ProtoReflect.Descriptor instead.
 func (*EnrollRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{13}
+	return file_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *EnrollRequest) GetTokenId() string {
@@ -1163,7 +1623,7 @@ type EnrollResponse struct {
 
 func (x *EnrollResponse) Reset() {
 	*x = EnrollResponse{}
-	mi := &file_node_proto_msgTypes[14]
+	mi := &file_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1635,7 @@ func (x *EnrollResponse) String() string {
 func (*EnrollResponse) ProtoMessage() {}
 
 func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[14]
+	mi := &file_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1648,7 @@ func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollResponse.ProtoReflect.Descriptor instead.
 func (*EnrollResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{14}
+	return file_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *EnrollResponse) GetIssued() *IssuedCertificate {
@@ -1227,7 +1687,7 @@ type DiskReport struct {
 
 func (x *DiskReport) Reset() {
 	*x = DiskReport{}
-	mi := &file_node_proto_msgTypes[15]
+	mi := &file_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1239,7 +1699,7 @@ func (x *DiskReport) String() string {
 func (*DiskReport) ProtoMessage() {}
 
 func (x *DiskReport) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[15]
+	mi := &file_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1252,7 +1712,7 @@ func (x *DiskReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReport.ProtoReflect.Descriptor instead.
 func (*DiskReport) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{15}
+	return file_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DiskReport) GetFolder() string {
@@ -1302,7 +1762,7 @@ type RepairProgress struct {
 
 func (x *RepairProgress) Reset() {
 	*x = RepairProgress{}
-	mi := &file_node_proto_msgTypes[16]
+	mi := &file_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1314,7 +1774,7 @@ func (x *RepairProgress) String() string {
 func (*RepairProgress) ProtoMessage() {}
 
 func (x *RepairProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[16]
+	mi := &file_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1327,7 +1787,7 @@ func (x *RepairProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairProgress.ProtoReflect.Descriptor instead.
 func (*RepairProgress) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{16}
+	return file_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RepairProgress) GetRunning() map[string]uint32 {
@@ -1380,7 +1840,7 @@ type CheckStopRequest struct {
 
 func (x *CheckStopRequest) Reset() {
 	*x = CheckStopRequest{}
-	mi := &file_node_proto_msgTypes[17]
+	mi := &file_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1392,7 +1852,7 @@ func (x *CheckStopRequest) String() string {
 func (*CheckStopRequest) ProtoMessage() {}
 
 func (x *CheckStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[17]
+	mi := &file_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1405,7 +1865,7 @@ func (x *CheckStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStopRequest.ProtoReflect.Descriptor instead.
 func (*CheckStopRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{17}
+	return file_node_proto_rawDescGZIP(), []int{23}
 }
 
 type CheckStopResponse struct {
@@ -1418,7 +1878,7 @@ type CheckStopResponse struct {
 
 func (x *CheckStopResponse) Reset() {
 	*x = CheckStopResponse{}
-	mi := &file_node_proto_msgTypes[18]
+	mi := &file_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1430,7 +1890,7 @@ func (x *CheckStopResponse) String() string {
 func (*CheckStopResponse) ProtoMessage() {}
 
 func (x *CheckStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[18]
+	mi := &file_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1443,7 +1903,7 @@ func (x *CheckStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStopResponse.ProtoReflect.Descriptor instead.
 func (*CheckStopResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{18}
+	return file_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CheckStopResponse) GetReasons() []string {
@@ -1461,7 +1921,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_node_proto_msgTypes[19]
+	mi := &file_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1473,7 +1933,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[19]
+	mi := &file_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1486,7 +1946,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{19}
+	return file_node_proto_rawDescGZIP(), []int{25}
 }
 
 type ListTasksResponse struct {
@@ -1498,7 +1958,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1510,7 +1970,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1523,7 +1983,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{20}
+	return file_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -1545,7 +2005,7 @@ type ListTaskFaultsRequest struct {
 
 func (x *ListTaskFaultsRequest) Reset() {
 	*x = ListTaskFaultsRequest{}
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1557,7 +2017,7 @@ func (x *ListTaskFaultsRequest) String() string {
 func (*ListTaskFaultsRequest) ProtoMessage() {}
 
 func (x *ListTaskFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1570,7 +2030,7 @@ func (x *ListTaskFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListTaskFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{21}
+	return file_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListTaskFaultsRequest) GetId() string {
@@ -1604,7 +2064,7 @@ type ListTaskFaultsResponse struct {
 
 func (x *ListTaskFaultsResponse) Reset() {
 	*x = ListTaskFaultsResponse{}
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +2076,7 @@ func (x *ListTaskFaultsResponse) String() string {
 func (*ListTaskFaultsResponse) ProtoMessage() {}
 
 func (x *ListTaskFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +2089,7 @@ func (x *ListTaskFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListTaskFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{22}
+	return file_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListTaskFaultsResponse) GetFaults() []*TaskFault {
@@ -1655,7 +2115,7 @@ type EndTaskRequest struct {
 
 func (x *EndTaskRequest) Reset() {
 	*x = EndTaskRequest{}
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1667,7 +2127,7 @@ func (x *EndTaskRequest) String() string {
 func (*EndTaskRequest) ProtoMessage() {}
 
 func (x *EndTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1680,7 +2140,7 @@ func (x *EndTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTaskRequest.ProtoReflect.Descriptor instead.
 func (*EndTaskRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{23}
+	return file_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *EndTaskRequest) GetId() string {
@@ -1698,7 +2158,7 @@ type EndTaskResponse struct {
 
 func (x *EndTaskResponse) Reset() {
 	*x = EndTaskResponse{}
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +2170,7 @@ func (x *EndTaskResponse) String() string {
 func (*EndTaskResponse) ProtoMessage() {}
 
 func (x *EndTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +2183,7 @@ func (x *EndTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTaskResponse.ProtoReflect.Descriptor instead.
 func (*EndTaskResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{24}
+	return file_node_proto_rawDescGZIP(), []int{30}
 }
 
 // Task is long work that a node does for an operator.
@@ -1755,7 +2215,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1767,7 +2227,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1780,7 +2240,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{25}
+	return file_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Task) GetId() string {
@@ -1883,7 +2343,7 @@ type TaskFault struct {
 
 func (x *TaskFault) Reset() {
 	*x = TaskFault{}
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1895,7 +2355,7 @@ func (x *TaskFault) String() string {
 func (*TaskFault) ProtoMessage() {}
 
 func (x *TaskFault) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1908,7 +2368,7 @@ func (x *TaskFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFault.ProtoReflect.Descriptor instead.
 func (*TaskFault) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{26}
+	return file_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TaskFault) GetKind() string {
@@ -1952,7 +2412,7 @@ type LineCall struct {
 
 func (x *LineCall) Reset() {
 	*x = LineCall{}
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2424,7 @@ func (x *LineCall) String() string {
 func (*LineCall) ProtoMessage() {}
 
 func (x *LineCall) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2437,7 @@ func (x *LineCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LineCall.ProtoReflect.Descriptor instead.
 func (*LineCall) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{27}
+	return file_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LineCall) GetMethod() string {
@@ -2006,7 +2466,7 @@ type LineAnswer struct {
 
 func (x *LineAnswer) Reset() {
 	*x = LineAnswer{}
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2478,7 @@ func (x *LineAnswer) String() string {
 func (*LineAnswer) ProtoMessage() {}
 
 func (x *LineAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2491,7 @@ func (x *LineAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LineAnswer.ProtoReflect.Descriptor instead.
 func (*LineAnswer) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{28}
+	return file_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LineAnswer) GetCode() uint32 {
@@ -2077,9 +2537,11 @@ const file_node_proto_rawDesc = "" +
 	"\x06levels\x18\x04 \x03(\rR\x06levels\"-\n" +
 	"\fJoinResponse\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x01 \x01(\tR\tclusterId\"+\n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\"l\n" +
 	"\x10HeartbeatRequest\x12\x17\n" +
-	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\x92\t\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
+	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xac\t\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -2113,13 +2575,47 @@ const file_node_proto_rawDesc = "" +
 	"\vrolled_back\x18\x1b \x01(\bR\n" +
 	"rolledBack\x12%\n" +
 	"\x0ecaller_address\x18\x1c \x01(\tR\rcallerAddress\x12%\n" +
-	"\x05links\x18\x1d \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12/\n" +
-	"\x06backup\x18\x87\x01 \x01(\v2\x16.atoll.v1.BackupReportR\x06backup\"\x80\x01\n" +
+	"\x05links\x18\x1d \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
+	"\apadding\x18( \x01(\fR\apadding\x12/\n" +
+	"\x06backup\x18\x87\x01 \x01(\v2\x16.atoll.v1.BackupReportR\x06backup\"\xe1\x02\n" +
 	"\x05Links\x12:\n" +
-	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x1a;\n" +
+	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
+	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +
+	"\tcongested\x18\x03 \x03(\tR\tcongested\x12\x12\n" +
+	"\x04busy\x18\x04 \x01(\bR\x04busy\x12(\n" +
+	"\x10bytes_per_second\x18\x05 \x01(\x04R\x0ebytesPerSecond\x1a;\n" +
 	"\rSilentMsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xff\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1aN\n" +
+	"\vFaultsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12)\n" +
+	"\x05value\x18\x02 \x01(\v2\x13.atoll.v1.LinkFaultR\x05value:\x028\x01\"\x9b\x02\n" +
+	"\tLinkFault\x12,\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x18.atoll.v1.LinkFault.KindR\x04kind\x12\x1c\n" +
+	"\treceiving\x18\x02 \x01(\bR\treceiving\x12\x18\n" +
+	"\asending\x18\x03 \x01(\bR\asending\x12(\n" +
+	"\x10bytes_per_second\x18\x04 \x01(\x04R\x0ebytesPerSecond\x123\n" +
+	"\x16usual_bytes_per_second\x18\x05 \x01(\x04R\x13usualBytesPerSecond\"I\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
+	"\tKIND_SLOW\x10\x01\x12\x1c\n" +
+	"\x18KIND_LOSES_LARGE_PACKETS\x10\x02\"\r\n" +
+	"\vEchoMessage\"n\n" +
+	"\x10OfferPullRequest\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x18\n" +
+	"\abacklog\x18\x03 \x01(\x04R\abacklog\x12\x12\n" +
+	"\x04home\x18\x04 \x01(\bR\x04home\"/\n" +
+	"\x11OfferPullResponse\x12\x1a\n" +
+	"\baccepted\x18\x01 \x01(\bR\baccepted\"-\n" +
+	"\x12MeasureLinkRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\xd5\x01\n" +
+	"\x13MeasureLinkResponse\x12\"\n" +
+	"\rround_trip_us\x18\x01 \x01(\x03R\vroundTripUs\x12,\n" +
+	"\x12large_packets_pass\x18\x02 \x01(\bR\x10largePacketsPass\x12,\n" +
+	"\x12large_packets_lost\x18\x03 \x01(\bR\x10largePacketsLost\x12(\n" +
+	"\x10bytes_per_second\x18\x04 \x01(\x04R\x0ebytesPerSecond\x12\x14\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\"\xff\x01\n" +
 	"\fBackupReport\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12 \n" +
 	"\flast_unix_ms\x18\x02 \x01(\x03R\n" +
@@ -2240,7 +2736,11 @@ const file_node_proto_rawDesc = "" +
 	"\tCheckStop\x12\x1a.atoll.v1.CheckStopRequest\x1a\x1b.atoll.v1.CheckStopResponse\x12D\n" +
 	"\tListTasks\x12\x1a.atoll.v1.ListTasksRequest\x1a\x1b.atoll.v1.ListTasksResponse\x12S\n" +
 	"\x0eListTaskFaults\x12\x1f.atoll.v1.ListTaskFaultsRequest\x1a .atoll.v1.ListTaskFaultsResponse\x12>\n" +
-	"\aEndTask\x12\x18.atoll.v1.EndTaskRequest\x1a\x19.atoll.v1.EndTaskResponseB&Z$github.com/atollregistry/atoll/protob\x06proto3"
+	"\aEndTask\x12\x18.atoll.v1.EndTaskRequest\x1a\x19.atoll.v1.EndTaskResponse2\xd1\x01\n" +
+	"\aNetwork\x124\n" +
+	"\x04Echo\x12\x15.atoll.v1.EchoMessage\x1a\x15.atoll.v1.EchoMessage\x12D\n" +
+	"\tOfferPull\x12\x1a.atoll.v1.OfferPullRequest\x1a\x1b.atoll.v1.OfferPullResponse\x12J\n" +
+	"\vMeasureLink\x12\x1c.atoll.v1.MeasureLinkRequest\x1a\x1d.atoll.v1.MeasureLinkResponseB&Z$github.com/atollregistry/atoll/protob\x06proto3"
 
 var (
 	file_node_proto_rawDescOnce sync.Once
@@ -2254,80 +2754,99 @@ func file_node_proto_rawDescGZIP() []byte {
 	return file_node_proto_rawDescData
 }
 
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_node_proto_goTypes = []any{
-	(*IdentifyRequest)(nil),        // 0: atoll.v1.IdentifyRequest
-	(*IdentifyResponse)(nil),       // 1: atoll.v1.IdentifyResponse
-	(*JoinRequest)(nil),            // 2: atoll.v1.JoinRequest
-	(*JoinResponse)(nil),           // 3: atoll.v1.JoinResponse
-	(*HeartbeatRequest)(nil),       // 4: atoll.v1.HeartbeatRequest
-	(*HeartbeatResponse)(nil),      // 5: atoll.v1.HeartbeatResponse
-	(*Links)(nil),                  // 6: atoll.v1.Links
-	(*BackupReport)(nil),           // 7: atoll.v1.BackupReport
-	(*CollectSettings)(nil),        // 8: atoll.v1.CollectSettings
-	(*UpgradeHold)(nil),            // 9: atoll.v1.UpgradeHold
-	(*RenewRequest)(nil),           // 10: atoll.v1.RenewRequest
-	(*RenewResponse)(nil),          // 11: atoll.v1.RenewResponse
-	(*IssuedCertificate)(nil),      // 12: atoll.v1.IssuedCertificate
-	(*EnrollRequest)(nil),          // 13: atoll.v1.EnrollRequest
-	(*EnrollResponse)(nil),         // 14: atoll.v1.EnrollResponse
-	(*DiskReport)(nil),             // 15: atoll.v1.DiskReport
-	(*RepairProgress)(nil),         // 16: atoll.v1.RepairProgress
-	(*CheckStopRequest)(nil),       // 17: atoll.v1.CheckStopRequest
-	(*CheckStopResponse)(nil),      // 18: atoll.v1.CheckStopResponse
-	(*ListTasksRequest)(nil),       // 19: atoll.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),      // 20: atoll.v1.ListTasksResponse
-	(*ListTaskFaultsRequest)(nil),  // 21: atoll.v1.ListTaskFaultsRequest
-	(*ListTaskFaultsResponse)(nil), // 22: atoll.v1.ListTaskFaultsResponse
-	(*EndTaskRequest)(nil),         // 23: atoll.v1.EndTaskRequest
-	(*EndTaskResponse)(nil),        // 24: atoll.v1.EndTaskResponse
-	(*Task)(nil),                   // 25: atoll.v1.Task
-	(*TaskFault)(nil),              // 26: atoll.v1.TaskFault
-	(*LineCall)(nil),               // 27: atoll.v1.LineCall
-	(*LineAnswer)(nil),             // 28: atoll.v1.LineAnswer
-	nil,                            // 29: atoll.v1.Links.SilentMsEntry
-	nil,                            // 30: atoll.v1.RepairProgress.RunningEntry
-	nil,                            // 31: atoll.v1.RepairProgress.WaitingEntry
-	(*Recovery)(nil),               // 32: atoll.v1.Recovery
-	(*Node)(nil),                   // 33: atoll.v1.Node
+	(LinkFault_Kind)(0),            // 0: atoll.v1.LinkFault.Kind
+	(*IdentifyRequest)(nil),        // 1: atoll.v1.IdentifyRequest
+	(*IdentifyResponse)(nil),       // 2: atoll.v1.IdentifyResponse
+	(*JoinRequest)(nil),            // 3: atoll.v1.JoinRequest
+	(*JoinResponse)(nil),           // 4: atoll.v1.JoinResponse
+	(*HeartbeatRequest)(nil),       // 5: atoll.v1.HeartbeatRequest
+	(*HeartbeatResponse)(nil),      // 6: atoll.v1.HeartbeatResponse
+	(*Links)(nil),                  // 7: atoll.v1.Links
+	(*LinkFault)(nil),              // 8: atoll.v1.LinkFault
+	(*EchoMessage)(nil),            // 9: atoll.v1.EchoMessage
+	(*OfferPullRequest)(nil),       // 10: atoll.v1.OfferPullRequest
+	(*OfferPullResponse)(nil),      // 11: atoll.v1.OfferPullResponse
+	(*MeasureLinkRequest)(nil),     // 12: atoll.v1.MeasureLinkRequest
+	(*MeasureLinkResponse)(nil),    // 13: atoll.v1.MeasureLinkResponse
+	(*BackupReport)(nil),           // 14: atoll.v1.BackupReport
+	(*CollectSettings)(nil),        // 15: atoll.v1.CollectSettings
+	(*UpgradeHold)(nil),            // 16: atoll.v1.UpgradeHold
+	(*RenewRequest)(nil),           // 17: atoll.v1.RenewRequest
+	(*RenewResponse)(nil),          // 18: atoll.v1.RenewResponse
+	(*IssuedCertificate)(nil),      // 19: atoll.v1.IssuedCertificate
+	(*EnrollRequest)(nil),          // 20: atoll.v1.EnrollRequest
+	(*EnrollResponse)(nil),         // 21: atoll.v1.EnrollResponse
+	(*DiskReport)(nil),             // 22: atoll.v1.DiskReport
+	(*RepairProgress)(nil),         // 23: atoll.v1.RepairProgress
+	(*CheckStopRequest)(nil),       // 24: atoll.v1.CheckStopRequest
+	(*CheckStopResponse)(nil),      // 25: atoll.v1.CheckStopResponse
+	(*ListTasksRequest)(nil),       // 26: atoll.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),      // 27: atoll.v1.ListTasksResponse
+	(*ListTaskFaultsRequest)(nil),  // 28: atoll.v1.ListTaskFaultsRequest
+	(*ListTaskFaultsResponse)(nil), // 29: atoll.v1.ListTaskFaultsResponse
+	(*EndTaskRequest)(nil),         // 30: atoll.v1.EndTaskRequest
+	(*EndTaskResponse)(nil),        // 31: atoll.v1.EndTaskResponse
+	(*Task)(nil),                   // 32: atoll.v1.Task
+	(*TaskFault)(nil),              // 33: atoll.v1.TaskFault
+	(*LineCall)(nil),               // 34: atoll.v1.LineCall
+	(*LineAnswer)(nil),             // 35: atoll.v1.LineAnswer
+	nil,                            // 36: atoll.v1.Links.SilentMsEntry
+	nil,                            // 37: atoll.v1.Links.FaultsEntry
+	nil,                            // 38: atoll.v1.RepairProgress.RunningEntry
+	nil,                            // 39: atoll.v1.RepairProgress.WaitingEntry
+	(*Recovery)(nil),               // 40: atoll.v1.Recovery
+	(*Node)(nil),                   // 41: atoll.v1.Node
 }
 var file_node_proto_depIdxs = []int32{
-	32, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
-	33, // 1: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
-	16, // 2: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
-	15, // 3: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
-	9,  // 4: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
-	8,  // 5: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
-	6,  // 6: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
-	7,  // 7: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
-	29, // 8: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
-	12, // 9: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	12, // 10: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	30, // 11: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
-	31, // 12: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
-	25, // 13: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
-	26, // 14: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
-	0,  // 15: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
-	2,  // 16: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
-	4,  // 17: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
-	10, // 18: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
-	17, // 19: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
-	19, // 20: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
-	21, // 21: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
-	23, // 22: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
-	1,  // 23: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
-	3,  // 24: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
-	5,  // 25: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
-	11, // 26: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
-	18, // 27: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
-	20, // 28: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
-	22, // 29: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
-	24, // 30: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
-	23, // [23:31] is the sub-list for method output_type
-	15, // [15:23] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	40, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
+	41, // 1: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
+	7,  // 2: atoll.v1.HeartbeatRequest.links:type_name -> atoll.v1.Links
+	23, // 3: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
+	22, // 4: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
+	16, // 5: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
+	15, // 6: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
+	7,  // 7: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
+	14, // 8: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
+	36, // 9: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
+	37, // 10: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
+	0,  // 11: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
+	19, // 12: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	19, // 13: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	38, // 14: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
+	39, // 15: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
+	32, // 16: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
+	33, // 17: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
+	8,  // 18: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
+	1,  // 19: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
+	3,  // 20: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
+	5,  // 21: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
+	17, // 22: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
+	24, // 23: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
+	26, // 24: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
+	28, // 25: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
+	30, // 26: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
+	9,  // 27: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
+	10, // 28: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
+	12, // 29: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
+	2,  // 30: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
+	4,  // 31: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
+	6,  // 32: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
+	18, // 33: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
+	25, // 34: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
+	27, // 35: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
+	29, // 36: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
+	31, // 37: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
+	9,  // 38: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
+	11, // 39: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
+	13, // 40: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
+	30, // [30:41] is the sub-list for method output_type
+	19, // [19:30] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -2341,13 +2860,14 @@ func file_node_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   32,
+			NumEnums:      1,
+			NumMessages:   39,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_node_proto_goTypes,
 		DependencyIndexes: file_node_proto_depIdxs,
+		EnumInfos:         file_node_proto_enumTypes,
 		MessageInfos:      file_node_proto_msgTypes,
 	}.Build()
 	File_node_proto = out.File

@@ -473,3 +473,191 @@ var Operations_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "node.proto",
 }
+
+const (
+	Network_Echo_FullMethodName        = "/atoll.v1.Network/Echo"
+	Network_OfferPull_FullMethodName   = "/atoll.v1.Network/OfferPull"
+	Network_MeasureLink_FullMethodName = "/atoll.v1.Network/MeasureLink"
+)
+
+// NetworkClient is the client API for Network service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Network is about the nodes' links and their load; missing from 0.3.0 and before.
+type NetworkClient interface {
+	// Echo does nothing. Its round trip shows the queues on the way.
+	Echo(ctx context.Context, in *EchoMessage, opts ...grpc.CallOption) (*EchoMessage, error)
+	// OfferPull asks whether a client may be redirected to the answering node.
+	OfferPull(ctx context.Context, in *OfferPullRequest, opts ...grpc.CallOption) (*OfferPullResponse, error)
+	// MeasureLink has the answering node measure the way to another one.
+	MeasureLink(ctx context.Context, in *MeasureLinkRequest, opts ...grpc.CallOption) (*MeasureLinkResponse, error)
+}
+
+type networkClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewNetworkClient(cc grpc.ClientConnInterface) NetworkClient {
+	return &networkClient{cc}
+}
+
+func (c *networkClient) Echo(ctx context.Context, in *EchoMessage, opts ...grpc.CallOption) (*EchoMessage, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EchoMessage)
+	err := c.cc.Invoke(ctx, Network_Echo_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *networkClient) OfferPull(ctx context.Context, in *OfferPullRequest, opts ...grpc.CallOption) (*OfferPullResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(OfferPullResponse)
+	err := c.cc.Invoke(ctx, Network_OfferPull_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *networkClient) MeasureLink(ctx context.Context, in *MeasureLinkRequest, opts ...grpc.CallOption) (*MeasureLinkResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(MeasureLinkResponse)
+	err := c.cc.Invoke(ctx, Network_MeasureLink_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// NetworkServer is the server API for Network service.
+// All implementations must embed UnimplementedNetworkServer
+// for forward compatibility.
+//
+// Network is about the nodes' links and their load; missing from 0.3.0 and before.
+type NetworkServer interface {
+	// Echo does nothing. Its round trip shows the queues on the way.
+	Echo(context.Context, *EchoMessage) (*EchoMessage, error)
+	// OfferPull asks whether a client may be redirected to the answering node.
+	OfferPull(context.Context, *OfferPullRequest) (*OfferPullResponse, error)
+	// MeasureLink has the answering node measure the way to another one.
+	MeasureLink(context.Context, *MeasureLinkRequest) (*MeasureLinkResponse, error)
+	mustEmbedUnimplementedNetworkServer()
+}
+
+// UnimplementedNetworkServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedNetworkServer struct{}
+
+func (UnimplementedNetworkServer) Echo(context.Context, *EchoMessage) (*EchoMessage, error) {
+	return nil, status.Error(codes.Unimplemented, "method Echo not implemented")
+}
+func (UnimplementedNetworkServer) OfferPull(context.Context, *OfferPullRequest) (*OfferPullResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method OfferPull not implemented")
+}
+func (UnimplementedNetworkServer) MeasureLink(context.Context, *MeasureLinkRequest) (*MeasureLinkResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method MeasureLink not implemented")
+}
+func (UnimplementedNetworkServer) mustEmbedUnimplementedNetworkServer() {}
+func (UnimplementedNetworkServer) testEmbeddedByValue()                 {}
+
+// UnsafeNetworkServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to NetworkServer will
+// result in compilation errors.
+type UnsafeNetworkServer interface {
+	mustEmbedUnimplementedNetworkServer()
+}
+
+func RegisterNetworkServer(s grpc.ServiceRegistrar, srv NetworkServer) {
+	// If the following call panics, it indicates UnimplementedNetworkServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Network_ServiceDesc, srv)
+}
+
+func _Network_Echo_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EchoMessage)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NetworkServer).Echo(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Network_Echo_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NetworkServer).Echo(ctx, req.(*EchoMessage))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Network_OfferPull_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(OfferPullRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NetworkServer).OfferPull(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Network_OfferPull_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NetworkServer).OfferPull(ctx, req.(*OfferPullRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Network_MeasureLink_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(MeasureLinkRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NetworkServer).MeasureLink(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Network_MeasureLink_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NetworkServer).MeasureLink(ctx, req.(*MeasureLinkRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Network_ServiceDesc is the grpc.ServiceDesc for Network service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Network_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "atoll.v1.Network",
+	HandlerType: (*NetworkServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Echo",
+			Handler:    _Network_Echo_Handler,
+		},
+		{
+			MethodName: "OfferPull",
+			Handler:    _Network_OfferPull_Handler,
+		},
+		{
+			MethodName: "MeasureLink",
+			Handler:    _Network_MeasureLink_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "node.proto",
+}

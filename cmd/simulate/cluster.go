@@ -16,14 +16,17 @@ const redirectLeast = 1 << 20 // bytes
 type cluster struct {
 	infos []blobstore.NodeInfo
 	nodes []*node
+	// offered is the neighbour that was last offered a pull.
+	offered int
 }
 
 type node struct {
 	info       blobstore.NodeInfo
 	cache      *cacheModel
 	popularity *gateway.Popularity
-	crowds     redirect.Crowds
-	load       load
+	// sending counts the running pulls of each layer.
+	sending map[*layer]uint64
+	load    load
 }
 
 // load is what a node has done, in bytes.
@@ -37,27 +40,37 @@ type load struct {
 func newCluster(count int, cacheBytes uint64) *cluster {
 	c := &cluster{infos: newNodes(count)}
 	for _, info := range c.infos {
-		c.nodes = append(c.nodes, &node{info: info, cache: newCacheModel(cacheBytes), popularity: gateway.NewPopularity()})
+		c.nodes = append(c.nodes, &node{info: info, cache: newCacheModel(cacheBytes), popularity: gateway.NewPopularity(), sending: map[*layer]uint64{}})
 	}
 	return c
 }
 
-// redirects returns the node that serves a pull: the one that is asked, the blob's home, or the next for a crowd. hot says that the one that
+// redirects returns the node that serves a pull: the one that is asked, the blob's home, or one with less to send. hot says that the one that
 // is asked keeps it. The order of the questions is the gateway's.
 func (c *cluster) redirects(at int, l *layer, now time.Duration, p policy) (to int, hot bool) {
 	n, home := c.nodes[at], c.home(at, l)
-	if turn, crowded := n.crowds.Next(l.digest); crowded && p.hot {
-		count := len(c.nodes) // The others come first, from the next one on.
-		return (at + 1 + redirect.Deal(turn, count, (home-at+count)%count-1)) % count, true
+	saves := l.size >= redirectLeast && home != at && !n.cache.has(l.digest) && !mirroredAt(l, n.info.ID)
+	hot = saves && p.hot && n.popularity.NoteAmong(l.digest, l.size, len(c.nodes), time.Unix(0, 0).Add(now))
+	offer := redirect.Offer{Bytes: l.size, Backlog: n.backlog(l.size), Home: true}
+	if saves && !hot && (!p.hot || offer.Suits(c.nodes[home].backlog(l.size))) {
+		return home, false
 	}
-	switch {
-	case l.size < redirectLeast, home == at, n.cache.has(l.digest), mirroredAt(l, n.info.ID):
-		return at, false
+	offer.Home = false
+	for range offer.Neighbours() {
+		c.offered = (c.offered + 1) % len(c.nodes)
+		if p.hot && offer.Suits(c.nodes[c.offered].backlog(l.size)) {
+			return c.offered, false
+		}
 	}
-	if p.hot && n.popularity.NoteAmong(l.digest, l.size, len(c.nodes), time.Unix(0, 0).Add(now)) {
-		return at, true
+	return at, hot
+}
+
+// backlog returns what a node would send beside a pull of that size. Unlike the gateway, it counts running pulls in full.
+func (n *node) backlog(size uint64) (bytes uint64) {
+	for l, pulls := range n.sending {
+		bytes += pulls * min(l.size, size)
 	}
-	return home, false
+	return bytes
 }
 
 // home returns the blob's home for clients that ask a node.

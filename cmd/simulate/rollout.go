@@ -113,9 +113,9 @@ func (r *rollout) pull(l *layer, in *link, next func()) {
 		at, _ = r.redirects(at, l, now, r.policy)
 	}
 	r.nodes[at].load.toClients += l.size
-	leave := r.nodes[at].crowds.Join(l.digest, l.size)
+	r.nodes[at].sending[l]++
 	done := func() {
-		leave()
+		r.nodes[at].sending[l]--
 		next()
 	}
 	if mirroredAt(l, r.nodes[at].info.ID) {

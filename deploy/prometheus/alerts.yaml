@@ -178,6 +178,15 @@ groups:
           description: Give its first data folder a faster or less busy disk.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/requirements.md
 
+      - alert: AtollNodeSetAside
+        expr: max by (namespace, job, name, fault, direction) (atoll_network_set_aside) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The network of node {{ $labels.name }} only half works: {{ $labels.fault }}, {{ $labels.direction }}."
+          description: The other nodes avoid it. 'atoll status' says what to check.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/network.md
+
       - alert: AtollDiskFailed
         expr: max by (namespace, job, name, folder) ((1 - atoll_disk_in_service) and on (namespace, job, instance) atoll_ready == 1) == 1
         for: 1m

@@ -230,6 +230,18 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: 'ALERTS{alertname="AtollSlowSyncs",alertstate="firing",severity="warning",job="atoll",name="n3"}', value: 1}]
 
+  - name: AtollNodeSetAside
+    interval: 1m
+    input_series:
+      - {series: 'atoll_network_set_aside{job="atoll",instance="n1",name="n2",fault="none",direction="none"}', values: 0x5}
+      - {series: 'atoll_network_set_aside{job="atoll",instance="n1",name="n3",fault="slow",direction="inbound"}', values: 1x5}
+    alert_rule_test:
+      - {alertname: AtollNodeSetAside, eval_time: 1m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollNodeSetAside"}
+        eval_time: 2m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollNodeSetAside",alertstate="firing",severity="warning",job="atoll",name="n3",fault="slow",direction="inbound"}', value: 1}]
+
   - name: AtollDiskFailed
     interval: 1m
     input_series:

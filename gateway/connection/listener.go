@@ -4,6 +4,7 @@ package connection
 
 import (
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore/buffer"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/gateway/proxies"
 )
 
@@ -31,7 +33,9 @@ type ListenerConfig struct {
 	TrustedProxies []netip.Prefix
 	// ProxyNotes collects PROXY headers from others; nil for nowhere.
 	ProxyNotes *proxies.Notes
-	Logger     zerolog.Logger
+	// Pacer shares the node's link between clients and other nodes; nil for no pacing.
+	Pacer  *flow.Pacer
+	Logger zerolog.Logger
 	// Metrics is where metrics are registered; nil for nowhere.
 	Metrics prometheus.Registerer
 }
@@ -90,11 +94,14 @@ func (l *boundListener) Accept() (net.Conn, error) {
 }
 
 func (l *boundListener) bind(conn *net.TCPConn) *boundConn {
-	bound := &boundConn{TCPConn: conn, listener: l, in: buffer.NewReadAhead(conn), out: buffer.NewCork(conn)}
+	bound := &boundConn{TCPConn: conn, listener: l, paced: flow.NewConn(conn)}
 	if proxies.IsTrusted(bound.peer(), l.cfg.TrustedProxies) {
 		bound.header = proxies.NewHeader(conn, headerTimeout)
-		bound.in = buffer.NewReadAhead(bound.header)
+		bound.paced.Source = bound.header
 	}
+	l.cfg.Pacer.JoinClients(bound.paced)
+	bound.in = buffer.NewReadAhead(bound.paced)
+	bound.out = buffer.NewCork(bound.paced)
 	return bound
 }
 
@@ -117,12 +124,13 @@ func mayWarn(noted *atomic.Int64) bool {
 	return now-last >= int64(noteInterval) && noted.CompareAndSwap(last, now)
 }
 
-// boundConn is an accepted connection. It embeds the TCP connection so that sendfile keeps working.
+// boundConn is an accepted connection. It embeds the TCP connection so that net/http can close one direction.
 type boundConn struct {
 	*net.TCPConn
 	listener *boundListener
 	// header is the PROXY header of a trusted proxy; nil for other peers.
 	header *proxies.Header
+	paced  *flow.Conn
 	in     *buffer.ReadAhead
 	out    *buffer.Cork
 	corked atomic.Bool
@@ -143,6 +151,15 @@ func (c *boundConn) Read(p []byte) (n int, err error) {
 
 // Write implements net.Conn.
 func (c *boundConn) Write(p []byte) (int, error) { return c.out.Write(p) }
+
+// ReadFrom lets net/http have the kernel send files.
+func (c *boundConn) ReadFrom(r io.Reader) (int64, error) { return c.paced.ReadFrom(r) }
+
+// SetDeadline implements net.Conn.
+func (c *boundConn) SetDeadline(t time.Time) error { return c.paced.SetDeadline(t) }
+
+// SetWriteDeadline implements net.Conn.
+func (c *boundConn) SetWriteDeadline(t time.Time) error { return c.paced.SetWriteDeadline(t) }
 
 // peer is the other end of the connection: a proxy or the client.
 func (c *boundConn) peer() netip.Addr {
@@ -191,7 +208,7 @@ func (c *boundConn) LocalAddr() net.Addr {
 func (c *boundConn) Close() error {
 	c.closed.Do(func() { c.listener.open.Add(-1) })
 	defer c.in.Release()
-	return c.TCPConn.Close()
+	return c.paced.Close()
 }
 
 // isClientHello reports whether a connection begins with a TLS handshake: a handshake record (22) of version 3.x with a

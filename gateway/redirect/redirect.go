@@ -2,7 +2,10 @@
 package redirect
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
@@ -31,12 +34,16 @@ type Homes interface {
 	Home(digest string, extents []*proto.Extent) Home
 }
 
-// Neighbourhood is implemented by Homes that know which nodes can share a crowd.
-type Neighbourhood interface {
-	// Neighbours returns the URLs of the nodes that serve clients beside this one. Their order is steady, and begins
-	// elsewhere at each node, so that not all deal to the same one first.
+// LoadSharer is implemented by Homes that can ask other nodes to take a pull.
+type LoadSharer interface {
+	// Neighbours returns the URLs of the nodes that serve clients beside this one. The caller may change the slice.
 	Neighbours() []string
+	// Offer reports whether the node with that URL has accepted a pull before ctx has ended.
+	Offer(ctx context.Context, url string, offer Offer) bool
 }
+
+// offerTimeout bounds all offers for one pull.
+const offerTimeout = time.Second
 
 // Home is the best node to read a blob from.
 type Home struct {
@@ -68,7 +75,7 @@ const (
 	DecidedAtHand   Decision = "at-hand"  // all of it is on this node's disk
 	DecidedSelf     Decision = "self"     // this is the home
 	DecidedHot      Decision = "hot"      // popular enough for every node to keep
-	DecidedCrowd    Decision = "crowd"    // it is this node's turn for one of a crowd
+	DecidedCrowd    Decision = "crowd"    // the home has more to send than this node
 	DecidedNoHome   Decision = "no-home"  // no other healthy node has a URL
 	DecidedProxy    Decision = "proxy"    // a proxy hides the client's scheme
 	DecidedScheme   Decision = "scheme"   // the scheme would change
@@ -94,6 +101,8 @@ type Pull struct {
 	Path               string
 	Origin             proxies.Origin
 	Repository, Digest string
+	// Transfer is the pull in this node's Backlog. If it is nil, load plays no part.
+	Transfer *Transfer
 }
 
 // Redirects decides which pulls are redirected.
@@ -108,7 +117,9 @@ type Redirects struct {
 	Keys SigningKeys
 	// Popularity counts the pulls that would be redirected.
 	Popularity *Popularity
-	// Crowds counts the pulls that this node serves; nil for not dealing any out.
+	// Crowds is not used.
+	//
+	// Deprecated: see Pull.Transfer.
 	Crowds *Crowds
 }
 
@@ -126,44 +137,65 @@ func (r *Redirects) Target(p Pull, blob *proto.Blob, now time.Time) (target stri
 		return "", DecidedSmall, nil
 	}
 	home := r.Homes.Home(p.Digest, blob.GetExtents())
-	if !always && home.Keeps {
-		switch to, crowded := r.deal(p, home); {
-		case to != "":
-			return r.signed(to, p, now)
-		case crowded:
-			return "", DecidedCrowd, nil
-		}
+	why = r.whyNotHome(p, home, part, blob.GetSize(), now)
+	to := ""
+	if why == "" {
+		to = home.URL
 	}
-	switch {
-	case home.Self:
-		return "", DecidedSelf, nil
-	case home.AtHand && !always:
-		return "", DecidedAtHand, nil
-	case home.URL == "":
-		return "", DecidedNoHome, nil
+	if sharer, shares := r.Homes.(LoadSharer); shares && !always && p.Transfer != nil {
+		to = findTaker(sharer, p, to, home.Keeps)
 	}
-	if why := whyNotFollowed(home.URL, p.Origin); why != "" {
-		return "", why, nil
+	if to == "" {
+		return "", cmp.Or(why, DecidedCrowd), nil
 	}
-	if !always && home.Keeps && r.Popularity.notePart(p.Digest, part, blob.GetSize(), home.Nodes, now) {
-		return "", DecidedHot, nil
-	}
-	return r.signed(home.URL, p, now)
+	return r.signed(to, p, now)
 }
 
-// deal reports whether a pull is one of a crowd, and returns the URL of the node whose turn it is; empty for this one.
-func (r *Redirects) deal(p Pull, home Home) (to string, crowded bool) {
-	around, known := r.Homes.(Neighbourhood)
-	if !known || r.Crowds == nil {
-		return "", false
+// whyNotHome returns why the home has no advantage for a pull of that part of a blob; empty if it has one.
+func (r *Redirects) whyNotHome(p Pull, home Home, part float64, size uint64, now time.Time) Decision {
+	always := r.Mode == RedirectAlways
+	switch {
+	case home.Self:
+		return DecidedSelf
+	case home.AtHand && !always:
+		return DecidedAtHand
+	case home.URL == "":
+		return DecidedNoHome
 	}
-	turn, crowded := r.Crowds.Next(p.Digest)
-	if !crowded {
-		return "", false
+	if why := whyNotFollowed(home.URL, p.Origin); why != "" {
+		return why
 	}
-	urls := slices.DeleteFunc(around.Neighbours(), func(to string) bool { return whyNotFollowed(to, p.Origin) != "" })
-	node := Deal(turn, len(urls)+1, slices.Index(urls, home.URL))
-	return append(urls, "")[node], len(urls) > 0
+	if !always && home.Keeps && r.Popularity.notePart(p.Digest, part, size, home.Nodes, now) {
+		return DecidedHot
+	}
+	return ""
+}
+
+// findTaker returns the URL of a node that accepts a pull; empty for none. It asks the home first, unless that is empty, and then
+// neighbours if they can cache the blob.
+func findTaker(sharer LoadSharer, p Pull, home string, cacheable bool) string {
+	offer := p.Transfer.offer
+	var urls []string
+	if cacheable && offer.Neighbours() > 0 {
+		urls = slices.DeleteFunc(sharer.Neighbours(), func(to string) bool { return to == home || whyNotFollowed(to, p.Origin) != "" })
+		rand.Shuffle(len(urls), func(i, j int) { urls[i], urls[j] = urls[j], urls[i] })
+		urls = urls[:min(len(urls), offer.Neighbours())]
+	}
+	if home != "" {
+		urls = slices.Insert(urls, 0, home)
+	}
+	if len(urls) == 0 {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(p.Request.Context(), offerTimeout)
+	defer cancel()
+	for _, to := range urls {
+		offer.Home = to == home
+		if sharer.Offer(ctx, to, offer) {
+			return to
+		}
+	}
+	return ""
 }
 
 // signed is Target for a pull that goes to the node with a URL.

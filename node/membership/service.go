@@ -89,7 +89,9 @@ func (m *Service) Heartbeat(ctx context.Context, request *atoll.HeartbeatRequest
 		return nil, status.Error(codes.PermissionDenied, err.Error())
 	}
 	m.Peers.NoteAsked(request.NodeId)
+	m.Peers.NoteLinks(request.NodeId, request.Links)
 	stats := m.Peers.OwnHeartbeat()
+	stats.Padding = request.Padding
 	stats.Removed = transport.WasRemoved(m.Store.LocalNodes(), request.NodeId)
 	stats.CallerAddress = m.recordedAddress(request.NodeId)
 	return stats, nil

@@ -83,20 +83,22 @@ func (l *links) isCut(ends [2]string) bool {
 }
 
 func (l *links) set(a, b *Member, cut bool) {
+	l.setOneWay(a, b, cut)
+	l.setOneWay(b, a, cut)
+}
+
+// setOneWay is set for the connections that a opens.
+func (l *links) setOneWay(a, b *Member, cut bool) {
 	l.mu.Lock()
 	if l.cut == nil {
 		l.cut = make(map[[2]string]bool)
 	}
 	var broken []*linkConn
-	for _, ends := range [][2]string{
-		{a.Config.Cluster.Address, b.Config.Cluster.Address},
-		{b.Config.Cluster.Address, a.Config.Cluster.Address},
-	} {
-		l.cut[ends] = cut
-		for conn := range l.conns {
-			if cut && conn.ends == ends {
-				broken = append(broken, conn)
-			}
+	ends := [2]string{a.Config.Cluster.Address, b.Config.Cluster.Address}
+	l.cut[ends] = cut
+	for conn := range l.conns {
+		if cut && conn.ends == ends {
+			broken = append(broken, conn)
 		}
 	}
 	l.mu.Unlock()
@@ -113,6 +115,11 @@ func (c *Cluster) Heal(a, b *Member) { c.links.set(a, b, false) }
 
 // Isolate cuts a member off from all others.
 func (c *Cluster) Isolate(m *Member) { c.others(m, c.Cut) }
+
+// Firewall keeps all others from connecting to a member, while its own connections work.
+func (c *Cluster) Firewall(m *Member) {
+	c.others(m, func(_, other *Member) { c.links.setOneWay(other, m, true) })
+}
 
 // Rejoin heals all links of a member.
 func (c *Cluster) Rejoin(m *Member) { c.others(m, c.Heal) }

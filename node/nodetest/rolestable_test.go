@@ -127,6 +127,7 @@ var apiRoles = []roleRequest{
 	{"POST /continue", "/continue?without=none", "", operators, ""},
 	{"GET /repair", "/repair", "", operators, ""},
 	{"POST /repair", "/repair", "", operators, ""},
+	{"POST /links", "/links", "", operators, ""},
 	{"GET /scrub", "/scrub", "", operators, ""},
 	{"POST /scrub", "/scrub", "", operators, ""},
 	{"POST /tasks/import", "/tasks/import", "{}", operators, ""},

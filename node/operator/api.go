@@ -83,6 +83,9 @@ func (o *Operations) registerNodes(a *api.API) {
 		}
 		return o.ChangeRepair(ctx, change)
 	})
+	add(a, "measureLinks", http.MethodPost, "/links", "Measure the network between all nodes, in both directions.", func(ctx context.Context, _ *struct{}) ([]Link, error) {
+		return o.measureLinks(ctx), nil
+	})
 	add(a, "getScrub", http.MethodGet, "/scrub", "The progress of the scrub, which checks shards for corruption.", func(ctx context.Context, _ *struct{}) ([]Scrub, error) { return o.Scrub(ctx), nil })
 	add(a, "scrub", http.MethodPost, "/scrub", "Start a scrub on all nodes now.", func(ctx context.Context, _ *struct{}) ([]Scrub, error) { return o.StartScrub(ctx), nil })
 }

@@ -70,6 +70,8 @@ type Operations struct {
 	DownAfter time.Duration
 	// Logins are the directory and the issuers.
 	Logins []LoginSource
+	// MeasureLink measures the network from this node to the one with that id.
+	MeasureLink func(ctx context.Context, id string) *atoll.MeasureLinkResponse
 	// Counted are the last counts of what takes long to count; nil to count whenever somebody asks.
 	Counted *Counts
 }
@@ -170,6 +172,7 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status) NodeS
 		Cluster: member.ClusterAddress, Registry: member.RegistryUrl, Operations: member.OperationsAddress,
 		Leader: member.Id == raft.LeaderID, CapacityBytes: member.CapacityBytes, LastContactMS: -1,
 		State: StateOf(member, reachable), Draining: member.State == atoll.NodeState_NODE_STATE_DRAINING,
+		SetAside: o.Peers.Health != nil && o.Peers.Health.IsSetAside(member.Id),
 		returned: reachable && member.Liveness == atoll.Liveness_LIVENESS_DOWN,
 	}
 	for _, m := range raft.Members {

@@ -138,6 +138,8 @@ type NodeStatus struct {
 	// asked, or down if it has not answered the leader for so long that its shards are
 	// being rebuilt on other nodes.
 	State string `json:"state"`
+	// SetAside says that its network only half works, so that the other nodes avoid it. The problems say why.
+	SetAside bool `json:"set_aside,omitempty"`
 	// returned says that the node is down on record, but answers.
 	returned bool
 	// runs says that it does not answer the node that was asked, but answers another.

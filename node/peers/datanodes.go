@@ -30,6 +30,7 @@ func (p *Watcher) Nodes() []blobstore.NodeInfo {
 			info.Healthy, info.FreeBytes = !closing, free
 		} else if known := p.known[member.Id]; known != nil && known.stats != nil {
 			info.Healthy, info.FreeBytes = known.isHealthy(now), known.stats.FreeBytes
+			info.SetAside = p.isSetAside(member.Id)
 		}
 		infos = append(infos, info)
 	}

@@ -38,6 +38,9 @@ func (p *Watcher) Links() *atoll.Links {
 			links.SilentMs[member.Id] = r.Silence.Milliseconds()
 		}
 	}
+	if p.Health != nil {
+		p.Health.Report(links)
+	}
 	return links
 }
 
@@ -86,6 +89,8 @@ func (k *peer) hear(answer *atoll.HeartbeatResponse, now time.Time) {
 		k.unreadySince = now
 	}
 	k.answered, k.stats = now, answer
+	k.links = answer.Links
+	k.reported = now
 }
 
 func (r Report) answers() bool { return r.Stats != nil && r.Silence < HealthyFor }

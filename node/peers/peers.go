@@ -54,7 +54,9 @@ type Watcher struct {
 	Lineage func() lineage.Lineage
 	// OnAnswer is called with each answer.
 	OnAnswer func(*atoll.HeartbeatResponse)
-	log      zerolog.Logger
+	// Health, if set, judges the nodes by what they report of their links.
+	Health Health
+	log    zerolog.Logger
 	// Removed is set once another node says that this one was removed from the cluster.
 	Removed atomic.Bool
 	// Superseded receives the error that ends this node, from checkSuperseded.
@@ -74,6 +76,11 @@ type peer struct {
 	unreadySince time.Time
 	// asked is when it last asked this node for a heartbeat.
 	asked time.Time
+	// links is its last report, from an answer or a request, and reported when that came.
+	links    *atoll.Links
+	reported time.Time
+	// roundTrip is that of its heartbeats when no queue is in the way.
+	roundTrip time.Duration
 	// lostAt is when the connection failed: only an answer to a later request shows that the
 	// node is back.
 	lostAt  time.Time
@@ -143,12 +150,14 @@ func (p *Watcher) peer(id string) *peer {
 func (p *Watcher) ask(ctx context.Context, member *atoll.Node) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
+	request := &atoll.HeartbeatRequest{NodeId: p.id, Links: p.Links(), Padding: fullPacket()}
 	asked := time.Now()
 	var answer *atoll.HeartbeatResponse
 	conn, err := p.pool.Conn(member.ClusterAddress)
 	if err == nil {
-		answer, err = atoll.NewMembershipClient(conn).Heartbeat(ctx, &atoll.HeartbeatRequest{NodeId: p.id})
+		answer, err = atoll.NewMembershipClient(conn).Heartbeat(ctx, request)
 	}
+	took := time.Since(asked)
 	if status.Code(err) == codes.PermissionDenied {
 		p.checkSuperseded(ctx, member.ClusterAddress)
 	}
@@ -168,6 +177,7 @@ func (p *Watcher) ask(ctx context.Context, member *atoll.Node) {
 		known.lostAt = time.Now()
 	case asked.After(known.lostAt):
 		known.hear(answer, time.Now())
+		known.noteRoundTrip(took, request.Links.Busy || answer.Links.GetBusy())
 	}
 }
 
@@ -216,7 +226,7 @@ func (p *Watcher) ServesClients(member *atoll.Node) bool {
 	known := p.known[member.Id]
 	prompt := known != nil && known.isPrompt(time.Now())
 	p.mu.Unlock()
-	return prompt && p.pool.Connected(member.ClusterAddress)
+	return prompt && !p.isSetAside(member.Id) && p.pool.Connected(member.ClusterAddress)
 }
 
 // NoteAsked records that a node has asked this one for a heartbeat.
@@ -393,7 +403,7 @@ func (p *Watcher) HavePlaces() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, member := range members {
-		if known := p.known[member.Id]; member.Id != p.id && !member.Witness && known != nil && known.isPrompt(time.Now()) {
+		if known := p.known[member.Id]; member.Id != p.id && !member.Witness && known != nil && known.isPrompt(time.Now()) && !p.isSetAside(member.Id) {
 			return true
 		}
 	}

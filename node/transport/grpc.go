@@ -19,6 +19,7 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/transport/line"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -154,6 +155,8 @@ type Pool struct {
 	tls       *identity.TLS
 	dial      Dialer
 	ClusterID func() string
+	// Pacer paces links and probes; nil for no pacing. It is set before the pool is used.
+	Pacer *flow.Pacer
 	// nodeAt returns the id and name of the node expected at an address; none if the records
 	// don't say.
 	nodeAt func(address string) identity.Certified
@@ -271,13 +274,13 @@ func (p *Pool) options(expected identity.Certified, lines *line.Client) []grpc.D
 	}
 	return []grpc.DialOption{
 		grpc.WithTransportCredentials(credentials.NewTLS(p.tls.Client(protocolGRPC, expected))),
-		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return p.dial(ctx, "tcp", address) }),
+		grpc.WithContextDialer(p.connect),
 		grpc.WithDefaultCallOptions(
 			grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes),
 		),
 		grpc.WithInitialWindowSize(streamWindowBytes), grpc.WithInitialConnWindowSize(connWindowBytes),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout, PermitWithoutStream: true}),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnectBackoff, MinConnectTimeout: 2 * time.Second}),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnectBackoff, MinConnectTimeout: handshakeTimeout}),
 		grpc.WithUnaryInterceptor(func(ctx context.Context, method string, request, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 			span := traces.Call(ctx, strings.TrimPrefix(method, "/"), expected.ID)
 			if parent := span.Parent(); parent != "" {

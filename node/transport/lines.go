@@ -19,7 +19,8 @@ import (
 func takesLines(method string) bool {
 	switch method {
 	case atoll.Consensus_ReadIndex_FullMethodName, atoll.Consensus_ConfirmTerm_FullMethodName, atoll.Consensus_Propose_FullMethodName,
-		atoll.Consensus_RaftStats_FullMethodName, atoll.History_CompareHistory_FullMethodName, atoll.Membership_Heartbeat_FullMethodName:
+		atoll.Consensus_RaftStats_FullMethodName, atoll.History_CompareHistory_FullMethodName, atoll.Membership_Heartbeat_FullMethodName,
+		atoll.Network_OfferPull_FullMethodName:
 		return true
 	}
 	return false

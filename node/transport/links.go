@@ -9,13 +9,15 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/node/identity"
 )
 
 const (
 	// shardLinks stands for links in MayCall, which otherwise takes gRPC methods.
 	shardLinks = "/atoll.v1.Shards/links"
-	// directDialTimeout bounds opening a link or a line, handshake included.
-	directDialTimeout = 2 * time.Second
+	// connectTimeout bounds the wait for the first packet of another node. TCP asks twice in that time, and callers dial again.
+	connectTimeout = 2 * time.Second
 )
 
 // linkKeepAlive detects a vanished peer in about 8 s. blobstore detects one whose process was stopped.
@@ -28,26 +30,55 @@ func (p *Pool) DialShards(ctx context.Context, address string) (net.Conn, error)
 
 // dialDirect opens a connection that is not gRPC's.
 func (p *Pool) dialDirect(ctx context.Context, protocol string, to Target) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, directDialTimeout)
-	defer cancel()
-	conn, err := p.dial(ctx, "tcp", to.Address)
+	conn, err := p.connect(ctx, to.Address)
 	if err != nil {
 		return nil, err
 	}
 	keepAlive(conn)
-	conn = blobstore.NewCorkedConn(conn)
-	secured := tls.Client(conn, p.tls.Client(protocol, to.Node))
-	if err := secured.HandshakeContext(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("secure connection to %s: %w", to.Address, err), conn.Close())
+	return secure(ctx, conn, p.tls.Client(protocol, to.Node), p.Pacer, handshakeTimeout)
+}
+
+func (p *Pool) connect(ctx context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	return p.dial(ctx, "tcp", address)
+}
+
+// secure does a client's handshake, which may stand still for as long as patience. It closes the connection if that fails.
+func secure(ctx context.Context, conn net.Conn, config *tls.Config, pacer *flow.Pacer, patience time.Duration) (net.Conn, error) {
+	paced := flow.NewConn(conn)
+	secured := tls.Client(blobstore.NewCorkedConn(paced), config)
+	if err := shakeHands(ctx, secured, patience); err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("secure connection to %s: %w", conn.RemoteAddr(), err)
 	}
+	joinLane(pacer, paced, secured.ConnectionState())
 	return secured, nil
+}
+
+func shakeHands(ctx context.Context, conn *tls.Conn, patience time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, longestHandshake)
+	defer cancel()
+	return whileMoving(conn, patience, func() error { return conn.HandshakeContext(ctx) })
+}
+
+// joinLane paces the protocols that carry much. Shards use the lane with the other node's name, and Raft has one beside it, so that
+// entries never wait for shards.
+func joinLane(pacer *flow.Pacer, conn *flow.Conn, state tls.ConnectionState) {
+	if len(state.PeerCertificates) == 0 {
+		return
+	}
+	node, _ := identity.CertifiedNode(state.PeerCertificates[0]) // verified in the handshake
+	switch state.NegotiatedProtocol {
+	case protocolShards:
+		pacer.JoinNode(conn, node.Name)
+	case protocolRaft, protocolProbe:
+		pacer.JoinNode(conn, node.Name+" "+state.NegotiatedProtocol)
+	}
 }
 
 // keepAlive makes the kernel detect that the other end of a connection has vanished, with or without unacknowledged data.
 func keepAlive(conn net.Conn) {
-	if corked, ok := conn.(*blobstore.CorkedConn); ok {
-		conn = corked.Conn
-	}
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetKeepAliveConfig(linkKeepAlive) // on failure, a vanished peer is detected later
 		_ = boundUnanswered(tcp, keepaliveTime+keepaliveTimeout)

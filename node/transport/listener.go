@@ -17,12 +17,15 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/node/identity"
 )
 
 const (
-	// handshakeTimeout bounds how long a stranger can hold a connection to the cluster port.
+	// handshakeTimeout is how long a handshake may move no byte. longestHandshake bounds how long a stranger can hold a
+	// connection to the cluster port.
 	handshakeTimeout = 5 * time.Second
+	longestHandshake = 20 * time.Second
 	// maxHandshakes bounds the connections that have not yet shown a certificate or asked for
 	// one, and maxHandshakesOfHost those of one host. Above that a random one is closed for
 	// each new one: a flood of silent connections then keeps no node out, since a node's
@@ -48,6 +51,8 @@ const (
 	protocolShards = "atoll-shards/1"
 	// protocolLines is for lines (line/line.go).
 	protocolLines = "atoll-lines/1"
+	// protocolProbe is for measurements of the network (probe.go).
+	protocolProbe = "atoll-probe/1"
 )
 
 // Dialer opens a TCP connection. Tests replace it to cut connections.
@@ -65,6 +70,8 @@ type Listener struct {
 	Enroll func(conn net.Conn, host netip.Addr, begin func() bool)
 	// Gate decides what a node may do; nil to allow everything.
 	Gate *Gate
+	// Pacer paces what this node sends to others; nil for no pacing.
+	Pacer *flow.Pacer
 
 	Raft, GRPC, Lines, Shards ProtocolListener
 	closing                   chan struct{}
@@ -122,7 +129,7 @@ func (l *Listener) Run(ctx context.Context) error {
 	enrollments := make(chan struct{}, maxEnrollments)
 	var running sync.WaitGroup
 	defer running.Wait()
-	config := l.tls.Server(protocolGRPC, protocolRaft, protocolLines, protocolShards)
+	config := l.tls.Server(protocolGRPC, protocolRaft, protocolLines, protocolShards, protocolProbe)
 	for {
 		conn, err := l.tcp.Accept()
 		if err != nil {
@@ -143,7 +150,10 @@ func (l *Listener) Run(ctx context.Context) error {
 		begun := l.begin(conn)
 		running.Go(func() {
 			defer l.end(begun)
-			if secured := tls.Server(blobstore.NewCorkedConn(conn), config); l.shake(secured) == nil {
+			paced := flow.NewConn(conn)
+			secured := tls.Server(blobstore.NewCorkedConn(paced), config)
+			if l.shake(ctx, secured) == nil {
+				joinLane(l.Pacer, paced, secured.ConnectionState())
 				l.admit(secured, begun, enrollments)
 			}
 		})
@@ -184,12 +194,8 @@ func (l *Listener) end(begun *newcomer) {
 }
 
 // shake does the TLS handshake, and closes the connection if it fails.
-func (l *Listener) shake(conn *tls.Conn) error {
-	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
-	defer cancel()
-	stop := context.AfterFunc(ctx, func() { _ = conn.NetConn().Close() })
-	defer stop()
-	err := conn.HandshakeContext(ctx)
+func (l *Listener) shake(ctx context.Context, conn *tls.Conn) error {
+	err := shakeHands(ctx, conn, handshakeTimeout)
 	if err != nil {
 		l.tls.Complain(err)
 		l.log.Debug().Err(err).Stringer("remote", conn.RemoteAddr()).Msg("refused connection to cluster port")
@@ -209,10 +215,11 @@ func (l *Listener) admit(conn *tls.Conn, begun *newcomer, enrollments chan struc
 		target = &l.GRPC
 	case protocolLines:
 		target = &l.Lines
-		keepAlive(conn.NetConn())
+		keepAlive(begun.conn)
 	case protocolShards:
 		target = &l.Shards
-		keepAlive(conn.NetConn())
+		keepAlive(begun.conn)
+	case protocolProbe:
 	case identity.ProtocolEnroll:
 		l.admitStranger(conn, begun, enrollments)
 		return
@@ -225,6 +232,10 @@ func (l *Listener) admit(conn *tls.Conn, begun *newcomer, enrollments chan struc
 	if err != nil {
 		l.log.Info().Err(err).Stringer("remote", conn.RemoteAddr()).Msg("refused connection to cluster port")
 		_ = admitted.Close() // refused
+		return
+	}
+	if target == nil {
+		go l.serveProbe(admitted) // ends with the connection
 		return
 	}
 	timer := time.NewTimer(handshakeTimeout)
@@ -330,7 +341,7 @@ func (p *ProtocolListener) Close() error { return nil }
 // Addr implements net.Listener.
 func (p *ProtocolListener) Addr() net.Addr { return p.owner.tcp.Addr() }
 
-// Dial opens a connection for Raft's own messages.
+// Dial opens a connection for Raft's own messages. The timeout is how long the other node may be silent.
 func (p *ProtocolListener) Dial(address string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -339,12 +350,7 @@ func (p *ProtocolListener) Dial(address string, timeout time.Duration) (net.Conn
 		return nil, err
 	}
 	// Any node will do here: consensus knows the id, and checks the certificate with Gate.CheckConn.
-	secured := tls.Client(conn, p.owner.tls.Client(protocolRaft, identity.Certified{}))
-	if err := secured.HandshakeContext(ctx); err != nil {
-		conn.Close()
-		return nil, fmt.Errorf("secure connection to %s: %w", address, err)
-	}
-	return secured, nil
+	return secure(context.Background(), conn, p.owner.tls.Client(protocolRaft, identity.Certified{}), p.owner.Pacer, timeout)
 }
 
 // hostOf returns the address by which connections are limited.

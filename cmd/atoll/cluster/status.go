@@ -25,7 +25,7 @@ import (
 // NewStatusCommand returns the command 'atoll status'.
 func NewStatusCommand() *cobra.Command {
 	var data string
-	var asJSON, check bool
+	var asJSON, check, links bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's health, nodes and blobs",
@@ -33,9 +33,16 @@ func NewStatusCommand() *cobra.Command {
 survives, and what to do about each problem.
 
 With --check, the exit status is 0 if the cluster is healthy, 1 if it needs attention,
-and 2 if blobs are unreadable or no node answers.`,
+and 2 if blobs are unreadable or no node answers.
+
+With --links, measure the network between each pair of nodes instead, in both directions:
+round trip, large packets and throughput. That takes about a second for each node.
+--check then exits with 1 if a link could not be measured.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if links {
+				return showLinks(cmd, data, asJSON, check)
+			}
 			status, err := fetchStatus(cmd.Context(), data)
 			if err != nil && check {
 				return fmt.Errorf("%w: %w", ErrUnanswered, err)
@@ -57,6 +64,7 @@ and 2 if blobs are unreadable or no node answers.`,
 	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.Flags().BoolVar(&check, "check", false, "report the cluster's health by exit status")
+	cmd.Flags().BoolVar(&links, "links", false, "measure the network between the nodes")
 	return cmd
 }
 

@@ -2,9 +2,13 @@ package redirect
 
 import "sync"
 
-// A roll-out lasts as long as its busiest node needs, and a balancer does not know that one request is for 500 MB and the next for
-// a manifest: by chance one of ten nodes gets a seventh more than its share. Heartbeats would tell too late, since all clients come
-// within a second. So each node deals the clients of a blob out to its neighbours in turn, and nobody needs to know more.
+// Neighbourhood is implemented by Homes that know which nodes can share a crowd.
+//
+// Deprecated: Redirects asks a LoadSharer.
+type Neighbourhood interface {
+	// Neighbours returns the URLs of the nodes that serve clients beside this one.
+	Neighbours() []string
+}
 
 const (
 	// crowdFrom is how many clients a node sends a blob before it deals out further ones.
@@ -14,6 +18,8 @@ const (
 )
 
 // Crowds counts the clients to whom a node is sending each blob. Safe for concurrent use; the zero value is empty.
+//
+// Deprecated: Redirects uses a Backlog.
 type Crowds struct {
 	mu    sync.Mutex // guards blobs
 	blobs map[string]*crowd
@@ -65,6 +71,8 @@ func (c *Crowds) Next(digest string) (turn int, crowded bool) {
 
 // Deal returns which of so many nodes has a turn. The first round leaves out the home, which has had clients before; it is -1 if
 // it is not among the others.
+//
+// Deprecated: Redirects uses a Backlog.
 func Deal(turn, nodes, home int) int {
 	if home >= 0 && turn >= home {
 		turn++

@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"text/tabwriter"
+
+	"github.com/atollregistry/atoll/node/operator/remote"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/node/operator"
+)
+
+// showLinks is 'atoll status --links'.
+func showLinks(cmd *cobra.Command, data string, asJSON, check bool) error {
+	links, err := cli.Ask(data, func(where string) (links []operator.Link, err error) {
+		err = remote.AskAPI(cmd.Context(), where, http.MethodPost, "/links", &links)
+		return links, err
+	})
+	if err != nil && check {
+		return fmt.Errorf("%w: %w", ErrUnanswered, err)
+	}
+	if err != nil {
+		return err
+	}
+	if asJSON {
+		err = cli.PrintJSON(cmd.OutOrStdout(), links)
+	} else {
+		err = printLinks(cmd.OutOrStdout(), links)
+	}
+	if err == nil && check && slices.ContainsFunc(links, func(link operator.Link) bool { return link.Error != "" }) {
+		return errors.New("some links don't work, or could not be measured: see docs/network.md")
+	}
+	return err
+}
+
+func printLinks(out io.Writer, links []operator.Link) error {
+	if len(links) == 0 {
+		_, err := fmt.Fprintln(out, "The cluster has only one node, so there is no link to measure.")
+		return err
+	}
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "FROM\tTO\tROUND TRIP\tLARGE PACKETS\tTHROUGHPUT\tPROBLEM")
+	for _, link := range links {
+		roundTrip := "-"
+		if link.RoundTripMicroseconds > 0 {
+			roundTrip = fmt.Sprintf("%.2f ms", float64(link.RoundTripMicroseconds)/1000)
+		}
+		throughput := "-"
+		if link.BytesPerSecond > 0 {
+			throughput = fmt.Sprintf("%.1f Mbit/s", float64(link.BytesPerSecond)*8/1e6)
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", link.From, link.To, roundTrip, link.LargePackets, throughput, cmp.Or(link.Error, "-"))
+	}
+	return table.Flush()
+}

@@ -1,0 +1,137 @@
+package redirect
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A roll-out lasts as long as its busiest node needs. A balancer does not know that one request is for 500 MB and the next for a
+// manifest, and heartbeats would tell too late, since all clients come within a second. So a node offers a pull to another one before
+// it redirects, and that one accepts if it has less to send.
+
+const (
+	// minBacklogBytes is the smallest blob that counts.
+	minBacklogBytes = 256 << 10
+	// promiseLife is how long an accepted pull counts before its client arrives, and maxPromises how many such pulls there may be.
+	promiseLife = 3 * time.Second
+	maxPromises = 1024
+	// maxOffers bounds the neighbours that are asked for one pull. Each must be worth bytesPerOffer.
+	maxOffers     = 4
+	bytesPerOffer = 2 << 20
+	// crowdPulls is how many pulls of its size a node must be sending before a pull may go to a node that is not the home.
+	crowdPulls = 2
+)
+
+// Offer asks another node to take a pull.
+type Offer struct {
+	Digest string
+	// Bytes is the size of the pull, and Backlog what the offering node would send beside it.
+	Bytes, Backlog uint64
+	// Home says that the asked node is the blob's home.
+	Home bool
+}
+
+// Suits reports whether a node with that backlog should take the pull. The home wins a tie, and any other node loses it.
+func (o Offer) Suits(backlog uint64) bool {
+	if o.Home {
+		return backlog < o.Backlog+o.Bytes/2
+	}
+	return backlog+o.Bytes/2 < o.Backlog
+}
+
+// Neighbours returns how many nodes are worth asking, beside the home.
+func (o Offer) Neighbours() int {
+	if o.Backlog+o.Bytes/2 < crowdPulls*o.Bytes {
+		return 0
+	}
+	return int(min(o.Bytes/bytesPerOffer, maxOffers))
+}
+
+// Backlog knows the bytes that a node has yet to send to clients. The zero value is empty, and it is safe for concurrent use.
+type Backlog struct {
+	mu        sync.Mutex // guards both
+	transfers map[*Transfer]struct{}
+	// promises are the accepted pulls whose clients have not arrived, oldest first.
+	promises []promise
+}
+
+type promise struct {
+	digest string
+	bytes  uint64
+	made   time.Time
+}
+
+// Transfer is a pull in a Backlog. A nil Transfer counts for nothing.
+type Transfer struct {
+	backlog *Backlog
+	// offer is what other nodes are told of it.
+	offer Offer
+	sent  atomic.Uint64
+}
+
+// Accept reports whether this node takes a pull from another one, and then counts it.
+func (b *Backlog) Accept(offer Offer) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !offer.Suits(b.beside(offer.Bytes)) || len(b.promises) >= maxPromises {
+		return false
+	}
+	b.promises = append(b.promises, promise{digest: offer.Digest, bytes: offer.Bytes, made: time.Now()})
+	return true
+}
+
+// Begin counts a pull of a blob of that size until End. It returns nil for a pull that weighs too little.
+func (b *Backlog) Begin(p Pull, size uint64) *Transfer {
+	part, _ := share(p.Request, size)
+	if b == nil || part == 0 || size < minBacklogBytes {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	promised := slices.IndexFunc(b.promises, func(made promise) bool { return made.digest == p.Digest })
+	if promised >= 0 && IsSigned(p.Query) {
+		b.promises = slices.Delete(b.promises, promised, promised+1)
+	}
+	bytes := uint64(part * float64(size))
+	t := &Transfer{backlog: b, offer: Offer{Digest: p.Digest, Bytes: bytes, Backlog: b.beside(bytes)}}
+	if b.transfers == nil {
+		b.transfers = map[*Transfer]struct{}{}
+	}
+	b.transfers[t] = struct{}{}
+	return t
+}
+
+// beside returns how much the node would send to others while it sends so many bytes to one more client. Clients share the link
+// evenly, so no pull counts for more than the new one. b.mu is held.
+func (b *Backlog) beside(bytes uint64) (backlog uint64) {
+	for len(b.promises) > 0 && time.Since(b.promises[0].made) > promiseLife {
+		b.promises = b.promises[1:]
+	}
+	for _, promised := range b.promises {
+		backlog += min(bytes, promised.bytes)
+	}
+	for t := range b.transfers {
+		left := t.offer.Bytes - min(t.offer.Bytes, t.sent.Load())
+		backlog += min(bytes, left)
+	}
+	return backlog
+}
+
+// Sent notes how many bytes the client has been sent in all.
+func (t *Transfer) Sent(bytes uint64) {
+	if t != nil {
+		t.sent.Store(bytes)
+	}
+}
+
+// End takes the pull out of the backlog.
+func (t *Transfer) End() {
+	if t == nil {
+		return
+	}
+	t.backlog.mu.Lock()
+	defer t.backlog.mu.Unlock()
+	delete(t.backlog.transfers, t)
+}

@@ -1,0 +1,168 @@
+package health
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/node/peers"
+	"github.com/atollregistry/atoll/node/transport"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// judgeInterval is the time between two verdicts.
+	judgeInterval = 500 * time.Millisecond
+	// fullFor is how long a lane counts as full after it was so for most of a judgeInterval.
+	fullFor = 3 * time.Second
+	// unreadyAfter is how long a node may be isolated before it is not ready: as long as its requests wait for a quorum.
+	unreadyAfter = 10 * time.Second
+)
+
+// Monitor watches this node's links, and judges all nodes. Safe for concurrent use.
+type Monitor struct {
+	peers *peers.Watcher
+	pool  *transport.Pool
+	// voters returns the ids of the nodes that vote.
+	voters   func() []string
+	log      zerolog.Logger
+	began    time.Time
+	verdicts atomic.Pointer[map[string]verdict]
+
+	mu      sync.Mutex // guards what follows
+	traffic traffic
+	// probed has the last probe of each node, by id.
+	probed map[string]probeResult
+}
+
+// traffic is the load of this node's link.
+type traffic struct {
+	sampled        time.Time
+	sent, received uint64
+	bytesPerSecond uint64
+	// clientsFull is when the lane of clients was last full, and nodesFull the same for the lanes of nodes, by id.
+	clientsFull time.Time
+	nodesFull   map[string]time.Time
+}
+
+// New returns a monitor that finds no fault until Run. The pool must have a Pacer.
+func New(watcher *peers.Watcher, pool *transport.Pool, voters func() []string, log zerolog.Logger) *Monitor {
+	m := &Monitor{peers: watcher, pool: pool, voters: voters, log: log, began: time.Now(), probed: map[string]probeResult{}}
+	m.traffic = traffic{sampled: m.began, nodesFull: map[string]time.Time{}}
+	m.verdicts.Store(&map[string]verdict{})
+	return m
+}
+
+// Run works until ctx ends.
+func (m *Monitor) Run(ctx context.Context) error {
+	var others sync.WaitGroup
+	defer others.Wait()
+	others.Go(func() { m.pool.Pacer.Run(ctx, m.queueDelay) })
+	others.Go(func() { m.probeDoubtful(ctx) })
+	for loop.Sleep(ctx, judgeInterval) == nil {
+		m.sampleTraffic()
+		m.publish(judge(m.members()))
+	}
+	return nil
+}
+
+func (m *Monitor) publish(verdicts map[string]verdict) {
+	former := *m.verdicts.Swap(&verdicts)
+	for id, v := range verdicts {
+		switch {
+		case v.setAside && !former[id].setAside:
+			m.log.Warn().Str("peer", v.name).Str("reason", v.explain()).Msg("node is set aside")
+		case !v.setAside && former[id].setAside:
+			m.log.Info().Str("peer", v.name).Msg("node is no longer set aside")
+		}
+	}
+}
+
+// members returns all members with their reports, sorted by name.
+func (m *Monitor) members() (members []member) {
+	voters := m.voters()
+	for _, node := range m.peers.Members() {
+		one := member{id: node.Id, name: node.Name, voter: slices.Contains(voters, node.Id), links: m.peers.LinksOf(node.Id), running: math.MaxInt64}
+		if stats, age, ok := m.peers.LastHeartbeat(node.Id); ok {
+			one.running = time.Duration(stats.RunningMs)*time.Millisecond + age
+		}
+		if node.Id == m.peers.Self() {
+			one.running = time.Since(m.began)
+		}
+		members = append(members, one)
+	}
+	slices.SortFunc(members, func(a, b member) int { return strings.Compare(a.name, b.name) })
+	return members
+}
+
+func (m *Monitor) sampleTraffic() {
+	sent, received := m.pool.Pacer.Totals()
+	clients, lanes := m.pool.Pacer.TakeFull()
+	nodes := m.peers.Members()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t := &m.traffic
+	elapsed := time.Since(t.sampled)
+	t.bytesPerSecond = uint64(float64(max(sent-t.sent, received-t.received)) / elapsed.Seconds())
+	t.sampled = time.Now()
+	t.sent = sent
+	t.received = received
+	if clients > elapsed/2 {
+		t.clientsFull = t.sampled
+	}
+	for _, node := range nodes {
+		if lanes[node.Name] > elapsed/2 {
+			t.nodesFull[node.Id] = t.sampled
+		}
+	}
+	maps.DeleteFunc(t.nodesFull, func(_ string, full time.Time) bool { return time.Since(full) > fullFor })
+}
+
+// Report adds this node's load and the results of its probes to its report.
+func (m *Monitor) Report(links *atoll.Links) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	links.Busy = time.Since(m.traffic.clientsFull) < fullFor
+	links.BytesPerSecond = m.traffic.bytesPerSecond
+	links.Congested = slices.Collect(maps.Keys(m.traffic.nodesFull))
+	links.Faults = map[string]*atoll.LinkFault{}
+	for id, result := range m.probed {
+		if result.fault != nil && time.Since(result.at) < faultLife {
+			links.Faults[id] = result.fault
+		}
+	}
+}
+
+func (m *Monitor) verdictOn(id string) verdict { return (*m.verdicts.Load())[id] }
+
+// IsSetAside reports whether work should avoid a node.
+func (m *Monitor) IsSetAside(id string) bool { return m.verdictOn(id).setAside }
+
+// IsImpaired reports whether a node should not lead.
+func (m *Monitor) IsImpaired(id string) bool {
+	v := m.verdictOn(id)
+	return v.setAside || v.isolatedFor >= failedAfter
+}
+
+// Unready returns why a balancer should send no clients to this node, which is in that zone; nil if it may. A slow node that is the
+// only one of its zone keeps its clients, since they may be behind the same slow link.
+func (m *Monitor) Unready(zone string) error {
+	v := m.verdictOn(m.peers.Self())
+	takesOver := func(node *atoll.Node) bool { return node.Zone == zone && !node.Witness && m.peers.ServesClients(node) }
+	switch {
+	case v.isolatedFor >= unreadyAfter:
+		return fmt.Errorf("no contact with a majority of the voters for %s", v.isolatedFor.Round(time.Second))
+	case v.setAside && (v.fault != faultSlow || slices.ContainsFunc(m.peers.Members(), takesOver)):
+		return fmt.Errorf("set aside, since %s", v.explain())
+	}
+	return nil
+}

@@ -1,0 +1,172 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/node/transport"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// slowFactor is how many times as much another link must carry for a link to be slow.
+	slowFactor = 4
+	// fastBytesPerSecond is never slow, so that machines of different ages can share a cluster: 200 Mbit/s.
+	fastBytesPerSecond = 25_000_000
+	// probePause is the least time between two probes of a node, and probeTimeout the most that one may take.
+	probePause   = 10 * time.Second
+	probeTimeout = 20 * time.Second
+	// faultLife is how long a fault is reported that no later probe has confirmed.
+	faultLife = time.Minute
+)
+
+// probeResult is the last probe of a node.
+type probeResult struct {
+	at time.Time
+	// bytesPerSecond is what its link carried in the slower direction; 0 if that is not known.
+	bytesPerSecond uint64
+	fault          *atoll.LinkFault
+}
+
+// isDoubtful reports whether a node that answers is worth a probe: it is accused already, or work waits for it although it moves
+// much less than this node does, or than it once did. A cluster that is idle or evenly busy sends no probes.
+func isDoubtful(self, node member, members []member, last probeResult) bool {
+	holdsUp := node.links.GetBusy() || len(node.links.GetCongested()) > 0
+	for _, m := range members {
+		if m.links.GetFaults()[node.id] != nil {
+			return true
+		}
+		holdsUp = holdsUp || slices.Contains(m.links.GetCongested(), node.id)
+	}
+	expected := cmp.Or(last.bytesPerSecond, math.MaxUint64)
+	if self.links.GetBusy() || len(self.links.GetCongested()) > 1 {
+		expected = self.links.GetBytesPerSecond()
+	}
+	return holdsUp && isSlow(node.links.GetBytesPerSecond(), expected)
+}
+
+func isSlow(bytesPerSecond, usual uint64) bool {
+	return bytesPerSecond < min(fastBytesPerSecond, usual/slowFactor)
+}
+
+// probeDoubtful probes the nodes that are silent or doubtful, until ctx ends.
+func (m *Monitor) probeDoubtful(ctx context.Context) {
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	var running sync.Map
+	for loop.Sleep(ctx, judgeInterval) == nil {
+		for _, id := range m.dueForProbe(m.members()) {
+			if _, runs := running.LoadOrStore(id, nil); runs {
+				continue
+			}
+			probes.Go(func() {
+				defer running.Delete(id)
+				m.record(id, m.probe(ctx, id))
+			})
+		}
+	}
+}
+
+func (m *Monitor) dueForProbe(members []member) (ids []string) {
+	at := slices.IndexFunc(members, func(one member) bool { return one.id == m.peers.Self() })
+	if at < 0 {
+		return nil
+	}
+	self := members[at]
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, node := range members {
+		last := m.probed[node.id]
+		if node.id != self.id && time.Since(last.at) >= probePause && (self.silenceOf(node) >= failedAfter || isDoubtful(self, node, members, last)) {
+			ids = append(ids, node.id)
+		}
+	}
+	return ids
+}
+
+func (m *Monitor) record(id string, result probeResult) {
+	m.log.Debug().Str("peer", m.verdictOn(id).name).Uint64("bytes_per_second", result.bytesPerSecond).Stringer("fault", result.fault).Msg("link probed")
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	result.at = time.Now()
+	m.probed[id] = result
+}
+
+// probe finds out what is wrong with the link to a node. It is slow only if this node's link to a third one is much faster.
+func (m *Monitor) probe(ctx context.Context, id string) probeResult {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	outbound, inbound, err := m.measureBothWays(ctx, id)
+	result := probeResult{bytesPerSecond: min(outbound.Link, inbound.Link), fault: lostPackets(err)}
+	thirds := slices.DeleteFunc(m.soundPeers(), func(node *atoll.Node) bool { return node.Id == id })
+	if err != nil || result.bytesPerSecond >= fastBytesPerSecond || len(thirds) == 0 {
+		return result
+	}
+	usualOut, usualIn, _ := m.measureBothWays(ctx, thirds[0].Id) // What is not measured is 0, and accuses nobody.
+	fault := &atoll.LinkFault{
+		Kind:                atoll.LinkFault_KIND_SLOW,
+		Receiving:           isSlow(outbound.Link, usualOut.Probe),
+		Sending:             isSlow(inbound.Link, usualIn.Probe),
+		BytesPerSecond:      result.bytesPerSecond,
+		UsualBytesPerSecond: max(usualOut.Probe, usualIn.Probe),
+	}
+	if fault.Receiving || fault.Sending {
+		result.fault = fault
+	}
+	return result
+}
+
+// lostPackets returns the fault that the error of a probe shows, or nil.
+func lostPackets(err error) *atoll.LinkFault {
+	stall, ok := errors.AsType[*transport.StallError](err)
+	if !ok || !stall.LostOutbound && !stall.LostInbound {
+		return nil
+	}
+	return &atoll.LinkFault{Kind: atoll.LinkFault_KIND_LOSES_LARGE_PACKETS, Receiving: stall.LostOutbound, Sending: stall.LostInbound}
+}
+
+func (m *Monitor) measureBothWays(ctx context.Context, id string) (outbound, inbound transport.Throughput, err error) {
+	probe, err := m.openProbe(ctx, id)
+	if err != nil {
+		return outbound, inbound, err
+	}
+	defer probe.Close()
+	outbound, err = probe.Outbound()
+	if err == nil {
+		inbound, err = probe.Inbound()
+	}
+	return outbound, inbound, err
+}
+
+func (m *Monitor) openProbe(ctx context.Context, id string) (*transport.Probe, error) {
+	for _, node := range m.peers.Members() {
+		if node.Id == id {
+			return m.pool.OpenProbe(ctx, node.ClusterAddress)
+		}
+	}
+	return nil, fmt.Errorf("node %s is not a member of the cluster", id)
+}
+
+// MeasureLink measures the way from this node to another one, for an operator.
+func (m *Monitor) MeasureLink(ctx context.Context, id string) *atoll.MeasureLinkResponse {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	probe, err := m.openProbe(ctx, id)
+	if err != nil {
+		return &atoll.MeasureLinkResponse{LargePacketsLost: lostPackets(err).GetReceiving(), Error: err.Error()}
+	}
+	defer probe.Close()
+	outbound, err := probe.Outbound()
+	measured := &atoll.MeasureLinkResponse{RoundTripUs: probe.RoundTrip.Microseconds(), LargePacketsPass: true, BytesPerSecond: outbound.Probe}
+	if err != nil {
+		measured.Error = err.Error()
+	}
+	return measured
+}

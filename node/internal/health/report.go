@@ -1,0 +1,103 @@
+package health
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Problems returns the lines for the status. A broken network is a problem, and a busy one is a note.
+func (m *Monitor) Problems(context.Context) (problems, notes []string, err error) {
+	problems, notes = describe(*m.verdicts.Load())
+	return problems, notes, nil
+}
+
+func describe(verdicts map[string]verdict) (problems, notes []string) {
+	var busy []string
+	for _, v := range verdicts {
+		switch {
+		case v.setAside:
+			problems = append(problems, fmt.Sprintf("node %s is set aside, since %s", v.name, v.explain()))
+		case v.fault == faultSlow:
+			notes = append(notes, v.explain())
+		case v.fault != "":
+			problems = append(problems, v.explain())
+		}
+		if v.busy {
+			busy = append(busy, v.name)
+		}
+	}
+	slices.Sort(problems)
+	slices.Sort(notes)
+	slices.Sort(busy)
+	if len(busy) > 0 {
+		notes = append(notes, fmt.Sprintf("the cluster is busy: transfers fill the network link of %s, so clients take turns: "+
+			"if that lasts, add nodes or edges (docs/network.md)", strings.Join(busy, ", ")))
+	}
+	return problems, notes
+}
+
+// explain says what is wrong, in which direction, and what to do.
+func (v verdict) explain() string {
+	const more = "; 'atoll status --links' measures all links (docs/network.md)"
+	others := strings.Join(v.by, ", ")
+	way := fmt.Sprintf("from %s to %s", others, v.name)
+	switch {
+	case v.receiving && v.sending:
+		way += " and back"
+	case v.sending:
+		way = fmt.Sprintf("from %s to %s", v.name, others)
+	}
+	switch v.fault {
+	case faultSlow:
+		return fmt.Sprintf("the network %s carries %.1f Mbit/s, and other links %.0f: check the network card, cable and switch port of %s"+more,
+			way, megabits(v.bytesPerSecond), megabits(v.usualBytesPerSecond), v.name)
+	case faultLargePackets:
+		return fmt.Sprintf("large packets %s are lost: give the machines and all devices between them the same MTU"+more, way)
+	}
+	return fmt.Sprintf("connections %s fail, although they work the other way: check the firewalls on the way to its cluster port"+more, way)
+}
+
+func megabits(bytes uint64) float64 { return float64(bytes) * 8 / 1e6 }
+
+func (c complaint) direction() string {
+	switch {
+	case c.receiving && c.sending:
+		return "both"
+	case c.sending:
+		return "outbound"
+	}
+	return "inbound"
+}
+
+var (
+	busyMetric  = prometheus.NewDesc("atoll_network_busy", "1 while transfers fill this node's network link, so that its clients take turns.", nil, nil)
+	asideMetric = prometheus.NewDesc("atoll_network_set_aside",
+		"1 for a node that is set aside because its network only half works, with the fault and its direction at that node; otherwise 0.",
+		[]string{"name", "fault", "direction"}, nil)
+)
+
+// Describe implements prometheus.Collector.
+func (m *Monitor) Describe(descriptions chan<- *prometheus.Desc) {
+	descriptions <- busyMetric
+	descriptions <- asideMetric
+}
+
+// Collect implements prometheus.Collector.
+func (m *Monitor) Collect(metrics chan<- prometheus.Metric) {
+	busy := 0.0
+	if m.verdictOn(m.peers.Self()).busy {
+		busy = 1
+	}
+	metrics <- prometheus.MustNewConstMetric(busyMetric, prometheus.GaugeValue, busy)
+	for _, v := range *m.verdicts.Load() {
+		if v.setAside {
+			metrics <- prometheus.MustNewConstMetric(asideMetric, prometheus.GaugeValue, 1, v.name, v.fault, v.direction())
+		} else {
+			metrics <- prometheus.MustNewConstMetric(asideMetric, prometheus.GaugeValue, 0, v.name, "none", "none")
+		}
+	}
+}

@@ -1,0 +1,143 @@
+// Package health decides which nodes only half work. Each node watches its links (monitor.go, probes.go) and tells the others in its
+// heartbeats, and each comes to the same verdict from what all report (verdict.go). Placement, redirects, readiness, leadership and
+// the status read that verdict. DESIGN.md has the reasons.
+package health
+
+import (
+	"slices"
+	"time"
+
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// failedAfter is how long heartbeats must have gone unanswered for a link to count as broken.
+const failedAfter = 4 * time.Second
+
+// Faults of a node's network, as labels of metrics.
+const (
+	faultBlocked      = "blocked"
+	faultLargePackets = "large-packets"
+	faultSlow         = "slow"
+)
+
+// member is a node with its report.
+type member struct {
+	id, name string
+	voter    bool
+	// links is nil if the node has not been heard from lately.
+	links *atoll.Links
+	// running is how long its process has run at most. Complaints from before that are about another process.
+	running time.Duration
+}
+
+// silenceOf returns how long this member has had no answer from another.
+func (m member) silenceOf(other member) time.Duration {
+	return min(other.running, time.Duration(m.links.GetSilentMs()[other.id])*time.Millisecond)
+}
+
+// complaint is what one or more nodes find wrong with another.
+type complaint struct {
+	fault string
+	// receiving and sending are the directions at the accused node.
+	receiving, sending bool
+	// bytesPerSecond and usualBytesPerSecond are set for faultSlow.
+	bytesPerSecond, usualBytesPerSecond uint64
+	// by has the names of the nodes that complain.
+	by []string
+}
+
+// complaintAbout returns false if this member has none. A node without any sign of life is dead, which is not judged here.
+func (m member) complaintAbout(other member) (complaint, bool) {
+	found := m.links.GetFaults()[other.id]
+	silent := m.silenceOf(other) >= failedAfter
+	c := complaint{receiving: found.GetReceiving(), sending: found.GetSending()}
+	switch {
+	case found.GetKind() == atoll.LinkFault_KIND_SLOW && other.links != nil:
+		c.fault = faultSlow
+		c.bytesPerSecond = found.GetBytesPerSecond()
+		c.usualBytesPerSecond = found.GetUsualBytesPerSecond()
+	case found.GetKind() == atoll.LinkFault_KIND_LOSES_LARGE_PACKETS && silent:
+		c.fault = faultLargePackets
+	case silent && other.links != nil && other.silenceOf(m) == 0:
+		c = complaint{fault: faultBlocked, receiving: true}
+	}
+	return c, c.fault != ""
+}
+
+// verdict is what the reports say about one node.
+type verdict struct {
+	name string
+	// complaint is the first one, with the names of all who have any. It is zero if nobody complains.
+	complaint
+	// setAside says that most members complain, and that the voters can do without the node.
+	setAside bool
+	// isolatedFor is how long the node has not reached a majority of the voters.
+	isolatedFor time.Duration
+	// busy says that its link is full of useful work.
+	busy bool
+}
+
+// judge returns the verdicts by id. The members must be in the same order on all nodes.
+func judge(members []member) map[string]verdict {
+	spareVoters := -quorumOf(members)
+	heard := 0
+	for _, m := range members {
+		if m.links != nil {
+			heard++
+		}
+		if m.links != nil && m.voter {
+			spareVoters++
+		}
+	}
+	verdicts := make(map[string]verdict, len(members))
+	for _, accused := range members {
+		v := verdict{name: accused.name, complaint: complaintsAbout(accused, members), isolatedFor: isolationOf(accused, members)}
+		costsVote := accused.voter && accused.links != nil
+		v.setAside = len(v.by) > max(1, heard/2) && (!costsVote || spareVoters > 0)
+		if v.setAside && costsVote {
+			spareVoters--
+		}
+		v.busy = accused.links.GetBusy() && !v.setAside
+		verdicts[accused.id] = v
+	}
+	return verdicts
+}
+
+func complaintsAbout(accused member, members []member) (all complaint) {
+	for _, m := range members {
+		c, complains := m.complaintAbout(accused)
+		if !complains {
+			continue
+		}
+		if all.fault == "" {
+			all = c
+		}
+		all.by = append(all.by, m.name)
+	}
+	return all
+}
+
+func quorumOf(members []member) int {
+	voters := 0
+	for _, m := range members {
+		if m.voter {
+			voters++
+		}
+	}
+	return voters/2 + 1
+}
+
+// isolationOf returns how long a node has had answers from too few voters for a quorum.
+func isolationOf(node member, members []member) time.Duration {
+	var silences []time.Duration
+	for _, m := range members {
+		if m.voter {
+			silences = append(silences, node.silenceOf(m))
+		}
+	}
+	if len(silences) == 0 {
+		return 0
+	}
+	slices.Sort(silences)
+	return silences[quorumOf(members)-1]
+}

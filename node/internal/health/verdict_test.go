@@ -1,0 +1,94 @@
+package health
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// membersOf returns voters with one-letter names. Each word of the story is a fact: "a-b" says that a gets no answer from b, "a<b" that
+// it sends to b slowly, "a#b" that large packets from b are lost, "a~b" that its lane to b is full, "a!" that it is busy, "a*" that
+// it has just started, and "a?" that it is not heard from.
+func membersOf(names, story string) (members []member) {
+	for name := range strings.SplitSeq(names, "") {
+		links := &atoll.Links{SilentMs: map[string]int64{}, Faults: map[string]*atoll.LinkFault{}, BytesPerSecond: 1e6}
+		members = append(members, member{id: name, name: name, voter: true, running: time.Hour, links: links})
+	}
+	for fact := range strings.FieldsSeq(story) {
+		m := &members[strings.Index(names, fact[:1])]
+		switch other := fact[2:]; fact[1] {
+		case '-':
+			m.links.SilentMs[other] = 6000
+		case '<':
+			m.links.Faults[other] = &atoll.LinkFault{Kind: atoll.LinkFault_KIND_SLOW, Receiving: true, BytesPerSecond: 1.25e6, UsualBytesPerSecond: 125e6}
+		case '#':
+			m.links.Faults[other] = &atoll.LinkFault{Kind: atoll.LinkFault_KIND_LOSES_LARGE_PACKETS, Sending: true}
+		case '~':
+			m.links.Congested = append(m.links.Congested, other)
+		case '!':
+			m.links.Busy = true
+		case '*':
+			m.running = time.Second
+		case '?':
+			m.links = nil
+		}
+	}
+	return members
+}
+
+func TestVerdicts(t *testing.T) {
+	for _, test := range []struct{ name, nodes, story, aside, isolated, says string }{
+		{"all is well", "abc", "", "", "", ""},
+		{"busy", "abc", "a! b!", "", "", "busy: transfers fill the network link of a, b"},
+		{"dead", "abc", "a-c b-c c?", "", "", ""},
+		{"just back", "abc", "a-c b-c c*", "", "", ""},
+		{"firewall", "abc", "b-a c-a", "a", "", "connections from b, c to a fail"},
+		{"can't call out", "abc", "a-b a-c", "", "a", "connections from a to b fail"},
+		{"large packets", "abc", "a-c b-c a#c b#c c?", "c", "", "large packets from c to a, b are lost"},
+		{"large packets pass again", "abc", "a#c b#c", "", "", ""},
+		{"slow", "abc", "a<c b<c", "c", "", "from a, b to c carries 10.0 Mbit/s, and other links 1000"},
+		{"one word is not enough", "abc", "a<c", "", "", "from a to c carries"},
+		{"nor is that of a minority", "abcde", "a<e b<e", "", "", "from a, b to e"},
+		{"needed for the quorum", "abcde", "a<c b<c d? e?", "", "", "from a, b to c"},
+		{"all accuse all", "abc", "a<b a<c b<a b<c c<a c<b", "a", "", "node a is set aside"},
+		{"two rooms and a witness", "abcdw", "a-c a-d b-c b-d c-a c-b d-a d-b", "", "", ""},
+	} {
+		verdicts := judge(membersOf(test.nodes, test.story))
+		var aside, isolated string
+		for name := range strings.SplitSeq(test.nodes, "") {
+			if verdicts[name].setAside {
+				aside += name
+			}
+			if verdicts[name].isolatedFor >= failedAfter {
+				isolated += name
+			}
+		}
+		says := strings.Join(slices.Concat(describe(verdicts)), "\n")
+		if aside != test.aside || isolated != test.isolated || !strings.Contains(says, test.says) || test.says == "" && says != "" {
+			t.Errorf("%s: %q is set aside, %q is isolated, and the status says %q", test.name, aside, isolated, says)
+		}
+	}
+}
+
+func TestWhenANodeIsProbed(t *testing.T) {
+	for _, test := range []struct {
+		name, story string
+		measured    uint64
+		want        bool
+	}{
+		{"idle", "", 0, false},
+		{"all are busy alike", "a! b! c! a~c", 0, false},
+		{"a third node waits for it", "b~c", 0, true},
+		{"it moves what it can", "a~c", 1.2e6, false},
+		{"it was much faster", "a~c", 100e6, true},
+		{"it is accused", "b<c", 1e6, true},
+	} {
+		members := membersOf("abc", test.story)
+		if got := isDoubtful(members[0], members[2], members, probeResult{bytesPerSecond: test.measured}); got != test.want {
+			t.Errorf("%s: doubtful is %t", test.name, got)
+		}
+	}
+}

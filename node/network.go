@@ -1,0 +1,54 @@
+package node
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/atollregistry/atoll/gateway/redirect"
+	"github.com/atollregistry/atoll/node/internal/health"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// openHealth connects the verdict on the nodes' networks with those who follow it.
+func (p *parts) openHealth() {
+	p.health = health.New(p.peers, p.pool, p.voters, p.component("network"))
+	p.peers.Health = p.health
+	p.ready.impaired = func() error { return p.health.Unready(p.self.Zone) }
+}
+
+// isImpaired is for consensus, which is opened first.
+func (p *parts) isImpaired(id string) bool { return p.health != nil && p.health.IsImpaired(id) }
+
+func (p *parts) voters() (ids []string) {
+	for _, member := range p.replica.Status().Members {
+		if member.Voter {
+			ids = append(ids, member.ID)
+		}
+	}
+	return ids
+}
+
+func (p *parts) networkCapability() capability {
+	return capability{serve: p.health.Run, problems: p.health.Problems, metrics: []prometheus.Collector{p.health}}
+}
+
+// networkService implements atoll.NetworkServer.
+type networkService struct {
+	atoll.UnimplementedNetworkServer
+	health  *health.Monitor
+	backlog *redirect.Backlog
+}
+
+func (networkService) Echo(_ context.Context, message *atoll.EchoMessage) (*atoll.EchoMessage, error) {
+	return message, nil
+}
+
+func (s networkService) OfferPull(_ context.Context, request *atoll.OfferPullRequest) (*atoll.OfferPullResponse, error) {
+	offer := redirect.Offer{Digest: request.Digest, Bytes: request.Bytes, Backlog: request.Backlog, Home: request.Home}
+	return &atoll.OfferPullResponse{Accepted: s.backlog.Accept(offer)}, nil
+}
+
+func (s networkService) MeasureLink(ctx context.Context, request *atoll.MeasureLinkRequest) (*atoll.MeasureLinkResponse, error) {
+	return s.health.MeasureLink(ctx, request.NodeId), nil
+}

@@ -1,0 +1,82 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// probeLevel is the newest level of the first release that can measure links. The cluster need not have it.
+const probeLevel = 4
+
+// Link is a measurement of the network from one node to another.
+type Link struct {
+	// From and To are names of nodes.
+	From string `json:"from"`
+	To   string `json:"to"`
+	// RoundTripMicroseconds is that of a small packet.
+	RoundTripMicroseconds int64 `json:"round_trip_us,omitempty"`
+	// LargePackets is ok, lost or unknown.
+	LargePackets string `json:"large_packets"`
+	// BytesPerSecond is what one connection has got beside all other traffic.
+	BytesPerSecond uint64 `json:"bytes_per_second,omitempty"`
+	// Error says why the measurement is incomplete.
+	Error string `json:"error,omitempty"`
+}
+
+// measureLinks works in rounds in which each node sends to one node and receives from one, so that measurements share no link.
+func (o *Operations) measureLinks(ctx context.Context) []Link {
+	members := o.Peers.Members()
+	links := []Link{}
+	for distance := 1; distance < len(members); distance++ {
+		round := make([]Link, len(members))
+		var measuring sync.WaitGroup
+		for i, from := range members {
+			measuring.Go(func() { round[i] = o.measureLink(ctx, from, members[(i+distance)%len(members)]) })
+		}
+		measuring.Wait()
+		links = append(links, round...)
+	}
+	slices.SortFunc(links, func(a, b Link) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
+	return links
+}
+
+func (o *Operations) measureLink(ctx context.Context, from, to *atoll.Node) Link {
+	measured, err := o.askToMeasure(ctx, from, to)
+	link := Link{
+		From: from.Name, To: to.Name, LargePackets: "unknown",
+		RoundTripMicroseconds: measured.GetRoundTripUs(), BytesPerSecond: measured.GetBytesPerSecond(), Error: measured.GetError(),
+	}
+	switch {
+	case err != nil:
+		link.Error = "not measured: " + err.Error()
+	case measured.LargePacketsPass:
+		link.LargePackets = "ok"
+	case measured.LargePacketsLost:
+		link.LargePackets = "lost"
+	}
+	return link
+}
+
+func (o *Operations) askToMeasure(ctx context.Context, from, to *atoll.Node) (*atoll.MeasureLinkResponse, error) {
+	for _, end := range []*atoll.Node{from, to} {
+		if stats, _, ok := o.Peers.LastHeartbeat(end.Id); ok && !slices.Contains(stats.Levels, probeLevel) {
+			return nil, fmt.Errorf("upgrade %s to release 0.4.0 or later", end.Name)
+		}
+	}
+	if from.Id == o.Self.Id && o.MeasureLink != nil {
+		return o.MeasureLink(ctx, to.Id), nil
+	}
+	if !o.Peers.Reachable(from.Id) {
+		return nil, fmt.Errorf("%s does not answer %s: run the command on %[1]s", from.Name, o.Self.Name)
+	}
+	conn, err := o.Peers.Conn(from.Id)
+	if err != nil {
+		return nil, err
+	}
+	return atoll.NewNetworkClient(conn).MeasureLink(ctx, &atoll.MeasureLinkRequest{NodeId: to.Id})
+}
