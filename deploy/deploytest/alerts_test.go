@@ -101,7 +101,7 @@ func TestAlertsOfACluster(t *testing.T) {
 
 	p = watch(t, c)
 	c.Firewall(n3)
-	p.expect("nobody can connect to a node", "AtollNodeSetAside", "AtollNodeDown", "AtollBlobsDegraded", "AtollFewerFailuresSurvived")
+	p.expect("nobody can connect to a node", "AtollNodeSetAside", "AtollNodeDown", "AtollNodeNotReady", "AtollBlobsDegraded", "AtollFewerFailuresSurvived")
 	c.Isolate(n3)
 	p.expectAnswers("to a node that is cut off, blobs seem lost", []string{`atoll_blobs{condition="lost"} > 0`})
 	p.expect("a node is cut off", "AtollNodeDown", "AtollNodeNotReady", "AtollBlobsDegraded", "AtollFewerFailuresSurvived")
