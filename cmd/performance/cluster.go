@@ -65,7 +65,7 @@ func newCluster(ctx context.Context, s setup) (*cluster, error) {
 		command, joins = append(command, name), append(joins, "--join="+peers)
 	}
 	for i, n := range c.nodes {
-		n.argv = slices.Concat(hosts[i].enter, n.argv, joins)
+		n.argv = slices.Concat(hosts[i].enter, n.argv, joins, s.flags)
 	}
 	if len(hosts) == 1 {
 		c.nodes[0].argv = append(c.nodes[0].argv, "--bootstrap") // nobody else is there to ask for the cluster

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -45,6 +46,12 @@ func newLab(ctx context.Context, o *options) (l *lab, err error) {
 	if l.programs, err = l.findPrograms(ctx); err == nil {
 		l.machine, err = thisMachine(ctx, l.programs)
 	}
+	if err == nil && o.distribution != "" && l.programs[distribution] != "" {
+		l.machine.Others, err = version(ctx, l.programs[distribution], "--version")
+	}
+	if o.distribution == noDistribution && o.baseline == "" {
+		l.machine.Others = "nothing"
+	}
 	if err == nil {
 		l.credentials, err = newCredentials(l.folder)
 	}
@@ -67,6 +74,7 @@ func (l *lab) close() error {
 func (l *lab) measureAll(ctx context.Context) error {
 	fmt.Fprintf(l.out, "%s\n%d turns of up to %s\n\n", l.machine, l.options.turns, l.options.duration)
 	var failed []string
+	var counted error
 	for _, r := range l.options.rows {
 		began := time.Now()
 		res, err := l.measure(ctx, r)
@@ -79,6 +87,9 @@ func (l *lab) measureAll(ctx context.Context) error {
 		if err == nil {
 			err = printResult(l.out, res, time.Since(began))
 		}
+		if err == nil && slices.ContainsFunc(res.Findings, finding.isFailure) {
+			counted = errFailures
+		}
 		if err != nil {
 			failed = append(failed, r.name)
 			fmt.Fprintf(l.progress, "%s failed: %v\n", r.name, err)
@@ -90,7 +101,7 @@ func (l *lab) measureAll(ctx context.Context) error {
 	if len(failed) > 0 {
 		return fmt.Errorf("rows that could not be measured: %s, see above", strings.Join(failed, ", "))
 	}
-	return nil
+	return counted
 }
 
 // measure does one row, with servers and folders of its own, which are gone when it returns.

@@ -4,6 +4,7 @@
 // It starts all servers itself, with TLS: atoll's nodes, and as its peers distribution and zot. Each row of the table (rows.go)
 // has servers of its own on empty folders (setup.go). They take turns (compare.go) at a workload of cmd/bench, or at serving a
 // real client (client.go). Trials (trial.go) have no peers: they kill nodes, leave them idle, or roll out an image.
+// Strain rows (strain.go) count what fails while links are full or a node half works.
 package main
 
 import (
@@ -18,6 +19,11 @@ import (
 	"syscall"
 )
 
+// errFailures ends a run that has measured everything, with the exit status failuresStatus.
+var errFailures = errors.New("a count of failures is not 0: see the lines with \"not met\"")
+
+const failuresStatus = 3
+
 func main() {
 	// Servers are tied to the thread that starts them (see startProcess): this one, for good.
 	runtime.LockOSThread()
@@ -28,11 +34,14 @@ func main() {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			fmt.Fprintln(os.Stderr, "performance:", line)
 		}
+		if errors.Is(err, errFailures) {
+			os.Exit(failuresStatus)
+		}
 		os.Exit(1)
 	}
 }
 
-// run does what the command line asks for. A target that is not met is a result, not an error.
+// run does what the command line asks for. A target that is not met is a result, not an error, unless it is binding.
 func run(ctx context.Context, args []string) error {
 	o, err := parseOptions(args)
 	if err != nil {

@@ -32,7 +32,7 @@ func (l *lab) measureApart(ctx context.Context, r row, folder string) (*result, 
 	switch err := cmd.Run(); {
 	case errors.Is(err, os.ErrPermission):
 		return nil, fmt.Errorf("make a network namespace: %w: run the command as root", err)
-	case err != nil:
+	case err != nil && cmd.ProcessState.ExitCode() != failuresStatus:
 		return nil, fmt.Errorf("measure in a network namespace: %w", err)
 	}
 	return loadResult(folder, r)

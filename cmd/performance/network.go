@@ -80,12 +80,43 @@ func (w *network) useLargePackets(ctx context.Context) error {
 
 // reshape changes both directions of all links. The parameters are those of tc-tbf(8).
 func (w *network) reshape(ctx context.Context, parameters string) error {
-	var commands []string
-	for i, keeper := range w.keepers {
-		commands = append(commands,
-			fmt.Sprintf("tc qdisc replace dev port%d root tbf %s", i+1, parameters),
-			fmt.Sprintf("nsenter --net --target %d tc qdisc replace dev eth0 root tbf %s", keeper.pid(), parameters),
-		)
+	for i := range w.keepers {
+		if err := w.reshapeOne(ctx, i, parameters); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reshapeOne changes the link of the host with an index.
+func (w *network) reshapeOne(ctx context.Context, index int, parameters string) error {
+	return runAll(ctx, []string{
+		fmt.Sprintf("tc qdisc replace dev port%d root tbf %s", index+1, parameters),
+		w.inside(index) + "tc qdisc replace dev eth0 root tbf " + parameters,
+	})
+}
+
+// inside stands before a command for the host with an index.
+func (w *network) inside(index int) string {
+	return fmt.Sprintf("nsenter --net --target %d ", w.keepers[index].pid())
+}
+
+// tune sets the congestion control of hosts and clients. It is set on the route, since a namespace's default can't be
+// every algorithm. They also remember their neighbours for an hour: ARP gives up behind a deep queue.
+func (w *network) tune(ctx context.Context, congestion string) error {
+	const form = "%[1]s ip route replace " + subnet + "0/24 dev %[2]s congctl %[3]s && %[1]s sysctl -q net.ipv4.neigh.%[2]s.base_reachable_time_ms=3600000"
+	commands := []string{fmt.Sprintf(form, "", "hub", congestion)}
+	for i := range w.keepers {
+		commands = append(commands, fmt.Sprintf(form, w.inside(i), "eth0", congestion))
+	}
+	return runAll(ctx, commands)
+}
+
+// unplug removes all devices at once, so that another network can have their names.
+func (w *network) unplug(ctx context.Context) error {
+	commands := []string{"ip link delete hub"}
+	for i := range w.keepers {
+		commands = append(commands, fmt.Sprint("ip link delete port", i+1))
 	}
 	return runAll(ctx, commands)
 }

@@ -37,6 +37,9 @@ type options struct {
 	nodes, linkMbit, clients, imageMB int
 	// The size of the rows with and without edges.
 	fleetHosts, fleetMbit, fleetMiB int
+	// distribution is its path, noDistribution, or empty for a build.
+	distribution string
+	strain       strainOptions
 }
 
 // warmUp is how long operations run before each turn that don't count.
@@ -71,7 +74,7 @@ func parseOptions(args []string) (*options, error) {
 		flags.PrintDefaults()
 	}
 	flags.IntVar(&o.turns, "turns", defaultTurns, "turns of each server in a row")
-	flags.DurationVar(&o.duration, "duration", defaultDuration, "time in which a turn starts operations")
+	flags.DurationVar(&o.duration, "duration", defaultDuration, "time in which a turn starts operations; strain rows: time for which the pulls would fill the links, 24s unless given")
 	flags.StringVar(&only, "only", "", "rows to measure, separated by commas; main stands for those up to containerd (default: all before elections)")
 	flags.StringVar(&o.folder, "folder", defaultFolder, "folder on a disk, for a temporary folder with all data")
 	flags.StringVar(&o.program, "program", "", "path of the atoll to measure (default: a build of this tree)")
@@ -81,22 +84,25 @@ func parseOptions(args []string) (*options, error) {
 	flags.StringVar(&o.out, "out", "", "folder for the reports, one JSON file per row; created if missing")
 	flags.BoolVar(&o.write, "write", false, "write docs/performance.md and its plot from all reports in --out, including those of earlier runs")
 	flags.DurationVar(&o.faultTime, "fault-time", time.Hour, "elections: how long faults go on")
-	flags.IntVar(&o.nodes, "nodes", 10, "roll-out: number of nodes")
-	flags.IntVar(&o.linkMbit, "link-mbit", 1000, "roll-out: Mbit/s of each node's link, each way")
+	flags.IntVar(&o.nodes, "nodes", 10, "roll-out: number of nodes; strain rows: 3, or 5 if given")
+	flags.IntVar(&o.linkMbit, "link-mbit", 1000, "roll-out: Mbit/s of each node's link, each way; strain rows: 40 unless given")
 	flags.IntVar(&o.clients, "clients", 500, "roll-out: number of clients")
 	flags.IntVar(&o.imageMB, "image-mb", 1000, "roll-out: size of the image in MB")
 	flags.IntVar(&o.fleetHosts, "fleet-hosts", 10, "rows with and without edges: number of hosts")
 	flags.IntVar(&o.fleetMbit, "fleet-mbit", 20, "rows with and without edges: Mbit/s of each host's and node's link, each way")
 	flags.IntVar(&o.fleetMiB, "fleet-mib", 96, "rows with and without edges: size of the image in MiB")
+	flags.StringVar(&o.distribution, "distribution", "", "strain rows: path of distribution, or none to leave it out (default: a build of "+distributionVersion+")")
+	o.strain.declare(flags)
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
 	if flags.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
+	o.strain.adopt(flags, o)
 	var err error
 	o.rows, err = o.chooseRows(only)
-	return o, errors.Join(err, o.validate())
+	return o, errors.Join(err, o.validate(), o.strain.validate(o.rows))
 }
 
 // validate returns all errors, joined.
@@ -124,6 +130,9 @@ func (o *options) validate() error {
 	}
 	if o.duration <= 0 || o.duration > maxDuration {
 		wrong = append(wrong, fmt.Errorf("--duration: %s is not between 0 and %s", o.duration, maxDuration))
+	}
+	if o.distribution != "" && slices.ContainsFunc(o.rows, func(r row) bool { return r.cases == nil }) {
+		wrong = append(wrong, errors.New("--distribution is for strain rows: leave it out, or name only those with --only"))
 	}
 	if o.write && o.out == "" {
 		wrong = append(wrong, errors.New("--write needs --out, the folder with the reports of all rows"))
@@ -162,5 +171,8 @@ func (o *options) chooseRows(only string) (chosen []row, err error) {
 func (o *options) listRows(w io.Writer) {
 	for _, r := range append(rows(), longRows(o)...) {
 		fmt.Fprintf(w, "  %-16s %s\n", r.name, r.what)
+		for _, one := range r.cases {
+			fmt.Fprintf(w, "  %-16s   case %s\n", "", one.name)
+		}
 	}
 }

@@ -240,6 +240,8 @@ func TestOptions(t *testing.T) {
 	for _, test := range []struct{ arg, want string }{
 		{"--only=herd,hrd", "unknown row hrd"}, {"--turns=0", "--turns: 0"}, {"--duration=-1s", "--duration: -1s"},
 		{"--nodes=0", "--nodes: 0"}, {"--fault-time=0", "--fault-time: 0s"}, {"--write --baseline=old", "leave out --baseline"},
+		{"--queue=long", "neither short nor deep"}, {"--congestion=x", "is not cubic"}, {"--only=crowd --nodes=4", "3 or 5 nodes"},
+		{"--only=crowd --cases=leader", "matches no case"}, {"--distribution=none", "is for strain rows"},
 		{"--write", "--write needs --out"}, {"--folder=/nowhere/at/all", "is not a folder"}, {"now", `unexpected argument "now"`},
 	} {
 		if _, err := parseOptions(append([]string{folder}, strings.Fields(test.arg)...)); err == nil || !strings.Contains(err.Error(), test.want) {

@@ -53,7 +53,11 @@ func (l *lab) findPrograms(ctx context.Context) (p programs, err error) {
 	if path, err := exec.LookPath(string(zot)); err == nil {
 		p[zot] = path
 	}
-	if slices.ContainsFunc(l.options.rows, func(r row) bool { return r.trial == nil }) {
+	switch given := l.options.distribution; {
+	case given == noDistribution:
+	case given != "":
+		p[distribution], err = exec.LookPath(given)
+	case slices.ContainsFunc(l.options.rows, row.hasPeer):
 		p[distribution], err = l.buildDistribution(ctx)
 	}
 	return p, err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/bench"
@@ -19,6 +20,8 @@ type row struct {
 	env []string
 	// long rows run only if --only names them, and are not written to the page.
 	long bool
+	// cases are those of a strain row, whose trial starts its own servers.
+	cases []strainCase
 	// trial, unless nil, takes the place of all that follows.
 	trial trial
 	// load is the workload, with what it goes by. The run adds servers, turns and times.
@@ -90,6 +93,11 @@ func (r *row) limit(o *options) time.Duration {
 		return prepareTimeout + maxFaultTime
 	}
 	return prepareTimeout + time.Duration(3*o.turns)*(o.duration+o.warmUp()+turnMargin)
+}
+
+// hasPeer reports whether distribution takes part.
+func (r row) hasPeer() bool {
+	return r.trial == nil || slices.ContainsFunc(r.cases, func(one strainCase) bool { return one.withPeer })
 }
 
 // hostsOf is how many hosts a server needs.

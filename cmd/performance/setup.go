@@ -18,6 +18,8 @@ type setup struct {
 	hosts           []host
 	// env is added to the environment.
 	env []string
+	// flags are added to the nodes' commands.
+	flags []string
 	// links adds further hosts to a row with limited links.
 	links *network
 }

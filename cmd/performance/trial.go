@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/atollregistry/atoll/cmd/bench"
 )
 
 // trial measures a running cluster against limits of its own, without peers. A row without nodes has no cluster.
@@ -18,9 +20,15 @@ type finding struct {
 	// Wanted is empty for a figure that is only told.
 	Wanted string `json:"wanted,omitempty"`
 	Met    bool   `json:"met"`
+	// Binding marks a count of failures. If it is not met, the command fails.
+	Binding bool `json:"binding,omitempty"`
+	// Errors has the first failure of each kind.
+	Errors []bench.Fault `json:"errors,omitempty"`
 	// Turns has the figure of each turn, if there are turns.
 	Turns []float64 `json:"turns,omitempty"`
 }
+
+func (f finding) isFailure() bool { return f.Binding && !f.Met }
 
 func (f finding) verdict() string {
 	switch {
