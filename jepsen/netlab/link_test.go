@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
@@ -75,6 +76,32 @@ func TestCutDropsWhatIsUnderWay(t *testing.T) {
 	eventually(t, "3 packets dropped", func() bool { return network.Counters()[there].Dropped == 3 })
 	if c := network.Counters()[there]; c.Forwarded != 0 {
 		t.Errorf("%+v", c)
+	}
+}
+
+func TestBlockedPort(t *testing.T) {
+	network, hosts := newNetwork(t, "n1", "n2")
+	address := serve(t, hosts[1], echo)
+	blocked := dial(t, hosts[0], address)
+	roundTrip(t, blocked, []byte("x"))
+	setLink(t, network, "n1", "n2", Link{BlockedPort: netip.MustParseAddrPort(address).Port()})
+	roundTrip(t, dial(t, hosts[0], serve(t, hosts[1], echo)), []byte("another port"))
+	roundTrip(t, dial(t, hosts[1], serve(t, hosts[0], echo)), []byte("its own connection"))
+	if _, err := blocked.Write([]byte("x")); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "a packet dropped", func() bool { return network.Counters()[there].Dropped > 0 })
+}
+
+func TestMTU(t *testing.T) {
+	const headers = 28 // of IP and UDP
+	network, hosts := newNetwork(t, "n1", "n2")
+	setLink(t, network, "n1", "n2", Link{MTU: 1500})
+	sockets := newDatagrams(t, hosts[0], hosts[1])
+	sockets.send(t, 1, 1501-headers)
+	sockets.send(t, 2, 1500-headers)
+	if got := sockets.receive(t, 2); !slices.Equal(got, []int{0, 1}) {
+		t.Errorf("got %v, want only the two datagrams that fit", got)
 	}
 }
 

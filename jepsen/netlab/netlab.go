@@ -26,6 +26,10 @@ func (p Pair) String() string { return p.From + " to " + p.To }
 type Link struct {
 	// Cut drops every packet, those that are under way included.
 	Cut bool
+	// BlockedPort, unless 0, drops the TCP packets to that port, as a firewall does.
+	BlockedPort uint16
+	// MTU, unless 0, drops IP packets of more bytes, and does not tell their sender.
+	MTU uint16
 	// Loss is the share of packets that get lost, 0 to 1.
 	Loss float64
 	// Duplicate is the share of packets that arrive twice, 0 to 1.

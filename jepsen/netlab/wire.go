@@ -44,6 +44,10 @@ func (w *wire) carry(packet []byte, held *post) {
 		w.deliver(packet)
 		return
 	}
+	if link.filters(packet[deviceHeader:]) {
+		w.drop(packet)
+		return
+	}
 	now := time.Now()
 	copies, due := w.schedule(link, len(packet), now)
 	switch copies {
