@@ -21,9 +21,13 @@ import (
 	"github.com/atollregistry/atoll/jepsen/registry"
 )
 
+// PeerPort is the port at which a node listens for the others.
+const PeerPort = 5100
+
+var clusterPort = strconv.Itoa(PeerPort)
+
 const (
 	registryPort   = "5000"
-	clusterPort    = "5100"
 	operationsPort = "5200"
 	// folders is the number of a node's data folders: one with the metadata, and one with shards only. In the latter, no log's
 	// fsyncs make other files durable, too.

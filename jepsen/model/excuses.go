@@ -21,8 +21,8 @@ const (
 // networkFaults are the kinds of faults that take nothing from a node but its connections, slowFaults
 // those of them that make connections slow.
 var (
-	networkFaults = []string{"halves", "isolate-leader", "one-way", "bridge", "cut-off", "flap", "latency", "loss", "reorder", "bandwidth"}
-	slowFaults    = []string{"flap", "latency", "loss", "reorder", "bandwidth"}
+	networkFaults = append([]string{"halves", "isolate-leader", "one-way", "bridge", "cut-off", "block-direction", "block-port", "drop-large"}, slowFaults...)
+	slowFaults    = []string{"flap", "latency", "loss", "reorder", "bandwidth", "slow-link", "full-link"}
 )
 
 // takers begin the kinds of faults that take data from nodes, however short they are.

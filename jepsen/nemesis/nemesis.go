@@ -99,12 +99,14 @@ type Nemesis struct {
 	solitary bool
 	// upgraded is true if the previous release makes no such promise, so that the fault waits for the end of an upgrade.
 	upgraded bool
+	// timed is true if the fault tests how soon clients are served. It comes alone in its own turn, and may accompany others.
+	timed bool
 }
 
 // All returns all nemeses.
 func All() []Nemesis {
 	var all []Nemesis
-	for _, group := range [][]Nemesis{processes(), links(), disks(), data(), clocks(), members(), copies(), wideRollbacks(), elections(), zones()} {
+	for _, group := range [][]Nemesis{processes(), links(), halfBroken(), disks(), data(), clocks(), members(), copies(), wideRollbacks(), elections(), zones()} {
 		all = append(all, group...)
 	}
 	return all
@@ -173,6 +175,9 @@ func Run(ctx context.Context, f *Field, nemeses []Nemesis, two bool, length time
 	mixed := slices.IndexFunc(nemeses, func(n Nemesis) bool { return slices.Contains(n.Needs, NeedPrevious) })
 	if mixed >= 0 {
 		early := slices.DeleteFunc(slices.Clone(nemeses), func(n Nemesis) bool { return n.upgraded })
+		for i := range early {
+			early[i].timed = false // The previous release promises no time.
+		}
 		if err := f.runMixed(ctx, nemeses[mixed], early, two, length/2); err != nil || ctx.Err() != nil {
 			return err
 		}
@@ -205,13 +210,14 @@ func (f *Field) rounds(ctx context.Context, nemeses []Nemesis, two bool) error {
 	return nil
 }
 
-// shuffled returns nemeses in a random order, in which those that wait for an upgrade take every second place from the first on.
-// A run has time for only a few faults after its upgrade, and would rarely get to them otherwise.
+// shuffled returns nemeses in a random order, in which those that are timed or wait for an upgrade take every second place from
+// the first on. A run has time for only a few faults after its upgrade, and would rarely get to them otherwise.
 func (f *Field) shuffled(nemeses []Nemesis) []Nemesis {
 	all := slices.Clone(nemeses)
 	f.Rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	order := slices.DeleteFunc(slices.Clone(all), func(n Nemesis) bool { return n.upgraded })
-	for i, n := range slices.DeleteFunc(all, func(n Nemesis) bool { return !n.upgraded }) {
+	favoured := func(n Nemesis) bool { return n.upgraded || n.timed }
+	order := slices.DeleteFunc(slices.Clone(all), favoured)
+	for i, n := range slices.DeleteFunc(all, func(n Nemesis) bool { return !favoured(n) }) {
 		order = slices.Insert(order, min(2*i, len(order)), n)
 	}
 	return order
@@ -249,7 +255,7 @@ func (f *Field) recovered(ctx context.Context, whole bool) error {
 
 // partner chooses a nemesis that may coincide with another one, or none.
 func (f *Field) partner(first Nemesis, nemeses []Nemesis, two bool) *Nemesis {
-	if !two || first.solitary {
+	if !two || first.solitary || first.timed {
 		return nil
 	}
 	gentle := func(n Nemesis) bool { return n.Group == Links || n.Group == Clocks }

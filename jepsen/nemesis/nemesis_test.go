@@ -40,6 +40,7 @@ func TestShuffled(t *testing.T) {
 	for names, want := range map[string][]bool{
 		"kill,wipe,pause,rollback,clone": {true, false, true, false, false},
 		"rollback,clone,lose-zone,kill":  {true, false, true, true},
+		"kill,wipe,block-port,clone":     {true, false, true, false},
 		"kill,wipe":                      {false, false},
 	} {
 		nemeses, err := Find(names)
@@ -49,7 +50,7 @@ func TestShuffled(t *testing.T) {
 		var got []bool
 		seen := make(map[string]bool)
 		for _, n := range f.shuffled(nemeses) {
-			got, seen[n.Name] = append(got, n.upgraded), true
+			got, seen[n.Name] = append(got, n.upgraded || n.timed), true
 		}
 		if !slices.Equal(got, want) || len(seen) != len(nemeses) {
 			t.Errorf("%s: got %v of %v, want %v", names, got, seen, want)
@@ -64,10 +65,10 @@ func TestPartner(t *testing.T) {
 		for range 50 {
 			second := f.partner(first, All(), true)
 			switch {
-			case second == nil && first.solitary:
+			case second == nil && (first.solitary || first.timed):
 			case second == nil:
 				t.Fatalf("%s has no partner", first.Name)
-			case first.solitary || second.solitary:
+			case first.solitary || first.timed || second.solitary:
 				t.Fatalf("%s and %s coincide, though one of them must come alone", first.Name, second.Name)
 			case second.Group == first.Group:
 				t.Fatalf("%s and %s are of one group", first.Name, second.Name)
