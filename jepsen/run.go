@@ -325,9 +325,11 @@ func (r *run) close(ctx context.Context, c *cluster.Cluster, place *lab) {
 		{"all is well", func() error { return c.WaitHealthy(ctx) }},
 		{"no shard is damaged", func() error { return c.ScrubClean(ctx) }},
 		{"all states are the same", func() error { return c.WaitSame(ctx) }},
-		{"no shard is there that no record names", func() error { return c.WaitSwept(ctx) }},
-		{"everything can be read back without as many nodes as may be lost", func() error { return c.Verify(ctx) }},
 	}
+	if r.ownBuild() { // Other programs keep the shards of failed pushes for an hour.
+		steps = append(steps, step{"no shard is there that no record names", func() error { return c.WaitSwept(ctx) }})
+	}
+	steps = append(steps, step{"everything can be read back without as many nodes as may be lost", func() error { return c.Verify(ctx) }})
 	if c.HasZones() {
 		steps = append(steps, step{"everything can be read back without a zone", func() error { return c.VerifyZones(ctx) }})
 	}
