@@ -344,7 +344,7 @@ func TestTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"| kill | 2 | 3, 5 | 4 | 207 | 0 | 0 | 0 | 0 | 0 | 0 | 0 | 0 | 0 | 21 | 20 | 1 | 1 | 2.0 s (register put) | 3.0 s |\n",
+		"| kill | 2 | 3, 5 | 4 | 207 | 0 | 0 | 0 | 0 | 0 | 0 | 0 | 0 | 0 | 0 | 21 | 20 | 1 | 1 | 2.0 s (register put) | 3.0 s |\n",
 		"| **all** | 2 | 3, 5 | 4 | 207 |",
 		" | register | none | 2 | register: not linearizable (1) |\n",
 		" | listing | none | 1 | **nothing** |\n",

@@ -113,6 +113,7 @@ func (r *run) judge(c *cluster.Cluster, whole bool) {
 	}
 	r.judgeExits(faults)
 	r.judgeLogs(faults, ids)
+	r.judgeAvailability(ops, faults)
 	if slices.ContainsFunc(v.Anomalies, func(a workload.Anomaly) bool { return a.Kind == notRecovered }) {
 		return // the rest would follow from it
 	}

@@ -13,6 +13,7 @@ import (
 func All() []Workload {
 	return []Workload{
 		NewRegister(), NewImages(), NewUploads(), NewCollect(), NewListing(), NewMultitag(), NewQuorumless(), NewRetention(), NewFeed(), NewGate(),
+		newProbes(),
 	}
 }
 

@@ -231,6 +231,8 @@ func foundOf(w Workload) *findings {
 		return w.found
 	case *feed:
 		return w.found
+	case *probes:
+		return w.found
 	}
 	return nil
 }

@@ -1,0 +1,177 @@
+package main
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/atollregistry/atoll/jepsen/history"
+	"github.com/atollregistry/atoll/jepsen/model"
+	"github.com/atollregistry/atoll/jepsen/nemesis"
+)
+
+const (
+	// unavailable: healthy nodes with a quorum did not serve in the time that the manual promises.
+	unavailable = "unavailable"
+	// promisedTime is how soon after a node's failure the clients of the others are served.
+	promisedTime = 15 * time.Second
+	// patience is how long a probe may wait. On a full link, it is fullPatience, just below the timeout of clients.
+	patience     = 5 * time.Second
+	fullPatience = 19 * time.Second
+	// An outage has outageMisses requests or more, which were sent over outageSpread or longer. A machine that stalls once holds
+	// up only the requests of one moment.
+	outageMisses = 3
+	outageSpread = 3 * time.Second
+	// roomyNodes is the least number of nodes that can do without two.
+	roomyNodes = 5
+
+	fullLink = "full-link"
+)
+
+// The faults that last long enough to be judged. Each leaves a quorum and enough holders, if it comes alone.
+var (
+	absences    = []string{"away", "cut-off", "lose-zone"}
+	impairments = []string{"block-direction", "block-port", "drop-large", "slow-link", fullLink}
+)
+
+// evidence is what availability is judged by.
+type evidence struct {
+	ops    []history.Op
+	faults []history.Fault
+	phases []history.Phase
+	// previous is the program of the previous release as phases call it, or empty.
+	previous string
+	nodes    int
+}
+
+// service says how the requests fared that had to be served during a fault.
+type service struct {
+	fault history.Fault
+	asked int
+	// slowest is the longest wait of a probe.
+	slowest time.Duration
+	// missed are those that were not served, in the order of their calls.
+	missed []history.Op
+}
+
+// isOutage reports whether the promise was broken.
+func (s service) isOutage() bool {
+	return len(s.missed) >= outageMisses && s.missed[len(s.missed)-1].Call-s.missed[0].Call >= outageSpread
+}
+
+// availability returns the service during each fault for which there is a promise.
+func availability(e evidence) []service {
+	var services []service
+	for i, fault := range e.faults {
+		promised := slices.Contains(absences, fault.Kind) || slices.Contains(impairments, fault.Kind) && !e.ranPrevious(fault.Begin)
+		if !promised || e.compounded(i) {
+			continue
+		}
+		if s := serviceDuring(fault, e.ops); s.asked > 0 {
+			services = append(services, s)
+		}
+	}
+	return services
+}
+
+// ranPrevious reports whether a node ran the previous release at a moment. A node that was removed from
+// the cluster keeps its last phase, so the rise of the level ends them all.
+func (e evidence) ranPrevious(at time.Duration) bool {
+	outdated := make(map[string]bool)
+	for _, phase := range e.phases {
+		switch {
+		case phase.Begin > at:
+		case phase.Of == "cluster":
+			clear(outdated)
+		case phase.Is == e.previous:
+			outdated[phase.Of] = true
+		default:
+			delete(outdated, phase.Of)
+		}
+	}
+	return len(outdated) > 0
+}
+
+// compounded reports whether the fault with an index met another one, so that a quorum or holders may have been missing. That
+// holds to its end, since the other fault's nodes may be unable to recover meanwhile.
+func (e evidence) compounded(index int) bool {
+	fault := e.faults[index]
+	for i, other := range e.faults {
+		end := cmp.Or(other.End, fault.End)
+		if e.nodes < roomyNodes && lingers(other.Kind) {
+			end += promisedTime
+		}
+		if i != index && other.Begin <= fault.End && end >= fault.Begin {
+			return true
+		}
+	}
+	return false
+}
+
+// lingers reports whether a node may be ready after a kind of fault, and still lack its vote or a disk.
+func lingers(kind string) bool {
+	return slices.ContainsFunc(nemesis.All(), func(n nemesis.Nemesis) bool {
+		return n.Name == kind && (n.Destroys || n.Exits || n.Group == nemesis.Members)
+	})
+}
+
+// serviceDuring judges the requests to other nodes from promisedTime on or, if a link is only full, all requests.
+func serviceDuring(fault history.Fault, ops []history.Op) service {
+	s := service{fault: fault}
+	for _, op := range ops {
+		owed := fault.Kind == fullLink || op.Call >= fault.Begin+promisedTime && !fault.Names(op.Node)
+		if !owed || op.Call < fault.Begin || op.Call >= fault.End {
+			continue
+		}
+		s.asked++
+		if isProbe(op) {
+			s.slowest = max(s.slowest, waited(op, fault))
+		}
+		if isMissed(op, fault) {
+			s.missed = append(s.missed, op)
+		}
+	}
+	slices.SortFunc(s.missed, func(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) })
+	return s
+}
+
+func isProbe(op history.Op) bool { return op.Workload == "probes" }
+
+// waited returns how long a client waited while a fault lasted.
+func waited(op history.Op, fault history.Fault) time.Duration {
+	return min(op.Return, fault.End) - op.Call
+}
+
+// isMissed reports whether a request was refused or left without an answer while a fault lasted.
+func isMissed(op history.Op, fault history.Fault) bool {
+	during := op.Return <= fault.End
+	switch {
+	case during && (op.Status >= http.StatusInternalServerError || op.Status == http.StatusTooManyRequests):
+		return true
+	case !isProbe(op): // Other clients give up early, send much, or ask several nodes in one operation.
+		return false
+	case fault.Kind == fullLink && waited(op, fault) >= fullPatience: // A blob may take any time.
+		return op.Kind == model.Put || op.Kind == model.Get
+	case fault.Kind != fullLink && waited(op, fault) >= patience:
+		return true
+	}
+	return during && op.Outcome != history.OK
+}
+
+// judgeAvailability logs the service during each fault with a promise, and adds an anomaly for each outage.
+func (r *run) judgeAvailability(ops []history.Op, faults []history.Fault) {
+	v := r.verdict
+	for _, s := range availability(evidence{ops: ops, faults: faults, phases: r.history.Phases(), previous: v.Previous, nodes: v.Nodes}) {
+		began := s.fault.Begin
+		r.say("availability during %s of %s at %.0f s: %d of %d requests were not served, and the slowest probe waited %.1f s",
+			s.fault.Kind, s.fault.Target, began.Seconds(), len(s.missed), s.asked, s.slowest.Seconds())
+		if !s.isOutage() {
+			continue
+		}
+		last := s.missed[len(s.missed)-1]
+		v.anomaly(unavailable, "%d requests were not served during %s of %s at %.0f s; the last was %s %s on %s, sent %.0f s into the fault, with status %d after %.1f s %s",
+			len(s.missed), s.fault.Kind, s.fault.Target, began.Seconds(),
+			last.Workload, last.Kind, last.Node, (last.Call - began).Seconds(), last.Status, (last.Return - last.Call).Seconds(), last.Error)
+	}
+}
