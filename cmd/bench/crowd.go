@@ -17,6 +17,8 @@ import (
 const (
 	// storingClients push what a crowd will pull.
 	storingClients = 8
+	// recordBytes is the most that one read of TLS returns.
+	recordBytes = 16 << 10
 	// deathGrace is how long after a node's death the others may still redirect to it.
 	deathGrace = 5 * time.Second
 	// retryPause comes before the repetition of an operation whose node has died.
@@ -216,8 +218,11 @@ func (c *Crowd) newClient(dialer *net.Dialer) *client {
 	shared := c.tags.client
 	transport := shared.http.Transport.(*http.Transport).Clone()
 	transport.TLSHandshakeTimeout = c.tags.config.Timeout
+	transport.ReadBufferSize = 0 // The defaults are small enough for hundreds of clients.
+	transport.WriteBufferSize = 0
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		return dialer.DialContext(ctx, network, cmp.Or(c.tags.Addresses[address], address))
 	}
-	return &client{http: &http.Client{Transport: transport}, login: shared.login, buffers: sync.Pool{New: shared.buffers.New}}
+	newBuffer := func() any { return new(make([]byte, recordBytes)) }
+	return &client{http: &http.Client{Transport: transport}, login: shared.login, buffers: sync.Pool{New: newBuffer}}
 }

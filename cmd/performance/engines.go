@@ -151,7 +151,7 @@ func (e *engines) measure(ctx context.Context, command engineCommand, ended <-ch
 	f := finding{What: command.what, Measured: fmt.Sprintf("%.1f s", time.Since(began).Seconds()), Wanted: "succeeds", Met: err == nil, Binding: true}
 	if err != nil {
 		f.Measured = "failed after " + f.Measured
-		f.Errors = []bench.Fault{{Kind: "command", Count: 1, First: err.Error()}}
+		f.Errors = exitFault(err)
 	}
 	select {
 	case <-ended:

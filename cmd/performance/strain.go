@@ -99,13 +99,27 @@ func (s *strain) run(ctx context.Context, l *lab) (err error) {
 	if s.crowd, err = bench.NewCrowd(ctx, s.registry, cmp.Or(s.timeout, s.patience())); err != nil {
 		return err
 	}
+	began := time.Now()
+	before, known := processorWait(ctx)
 	if err := s.measure(s, ctx); err != nil {
 		return err
 	}
-	for _, p := range s.servers[0].processes() {
-		err = errors.Join(err, p.failure())
+	if after, stillKnown := processorWait(ctx); known && stillKnown {
+		s.tell(finding{What: "machine", Measured: fmt.Sprintf("tasks waited for a processor %d %% of the time", 100*(after-before)/time.Since(began))})
 	}
-	return err
+	for _, p := range s.servers[0].processes() {
+		if err := p.failure(); err != nil {
+			s.tell(finding{What: filepath.Base(p.log), Measured: "the server has ended", Wanted: "runs", Binding: true, Errors: exitFault(err)})
+		}
+	}
+	return nil
+}
+
+// processorWait is for how long some task of the machine has waited for a processor, if the kernel tells. It shows
+// whether a case was limited by more than its links.
+func processorWait(ctx context.Context) (waited time.Duration, known bool) {
+	microseconds, err := numberAfter(ctx, "total=", "cat /proc/pressure/cpu")
+	return time.Duration(microseconds) * time.Microsecond, err == nil
 }
 
 // patience is how long an operation may take until it is taken to hang.

@@ -70,6 +70,11 @@ func outcomeText(outcome bench.Outcome) string {
 	return text
 }
 
+// exitFault tells why a program has ended.
+func exitFault(err error) []bench.Fault {
+	return []bench.Fault{{Kind: "exit", Count: 1, First: err.Error()}}
+}
+
 // tellElections reports those since the last count, of which there must be none.
 func (s *strain) tellElections() error {
 	if s.ours == nil {
