@@ -10,8 +10,7 @@ import (
 )
 
 const (
-	// Two nodes of three have no place for a lost shard of a large blob. Small blobs have copies on some nodes
-	// only, and give repair its work.
+	// Small blobs give repair many tasks, so that its progress shows also if the crowd pulls only one layer.
 	repairBlobs, repairBlobBytes = 300, 120 * kib
 	// shortestDownAfter is the least that nodes accept.
 	shortestDownAfter = 15 * time.Second

@@ -103,8 +103,9 @@ func (w *network) inside(index int) string {
 
 // tune sets the congestion control of hosts and clients. It is set on the route, since a namespace's default can't be
 // every algorithm. They also remember their neighbours for an hour: ARP gives up behind a deep queue.
+// And TCP tries more often: if the sender's own queue drops its packets, it uses up the usual 15 tries within seconds.
 func (w *network) tune(ctx context.Context, congestion string) error {
-	const form = "%[1]s ip route replace " + subnet + "0/24 dev %[2]s congctl %[3]s && %[1]s sysctl -q net.ipv4.neigh.%[2]s.base_reachable_time_ms=3600000"
+	const form = "%[1]s ip route replace " + subnet + "0/24 dev %[2]s congctl %[3]s && %[1]s sysctl -q net.ipv4.neigh.%[2]s.base_reachable_time_ms=3600000 net.ipv4.tcp_retries2=255"
 	commands := []string{fmt.Sprintf(form, "", "hub", congestion)}
 	for i := range w.keepers {
 		commands = append(commands, fmt.Sprintf(form, w.inside(i), "eth0", congestion))
