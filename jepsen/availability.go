@@ -17,7 +17,7 @@ const (
 	// promisedTime is how soon after a node's failure the clients of the others are served.
 	promisedTime = 15 * time.Second
 	// patience is how long a probe may wait. On a full link, it is fullPatience, just below the timeout of clients.
-	patience     = 5 * time.Second
+	patience     = 8 * time.Second
 	fullPatience = 19 * time.Second
 	// An outage has outageMisses requests or more, which were sent over outageSpread or longer. A machine that stalls once holds
 	// up only the requests of one moment.

@@ -51,7 +51,7 @@ func TestOutages(t *testing.T) {
 		{"refused by the broken node", faultOf("block-port", "n2", 100, 135), sentAt(refused, 115, 120, 125), false},
 		{"refused after the fault", blocked, sentAt(answered("probes", "put", 503, 9), 131, 132, 134), false},
 		{"one stall of the machine", blocked, sentAt(answered("probes", "put", 503, 12), 116, 116, 117, 118), false},
-		{"slow", blocked, sentAt(answered("probes", "put", 201, 4), 115, 120, 125), false},
+		{"slow", blocked, sentAt(answered("probes", "put", 201, 7), 115, 120, 125), false},
 		{"held until the fault ends", blocked, sentAt(answered("probes", "put", 201, 19), 117, 120, 125), true},
 		{"connections break", blocked, sentAt(answered("probes", "layer", 0, 1), 115, 120, 125), true},
 		{"other clients are refused", blocked, sentAt(answered("images", "blob", 429, 1), 115, 120, 125), true},

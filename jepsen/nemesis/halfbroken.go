@@ -11,7 +11,7 @@ import (
 
 const (
 	// timedLow and timedHigh bound a fault whose availability is judged: the cluster has 15 s, and the requests of some further
-	// seconds have 5 s each.
+	// seconds have 8 s each.
 	timedLow  = 30 * time.Second
 	timedHigh = 35 * time.Second
 	// briefLow and briefHigh bound the same fault where no time is promised.
