@@ -79,6 +79,8 @@ type releasedContent struct {
 	settings         node.RepairSettings
 	// level2 is nil for release 0.1.0.
 	level2 *level2Content
+	// level3 is nil for releases before 0.3.0.
+	level3 *level3Content
 	// backup is a folder with all of it that was there before the upload.
 	backup string
 }
@@ -91,6 +93,9 @@ func foundRelease(t *testing.T, r *release) (*releasedCluster, *releasedContent)
 	c.found(r.program(t), 3)
 	c.age()
 	content := c.fill()
+	if r.level >= 3 { // This comes first, since fillLevel2 records what the commands show.
+		content.level3 = c.fillLevel3()
+	}
 	if r.level >= 2 {
 		content.level2 = c.fillLevel2(content)
 	}

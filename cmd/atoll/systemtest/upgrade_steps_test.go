@@ -105,7 +105,9 @@ func (c *releasedCluster) finishUpgrade(level uint32) {
 	c.t.Helper()
 	c.waitLevel(level)
 	last := c.nodes[len(c.nodes)-1]
-	c.wantFailure(last, "'atoll upgrade", "settings set redundancy node")
+	if level <= secondRelease.level {
+		c.wantFailure(last, "'atoll upgrade", "settings set redundancy node")
+	}
 	if level == firstRelease.level {
 		c.wantFailure(last, "'atoll upgrade", "usage", "log", "tag restore a:b", "delete a:b --forever",
 			"retention plan", "retention run", "retention pause", "gc --skip-grace")

@@ -19,12 +19,13 @@ const busyWait = 8 * time.Second
 
 // A cluster of the last release is replaced node by node by this program while clients work, taken
 // back, and replaced again: no client notices more than when a node dies. Once the upgrade is final
-// everything is there, also after kill -9, and the last release does not touch it.
+// everything is there, also after kill -9, and the last release does not touch it. Its edges still work.
 func TestUpgradeNodeByNode(t *testing.T) {
 	alone(t)
 	released, present := lastRelease.program(t), program(t, "atoll")
 	c, content := foundRelease(t, lastRelease)
 	c.balance()
+	edge := c.startEdge(released, content.level3.edgeToken, "early")
 	load := c.startLoad(content)
 	var rolling wait
 	for range *upgradeRounds {
@@ -49,6 +50,8 @@ func TestUpgradeNodeByNode(t *testing.T) {
 	content.checkSettings(c)
 	load.check()
 	content.level2.checkUpgraded(c)
+	content.level3.check(c)
+	c.checkEdges(content, edge, c.startEdge(released, content.level3.edgeToken, "late"))
 
 	last := c.nodes[len(c.nodes)-1]
 	c.stop(last)
@@ -67,7 +70,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 // backup of the release goes into a new cluster.
 func TestUpgradeAllAtOnce(t *testing.T) {
 	besideOthers(t)
-	for _, r := range []*release{firstRelease, lastRelease} {
+	for _, r := range []*release{firstRelease, secondRelease, lastRelease} {
 		t.Run(r.version, func(t *testing.T) {
 			t.Parallel()
 			upgradeAllAtOnce(t, r)
@@ -106,6 +109,9 @@ func upgradeAllAtOnce(t *testing.T, r *release) {
 	content.check(restored)
 	if content.level2 != nil {
 		content.level2.checkRestored(restored)
+	}
+	if content.level3 != nil {
+		content.level3.check(restored)
 	}
 }
 
