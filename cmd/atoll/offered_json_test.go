@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
+	"path"
 	"reflect"
 	"strings"
 	"testing"
@@ -14,14 +15,25 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/debug"
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
+	projectcommands "github.com/atollregistry/atoll/cmd/atoll/internal/projects"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/pull"
 	"github.com/atollregistry/atoll/cmd/bench"
+	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/copies"
+	"github.com/atollregistry/atoll/gateway/api/edges"
 	"github.com/atollregistry/atoll/gateway/api/events"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
+	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/gateway/api/permissions"
+	"github.com/atollregistry/atoll/gateway/api/projects"
+	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 	"github.com/atollregistry/atoll/gateway/audit"
+	"github.com/atollregistry/atoll/gateway/diagnosis"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
@@ -121,7 +133,73 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll upstream list", nil, []upstreams.Upstream{}},
 		{"atoll upstream remove", nil, upstreams.RemovedUpstream{}},
 		{"atoll events", nil, events.Event{}}, // one a line
+		{"atoll access", []string{"app"}, permissions.Access{}},
+		{"atoll whoami", nil, permissions.OwnPermissions{}},
+		{"atoll group list", []string{}, []permissions.Group{}},
+		{"atoll user check", nil, access.UserCheck{}},
+		{"atoll user invite", nil, node.AccountAnswer{}},
+		{"atoll user disable", nil, access.Departed{}},
+		{"atoll user logout", nil, access.Departed{}},
+		{"atoll user remove", nil, access.Departed{}},
+		{"atoll robot disable", nil, access.Departed{}},
+		{"atoll robot remove", nil, access.Departed{}},
+		{"atoll advisories status", []string{}, vulnerabilities.Status{}},
+		{"atoll advisories load", nil, vulnerabilities.Status{}},
+		{"atoll advisories unload", nil, struct{}{}},
+		{"atoll image vulnerabilities", nil, vulnerabilities.Image{}},
+		{"atoll image packages", nil, packages.Listing{}},
+		{"atoll find", nil, packages.Matches{}},
+		{"atoll inventory status", []string{}, inventoryStatus{}},
+		{"atoll inventory retry", nil, packages.Retried{}},
+		{"atoll dump", []string{}, configfile.ConfigDump{}},
+		{"atoll apply", nil, configfile.ApplyResult{}},
+		{"atoll backup check", nil, backup.CheckSummary{}},
+		{"atoll restore abandon", nil, access.RestoreState{}},
+		{"atoll continue", nil, operator.Continuation{}},
+		{"atoll repository describe", []string{"app", "x"}, contents.RepositoryDetails{}},
+		{"atoll mirror check", nil, diagnosis.Diagnosis{}},
+		{"atoll upstream check", nil, diagnosis.Diagnosis{}},
+		{"atoll pull", nil, pull.Result{}},
+		{"atoll edge token", []string{"--group=gpu"}, edges.EdgeToken{}},
+		{"atoll edge tokens", []string{"--group=gpu"}, []edges.EdgeToken{}},
+		{"atoll edge list", nil, []edges.Edge{}},
+		{"atoll edge remove", nil, edges.RemovedEdge{}},
+		{"atoll edge group list", []string{}, []edges.EdgeGroup{}},
+		{"atoll edge group set", nil, edges.EdgeGroup{}},
+		{"atoll edge group remove", nil, edges.EdgeGroup{}},
+		{"atoll edge revoke", nil, edges.EdgeGroup{}},
+		{"atoll warm", nil, edges.WarmImage{}},
+		{"atoll warm stop", nil, edges.WarmImage{}},
+		{"atoll warm list", []string{"--group=gpu"}, edges.WarmSet{}},
+		{"atoll warm rule add", nil, edges.WarmRule{}},
+		{"atoll warm rule remove", nil, edges.WarmRule{}},
+		{"atoll gate list", []string{}, gates.GateList{}},
+		{"atoll gate check", []string{"app:one"}, gates.GateVerdict{}},
+		{"atoll gate report", []string{}, gates.GateReport{}},
+		{"atoll gate ban", nil, gates.RulingAnswer{}},
+		{"atoll gate except", nil, gates.RulingAnswer{}},
+		{"atoll gate revoke", nil, gates.Ruling{}},
+		{"atoll project add", []string{"shop", "--owner=user:ann"}, projects.ProjectAnswer{}},
+		{"atoll project show", []string{"shop"}, projectcommands.ShownProject{}},
+		{"atoll project list", []string{}, []projects.ProjectSummary{}},
+		{"atoll project member list", []string{"shop"}, []projects.Member{}},
+		{"atoll project rules", []string{"shop"}, map[string]string{}},
+		{"atoll project change", nil, projects.ProjectAnswer{}},
+		{"atoll project member add", nil, projects.ProjectAnswer{}},
+		{"atoll project member remove", nil, projects.ProjectAnswer{}},
+		{"atoll project remove", nil, projects.ProjectRemoval{}},
+		{"atoll signer list", []string{}, []signers.Signer{}},
+		{"atoll signer add", nil, signers.Signer{}},
+		{"atoll signer change", nil, signers.Signer{}},
+		{"atoll signer show", nil, signers.Signer{}},
+		{"atoll signer remove", nil, signers.Signer{}},
 	}
+}
+
+// inventoryStatus is a type that its command has for itself.
+type inventoryStatus struct {
+	*packages.Status
+	Unexamined []packages.UnexaminedLayer `json:"unexamined"`
 }
 
 // offeredJSON lists the JSON that commands print and files have, and the fields of all
@@ -215,6 +293,10 @@ func typeName(of reflect.Type) string {
 		return "transferReport"
 	case reflect.TypeFor[debug.Report]():
 		return "debugReport"
+	}
+	switch home := path.Base(of.PkgPath()); home {
+	case "diagnosis", "packages", "pull", "vulnerabilities": // Their types have names like Status, which others have too.
+		return home + of.Name()
 	}
 	return of.Name()
 }

@@ -47,7 +47,12 @@ func offeredByNode(t *testing.T, today offers) {
 	}
 	offeredWebhooks(t, today, n)
 	n.useOutside(t)
-	offeredMetrics(t, today, string(n.get(t, "http://"+n.operations+"/metrics")))
+	var metrics string
+	proctest.Eventually(t, proctest.ReadyTimeout, "the node has the metrics that it counts in the background", func() bool {
+		metrics = string(n.get(t, "http://"+n.operations+"/metrics"))
+		return strings.Contains(metrics, "atoll_edges_token_expiry_timestamp_seconds{") && strings.Contains(metrics, "atoll_survives_nodes ")
+	})
+	offeredMetrics(t, today, metrics)
 	offeredAudit(t, today, n.audit)
 	for _, path := range registryPaths {
 		for _, method := range n.methods(t, "https://"+n.registry+path) {

@@ -61,7 +61,7 @@ func newShowCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			shown := shownProject{Project: p}
+			shown := ShownProject{Project: p}
 			// A node of an earlier release lacks the route, and the project is worth showing without the totals.
 			totals, err := cli.Call[vulnerabilities.Totals](cmd.Context(), data, http.MethodGet, "/vulnerabilities/totals", url.Values{"project": {p.Name}})
 			if err == nil && totals.Coverage.Feed != nil {
@@ -74,13 +74,13 @@ func newShowCommand() *cobra.Command {
 	return cli.WithJSON(cmd)
 }
 
-// shownProject has the totals of vulnerabilities if the cluster has advisories.
-type shownProject struct {
+// ShownProject has the totals of vulnerabilities if the cluster has advisories.
+type ShownProject struct {
 	*projects.Project
 	Vulnerabilities *vulnerabilities.Totals `json:"vulnerabilities,omitempty"`
 }
 
-func printProject(w io.Writer, p shownProject) error {
+func printProject(w io.Writer, p ShownProject) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	row := func(name, value string) {
 		if value != "" {

@@ -15,8 +15,8 @@ import (
 	"github.com/atollregistry/atoll/metadata/artifact"
 )
 
-// result is what a pull prints as JSON.
-type result struct {
+// Result is what a pull prints as JSON.
+type Result struct {
 	Digest      string `json:"digest"`
 	Files       []file `json:"files"`
 	FromEdge    uint64 `json:"from_edge_bytes"`
@@ -49,7 +49,7 @@ type job struct {
 	names  *names
 }
 
-func (o *options) pull(ctx context.Context, from *source, name string, platforms transfer.Platforms) (*result, error) {
+func (o *options) pull(ctx context.Context, from *source, name string, platforms transfer.Platforms) (*Result, error) {
 	manifest, digest, err := from.manifest(ctx, name, platforms)
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (o *options) pull(ctx context.Context, from *source, name string, platforms
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	return &result{Digest: digest, Files: j.names.files(), FromEdge: j.fromEdge.Load(), FromCluster: j.fromCluster.Load()}, nil
+	return &Result{Digest: digest, Files: j.names.files(), FromEdge: j.fromEdge.Load(), FromCluster: j.fromCluster.Load()}, nil
 }
 
 // plan returns the layers to fetch. It claims the names that the manifest tells, so that a bad one is refused before any is written.

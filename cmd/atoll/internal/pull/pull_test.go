@@ -83,7 +83,7 @@ func (l *lab) push(layers ...v1.Descriptor) v1.Descriptor {
 	return l.Manifest("model", "7", v1.MediaTypeImageManifest, content)
 }
 
-func (l *lab) try(ctx context.Context, image string, flags ...string) (done result, warnings string, err error) {
+func (l *lab) try(ctx context.Context, image string, flags ...string) (done Result, warnings string, err error) {
 	var out, errs bytes.Buffer
 	cmd := NewCommand()
 	cmd.SetArgs(append([]string{l.URL + "/" + image, "--to", l.to, "--json"}, flags...))
@@ -95,7 +95,7 @@ func (l *lab) try(ctx context.Context, image string, flags ...string) (done resu
 	return done, errs.String(), err
 }
 
-func (l *lab) pull(flags ...string) result {
+func (l *lab) pull(flags ...string) Result {
 	l.t.Helper()
 	done, _, err := l.try(l.t.Context(), "model:7", flags...)
 	check(l.t, err)
