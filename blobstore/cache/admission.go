@@ -43,6 +43,9 @@ func (c *Cache) acquire(r *reader, offset uint64) (*piece, *fill) {
 // admit returns the piece at an offset. If there is none, it begins to fill one, provided that the piece is worth
 // keeping, has room, and fewer than so many fills are running. The caller holds the lock.
 func (c *Cache) admit(r *reader, offset uint64, fills int) *piece {
+	if c.isBypassed() {
+		return nil
+	}
 	b := r.blob
 	if p := b.pieces[offset]; p != nil || c.paused || c.fills >= fills || c.ctx.Err() != nil {
 		return p

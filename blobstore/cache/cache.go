@@ -13,6 +13,7 @@ import (
 	"io"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
@@ -75,6 +76,9 @@ type Cache struct {
 	// These are time.Now and pieceBytes, except in tests.
 	now        func() time.Time
 	pieceBytes uint64
+	calls      readCalls
+	// hung counts the disk operations that readers have given up on, and that still run. Meanwhile readers bypass the cache.
+	hung atomic.Int32
 
 	// ctx ends the fills, and work waits for them.
 	ctx  context.Context
@@ -116,7 +120,7 @@ type blob struct {
 func Open(cfg Config) (*Cache, error) { return open(cfg, pieceBytes) }
 
 func open(cfg Config, pieceBytes uint64) (c *Cache, err error) {
-	c = &Cache{cfg: cfg, now: time.Now, pieceBytes: pieceBytes, blobs: make(map[string]*blob)}
+	c = &Cache{cfg: cfg, now: time.Now, pieceBytes: pieceBytes, calls: systemCalls, blobs: make(map[string]*blob)}
 	if c.asks, err = simplelru.NewLRU[pieceID, time.Time](maxAsks, nil); err == nil {
 		err = c.load()
 	}
@@ -165,19 +169,19 @@ func (c *Cache) forgetIfEmpty(b *blob) {
 	}
 }
 
-// Has reports whether the cache has all of a blob.
+// Has reports whether the cache has all of a blob, and is not bypassed.
 func (c *Cache) Has(digest string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	b := c.blobs[digest]
-	return b != nil && b.complete == b.size
+	return b != nil && b.complete == b.size && !c.isBypassed()
 }
 
 // Takes reports whether pieces of a blob of this size could enter the cache now.
 func (c *Cache) Takes(size uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.paused && min(size, c.pieceBytes) <= c.status.LimitBytes
+	return !c.paused && !c.isBypassed() && min(size, c.pieceBytes) <= c.status.LimitBytes
 }
 
 // Status returns the cache's status.

@@ -147,6 +147,50 @@ func TestDiskHangs(t *testing.T) {
 	})
 }
 
+// One reader waits for a file that hangs. The next ones bypass the cache until the disk answers, and no piece is lost.
+func TestReadHangs(t *testing.T) {
+	for name, hang := range map[string]func(*readCalls, <-chan struct{}){
+		"open": func(calls *readCalls, released <-chan struct{}) {
+			calls.open = func(path string) (*os.File, error) {
+				<-released
+				return os.Open(path)
+			}
+		},
+		"read": func(calls *readCalls, released <-chan struct{}) {
+			calls.readResident = func(*os.File, []byte, int64) bool { return false }
+			calls.readAt = func(file *os.File, data []byte, offset int64) (int, error) {
+				<-released
+				return file.ReadAt(data, offset)
+			}
+		},
+	} {
+		for _, w := range ways {
+			synctest.Test(t, func(t *testing.T) {
+				r := start(t, 100)
+				b := newBlob(1, 2*unit, true)
+				r.pull(b)
+				r.pass(pieceTrust)
+				released := make(chan struct{})
+				hang(&r.calls, released)
+				began := time.Now()
+				for range 3 {
+					r.client(b, 0, 2*unit).finish(w)
+				}
+				if took := time.Since(began); took != diskPatience || r.Has(b.digest) {
+					t.Errorf("%s, %s: three pulls took %s; the cache offers the blob: %t", name, w, took, r.Has(b.digest))
+				}
+				close(released)
+				synctest.Wait()
+				b.fetched.Store(0)
+				r.client(b, 0, 2*unit).finish(w)
+				if fetched := b.fetched.Load(); fetched > 0 {
+					t.Errorf("%s, %s: %d bytes were fetched after the disk had answered", name, w, fetched)
+				}
+			})
+		}
+	}
+}
+
 func TestSlowSourceIsWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, b := start(t, 100), newBlob(1, unit, true)

@@ -74,10 +74,12 @@ type pieceFile struct {
 	piece *piece
 	file  *os.File
 	sums  checksums
+	// hasSource says that the reader can do without the file, so that reads fail with errHangs instead of waiting.
+	hasSource bool
 }
 
 func (c *Cache) openFile(p *piece) (*pieceFile, error) {
-	file, err := os.Open(c.path(p))
+	file, err := c.calls.open(c.path(p))
 	if err != nil {
 		return nil, err
 	}
@@ -95,8 +97,10 @@ func (f *pieceFile) copySome(w io.Writer, from, to uint64) (sent int64, damage, 
 	start := from / blockBytes * blockBytes
 	stop := min(start+uint64(len(*buffer)), blocks(to)*blockBytes, f.piece.size)
 	data := (*buffer)[:stop-start]
-	if _, damage = f.file.ReadAt(data, int64(start)); damage == nil {
+	if damage = f.read(data, int64(start)); damage == nil {
 		damage = f.sums.verify(start/blockBytes, data)
+	} else if errors.Is(damage, errHangs) {
+		*buffer = make([]byte, len(*buffer)) // The disk may still write to the old one.
 	}
 	if damage != nil {
 		return 0, damage, nil

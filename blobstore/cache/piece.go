@@ -2,6 +2,7 @@ package cache
 
 import (
 	"container/list"
+	"errors"
 	"time"
 )
 
@@ -86,8 +87,11 @@ func (c *Cache) dropAll(b *blob) {
 	}
 }
 
-// dropDamaged drops a piece whose file can't be read or is corrupt.
+// dropDamaged drops a piece whose file can't be read or is corrupt. A file that hangs may be intact, and stays.
 func (c *Cache) dropDamaged(p *piece, why error) {
+	if errors.Is(why, errHangs) {
+		return
+	}
 	c.mu.Lock()
 	first := !p.dropped
 	if first {
@@ -97,7 +101,7 @@ func (c *Cache) dropDamaged(p *piece, why error) {
 	c.mu.Unlock()
 	if first {
 		c.cfg.Logger.Warn().Err(why).Str("blob", p.blob.digest).Uint64("offset", p.offset).Msg("dropped a damaged piece from the cache")
-		c.unlink(c.path(p))
+		c.awaitDisk(func() { c.unlink(c.path(p)) }, nil) // Otherwise the file goes with the trash.
 	}
 }
 

@@ -57,7 +57,7 @@ func (r *reader) advance() error {
 func (r *reader) openFile(p *piece, running *fill) {
 	if running == nil || running.await(r.ctx) {
 		var err error
-		if r.file, err = r.cache.openFile(p); err != nil && !isShortage(err) {
+		if r.file, err = r.cache.openOrGiveUp(p); err != nil && !isShortage(err) {
 			r.cache.dropDamaged(p, err)
 		}
 	}
