@@ -330,6 +330,9 @@ func (d *Disk) RequireSpace(bytes int) error {
 		return err
 	}
 	if free <= uint64(bytes) {
+		if err := CheckInodes(d.dir); err != nil {
+			return fmt.Errorf("%w: %w", err, layout.ErrNoSpace)
+		}
 		return fmt.Errorf("%d bytes are free besides the reserve of %d: %w", free, reserve, layout.ErrNoSpace)
 	}
 	return nil
@@ -384,7 +387,10 @@ func (d *Disk) fault(err error) error {
 
 // readFault classifies the error of a read: ErrBusy if the process lacks files or memory, otherwise ErrDisk.
 func readFault(err error) error {
-	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) {
+	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
+		return fmt.Errorf("%w: the node is out of file descriptors, so raise its limit of open files: %w", ErrBusy, err)
+	}
+	if errors.Is(err, syscall.ENOMEM) {
 		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
 	return fmt.Errorf("%w: %w", ErrDisk, err)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -265,5 +266,9 @@ func TestNoInodesNoRoom(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(mount, fmt.Sprint(i)), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
+	}
+	err := openTestDisk(t, testConfig(mount)).RequireSpace(1)
+	if !errors.Is(err, layout.ErrNoSpace) || !strings.Contains(err.Error(), "out of inodes") {
+		t.Errorf("a write without inodes: %v", err)
 	}
 }

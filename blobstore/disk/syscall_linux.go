@@ -93,6 +93,17 @@ func dropFromCache(f *os.File, offset, length int64) {
 // none at all, or more than that.
 const reservedInodes = 1024
 
+func lacksInodes(stat *unix.Statfs_t) bool { return stat.Files > 0 && stat.Ffree <= reservedInodes }
+
+// CheckInodes fails if a folder's file system is known to have too few inodes for new shards.
+func CheckInodes(dir string) error {
+	var stat unix.Statfs_t
+	if unix.Statfs(dir, &stat) == nil && lacksInodes(&stat) {
+		return fmt.Errorf("the file system of %s is out of inodes: delete files of other programs there, or enlarge it", dir)
+	}
+	return nil
+}
+
 // fileSystemSpace returns the size of a folder's file system, and the bytes that an unprivileged process may still write: none if there
 // are no inodes for more files.
 func fileSystemSpace(dir string) (free, total uint64, err error) {
@@ -106,7 +117,7 @@ func fileSystemSpace(dir string) (free, total uint64, err error) {
 			return 0, 0, fmt.Errorf("statfs %s: %w", dir, err)
 		}
 		free, total = stat.Bavail*uint64(stat.Bsize), stat.Blocks*uint64(stat.Bsize)
-		if stat.Files > 0 && stat.Ffree <= reservedInodes {
+		if lacksInodes(&stat) {
 			free = 0
 		}
 		return free, total, nil

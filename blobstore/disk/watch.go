@@ -73,11 +73,14 @@ func (d *Disk) Watch(ctx context.Context) (lost bool) {
 			return false
 		case err == nil:
 			failing = time.Time{}
+		case errors.Is(err, ErrBusy):
+			d.logger.Warn().Err(err).Str("folder", d.dir).Msg("cannot probe the disk; it stays in service")
+			failing = time.Time{}
 		case failing.IsZero():
 			failing = began
 			d.logger.Warn().Err(err).Str("folder", d.dir).Msg("disk fails; it gets no new shards")
 		}
-		if err != nil {
+		if !failing.IsZero() {
 			d.Rest()
 			if time.Since(failing) >= d.grace {
 				d.retire(err)
@@ -116,11 +119,12 @@ func (d *Disk) probeFor(ctx context.Context, limit time.Duration) error {
 	return fmt.Errorf("%w: no answer within %s", ErrDisk, limit)
 }
 
-// probe fails with ErrDisk if the disk is missing or does not store what is written. A full disk is healthy.
+// probe fails with ErrDisk if the disk is missing or does not store what is written. A full disk is healthy. ErrBusy says
+// nothing about the disk.
 func (d *Disk) probe() error {
 	claim, err := readClaim(d.dir)
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrDisk, err)
+		return readFault(err)
 	}
 	if claim != d.claim {
 		return fmt.Errorf("%w: disk %s has taken the place of disk %s", ErrDisk, claim.ID, d.claim.ID)
@@ -130,7 +134,7 @@ func (d *Disk) probe() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrDisk, err)
+		return readFault(err)
 	}
 	return nil
 }
