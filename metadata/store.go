@@ -49,6 +49,8 @@ type StoreConfig struct {
 	AvailableReads bool
 	// CutOff reports whether this node has had no quorum for a while. Such reads then wait only for cutOffWait. Nil for never.
 	CutOff func() bool
+	// CheckSpace fails while the disks have no space for the records of pushes, which then fail with its error. Nil for never.
+	CheckSpace func() error
 	// UploadTTL is how long an upload may be idle. Default 24 h.
 	UploadTTL time.Duration
 	// FinishedTTL is how long finished and cancelled uploads are remembered, and how long after its beginning an
@@ -173,6 +175,11 @@ var retryPauses = loop.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 
 // propose replicates a command and returns the state machine's answer, or an error if the command was refused.
 func (s *Store) propose(ctx context.Context, command *proto.Command) (*proto.Result, error) {
+	if s.cfg.CheckSpace != nil && addsContent(command) {
+		if err := s.cfg.CheckSpace(); err != nil {
+			return nil, err
+		}
+	}
 	bounded, cancel := context.WithTimeout(ctx, s.cfg.WriteTimeout)
 	defer cancel()
 	result, err := s.proposeOnce(bounded, command)
@@ -188,6 +195,16 @@ func (s *Store) propose(ctx context.Context, command *proto.Command) (*proto.Res
 		return nil, err
 	}
 	return result, refusalError(result)
+}
+
+// addsContent is true of the commands of pushes and imports. Full disks must not stop the others, which let people log in, pull,
+// delete, and add nodes.
+func addsContent(command *proto.Command) bool {
+	switch command.GetBody().(type) {
+	case *proto.Command_ExtendUpload, *proto.Command_CommitBlob, *proto.Command_MountBlob, *proto.Command_PutManifest, *proto.Command_Import:
+		return true
+	}
+	return false
 }
 
 // proposeOnce stamps the command and proposes the same bytes until the outcome is known or ctx ends.

@@ -18,6 +18,7 @@ import (
 func (p *parts) capabilities(operations *operator.Operations) capabilities {
 	return capabilities{
 		p.networkCapability(),
+		p.shortageCapability(),
 		p.backupCapability(operations),
 		p.retentionCapability(),
 		p.listingCapability(),

@@ -28,6 +28,8 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 		SyncUs: p.replica.SyncTime().Microseconds(), RolledBack: p.replica.RolledBack(), Links: p.peers.Links(),
 	}
 	p.credentials.Describe(stats)
+	stats.LogDiskFull = p.logSpace.IsFull()
+	stats.Problems = append(stats.Problems, p.shortages()...)
 	return stats
 }
 

@@ -63,7 +63,7 @@ func newClusterMetrics(p *parts) *clusterMetrics {
 		level:            p.machine.Level,
 		own:              p.heartbeat,
 		ready:            describe("ready", "1 while this node can serve tags and pushes: it is a member and reaches a majority."),
-		problems:         describe("own_problems", "Problems of this node's settings, files and sources of logins, which 'atoll status' names."),
+		problems:         describe("own_problems", "Problems of this node's settings, files, disk space and sources of logins, which 'atoll status' names."),
 		clusterLevel:     describe("cluster_level", "Level of the cluster, which rises when an upgrade becomes final."),
 		certificate:      describe("cluster_certificate_expiry_timestamp_seconds", "When a node's certificate for the cluster port expires, Unix time.", "name"),
 		authorityExpires: describe("cluster_authority_expiry_timestamp_seconds", "When the CA that signs the nodes' certificates expires, Unix time."),

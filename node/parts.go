@@ -43,6 +43,7 @@ import (
 	"github.com/atollregistry/atoll/node/internal/findings"
 	"github.com/atollregistry/atoll/node/internal/gatekeeper"
 	"github.com/atollregistry/atoll/node/internal/inventory"
+	"github.com/atollregistry/atoll/node/internal/shortage"
 	"github.com/atollregistry/atoll/node/internal/trust"
 	"github.com/atollregistry/atoll/node/internal/upkeepmetrics"
 	"github.com/atollregistry/atoll/node/lineage"
@@ -95,6 +96,8 @@ type parts struct {
 	fullness   *fullness
 	upgrades   *upgrade.Tracker
 	space      *space.Keeper
+	logSpace   *shortage.Space
+	files      *shortage.Files
 	inventory  *inventory.Inventory
 	backups    *backup.Schedule
 	tracing    *tracing.Tracing
@@ -167,6 +170,7 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 	if err := p.folder.CheckRescued(); err != nil && !n.rescuing {
 		return p, err
 	}
+	p.openShortages()
 	p.knownID = p.folder.Identity.ClusterID
 	if p.credentials, err = n.openCredentials(ctx, p.folder); err != nil {
 		return p, err
@@ -244,7 +248,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 		return p.replica.Close(ctx)
 	})
 	p.store = metadata.NewStore(p.machine, through(n.seams.Log, p.tracing.Log(p.replica)), metadata.StoreConfig{
-		CutOff: p.isCutOff, FoundsWithInventory: len(p.layerReader) > 0,
+		CutOff: p.isCutOff, CheckSpace: p.checkLogSpace, FoundsWithInventory: len(p.layerReader) > 0,
 		Logger: p.component("metadata"), BlobGrace: p.cfg.Collect.Grace, UntaggedAge: p.cfg.Collect.UntaggedAge(), ChangeAge: p.cfg.Collect.EventAge(), ExpireInterval: p.cfg.Collect.Interval,
 		HistoryAge: p.cfg.Retention.History, TrailAge: p.cfg.Retention.Trail, Notice: p.cfg.Retention.Notice,
 		AvailableReads: p.cfg.Reads == settings.ReadsAvailable, Now: p.now, Passed: p.peersPassed,

@@ -16,8 +16,12 @@ func (p *parts) spareBytes() uint64 {
 }
 
 func beyondReserve(free, total, reserve uint64) uint64 {
-	if reserve == 0 {
-		reserve = min(total/reserveShare, maxReserve)
+	return free - min(free, reserveOf(total, reserve))
+}
+
+func reserveOf(total, configured uint64) uint64 {
+	if configured == 0 {
+		return min(total/reserveShare, maxReserve)
 	}
-	return free - min(free, reserve)
+	return configured
 }

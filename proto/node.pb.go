@@ -444,7 +444,9 @@ type HeartbeatResponse struct {
 	Links   *Links `protobuf:"bytes,29,opt,name=links,proto3" json:"links,omitempty"`
 	Padding []byte `protobuf:"bytes,40,opt,name=padding,proto3" json:"padding,omitempty"`
 	// The node's backups on a schedule; missing if it makes none.
-	Backup        *BackupReport `protobuf:"bytes,135,opt,name=backup,proto3" json:"backup,omitempty"`
+	Backup *BackupReport `protobuf:"bytes,135,opt,name=backup,proto3" json:"backup,omitempty"`
+	// True while the disk with the node's log and state is full, reserve and all.
+	LogDiskFull   bool `protobuf:"varint,136,opt,name=log_disk_full,json=logDiskFull,proto3" json:"log_disk_full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -694,6 +696,13 @@ func (x *HeartbeatResponse) GetBackup() *BackupReport {
 		return x.Backup
 	}
 	return nil
+}
+
+func (x *HeartbeatResponse) GetLogDiskFull() bool {
+	if x != nil {
+		return x.LogDiskFull
+	}
+	return false
 }
 
 // Links says which members a node does not reach. All others have answered it a moment ago.
@@ -2541,7 +2550,7 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\xac\t\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xd1\t\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -2577,7 +2586,8 @@ const file_node_proto_rawDesc = "" +
 	"\x0ecaller_address\x18\x1c \x01(\tR\rcallerAddress\x12%\n" +
 	"\x05links\x18\x1d \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
 	"\apadding\x18( \x01(\fR\apadding\x12/\n" +
-	"\x06backup\x18\x87\x01 \x01(\v2\x16.atoll.v1.BackupReportR\x06backup\"\xe1\x02\n" +
+	"\x06backup\x18\x87\x01 \x01(\v2\x16.atoll.v1.BackupReportR\x06backup\x12#\n" +
+	"\rlog_disk_full\x18\x88\x01 \x01(\bR\vlogDiskFull\"\xe1\x02\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +

@@ -128,7 +128,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} can't use a setting, a file, or a source of logins."
+          summary: "{{ $labels.instance }} can't use a setting, a file, or a source of logins, or is out of space, inodes or file descriptors."
           description: "'atoll status' says which. Fix the problem before the node restarts."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#changing-settings
 

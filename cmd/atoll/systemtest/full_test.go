@@ -1,18 +1,24 @@
 package systemtest
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/node"
 )
 
 // mountDisk mounts a new file system on a folder, which is made.
@@ -34,100 +40,136 @@ func mountDisk(t *testing.T, mount string) {
 	t.Cleanup(func() { _ = exec.Command("umount", "-l", mount).Run() })
 }
 
-// fillToTheBrim takes every byte of a file system, as a stranger would.
-func fillToTheBrim(t *testing.T, mount string) (empty func()) {
+// keepFull takes every byte of a file system, and goes on to take all that becomes free, as a runaway log would.
+func keepFull(t *testing.T, mount string) (empty func()) {
 	t.Helper()
-	ballast, err := os.Create(filepath.Join(mount, "ballast"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ballast.Close()
-	const block = 4 << 10
+	file, err := os.Create(filepath.Join(mount, "other.log"))
+	must(t, err)
 	var end int64
-	for step := int64(256 << 20); step >= block; {
-		switch err := unix.Fallocate(int(ballast.Fd()), 0, end, step); {
-		case err == nil:
-			end += step
-		case errors.Is(err, unix.ENOSPC):
-			step /= 2
-		default:
-			t.Fatal(err)
+	fill := func() {
+		const block = 4 << 10
+		for step := int64(256 << 20); step >= block; {
+			if unix.Fallocate(int(file.Fd()), 0, end, step) == nil {
+				end += step
+			} else {
+				step /= 2
+			}
 		}
 	}
-	return func() {
-		if err := os.Remove(ballast.Name()); err != nil {
-			t.Fatal(err)
+	fill()
+	ctx, cancel := context.WithCancel(t.Context())
+	var filling sync.WaitGroup
+	filling.Go(func() {
+		for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
+			fill()
 		}
-	}
+	})
+	empty = sync.OnceFunc(func() {
+		cancel()
+		filling.Wait()
+		must(t, errors.Join(file.Close(), os.Remove(file.Name())))
+	})
+	t.Cleanup(empty)
+	return empty
 }
 
-// Strangers fill a node's disk to the last byte, reserve and all. If the node can't
-// go on it says why and ends, and no client notices. When all disks are full, so is
-// the cluster; when they have room again, the same command lines bring everything
-// back.
+// waitProblems waits until the status of each node has so many problems with these words.
+func (c *releasedCluster) waitProblems(count int, words string) {
+	c.t.Helper()
+	c.settle(fmt.Sprintf("every node has %d problems with %q", count, words), func(all []*node.Status) error {
+		for _, status := range all {
+			if strings.Count(fmt.Sprint(status.Problems), words) != count {
+				return fmt.Errorf("%s says %q", status.Node, status.Problems)
+			}
+		}
+		return nil
+	})
+}
+
+// Other programs keep the disks full to the last byte. While that hits only a follower or only the leader, no client notices.
+// When it hits all nodes, they refuse pushes, and still serve, delete and restart. With space, all is well again by itself.
 func TestDisksFilledByOthers(t *testing.T) {
 	besideOthers(t)
-	dir := t.TempDir()
-	nodes := []string{"n1", "n2", "n3"}
-	for _, id := range nodes {
-		mountDisk(t, filepath.Join(dir, id))
+	const isFull = "is full, reserve and all"
+	c := planCluster(t, 3)
+	for _, n := range c.spare {
+		mountDisk(t, n.data)
 	}
-	c := startDev(t, dir)
-	images := []pushed{cranePush(t, c.host("n2"), "app:before", makeImage(t, 8<<20))}
-	empty := []func(){fillToTheBrim(t, filepath.Join(dir, "n1"))}
-	images = append(images, cranePush(t, c.host("n2"), "app:one-is-full", makeImage(t, 8<<20)))
-	for _, image := range images {
-		image.verify(t, c.host("n3"))
-	}
-	for _, id := range nodes[1:] {
-		empty = append(empty, fillToTheBrim(t, filepath.Join(dir, id)))
-	}
-	if out, err := tryCommand(t, program(t, "crane"), "push", makeImage(t, 8<<20), c.host("n2")+"/app:all-are-full"); err == nil {
-		t.Errorf("a push to full disks: %s", out)
-	}
-	for _, e := range empty {
-		e()
-	}
-	for _, id := range nodes {
-		c.revive(id)
-	}
-	for _, id := range nodes {
-		proctest.Eventually(t, proctest.ReadyTimeout, "node "+id+" has room and is ready", func() bool { return proctest.HTTPStatus(t, c.node(id).Operations+"/readyz") == 200 })
-	}
-	images = append(images, c.pushWhenThereIsRoom("app:after"))
-	c.waitHealthy()
-	for _, image := range images {
-		for _, id := range nodes {
-			image.verify(t, c.host(id))
+	c.found(program(t, "atoll"), 3)
+	secret := c.operate("robot", "create", "ci", "--push=app")
+	client := c.client("ci", secret)
+	image := imageOf("", inlineBytes, stripedBytes)
+	must(t, client.pushImage("app", "before", image))
+
+	leader := c.leader()
+	follower := c.nodes[(slices.Index(c.nodes, leader)+1)%len(c.nodes)]
+	for _, n := range []*releasedNode{follower, leader} {
+		empty := keepFull(t, n.data)
+		c.waitProblems(1, isFull)
+		for i := range 20 { // These make the state grow.
+			must(t, client.pushImage("app", fmt.Sprint("v", i), imageOf(strings.Repeat("x", 20_000), mirroredBytes)))
 		}
+		empty()
+		c.waitWell()
 	}
+
+	var emptiers []func()
+	for _, n := range c.nodes {
+		emptiers = append(emptiers, keepFull(t, n.data))
+	}
+	c.waitProblems(len(c.nodes), isFull)
+	header := http.Header{"Content-Type": {ocispec.MediaTypeImageManifest}}
+	_, _, err := client.do(http.StatusInsufficientStorage, http.MethodPut, "/v2/app/manifests/refused", header, image.manifest)
+	must(t, err)
+	c.operate("delete", "app:v0")
+	c.kill(leader)
+	c.start(leader, leader.program)
+	c.waitReady(c.nodes...)
+	for _, n := range c.nodes {
+		puller := newRegistryClient(n.registry, "ci", secret)
+		must(t, puller.pullImage("app", "before", image))
+		puller.close()
+	}
+
+	for _, empty := range emptiers {
+		empty()
+	}
+	c.waitWell()
+	must(t, client.pushImage("app", "after", imageOf("", stripedBytes)))
+	c.sameState()
 }
 
-// revive starts a node again if it has ended, for want of room and nothing else.
-func (c *devCluster) revive(id string) {
-	c.t.Helper()
-	if proctest.Alive(c.node(id).PID) {
-		return
+// A node that runs out of inodes or file descriptors says so, and is well again afterwards.
+func TestOutOfInodesAndDescriptors(t *testing.T) {
+	besideOthers(t)
+	c := planCluster(t, 1)
+	n := c.spare[0]
+	must(t, os.Mkdir(n.data, 0o700))
+	if err := unix.Mount("tmpfs", n.data, "tmpfs", 0, "size=300m,nr_inodes=5000"); err != nil {
+		skip(t, "mount a tmpfs: "+err.Error())
 	}
-	// Its log is on the full disk as well; dev shows errors besides.
-	if !strings.Contains(c.out.String(), "no space left on device") {
-		c.t.Errorf("node %s has ended, and nobody says why", id)
-	}
-	c.startByHand(id)
-}
+	t.Cleanup(func() { _ = unix.Unmount(n.data, unix.MNT_DETACH) })
+	c.found(program(t, "atoll"), 1)
+	client := c.client("ci", c.operate("robot", "create", "ci", "--push=app"))
+	image := imageOf("", mirroredBytes)
+	must(t, client.pushImage("app", "before", image))
 
-// pushWhenThereIsRoom pushes an image as soon as the nodes know that there is room.
-func (c *devCluster) pushWhenThereIsRoom(name string) pushed {
-	c.t.Helper()
-	image := makeImage(c.t, 8<<20)
-	deadline := time.Now().Add(proctest.ReadyTimeout)
-	for {
-		out, err := tryCommand(c.t, program(c.t, "crane"), "push", image, c.host("n1")+"/"+name)
-		if err == nil {
-			return pushed{name, craneDigest(c.t, c.host("n1"), name)}
-		}
-		if time.Now().After(deadline) {
-			c.t.Fatalf("the disks have room again, and a push fails: %v: %s", err, out)
-		}
+	others := filepath.Join(n.data, "others")
+	for err := os.Mkdir(others, 0o700); err == nil; {
+		_, err = os.MkdirTemp(others, "")
 	}
+	c.waitProblems(1, "out of inodes")
+	must(t, client.pullImage("app", "before", image))
+	must(t, os.RemoveAll(others))
+	c.waitWell()
+
+	var limit unix.Rlimit
+	must(t, unix.Prlimit(n.cmd.Process.Pid, unix.RLIMIT_NOFILE, nil, &limit))
+	must(t, unix.Prlimit(n.cmd.Process.Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Max: limit.Max}, nil))
+	proctest.Eventually(t, proctest.ReadyTimeout, "the log names the lack of descriptors", func() bool {
+		return strings.Contains(n.log.String(), "ran out of file descriptors")
+	})
+	must(t, unix.Prlimit(n.cmd.Process.Pid, unix.RLIMIT_NOFILE, &limit, nil))
+	c.waitProblems(1, "ran out of file descriptors")
+	must(t, client.pushImage("app", "after", imageOf("", mirroredBytes)))
 }

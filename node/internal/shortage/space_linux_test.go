@@ -1,0 +1,57 @@
+package shortage
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Each time that the disk fills up, small files get the ballast's space. A database can grow even when that is gone too.
+func TestSpaceOutlastsAFullDisk(t *testing.T) {
+	const diskBytes = 10 * minPortionBytes
+	dir := t.TempDir()
+	err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=40m")
+	if err != nil && os.Getenv("CI") == "" {
+		t.Skipf("mount a tmpfs: %v", err)
+	}
+	must(t, err)
+	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+	database, err := os.Create(filepath.Join(dir, "database"))
+	must(t, err)
+	defer database.Close()
+	space := &Space{Dir: dir, Databases: []string{database.Name()}, Reserve: func(uint64) uint64 { return 0 }}
+	check := func(wantFull bool) {
+		t.Helper()
+		space.Check()
+		if space.IsFull() != wantFull {
+			t.Fatalf("the disk is full: %t, want %t", space.IsFull(), wantFull)
+		}
+	}
+	other := filepath.Join(dir, "other.log")
+	fill := func() {
+		t.Helper()
+		if err := os.WriteFile(other, make([]byte, diskBytes), 0o600); !isNoSpace(err) {
+			t.Fatalf("fill the disk: %v", err)
+		}
+	}
+	for _, small := range []string{"first", "second"} {
+		check(false)
+		fill()
+		check(true)
+		check(true) // The ballast's space does not count as a recovery.
+		must(t, os.WriteFile(filepath.Join(dir, small), []byte(small), 0o600))
+		fill()
+		_, err := database.Write(make([]byte, minPortionBytes))
+		must(t, err)
+		must(t, os.Remove(other))
+	}
+}

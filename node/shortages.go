@@ -1,0 +1,93 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/node/datafolder"
+	"github.com/atollregistry/atoll/node/internal/shortage"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// shortageInterval is how often a node checks its disk space, inodes and file descriptors.
+const shortageInterval = time.Second
+
+var errLogDisksFull = fmt.Errorf("too few voters have disk space for the log; 'atoll status' names the full ones: %w", blobstore.ErrNoSpace)
+
+// openShortages must precede the log and the state, which may need the ballast's space to open.
+func (p *parts) openShortages() {
+	dir := p.folder.Path
+	p.files = &shortage.Files{Dirs: p.cfg.Data, Log: p.component("shortage")}
+	p.logSpace = &shortage.Space{
+		Dir:       dir,
+		Databases: []string{filepath.Join(dir, datafolder.RaftDir, "raft.db"), filepath.Join(dir, datafolder.StateDir, "state.db")},
+		Reserve:   func(total uint64) uint64 { return reserveOf(total, p.cfg.ReserveBytes) },
+		Log:       p.component("shortage"),
+	}
+	p.logSpace.Check()
+}
+
+func (p *parts) shortageCapability() capability {
+	return capability{
+		problems: func(context.Context) (problems, notes []string, err error) { return p.shortages(), nil, nil },
+		serve: func(ctx context.Context) error {
+			for _, check := range []func(){p.logSpace.Check, p.files.Check} {
+				go func() { // Nobody waits for it, since a disk may hang.
+					check()
+					for loop.Sleep(ctx, shortageInterval) == nil {
+						check()
+					}
+				}()
+			}
+			<-ctx.Done()
+			return nil
+		},
+	}
+}
+
+// shortages returns what this node's machine has run out of, as lines for the status.
+func (p *parts) shortages() []string {
+	return slices.Concat(p.logSpace.Problems(), p.files.Problems())
+}
+
+// checkLogSpace fails if the quorum depends on a node whose disk is full. Pushes would use up the space that it has set aside, and
+// end it. Full nodes that the quorum can do without don't stop the others.
+func (p *parts) checkLogSpace() error {
+	if !slices.ContainsFunc(p.store.LocalNodes(), func(n *atoll.Node) bool { return p.isLogDiskFull(n.Id) }) {
+		return nil
+	}
+	if quorumNeedsFullDisk(p.replica.Status().Members, p.isLogDiskFull, p.peers.Reachable) {
+		return errLogDisksFull
+	}
+	return nil
+}
+
+func (p *parts) isLogDiskFull(nodeID string) bool {
+	if nodeID == p.self.Id {
+		return p.logSpace.IsFull()
+	}
+	heartbeat, _, _ := p.peers.LastHeartbeat(nodeID)
+	return heartbeat.GetLogDiskFull() && p.peers.Reachable(nodeID)
+}
+
+func quorumNeedsFullDisk(members []consensus.Member, isFull, isReachable func(nodeID string) bool) bool {
+	var full, withSpace, away int
+	for _, member := range members {
+		switch {
+		case !member.Voter:
+		case isFull(member.ID):
+			full++
+		case isReachable(member.ID):
+			withSpace++
+		default:
+			away++
+		}
+	}
+	return full > 0 && withSpace <= full+away
+}
