@@ -41,6 +41,8 @@ type extentSource struct {
 	// order ranks equally good shards. It is random, which spreads the load, but the same for all groups, so that each
 	// disk reads on sequentially.
 	order []int
+	// rotated is set if order begins with this node's shard, and parity is as good as data.
+	rotated bool
 
 	mu    sync.Mutex // guards what follows
 	trust []trust
@@ -82,8 +84,8 @@ func (s *Store) newExtentSource(extent *proto.Extent, l layout.Layout) *extentSo
 // extentSources carries an extent's source from one read to the next. The cache reads piece by piece, and would
 // otherwise wait for a hanging holder at each piece. Safe for concurrent use.
 type extentSources struct {
-	// repairs is that of the sources.
-	repairs bool
+	// repairs is that of the sources, and rotates has them rotated.
+	repairs, rotates bool
 
 	mu   sync.Mutex // guards last
 	last *extentSource
@@ -96,8 +98,24 @@ func (e *extentSources) of(s *Store, p part) *extentSource {
 	if e.last == nil || !slices.Equal(e.last.id, p.extent.GetId()) {
 		e.last = s.newExtentSource(p.extent, p.layout)
 		e.last.repairs = e.repairs
+		if e.rotates {
+			e.last.rotate(s.cluster.Self())
+		}
 	}
 	return e.last
+}
+
+// rotate makes a holder read the shards that follow its own. When all holders read the extent, each then sends as much as the others,
+// at the price of more decoding.
+func (e *extentSource) rotate(self string) {
+	own := slices.Index(e.holders, self)
+	if own < 0 {
+		return
+	}
+	e.rotated = true
+	for i := range e.order {
+		e.order[i] = (own + i) % len(e.order)
+	}
 }
 
 // trusted returns the current trust in each shard, by number.
@@ -133,7 +151,7 @@ func (e *extentSource) choose(firstWanted, lastWanted int) (fetch, spares []int)
 	trusted := e.trusted()
 	order := slices.Clone(e.order)
 	decoded := func(number int) int { // 1 for a shard that is of use only after decoding
-		if e.layout.Mirrored() || number < e.layout.Data {
+		if e.layout.Mirrored() || e.rotated || number < e.layout.Data {
 			return 0
 		}
 		return 1
@@ -146,10 +164,10 @@ func (e *extentSource) choose(firstWanted, lastWanted int) (fetch, spares []int)
 	anyWill := lastWanted-firstWanted+1 == e.layout.Data
 	for _, number := range order {
 		wanted := trusted[number] < trustDoubtful && (e.layout.Mirrored() || number >= firstWanted && number <= lastWanted)
-		near := trusted[number] <= trustNear
+		cheap := trusted[number] <= trustNear || e.rotated && trusted[number] == trustPeer
 		switch {
 		case trusted[number] == trustNone:
-		case len(fetch) < e.layout.Data && (wanted || anyWill && near):
+		case len(fetch) < e.layout.Data && (wanted || anyWill && cheap):
 			fetch = append(fetch, number)
 		default:
 			spares = append(spares, number)

@@ -34,3 +34,21 @@ func TestReaderStaysWithItsShards(t *testing.T) {
 		t.Errorf("64 readers asked for the same shards")
 	}
 }
+
+func TestHoldersThatAllReadAnExtentSendAlike(t *testing.T) {
+	c := startCluster(t, 5, nil)
+	parts, err := cutParts(c.nodes[0].push(50_000, 1).extents, 0, 50_000)
+	if err != nil {
+		t.Fatal(err)
+	}
+	reads := make([]int, 5)
+	for _, n := range c.nodes {
+		fetch, _ := (&extentSources{rotates: true}).of(n.store, parts[0]).choose(0, 2)
+		for _, number := range fetch {
+			reads[number]++
+		}
+	}
+	if !slices.Equal(reads, []int{3, 3, 3, 3, 3}) {
+		t.Errorf("the shards are read %v times", reads)
+	}
+}

@@ -70,6 +70,7 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 		if target != "" {
 			return x.redirect(target)
 		}
+		x.w.transfer.Sent(0)
 	}
 	location, err := g.redirects.Location(x.pull(), size, g.now())
 	if err != nil {

@@ -35,11 +35,9 @@ func (load crowdLoad) killFollower(s *strain, ctx context.Context) error {
 		if err := s.kill(victim); err != nil {
 			return err
 		}
-		killed := time.Now()
 		var others errgroup.Group
 		others.Go(func() error { return s.pushAndReadTags(ctx, ended) })
-		<-ended
-		repair, err := s.repairSince(ctx, killed)
+		repair, err := s.followRepair(ctx, ended)
 		if err := errors.Join(err, others.Wait()); err != nil {
 			return err
 		}
@@ -49,23 +47,31 @@ func (load crowdLoad) killFollower(s *strain, ctx context.Context) error {
 	return err
 }
 
-// repairSince tells how far repair has come.
-func (s *strain) repairSince(ctx context.Context, killed time.Time) (finding, error) {
-	series := []string{"atoll_repair_done_total", "atoll_repair_bytes_total", "atoll_repair_failed_total", `atoll_repair_queue{kind="down"}`}
-	values := make([]float64, len(series))
-	for _, n := range s.ours.living() {
-		page, err := ask(ctx, n.operations+"/metrics")
-		if err != nil {
-			return finding{}, err
+// followRepair tells how far repair has come when the crowd has ended. It follows the queue, since tasks count as done only with their
+// whole batch.
+func (s *strain) followRepair(ctx context.Context, ended <-chan struct{}) (finding, error) {
+	killed := time.Now()
+	var lost, left float64
+	for running := true; running; {
+		select {
+		case <-ended:
+			running = false
+		case <-time.After(time.Second):
 		}
-		for i, name := range series {
-			if value, err := seriesValue(string(page), name); err == nil { // Only the leader has them.
-				values[i] = max(values[i], value)
+		left = 0
+		for _, n := range s.ours.living() {
+			page, err := ask(ctx, n.operations+"/metrics")
+			if err != nil {
+				return finding{}, err
+			}
+			if queued, err := seriesValue(string(page), `atoll_repair_queue{kind="down"}`); err == nil {
+				left = max(left, queued)
 			}
 		}
+		lost = max(lost, left)
 	}
 	return finding{
-		What: fmt.Sprintf("repair at the crowd's end, %.0f s after the kill", time.Since(killed).Seconds()), Wanted: "proceeds", Met: values[0] > 0,
-		Measured: fmt.Sprintf("%.0f tasks done with %.1f MB, %.0f failed, %.0f shards left", values[0], values[1]/1e6, values[2], values[3]),
+		What: fmt.Sprintf("repair at the crowd's end, %.0f s after the kill", time.Since(killed).Seconds()), Wanted: "proceeds", Met: left < lost,
+		Measured: fmt.Sprintf("%.0f of %.0f shards are rebuilt", lost-left, lost),
 	}, nil
 }

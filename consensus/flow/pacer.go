@@ -36,12 +36,14 @@ type Pacer struct {
 	congested atomic.Pointer[time.Time]
 
 	mu    sync.Mutex // guards nodes
-	nodes map[string]*lane
+	nodes map[laneName]*lane
 }
+
+type laneName struct{ node, purpose string }
 
 // NewPacer returns a pacer. Without Run, distant clients don't get the link's full speed.
 func NewPacer() *Pacer {
-	p := &Pacer{wanted: make(chan struct{}, 1), nodes: map[string]*lane{}}
+	p := &Pacer{wanted: make(chan struct{}, 1), nodes: map[laneName]*lane{}}
 	p.clients = newLane(p, clientDelay)
 	return p
 }
@@ -53,17 +55,18 @@ func (p *Pacer) JoinClients(c *Conn) {
 	}
 }
 
-// JoinNode is JoinClients for a connection to another node. Connections with the same name of a lane take turns.
-func (p *Pacer) JoinNode(c *Conn, lane string) {
+// JoinNode is JoinClients for a connection to another node. Connections to one node with the same purpose take turns.
+func (p *Pacer) JoinNode(c *Conn, node, purpose string) {
 	if p == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.nodes[lane] == nil {
-		p.nodes[lane] = newLane(p, nodeDelay)
+	name := laneName{node, purpose}
+	if p.nodes[name] == nil {
+		p.nodes[name] = newLane(p, nodeDelay)
 	}
-	c.lane = p.nodes[lane]
+	c.lane = p.nodes[name]
 }
 
 // Totals returns how many bytes the paced connections have sent and received.
@@ -74,13 +77,13 @@ func (p *Pacer) Totals() (sent, received uint64) {
 	return p.sent.Load(), p.received.Load()
 }
 
-// TakeFull returns for how long each lane has been full since the last call.
+// TakeFull returns for how long the lane of clients, and the fullest one of each node, have been full since the last call.
 func (p *Pacer) TakeFull() (clients time.Duration, nodes map[string]time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	nodes = make(map[string]time.Duration, len(p.nodes))
 	for name, lane := range p.nodes {
-		nodes[name] = lane.takeFull()
+		nodes[name.node] = max(nodes[name.node], lane.takeFull())
 	}
 	return p.clients.takeFull(), nodes
 }

@@ -89,7 +89,7 @@ func (l *testLink) flood(node string, s *testSocket) *testSocket {
 	}
 	l.pacer.JoinClients(c)
 	if node != "" {
-		l.pacer.JoinNode(c, node)
+		l.pacer.JoinNode(c, node, "shards")
 	}
 	l.running.Go(func() {
 		for err := error(nil); err == nil; {

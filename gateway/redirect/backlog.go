@@ -1,6 +1,7 @@
 package redirect
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,8 +18,8 @@ const (
 	// promiseLife is how long an accepted pull counts before its client arrives, and maxPromises how many such pulls there may be.
 	promiseLife = 3 * time.Second
 	maxPromises = 1024
-	// maxOffers bounds the neighbours that are asked for one pull. Each must be worth bytesPerOffer.
-	maxOffers     = 4
+	// maxOffers bounds the offers to neighbours for one pull. Each must be worth bytesPerOffer.
+	maxOffers     = 8
 	bytesPerOffer = 2 << 20
 	// crowdPulls is how many pulls of its size a node must be sending before a pull may go to a node that is not the home.
 	crowdPulls = 2
@@ -41,7 +42,7 @@ func (o Offer) Suits(backlog uint64) bool {
 	return backlog+o.Bytes/2 < o.Backlog
 }
 
-// Neighbours returns how many nodes are worth asking, beside the home.
+// Neighbours returns how many offers are worth making, beside that to the home.
 func (o Offer) Neighbours() int {
 	if o.Backlog+o.Bytes/2 < crowdPulls*o.Bytes {
 		return 0
@@ -51,8 +52,9 @@ func (o Offer) Neighbours() int {
 
 // Backlog knows the bytes that a node has yet to send to clients. The zero value is empty, and it is safe for concurrent use.
 type Backlog struct {
-	mu        sync.Mutex // guards both
+	mu        sync.Mutex // guards what follows
 	transfers map[*Transfer]struct{}
+	begun     uint64
 	// promises are the accepted pulls whose clients have not arrived, oldest first.
 	promises []promise
 }
@@ -66,16 +68,19 @@ type promise struct {
 // Transfer is a pull in a Backlog. A nil Transfer counts for nothing.
 type Transfer struct {
 	backlog *Backlog
-	// offer is what other nodes are told of it.
-	offer Offer
-	sent  atomic.Uint64
+	// number is its place in the order of arrival.
+	number uint64
+	bytes  uint64
+	sent   atomic.Uint64
+	// stays is set once it is certain that this node serves the pull.
+	stays atomic.Bool
 }
 
 // Accept reports whether this node takes a pull from another one, and then counts it.
 func (b *Backlog) Accept(offer Offer) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !offer.Suits(b.beside(offer.Bytes)) || len(b.promises) >= maxPromises {
+	if !offer.Suits(b.beside(offer.Bytes, math.MaxUint64)) || len(b.promises) >= maxPromises {
 		return false
 	}
 	b.promises = append(b.promises, promise{digest: offer.Digest, bytes: offer.Bytes, made: time.Now()})
@@ -94,8 +99,8 @@ func (b *Backlog) Begin(p Pull, size uint64) *Transfer {
 	if promised >= 0 && IsSigned(p.Query) {
 		b.promises = slices.Delete(b.promises, promised, promised+1)
 	}
-	bytes := uint64(part * float64(size))
-	t := &Transfer{backlog: b, offer: Offer{Digest: p.Digest, Bytes: bytes, Backlog: b.beside(bytes)}}
+	b.begun++
+	t := &Transfer{backlog: b, number: b.begun, bytes: uint64(part * float64(size))}
 	if b.transfers == nil {
 		b.transfers = map[*Transfer]struct{}{}
 	}
@@ -104,8 +109,9 @@ func (b *Backlog) Begin(p Pull, size uint64) *Transfer {
 }
 
 // beside returns how much the node would send to others while it sends so many bytes to one more client. Clients share the link
-// evenly, so no pull counts for more than the new one. b.mu is held.
-func (b *Backlog) beside(bytes uint64) (backlog uint64) {
+// evenly, so no pull counts for more than the new one. From that number on, pulls count only if they stay: otherwise all pulls of a
+// burst would leave because of each other. b.mu is held.
+func (b *Backlog) beside(bytes, number uint64) (backlog uint64) {
 	for len(b.promises) > 0 && time.Since(b.promises[0].made) > promiseLife {
 		b.promises = b.promises[1:]
 	}
@@ -113,15 +119,24 @@ func (b *Backlog) beside(bytes uint64) (backlog uint64) {
 		backlog += min(bytes, promised.bytes)
 	}
 	for t := range b.transfers {
-		left := t.offer.Bytes - min(t.offer.Bytes, t.sent.Load())
-		backlog += min(bytes, left)
+		if t.number < number || t.stays.Load() {
+			left := t.bytes - min(t.bytes, t.sent.Load())
+			backlog += min(bytes, left)
+		}
 	}
 	return backlog
 }
 
-// Sent notes how many bytes the client has been sent in all.
+func (t *Transfer) offer(digest string, toHome bool) Offer {
+	t.backlog.mu.Lock()
+	defer t.backlog.mu.Unlock()
+	return Offer{Digest: digest, Bytes: t.bytes, Backlog: t.backlog.beside(t.bytes, t.number), Home: toHome}
+}
+
+// Sent notes that this node serves the pull, and how many bytes it has sent in all.
 func (t *Transfer) Sent(bytes uint64) {
 	if t != nil {
+		t.stays.Store(true)
 		t.sent.Store(bytes)
 	}
 }

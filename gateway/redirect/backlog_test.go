@@ -3,6 +3,7 @@ package redirect
 import (
 	"context"
 	"maps"
+	"math"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -95,9 +96,9 @@ func TestBacklogCountsWhatSharesTheLink(t *testing.T) {
 		b.Begin(pullAt(""), 100e9)
 		b.Begin(pullAt(""), 10e6).Sent(9e6)
 		b.Accept(Offer{Bytes: 5e6, Backlog: 1e9})
-		promised := b.beside(10e6)
+		promised := b.beside(10e6, math.MaxUint64)
 		time.Sleep(2 * promiseLife)
-		if later := b.beside(10e6); promised != 16e6 || later != 11e6 {
+		if later := b.beside(10e6, math.MaxUint64); promised != 16e6 || later != 11e6 {
 			t.Errorf("the backlog is %d, and %d after a client has stayed away", promised, later)
 		}
 	})

@@ -174,11 +174,12 @@ func (r *Redirects) whyNotHome(p Pull, home Home, part float64, size uint64, now
 // findTaker returns the URL of a node that accepts a pull; empty for none. It asks the home first, unless that is empty, and then
 // neighbours if they can cache the blob.
 func findTaker(sharer LoadSharer, p Pull, home string, cacheable bool) string {
-	offer := p.Transfer.offer
+	offer := p.Transfer.offer(p.Digest, false)
 	var urls []string
 	if cacheable && offer.Neighbours() > 0 {
-		urls = slices.DeleteFunc(sharer.Neighbours(), func(to string) bool { return to == home || whyNotFollowed(to, p.Origin) != "" })
+		urls = slices.DeleteFunc(sharer.Neighbours(), func(to string) bool { return whyNotFollowed(to, p.Origin) != "" })
 		rand.Shuffle(len(urls), func(i, j int) { urls[i], urls[j] = urls[j], urls[i] })
+		urls = slices.Repeat(urls, 2) // In a burst, a node may refuse because of pulls that it is about to give away.
 		urls = urls[:min(len(urls), offer.Neighbours())]
 	}
 	if home != "" {
@@ -189,9 +190,8 @@ func findTaker(sharer LoadSharer, p Pull, home string, cacheable bool) string {
 	}
 	ctx, cancel := context.WithTimeout(p.Request.Context(), offerTimeout)
 	defer cancel()
-	for _, to := range urls {
-		offer.Home = to == home
-		if sharer.Offer(ctx, to, offer) {
+	for i, to := range urls {
+		if sharer.Offer(ctx, to, p.Transfer.offer(p.Digest, i == 0 && to == home)) {
 			return to
 		}
 	}

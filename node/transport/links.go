@@ -52,7 +52,7 @@ func secure(ctx context.Context, conn net.Conn, config *tls.Config, pacer *flow.
 		conn.Close()
 		return nil, fmt.Errorf("secure connection to %s: %w", conn.RemoteAddr(), err)
 	}
-	joinLane(pacer, paced, secured.ConnectionState())
+	joinLane(pacer, paced, secured.ConnectionState(), "calls")
 	return secured, nil
 }
 
@@ -62,18 +62,18 @@ func shakeHands(ctx context.Context, conn *tls.Conn, patience time.Duration) err
 	return whileMoving(conn, patience, func() error { return conn.HandshakeContext(ctx) })
 }
 
-// joinLane paces the protocols that carry much. Shards use the lane with the other node's name, and Raft has one beside it, so that
-// entries never wait for shards.
-func joinLane(pacer *flow.Pacer, conn *flow.Conn, state tls.ConnectionState) {
+// joinLane paces the protocols that carry much. Each has a lane for this node's calls and one for its answers, so that entries
+// never wait for shards, nor the shards of pushes for those of pulls.
+func joinLane(pacer *flow.Pacer, conn *flow.Conn, state tls.ConnectionState, side string) {
 	if len(state.PeerCertificates) == 0 {
 		return
 	}
 	node, _ := identity.CertifiedNode(state.PeerCertificates[0]) // verified in the handshake
 	switch state.NegotiatedProtocol {
-	case protocolShards:
-		pacer.JoinNode(conn, node.Name)
-	case protocolRaft, protocolProbe:
-		pacer.JoinNode(conn, node.Name+" "+state.NegotiatedProtocol)
+	case protocolShards, protocolRaft:
+		pacer.JoinNode(conn, node.Name, state.NegotiatedProtocol+" "+side)
+	case protocolProbe: // A probe fills its lane on purpose, which says nothing about the node.
+		pacer.JoinNode(conn, "", node.Name)
 	}
 }
 

@@ -153,7 +153,7 @@ func (l *Listener) Run(ctx context.Context) error {
 			paced := flow.NewConn(conn)
 			secured := tls.Server(blobstore.NewCorkedConn(paced), config)
 			if l.shake(ctx, secured) == nil {
-				joinLane(l.Pacer, paced, secured.ConnectionState())
+				joinLane(l.Pacer, paced, secured.ConnectionState(), "answers")
 				l.admit(secured, begun, enrollments)
 			}
 		})

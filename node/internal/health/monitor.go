@@ -49,6 +49,9 @@ type traffic struct {
 	sampled        time.Time
 	sent, received uint64
 	bytesPerSecond uint64
+	// fullBytesPerSecond is the traffic at linkFull, when this node's own link was last the limit.
+	fullBytesPerSecond uint64
+	linkFull           time.Time
 	// clientsFull is when the lane of clients was last full, and nodesFull the same for the lanes of nodes, by id.
 	clientsFull time.Time
 	nodesFull   map[string]time.Time
@@ -112,7 +115,8 @@ func (m *Monitor) sampleTraffic() {
 	defer m.mu.Unlock()
 	t := &m.traffic
 	elapsed := time.Since(t.sampled)
-	t.bytesPerSecond = uint64(float64(max(sent-t.sent, received-t.received)) / elapsed.Seconds())
+	rate := float64(max(sent-t.sent, received-t.received)) / elapsed.Seconds()
+	t.bytesPerSecond = max(uint64(rate), t.bytesPerSecond/2)
 	t.sampled = time.Now()
 	t.sent = sent
 	t.received = received
@@ -125,6 +129,10 @@ func (m *Monitor) sampleTraffic() {
 		}
 	}
 	maps.DeleteFunc(t.nodesFull, func(_ string, full time.Time) bool { return time.Since(full) > fullFor })
+	if clients > elapsed/2 || len(t.nodesFull) > 1 {
+		t.linkFull = t.sampled
+		t.fullBytesPerSecond = t.bytesPerSecond
+	}
 }
 
 // Report adds this node's load and the results of its probes to its report.

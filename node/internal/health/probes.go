@@ -21,8 +21,12 @@ const (
 	// fastBytesPerSecond is never slow, so that machines of different ages can share a cluster: 200 Mbit/s.
 	fastBytesPerSecond = 25_000_000
 	// probePause is the least time between two probes of a node, and probeTimeout the most that one may take.
-	probePause   = 10 * time.Second
+	probePause   = 8 * time.Second
 	probeTimeout = 20 * time.Second
+	// doubtsPerProbe is how many times in a row a node must be doubtful, since reports lag behind when a load begins.
+	doubtsPerProbe = 4
+	// ownSpeedLife is how long the speed of this node's full link is the measure for others.
+	ownSpeedLife = time.Minute
 	// faultLife is how long a fault is reported that no later probe has confirmed.
 	faultLife = time.Minute
 )
@@ -36,18 +40,14 @@ type probeResult struct {
 }
 
 // isDoubtful reports whether a node that answers is worth a probe: it is accused already, or work waits for it although it moves
-// much less than this node does, or than it once did. A cluster that is idle or evenly busy sends no probes.
-func isDoubtful(self, node member, members []member, last probeResult) bool {
+// much less than expected. A cluster that is idle or evenly busy sends no probes.
+func isDoubtful(node member, members []member, expected uint64) bool {
 	holdsUp := node.links.GetBusy() || len(node.links.GetCongested()) > 0
 	for _, m := range members {
 		if m.links.GetFaults()[node.id] != nil {
 			return true
 		}
 		holdsUp = holdsUp || slices.Contains(m.links.GetCongested(), node.id)
-	}
-	expected := cmp.Or(last.bytesPerSecond, math.MaxUint64)
-	if self.links.GetBusy() || len(self.links.GetCongested()) > 1 {
-		expected = self.links.GetBytesPerSecond()
 	}
 	return holdsUp && isSlow(node.links.GetBytesPerSecond(), expected)
 }
@@ -61,8 +61,15 @@ func (m *Monitor) probeDoubtful(ctx context.Context) {
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	var running sync.Map
+	var doubts map[string]int
 	for loop.Sleep(ctx, judgeInterval) == nil {
+		former := doubts
+		doubts = map[string]int{}
 		for _, id := range m.dueForProbe(m.members()) {
+			doubts[id] = former[id] + 1
+			if doubts[id] < doubtsPerProbe {
+				continue
+			}
 			if _, runs := running.LoadOrStore(id, nil); runs {
 				continue
 			}
@@ -84,7 +91,11 @@ func (m *Monitor) dueForProbe(members []member) (ids []string) {
 	defer m.mu.Unlock()
 	for _, node := range members {
 		last := m.probed[node.id]
-		if node.id != self.id && time.Since(last.at) >= probePause && (self.silenceOf(node) >= failedAfter || isDoubtful(self, node, members, last)) {
+		expected := cmp.Or(last.bytesPerSecond, math.MaxUint64)
+		if time.Since(m.traffic.linkFull) < ownSpeedLife {
+			expected = m.traffic.fullBytesPerSecond
+		}
+		if node.id != self.id && time.Since(last.at) >= probePause && (self.silenceOf(node) >= failedAfter || isDoubtful(node, members, expected)) {
 			ids = append(ids, node.id)
 		}
 	}

@@ -76,18 +76,18 @@ func TestVerdicts(t *testing.T) {
 func TestWhenANodeIsProbed(t *testing.T) {
 	for _, test := range []struct {
 		name, story string
-		measured    uint64
+		expected    uint64
 		want        bool
 	}{
-		{"idle", "", 0, false},
-		{"all are busy alike", "a! b! c! a~c", 0, false},
-		{"a third node waits for it", "b~c", 0, true},
+		{"idle", "", 100e6, false},
+		{"all are busy alike", "a! b! c! a~c", 1e6, false},
+		{"a third node waits for it", "b~c", 100e6, true},
 		{"it moves what it can", "a~c", 1.2e6, false},
 		{"it was much faster", "a~c", 100e6, true},
 		{"it is accused", "b<c", 1e6, true},
 	} {
 		members := membersOf("abc", test.story)
-		if got := isDoubtful(members[0], members[2], members, probeResult{bytesPerSecond: test.measured}); got != test.want {
+		if got := isDoubtful(members[2], members, test.expected); got != test.want {
 			t.Errorf("%s: doubtful is %t", test.name, got)
 		}
 	}
