@@ -75,6 +75,8 @@ type Store struct {
 	// being written to scratch files.
 	fetches, repairFetches, diskReads, rebuilds, spills chan struct{}
 	hedges                                              hedges
+	// spillFailed is when a scratch file last could not be written; nil for never.
+	spillFailed atomic.Pointer[time.Time]
 	// repairStatus is the repairer's status while this node leads.
 	repairStatus atomic.Pointer[RepairStatus]
 	// damaged counts the shards that were found lost or corrupt when read.

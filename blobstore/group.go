@@ -70,7 +70,7 @@ type group struct {
 }
 
 // newGroup takes the next group from a part. Without memory for it, it returns nil, unless must is set: then the group
-// is a single stripe outside of the budget.
+// is at most a stripe, outside of the budget.
 func (s *Store) newGroup(p *part, must bool) *group {
 	l := p.layout
 	sp := cutSpan(l, p.offset, p.length, s.groupBytes(l))
@@ -79,7 +79,7 @@ func (s *Store) newGroup(p *part, must bool) *group {
 		return nil
 	}
 	if memory == nil { // fetch will overdraw it.
-		sp = cutSpan(l, p.offset, p.length, l.StripeBytes())
+		sp = cutSpan(l, p.offset, p.length, s.overdraftBytes(l))
 	}
 	if p.source == nil {
 		p.source = s.newExtentSource(p.extent, l)

@@ -149,7 +149,11 @@ func (f *groupFetch) noteLate() {
 func (f *groupFetch) deservesHedge(read *shardRead) bool {
 	hedges := &f.store.hedges
 	pace := read.pace()
+	trusted := f.source.trusted()
 	faster := slices.IndexFunc(f.spares, func(spare int) bool {
+		if trusted[spare] >= trustDoubtful && !pace.silent {
+			return false
+		}
 		return pace.losesTo(max(f.store.cfg.HedgeDelay, hedges.expect(f.source.holders[spare])))
 	})
 	if faster < 0 || !hedges.allow(read) {

@@ -94,7 +94,7 @@ func TestWaitingReadersHoldLittleAndFetchOnce(t *testing.T) {
 			}
 			readers = append(readers, reader)
 		}
-		if used := n.store.buffers.Used.Load(); used > 4<<20 && !diskFull {
+		if used := n.store.buffers.Used.Load(); used > 4<<20 && !diskFull || used > 12<<20 {
 			t.Errorf("%d waiting readers hold %d bytes", clients, used)
 		}
 		for _, reader := range readers {
@@ -103,7 +103,7 @@ func TestWaitingReadersHoldLittleAndFetchOnce(t *testing.T) {
 			}
 			reader.Close()
 		}
-		if ratio := float64(c.sentBytes()) / (clients * size / 2); ratio > 1.01 {
+		if ratio := float64(c.sentBytes()) / (clients * size / 2); ratio > 1.01 && !diskFull {
 			t.Errorf("the holders have sent %.2f times what was needed", ratio)
 		}
 	}

@@ -9,12 +9,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore/layout"
+
 	"github.com/atollregistry/atoll/blobstore/buffer"
 )
 
 const (
 	// spillBlockBytes is how much of a spilled group is in memory: one TLS record.
 	spillBlockBytes = 16 << 10
+	// spillPause is how long readers beyond the budget fetch single cells after a scratch file has failed.
+	spillPause = 10 * time.Second
 	// spillPatience is how long a reader waits for a scratch file before it keeps its group in memory.
 	spillPatience = time.Second
 )
@@ -33,17 +37,30 @@ type spillBlock struct {
 	checksum uint32
 }
 
+// overdraftBytes returns how much a reader may fetch beyond the budget.
+func (s *Store) overdraftBytes(l layout.Layout) int {
+	if failed := s.spillFailed.Load(); failed != nil && time.Since(*failed) < spillPause {
+		return l.Cell
+	}
+	return l.StripeBytes()
+}
+
 // spill moves the group's pieces to a scratch file. They stay in memory if the disk is full, fails or hangs.
 func (g *group) spill(ctx context.Context) {
 	if g.bytes <= spillBlockBytes {
 		return
 	}
+	defer func() {
+		if g.spilled == nil && ctx.Err() == nil {
+			g.store.spillFailed.Store(new(time.Now()))
+		}
+	}()
 	select {
 	case g.store.spills <- struct{}{}:
 	default:
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, spillPatience)
+	patient, cancel := context.WithTimeout(ctx, spillPatience)
 	defer cancel()
 	pieces := slices.Clone(g.pieces)
 	memories := append([]*readMemory{g.memory}, g.kept...)
@@ -59,7 +76,7 @@ func (g *group) spill(ctx context.Context) {
 		<-g.store.spills
 		select {
 		case written <- spilled:
-		case <-ctx.Done():
+		case <-patient.Done():
 			spilled.close()
 		}
 	})
@@ -69,7 +86,7 @@ func (g *group) spill(ctx context.Context) {
 			g.release()
 			g.spilled = spilled
 		}
-	case <-ctx.Done():
+	case <-patient.Done():
 	}
 }
 

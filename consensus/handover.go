@@ -57,6 +57,12 @@ func (r *Replica) yieldLeadership(ctx context.Context, mustLoseVote func() bool)
 // patient and a better one may.
 func (r *Replica) tryToYield(ctx context.Context, patient bool) bool {
 	heirs, answering := r.caughtUpHeirs(ctx)
+	isSound := func(s raft.Server) bool { return !r.isImpaired(string(s.ID)) && !r.isWitness(string(s.ID)) }
+	if slices.ContainsFunc(answering, isSound) {
+		isImpaired := func(s raft.Server) bool { return r.isImpaired(string(s.ID)) }
+		heirs = slices.DeleteFunc(heirs, isImpaired)
+		answering = slices.DeleteFunc(answering, isImpaired)
+	}
 	home, majority := r.home()
 	heirs = preferHome(heirs, answering, home, majority, patient)
 	if len(heirs) == 0 {

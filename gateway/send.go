@@ -101,9 +101,7 @@ func (s *sending) copySpans(x *exchange, reader io.Reader, n int, buffers *sync.
 		if n > 1 { // a single span may use the reader's own WriteTo
 			source = io.LimitReader(reader, int64(next.Length))
 		}
-		w.hurryHeader()
-		sent, err := copyPooled(w, source, buffers)
-		w.stopHurry()
+		sent, err := w.copyFrom(source, buffers)
 		switch {
 		case x.w.err != nil:
 			return fmt.Errorf("send %s: %w", x.reference, x.w.err)
@@ -143,19 +141,21 @@ type contentWriter struct {
 // full links the bytes may take longer than the 30 s for which some clients wait for a header.
 const headerPatience = 15 * time.Second
 
-// hurryHeader sends the header after headerPatience. Nothing may use the response until stopHurry has returned.
-func (c *contentWriter) hurryHeader() {
-	if c.w.started() {
-		return
+// copyFrom sends the source's bytes, and the header after headerPatience at the latest.
+func (c *contentWriter) copyFrom(source io.Reader, buffers *sync.Pool) (int64, error) {
+	if !c.w.started() {
+		c.hurried.Add(1)
+		c.hurry = time.AfterFunc(headerPatience, func() {
+			defer c.hurried.Done()
+			c.w.WriteHeader(c.status)
+			_ = c.w.FlushError() // The next write shows that the client has gone.
+		})
+		defer c.stopHurry()
 	}
-	c.hurried.Add(1)
-	c.hurry = time.AfterFunc(headerPatience, func() {
-		defer c.hurried.Done()
-		c.w.WriteHeader(c.status)
-		_ = c.w.FlushError() // The next write shows that the client has gone.
-	})
+	return copyPooled(c, source, buffers)
 }
 
+// stopHurry must precede any other use of the response.
 func (c *contentWriter) stopHurry() {
 	if c.hurry != nil && !c.hurry.Stop() {
 		c.hurried.Wait()

@@ -77,7 +77,7 @@ func (v *Survey) Gains(extent *proto.Extent, l Layout, replacement *proto.Extent
 // MayAlign reports whether this is a time to bring extents into line: the cluster keeps the zone rule, every zone is
 // there, and no node is expected back at any moment. Otherwise the work might have to be done twice.
 func (v *Survey) MayAlign() bool {
-	return v.keepsZones && !v.zoneAway && !slices.ContainsFunc(v.Nodes, func(n NodeInfo) bool { return n.SetAside || !n.Healthy && !n.Down })
+	return v.keepsZones && !v.zoneAway && !slices.ContainsFunc(v.Nodes, func(n NodeInfo) bool { return !n.Healthy && !n.Down })
 }
 
 // Align returns the next job that brings an extent into line, and reserves the space for it. There is none for an extent

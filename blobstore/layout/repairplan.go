@@ -79,9 +79,9 @@ func NewSurvey(r Rules, nodes []NodeInfo) *Survey {
 	return v
 }
 
-// AllWell reports whether every node is healthy, and neither set aside nor draining.
+// AllWell reports whether every node is healthy and not draining.
 func (v *Survey) AllWell() bool {
-	return !slices.ContainsFunc(v.Nodes, func(n NodeInfo) bool { return !n.Healthy || n.SetAside || n.Down || n.Draining })
+	return !slices.ContainsFunc(v.Nodes, func(n NodeInfo) bool { return !n.Healthy || n.Down || n.Draining })
 }
 
 // Condition is the condition of an extent's shards, by shard number.

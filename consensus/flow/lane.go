@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// minWindowBytes is how much a lane may always have under way.
+	// minWindowBytes is how much a lane may always have under way. The full lanes of nodes have twice that between them.
 	minWindowBytes = 128 << 10
 	// turnsPerWindow is how many connections of a full lane send at once: enough to fill the link while some recover from a loss.
 	turnsPerWindow = 8
@@ -51,7 +51,12 @@ func newLane(pacer *Pacer, delay time.Duration) *lane {
 	return &lane{pacer: pacer, delay: delay, sending: map[*Conn]int{}, settled: time.Now()}
 }
 
-func (l *lane) window() int { return minWindowBytes + int(l.delivered) + l.slack }
+func (l *lane) window() int {
+	if l == l.pacer.clients {
+		return minWindowBytes + int(l.delivered) + l.slack
+	}
+	return 2*minWindowBytes/max(2, int(l.pacer.fullLanes.Load())) + int(l.delivered)
+}
 
 // tryTurn returns how many of the wanted bytes a connection may send without waiting.
 func (l *lane) tryTurn(c *Conn, wanted int) int {
@@ -99,6 +104,8 @@ func (l *lane) dismiss(c *Conn) {
 }
 
 func (l *lane) poll() {
+	l.pacer.fullLanes.Add(1)
+	defer l.pacer.fullLanes.Add(-1)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for pause := firstPoll; len(l.waiting) > 0; pause = min(2*pause, lastPoll) {
@@ -132,7 +139,7 @@ func (l *lane) giveTurns() {
 }
 
 // settle asks the kernel what has arrived. Bytes for a receiver that has stopped reading or answering are in no queue of the
-// network, so they don't count as load.
+// network, so they don't count as load. Nor does a single packet, whose acknowledgement TCP delays.
 func (l *lane) settle() {
 	arrived := 0
 	l.load = 0
@@ -145,7 +152,7 @@ func (l *lane) settle() {
 		if left == 0 {
 			delete(l.sending, c)
 		}
-		if !state.timedOut {
+		if !state.timedOut && pending+state.unacknowledged > state.segment {
 			l.load += min(left, state.room)
 		}
 		if l != l.pacer.clients && state.roundTrip > 0 && (l.roundTrip == 0 || state.roundTrip < l.roundTrip) {

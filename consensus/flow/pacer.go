@@ -13,13 +13,13 @@ const (
 	// clientDelay and nodeDelay are how long the bytes of a lane may wait in queues. Bytes between nodes and their acknowledgements
 	// pass the queues of two nodes. They may wait longer than those two, so they win against clients.
 	clientDelay = 40 * time.Millisecond
-	nodeDelay   = 150 * time.Millisecond
+	nodeDelay   = 100 * time.Millisecond
 	// emptyQueueDelay is the delay up to which the link counts as having room.
 	emptyQueueDelay = 5 * time.Millisecond
 	// echoInterval is the pause between two measurements of that delay, while clients wait or upload.
 	echoInterval = 20 * time.Millisecond
 	// brakeDelay is the delay from which an upload pauses, for as long, after every brakeBytes.
-	brakeDelay = 200 * time.Millisecond
+	brakeDelay = 300 * time.Millisecond
 	brakeBytes = 64 << 10
 )
 
@@ -30,6 +30,8 @@ type Pacer struct {
 	sent, received atomic.Uint64
 	// deliveredToNodes is what the other lanes have delivered since the lane of clients last looked.
 	deliveredToNodes atomic.Int64
+	// fullLanes counts the lanes in which writes wait.
+	fullLanes atomic.Int32
 	// wanted receives a token when the link's delay is of interest.
 	wanted chan struct{}
 	// congested is when a delay of brakeDelay was last measured; nil after a shorter one.

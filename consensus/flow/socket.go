@@ -12,6 +12,8 @@ type socketState struct {
 	moved uint64
 	// unacknowledged is how many written bytes have not arrived yet, and room how many the other end would take.
 	unacknowledged, room int
+	// segment is how much one packet carries.
+	segment int
 	// timedOut says that TCP has had no answer in time, and waits before it sends again.
 	timedOut bool
 	// gaps says that packets have arrived out of order.

@@ -21,6 +21,7 @@ func readSocket(socket syscall.RawConn) (state socketState, ok bool) {
 		state = socketState{
 			moved:    info.Bytes_acked + info.Bytes_received,
 			room:     int(info.Snd_wnd),
+			segment:  int(info.Snd_mss),
 			timedOut: info.Retransmits > 0,
 			gaps:     info.Rcv_ooopack > 0,
 		}

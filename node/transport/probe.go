@@ -16,7 +16,8 @@ const (
 	probes = "/atoll.v1.Network/probes"
 	// largePacketBytes fills packets of any size in use, although TLS begins with small records.
 	largePacketBytes = 64 << 10
-	// The exchanges for a throughput grow until one takes probeTime, or has maxProbeBytes.
+	// The exchanges for a throughput grow, by probeGrowth at most, until one takes probeTime or has maxProbeBytes.
+	probeGrowth   = 4
 	probeTime     = 300 * time.Millisecond
 	maxProbeBytes = 8 << 20
 	// probePatience is how long a probe may move no byte, and probeLife how long a node serves it.
@@ -117,16 +118,19 @@ func (p *Probe) Inbound() (Throughput, error) {
 
 // measure counts only the last exchange. Those before it let TCP speed up. total is the other node's counter for the direction.
 func (p *Probe) measure(request func(bytes uint32) probeRequest, total *uint64) (Throughput, error) {
-	for bytes := uint32(2 * largePacketBytes); ; bytes *= 2 {
+	for bytes := uint32(2 * largePacketBytes); ; {
 		before := *total
 		took, err := p.exchange(request(bytes))
 		if err != nil {
 			return Throughput{}, err
 		}
-		if took >= probeTime+2*p.RoundTrip || bytes >= maxProbeBytes {
+		enough := probeTime + 2*p.RoundTrip
+		if took >= enough || bytes >= maxProbeBytes {
 			all := max(*total-before, uint64(bytes))
 			return Throughput{Probe: uint64(float64(bytes) / took.Seconds()), Link: uint64(float64(all) / took.Seconds())}, nil
 		}
+		growth := min(probeGrowth, 1.25*float64(enough)/float64(took))
+		bytes = min(uint32(growth*float64(bytes)), maxProbeBytes)
 	}
 }
 

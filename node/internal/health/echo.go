@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -45,19 +46,28 @@ func (m *Monitor) echo(ctx context.Context, id string, limit time.Duration) time
 	ctx, cancel := context.WithTimeout(ctx, usual+limit)
 	defer cancel()
 	_, err = atoll.NewNetworkClient(conn).Echo(ctx, &atoll.EchoMessage{})
-	if status.Code(err) == codes.Unavailable { // The refusal of an earlier release is as good as an echo.
+	if status.Code(err) == codes.Unavailable {
 		return noEcho
 	}
 	return max(0, time.Since(began)-usual)
 }
 
-// soundPeers returns the other nodes that answer and are not set aside, in random order.
-func (m *Monitor) soundPeers() (sound []*atoll.Node) {
+// probeLevel is the newest level of the first release that answers echoes and probes.
+const probeLevel = 4
+
+// soundPeers returns the other nodes that can be measured against, in random order, but busy ones last.
+func (m *Monitor) soundPeers() []*atoll.Node {
+	var idle, busy []*atoll.Node
 	nodes := m.peers.Members()
 	for _, i := range rand.Perm(len(nodes)) {
-		if id := nodes[i].Id; id != m.peers.Self() && m.peers.Reachable(id) && !m.IsSetAside(id) {
-			sound = append(sound, nodes[i])
+		stats, age, _ := m.peers.LastHeartbeat(nodes[i].Id)
+		switch {
+		case !slices.Contains(stats.GetLevels(), probeLevel) || age >= failedAfter || m.IsSetAside(nodes[i].Id):
+		case stats.Links.GetBusy():
+			busy = append(busy, nodes[i])
+		default:
+			idle = append(idle, nodes[i])
 		}
 	}
-	return sound
+	return append(idle, busy...)
 }

@@ -20,9 +20,11 @@ const (
 	slowFactor = 4
 	// fastBytesPerSecond is never slow, so that machines of different ages can share a cluster: 200 Mbit/s.
 	fastBytesPerSecond = 25_000_000
-	// probePause is the least time between two probes of a node, and probeTimeout the most that one may take.
+	// probePause is the least time between two probes of a node, and probeTimeout the most that an operator's may take.
 	probePause   = 8 * time.Second
 	probeTimeout = 20 * time.Second
+	// verdictTimeout is how long the probes for a verdict may take.
+	verdictTimeout = 4 * time.Second
 	// doubtsPerProbe is how many times in a row a node must be doubtful, since reports lag behind when a load begins.
 	doubtsPerProbe = 4
 	// ownSpeedLife is how long the speed of this node's full link is the measure for others.
@@ -33,7 +35,8 @@ const (
 
 // probeResult is the last probe of a node.
 type probeResult struct {
-	at time.Time
+	// at is when it ended, and found when a probe last showed the fault.
+	at, found time.Time
 	// bytesPerSecond is what its link carried in the slower direction; 0 if that is not known.
 	bytesPerSecond uint64
 	fault          *atoll.LinkFault
@@ -107,20 +110,46 @@ func (m *Monitor) record(id string, result probeResult) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	result.at = time.Now()
-	m.probed[id] = result
+	m.probed[id] = result.after(m.probed[id])
+}
+
+// after keeps a node slow until it has been measured to be faster. A probe that has failed proves nothing, and nor does a third node
+// that is busy now.
+func (r probeResult) after(last probeResult) probeResult {
+	r.found = r.at
+	stillSlow := isSlow(r.bytesPerSecond, last.fault.GetUsualBytesPerSecond())
+	if r.fault == nil && stillSlow && r.at.Sub(last.found) < faultLife {
+		r.fault = last.fault
+		r.found = last.found
+	}
+	return r
 }
 
 // probe finds out what is wrong with the link to a node. It is slow only if this node's link to a third one is much faster.
 func (m *Monitor) probe(ctx context.Context, id string) probeResult {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
 	defer cancel()
-	outbound, inbound, err := m.measureBothWays(ctx, id)
-	result := probeResult{bytesPerSecond: min(outbound.Link, inbound.Link), fault: lostPackets(err)}
+	var usualOut, usualIn transport.Throughput
+	var comparing sync.WaitGroup
 	thirds := slices.DeleteFunc(m.soundPeers(), func(node *atoll.Node) bool { return node.Id == id })
-	if err != nil || result.bytesPerSecond >= fastBytesPerSecond || len(thirds) == 0 {
-		return result
+	if len(thirds) > 0 && m.peers.Reachable(id) {
+		comparing.Go(func() { usualOut, usualIn, _ = m.measureBothWays(ctx, thirds[0].Id) }) // What is not measured is 0, and accuses nobody.
 	}
-	usualOut, usualIn, _ := m.measureBothWays(ctx, thirds[0].Id) // What is not measured is 0, and accuses nobody.
+	outbound, inbound, err := m.measureBothWays(ctx, id)
+	_, stalled := errors.AsType[*transport.StallError](err)
+	crawls := stalled || ctx.Err() != nil
+	comparing.Wait()
+	if err != nil && (!crawls || m.peers.Silence(id) >= failedAfter) {
+		return probeResult{fault: lostPackets(err)}
+	}
+	if usualOut.Probe == 0 {
+		return probeResult{}
+	}
+	// If a node answers heartbeats and yet a probe does not get through, its link is full, and its traffic is all that it can carry.
+	traffic := m.peers.LinksOf(id).GetBytesPerSecond()
+	outbound.Link = cmp.Or(outbound.Link, traffic)
+	inbound.Link = cmp.Or(inbound.Link, traffic)
+	result := probeResult{bytesPerSecond: min(outbound.Link, inbound.Link)}
 	fault := &atoll.LinkFault{
 		Kind:                atoll.LinkFault_KIND_SLOW,
 		Receiving:           isSlow(outbound.Link, usualOut.Probe),

@@ -92,3 +92,17 @@ func TestWhenANodeIsProbed(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowNodeStaysSlowUntilItIsFaster(t *testing.T) {
+	slow := probeResult{found: time.Now(), fault: &atoll.LinkFault{Kind: atoll.LinkFault_KIND_SLOW, UsualBytesPerSecond: 10e6}}
+	for next, want := range map[probeResult]bool{
+		{at: slow.found}:                                     true,
+		{at: slow.found, bytesPerSecond: 1e6}:                true,
+		{at: slow.found, bytesPerSecond: 9e6}:                false,
+		{at: slow.found.Add(faultLife), bytesPerSecond: 1e6}: false,
+	} {
+		if got := next.after(slow).fault != nil; got != want {
+			t.Errorf("after %+v, slow is %t", next, got)
+		}
+	}
+}
