@@ -21,9 +21,10 @@ type watchedConn struct {
 	unanswered int
 }
 
-// Write implements net.Conn.
+// Write implements net.Conn. Only large calls wait here. They are costly to repeat, so they get as much time as the receiver of a
+// snapshot allows.
 func (c *watchedConn) Write(p []byte) (int, error) {
-	c.meter.Arm(c.stallTimeout)
+	c.meter.Arm(stallTimeouts * c.stallTimeout)
 	defer c.meter.Disarm()
 	c.unanswered += len(p)
 	return c.meter.Write(p)

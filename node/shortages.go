@@ -56,7 +56,7 @@ func (p *parts) shortages() []string {
 	return slices.Concat(p.logSpace.Problems(), p.files.Problems())
 }
 
-// checkLogSpace fails if the quorum depends on a node whose disk is full. Pushes would use up the space that it has set aside, and
+// checkLogSpace fails if the quorum depends on a node whose disk is full. Pushes would use up the space that it holds, and
 // end it. Full nodes that the quorum can do without don't stop the others.
 func (p *parts) checkLogSpace() error {
 	if !slices.ContainsFunc(p.store.LocalNodes(), func(n *atoll.Node) bool { return p.isLogDiskFull(n.Id) }) {

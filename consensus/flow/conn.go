@@ -24,6 +24,8 @@ type Conn struct {
 	lane *lane
 	// turn receives the number of bytes that a waiting write may send; 0 if the connection was closed.
 	turn chan int
+	// lastTurn is when it last had one. The lane's lock guards it.
+	lastTurn time.Time
 	// waits counts how often the lane has left a write waiting.
 	waits atomic.Uint64
 	// heard is set if bytes have arrived since the last write.

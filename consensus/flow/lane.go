@@ -15,6 +15,8 @@ const (
 	// windowsPerRound bounds the wait for a turn. In a larger crowd the turns get smaller, down to minTurnBytes.
 	windowsPerRound = 16
 	minTurnBytes    = 4 << 10
+	// overdueDelays is after how many of its delays a lane counts as full although nobody waits, since a turn's bytes have not arrived.
+	overdueDelays = 5
 	// The kernel does not announce acknowledgements, so a full lane polls. Its pauses grow from firstPoll to lastPoll, and by
 	// pollPerConn for each connection that it has to look at.
 	firstPoll   = 500 * time.Microsecond
@@ -78,6 +80,7 @@ func (l *lane) tryTurn(c *Conn, wanted int) int {
 
 func (l *lane) charge(c *Conn, bytes int) {
 	c.pending.Store(int64(bytes))
+	c.lastTurn = time.Now()
 	l.sending[c] += bytes
 	l.load += bytes
 }
@@ -181,6 +184,20 @@ func (l *lane) adjustSlack(linkHasRoom bool) {
 	} else {
 		l.slack -= l.slack / 4
 	}
+}
+
+// isOverdue reports whether the network takes long for the bytes of some turn, as it does for small transfers on a slow or lossy link.
+func (l *lane) isOverdue() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.settle()
+	for c := range l.sending {
+		state, _ := c.state()
+		if state.room > 0 && state.unacknowledged > state.segment && time.Since(c.lastTurn) > overdueDelays*(l.delay+l.roundTrip) {
+			return true
+		}
+	}
+	return false
 }
 
 // takeFull returns how long writes have waited since the last call.

@@ -79,15 +79,18 @@ func (p *Pacer) Totals() (sent, received uint64) {
 	return p.sent.Load(), p.received.Load()
 }
 
-// TakeFull returns for how long the lane of clients, and the fullest one of each node, have been full since the last call.
-func (p *Pacer) TakeFull() (clients time.Duration, nodes map[string]time.Duration) {
+// TakeFull reports whether the lane of clients, and any lane of each node, has been full for so long since the last call. A node's lane
+// whose bytes are overdue counts as full too.
+func (p *Pacer) TakeFull(least time.Duration) (clients bool, nodes map[string]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	nodes = make(map[string]time.Duration, len(p.nodes))
+	nodes = map[string]bool{}
 	for name, lane := range p.nodes {
-		nodes[name.node] = max(nodes[name.node], lane.takeFull())
+		if lane.takeFull() > least || lane.isOverdue() {
+			nodes[name.node] = true
+		}
 	}
-	return p.clients.takeFull(), nodes
+	return p.clients.takeFull() > least, nodes
 }
 
 // Run follows the queue on the node's link, until ctx ends. queueDelay measures how much longer than usual a round trip to the other

@@ -171,3 +171,20 @@ func TestFullLaneLetsAnswersPassAndCloses(t *testing.T) {
 		time.Sleep(2 * lastPoll) // The lane stops polling.
 	})
 }
+
+func TestSmallTransferThatCrawlsFillsItsLane(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pacer := NewPacer()
+		for node, room := range map[string]int{"slow link": 1 << 20, "slow disk": 0} {
+			c := NewConn(nil)
+			c.state = func() (socketState, bool) { return socketState{unacknowledged: 20_000, room: room}, true }
+			pacer.JoinNode(c, node, "shards")
+			c.lane.tryTurn(c, 20_000)
+		}
+		_, early := pacer.TakeFull(0)
+		time.Sleep(time.Second)
+		if _, late := pacer.TakeFull(0); len(early) > 0 || len(late) != 1 || !late["slow link"] {
+			t.Errorf("full at once: %v; a second later: %v", early, late)
+		}
+	})
+}

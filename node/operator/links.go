@@ -24,6 +24,9 @@ type Link struct {
 	LargePackets string `json:"large_packets"`
 	// BytesPerSecond is what one connection has got beside all other traffic.
 	BytesPerSecond uint64 `json:"bytes_per_second,omitempty"`
+	// Slow says that the nodes have found this link much slower than others, and Busy that it is full of clients' transfers.
+	Slow bool `json:"slow,omitempty"`
+	Busy bool `json:"busy,omitempty"`
 	// Error says why the measurement is incomplete.
 	Error string `json:"error,omitempty"`
 }
@@ -51,6 +54,10 @@ func (o *Operations) measureLink(ctx context.Context, from, to *atoll.Node) Link
 		From: from.Name, To: to.Name, LargePackets: "unknown",
 		RoundTripMicroseconds: measured.GetRoundTripUs(), BytesPerSecond: measured.GetBytesPerSecond(), Error: measured.GetError(),
 	}
+	there := o.Peers.LinksOf(from.Id).GetFaults()[to.Id]
+	back := o.Peers.LinksOf(to.Id).GetFaults()[from.Id]
+	link.Slow = there.GetKind() == atoll.LinkFault_KIND_SLOW && there.Receiving || back.GetKind() == atoll.LinkFault_KIND_SLOW && back.Sending
+	link.Busy = o.Peers.LinksOf(from.Id).GetBusy()
 	switch {
 	case err != nil:
 		link.Error = "not measured: " + err.Error()
@@ -72,7 +79,7 @@ func (o *Operations) askToMeasure(ctx context.Context, from, to *atoll.Node) (*a
 		return o.MeasureLink(ctx, to.Id), nil
 	}
 	if !o.Peers.Reachable(from.Id) {
-		return nil, fmt.Errorf("%s does not answer %s: run the command on %[1]s", from.Name, o.Self.Name)
+		return nil, fmt.Errorf("%s does not answer %s: if it runs, use the command there", from.Name, o.Self.Name)
 	}
 	conn, err := o.Peers.Conn(from.Id)
 	if err != nil {

@@ -143,8 +143,11 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 // nodeStatuses describes the members, sorted by name, without what they hold.
 func (o *Operations) nodeStatuses() []NodeStatus {
 	raft, nodes := o.Replica.Status(), []NodeStatus{}
+	faults := o.Peers.Links().Faults
 	for _, member := range o.Peers.Members() {
-		nodes = append(nodes, o.nodeStatus(member, raft))
+		n := o.nodeStatus(member, raft)
+		n.losesPackets = n.isSilent() && faults[member.Id].GetKind() == atoll.LinkFault_KIND_LOSES_LARGE_PACKETS
+		nodes = append(nodes, n)
 	}
 	slices.SortFunc(nodes, func(x, y NodeStatus) int { return strings.Compare(x.ID, y.ID) })
 	addLinks(nodes, o.Peers.Reports())
@@ -186,6 +189,7 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status) NodeS
 	}
 	if ok {
 		s.LastContactMS, s.AppliedIndex, s.FreeBytes = age.Milliseconds(), stats.AppliedIndex, stats.FreeBytes
+		s.filledByOthers = stats.LogDiskFull
 		s.Release = cmp.Or(stats.Release, upgrade.UnknownRelease)
 		s.ignoresZones = !member.Witness && !slices.Contains(stats.Levels, zoneLevel)
 		s.SyncMicroseconds, s.RolledBack = stats.SyncUs, stats.RolledBack && reachable

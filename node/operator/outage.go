@@ -170,7 +170,7 @@ func (s *Status) judgeAway(in situation) {
 		case n.LostWrites != nil:
 		case n.State == StateDown && !n.isSilent():
 			s.worsen(HealthDegraded, "node %s answers again, but counts as down until a quorum has recorded that", n.ID)
-		case n.SetAside && n.State == StateUnreachable: // It runs, and has a problem that says what is wrong.
+		case (n.SetAside || n.losesPackets) && n.State == StateUnreachable: // It runs, and has a problem that says what is wrong.
 		case n.runs:
 			s.worsen(HealthDegraded, "node %s does not answer this node, %s, but answers others: mend the link to it", n.ID, n.seen())
 		case n.State == StateUnreachable:

@@ -74,6 +74,9 @@ func (s *Status) reachRemedy() string {
 // placementRemedy says how new blobs find nodes again.
 func (s *Status) placementRemedy(in situation) string {
 	if errors.Is(in.placement, blobstore.ErrNoSpace) {
+		if filled := s.namesOf(func(n NodeStatus) bool { return n.filledByOthers }); len(filled) > 0 {
+			return fmt.Sprintf("delete files of other programs on %s, or enlarge the disks", listOf(filled, "and"))
+		}
 		return "add nodes or space, or delete images forever and run 'atoll gc --skip-grace'"
 	}
 	if silent := s.namesOf(func(n NodeStatus) bool { return n.isSilent() && !n.Witness && n.LostWrites == nil }); len(silent) > 0 {
@@ -104,6 +107,9 @@ func (s *Status) linkRemedy() string {
 
 // bringBack says how to get an answer from these silent nodes.
 func (s *Status) bringBack(names []string) string {
+	if lossy := s.namesOf(func(n NodeStatus) bool { return slices.Contains(names, n.ID) && n.losesPackets }); len(lossy) > 0 {
+		return fmt.Sprintf("correct the MTU between this node and %s, since large packets are lost", listOf(lossy, "and"))
+	}
 	var steps []string
 	if stopped := s.namesOf(func(n NodeStatus) bool { return slices.Contains(names, n.ID) && !n.runs }); len(stopped) > 0 {
 		steps = append(steps, fmt.Sprintf("start %s again, with the same data", listOf(stopped, "and")))

@@ -140,6 +140,10 @@ type NodeStatus struct {
 	State string `json:"state"`
 	// SetAside says that its network only half works, so that the other nodes avoid it. The problems say why.
 	SetAside bool `json:"set_aside,omitempty"`
+	// losesPackets says that large packets are lost between it and the node that was asked.
+	losesPackets bool
+	// filledByOthers says that even the reserve of its disk is gone.
+	filledByOthers bool
 	// returned says that the node is down on record, but answers.
 	returned bool
 	// runs says that it does not answer the node that was asked, but answers another.

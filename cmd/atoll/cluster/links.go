@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -34,8 +33,8 @@ func showLinks(cmd *cobra.Command, data string, asJSON, check bool) error {
 	} else {
 		err = printLinks(cmd.OutOrStdout(), links)
 	}
-	if err == nil && check && slices.ContainsFunc(links, func(link operator.Link) bool { return link.Error != "" }) {
-		return errors.New("some links don't work, or could not be measured: see docs/network.md")
+	if err == nil && check && slices.ContainsFunc(links, func(link operator.Link) bool { return link.Error != "" || link.Slow }) {
+		return errors.New("some links are slow, don't work, or could not be measured: see docs/network.md")
 	}
 	return err
 }
@@ -46,7 +45,7 @@ func printLinks(out io.Writer, links []operator.Link) error {
 		return err
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "FROM\tTO\tROUND TRIP\tLARGE PACKETS\tTHROUGHPUT\tPROBLEM")
+	fmt.Fprintln(table, "FROM\tTO\tROUND TRIP\tLARGE PACKETS\tTHROUGHPUT\tREMARK")
 	for _, link := range links {
 		roundTrip := "-"
 		if link.RoundTripMicroseconds > 0 {
@@ -56,7 +55,19 @@ func printLinks(out io.Writer, links []operator.Link) error {
 		if link.BytesPerSecond > 0 {
 			throughput = fmt.Sprintf("%.1f Mbit/s", float64(link.BytesPerSecond)*8/1e6)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", link.From, link.To, roundTrip, link.LargePackets, throughput, cmp.Or(link.Error, "-"))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", link.From, link.To, roundTrip, link.LargePackets, throughput, remarkOn(link))
 	}
 	return table.Flush()
+}
+
+func remarkOn(link operator.Link) string {
+	switch {
+	case link.Error != "":
+		return link.Error
+	case link.Slow:
+		return "much slower than other links"
+	case link.Busy:
+		return "busy: this is the share that clients leave"
+	}
+	return "-"
 }

@@ -37,7 +37,7 @@ and 2 if blobs are unreadable or no node answers.
 
 With --links, measure the network between each pair of nodes instead, in both directions:
 round trip, large packets and throughput. That takes about a second for each node.
---check then exits with 1 if a link could not be measured.`,
+--check then exits with 1 if a link is slow or could not be measured.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if links {

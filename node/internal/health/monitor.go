@@ -109,7 +109,7 @@ func (m *Monitor) members() (members []member) {
 
 func (m *Monitor) sampleTraffic() {
 	sent, received := m.pool.Pacer.Totals()
-	clients, lanes := m.pool.Pacer.TakeFull()
+	clients, lanes := m.pool.Pacer.TakeFull(judgeInterval / 2)
 	nodes := m.peers.Members()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -120,16 +120,16 @@ func (m *Monitor) sampleTraffic() {
 	t.sampled = time.Now()
 	t.sent = sent
 	t.received = received
-	if clients > elapsed/2 {
+	if clients {
 		t.clientsFull = t.sampled
 	}
 	for _, node := range nodes {
-		if lanes[node.Name] > elapsed/2 {
+		if lanes[node.Name] {
 			t.nodesFull[node.Id] = t.sampled
 		}
 	}
 	maps.DeleteFunc(t.nodesFull, func(_ string, full time.Time) bool { return time.Since(full) > fullFor })
-	if clients > elapsed/2 || len(t.nodesFull) > 1 {
+	if clients || len(t.nodesFull) > 1 {
 		t.linkFull = t.sampled
 		t.fullBytesPerSecond = t.bytesPerSecond
 	}

@@ -53,7 +53,7 @@ func (v verdict) explain() string {
 	}
 	switch v.fault {
 	case faultSlow:
-		return fmt.Sprintf("the network %s carries %.1f Mbit/s, and other links %.0f: check the network card, cable and switch port of %s"+more,
+		return fmt.Sprintf("the network %s carries %.1f Mbit/s, and other links %.0f Mbit/s: check the network card, cable and switch port of %s"+more,
 			way, megabits(v.bytesPerSecond), megabits(v.usualBytesPerSecond), v.name)
 	case faultLargePackets:
 		return fmt.Sprintf("large packets %s are lost: give the machines and all devices between them the same MTU"+more, way)

@@ -54,7 +54,7 @@ func (s *Space) Problems() []string {
 	if !s.IsFull() {
 		return nil
 	}
-	return []string{fmt.Sprintf("the disk of %s is full, reserve and all, and the node ends when it has used up the space that it has set aside: "+
+	return []string{fmt.Sprintf("the disk of %s is full, reserve and all, and the node exits when it has used up the space that it holds: "+
 		"delete files of other programs there, or enlarge the disk", s.Dir)}
 }
 
