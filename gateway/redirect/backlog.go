@@ -21,6 +21,10 @@ const (
 	// maxOffers bounds the offers to neighbours for one pull. Each must be worth bytesPerOffer.
 	maxOffers     = 8
 	bytesPerOffer = 2 << 20
+	// What a node sends within negligibleTime does not count: filling further caches would cost more than it saves. Its speed is that
+	// during its last pull of at least timedBytes.
+	negligibleTime = 500 * time.Millisecond
+	timedBytes     = 4 << 20
 	// crowdPulls is how many pulls of its size a node must be sending before a pull may go to a node that is not the home.
 	crowdPulls = 2
 )
@@ -55,6 +59,8 @@ type Backlog struct {
 	mu        sync.Mutex // guards what follows
 	transfers map[*Transfer]struct{}
 	begun     uint64
+	// negligibleBytes is what the node sends in negligibleTime; 0 while that is not known.
+	negligibleBytes uint64
 	// promises are the accepted pulls whose clients have not arrived, oldest first.
 	promises []promise
 }
@@ -72,6 +78,7 @@ type Transfer struct {
 	number uint64
 	bytes  uint64
 	sent   atomic.Uint64
+	began  time.Time
 	// stays is set once it is certain that this node serves the pull.
 	stays atomic.Bool
 }
@@ -100,7 +107,7 @@ func (b *Backlog) Begin(p Pull, size uint64) *Transfer {
 		b.promises = slices.Delete(b.promises, promised, promised+1)
 	}
 	b.begun++
-	t := &Transfer{backlog: b, number: b.begun, bytes: uint64(part * float64(size))}
+	t := &Transfer{backlog: b, number: b.begun, began: time.Now(), bytes: uint64(part * float64(size))}
 	if b.transfers == nil {
 		b.transfers = map[*Transfer]struct{}{}
 	}
@@ -124,7 +131,7 @@ func (b *Backlog) beside(bytes, number uint64) (backlog uint64) {
 			backlog += min(bytes, left)
 		}
 	}
-	return backlog
+	return backlog - min(backlog, b.negligibleBytes)
 }
 
 func (t *Transfer) offer(digest string, toHome bool) Offer {
@@ -148,5 +155,10 @@ func (t *Transfer) End() {
 	}
 	t.backlog.mu.Lock()
 	defer t.backlog.mu.Unlock()
+	if sent := t.sent.Load(); sent >= timedBytes {
+		took := max(time.Since(t.began), time.Millisecond)
+		bytesPerSecond := float64(sent) * float64(len(t.backlog.transfers)) / took.Seconds()
+		t.backlog.negligibleBytes = uint64(bytesPerSecond * negligibleTime.Seconds())
+	}
 	delete(t.backlog.transfers, t)
 }

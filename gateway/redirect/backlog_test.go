@@ -113,3 +113,22 @@ func TestHomeSitsOutTheFirstRound(t *testing.T) {
 		}
 	}
 }
+
+func TestFastHomeTakesMore(t *testing.T) {
+	for took, want := range map[time.Duration]int{10 * time.Second: 1, 100 * time.Millisecond: 6} {
+		synctest.Test(t, func(t *testing.T) {
+			var b Backlog
+			earlier := b.Begin(pullAt(""), 10e6)
+			time.Sleep(took)
+			earlier.Sent(10e6)
+			earlier.End()
+			accepted := 0
+			for b.Accept(Offer{Bytes: 10e6, Home: true}) {
+				accepted++
+			}
+			if accepted != want {
+				t.Errorf("after a pull of %s, the home takes %d from idle nodes, want %d", took, accepted, want)
+			}
+		})
+	}
+}
