@@ -12,22 +12,13 @@ import (
 
 // openHealth connects the verdict on the nodes' networks with those who follow it.
 func (p *parts) openHealth() {
-	p.health = health.New(p.peers, p.pool, p.voters, p.component("network"))
+	p.health = health.New(p.peers, p.pool, p.replica, p.component("network"))
 	p.peers.Health = p.health
 	p.ready.impaired = func() error { return p.health.Unready(p.self.Zone) }
 }
 
 // isImpaired is for consensus, which is opened first.
 func (p *parts) isImpaired(id string) bool { return p.health != nil && p.health.IsImpaired(id) }
-
-func (p *parts) voters() (ids []string) {
-	for _, member := range p.replica.Status().Members {
-		if member.Voter {
-			ids = append(ids, member.ID)
-		}
-	}
-	return ids
-}
 
 func (p *parts) networkCapability() capability {
 	return capability{serve: p.health.Run, problems: p.health.Problems, metrics: []prometheus.Collector{p.health}}

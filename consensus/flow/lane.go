@@ -54,10 +54,15 @@ func newLane(pacer *Pacer, delay time.Duration) *lane {
 }
 
 func (l *lane) window() int {
-	if l == l.pacer.clients {
-		return minWindowBytes + int(l.delivered) + l.slack
+	window := minWindowBytes
+	if l != l.pacer.clients {
+		window = 2 * minWindowBytes / max(2, int(l.pacer.fullLanes.Load()))
 	}
-	return 2*minWindowBytes/max(2, int(l.pacer.fullLanes.Load())) + int(l.delivered)
+	window += int(l.delivered)
+	if l.pacer.yields.Load() {
+		window /= yieldDivisor
+	}
+	return window + l.slack
 }
 
 // tryTurn returns how many of the wanted bytes a connection may send without waiting.

@@ -14,6 +14,8 @@ const (
 	// pass the queues of two nodes. They may wait longer than those two, so they win against clients.
 	clientDelay = 40 * time.Millisecond
 	nodeDelay   = 100 * time.Millisecond
+	// yieldDivisor is how many times shorter the queues are while the pacer yields.
+	yieldDivisor = 3
 	// emptyQueueDelay is the delay up to which the link counts as having room.
 	emptyQueueDelay = 5 * time.Millisecond
 	// echoInterval is the pause between two measurements of that delay, while clients wait or upload.
@@ -32,6 +34,7 @@ type Pacer struct {
 	deliveredToNodes atomic.Int64
 	// fullLanes counts the lanes in which writes wait.
 	fullLanes atomic.Int32
+	yields    atomic.Bool
 	// wanted receives a token when the link's delay is of interest.
 	wanted chan struct{}
 	// congested is when a delay of brakeDelay was last measured; nil after a shorter one.
@@ -70,6 +73,9 @@ func (p *Pacer) JoinNode(c *Conn, node, purpose string) {
 	}
 	c.lane = p.nodes[name]
 }
+
+// Yield keeps the queues shorter, until it is called with false. That is for elections, which take many round trips.
+func (p *Pacer) Yield(yields bool) { p.yields.Store(yields) }
 
 // Totals returns how many bytes the paced connections have sent and received.
 func (p *Pacer) Totals() (sent, received uint64) {

@@ -188,3 +188,14 @@ func TestSmallTransferThatCrawlsFillsItsLane(t *testing.T) {
 		}
 	})
 }
+
+func TestYieldingShortensTheQueue(t *testing.T) {
+	var shard *testSocket
+	l := onLink(t, 5e6, func(l *testLink) {
+		l.pacer.Yield(true)
+		shard = l.flood("n2", &testSocket{})
+	})
+	if l.longest > 60*time.Millisecond || l.share(shard) < 0.95 {
+		t.Errorf("the queue reaches %s, and %.2f of the link is used", l.longest, l.share(shard))
+	}
+}

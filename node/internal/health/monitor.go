@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/node/transport"
@@ -30,10 +31,9 @@ const (
 
 // Monitor watches this node's links, and judges all nodes. Safe for concurrent use.
 type Monitor struct {
-	peers *peers.Watcher
-	pool  *transport.Pool
-	// voters returns the ids of the nodes that vote.
-	voters   func() []string
+	peers    *peers.Watcher
+	pool     *transport.Pool
+	replica  *consensus.Replica
 	log      zerolog.Logger
 	began    time.Time
 	verdicts atomic.Pointer[map[string]verdict]
@@ -58,8 +58,8 @@ type traffic struct {
 }
 
 // New returns a monitor that finds no fault until Run. The pool must have a Pacer.
-func New(watcher *peers.Watcher, pool *transport.Pool, voters func() []string, log zerolog.Logger) *Monitor {
-	m := &Monitor{peers: watcher, pool: pool, voters: voters, log: log, began: time.Now(), probed: map[string]probeResult{}}
+func New(watcher *peers.Watcher, pool *transport.Pool, replica *consensus.Replica, log zerolog.Logger) *Monitor {
+	m := &Monitor{peers: watcher, pool: pool, replica: replica, log: log, began: time.Now(), probed: map[string]probeResult{}}
 	m.traffic = traffic{sampled: m.began, nodesFull: map[string]time.Time{}}
 	m.verdicts.Store(&map[string]verdict{})
 	return m
@@ -72,6 +72,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 	others.Go(func() { m.pool.Pacer.Run(ctx, m.queueDelay) })
 	others.Go(func() { m.probeDoubtful(ctx) })
 	for loop.Sleep(ctx, judgeInterval) == nil {
+		m.pool.Pacer.Yield(!m.replica.IsLed())
 		m.sampleTraffic()
 		m.publish(judge(m.members()))
 	}
@@ -92,9 +93,12 @@ func (m *Monitor) publish(verdicts map[string]verdict) {
 
 // members returns all members with their reports, sorted by name.
 func (m *Monitor) members() (members []member) {
-	voters := m.voters()
+	votes := map[string]bool{}
+	for _, seat := range m.replica.Status().Members {
+		votes[seat.ID] = seat.Voter
+	}
 	for _, node := range m.peers.Members() {
-		one := member{id: node.Id, name: node.Name, voter: slices.Contains(voters, node.Id), links: m.peers.LinksOf(node.Id), running: math.MaxInt64}
+		one := member{id: node.Id, name: node.Name, voter: votes[node.Id], links: m.peers.LinksOf(node.Id), running: math.MaxInt64}
 		if stats, age, ok := m.peers.LastHeartbeat(node.Id); ok {
 			one.running = time.Duration(stats.RunningMs)*time.Millisecond + age
 		}
