@@ -22,8 +22,8 @@ type Conn struct {
 	state func() (socketState, bool)
 	// lane is nil for a connection that is not paced.
 	lane *lane
-	// turn receives the number of bytes that a waiting write may send; 0 if the connection was closed.
-	turn chan int
+	// turn receives true when a waiting write has got credit, and false if the connection was closed.
+	turn chan bool
 	// lastTurn is when it last had one. The lane's lock guards it.
 	lastTurn time.Time
 	// waits counts how often the lane has left a write waiting.
@@ -32,12 +32,10 @@ type Conn struct {
 	heard atomic.Bool
 	// unbraked counts the bytes that were read since the last look at the link's delay.
 	unbraked atomic.Int64
-	// pending is how many bytes have had their turn, but are not in the socket yet.
-	pending atomic.Int64
-
-	writing sync.Mutex // guards credit
-	// credit is what is left of the last turn.
-	credit int
+	// credit is how many bytes have had their turn, but are not in the socket yet.
+	credit atomic.Int64
+	// writing is held during a write, including its wait for a turn.
+	writing sync.Mutex
 
 	deadlineMu sync.Mutex // guards deadline
 	deadline   time.Time
@@ -46,7 +44,7 @@ type Conn struct {
 // NewConn returns a connection that is paced once it has joined a lane of a Pacer.
 func NewConn(conn net.Conn) *Conn {
 	socket := socketOf(conn)
-	return &Conn{Conn: conn, Source: conn, turn: make(chan int, 1), state: func() (socketState, bool) { return readSocket(socket) }}
+	return &Conn{Conn: conn, Source: conn, turn: make(chan bool, 1), state: func() (socketState, bool) { return readSocket(socket) }}
 }
 
 // NetConn returns the connection below.
@@ -90,22 +88,18 @@ func (c *Conn) send(size int, write func(offset, bytes int) (int, error)) (sent 
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	if c.heard.Swap(false) {
-		c.credit = max(c.credit, promptBytes)
+		c.credit.Store(max(c.credit.Load(), promptBytes))
 	}
 	for sent < size {
-		if c.credit < size-sent {
-			c.credit += c.lane.tryTurn(c, size-sent-c.credit)
+		if missing := size - sent - int(c.credit.Load()); missing > 0 {
+			c.lane.tryTurn(c, missing)
 		}
-		if c.credit == 0 {
-			c.credit = c.awaitTurn()
-		}
-		if c.credit == 0 {
+		if c.credit.Load() == 0 && !c.awaitTurn() {
 			return sent, net.ErrClosed
 		}
-		bytes := min(c.credit, size-sent)
+		bytes := min(int(c.credit.Load()), size-sent)
 		n, err := write(sent, bytes)
-		c.pending.Store(0)
-		c.credit -= n
+		c.credit.Add(-int64(n))
 		c.lane.pacer.sent.Add(uint64(n))
 		sent += n
 		if err != nil || n < bytes {
@@ -115,18 +109,26 @@ func (c *Conn) send(size int, write func(offset, bytes int) (int, error)) (sent 
 	return sent, nil
 }
 
-// awaitTurn returns how much may be sent. The wait is this node's doing, so it does not count against the write deadline.
-func (c *Conn) awaitTurn() int {
+// awaitTurn returns false if the connection was closed. The wait is this node's doing, so it does not count against the write deadline.
+func (c *Conn) awaitTurn() bool {
 	began := time.Now()
 	c.lane.enqueue(c)
-	bytes := <-c.turn
+	open := <-c.turn
 	c.deadlineMu.Lock()
 	defer c.deadlineMu.Unlock()
 	if c.deadline.After(began) {
 		c.deadline = c.deadline.Add(time.Since(began))
 		_ = c.Conn.SetWriteDeadline(c.deadline) // The write reports a closed connection.
 	}
-	return bytes
+	return open
+}
+
+// forfeitCredit drops what is left of a turn, unless a write is under way.
+func (c *Conn) forfeitCredit() {
+	if c.writing.TryLock() {
+		c.credit.Store(0)
+		c.writing.Unlock()
+	}
 }
 
 // SetWriteDeadline implements net.Conn.

@@ -15,6 +15,10 @@ const (
 	// windowsPerRound bounds the wait for a turn. In a larger crowd the turns get smaller, down to minTurnBytes.
 	windowsPerRound = 16
 	minTurnBytes    = 4 << 10
+	// creditLife is how long a connection may leave its turn unused.
+	creditLife = 20 * time.Millisecond
+	// goneAfterTimeouts is when a receiver counts as gone. A long queue causes fewer, and must not let even more bytes in.
+	goneAfterTimeouts = 3
 	// overdueDelays is after how many of its delays a lane counts as full although nobody waits, since a turn's bytes have not arrived.
 	overdueDelays = 5
 	// The kernel does not announce acknowledgements, so a full lane polls. Its pauses grow from firstPoll to lastPoll, and by
@@ -32,9 +36,9 @@ type lane struct {
 	delay time.Duration
 
 	mu sync.Mutex // guards what follows
-	// sending has the bytes of each connection that have had their turn, and are not known to have arrived.
-	sending map[*Conn]int
-	// load is the part of them that is under way.
+	// sending has the connections whose turns have not arrived completely, with their acknowledged bytes at the last look.
+	sending map[*Conn]uint64
+	// load is how many of their bytes are under way.
 	load    int
 	waiting []*Conn
 	polling bool
@@ -50,7 +54,7 @@ type lane struct {
 }
 
 func newLane(pacer *Pacer, delay time.Duration) *lane {
-	return &lane{pacer: pacer, delay: delay, sending: map[*Conn]int{}, settled: time.Now()}
+	return &lane{pacer: pacer, delay: delay, sending: map[*Conn]uint64{}, settled: time.Now()}
 }
 
 func (l *lane) window() int {
@@ -65,28 +69,29 @@ func (l *lane) window() int {
 	return window + l.slack
 }
 
-// tryTurn returns how many of the wanted bytes a connection may send without waiting.
-func (l *lane) tryTurn(c *Conn, wanted int) int {
+// tryTurn gives a connection credit for as many of the wanted bytes as it may send without waiting.
+func (l *lane) tryTurn(c *Conn, wanted int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.waiting) > 0 {
-		return 0
+		return
 	}
 	if l.load+wanted > l.window() || time.Since(l.settled) > l.delay {
 		l.settle()
 	}
 	bytes := min(wanted, l.window()-l.load)
-	if bytes < min(wanted, minTurnBytes) {
-		return 0
+	if bytes >= min(wanted, minTurnBytes) {
+		l.charge(c, bytes)
 	}
-	l.charge(c, bytes)
-	return bytes
 }
 
 func (l *lane) charge(c *Conn, bytes int) {
-	c.pending.Store(int64(bytes))
+	c.credit.Add(int64(bytes))
 	c.lastTurn = time.Now()
-	l.sending[c] += bytes
+	if _, known := l.sending[c]; !known {
+		state, _ := c.state()
+		l.sending[c] = state.acknowledged
+	}
 	l.load += bytes
 }
 
@@ -107,7 +112,7 @@ func (l *lane) dismiss(c *Conn) {
 	defer l.mu.Unlock()
 	if at := slices.Index(l.waiting, c); at >= 0 {
 		l.waiting = slices.Delete(l.waiting, at, at+1)
-		c.turn <- 0
+		c.turn <- false
 	}
 }
 
@@ -139,7 +144,7 @@ func (l *lane) giveTurns() {
 		c := l.waiting[0]
 		l.waiting = l.waiting[1:]
 		l.charge(c, bytes)
-		c.turn <- bytes
+		c.turn <- true
 	}
 	for _, c := range l.waiting {
 		c.waits.Add(1)
@@ -151,16 +156,19 @@ func (l *lane) giveTurns() {
 func (l *lane) settle() {
 	arrived := 0
 	l.load = 0
-	for c, charged := range l.sending {
-		pending := int(c.pending.Load())
-		state, _ := c.state()
-		left := min(charged, pending+state.unacknowledged)
-		arrived += charged - left
-		l.sending[c] = left
-		if left == 0 {
+	for c, acknowledged := range l.sending {
+		if time.Since(c.lastTurn) > creditLife {
+			c.forfeitCredit()
+		}
+		left := int(c.credit.Load())
+		state, open := c.state()
+		left += state.unacknowledged
+		arrived += int(max(state.acknowledged, acknowledged) - acknowledged)
+		l.sending[c] = state.acknowledged
+		if left == 0 || !open {
 			delete(l.sending, c)
 		}
-		if !state.timedOut && pending+state.unacknowledged > state.segment {
+		if state.timeouts < goneAfterTimeouts && left > state.segment {
 			l.load += min(left, state.room)
 		}
 		if l != l.pacer.clients && state.roundTrip > 0 && (l.roundTrip == 0 || state.roundTrip < l.roundTrip) {

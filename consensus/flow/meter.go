@@ -67,7 +67,7 @@ func (m *Meter) Moved() uint64 {
 // Losses reports whether packets that were sent have gone unacknowledged several times, and whether packets have arrived behind a gap.
 func (m *Meter) Losses() (outbound, inbound bool) {
 	state, _ := readSocket(m.socket)
-	return state.timedOut, state.gaps
+	return state.timeouts > 1, state.gaps
 }
 
 // Read implements io.Reader.

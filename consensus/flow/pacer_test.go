@@ -85,7 +85,7 @@ func (l *testLink) flood(node string, s *testSocket) *testSocket {
 		if s.stalled {
 			return socketState{unacknowledged: 1 << 20}, true
 		}
-		return socketState{unacknowledged: int(s.unacknowledged.Load()), room: 1 << 30, roundTrip: s.roundTrip}, true
+		return socketState{acknowledged: uint64(s.arrived.Load()), unacknowledged: int(s.unacknowledged.Load()), room: 1 << 30, roundTrip: s.roundTrip}, true
 	}
 	l.pacer.JoinClients(c)
 	if node != "" {
@@ -198,4 +198,18 @@ func TestYieldingShortensTheQueue(t *testing.T) {
 	if l.longest > 60*time.Millisecond || l.share(shard) < 0.95 {
 		t.Errorf("the queue reaches %s, and %.2f of the link is used", l.longest, l.share(shard))
 	}
+}
+
+func TestUnusedTurnDoesNotWidenTheWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewConn(nil)
+		c.state = func() (socketState, bool) { return socketState{room: 1 << 20}, true }
+		NewPacer().JoinClients(c)
+		c.lane.tryTurn(c, minWindowBytes)
+		time.Sleep(2 * creditLife)
+		c.lane.settle()
+		if c.lane.window() != minWindowBytes || c.lane.load != 0 || c.credit.Load() != 0 {
+			t.Errorf("the window is %d, the load %d, and the credit %d", c.lane.window(), c.lane.load, c.credit.Load())
+		}
+	})
 }

@@ -8,14 +8,14 @@ import (
 
 // socketState is what the kernel knows of a TCP connection.
 type socketState struct {
-	// moved counts the bytes that have arrived at either end.
-	moved uint64
+	// moved counts the bytes that have arrived at either end, and acknowledged those at the other one.
+	moved, acknowledged uint64
 	// unacknowledged is how many written bytes have not arrived yet, and room how many the other end would take.
 	unacknowledged, room int
 	// segment is how much one packet carries.
 	segment int
-	// timedOut says that TCP has had no answer in time, and waits before it sends again.
-	timedOut bool
+	// timeouts is how many times in a row TCP has had no answer in time.
+	timeouts int
 	// gaps says that packets have arrived out of order.
 	gaps bool
 	// roundTrip is the shortest that was seen.

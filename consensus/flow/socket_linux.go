@@ -19,11 +19,12 @@ func readSocket(socket syscall.RawConn) (state socketState, ok bool) {
 			return
 		}
 		state = socketState{
-			moved:    info.Bytes_acked + info.Bytes_received,
-			room:     int(info.Snd_wnd),
-			segment:  int(info.Snd_mss),
-			timedOut: info.Retransmits > 0,
-			gaps:     info.Rcv_ooopack > 0,
+			moved:        info.Bytes_acked + info.Bytes_received,
+			room:         int(info.Snd_wnd),
+			segment:      int(info.Snd_mss),
+			timeouts:     int(info.Retransmits),
+			acknowledged: info.Bytes_acked,
+			gaps:         info.Rcv_ooopack > 0,
 		}
 		if info.Min_rtt != math.MaxUint32 {
 			state.roundTrip = time.Duration(info.Min_rtt) * time.Microsecond
