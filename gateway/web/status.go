@@ -25,6 +25,7 @@ type node struct {
 	Leader        bool       `json:"leader"`
 	Voter         bool       `json:"voter"`
 	Witness       bool       `json:"witness"`
+	SetAside      bool       `json:"set_aside"`
 	RolledBack    bool       `json:"rolled_back"`
 	LostWrites    *time.Time `json:"lost_writes"`
 	State         string     `json:"state"`
