@@ -49,7 +49,7 @@ type traffic struct {
 	sampled        time.Time
 	sent, received uint64
 	bytesPerSecond uint64
-	// fullBytesPerSecond is the traffic at linkFull, when this node's own link was last the limit.
+	// fullBytesPerSecond is the most traffic in the period that ended at linkFull, when this node's own link was last the limit.
 	fullBytesPerSecond uint64
 	linkFull           time.Time
 	// clientsFull is when the lane of clients was last full, and nodesFull the same for the lanes of nodes, by id.
@@ -134,8 +134,11 @@ func (m *Monitor) sampleTraffic() {
 	}
 	maps.DeleteFunc(t.nodesFull, func(_ string, full time.Time) bool { return time.Since(full) > fullFor })
 	if clients || len(t.nodesFull) > 1 {
+		if time.Since(t.linkFull) > fullFor {
+			t.fullBytesPerSecond = 0
+		}
 		t.linkFull = t.sampled
-		t.fullBytesPerSecond = t.bytesPerSecond
+		t.fullBytesPerSecond = max(t.fullBytesPerSecond, t.bytesPerSecond)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -37,6 +38,8 @@ const (
 type probeResult struct {
 	// at is when it ended, and found when a probe last showed the fault.
 	at, found time.Time
+	// repeated says that it came without a pause.
+	repeated bool
 	// bytesPerSecond is what its link carried in the slower direction; 0 if that is not known.
 	bytesPerSecond uint64
 	fault          *atoll.LinkFault
@@ -98,7 +101,7 @@ func (m *Monitor) dueForProbe(members []member) (ids []string) {
 		if time.Since(m.traffic.linkFull) < ownSpeedLife {
 			expected = m.traffic.fullBytesPerSecond
 		}
-		if node.id != self.id && time.Since(last.at) >= probePause && (self.silenceOf(node) >= failedAfter || isDoubtful(node, members, expected)) {
+		if node.id != self.id && last.mayRepeat(m.verdictOn(node.id)) && (self.silenceOf(node) >= failedAfter || isDoubtful(node, members, expected)) {
 			ids = append(ids, node.id)
 		}
 	}
@@ -113,10 +116,17 @@ func (m *Monitor) record(id string, result probeResult) {
 	m.probed[id] = result.after(m.probed[id])
 }
 
+// mayRepeat reports whether it is time for the next probe. One that has missed what others have found is repeated at once, since a
+// single loss can spoil a short measurement.
+func (r probeResult) mayRepeat(v verdict) bool {
+	return time.Since(r.at) >= probePause || v.fault == faultSlow && !v.setAside && r.fault == nil && !r.repeated
+}
+
 // after keeps a node slow until it has been measured to be faster. A probe that has failed proves nothing, and nor does a third node
 // that is busy now.
 func (r probeResult) after(last probeResult) probeResult {
 	r.found = r.at
+	r.repeated = r.at.Sub(last.at) < probePause
 	stillSlow := isSlow(r.bytesPerSecond, last.fault.GetUsualBytesPerSecond())
 	if r.fault == nil && stillSlow && r.at.Sub(last.found) < faultLife {
 		r.fault = last.fault
@@ -137,7 +147,7 @@ func (m *Monitor) probe(ctx context.Context, id string) probeResult {
 	}
 	outbound, inbound, err := m.measureBothWays(ctx, id)
 	_, stalled := errors.AsType[*transport.StallError](err)
-	crawls := stalled || ctx.Err() != nil
+	crawls := stalled || ctx.Err() != nil || os.IsTimeout(err)
 	comparing.Wait()
 	if err != nil && (!crawls || m.peers.Silence(id) >= failedAfter) {
 		return probeResult{fault: lostPackets(err)}

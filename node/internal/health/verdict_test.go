@@ -106,3 +106,13 @@ func TestSlowNodeStaysSlowUntilItIsFaster(t *testing.T) {
 		}
 	}
 }
+
+func TestProbeThatDisagreesIsRepeatedOnce(t *testing.T) {
+	accused := judge(membersOf("abc", "b<c"))["c"]
+	first := probeResult{at: time.Now()}.after(probeResult{})
+	second := probeResult{at: time.Now()}.after(first)
+	got := [...]bool{first.mayRepeat(verdict{}), first.mayRepeat(accused), second.mayRepeat(accused)}
+	if got != [...]bool{false, true, false} {
+		t.Errorf("repeated without a complaint, with one, and once more: %v", got)
+	}
+}
