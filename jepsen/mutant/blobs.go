@@ -35,13 +35,9 @@ func brokenShards() []Mutant {
 		Name:   "no-cell-checksum",
 		Breaks: "what is read from a disk is not compared with its checksums",
 		Patches: []Patch{{File: "blobstore/peer.go",
-			Old: `	checksums, err := read(ctx, node, run, buf)
-	if err != nil {
-		return err
-	}
-	return run.Verify(checksums, buf)`,
-			New: `	_, err := read(ctx, node, run, buf)
-	return err`}},
+			Old: `	return run.Verify(checksums, buf)`,
+			New: `	_ = checksums
+	return nil`}},
 		Workloads: []string{"images"},
 		Nemesis:   "rot-shards",
 		Catches:   "wrong bytes",
