@@ -217,7 +217,6 @@ func TestRepairIsShownAndChangedAnywhere(t *testing.T) {
 	}
 	t.Parallel()
 	c := Start(t, 3)
-	leader := c.Leader()
 	for i, m := range c.Members {
 		rate, concurrency, paused := uint64(i+1)<<20, uint32(i+1), i%2 == 0
 		want := node.RepairSettings{BytesPerSecond: rate, Concurrency: concurrency, RebalancePaused: paused}
@@ -231,7 +230,7 @@ func TestRepairIsShownAndChangedAnywhere(t *testing.T) {
 		for _, other := range c.Members {
 			c.Eventually(FormTimeout, other.Config.Name+" knows it", func() error {
 				repair, err := node.FetchRepair(t.Context(), other.Config.Home())
-				if err == nil && (repair.Settings != want || repair.Leader != leader.Config.Name) {
+				if err == nil && (repair.Settings != want || repair.Leader != c.Leader().Config.Name) {
 					err = fmt.Errorf("repair is %+v", repair)
 				}
 				return err
