@@ -127,7 +127,7 @@ func (c child) explain(err error, cpu time.Duration, complaint string) error {
 		return hopeless(fmt.Sprintf("reading it takes more than %d MiB of memory", c.memoryBytes>>20))
 	case crashed:
 		return hopeless("the reader has crashed: " + first)
-	case cpu >= c.cpuTime*9/10: // The kernel counts in ticks.
+	case cpu >= c.cpuTime-max(c.cpuTime/10, 500*time.Millisecond): // The kernel enforces the limit by samples, which err on a busy machine.
 		return hopeless(fmt.Sprintf("reading it takes more than %s of CPU time", c.cpuTime))
 	case first != "":
 		return errors.New(strings.TrimPrefix(first, "atoll: "))
