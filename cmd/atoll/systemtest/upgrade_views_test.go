@@ -10,8 +10,8 @@ import (
 // upgradedViews are the commands that show level2Content, each with the fields that may change: those that depend on the node
 // that leads, on the time or on the load, and sentences for people.
 var upgradedViews = map[string][]string{
-	"user list":                       nil,
-	"robot list":                      nil,
+	"user list":                       {"last_used"},
+	"robot list":                      {"last_used"},
 	"token list":                      nil,
 	"policy show":                     nil,
 	"settings list":                   {"about"},
@@ -32,8 +32,8 @@ var upgradedViews = map[string][]string{
 
 // restoredViews are those of them that show the same after a restore, which makes the accounts anew.
 var restoredViews = map[string][]string{
-	"user list":                    {"created", "updated"},
-	"robot list":                   {"created", "updated"},
+	"user list":                    {"created", "updated", "last_used"},
+	"robot list":                   {"created", "updated", "last_used"},
 	"upstream list":                {"state"},
 	"tag list " + shop:             nil,
 	"image list --deleted " + shop: nil,
