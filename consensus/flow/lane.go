@@ -185,13 +185,17 @@ func (l *lane) settle() {
 	fading := math.Exp(-float64(now.Sub(l.settled)) / float64(l.delay+2*l.roundTrip))
 	l.delivered = (l.delivered + float64(arrived)) * fading
 	l.settled = now
-	l.slack = min(l.slack, 2*l.load) // Slack that is not used would let the next crowd in all at once.
+	l.dropUnusedSlack()
 }
+
+// dropUnusedSlack bounds the slack by the load. More would let the next crowd in all at once.
+func (l *lane) dropUnusedSlack() { l.slack = min(l.slack, 2*l.load) }
 
 // adjustSlack widens the window if the link has room, and otherwise narrows it.
 func (l *lane) adjustSlack(linkHasRoom bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.dropUnusedSlack()
 	if linkHasRoom {
 		l.slack += l.window() / 4
 	} else {

@@ -213,3 +213,14 @@ func TestUnusedTurnDoesNotWidenTheWindow(t *testing.T) {
 		}
 	})
 }
+
+// An upload has the link measured again and again, while nothing is sent to clients.
+func TestSlackDoesNotGrowWithoutLoad(t *testing.T) {
+	clients := NewPacer().clients
+	for range 1000 {
+		clients.adjustSlack(true)
+	}
+	if window := clients.window(); window < minWindowBytes || window > 2*minWindowBytes {
+		t.Errorf("the window has %d bytes", window)
+	}
+}
