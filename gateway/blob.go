@@ -92,6 +92,9 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 	}
 	s.worthy = x.redirected == redirect.DecidedHot
 	s.arriving = arriving
+	if g.cfg.Backlog == nil && s.status == http.StatusOK {
+		defer g.redirects.Crowds.Join(x.reference, size)()
+	}
 	return g.sendExtents(ctx, x, s)
 }
 

@@ -161,7 +161,7 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 	g := &gateway{cfg: cfg, metadata: metadata, blobs: blobs, metrics: newMetrics(cfg.Metrics, cfg.Logger), now: time.Now}
 	g.redirects = &redirect.Redirects{
 		Homes: cfg.Homes, Mode: cfg.Redirect, MinBytes: cfg.RedirectMinBytes, Life: cfg.RedirectTTL, Keys: metadata,
-		Popularity: redirect.NewPopularity(),
+		Popularity: redirect.NewPopularity(), Crowds: &redirect.Crowds{}, //nolint:staticcheck // For Homes of release 0.3.0.
 	}
 	g.uploads = limit.New(int64(cfg.MaxConcurrentUploads), cfg.LimitWait, limit.Busy(refusal.ErrUploadsBusy, "%d uploads", cfg.MaxConcurrentUploads), g.metrics.limit("uploads"))
 	if cfg.Places != nil {

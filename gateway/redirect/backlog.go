@@ -74,6 +74,7 @@ type promise struct {
 // Transfer is a pull in a Backlog. A nil Transfer counts for nothing.
 type Transfer struct {
 	backlog *Backlog
+	digest  string
 	// number is its place in the order of arrival.
 	number uint64
 	bytes  uint64
@@ -107,7 +108,7 @@ func (b *Backlog) Begin(p Pull, size uint64) *Transfer {
 		b.promises = slices.Delete(b.promises, promised, promised+1)
 	}
 	b.begun++
-	t := &Transfer{backlog: b, number: b.begun, began: time.Now(), bytes: uint64(part * float64(size))}
+	t := &Transfer{backlog: b, digest: p.Digest, number: b.begun, began: time.Now(), bytes: uint64(part * float64(size))}
 	if b.transfers == nil {
 		b.transfers = map[*Transfer]struct{}{}
 	}
@@ -134,10 +135,25 @@ func (b *Backlog) beside(bytes, number uint64) (backlog uint64) {
 	return backlog - min(backlog, b.negligibleBytes)
 }
 
-func (t *Transfer) offer(digest string, toHome bool) Offer {
+func (t *Transfer) offer(toHome bool) Offer {
 	t.backlog.mu.Lock()
 	defer t.backlog.mu.Unlock()
-	return Offer{Digest: digest, Bytes: t.bytes, Backlog: t.backlog.beside(t.bytes, t.number), Home: toHome}
+	return Offer{Digest: t.digest, Bytes: t.bytes, Backlog: t.backlog.beside(t.bytes, t.number), Home: toHome}
+}
+
+// hasCompany reports whether this node already sends the same blob. It fetches the shards anyway then, so the home saves nothing.
+func (t *Transfer) hasCompany() bool {
+	if t == nil {
+		return false
+	}
+	t.backlog.mu.Lock()
+	defer t.backlog.mu.Unlock()
+	for other := range t.backlog.transfers {
+		if other.digest == t.digest && other.stays.Load() {
+			return true
+		}
+	}
+	return false
 }
 
 // Sent notes that this node serves the pull, and how many bytes it has sent in all.

@@ -104,12 +104,20 @@ func TestBacklogCountsWhatSharesTheLink(t *testing.T) {
 	})
 }
 
-func TestHomeSitsOutTheFirstRound(t *testing.T) {
-	for home, want := range map[int][]int{-1: {0, 1, 2, 0, 1, 2}, 0: {1, 2, 0, 1, 2, 0}, 1: {0, 2, 0, 1, 2, 0}} {
-		for turn, node := range want {
-			if got := Deal(turn, 3, home); got != node {
-				t.Errorf("with home %d, turn %d goes to %d, want %d", home, turn, got, node)
-			}
+// The home's own clients may come later, and it can't give small pulls away.
+func TestNodeThatSendsABlobKeepsItsNextClients(t *testing.T) {
+	const home = "http://b.test"
+	for sending, want := range map[string]Decision{"sha256:1": DecidedHot, "sha256:2": DecidedRedirect} {
+		var own Backlog
+		v := village{keeps: true, home: home, backlogs: map[string]*Backlog{home: {}}}
+		r := &Redirects{Homes: v, Mode: RedirectAuto, Keys: v, Popularity: NewPopularity()}
+		earlier := pullAt("")
+		earlier.Digest = sending
+		own.Begin(earlier, 1<<20).Sent(0)
+		pull := pullAt("")
+		pull.Transfer = own.Begin(pull, 1<<20)
+		if _, why, err := r.Target(pull, &proto.Blob{Size: 1 << 20}, time.Now()); why != want || err != nil {
+			t.Errorf("while %s is sent, the decision is %q, want %q: %v", sending, why, want, err)
 		}
 	}
 }

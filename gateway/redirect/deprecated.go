@@ -1,10 +1,13 @@
 package redirect
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 // Neighbourhood is implemented by Homes that know which nodes can share a crowd.
 //
-// Deprecated: Redirects asks a LoadSharer.
+// Deprecated: implement LoadSharer, which follows the load.
 type Neighbourhood interface {
 	// Neighbours returns the URLs of the nodes that serve clients beside this one.
 	Neighbours() []string
@@ -19,7 +22,7 @@ const (
 
 // Crowds counts the clients to whom a node is sending each blob. Safe for concurrent use; the zero value is empty.
 //
-// Deprecated: Redirects uses a Backlog.
+// Deprecated: use a Backlog.
 type Crowds struct {
 	mu    sync.Mutex // guards blobs
 	blobs map[string]*crowd
@@ -72,10 +75,26 @@ func (c *Crowds) Next(digest string) (turn int, crowded bool) {
 // Deal returns which of so many nodes has a turn. The first round leaves out the home, which has had clients before; it is -1 if
 // it is not among the others.
 //
-// Deprecated: Redirects uses a Backlog.
+// Deprecated: use a Backlog.
 func Deal(turn, nodes, home int) int {
 	if home >= 0 && turn >= home {
 		turn++
 	}
 	return turn % nodes
+}
+
+// deal serves Homes that are a Neighbourhood but no LoadSharer. It reports whether a pull is one of a crowd, and returns the URL of
+// the node whose turn it is; empty for this one.
+func (r *Redirects) deal(p Pull, home Home) (to string, crowded bool) {
+	around, known := r.Homes.(Neighbourhood)
+	if !known || r.Crowds == nil || !home.Keeps {
+		return "", false
+	}
+	turn, crowded := r.Crowds.Next(p.Digest)
+	if !crowded {
+		return "", false
+	}
+	urls := slices.DeleteFunc(around.Neighbours(), func(to string) bool { return whyNotFollowed(to, p.Origin) != "" })
+	node := Deal(turn, len(urls)+1, slices.Index(urls, home.URL))
+	return append(urls, "")[node], len(urls) > 0
 }

@@ -117,9 +117,7 @@ type Redirects struct {
 	Keys SigningKeys
 	// Popularity counts the pulls that would be redirected.
 	Popularity *Popularity
-	// Crowds is not used.
-	//
-	// Deprecated: see Pull.Transfer.
+	// Crowds counts the pulls that this node serves, for Homes that are no LoadSharer; nil for not dealing any out.
 	Crowds *Crowds
 }
 
@@ -136,19 +134,30 @@ func (r *Redirects) Target(p Pull, blob *proto.Blob, now time.Time) (target stri
 	if !always && blob.GetSize() < uint64(r.MinBytes) {
 		return "", DecidedSmall, nil
 	}
-	home := r.Homes.Home(p.Digest, blob.GetExtents())
-	why = r.whyNotHome(p, home, part, blob.GetSize(), now)
-	to := ""
-	if why == "" {
-		to = home.URL
-	}
-	if sharer, shares := r.Homes.(LoadSharer); shares && !always && p.Transfer != nil {
-		to = findTaker(sharer, p, to, home.Keeps)
-	}
+	to, why := r.choose(p, blob, part, now)
 	if to == "" {
 		return "", cmp.Or(why, DecidedCrowd), nil
 	}
 	return r.signed(to, p, now)
+}
+
+// choose returns the URL of the node that should serve that part of a blob; empty for this one.
+func (r *Redirects) choose(p Pull, blob *proto.Blob, part float64, now time.Time) (to string, why Decision) {
+	home := r.Homes.Home(p.Digest, blob.GetExtents())
+	why = r.whyNotHome(p, home, part, blob.GetSize(), now)
+	if why == "" {
+		to = home.URL
+	}
+	if r.Mode == RedirectAlways {
+		return to, why
+	}
+	if sharer, shares := r.Homes.(LoadSharer); shares && p.Transfer != nil {
+		return findTaker(sharer, p, to, home.Keeps), why
+	}
+	if dealt, crowded := r.deal(p, home); crowded {
+		return dealt, DecidedCrowd
+	}
+	return to, why
 }
 
 // whyNotHome returns why the home has no advantage for a pull of that part of a blob; empty if it has one.
@@ -165,7 +174,7 @@ func (r *Redirects) whyNotHome(p Pull, home Home, part float64, size uint64, now
 	if why := whyNotFollowed(home.URL, p.Origin); why != "" {
 		return why
 	}
-	if !always && home.Keeps && r.Popularity.notePart(p.Digest, part, size, home.Nodes, now) {
+	if !always && home.Keeps && (r.Popularity.notePart(p.Digest, part, size, home.Nodes, now) || part == 1 && p.Transfer.hasCompany()) {
 		return DecidedHot
 	}
 	return ""
@@ -174,7 +183,7 @@ func (r *Redirects) whyNotHome(p Pull, home Home, part float64, size uint64, now
 // findTaker returns the URL of a node that accepts a pull; empty for none. It asks the home first, unless that is empty, and then
 // neighbours if they can cache the blob.
 func findTaker(sharer LoadSharer, p Pull, home string, cacheable bool) string {
-	offer := p.Transfer.offer(p.Digest, false)
+	offer := p.Transfer.offer(false)
 	var urls []string
 	if cacheable && offer.Neighbours() > 0 {
 		urls = slices.DeleteFunc(sharer.Neighbours(), func(to string) bool { return whyNotFollowed(to, p.Origin) != "" })
@@ -191,7 +200,7 @@ func findTaker(sharer LoadSharer, p Pull, home string, cacheable bool) string {
 	ctx, cancel := context.WithTimeout(p.Request.Context(), offerTimeout)
 	defer cancel()
 	for i, to := range urls {
-		if sharer.Offer(ctx, to, p.Transfer.offer(p.Digest, i == 0 && to == home)) {
+		if sharer.Offer(ctx, to, p.Transfer.offer(i == 0 && to == home)) {
 			return to
 		}
 	}
