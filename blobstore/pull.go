@@ -55,17 +55,15 @@ func (s *Store) Pull(ctx context.Context, digest string, extents []*proto.Extent
 	if offset > size || length > size-offset {
 		return nil, fmt.Errorf("read blob: %d bytes from %d of %d: %w", length, offset, size, ErrInvalid)
 	}
-	direct := &extentSources{}
-	shared := &extentSources{rotates: true}
+	from := func(sources *extentSources) cache.Source {
+		return func(read context.Context, offset, length uint64) (io.ReadCloser, error) {
+			return s.readFrom(traces.For(read, ctx), sources, extents, offset, length)
+		}
+	}
 	request := cache.Request{
 		Digest: digest, Size: size, Offset: offset, Length: length, Worthy: worthy,
-		Source: func(fill context.Context, offset, length uint64) (io.ReadCloser, error) {
-			sources := direct
-			if fill != ctx { // The cache reads for many clients, as the other nodes probably do too.
-				sources = shared
-			}
-			return s.readFrom(traces.For(fill, ctx), sources, extents, offset, length)
-		},
+		Source:     from(&extentSources{}),
+		FillSource: from(&extentSources{rotates: true}), // The other nodes probably fill their caches too.
 	}
 	cached := s.cache.Open(ctx, request)
 	if cached == nil {

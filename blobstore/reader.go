@@ -157,11 +157,15 @@ func (r *reader) next() ([]byte, error) {
 			r.err = fmt.Errorf("read blob: %w", r.cause())
 			continue
 		}
-		if first.err == nil {
-			first.err = first.unspill()
-		}
 		if first.err != nil {
 			r.err = fmt.Errorf("read extent %x at byte %d: %w", first.source.id, first.offset, first.err)
+			continue
+		}
+		if err := first.unspill(); err != nil {
+			r.store.cfg.Logger.Warn().Err(err).Msg("a scratch file has failed; its bytes are fetched again")
+			r.ahead[0] = first.replacement()
+			r.start(r.ahead[0])
+			first.release()
 			continue
 		}
 		if !first.exhausted() {

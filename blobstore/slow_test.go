@@ -108,3 +108,28 @@ func TestWaitingReadersHoldLittleAndFetchOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestDamagedScratchFileIsFetchedAgain(t *testing.T) {
+	const size = 1 << 20
+	c := startCluster(t, 3, withLargeCells)
+	store := c.nodes[0].store
+	b := c.nodes[0].push(size, 1)
+	budget := store.tryReadMemory(int(store.cfg.BufferBytes / readersShare))
+	defer budget.release()
+	for _, intact := range []int64{spillBlockBytes, 300_000} {
+		r, err := store.Read(t.Context(), b.extents, 7, size-7)
+		if err == nil {
+			_, err = r.Read(make([]byte, 1))
+		}
+		if err == nil {
+			err = r.(*reader).ahead[0].spilled.file.Truncate(intact)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if rest, err := io.ReadAll(r); err != nil || !bytes.Equal(rest, b.content[8:]) {
+			t.Errorf("with %d bytes left in the scratch file, the blob differs: %v", intact, err)
+		}
+		r.Close()
+	}
+}

@@ -9,9 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/blobstore/layout"
-
 	"github.com/atollregistry/atoll/blobstore/buffer"
+	"github.com/atollregistry/atoll/blobstore/layout"
 )
 
 const (
@@ -115,7 +114,7 @@ func (s *Store) writeSpill(pieces [][]byte, bytes int) *spill {
 	return spilled
 }
 
-// unspill makes the next block of the scratch file the group's piece, if the last one is consumed. Errors: ErrDisk, ErrChecksum.
+// unspill makes the next block of the scratch file the group's piece, if the last one is consumed.
 func (g *group) unspill() error {
 	s := g.spilled
 	if len(g.pieces) > 0 || s.isEmpty() {
@@ -124,7 +123,7 @@ func (g *group) unspill() error {
 	block := s.blocks[0]
 	data := s.memory.Data[:block.bytes]
 	if _, err := io.ReadFull(s.file, data); err != nil {
-		return fmt.Errorf("read scratch file: %w: %s", ErrDisk, err.Error()) // An io.EOF must not pass for the blob's end.
+		return fmt.Errorf("read scratch file: %w", err)
 	}
 	if crc32.ChecksumIEEE(data) != block.checksum {
 		return fmt.Errorf("read scratch file: %w", ErrChecksum)
@@ -132,6 +131,18 @@ func (g *group) unspill() error {
 	s.blocks = s.blocks[1:]
 	g.pieces = [][]byte{data}
 	return nil
+}
+
+// replacement returns a group for the bytes that a failed scratch file has not returned. It will not spill them again.
+func (g *group) replacement() *group {
+	left := 0
+	for _, block := range g.spilled.blocks {
+		left += block.bytes
+	}
+	l := g.source.layout
+	offset := g.offset + uint64(g.bytes-left)
+	rest := cutSpan(l, offset, uint64(left), l.StripeBytes())
+	return &group{span: rest, store: g.store, source: g.source, offset: offset, done: make(chan struct{})}
 }
 
 func (s *spill) isEmpty() bool { return s == nil || len(s.blocks) == 0 }

@@ -60,6 +60,9 @@ func (c *Cache) admit(r *reader, offset uint64, fills int) *piece {
 	}
 	c.countMiss(r)
 	c.asks.Add(id, c.now())
+	if r.request.FillSource != nil {
+		return c.beginFill(b, offset, r.request.FillSource)
+	}
 	return c.beginFill(b, offset, r.request.Source)
 }
 

@@ -51,6 +51,8 @@ type Request struct {
 	// Worthy means that the pieces should be kept even if nobody else has asked for them.
 	Worthy bool
 	Source Source
+	// FillSource, if set, is read in place of Source for the pieces that are kept.
+	FillSource Source
 }
 
 // Whole reports whether all of the blob is requested.
