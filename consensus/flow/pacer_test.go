@@ -224,3 +224,21 @@ func TestSlackDoesNotGrowWithoutLoad(t *testing.T) {
 		t.Errorf("the window has %d bytes", window)
 	}
 }
+
+func TestUploadsPauseOnlyBehindALongQueue(t *testing.T) {
+	for queue, wantPause := range map[time.Duration]bool{brakeDelay / 2: false, brakeDelay: true} {
+		synctest.Test(t, func(t *testing.T) {
+			pacer := NewPacer()
+			go pacer.Run(t.Context(), func(context.Context, time.Duration) time.Duration { return queue })
+			c := NewConn(nil)
+			pacer.JoinClients(c)
+			pacer.noteRead(c, brakeBytes)
+			time.Sleep(2 * echoInterval)
+			began := time.Now()
+			pacer.noteRead(c, brakeBytes)
+			if pause := time.Since(began); (pause > 0) != wantPause {
+				t.Errorf("behind a queue of %s, an upload pauses for %s", queue, pause)
+			}
+		})
+	}
+}

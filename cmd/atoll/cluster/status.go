@@ -226,6 +226,9 @@ func role(n node.NodeStatus) string {
 	if n.Witness {
 		word += " (witness)"
 	}
+	if n.SetAside {
+		word += " (set aside)"
+	}
 	if n.RolledBack {
 		word += " (rolled back)"
 	}
