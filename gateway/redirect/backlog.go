@@ -56,6 +56,9 @@ func (o Offer) Neighbours() int {
 
 // Backlog knows the bytes that a node has yet to send to clients. The zero value is empty, and it is safe for concurrent use.
 type Backlog struct {
+	// sent counts the bytes of all transfers so far.
+	sent atomic.Uint64
+
 	mu        sync.Mutex // guards what follows
 	transfers map[*Transfer]struct{}
 	begun     uint64
@@ -80,6 +83,8 @@ type Transfer struct {
 	bytes  uint64
 	sent   atomic.Uint64
 	began  time.Time
+	// sentBefore is what the backlog had counted by then.
+	sentBefore uint64
 	// stays is set once it is certain that this node serves the pull.
 	stays atomic.Bool
 }
@@ -108,7 +113,7 @@ func (b *Backlog) Begin(p Pull, size uint64) *Transfer {
 		b.promises = slices.Delete(b.promises, promised, promised+1)
 	}
 	b.begun++
-	t := &Transfer{backlog: b, digest: p.Digest, number: b.begun, began: time.Now(), bytes: uint64(part * float64(size))}
+	t := &Transfer{backlog: b, digest: p.Digest, number: b.begun, began: time.Now(), sentBefore: b.sent.Load(), bytes: uint64(part * float64(size))}
 	if b.transfers == nil {
 		b.transfers = map[*Transfer]struct{}{}
 	}
@@ -141,7 +146,8 @@ func (t *Transfer) offer(toHome bool) Offer {
 	return Offer{Digest: t.digest, Bytes: t.bytes, Backlog: t.backlog.beside(t.bytes, t.number), Home: toHome}
 }
 
-// hasCompany reports whether this node already sends the same blob. It fetches the shards anyway then, so the home saves nothing.
+// hasCompany reports whether this node has yet to send most of the same bytes to another client. It fetches the shards anyway then,
+// so the home saves nothing.
 func (t *Transfer) hasCompany() bool {
 	if t == nil {
 		return false
@@ -149,7 +155,7 @@ func (t *Transfer) hasCompany() bool {
 	t.backlog.mu.Lock()
 	defer t.backlog.mu.Unlock()
 	for other := range t.backlog.transfers {
-		if other.digest == t.digest && other.stays.Load() {
+		if other.digest == t.digest && other.bytes == t.bytes && other.stays.Load() && other.sent.Load() < t.bytes/2 {
 			return true
 		}
 	}
@@ -160,7 +166,8 @@ func (t *Transfer) hasCompany() bool {
 func (t *Transfer) Sent(bytes uint64) {
 	if t != nil {
 		t.stays.Store(true)
-		t.sent.Store(bytes)
+		before := t.sent.Swap(bytes)
+		t.backlog.sent.Add(bytes - before)
 	}
 }
 
@@ -171,9 +178,9 @@ func (t *Transfer) End() {
 	}
 	t.backlog.mu.Lock()
 	defer t.backlog.mu.Unlock()
-	if sent := t.sent.Load(); sent >= timedBytes {
+	if t.sent.Load() >= timedBytes {
 		took := max(time.Since(t.began), time.Millisecond)
-		bytesPerSecond := float64(sent) * float64(len(t.backlog.transfers)) / took.Seconds()
+		bytesPerSecond := float64(t.backlog.sent.Load()-t.sentBefore) / took.Seconds()
 		t.backlog.negligibleBytes = uint64(bytesPerSecond * negligibleTime.Seconds())
 	}
 	delete(t.backlog.transfers, t)

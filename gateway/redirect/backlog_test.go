@@ -140,3 +140,19 @@ func TestFastHomeTakesMore(t *testing.T) {
 		})
 	}
 }
+
+func TestStalledClientsDoNotMakeANodeLookFast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b Backlog
+		for range 100 {
+			b.Begin(pullAt(""), 10e6).Sent(0)
+		}
+		fast := b.Begin(pullAt(""), 10e6)
+		time.Sleep(negligibleTime)
+		fast.Sent(10e6)
+		fast.End()
+		if b.negligibleBytes != 10e6 {
+			t.Errorf("%d bytes count as negligible", b.negligibleBytes)
+		}
+	})
+}
