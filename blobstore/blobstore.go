@@ -77,6 +77,8 @@ type Store struct {
 	hedges                                              hedges
 	// spillFailed is when a scratch file last could not be written; nil for never.
 	spillFailed atomic.Pointer[time.Time]
+	// spillDamaged is when a scratch file last could not be read. Further ones would have their bytes fetched twice.
+	spillDamaged atomic.Pointer[time.Time]
 	// repairStatus is the repairer's status while this node leads.
 	repairStatus atomic.Pointer[RepairStatus]
 	// damaged counts the shards that were found lost or corrupt when read.

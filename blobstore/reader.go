@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/proto"
@@ -163,6 +164,7 @@ func (r *reader) next() ([]byte, error) {
 		}
 		if err := first.unspill(); err != nil {
 			r.store.cfg.Logger.Warn().Err(err).Msg("a scratch file has failed; its bytes are fetched again")
+			r.store.spillDamaged.Store(new(time.Now()))
 			r.ahead[0] = first.replacement()
 			r.start(r.ahead[0])
 			first.release()

@@ -131,5 +131,8 @@ func TestDamagedScratchFileIsFetchedAgain(t *testing.T) {
 			t.Errorf("with %d bytes left in the scratch file, the blob differs: %v", intact, err)
 		}
 		r.Close()
+		if !isRecent(store.spillDamaged.Swap(nil)) {
+			t.Error("the store goes on using scratch files")
+		}
 	}
 }

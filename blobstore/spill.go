@@ -36,9 +36,13 @@ type spillBlock struct {
 	checksum uint32
 }
 
+func isRecent(failed *time.Time) bool {
+	return failed != nil && time.Since(*failed) < spillPause
+}
+
 // overdraftBytes returns how much a reader may fetch beyond the budget.
 func (s *Store) overdraftBytes(l layout.Layout) int {
-	if failed := s.spillFailed.Load(); failed != nil && time.Since(*failed) < spillPause {
+	if isRecent(s.spillFailed.Load()) || isRecent(s.spillDamaged.Load()) {
 		return l.Cell
 	}
 	return l.StripeBytes()
@@ -46,7 +50,7 @@ func (s *Store) overdraftBytes(l layout.Layout) int {
 
 // spill moves the group's pieces to a scratch file. They stay in memory if the disk is full, fails or hangs.
 func (g *group) spill(ctx context.Context) {
-	if g.bytes <= spillBlockBytes {
+	if g.bytes <= spillBlockBytes || isRecent(g.store.spillDamaged.Load()) {
 		return
 	}
 	defer func() {

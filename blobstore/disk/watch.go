@@ -75,14 +75,13 @@ func (d *Disk) Watch(ctx context.Context) (lost bool) {
 			failing = time.Time{}
 		case errors.Is(err, ErrBusy):
 			d.logger.Warn().Err(err).Str("folder", d.dir).Msg("cannot probe the disk; it stays in service")
-			failing = time.Time{}
 		case failing.IsZero():
 			failing = began
 			d.logger.Warn().Err(err).Str("folder", d.dir).Msg("disk fails; it gets no new shards")
 		}
 		if !failing.IsZero() {
 			d.Rest()
-			if time.Since(failing) >= d.grace {
+			if time.Since(failing) >= d.grace && !errors.Is(err, ErrBusy) {
 				d.retire(err)
 				return true
 			}
