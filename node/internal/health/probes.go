@@ -153,7 +153,7 @@ func (m *Monitor) probe(ctx context.Context, id string) probeResult {
 		return probeResult{fault: lostPackets(err)}
 	}
 	if usualOut.Probe == 0 {
-		return probeResult{}
+		return probeResult{bytesPerSecond: min(outbound.Link, inbound.Link)}
 	}
 	// If a node answers heartbeats and yet a probe does not get through, its link is full, and its traffic is all that it can carry.
 	traffic := m.peers.LinksOf(id).GetBytesPerSecond()
