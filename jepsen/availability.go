@@ -116,12 +116,20 @@ func lingers(kind string) bool {
 	})
 }
 
-// serviceDuring judges the requests to other nodes from promisedTime on or, if a link is only full, all requests.
+// isOwed reports whether a request had to be served: by the other nodes from promisedTime on or, if a link is only full, by all nodes
+// at once. Other programs may leave that link less than the log needs. Its node may refuse then, if it has told the balancer.
+func isOwed(op history.Op, fault history.Fault) bool {
+	if fault.Kind == fullLink {
+		return !op.Unready || !fault.Names(op.Node)
+	}
+	return op.Call >= fault.Begin+promisedTime && !fault.Names(op.Node)
+}
+
+// serviceDuring judges the requests that were sent during a fault.
 func serviceDuring(fault history.Fault, ops []history.Op) service {
 	s := service{fault: fault}
 	for _, op := range ops {
-		owed := fault.Kind == fullLink || op.Call >= fault.Begin+promisedTime && !fault.Names(op.Node)
-		if !owed || op.Call < fault.Begin || op.Call >= fault.End {
+		if !isOwed(op, fault) || op.Call < fault.Begin || op.Call >= fault.End {
 			continue
 		}
 		s.asked++

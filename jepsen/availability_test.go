@@ -38,6 +38,8 @@ func TestOutages(t *testing.T) {
 	blocked := faultOf("block-port", "n1", 100, 135)
 	full := faultOf("full-link", "n2", 100, 135)
 	refused := answered("probes", "put", 503, 1)
+	unready := refused
+	unready.Unready = true
 	for _, test := range []struct {
 		name   string
 		fault  history.Fault
@@ -60,6 +62,8 @@ func TestOutages(t *testing.T) {
 		{"a dead node", faultOf("away", "n1", 100, 135), sentAt(refused, 115, 120, 125), true},
 		{"no quorum", faultOf("kill-all", "n1,n3", 100, 135), sentAt(refused, 115, 120, 125), false},
 		{"refused on a full link", full, sentAt(refused, 101, 103, 105), true},
+		{"unready on a full link", full, sentAt(unready, 101, 103, 105), false},
+		{"unready beside a full link", faultOf("full-link", "n1", 100, 135), sentAt(unready, 101, 103, 105), true},
 		{"refused before the link is full", full, sentAt(refused, 91, 93, 95), false},
 		{"slow tags on a full link", full, sentAt(answered("probes", "put", 201, 15), 101, 103, 105), false},
 		{"no tags on a full link", full, sentAt(answered("probes", "put", 0, 20), 101, 103, 105), true},

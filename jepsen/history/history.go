@@ -45,6 +45,8 @@ type Op struct {
 	// Balanced says that the client talked to whichever node a balancer would have
 	// chosen, so that a node's death is no excuse.
 	Balanced bool `json:"balanced,omitempty"`
+	// Unready says that Node did not report ready when the operation ended.
+	Unready bool `json:"unready,omitempty"`
 	// Call and Return are times since the log was begun.
 	Call   time.Duration `json:"call_ns"`
 	Return time.Duration `json:"return_ns"`

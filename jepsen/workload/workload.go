@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -146,6 +147,7 @@ func (s *Session) Do(ctx context.Context, op *history.Op, method, path string, b
 		if err != nil && registry.NotSent(err) && s.Balanced && try < len(s.Nodes()) && ctx.Err() == nil {
 			continue
 		}
+		op.Unready = s.Ready != nil && !slices.Contains(s.Ready(), node)
 		op.Status, op.Error = 0, ""
 		if reply != nil {
 			op.Status = reply.Status
