@@ -36,6 +36,8 @@ type Conn struct {
 	credit atomic.Int64
 	// writing is held during a write, including its wait for a turn.
 	writing sync.Mutex
+	// knowsRoom is set once the kernel has reported room at the receiver, which old ones never do. writing guards it.
+	knowsRoom bool
 
 	deadlineMu sync.Mutex // guards deadline
 	deadline   time.Time
@@ -91,13 +93,14 @@ func (c *Conn) send(size int, write func(offset, bytes int) (int, error)) (sent 
 		c.credit.Store(max(c.credit.Load(), promptBytes))
 	}
 	for sent < size {
-		if missing := size - sent - int(c.credit.Load()); missing > 0 {
+		wanted := min(size-sent, c.awaitRoom())
+		if missing := wanted - int(c.credit.Load()); missing > 0 {
 			c.lane.tryTurn(c, missing)
 		}
 		if c.credit.Load() == 0 && !c.awaitTurn() {
 			return sent, net.ErrClosed
 		}
-		bytes := min(int(c.credit.Load()), size-sent)
+		bytes := min(int(c.credit.Load()), wanted)
 		n, err := write(sent, bytes)
 		c.credit.Add(-int64(n))
 		c.lane.pacer.sent.Add(uint64(n))

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -34,6 +35,8 @@ type lane struct {
 	pacer *Pacer
 	// delay is how long the lane's bytes may wait in queues.
 	delay time.Duration
+	// backedUp is how many sockets held more than their receivers had room for, at the last look.
+	backedUp atomic.Int32
 
 	mu sync.Mutex // guards what follows
 	// sending has the connections whose turns have not arrived completely, with their acknowledged bytes at the last look.
@@ -155,6 +158,7 @@ func (l *lane) giveTurns() {
 // network, so they don't count as load. Nor does a single packet, whose acknowledgement TCP delays.
 func (l *lane) settle() {
 	arrived := 0
+	var backedUp int32
 	l.load = 0
 	for c, acknowledged := range l.sending {
 		if time.Since(c.lastTurn) > creditLife {
@@ -171,10 +175,14 @@ func (l *lane) settle() {
 		if state.timeouts < goneAfterTimeouts && left > state.segment {
 			l.load += min(left, state.room)
 		}
+		if state.unacknowledged > state.room+state.segment {
+			backedUp++
+		}
 		if l != l.pacer.clients && state.roundTrip > 0 && (l.roundTrip == 0 || state.roundTrip < l.roundTrip) {
 			l.roundTrip = state.roundTrip
 		}
 	}
+	l.backedUp.Store(backedUp)
 	// The window of clients follows all that the node delivers, so that shards can't push them off the link.
 	if l == l.pacer.clients {
 		arrived += int(l.pacer.deliveredToNodes.Swap(0))

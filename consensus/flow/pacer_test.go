@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -241,4 +242,49 @@ func TestUploadsPauseOnlyBehindALongQueue(t *testing.T) {
 			}
 		})
 	}
+}
+
+// slowReader is a socket whose receiver has room for so many bytes, and takes none of them.
+type slowReader struct {
+	net.Conn
+	room, written atomic.Int64
+	deadline      time.Time
+}
+
+func (s *slowReader) SetWriteDeadline(deadline time.Time) error {
+	s.deadline = deadline
+	return nil
+}
+
+func (s *slowReader) Write(p []byte) (int, error) {
+	if !time.Now().Before(s.deadline) {
+		return 0, os.ErrDeadlineExceeded
+	}
+	s.written.Add(int64(len(p)))
+	return len(p), nil
+}
+
+func (s *slowReader) state() (socketState, bool) {
+	return socketState{room: int(s.room.Load()), unacknowledged: int(s.written.Load()), segment: 1000}, true
+}
+
+// The kernel sends what waits in a socket without a turn, so many slow clients that read at the same moment would flood the link.
+func TestFewSocketsHoldMoreThanTheirReceiversTake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pacer := NewPacer()
+		for client := range 2 * maxBackedUp {
+			socket := &slowReader{}
+			socket.room.Store(100)
+			time.AfterFunc(time.Second, func() { socket.room.Store(200) })
+			c := NewConn(socket)
+			c.state = socket.state
+			pacer.JoinClients(c)
+			_ = c.SetWriteDeadline(time.Now().Add(time.Minute))
+			pacer.clients.settle()
+			n, err := c.Write(content[:10_000])
+			if client < maxBackedUp && err != nil || client >= maxBackedUp && (n != 201 || !errors.Is(err, os.ErrDeadlineExceeded)) {
+				t.Fatalf("client %d got %d bytes into its socket: %v", client, n, err)
+			}
+		}
+	})
 }
