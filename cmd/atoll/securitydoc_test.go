@@ -50,10 +50,10 @@ func checkCommand(line string) error {
 	return command.ValidateArgs(command.Flags().Args())
 }
 
-// TestSecurityCommands: every command line of atoll in docs/security.md and README.md
+// TestSecurityCommands: every command line of atoll in the pages on security and in README.md
 // is one that this program takes.
 func TestSecurityCommands(t *testing.T) {
-	for page, least := range map[string]int{"docs/security.md": 25, "README.md": 4} {
+	for page, least := range map[string]int{"docs/security.md": 18, ".github/SECURITY.md": 1, "README.md": 4} {
 		content, err := os.ReadFile(filepath.Join("..", "..", page))
 		if err != nil {
 			t.Fatal(err)
