@@ -156,7 +156,7 @@ func (c *cluster) open(id string) (*testNode, error) {
 		listener, err = net.Listen("tcp", listen)
 		return err == nil
 	})
-	services, err := net.Listen("tcp", "127.0.0.1:0")
+	services, err := net.Listen("tcp", ownAddress())
 	if err != nil {
 		return nil, err
 	}
