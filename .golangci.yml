@@ -15,7 +15,6 @@ linters:
     - depguard     # libraries stay in the one place that knows them
     - errcheck     # an unchecked error from a disk is lost data
     - errorlint    # errors are wrapped on their way up, so == and type switches miss them
-    - funlen       # a function is read on one screen
     - govet        # what the Go team found to be wrong most of the time
     - ineffassign  # a value that nobody reads is a mistake or noise
     - nolintlint   # whoever silences a linter names it and says why
@@ -67,7 +66,7 @@ linters:
             - {pkg: filippo.io/age, desc: "only node/internal/place encrypts backups"}
         clients:
           list-mode: lax
-          files: ["!**/*_test.go", "!**/cmd/atoll/proctest/*.go", "!**/cmd/atoll/internal/harbor/harbortest/*.go", "!**/node/alloctest/*.go", "!**/node/membertest/*.go", "!**/node/nodetest/*.go", "!**/node/s3test/*.go", "!**/gateway/acmetest/*.go", "!**/gateway/registrytest/*.go", "!**/gateway/issuertest/*.go", "!**/gateway/slapdtest/*.go", "!**/gateway/signtest/*.go", "!**/gateway/browsertest/*.go", "!**/cmd/screenshots/*.go", "!**/cmd/performance/containerd.go", "!**/blobstore/disk/disktest/*.go"]
+          files: ["!**/*_test.go", "!**/*test/*.go", "!**/cmd/screenshots/*.go", "!**/cmd/performance/containerd.go"]
           deny:
             - {pkg: github.com/letsencrypt/pebble, desc: "an authority, for tests"}
             - {pkg: github.com/miekg/dns, desc: "a name server, for tests"}
@@ -109,10 +108,6 @@ linters:
         # A client that has gone does not read the answer.
         - (net/http.ResponseWriter).Write
         - os.Remove
-    funlen:
-      lines: 70
-      statements: -1
-      ignore-comments: true
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -133,9 +128,7 @@ linters:
       # Tests say which very error they want.
       - path: _test\.go
         linters: [errorlint]
-      # Tests are scripts: long ones read better whole, and a Close in them is tidying up.
-      - path: _test\.go
-        linters: [funlen]
+      # A Close in a test is tidying up.
       - path: _test\.go
         linters: [errcheck]
         text: (Close|Deadline|Shutdown)

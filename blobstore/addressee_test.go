@@ -15,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -105,7 +106,7 @@ func TestOnlyTheNodeThatIsMeantAnswers(t *testing.T) {
 			return err
 		},
 	} {
-		eventually(t, waitLimit, name+" has an answer of the new process", func() bool {
+		waittest.For(t, waitLimit, name+" has an answer of the new process", func() bool {
 			err := call()
 			if status.Code(err) != codes.Unavailable {
 				t.Fatalf("%s: got %v, want Unavailable", name, err)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/upkeep/upkeeptest"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/node/ramdisk"
 )
 
@@ -33,21 +34,6 @@ const (
 	testStall = time.Second
 	testHedge = 50 * time.Millisecond
 )
-
-// eventually waits until done returns true.
-func eventually(t testing.TB, limit time.Duration, what string, done func() bool) {
-	t.Helper()
-	deadline := time.After(limit)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !done() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("%s: not within %s", what, limit)
-		}
-	}
-}
 
 // testConfig has small sizes, so that little data makes many stripes and extents.
 func testConfig() Config {
@@ -177,7 +163,7 @@ func (n *testNode) close() {
 func (n *testNode) checkIdle() {
 	t := n.cluster.t
 	t.Helper()
-	eventually(t, waitLimit, n.id+" has its budget back", func() bool {
+	waittest.For(t, waitLimit, n.id+" has its budget back", func() bool {
 		whole := n.store.buffers.TryAcquire(int(n.cfg.BufferBytes))
 		if whole == nil {
 			return false
@@ -185,7 +171,7 @@ func (n *testNode) checkIdle() {
 		whole.Release()
 		return n.store.reading.Load() == 0 && n.store.readers.Load() == 0 && n.store.appends.Load() == 0
 	})
-	eventually(t, waitLimit, n.id+" has no unfinished shards", func() bool {
+	waittest.For(t, waitLimit, n.id+" has no unfinished shards", func() bool {
 		left, err := os.ReadDir(filepath.Join(n.cfg.Dir, disktest.Unfinished))
 		return err == nil && len(left) == 0
 	})

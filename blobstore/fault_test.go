@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/link"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -79,7 +80,7 @@ func (n *testNode) heal() {
 func (n *testNode) waitConnected(to *testNode) {
 	n.cluster.t.Helper()
 	run := layout.ShardRun{ExtentID: newExtentID(), Layout: layout.Layout{Data: 1, Cell: 1, Size: 1}, Cells: 1}
-	eventually(n.cluster.t, waitLimit, "connection is back", func() bool {
+	waittest.For(n.cluster.t, waitLimit, "connection is back", func() bool {
 		err := n.store.readRun(context.Background(), to.id, run, make([]byte, 1), &link.Progress{})
 		return errors.Is(err, ErrShardUnknown)
 	})

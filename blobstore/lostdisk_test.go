@@ -7,14 +7,15 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // TestLostDiskIsRepaired: the shards of a disk that fails are rebuilt, while its node
 // lives on; no reader notices.
 func TestLostDiskIsRepaired(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	for _, nodes := range []int{1, 3, 5} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			t.Parallel()
@@ -42,7 +43,7 @@ func TestLostDiskIsRepaired(t *testing.T) {
 			if err := os.Rename(lost.Dir(), lost.Dir()+".away"); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, waitLimit, "the disk is out of service", func() bool { return lost.Retired() != nil })
+			waittest.For(t, waitLimit, "the disk is out of service", func() bool { return lost.Retired() != nil })
 			c.waitWhole(victim, blobs...)
 			if capacity := victim.store.Disks(); len(capacity) != 3 {
 				t.Errorf("disks are %+v", capacity)

@@ -11,14 +11,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // TestMemoryIsBounded passes 512 MiB through a cluster of three, all in this
 // process, and watches the heap.
 func TestMemoryIsBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("moves 512 MiB to three disks")
-	}
+	needtest.Slow(t, "moves 512 MiB to three disks")
 	const (
 		size = 512 << 20
 		// What the nodes may hold: buffers of the store and of gRPC, and garbage until it

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -173,9 +175,7 @@ func TestReadHolderFails(t *testing.T) {
 
 // TestReadTwoDeadHolders has m = 2, with one dead before and one in the middle.
 func TestReadTwoDeadHolders(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	c := startCluster(t, 5, nil)
 	b := c.nodes[0].push(250_000, 1)
 	c.nodes[1].cut()
@@ -202,9 +202,7 @@ func TestReadTwoDeadHolders(t *testing.T) {
 // A holder that was started again a moment ago may not be connected yet. If there
 // is no other, the read waits for it, and not for ever.
 func TestReadWaitsForReconnection(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	c := startCluster(t, 3, nil)
 	b := c.nodes[0].push(250_000, 1)
 	c.nodes[1].kill()
@@ -217,7 +215,7 @@ func TestReadWaitsForReconnection(t *testing.T) {
 		}
 		pulled <- err
 	}()
-	eventually(t, waitLimit, "the read has missed a holder", func() bool {
+	waittest.For(t, waitLimit, "the read has missed a holder", func() bool {
 		return c.nodes[0].suspected(c.nodes[1].id) || c.nodes[0].suspected(c.nodes[2].id)
 	})
 	c.nodes[2].start()
@@ -363,10 +361,10 @@ func TestClose(t *testing.T) {
 		_, _, _, err := store.Append(context.Background(), Progress{}, blocked, nil)
 		appended <- err
 	}()
-	eventually(t, waitLimit, "append begins", func() bool { return store.appends.Load() == 1 })
+	waittest.For(t, waitLimit, "append begins", func() bool { return store.appends.Load() == 1 })
 	closed := make(chan error, 1)
 	go func() { closed <- store.Close() }()
-	eventually(t, waitLimit, "close begins", func() bool {
+	waittest.For(t, waitLimit, "close begins", func() bool {
 		_, end, err := store.begin(context.Background())
 		if err == nil {
 			end()
@@ -414,7 +412,7 @@ func TestReadWhileNodesComeAndGo(t *testing.T) {
 		n := c.nodes[1+i%3]
 		n.kill()
 		before := rounds.Load()
-		eventually(t, waitLimit, "reads go on", func() bool { return rounds.Load() > before+8 || t.Failed() })
+		waittest.For(t, waitLimit, "reads go on", func() bool { return rounds.Load() > before+8 || t.Failed() })
 		n.heal()
 	}
 	stop.Store(true)
@@ -493,7 +491,7 @@ func TestUnreadableFileIsTheShardsFault(t *testing.T) {
 	if err := os.Symlink(path, path); err != nil { // To open it is ELOOP: ErrDisk, as EIO is.
 		t.Fatal(err)
 	}
-	eventually(t, waitLimit, "the shard was asked for", func() bool {
+	waittest.For(t, waitLimit, "the shard was asked for", func() bool {
 		n.checkPull(b)
 		return n.store.DamagedShards() > 0
 	})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -375,7 +376,7 @@ func TestRepairKeepsTheParity(t *testing.T) {
 	c.nodes = c.nodes[:4]
 	c.Drop(removed.id)
 	defer c.nodes[0].lead()()
-	eventually(t, waitLimit, "nothing is degraded", func() bool {
+	waittest.For(t, waitLimit, "nothing is degraded", func() bool {
 		degraded, err := c.DegradedExtents(nil, 10)
 		return err == nil && len(degraded) == 0
 	})

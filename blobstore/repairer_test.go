@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -75,7 +76,7 @@ func (c *testCluster) waitWhole(reader *testNode, blobs ...*blob) {
 			c.t.Logf("last seen: %v", why)
 		}
 	}()
-	eventually(c.t, waitLimit, "all blobs are whole", func() bool {
+	waittest.For(c.t, waitLimit, "all blobs are whole", func() bool {
 		why = nil
 		for _, b := range blobs {
 			for _, e := range c.Now(b.extents) {
@@ -144,7 +145,7 @@ func TestDrain(t *testing.T) {
 			blobs := c.pushMany()
 			c.nodes[0].setDraining(true)
 			defer c.nodes[0].lead()()
-			eventually(t, waitLimit, "the node is empty", func() bool {
+			waittest.For(t, waitLimit, "the node is empty", func() bool {
 				for _, b := range blobs {
 					for _, e := range c.Now(b.extents) {
 						if slices.Contains(e.GetHolders(), "") {
@@ -177,7 +178,7 @@ func TestDrainDoesNotWaitForTheHopeless(t *testing.T) {
 	leaving := c.holderOf(e, 0)
 	leaving.setDraining(true)
 	defer leaving.lead()()
-	eventually(t, waitLimit, "the node is empty", func() bool {
+	waittest.For(t, waitLimit, "the node is empty", func() bool {
 		usage, err := c.ShardUsage()
 		return err == nil && usage[leaving.id].GetShards() == 0
 	})
@@ -201,7 +202,7 @@ func TestRepairGoesOnUnderTheNextLeader(t *testing.T) {
 	c.nodes[4].setDown(true)
 	for i := range 10 {
 		stop := c.nodes[i%4].lead()
-		eventually(t, waitLimit, "the leader has begun", func() bool {
+		waittest.For(t, waitLimit, "the leader has begun", func() bool {
 			_, leads := c.nodes[i%4].store.RepairStatus()
 			return leads
 		})
@@ -221,7 +222,7 @@ func TestLeadershipEndsUnderAHungDisk(t *testing.T) {
 	leader := c.holderOf(e, 0)
 	release := leader.hang()
 	stop := leader.lead()
-	eventually(t, waitLimit, "the leader repairs", func() bool {
+	waittest.For(t, waitLimit, "the leader repairs", func() bool {
 		status, leads := leader.store.RepairStatus()
 		return leads && status.Running[leader.id] > 0
 	})
@@ -246,7 +247,7 @@ func TestRebalance(t *testing.T) {
 	}
 	c.nodes[3].setSick(false)
 	defer c.nodes[0].lead()()
-	eventually(t, waitLimit, "the new node has its share", func() bool {
+	waittest.For(t, waitLimit, "the new node has its share", func() bool {
 		usage, err := c.ShardUsage()
 		if err != nil {
 			t.Fatal(err)
@@ -276,7 +277,7 @@ func TestReencodeOnRequest(t *testing.T) {
 	}
 	c.Settings.RebalancePaused, c.Settings.Reencode = true, true
 	defer c.nodes[0].lead()()
-	eventually(t, waitLimit, "the request is over", func() bool { return !c.LocalSettings().GetReencode() })
+	waittest.For(t, waitLimit, "the request is over", func() bool { return !c.LocalSettings().GetReencode() })
 	for _, b := range blobs {
 		for _, e := range c.Now(b.extents) {
 			if l := e.GetLayout(); e.GetSize() > 3000 && l.GetDataShards() != 3 || l.GetParityShards() != 2 {

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -349,7 +351,7 @@ func TestAppendWaitsForNodes(t *testing.T) {
 		_, _, err := c.nodes[0].appendAll(Progress{}, bytes.NewReader(randomBytes(9000, 1)))
 		done <- err
 	}()
-	eventually(t, waitLimit, "append begins", func() bool { return c.nodes[0].store.appends.Load() == 1 })
+	waittest.For(t, waitLimit, "append begins", func() bool { return c.nodes[0].store.appends.Load() == 1 })
 	select {
 	case err := <-done:
 		t.Fatalf("append did not wait: %v", err)
@@ -417,9 +419,7 @@ func TestAppendCancelled(t *testing.T) {
 
 // TestAppendManyAtOnce has far more writers than the budget has stripes.
 func TestAppendManyAtOnce(t *testing.T) {
-	if testing.Short() {
-		t.Skip("moves 100 MB by 200 writers")
-	}
+	needtest.Slow(t, "moves 100 MB by 200 writers")
 	c := startCluster(t, 3, func(cfg *Config) {
 		cfg.CellBytes = 256 << 10
 		cfg.SmallBlobBytes = 128 << 10

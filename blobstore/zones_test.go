@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -104,7 +105,7 @@ func TestZoneIsLostAndReturns(t *testing.T) {
 				n.heal()
 			}
 			defer via.lead()()
-			eventually(t, waitLimit, "all extents are in line", func() bool { return c.exposed(blobs...) == "" })
+			waittest.For(t, waitLimit, "all extents are in line", func() bool { return c.exposed(blobs...) == "" })
 			c.waitWhole(via, blobs...)
 		})
 	}

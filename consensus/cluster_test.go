@@ -21,11 +21,13 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/node/ramdisk"
 )
 
 func TestMain(m *testing.M) {
-	if flag.Parse(); testing.Short() { // These tests wait for elections most of the time.
+	if flag.Parse(); !needtest.All() { // These tests wait for elections most of the time.
 		if err := flag.Set("test.parallel", "4"); err != nil {
 			panic(err)
 		}
@@ -38,27 +40,13 @@ func TestMain(m *testing.M) {
 // parallelIfShort is for tests that need a steady leader. Beside the long tests, a busy machine would depose it.
 func parallelIfShort(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
+	if !needtest.All() {
 		t.Parallel()
 	}
 }
 
 // testTimeout is how long a test waits for anything.
 const testTimeout = time.Minute
-
-// eventually waits for a condition.
-func eventually(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(testTimeout)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !condition() {
-		if time.Now().After(deadline) {
-			t.Fatalf("not in %s: %s", testTimeout, what)
-		}
-		<-tick.C
-	}
-}
 
 // cluster is some replicas in this process, on real disks and TCP.
 type cluster struct {
@@ -152,7 +140,7 @@ func (c *cluster) open(id string) (*testNode, error) {
 		listen = old.address
 	}
 	var listener net.Listener
-	eventually(c.t, "listen on "+listen, func() bool {
+	waittest.For(c.t, testTimeout, "listen on "+listen, func() bool {
 		listener, err = net.Listen("tcp", listen)
 		return err == nil
 	})
@@ -255,7 +243,7 @@ func form(t testing.TB, n int, configure func(cfg *Config)) *cluster {
 	}
 	voters := min(n, c.nodes["n1"].cfg.MaxVoters)
 	// Until every node has the last change in its log, the voters before it decide.
-	eventually(t, "all voters vote", func() bool {
+	waittest.For(t, testTimeout, "all voters vote", func() bool {
 		for _, node := range c.nodes {
 			if node.voters() != voters {
 				return false
@@ -269,7 +257,7 @@ func form(t testing.TB, n int, configure func(cfg *Config)) *cluster {
 // add lets a running node in.
 func (c *cluster) add(id string) {
 	c.t.Helper()
-	eventually(c.t, "add "+id, func() bool {
+	waittest.For(c.t, testTimeout, "add "+id, func() bool {
 		leader := c.leader()
 		return leader.AddNode(c.ctx(), id, c.nodes[id].address) == nil
 	})
@@ -286,7 +274,7 @@ func (c *cluster) ctx() context.Context {
 func (c *cluster) leader() *testNode {
 	c.t.Helper()
 	var leader *testNode
-	eventually(c.t, "a leader", func() bool {
+	waittest.For(c.t, testTimeout, "a leader", func() bool {
 		votes, running := make(map[string]int), 0
 		for _, node := range c.nodes {
 			if node.stop == nil || node.failure() != nil || len(node.servers()) == 0 {
@@ -352,7 +340,7 @@ func (c *cluster) propose(n *testNode, command string) string {
 // election may be on.
 func (c *cluster) insist(n *testNode, command string) {
 	c.t.Helper()
-	eventually(c.t, "propose on "+n.id, func() bool {
+	waittest.For(c.t, testTimeout, "propose on "+n.id, func() bool {
 		_, _, err := n.Propose(c.ctx(), []byte(command))
 		return err == nil
 	})
@@ -362,7 +350,7 @@ func (c *cluster) insist(n *testNode, command string) {
 func (c *cluster) agree() string {
 	c.t.Helper()
 	var state string
-	eventually(c.t, "all nodes have the same state", func() bool {
+	waittest.For(c.t, testTimeout, "all nodes have the same state", func() bool {
 		leader := c.leader()
 		state = leader.machine.dump()
 		for _, node := range c.nodes {
@@ -378,7 +366,7 @@ func (c *cluster) agree() string {
 // mustFail waits for a node's Fatal.
 func (n *testNode) mustFail(t *testing.T, target error) {
 	t.Helper()
-	eventually(t, "node "+n.id+" fails", func() bool { return n.failure() != nil })
+	waittest.For(t, testTimeout, "node "+n.id+" fails", func() bool { return n.failure() != nil })
 	if err := n.failure(); target != nil && !errors.Is(err, target) {
 		t.Fatalf("node %s failed with %v, want %v", n.id, err, target)
 	}

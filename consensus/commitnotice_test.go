@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // taciturn leaders tell their followers only with the next entries what is committed, or after longer than a test takes.
@@ -47,14 +49,14 @@ func TestNoticeWaitsForItsEntry(t *testing.T) {
 	wrong[1].leader = raft.ServerID(node.id)
 	for _, notice := range wrong {
 		node.commitNotices.add(notice)
-		eventually(t, "the notice is forgotten", func() bool { return node.commitNotices.index() == 0 })
+		waittest.For(t, testTimeout, "the notice is forgotten", func() bool { return node.commitNotices.index() == 0 })
 	}
 	node.commitNotices.add(told)
 	if node.raft.CommitIndex() > last {
 		t.Error("what nobody has is committed")
 	}
 	c.propose(leader, "add x")
-	eventually(t, "the entry is applied", func() bool { return node.machine.count("x") == 2 })
+	waittest.For(t, testTimeout, "the entry is applied", func() bool { return node.machine.count("x") == 2 })
 	if index := node.commitNotices.index(); index != 0 {
 		t.Errorf("a notice of %d is still there", index)
 	}
@@ -94,7 +96,7 @@ func TestRaftChecksNotices(t *testing.T) {
 		}
 	}
 	c.network.heal()
-	eventually(t, "the node reads again", func() bool {
+	waittest.For(t, testTimeout, "the node reads again", func() bool {
 		c.insist(c.leader(), "add x") // such a leader has to have something to send
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // close ends a node in order, as a process does that was told to stop.
@@ -76,9 +78,7 @@ func TestOneNode(t *testing.T) {
 
 // A leader that is told to stop hands over first, so that nobody notices.
 func TestCloseHandsOver(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	c := form(t, 3, func(cfg *Config) { // No election would come in time.
 		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLease = 2*testTimeout, 2*testTimeout, 2*testTimeout
 		cfg.NetworkTimeout, cfg.ConfirmTimeout, cfg.ProposeTimeout = testTimeout, testTimeout, testTimeout

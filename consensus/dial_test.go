@@ -5,6 +5,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // move starts a node, which must have been killed, at another address.
@@ -20,7 +22,7 @@ func TestHandoverToADeadNode(t *testing.T) {
 	leader := c.leader()
 	heir := c.followers()[0]
 	heir.kill()
-	eventually(t, "the leader has no connection to the heir", func() bool {
+	waittest.For(t, testTimeout, "the leader has no connection to the heir", func() bool {
 		return slices.ContainsFunc(leader.Status().Members, func(m Member) bool { return m.ID == heir.id && !m.Healthy })
 	})
 	term := leader.raft.CurrentTerm()
@@ -51,7 +53,7 @@ func TestEntriesFollowANodeThatMoves(t *testing.T) {
 	began := time.Now()
 	node := c.move(moving)
 	c.add(moving)
-	eventually(t, "the node has what was missed", func() bool { return node.machine.count("x") >= 5 })
+	waittest.For(t, testTimeout, "the node has what was missed", func() bool { return node.machine.count("x") >= 5 })
 	if took := time.Since(began); took > dialPatience*2/3 {
 		t.Errorf("that took %s", took)
 	}

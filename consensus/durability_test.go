@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // An entry counts only when it is on the disks of a majority, and followers get it only when it is on the leader's.
@@ -24,7 +26,7 @@ func TestNothingIsCommittedBeforeItIsDurable(t *testing.T) {
 			slow := append([]*testNode{leader}, c.followers()...)[test.slow]
 			logs[slow.id].hang.Store(&hang)
 			future := leader.raft.Apply([]byte("add y"), 0)
-			eventually(t, "the slow node writes the entry", func() bool { return logs[slow.id].hanging.Load() > 0 })
+			waittest.For(t, testTimeout, "the slow node writes the entry", func() bool { return logs[slow.id].hanging.Load() > 0 })
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			defer cancel()
 			if leader.applied.wait(ctx, before+1) == nil || leader.raft.CommitIndex() > before {
@@ -53,7 +55,7 @@ func TestHeartbeatOfANewLeaderWaitsInLine(t *testing.T) {
 	defer release()
 	log.hang.Store(&hang)
 	leader.raft.Apply([]byte("add y"), 0)
-	eventually(t, "the append", func() bool { return log.hanging.Load() > 0 })
+	waittest.For(t, testTimeout, "the append", func() bool { return log.hanging.Load() > 0 })
 	from := raft.NewNetworkTransport(promptStreams{other.streams, time.Minute}, 0, time.Second, io.Discard)
 	defer from.Close()
 	heartbeat := &raft.AppendEntriesRequest{
@@ -64,5 +66,5 @@ func TestHeartbeatOfANewLeaderWaitsInLine(t *testing.T) {
 		t.Errorf("the heartbeat was handled in the middle of an append (%v)", err)
 	}
 	release()
-	eventually(t, "the new term", func() bool { return leader.raft.CurrentTerm() >= heartbeat.Term })
+	waittest.For(t, testTimeout, "the new term", func() bool { return leader.raft.CurrentTerm() >= heartbeat.Term })
 }

@@ -8,15 +8,16 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // A voter whose disk is gone answers at its old address under a new id. Its vote
 // would make a leader of a node that lacks what the lost one acknowledged.
 func TestWipedVoterHasNoVote(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("waits for several elections in vain")
-	}
+	needtest.Slow(t, "waits for several elections in vain")
 	c := form(t, 3, nil)
 	leader := c.leader()
 	lagging, wiped := c.followers()[0], c.followers()[1]
@@ -33,7 +34,7 @@ func TestWipedVoterHasNoVote(t *testing.T) {
 
 	to := nodeAt(raft.ServerID(wiped.id), raft.ServerAddress(wiped.address))
 	id, address := wiped.id, wiped.address
-	eventually(t, "the fresh node says that it is not the wiped one", func() bool {
+	waittest.For(t, testTimeout, "the fresh node says that it is not the wiped one", func() bool {
 		conn, err := lagging.streams.dialNode(id, address, time.Second)
 		if err == nil {
 			conn.Close()
@@ -55,7 +56,7 @@ func TestWipedVoterHasNoVote(t *testing.T) {
 		}
 	}
 	leader = c.start(leader.id)
-	eventually(t, "the write is there once the node that has it is back", func() bool {
+	waittest.For(t, testTimeout, "the write is there once the node that has it is back", func() bool {
 		return lagging.machine.count("acknowledged") == 1 && lagging.Replica.Status().LeaderID == leader.id
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -41,7 +42,7 @@ func (c *cluster) write(command string) {
 	c.t.Helper()
 	c.insist(c.leader(), command)
 	c.agree()
-	eventually(c.t, "all nodes have saved what the others have", func() bool {
+	waittest.For(c.t, testTimeout, "all nodes have saved what the others have", func() bool {
 		for _, node := range c.nodes {
 			_, saved := node.guard.history.get()
 			for _, other := range c.nodes {
@@ -66,7 +67,7 @@ func (c *cluster) awaitSound(commands ...string) {
 		if err := node.failure(); err != nil {
 			c.t.Fatalf("node %s: %v", node.id, err)
 		}
-		eventually(c.t, node.id+" has caught up", func() bool { return node.stop == nil || !node.RolledBack() })
+		waittest.For(c.t, testTimeout, node.id+" has caught up", func() bool { return node.stop == nil || !node.RolledBack() })
 	}
 	state := c.agree()
 	for _, command := range commands {
@@ -98,7 +99,7 @@ func restoredPair(t *testing.T, configure func(*Config)) *cluster {
 	restore()
 	c.start("n2")
 	c.start("n3")
-	eventually(t, "n2 notices", c.nodes["n2"].RolledBack)
+	waittest.For(t, testTimeout, "n2 notices", c.nodes["n2"].RolledBack)
 	return c
 }
 
@@ -200,7 +201,7 @@ func TestBestLogWinsFromALowerTerm(t *testing.T) {
 	c.start("n3")
 	c.insist(c.leader(), "acknowledged")
 	c.start("n1")
-	eventually(t, "n2 and n3 have been through a rollback", func() bool {
+	waittest.For(t, testTimeout, "n2 and n3 have been through a rollback", func() bool {
 		n2, _ := c.nodes["n2"].guard.history.get()
 		n3, _ := c.nodes["n3"].guard.history.get()
 		return n2.Generation > 0 && n3.Generation > 0
@@ -243,7 +244,7 @@ func TestCrashesAreNoRollbacks(t *testing.T) {
 func (c *cluster) mustKeepLostWrites(id, command string) {
 	c.t.Helper()
 	node := c.start(id)
-	eventually(c.t, "the leader hears of the lost writes", func() bool {
+	waittest.For(c.t, testTimeout, "the leader hears of the lost writes", func() bool {
 		for _, member := range c.leader().Status().Members {
 			if member.ID == id {
 				return member.LostWrites
@@ -251,7 +252,7 @@ func (c *cluster) mustKeepLostWrites(id, command string) {
 		}
 		return false
 	})
-	eventually(c.t, id+" stops", func() bool { return node.failure() != nil })
+	waittest.For(c.t, testTimeout, id+" stops", func() bool { return node.failure() != nil })
 	if err := node.failure(); !errors.Is(err, ErrWritesLost) {
 		c.t.Fatalf("%s has stopped with %v", id, err)
 	}
@@ -291,7 +292,7 @@ func TestNodeWithLostWritesStopsAndKeepsThem(t *testing.T) {
 			restores = append(restores, c.backUp("n3"))
 			c.start("n2")
 			for range test.elections {
-				eventually(t, "another leader", func() bool { return c.leader().TransferLeadership(c.ctx()) == nil })
+				waittest.For(t, testTimeout, "another leader", func() bool { return c.leader().TransferLeadership(c.ctx()) == nil })
 			}
 			for range 4 {
 				c.insist(c.leader(), "acknowledged")

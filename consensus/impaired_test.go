@@ -3,6 +3,8 @@ package consensus
 import (
 	"sync/atomic"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 func TestImpairedLeaderResigns(t *testing.T) {
@@ -14,7 +16,7 @@ func TestImpairedLeaderResigns(t *testing.T) {
 			first := c.leader()
 			first.network.callsFail.Store(!canCall)
 			impaired.Store(first.id)
-			eventually(t, "another node leads", func() bool { return c.leader() != first })
+			waittest.For(t, testTimeout, "another node leads", func() bool { return c.leader() != first })
 			c.insist(c.leader(), "a")
 		})
 	}
@@ -27,7 +29,7 @@ func TestImpairedNodesAreBetterThanNoLeader(t *testing.T) {
 	first := c.leader()
 	follower := c.followers()[0]
 	impaired.Store(true)
-	eventually(t, "a follower abstains", follower.impairment.abstains.Load)
+	waittest.For(t, testTimeout, "a follower abstains", follower.impairment.abstains.Load)
 	first.kill()
 	c.insist(follower, "a")
 }

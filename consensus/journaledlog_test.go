@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // diskOfLog is a folder with a journaled log that is open.
@@ -115,7 +117,7 @@ func bulky(random *rand.Rand, first uint64, count int, term uint64) []*raft.Log 
 // is looked at whenever something was deleted or the log opened anew, some of it after each append.
 func TestJournaledLogKeepsWhatWasAppended(t *testing.T) {
 	histories := uint64(3)
-	if testing.Short() {
+	if !needtest.All() {
 		histories = 1
 	}
 	for seed := range histories {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -36,7 +37,7 @@ func TestNodeJustBehindTheLogGetsTheState(t *testing.T) {
 		c.propose(leader, "add x")
 	}
 	last := leader.raft.LastIndex()
-	eventually(t, "n2 has the log", func() bool { return c.nodes["n2"].applied.index() == last })
+	waittest.For(t, testTimeout, "n2 has the log", func() bool { return c.nodes["n2"].applied.index() == last })
 	c.nodes["n2"].kill()
 	c.nodes["n3"].kill()
 	for range 10 {
@@ -49,7 +50,7 @@ func TestNodeJustBehindTheLogGetsTheState(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := c.start("n2")
-	eventually(t, "n2 has the state", func() bool { return node.machine.count("x") == 20 })
+	waittest.For(t, testTimeout, "n2 has the state", func() bool { return node.machine.count("x") == 20 })
 }
 
 // The leader gives up on a snapshot that the follower then installs after all. The follower no longer looks as if it needed one, but the
@@ -59,7 +60,7 @@ func TestSnapshotIsRepeatedAfterALateInstall(t *testing.T) {
 	c := form(t, 3, eager)
 	c.followers()[0].kill()
 	leader := c.leader()
-	eventually(t, "the log is truncated", func() bool {
+	waittest.For(t, testTimeout, "the log is truncated", func() bool {
 		c.insist(leader, "add x")
 		first, _ := leader.storage.logs.FirstIndex()
 		return first > 1
@@ -76,7 +77,7 @@ func TestSnapshotIsRepeatedAfterALateInstall(t *testing.T) {
 	}
 	late := c.start("n4")
 	c.add("n4")
-	eventually(t, "the snapshot is installed", func() bool { return late.raft.LastIndex() > 0 })
+	waittest.For(t, testTimeout, "the snapshot is installed", func() bool { return late.raft.LastIndex() > 0 })
 	c.callDelay.Store(0)
 	c.insist(leader, "add y")
 	c.agree()

@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // testStorage opens storage without Raft, on an armed life.
@@ -333,7 +336,7 @@ func TestFailedWriteNeverReturns(t *testing.T) {
 					write(s)
 					t.Error("the write returned")
 				}()
-				eventually(t, "the failure", func() bool { return life.failure() != nil })
+				waittest.For(t, testTimeout, "the failure", func() bool { return life.failure() != nil })
 				close(release)
 				<-ended
 				if err := life.failure(); !errors.Is(err, want) {
@@ -356,9 +359,7 @@ func faulty(id string, f *faultyLog) func(cfg *Config) {
 
 // Heartbeats alone would keep a leader with a hung disk in office for ever.
 func TestHungDiskUnderTheLeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	log := &faultyLog{}
 	c := form(t, 3, faulty("n1", log))
 	leader, follower := c.leader(), c.nodes["n2"]

@@ -9,12 +9,14 @@ import (
 
 	"github.com/hashicorp/raft"
 	autopilot "github.com/hashicorp/raft-autopilot"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 func (c *cluster) votersAre(what string, ids ...string) {
 	c.t.Helper()
 	var now []string
-	eventually(c.t, what, func() bool {
+	waittest.For(c.t, testTimeout, what, func() bool {
 		now = now[:0]
 		for _, m := range c.leader().Status().Members {
 			if m.Voter {
@@ -31,7 +33,7 @@ func TestVotersAreCappedAndReplaced(t *testing.T) {
 	})
 	c.start("n4")
 	c.add("n4")
-	eventually(t, "n4 keeps up", func() bool {
+	waittest.For(t, testTimeout, "n4 keeps up", func() bool {
 		for _, m := range c.leader().Status().Members {
 			if m.ID == "n4" && m.Healthy && m.LastLogIndex > 0 && m.LastContact >= 0 {
 				return true

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // groups gives each node of a test the group that it says it belongs to.
@@ -78,7 +81,7 @@ func (c *cluster) loseQuorum() (survivor *testNode, lost []*testNode) {
 		_, _, err := survivor.Propose(c.ctx(), []byte("add tail"))
 		running <- err
 	}()
-	eventually(c.t, "the entry is in the survivor's log", func() bool {
+	waittest.For(c.t, testTimeout, "the entry is in the survivor's log", func() bool {
 		last, _ := survivor.storage.logs.LastIndex()
 		return last > before
 	})
@@ -100,9 +103,7 @@ func copyFolder(t *testing.T, from, to string) {
 // is as good as one without a crash.
 func TestCrashWhileRecovering(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("recovers at each step anew")
-	}
+	needtest.Slow(t, "recovers at each step anew")
 	for name, base := range map[string]func(*Config){"whole log": nil, "cut log": eager} {
 		t.Run(name, func(t *testing.T) {
 			c := form(t, 3, base)
@@ -133,7 +134,7 @@ func TestCrashWhileRecovering(t *testing.T) {
 func (c *cluster) leadsAlone(id string) {
 	c.t.Helper()
 	node := c.start(id)
-	eventually(c.t, "the survivor leads alone", node.IsLeader)
+	waittest.For(c.t, testTimeout, "the survivor leads alone", node.IsLeader)
 	c.insist(node, "add y")
 	if err := node.ReadIndex(c.ctx()); err != nil {
 		c.t.Error(err)
@@ -191,7 +192,7 @@ func TestFormerGroupIsKeptOut(t *testing.T) {
 	c.recover(dir, survivor.id, survivor.address, func(string) {})
 	g.set(survivor.id, "new")
 	survivor = c.start(survivor.id)
-	eventually(t, "the survivor leads alone", survivor.IsLeader)
+	waittest.For(t, testTimeout, "the survivor leads alone", survivor.IsLeader)
 	// It takes them for members that will be back one day.
 	for _, node := range lost {
 		if err := survivor.AddNode(c.ctx(), node.id, node.address); err != nil {
@@ -202,7 +203,7 @@ func TestFormerGroupIsKeptOut(t *testing.T) {
 
 	lost[0], lost[1] = c.start(lost[0].id), c.start(lost[1].id)
 	// The two are the majority of the old group, and elect a leader of that.
-	eventually(t, "the lost voters have a leader of their own", func() bool { return lost[0].IsLeader() || lost[1].IsLeader() })
+	waittest.For(t, testTimeout, "the lost voters have a leader of their own", func() bool { return lost[0].IsLeader() || lost[1].IsLeader() })
 	for _, former := range lost {
 		if _, err := former.streams.dialNode(survivor.id, survivor.address, testTimeout); !errors.Is(err, errOtherGroup) {
 			t.Errorf("node %s of the old group is answered %v", former.id, err)
@@ -226,7 +227,7 @@ func TestFormerGroupIsKeptOut(t *testing.T) {
 	}
 	g.set(back.id, "new")
 	back = c.start(back.id)
-	eventually(t, "the node votes again", func() bool { return survivor.voters() == 2 })
+	waittest.For(t, testTimeout, "the node votes again", func() bool { return survivor.voters() == 2 })
 	c.insist(back, "add y")
 	if err := back.ReadIndex(c.ctx()); err != nil || back.machine.count("y") == 0 || back.machine.count("recovered") != 1 {
 		t.Errorf("the node that came back has\n%s, err %v", back.machine.dump(), err)

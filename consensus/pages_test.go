@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // writtenLog returns the file of a log that was written, cut off and written again.
@@ -74,9 +76,7 @@ func pagesInUse(t *testing.T, path string) (pages []uint64) {
 // look for free pages, would end this very process.
 func TestDamagedLogDoesNotCrash(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("damages sixty logs")
-	}
+	needtest.Slow(t, "damages sixty logs")
 	const rounds = 60
 	content := writtenLog(t)
 	sound := filepath.Join(t.TempDir(), logFile)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -121,15 +123,15 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 	}
 	for range 3 {
 		leader := c.leader()
-		eventually(t, "some load", func() bool { return survivor.applied.index() > leader.applied.index()/2 })
+		waittest.For(t, testTimeout, "some load", func() bool { return survivor.applied.index() > leader.applied.index()/2 })
 		if leader == survivor {
 			// The library gives a handover one election timeout, which a busy machine can miss.
-			eventually(t, "the survivor hands over", func() bool { return !leader.IsLeader() || leader.TransferLeadership(c.ctx()) == nil })
+			waittest.For(t, testTimeout, "the survivor hands over", func() bool { return !leader.IsLeader() || leader.TransferLeadership(c.ctx()) == nil })
 			continue
 		}
 		before := survivor.applied.index()
 		leader.kill()
-		eventually(t, "progress without the old leader", func() bool { return survivor.applied.index() > before+20 })
+		waittest.For(t, testTimeout, "progress without the old leader", func() bool { return survivor.applied.index() > before+20 })
 		c.start(leader.id)
 	}
 	end()
@@ -152,7 +154,7 @@ func TestProposeWaitsForALeader(t *testing.T) {
 	leader, follower := c.leader(), c.followers()[0]
 	leader.kill()
 	// A command that is written to a connection whose end has not been read yet has an unknown outcome.
-	eventually(t, "the follower's connection to the leader ends", func() bool { return !follower.network.isConnected(leader.address) })
+	waittest.For(t, testTimeout, "the follower's connection to the leader ends", func() bool { return !follower.network.isConnected(leader.address) })
 	if _, _, err := follower.Propose(c.ctx(), []byte("add x")); err != nil {
 		t.Fatalf("the election was not hidden: %v", err)
 	}
@@ -160,15 +162,13 @@ func TestProposeWaitsForALeader(t *testing.T) {
 }
 
 func TestProposeWithoutQuorum(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	c := form(t, 3, func(cfg *Config) { cfg.ProposeTimeout, cfg.ReadTimeout = time.Second, time.Second })
 	followers := c.followers()
 	last := c.leader()
 	followers[0].kill()
 	followers[1].kill()
-	eventually(t, "the leader steps down", func() bool { return !last.IsLeader() })
+	waittest.For(t, testTimeout, "the leader steps down", func() bool { return !last.IsLeader() })
 	if _, _, err := last.Propose(context.Background(), []byte("add x")); !errors.Is(err, ErrNoLeader) {
 		t.Fatalf("err %v, want ErrNoLeader", err)
 	}
@@ -190,16 +190,14 @@ func TestProposeWithoutQuorum(t *testing.T) {
 
 // What the cut-off leader took has an unknown outcome, and it says so.
 func TestOutcomeUnknownOnACutOffLeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	c := form(t, 3, nil)
 	leader := c.leader()
 	c.network.partition(c.ids(), without(c.ids(), leader.id))
 	if _, _, err := leader.Propose(c.ctx(), []byte("add x")); !errors.Is(err, ErrOutcomeUnknown) {
 		t.Fatalf("err %v, want ErrOutcomeUnknown", err)
 	}
-	eventually(t, "the others elect", func() bool {
+	waittest.For(t, testTimeout, "the others elect", func() bool {
 		id, _ := c.nodes[without(c.ids(), leader.id)[0]].Leader()
 		return id != "" && id != leader.id
 	})

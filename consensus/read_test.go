@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // patient makes n3 a leader that believes in itself for long after it is cut off,
@@ -24,9 +27,7 @@ func patient(cfg *Config) {
 // The ex-leader has all non-voters on its side, which the library's own check
 // would count.
 func TestStaleLeaderServesNoReads(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	c := form(t, 3, patient)
 	stale := c.nodes["n3"]
 	if err := c.leader().raft.LeadershipTransferToServer("n3", raft.ServerAddress(stale.address)).Error(); err != nil {
@@ -58,9 +59,9 @@ func TestStaleLeaderServesNoReads(t *testing.T) {
 		}
 	}
 	c.network.heal()
-	eventually(t, "the old leader follows", func() bool { return !stale.IsLeader() })
+	waittest.For(t, testTimeout, "the old leader follows", func() bool { return !stale.IsLeader() })
 	// The new leader has to reconnect and check its log first, which may take longer than one read waits.
-	eventually(t, "the old leader reads", func() bool { return stale.ReadIndex(c.ctx()) == nil })
+	waittest.For(t, testTimeout, "the old leader reads", func() bool { return stale.ReadIndex(c.ctx()) == nil })
 	if stale.machine.count("x") == 0 {
 		t.Fatal("the old leader serves a stale read")
 	}
@@ -181,7 +182,7 @@ func TestRoundsAreSharedAndNeverStale(t *testing.T) {
 	for range 10 {
 		join(2)
 	}
-	eventually(t, "others wait", waiting)
+	waittest.For(t, testTimeout, "others wait", waiting)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, err := s.join(ctx); !errors.Is(err, context.Canceled) {

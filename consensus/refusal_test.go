@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // failedAppends counts the lines in which the library says that it could not send entries. It pauses longer after each.
@@ -51,7 +53,7 @@ func TestRefusalsDoNotLengthenTheLibrarysPause(t *testing.T) {
 				t.Errorf("the library has counted %d failures", count)
 			}
 			admit()
-			eventually(t, "the follower has the entries", func() bool { return follower.machine.count("y") == 1 })
+			waittest.For(t, testTimeout, "the follower has the entries", func() bool { return follower.machine.count("y") == 1 })
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -59,7 +60,7 @@ func TestElectionBeginsAfterOneTimeout(t *testing.T) {
 		term := leader.raft.CurrentTerm()
 		leader.kill()
 		began := time.Now()
-		eventually(t, "an election begins", func() bool { return follower.raft.CurrentTerm() > term })
+		waittest.For(t, testTimeout, "an election begins", func() bool { return follower.raft.CurrentTerm() > term })
 		if took = append(took, time.Since(began)); took[len(took)-1] < onTime {
 			punctual++
 		}
@@ -80,10 +81,10 @@ func TestCandidateForgetsASilentLeader(t *testing.T) {
 		heir.commitNotices.inbox <- raft.RPC{RespChan: answer, Command: command}
 		<-answer
 	}
-	eventually(t, "a candidate knows a leader", func() bool {
+	waittest.For(t, testTimeout, "a candidate knows a leader", func() bool {
 		send(&raft.TimeoutNowRequest{RPCHeader: header})
 		send(&raft.AppendEntriesRequest{RPCHeader: header, Term: heir.raft.CurrentTerm()})
 		return heir.raft.State() == raft.Candidate && heir.isLedBy(dead.id)
 	})
-	eventually(t, "it gives that leader up", func() bool { return !heir.isLedBy(dead.id) })
+	waittest.For(t, testTimeout, "it gives that leader up", func() bool { return !heir.isLedBy(dead.id) })
 }

@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // eager takes a snapshot every few entries and keeps little of the log.
@@ -22,7 +25,7 @@ func eager(cfg *Config) {
 // cut waits until a node's log begins behind a log index.
 func (n *testNode) cut(t testing.TB, index uint64) {
 	t.Helper()
-	eventually(t, "the log of "+n.id+" is cut", func() bool {
+	waittest.For(t, testTimeout, "the log of "+n.id+" is cut", func() bool {
 		first, _ := n.storage.logs.FirstIndex()
 		return first > index
 	})
@@ -54,7 +57,7 @@ func TestSnapshotCostsNothing(t *testing.T) {
 	}
 	node.cut(t, 20)
 	for _, name := range []string{incomingFile, recordTemp} {
-		eventually(t, name+" is gone, unless the next snapshot makes it", func() bool {
+		waittest.For(t, testTimeout, name+" is gone, unless the next snapshot makes it", func() bool {
 			_, err := os.Stat(filepath.Join(node.cfg.Dir, name))
 			return errors.Is(err, os.ErrNotExist)
 		})
@@ -78,7 +81,7 @@ func TestLaggingFollowerGetsTheState(t *testing.T) {
 	c.leaveBehind(lagging)
 	node := c.start(lagging)
 	c.agree()
-	eventually(t, "the snapshot is recorded", func() bool { return node.storage.logs.record.Load() != nil })
+	waittest.For(t, testTimeout, "the snapshot is recorded", func() bool { return node.storage.logs.record.Load() != nil })
 	for range 5 {
 		c.insist(node, "add y")
 	}
@@ -108,7 +111,7 @@ func TestLaggingFollowerUnderLoad(t *testing.T) {
 		})
 	}
 	node := c.start(lagging)
-	eventually(t, "the lagging node keeps up under load", func() bool {
+	waittest.For(t, testTimeout, "the lagging node keeps up under load", func() bool {
 		return node.applied.index()+50 > leader.applied.index() && node.machine.count("z") > 0
 	})
 	close(stop)
@@ -118,9 +121,7 @@ func TestLaggingFollowerUnderLoad(t *testing.T) {
 
 // A crash after each step of an installation, as the disk would be found.
 func TestCrashWhileInstalling(t *testing.T) {
-	if testing.Short() {
-		t.Skip("installs at each step anew")
-	}
+	needtest.Slow(t, "installs at each step anew")
 	var r *record // the leader's
 	restore := func(t *testing.T, c *cluster, id string) {
 		leader := c.leader()
@@ -217,7 +218,7 @@ func TestFailedRestoreIsTriedAgain(t *testing.T) {
 	if failures != 3 || node.failure() != nil {
 		t.Fatalf("%d tries, failure %v", failures, node.failure())
 	}
-	eventually(t, "the incoming file is gone", func() bool {
+	waittest.For(t, testTimeout, "the incoming file is gone", func() bool {
 		_, err := os.Stat(filepath.Join(old.cfg.Dir, incomingFile))
 		return errors.Is(err, os.ErrNotExist)
 	})
@@ -237,13 +238,13 @@ func TestDivergedLogGivesWay(t *testing.T) {
 	if err := c.leader().raft.LeadershipTransferToServer("n3", raft.ServerAddress(stale.address)).Error(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "n3 leads an open term", func() bool { term, _ := stale.lead.get(); return stale.leads(term) })
+	waittest.For(t, testTimeout, "n3 leads an open term", func() bool { term, _ := stale.lead.get(); return stale.leads(term) })
 	c.network.partition(c.ids(), []string{"n1", "n2"})
 	base := stale.raft.LastIndex()
 	for range 300 {
 		stale.raft.Apply([]byte("add never"), 0)
 	}
-	eventually(t, "n3 has its tail", func() bool { return stale.raft.LastIndex() == base+300 })
+	waittest.For(t, testTimeout, "n3 has its tail", func() bool { return stale.raft.LastIndex() == base+300 })
 	for range 60 {
 		c.insist(c.nodes["n1"], "add x")
 	}
@@ -252,11 +253,11 @@ func TestDivergedLogGivesWay(t *testing.T) {
 	c.network.heal()
 	// If a message from before the cut gets through first, the tail goes without a
 	// snapshot.
-	eventually(t, "n3 has the others' state", func() bool {
+	waittest.For(t, testTimeout, "n3 has the others' state", func() bool {
 		return stale.failure() != nil || stale.machine.count("x") >= 60
 	})
 	c.insist(c.nodes["n1"], "add y")
-	eventually(t, "n3 goes on, or not", func() bool {
+	waittest.For(t, testTimeout, "n3 goes on, or not", func() bool {
 		return stale.failure() != nil || stale.machine.count("y") > 0
 	})
 	node := stale
@@ -415,7 +416,7 @@ func TestLateSnapshotTakesNothingBack(t *testing.T) {
 		if err != nil || !answer.(*raft.AppendEntriesResponse).Success {
 			t.Fatalf("entries %d to %d: %+v, %v", from, to, answer, err)
 		}
-		eventually(t, "they are applied", func() bool { return node.applied.index() == to })
+		waittest.For(t, testTimeout, "they are applied", func() bool { return node.applied.index() == to })
 	}
 	install := func(index uint64) bool {
 		answer, err := ask(&raft.InstallSnapshotRequest{

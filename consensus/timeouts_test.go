@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 func TestTimeouts(t *testing.T) {
@@ -66,7 +68,7 @@ func TestElectionOnSlowDisks(t *testing.T) {
 	c.leader().kill()
 	leader := c.leader()
 	c.insist(leader, "add y")
-	eventually(t, "the leader's heartbeats are as frequent as before", func() bool {
+	waittest.For(t, testTimeout, "the leader's heartbeats are as frequent as before", func() bool {
 		return leader.raft.ReloadableConfig().HeartbeatTimeout == leader.cfg.HeartbeatTimeout
 	})
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // formInPlaces forms a cluster of n nodes without zones, and returns a function that gives them places.
@@ -24,7 +26,7 @@ func TestLeaderGivesItsVoteToAWitnessOfItsZone(t *testing.T) {
 		old.id: {Zone: "a"}, others[0].id: {Zone: "a", Witness: true}, others[1].id: {Zone: "b"}, others[2].id: {Zone: "c"},
 	})
 	c.votersAre("the former leader has no vote", without(c.ids(), old.id)...)
-	eventually(t, "the votes are settled", func() bool { return old.VotesSettled(nil) })
+	waittest.For(t, testTimeout, "the votes are settled", func() bool { return old.VotesSettled(nil) })
 	old.kill()
 	others[0].kill()
 	c.insist(others[1], "add x")
@@ -35,7 +37,7 @@ func TestWitnessIsTheLastHeir(t *testing.T) {
 	c, place := formInPlaces(t, 3)
 	for _, id := range c.ids() {
 		place(map[string]Place{id: {Witness: true}})
-		eventually(t, "the witness "+id+" does not lead, and is the last of two heirs", func() bool {
+		waittest.For(t, testTimeout, "the witness "+id+" does not lead, and is the last of two heirs", func() bool {
 			leader := c.leader()
 			heirs, _ := leader.heirs(c.ctx())
 			return len(heirs) == 2 && heirs[1].ID == raft.ServerID(id)
@@ -54,7 +56,7 @@ func TestElectedWitnessHandsOver(t *testing.T) {
 	written := leader.Status().CommitIndex
 	leader.kill()
 	behind = c.start(behind.id)
-	eventually(t, "the node that was behind leads", func() bool {
+	waittest.For(t, testTimeout, "the node that was behind leads", func() bool {
 		status := behind.Status()
 		return status.LeaderID == behind.id && status.AppliedIndex > written
 	})

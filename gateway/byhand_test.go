@@ -9,13 +9,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // TestPushByHand runs the commands that docs/protocol.md has for curl.
 func TestPushByHand(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("curl is not installed")
-	}
+	needtest.Programs(t, "curl")
 	page, err := os.ReadFile("../docs/protocol.md")
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
@@ -327,7 +328,7 @@ func TestHostileParameters(t *testing.T) {
 			"X-Forwarded-Proto", "X-Request-Id", "Expect", "Content-Type", "User-Agent", "Referer", "Origin", "Cookie", "Authorization", "Upgrade", "Te", "Trailer",
 		} {
 			lines := requests
-			if testing.Short() { // each header with one of the requests: all of them take thousands of connections
+			if !needtest.All() { // each header with one of the requests: all of them take thousands of connections
 				lines = requests[i%len(requests):][:1]
 			}
 			for _, line := range lines {

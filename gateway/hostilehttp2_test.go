@@ -19,6 +19,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
@@ -192,8 +193,8 @@ func TestHTTP2Floods(t *testing.T) {
 		}, func(c *rawHTTP2) error { return c.WriteData(1, false, nil) }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if testing.Short() && i > 0 {
-				t.Skip("each kind of flood takes a second; one is tried in short runs")
+			if i > 0 {
+				needtest.Slow(t, "each kind of flood takes a second")
 			}
 			c := dialHTTP2(t, server)
 			_ = c.conn.SetWriteDeadline(time.Now().Add(floodTime))

@@ -18,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -487,9 +488,7 @@ func (p *pausingBlobs) Append(ctx context.Context, from blobstore.Progress, r io
 
 // TestSlowServerIsNotTheClientsFault: the server's time does not count as the client's silence.
 func TestSlowServerIsNotTheClientsFault(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	for name, start := range map[string]func(*testing.T, http.Handler) *httptest.Server{"HTTP/1.1": startServer, "HTTP/2": startHTTP2} {
 		t.Run(name, func(t *testing.T) {
 			r := &registry{t: t, metadata: newMemoryMetadata(), blobs: newMemoryBlobs()}

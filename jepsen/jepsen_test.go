@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/jepsen/cluster"
 	"github.com/atollregistry/atoll/jepsen/history"
 	"github.com/atollregistry/atoll/jepsen/mutant"
@@ -363,9 +364,7 @@ func TestTable(t *testing.T) {
 
 // One run of real processes, where nothing is needed but this machine.
 func TestRunOnLoopback(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs a cluster")
-	}
+	needtest.Slow(t, "runs a cluster")
 	dir := t.TempDir()
 	program := filepath.Join(dir, "atoll")
 	build := exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", program, "github.com/atollregistry/atoll/cmd/atoll")

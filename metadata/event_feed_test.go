@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -137,7 +138,7 @@ func (r *feedReader) read(t *testing.T, s *Store, random *rand.Rand) (gone bool)
 // reader sees what the commands must have changed, in order and once.
 func TestFeedHasEveryChangeOnce(t *testing.T) {
 	histories := 20
-	if testing.Short() {
+	if !needtest.All() {
 		histories = 3
 	}
 	for range histories {

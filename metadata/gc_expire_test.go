@@ -9,23 +9,9 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
-
-// eventually fails the test if the condition does not hold within the deadline.
-func eventually(t *testing.T, deadline time.Duration, condition func() bool) {
-	t.Helper()
-	timeout := time.After(deadline)
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	for !condition() {
-		select {
-		case <-ticker.C:
-		case <-timeout:
-			t.Fatalf("not within %s", deadline)
-		}
-	}
-}
 
 // An operator's collection goes on where the leader's round ends.
 func TestExpireAll(t *testing.T) {
@@ -135,7 +121,7 @@ func TestRunExpiresUntilItIsStopped(t *testing.T) {
 	if _, err := createUpload(t.Context(), s, "app", "", 0); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 10*time.Second, func() bool { return dump(t, log.machine, "uploads") == "" })
+	waittest.For(t, 10*time.Second, "the upload expires", func() bool { return dump(t, log.machine, "uploads") == "" })
 	cancel()
 	if err := <-stopped; err != nil {
 		t.Errorf("error is %v", err)

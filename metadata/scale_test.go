@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -63,9 +64,7 @@ func slowerThan(large, small map[string]time.Duration) (slow []string) {
 // TestCostDoesNotGrowWithTheState measures with 10 tags and with 100,000; with 10,000
 // under the race detector.
 func TestCostDoesNotGrowWithTheState(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes 100,000 tags")
-	}
+	needtest.Slow(t, "makes 100,000 tags")
 	const many = 100_000 / slowdown
 	s, log := openStore(t, StoreConfig{})
 	ctx := t.Context()
@@ -132,9 +131,7 @@ func TestCostDoesNotGrowWithTheState(t *testing.T) {
 // repositories: finding some of them, listing all, and dropping the last links.
 // Under the race detector, which takes 30 s for so many, there are 10,000.
 func TestBlobInManyRepositories(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes 100,000 repositories")
-	}
+	needtest.Slow(t, "makes 100,000 repositories")
 	const repositories, perBatch = 100_000 / slowdown, 5000
 	now := time.UnixMilli(1_000_000_000)
 	s, log := openStore(t, StoreConfig{Now: func() time.Time { return now }, BlobGrace: time.Hour})

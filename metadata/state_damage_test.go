@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // TestNoFlippedBitGoesUnseen flips single bits anywhere in the database. Each
 // must be found, or be in a place that says nothing.
 func TestNoFlippedBitGoesUnseen(t *testing.T) {
-	if testing.Short() {
-		t.Skip("damages 150 states")
-	}
+	needtest.Slow(t, "damages 150 states")
 	t.Parallel()
 	h := makeHistory(t, 5, 300)
 	random := rand.New(rand.NewPCG(6, 0))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -17,9 +18,7 @@ import (
 // disk, but no memory; each other one is begun and found as fast as before; and they
 // go when their time is over. Under the race detector there are 10,000.
 func TestManyUploads(t *testing.T) {
-	if testing.Short() {
-		t.Skip("begins 100,000 uploads")
-	}
+	needtest.Slow(t, "begins 100,000 uploads")
 	const uploads, perBatch = 100_000 / slowdown, 5000
 	now := time.UnixMilli(1_000_000_000)
 	s, log := openStore(t, StoreConfig{Now: func() time.Time { return now }})

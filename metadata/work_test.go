@@ -10,6 +10,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -68,9 +69,7 @@ func expireAll(t *testing.T, s *Store, log *localLog, allowed int) (dropped int)
 
 // What is dropped can be large in many ways. One command stays small in all.
 func TestWorkOfOneExpireIsBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes tens of thousands of records")
-	}
+	needtest.Slow(t, "makes tens of thousands of records")
 	t.Parallel()
 	for _, kind := range []struct {
 		name string
@@ -183,9 +182,7 @@ func fillUploads(t *testing.T, s *Store, _ *localLog) {
 // A batch that is much work becomes several transactions, with the same results
 // and the same state as one command after the other.
 func TestLargeBatchIsSplit(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes megabytes of manifests")
-	}
+	needtest.Slow(t, "makes megabytes of manifests")
 	t.Parallel()
 	_, one := openStore(t, StoreConfig{})
 	_, batched := openStore(t, StoreConfig{})

@@ -19,17 +19,18 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/alloctest"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// TestManyChunks pushes a blob in more chunks than it may have extents, under the race detector or with -short in some thousand. Each costs as much as the first ones, and
+// TestManyChunks pushes a blob in more chunks than it may have extents, under the race detector or among the quick tests in some thousand. Each costs as much as the first ones, and
 // what is pulled is what was pushed. -v prints what a PATCH takes, from the gateway to the state on disk: shards, Raft and the HTTP server are missing.
 func TestManyChunks(t *testing.T) {
 	chunks, chunkBytes, marks := 70_000, 1<<10, []int{100, 1000, 10_000, 30_000, 69_900}
-	if testing.Short() || alloctest.RaceDetector {
+	if !needtest.All() || alloctest.RaceDetector {
 		chunks, chunkBytes, marks = 3000, 8<<10, []int{100, 1000, 2900}
 	}
 	store := soloStore(t)

@@ -17,28 +17,18 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // These tests use a file system of their own, in a file. They need root, loop
 // devices and mkfs.ext4, and are skipped where these are missing.
-
-// skipf skips a test for what the machine lacks; where CI is set, it fails.
-func skipf(t *testing.T, format string, args ...any) {
-	t.Helper()
-	if os.Getenv("CI") != "" {
-		t.Fatalf(format, args...)
-	}
-	t.Skipf(format, args...)
-}
 
 // fileSystem is an ext4 file system in a file.
 type fileSystem struct{ image, mount string }
 
 func newFileSystem(t *testing.T, bytes int64) *fileSystem {
 	t.Helper()
-	if os.Getuid() != 0 {
-		skipf(t, "mounting takes root")
-	}
+	needtest.Root(t)
 	dir := t.TempDir()
 	f := &fileSystem{image: filepath.Join(dir, "image"), mount: filepath.Join(dir, "mount")}
 	image, err := os.Create(f.image)
@@ -49,10 +39,10 @@ func newFileSystem(t *testing.T, bytes int64) *fileSystem {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("mkfs.ext4", "-q", "-F", f.image).CombinedOutput(); err != nil {
-		skipf(t, "mkfs.ext4: %v: %s", err, out)
+		needtest.Missing(t, fmt.Sprintf("mkfs.ext4: %v: %s", err, out))
 	}
 	if out, err := exec.Command("mount", "-o", "loop", f.image, f.mount).CombinedOutput(); err != nil {
-		skipf(t, "mount: %v: %s", err, out)
+		needtest.Missing(t, fmt.Sprintf("mount: %v: %s", err, out))
 	}
 	t.Cleanup(func() { _ = exec.Command("umount", "-l", f.mount).Run() })
 	return f
@@ -72,7 +62,7 @@ func (f *fileSystem) losePower(t *testing.T) {
 	}
 	defer dir.Close()
 	if err := unix.IoctlSetPointerInt(int(dir.Fd()), ioctlShutdown, noLogFlush); err != nil {
-		skipf(t, "this kernel can't simulate a power failure: %v", err)
+		needtest.Missing(t, fmt.Sprintf("this kernel can't simulate a power failure: %v", err))
 	}
 }
 
@@ -250,12 +240,10 @@ func TestFullDiskWithoutReserve(t *testing.T) {
 
 // TestNoInodesNoRoom: a file system without room for more files has no room.
 func TestNoInodesNoRoom(t *testing.T) {
-	if os.Getuid() != 0 {
-		skipf(t, "mounting takes root")
-	}
+	needtest.Root(t)
 	mount := t.TempDir()
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", fmt.Sprintf("size=64m,nr_inodes=%d", reservedInodes+100), "tmpfs", mount).CombinedOutput(); err != nil {
-		skipf(t, "mount: %v: %s", err, out)
+		needtest.Missing(t, fmt.Sprintf("mount: %v: %s", err, out))
 	}
 	t.Cleanup(func() { _ = exec.Command("umount", "-l", mount).Run() })
 	for i := range 100 {

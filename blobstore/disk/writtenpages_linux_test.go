@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"fmt"
 	"os"
 	"testing"
 	"unsafe"
@@ -8,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // resident returns how many bytes of a file are in memory.
@@ -42,7 +44,7 @@ func TestShardsLeaveMemory(t *testing.T) {
 	dir := t.TempDir()
 	var stat unix.Statfs_t
 	if err := unix.Statfs(dir, &stat); err != nil || stat.Type == unix.TMPFS_MAGIC {
-		skipf(t, "%s is on no disk (%v)", dir, err)
+		needtest.Missing(t, fmt.Sprintf("%s is on no disk (%v)", dir, err))
 	}
 	d := openTestDisk(t, testConfig(dir))
 	d.written.limit = 5 << 20

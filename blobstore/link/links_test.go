@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -161,9 +162,7 @@ func TestStoppedWriter(t *testing.T) {
 
 // TestPatientWriter: one that says now and then that it is there keeps its place.
 func TestPatientWriter(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	s := startTestServer(t, testConfig(filepath.Dir(disktest.NewDir(t))))
 	s.server.writerTimeout = 4 * time.Second
 	links := s.connect(t)

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/node/nodetest"
@@ -75,7 +76,7 @@ func TestCopiesByANode(t *testing.T) {
 	s.awaitOutput("task list --json", "disabled or removed")
 	s.atoll("robot enable ci")
 
-	if testing.Short() {
+	if !needtest.All() {
 		return // The node tries for a long time.
 	}
 	for _, shard := range shards {

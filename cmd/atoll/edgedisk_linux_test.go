@@ -16,6 +16,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 
@@ -160,8 +161,9 @@ func TestEdgeBringsNoTagBackThatItCouldNotDelete(t *testing.T) {
 
 func TestEdgeStartsOnAFullDisk(t *testing.T) {
 	disk := t.TempDir()
+	needtest.Root(t)
 	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=4m"); err != nil {
-		t.Skipf("needs the right to mount: %v", err)
+		needtest.Missing(t, "mount a tmpfs: "+err.Error())
 	}
 	t.Cleanup(func() { _ = unix.Unmount(disk, unix.MNT_DETACH) }) // Otherwise removing the folder fails.
 	s := startEdgeSite(t, 1)

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
@@ -55,9 +56,7 @@ func (g *gatedSite) with(t *testing.T) *gatedSite {
 
 func (g *gatedSite) client(program string, args ...string) (string, error) {
 	g.t.Helper()
-	if _, err := exec.LookPath(program); err != nil && os.Getenv("CI") == "" {
-		g.t.Skip(program, "is not installed")
-	}
+	needtest.Programs(g.t, program)
 	cmd := exec.CommandContext(g.t.Context(), program, args...)
 	cmd.Dir, cmd.Env = g.dir, append(os.Environ(), "COSIGN_PASSWORD=", "HOME="+g.dir, "DOCKER_CONFIG="+g.dir)
 	out, err := cmd.CombinedOutput()

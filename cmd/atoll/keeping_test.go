@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 )
 
@@ -192,9 +193,7 @@ func (k *keeping) check(after string) {
 
 // Random pushes, signatures, imports, mirrors, rules and restores never lose what the manual says stays.
 func TestNothingGoesThatShouldStay(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts several clusters")
-	}
+	needtest.Slow(t, "starts several clusters")
 	t.Parallel()
 	for seed := range *keepingSeeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

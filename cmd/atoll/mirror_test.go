@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/node"
@@ -24,9 +25,7 @@ import (
 // another starts a second cluster, of one node. Its images differ from those of the first.
 func (s *site) another(configure ...func(*node.Config)) *site {
 	s.t.Helper()
-	if testing.Short() {
-		s.t.Skip("takes two clusters")
-	}
+	needtest.Slow(s.t, "takes two clusters")
 	other := &site{Cluster: nodetest.Start(s.t, 1, configure...), t: s.t}
 	other.layers.Store(s.layers.Add(2000) - 1000)
 	return other

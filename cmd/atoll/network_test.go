@@ -12,13 +12,12 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 
 func TestLeaderBehindAFirewall(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for heartbeats to fail")
-	}
+	needtest.Slow(t, "waits for heartbeats to fail")
 	c := nodetest.Start(t, 3)
 	c.WaitWhole()
 	blocked := c.Leader()

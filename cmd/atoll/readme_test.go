@@ -17,8 +17,8 @@ func TestReadmeHasTheTestCommand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const command = ".ci/test"
+	const command = "go test ./..."
 	if !strings.Contains(string(readme), "\n"+command+"\n") || !strings.Contains(string(script), " "+command+"\n") {
-		t.Errorf("README.md and .ci/run must both run %s, without arguments", command)
+		t.Errorf("README.md and .ci/run must both run %s", command)
 	}
 }

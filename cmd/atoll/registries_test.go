@@ -24,6 +24,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
@@ -141,12 +142,8 @@ func TestProfilesOfRegistries(t *testing.T) {
 // startDistribution runs the real registry with TLS and a password file.
 func startDistribution(s *site) (address, ca string) {
 	t := s.t
-	program, err := exec.LookPath(*distribution)
-	if err != nil && os.Getenv("CI") == "" && *distribution == "docker-registry" {
-		t.Skip("needs the program docker-registry")
-	} else if err != nil {
-		t.Fatal(err)
-	}
+	program := *distribution
+	needtest.Programs(t, program)
 	listener, err := net.Listen("tcp", strings.Split(s.Members[0].Config.Registry.Listen, ":")[0]+":0") // No other test uses this address.
 	if err != nil {
 		t.Fatal(err)
@@ -337,9 +334,7 @@ func TestChecksNameTheStepThatFails(t *testing.T) {
 }
 
 func TestMirrorShowsThatItWaits(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until the mirror records its progress")
-	}
+	needtest.Slow(t, "waits until the mirror records its progress")
 	s := startSite(t, 1)
 	source := registrytest.New(t, registrytest.Options{})
 	source.On("", registrytest.Status(http.StatusTooManyRequests, "Retry-After", "3000"))

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/signtest"
 )
@@ -36,9 +37,7 @@ func (s *site) signing(t *testing.T) *signing {
 
 func (s *signing) run(program string, args ...string) {
 	s.t.Helper()
-	if _, err := exec.LookPath(program); err != nil && os.Getenv("CI") == "" {
-		s.t.Skip("needs the program " + program)
-	}
+	needtest.Programs(s.t, program)
 	cmd := exec.CommandContext(s.t.Context(), program, args...)
 	cmd.Dir, cmd.Env = s.dir, []string{"HOME=" + s.dir, "COSIGN_PASSWORD=", "HTTPS_PROXY=" + s.proxy, "HTTP_PROXY=" + s.proxy}
 	if out, err := cmd.CombinedOutput(); err != nil {

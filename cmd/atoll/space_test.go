@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
@@ -33,8 +34,8 @@ type site struct {
 
 func startSite(t *testing.T, nodes int, configure ...func(*node.Config)) *site {
 	t.Helper()
-	if testing.Short() && nodes > 1 {
-		t.Skip("takes a cluster")
+	if nodes > 1 {
+		needtest.Slow(t, "starts a cluster")
 	}
 	t.Parallel()
 	quick := func(cfg *node.Config) {
@@ -314,9 +315,7 @@ func TestQuotaHoldsAgainstManyClients(t *testing.T) {
 }
 
 func TestHistoryGivesWayToFullDisks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for the leader's look at the disks")
-	}
+	needtest.Slow(t, "waits for the leader's look at the disks")
 	s := startSite(t, 1)
 	old, recent := s.push("app", "old"), s.push("app", "recent")
 	s.atoll("delete app@" + old)

@@ -8,13 +8,12 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/bench"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // While a crowd fills the links, no pull, push or tag read fails, and nobody is elected.
 func TestCrowdOnFullLinks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it fills the links of three nodes for some seconds")
-	}
+	needtest.Slow(t, "it fills the links of three nodes for some seconds")
 	if err := runCommand(exec.Command("unshare", "--net", "sh", "-ec", "tc qdisc; nft list tables; sysctl net.ipv4.tcp_rmem")); err != nil {
 		t.Skipf("it takes root, iproute2, nftables and procps: %v", err)
 	}

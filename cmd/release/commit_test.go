@@ -2,17 +2,16 @@ package main
 
 import (
 	"io"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // Without -version, the files and the program name the commit, wherever it is checked out and whatever GOFLAGS says.
 func TestVersionIsTheCommit(t *testing.T) {
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip(err)
-	}
+	needtest.Programs(t, "git")
 	t.Setenv("GOFLAGS", "-buildvcs=false")
 	sh := newShell(t)
 	dir := sh.run(`mkdir -p clone/{cmd/atoll,node/upgrade}; cp $TOP/node/upgrade/release.go clone/node/upgrade; cd clone

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // freePorts returns NAME=ADDRESS for each name.
@@ -41,9 +42,7 @@ func TestDockerfileMakesTheSameImage(t *testing.T) {
 func TestComposeProduction(t *testing.T) {
 	t.Parallel()
 	needRelease(t, "docker", "docker-compose", "curl", "skopeo")
-	if os.Getuid() != 0 {
-		t.Skip("only root can give a key to the image's user")
-	}
+	needtest.Root(t)
 	sh, network, image := newShell(t), fmt.Sprint("atoll-compose-", os.Getpid()), "atoll:"+testVersion
 	sh.run(`docker load --input $DIST/*_docker_*.tar; docker network create ` + network)
 	t.Cleanup(func() { sh.run(`docker network rm ` + network + `; docker rmi ` + image) })

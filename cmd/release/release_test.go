@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 var withMachines = flag.Bool("machines", false, "install the package on Debian with systemd, in containers; takes root, Docker and mmdebstrap")
@@ -54,14 +56,12 @@ func runRelease(flags ...string) error {
 // needRelease fills dist, for a test that needs these programs.
 func needRelease(t *testing.T, programs ...string) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("makes a release, which takes long")
-	}
+	needtest.Slow(t, "makes a release, which takes long")
 	for _, name := range programs {
-		if err := usable(t.Context(), name); err != nil && (os.Getenv("CI") == "true" || *withMachines) {
+		if err := usable(t.Context(), name); err != nil && *withMachines {
 			t.Fatal(err)
 		} else if err != nil {
-			t.Skip(err)
+			needtest.Missing(t, err.Error())
 		}
 	}
 	if err := makeRelease(); err != nil {

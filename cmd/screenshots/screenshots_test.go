@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/browsertest"
 )
 
@@ -16,13 +17,11 @@ const maxPictureBytes = 64 << 10
 
 // TestPictures takes all pictures anew.
 func TestPictures(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a cluster and a browser")
-	}
+	needtest.Slow(t, "takes a cluster and a browser")
 	folder := t.TempDir()
 	err := run(t.Context(), []string{"-write", folder, "-listen", "127.0.0.1:" + strconv.Itoa(proctest.FreePort(t))})
-	if errors.Is(err, browsertest.ErrNoBrowser) && os.Getenv("CI") == "" {
-		t.Skip(err)
+	if errors.Is(err, browsertest.ErrNoBrowser) {
+		needtest.Missing(t, err.Error())
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -30,6 +30,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/edge"
@@ -181,7 +182,7 @@ func TestAlertOfASlowDisk(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
 	if _, err := output(exec.Command("strace", "-o", os.DevNull, "true")); err != nil {
-		skip(t, "strace does not work here")
+		needtest.Missing(t, "strace does not work here")
 	}
 	dir, err := os.MkdirTemp("/tmp", "atoll-program-") // Not in memory, where programs may be forbidden.
 	check(t, err)

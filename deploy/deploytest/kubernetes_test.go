@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/jepsen/netlab"
 )
 
@@ -40,11 +41,9 @@ type kubernetes struct {
 }
 
 func newKubernetes(t *testing.T) *kubernetes {
-	if os.Getuid() != 0 {
-		skip(t, "namespaces take root")
-	}
+	needtest.Root(t)
 	if _, err := os.Stat("/dev/net/tun"); err != nil {
-		skip(t, err.Error())
+		needtest.Missing(t, err.Error())
 	}
 	// Not in memory, where programs may be forbidden.
 	image, err := os.MkdirTemp("/tmp", "atoll-image-")

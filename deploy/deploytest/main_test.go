@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node/ramdisk"
 )
 
@@ -27,20 +28,9 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// skip skips a test for which this machine lacks something. In CI that is a fault.
-func skip(t *testing.T, reason string) {
-	t.Helper()
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("can't be skipped in CI: %s", reason)
-	}
-	t.Skip(reason)
-}
-
 func runsNodes(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("runs nodes, which takes long")
-	}
+	needtest.Slow(t, "runs nodes, which takes long")
 	t.Parallel()
 }
 

@@ -9,13 +9,14 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 const rulesFile, dashboardFile = "../prometheus/alerts.yaml", "../grafana/atoll.json"
@@ -56,9 +57,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 
 func needPromtool(t *testing.T) {
 	t.Helper()
-	if _, err := exec.LookPath("promtool"); err != nil {
-		skip(t, "promtool is not installed")
-	}
+	needtest.Programs(t, "promtool")
 }
 
 func TestRules(t *testing.T) {

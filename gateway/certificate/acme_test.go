@@ -17,6 +17,7 @@ import (
 	"golang.org/x/crypto/acme"
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/acmetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/proto"
@@ -253,9 +254,7 @@ func TestACME(t *testing.T) {
 
 // TestACMEFailures: after failures the pauses grow, also across leaders, and no challenge is left.
 func TestACMEFailures(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for an authority several times")
-	}
+	needtest.Slow(t, "waits for an authority several times")
 	c := newACMECluster(t, 2, "registry.example")
 	const nobody = 1 // a port that is never assigned automatically
 	authority := acmetest.Start(t, nobody, 3600)
@@ -304,9 +303,7 @@ func TestACMEFailures(t *testing.T) {
 // TestACMEOrdersAnew: without a directory in the record, as after its keys may have leaked, new keys are ordered. The
 // old certificate serves until then.
 func TestACMEOrdersAnew(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for an authority several times")
-	}
+	needtest.Slow(t, "waits for an authority several times")
 	c := newACMECluster(t, 1, "registry.example")
 	authority := acmetest.Start(t, c.port, 3600)
 	c.start(authority)
@@ -411,9 +408,7 @@ func TestChallengeHandshakes(t *testing.T) {
 
 // TestACMEUnusableRecord: an invalid record does not replace a valid certificate.
 func TestACMEUnusableRecord(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for an authority several times")
-	}
+	needtest.Slow(t, "waits for an authority several times")
 	c := newACMECluster(t, 1, "registry.example")
 	authority := acmetest.Start(t, c.port, 3600)
 	c.start(authority)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
@@ -19,9 +20,7 @@ const (
 
 // TestManifestBombs: the largest manifests, built to be expensive, are parsed or refused in bounded time and memory.
 func TestManifestBombs(t *testing.T) {
-	if testing.Short() {
-		t.Skip("parses 4 MiB many times; TestParseManifestRefuses has the limits")
-	}
+	needtest.Slow(t, "parses 4 MiB many times; TestParseManifestRefuses has the limits")
 	const room = MaxBytes - 400
 	fill := func(piece string) string { return strings.TrimSuffix(strings.Repeat(piece, room/len(piece)), ",") }
 	names := func(value string) string {

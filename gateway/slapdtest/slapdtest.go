@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
@@ -149,6 +150,7 @@ func GroupName(number int) string {
 // StartWith is Start with more entries, and with lines of slapd.conf that come before the default rules of access.
 func StartWith(t *testing.T, moreEntries, settings string) *Directory {
 	t.Helper()
+	needtest.Slow(t, "runs slapd")
 	program := ""
 	for _, name := range []string{"slapd", "/usr/sbin/slapd"} {
 		if found, err := exec.LookPath(name); err == nil {
@@ -156,10 +158,7 @@ func StartWith(t *testing.T, moreEntries, settings string) *Directory {
 		}
 	}
 	if program == "" {
-		if os.Getenv("CI") != "" {
-			t.Fatal("there is no slapd")
-		}
-		t.Skip("there is no slapd")
+		needtest.Missing(t, "slapd is not installed")
 	}
 	dir := t.TempDir()
 	d := &Directory{t: t, Plain: freeAddress(t), TLS: freeAddress(t), CA: filepath.Join(dir, "cert"), PasswordFile: filepath.Join(dir, "password")}

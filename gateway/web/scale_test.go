@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/events"
@@ -164,7 +165,7 @@ func TestPagesAreQuick(t *testing.T) {
 // TestPagesDoNotGrow compares pages of a registry with those of one that has four times as much: they take as many allocations,
 // which time on a busy machine would not tell. The smaller one is large enough to reach the bounds of searches.
 func TestPagesDoNotGrow(t *testing.T) {
-	if testing.Short() || alloctest.RaceDetector {
+	if !needtest.All() || alloctest.RaceDetector {
 		t.Skip("fills a large registry; the race detector allocates, too")
 	}
 	small, large := openLargeRegistry(t, 2000), openLargeRegistry(t, 8000)

@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/membertest"
 	"github.com/atollregistry/atoll/proto"
@@ -60,13 +60,7 @@ func (f *fixture) lead() (stop func()) {
 
 func (f *fixture) eventually(what string, holds func() bool) {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
-	defer cancel()
-	for !holds() {
-		if loop.Sleep(ctx, 10*time.Millisecond) != nil {
-			f.t.Fatalf("not within %s: %s", patience, what)
-		}
-	}
+	waittest.For(f.t, patience, what, holds)
 }
 
 // push pushes a manifest that is different for each list of tags.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -184,9 +185,7 @@ func TestPullsNeverWait(t *testing.T) {
 }
 
 func TestEventsWaitWhenTooManyAreSetAside(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	f := open(t)
 	e := f.add(&proto.Webhook{Name: "ci"})
 	for n := range uint32(metadata.MaxRefusedEvents) {

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
-// program builds atoll, which -short has no time for. Call it before a deadline is set: with empty caches it takes minutes.
+// program builds atoll. Call it before a deadline is set: with empty caches it takes minutes.
 func program(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds atoll and runs a cluster")
-	}
+	needtest.Slow(t, "builds atoll and runs a cluster")
 	path := filepath.Join(t.TempDir(), "atoll")
 	build := exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", path, "github.com/atollregistry/atoll/cmd/atoll")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
@@ -25,19 +25,8 @@ func program(t *testing.T) string {
 	return path
 }
 
-// skip skips a test for what the machine lacks; in CI that is a fault.
-func skip(t *testing.T, reason string) {
-	t.Helper()
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("can't be skipped in CI: %s", reason)
-	}
-	t.Skip(reason)
-}
-
 func TestCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs a cluster of real processes")
-	}
+	needtest.Slow(t, "runs a cluster of real processes")
 	atoll := program(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -107,9 +96,7 @@ func TestCluster(t *testing.T) {
 
 // A node that ends by itself is started again, and that is remembered.
 func TestNodeIsStartedAgain(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs a real process")
-	}
+	needtest.Slow(t, "runs a real process")
 	atoll := program(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

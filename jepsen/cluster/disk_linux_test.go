@@ -2,23 +2,20 @@ package cluster
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // What was not fsynced is gone after a loss of power, what was is there, and a full disk
 // takes nothing.
 func TestDisk(t *testing.T) {
-	if os.Getuid() != 0 {
-		skip(t, "mounting takes root")
-	}
-	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
-		skip(t, err.Error())
-	}
+	needtest.Root(t)
+	needtest.Programs(t, "mkfs.ext4")
 	dir := t.TempDir()
 	d, err := newDisk(filepath.Join(dir, "image"), filepath.Join(dir, "mount"), 64<<20)
 	if err != nil {

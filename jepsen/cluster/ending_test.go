@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // script makes a node that is a shell script, and starts it.
@@ -34,24 +36,12 @@ func script(t *testing.T, text string) *Node {
 	return n
 }
 
-// until waits for a condition.
-func until(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
-	for !condition() {
-		if time.Now().After(deadline) {
-			t.Fatalf("it is not so that %s", what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-}
-
 const waiting = "echo waiting; while :; do sleep 0.02; done"
 
 // ready waits until a script has come to where it waits.
 func ready(t *testing.T, n *Node) {
 	t.Helper()
-	until(t, "it waits", func() bool { return strings.Contains(n.LogFrom(0), "waiting") })
+	waittest.For(t, 20*time.Second, "it waits", func() bool { return strings.Contains(n.LogFrom(0), "waiting") })
 }
 
 // Only ends that were asked for, and in the way that was asked for, are not remembered.
@@ -108,7 +98,7 @@ func TestCrashBeforeKillIsRemembered(t *testing.T) {
 		if err := syscall.Kill(pid, syscall.SIGUSR1); err != nil {
 			return err
 		}
-		until(t, "it is dead", func() bool {
+		waittest.For(t, 20*time.Second, "it is dead", func() bool {
 			state, err := exec.Command("ps", "-o", "stat=", "-p", strconv.Itoa(pid)).Output()
 			return err == nil && strings.HasPrefix(string(state), "Z")
 		})

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // jumpMain sets its own clock, and looks at what follows from that.
@@ -69,9 +71,7 @@ func main() {
 `
 
 func TestClockJumpsAndMonotonicTimeDoesNot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compiles much of the standard library")
-	}
+	needtest.Slow(t, "compiles much of the standard library")
 	dir := t.TempDir()
 	program, file, certificate := filepath.Join(dir, "program"), filepath.Join(dir, "clock"), filepath.Join(dir, "cert.pem")
 	if err := Build(t.Context(), tiny(t, jumpMain), program, Clock()); err != nil {
@@ -93,9 +93,7 @@ func TestClockJumpsAndMonotonicTimeDoesNot(t *testing.T) {
 
 // TestAtollsClockJumps also shows that atoll can be built with all that is for every run.
 func TestAtollsClockJumps(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compiles atoll and the standard library")
-	}
+	needtest.Slow(t, "compiles atoll and the standard library")
 	dir := t.TempDir()
 	program, file := filepath.Join(dir, "atoll"), filepath.Join(dir, "clock")
 	if err := Build(t.Context(), atollRoot, program, append(Clock(), Tuning()...)); err != nil {

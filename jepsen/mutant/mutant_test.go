@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // atollRoot is the root of the module that this package is in.
@@ -63,9 +65,7 @@ func TestMutantsAreWholeAndDiffer(t *testing.T) {
 // TestPatchesFitTheTree also type-checks what they make of the packages that they change,
 // which takes far less than to build them.
 func TestPatchesFitTheTree(t *testing.T) {
-	if testing.Short() {
-		t.Skip("type-checks packages for each mutant")
-	}
+	needtest.Slow(t, "type-checks packages for each mutant")
 	c := newChecker(t)
 	common := append(Clock(), Tuning()...)
 	t.Run("clock and tuning", func(t *testing.T) { c.check(t, nil, common) })

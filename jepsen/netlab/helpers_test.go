@@ -12,27 +12,18 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // patience is how long a test waits for what has to come.
 const patience = 20 * time.Second
 
-// skip skips a test for which this machine lacks something. In CI that is a fault.
-func skip(t testing.TB, reason string) {
-	t.Helper()
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("can't be skipped in CI: %s", reason)
-	}
-	t.Skip(reason)
-}
-
 func requireRoot(t testing.TB) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		skip(t, "network namespaces need root")
-	}
+	needtest.Root(t)
 	if _, err := os.Stat("/dev/net/tun"); err != nil {
-		skip(t, "there is no /dev/net/tun: "+err.Error())
+		needtest.Missing(t, "there is no /dev/net/tun: "+err.Error())
 	}
 }
 
@@ -129,16 +120,6 @@ func roundTrip(t testing.TB, conn net.Conn, buffer []byte) {
 	}
 	if _, err := io.ReadFull(conn, buffer); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// eventually waits for a condition.
-func eventually(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !condition(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %s in vain: %s", patience, what)
-		}
 	}
 }
 

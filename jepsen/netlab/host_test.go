@@ -17,6 +17,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // namespaceOf returns what the kernel calls the namespace of a host.
@@ -100,8 +102,8 @@ func TestDialsLeaveThreadsAtHome(t *testing.T) {
 		})
 	}
 	work.Wait()
-	eventually(t, "all dials hang", func() bool { return network.Counters()[Pair{"n1", "n3"}].Dropped >= hung })
-	eventually(t, "threads are at home", func() bool { return len(threadsAway(t, home)) == 0 })
+	waittest.For(t, patience, "all dials hang", func() bool { return network.Counters()[Pair{"n1", "n3"}].Dropped >= hung })
+	waittest.For(t, patience, "threads are at home", func() bool { return len(threadsAway(t, home)) == 0 })
 	if threads, err := filepath.Glob("/proc/self/task/*"); err != nil || len(threads) >= hung {
 		t.Errorf("%d threads while %d dials hang: %v", len(threads), hung, err)
 	}
@@ -189,7 +191,7 @@ func TestNothingOutlivesTheProcess(t *testing.T) {
 		t.Fatalf("the child told of namespaces %v, held by %d", namespaces, held)
 	}
 	for _, namespace := range namespaces {
-		eventually(t, "nothing holds "+namespace, func() bool { return len(holders(t, namespace)) == 0 })
+		waittest.For(t, patience, "nothing holds "+namespace, func() bool { return len(holders(t, namespace)) == 0 })
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // there and back are the directions of a network of two.
@@ -27,8 +29,8 @@ func TestCutOneWay(t *testing.T) {
 	if got := reply.receive(t, 5); !slices.Equal(got, []int{0, 1, 2, 3, 4}) {
 		t.Errorf("the other way brought %v", got)
 	}
-	eventually(t, "5 packets dropped", func() bool { return network.Counters()[there].Dropped >= 5 })
-	eventually(t, "5 packets forwarded", func() bool { return network.Counters()[back].Forwarded == 5 })
+	waittest.For(t, patience, "5 packets dropped", func() bool { return network.Counters()[there].Dropped >= 5 })
+	waittest.For(t, patience, "5 packets forwarded", func() bool { return network.Counters()[back].Forwarded == 5 })
 	counters := network.Counters()
 	if c := counters[there]; c.Forwarded != 0 || c.DroppedBytes < 5*100 {
 		t.Errorf("cut way: %+v", c)
@@ -71,9 +73,9 @@ func TestCutDropsWhatIsUnderWay(t *testing.T) {
 	network, hosts := newNetwork(t, "n1", "n2")
 	setLink(t, network, "n1", "n2", Link{Delay: time.Second})
 	newDatagrams(t, hosts[0], hosts[1]).send(t, 3, 100)
-	eventually(t, "3 packets delayed", func() bool { return network.Counters()[there].Delayed == 3 })
+	waittest.For(t, patience, "3 packets delayed", func() bool { return network.Counters()[there].Delayed == 3 })
 	setLink(t, network, "n1", "n2", Link{Cut: true})
-	eventually(t, "3 packets dropped", func() bool { return network.Counters()[there].Dropped == 3 })
+	waittest.For(t, patience, "3 packets dropped", func() bool { return network.Counters()[there].Dropped == 3 })
 	if c := network.Counters()[there]; c.Forwarded != 0 {
 		t.Errorf("%+v", c)
 	}
@@ -90,7 +92,7 @@ func TestBlockedPort(t *testing.T) {
 	if _, err := blocked.Write([]byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "a packet dropped", func() bool { return network.Counters()[there].Dropped > 0 })
+	waittest.For(t, patience, "a packet dropped", func() bool { return network.Counters()[there].Dropped > 0 })
 }
 
 func TestMTU(t *testing.T) {
@@ -110,7 +112,7 @@ func TestLoss(t *testing.T) {
 	setLink(t, network, "n1", "n2", Link{Loss: 0.25})
 	const sent = 2000
 	newDatagrams(t, hosts[0], hosts[1]).send(t, sent, 100)
-	eventually(t, "all packets counted", func() bool {
+	waittest.For(t, patience, "all packets counted", func() bool {
 		c := network.Counters()[there]
 		return c.Forwarded+c.Dropped == sent
 	})
@@ -168,7 +170,7 @@ func TestDuplicate(t *testing.T) {
 	if got := way.receive(t, 6); !slices.Equal(got, []int{0, 0, 1, 1, 2, 2}) {
 		t.Errorf("came: %v", got)
 	}
-	eventually(t, "6 packets forwarded", func() bool { return network.Counters()[there].Forwarded == 6 })
+	waittest.For(t, patience, "6 packets forwarded", func() bool { return network.Counters()[there].Forwarded == 6 })
 	if c := network.Counters()[there]; c.Duplicated != 3 {
 		t.Errorf("%+v", c)
 	}
@@ -206,7 +208,7 @@ func TestFullQueueDrops(t *testing.T) {
 	setLink(t, network, "n1", "n2", Link{BytesPerSecond: 1 << 20})
 	const sent = 200 // of 8 KB: more than a second, where the queue has a fifth of one
 	newDatagrams(t, hosts[0], hosts[1]).send(t, sent, 8<<10)
-	eventually(t, "all packets counted", func() bool {
+	waittest.For(t, patience, "all packets counted", func() bool {
 		c := network.Counters()[there]
 		return c.Forwarded+c.Dropped == sent
 	})

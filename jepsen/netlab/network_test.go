@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 func TestHostsReachEachOther(t *testing.T) {
@@ -110,7 +112,7 @@ func TestCloseEndsAll(t *testing.T) {
 	way := newDatagrams(t, hosts[0], hosts[1])
 	setLink(t, network, "n1", "n2", Link{Delay: maxDelay})
 	way.send(t, 1, 100)
-	eventually(t, "a packet under way", func() bool { return network.Counters()[there].Delayed == 1 })
+	waittest.For(t, patience, "a packet under way", func() bool { return network.Counters()[there].Delayed == 1 })
 	way.from.Close()
 	way.to.Close()
 	namespaces := []string{namespaceOf(t, hosts[0]), namespaceOf(t, hosts[1])}
@@ -127,7 +129,7 @@ func TestCloseEndsAll(t *testing.T) {
 	}
 	goleak.VerifyNone(t, ignore)
 	for _, namespace := range namespaces {
-		eventually(t, "nothing holds "+namespace, func() bool { return len(holders(t, namespace)) == 0 })
+		waittest.For(t, patience, "nothing holds "+namespace, func() bool { return len(holders(t, namespace)) == 0 })
 	}
 	if _, err := network.Add("n3"); !errors.Is(err, ErrClosed) {
 		t.Errorf("Add after Close: %v", err)
@@ -152,7 +154,7 @@ func TestCloseTellsOfLostHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	host.device.stop() // as if the device had gone
-	eventually(t, "the reader ended", func() bool {
+	waittest.For(t, patience, "the reader ended", func() bool {
 		network.mu.Lock()
 		defer network.mu.Unlock()
 		return len(network.failed) > 0

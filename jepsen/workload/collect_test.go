@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/jepsen/history"
 	"github.com/atollregistry/atoll/jepsen/model"
 	"github.com/atollregistry/atoll/jepsen/registry"
@@ -39,9 +40,7 @@ func isManifest(c fakeCall, method string) bool {
 
 func TestCollectFindsFaults(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("runs a workload for each fault")
-	}
+	needtest.Slow(t, "runs a workload for each fault")
 	ghosts := map[string][]byte{}
 	for _, test := range []struct {
 		name   string

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/jepsen/history"
 	"github.com/atollregistry/atoll/jepsen/model"
 )
@@ -162,9 +163,7 @@ func TestHealthyRegistryHasNoAnomalies(t *testing.T) {
 
 // TestLegalTroubleIsNoAnomaly has requests fail in all ways that are allowed.
 func TestLegalTroubleIsNoAnomaly(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs each workload with each trouble")
-	}
+	needtest.Slow(t, "runs each workload with each trouble")
 	for name, newWorkload := range constructors() {
 		for trouble, newFault := range map[string]func(f *fake) func(c fakeCall) *fakeReply{
 			"done late": func(f *fake) func(c fakeCall) *fakeReply {
@@ -221,9 +220,7 @@ func TestLegalTroubleIsNoAnomaly(t *testing.T) {
 }
 
 func TestBrokenRegistriesAreCaught(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs a workload for each fault")
-	}
+	needtest.Slow(t, "runs a workload for each fault")
 	for name, broken := range breakages() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

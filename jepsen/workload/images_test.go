@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/jepsen/history"
 	"github.com/atollregistry/atoll/jepsen/model"
 )
@@ -40,9 +41,7 @@ func isBlobRead(c fakeCall) bool {
 
 func TestImagesFindFaults(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("runs a workload for each fault")
-	}
+	needtest.Slow(t, "runs a workload for each fault")
 	lost := false
 	var first []byte
 	for _, test := range []struct {

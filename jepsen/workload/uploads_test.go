@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/jepsen/history"
 	"github.com/atollregistry/atoll/jepsen/model"
 )
@@ -38,9 +39,7 @@ func uploadOf(b *blobFake, c fakeCall) *blobUpload {
 
 func TestUploadsFindFaults(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("runs a workload for each fault")
-	}
+	needtest.Slow(t, "runs a workload for each fault")
 	for _, test := range []struct {
 		name   string
 		want   []string

@@ -20,6 +20,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/datafolder"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -347,9 +348,7 @@ func TestTokensThatAreNotWhole(t *testing.T) {
 // Whoever asks what is no question, or with wrong secrets again and again, is held off, and keeps
 // no node out for longer than that.
 func TestEnrolFlood(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	m := startMember(t)
 	token := m.token(1, time.Hour)
 	// One that announces more than there may be.

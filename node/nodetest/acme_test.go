@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/acmetest"
 	"github.com/atollregistry/atoll/node"
 )
@@ -59,9 +60,7 @@ func startRelay(t *testing.T, targets func() []string) (port int) {
 // TestClusterGetsItsCertificate: an authority that reaches any node signs one
 // certificate, which all nodes serve, also after a restart without a quorum.
 func TestClusterGetsItsCertificate(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts an authority and three nodes")
-	}
+	needtest.Slow(t, "starts an authority and three nodes")
 	var mu sync.Mutex
 	var addresses []string
 	port := startRelay(t, func() []string {

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 )
@@ -52,9 +53,7 @@ func (c *Cluster) putManifest(t testing.TB, repository, reference, mediaType, co
 // A backup is made while clients push, made again for what is new, and restored into
 // clusters of other sizes.
 func TestBackupAndRestore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three clusters")
-	}
+	needtest.Slow(t, "starts three clusters")
 	t.Parallel()
 	c, to := Start(t, 3), filepath.Join(t.TempDir(), "backup")
 	pushAllKinds(t, c, 1)
@@ -209,9 +208,7 @@ func interposed(t *testing.T, m *Member, before func(path string)) (folder strin
 // A blob, or a large manifest, that one of its repositories drops between the
 // metadata and its turn is in the backup: another repository has it still.
 func TestBackupWhileARepositoryDropsABlob(t *testing.T) {
-	if testing.Short() {
-		t.Skip("TestRestoreOfARottenBackup makes a backup, too")
-	}
+	needtest.Slow(t, "TestRestoreOfARottenBackup makes a backup, too")
 	t.Parallel()
 	c := Start(t, 3)
 	m, shared := c.Members[0], Bytes(1, 50_000)
@@ -317,9 +314,7 @@ func (c *Cluster) verify(t *testing.T) (bad []string) {
 
 // Verify finds the one blob of which too many shards are gone, and says where it is.
 func TestVerify(t *testing.T) {
-	if testing.Short() {
-		t.Skip("TestRestoreOfARottenBackup makes a backup, too")
-	}
+	needtest.Slow(t, "TestRestoreOfARottenBackup makes a backup, too")
 	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
 	push(t, c, "a", "v1", 1, c.Members...)

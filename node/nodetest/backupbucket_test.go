@@ -9,14 +9,13 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/s3test"
 )
 
 func TestScheduleInABucket(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes several backups")
-	}
+	needtest.Slow(t, "makes several backups")
 	t.Parallel()
 	c, server, key := Start(t, 1), s3test.Start(t), filepath.Join(t.TempDir(), "key")
 	if err := backup.NewKey(key); err != nil {

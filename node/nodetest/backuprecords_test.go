@@ -16,6 +16,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -218,9 +219,7 @@ func fillTheRest(t *testing.T, c *Cluster) {
 
 // No kind of record can be forgotten: each bucket is filled, and comes back from a backup or is left out for a reason.
 func TestEveryBucketIsRestored(t *testing.T) {
-	if testing.Short() {
-		t.Skip("restores a thousand tags")
-	}
+	needtest.Slow(t, "restores a thousand tags")
 	t.Parallel()
 	old, next, dir := StartWithTokens(t, 1, func(*Member) {}), Start(t, 1), t.TempDir()
 	fillImages(t, old)

@@ -21,6 +21,7 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/browsertest"
 )
 
@@ -36,8 +37,8 @@ const pageTimeout = 60 * time.Second
 func startBrowser(t *testing.T) context.Context {
 	t.Helper()
 	browser, stop, err := browsertest.Start(t.Context(), t.Logf)
-	if errors.Is(err, browsertest.ErrNoBrowser) && os.Getenv("CI") == "" {
-		t.Skip(err)
+	if errors.Is(err, browsertest.ErrNoBrowser) {
+		needtest.Missing(t, err.Error())
 	}
 	if err != nil {
 		t.Fatal(err)

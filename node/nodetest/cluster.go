@@ -22,16 +22,15 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/node"
 )
 
 const (
 	// FormTimeout bounds the forming of a cluster on a slow machine.
 	FormTimeout = 60 * time.Second
-	// pollInterval is the first pause between two looks at a condition. A look asks all
-	// nodes, which costs more than most of what is waited for: the longer it takes, the
-	// longer the pauses, up to pollMost.
-	pollInterval, pollMost = 50 * time.Millisecond, time.Second
+	// pollInterval is the pause between two requests of a test that keeps asking.
+	pollInterval = 50 * time.Millisecond
 )
 
 // Cluster is a cluster of in-process nodes.
@@ -377,18 +376,7 @@ func (m *Member) Status() (*node.Status, error) {
 // longer than the timeout.
 func (c *Cluster) Eventually(timeout time.Duration, what string, check func() error) {
 	c.t.Helper()
-	began := time.Now()
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		waited := time.Since(began)
-		if waited >= timeout {
-			c.t.Fatalf("not within %s: %s: %v", timeout, what, err)
-		}
-		<-time.After(min(max(pollInterval, waited/10), pollMost, timeout-waited))
-	}
+	waittest.ForNil(c.t, timeout, what, check)
 }
 
 // Leader returns the running member that leads, and waits for one.

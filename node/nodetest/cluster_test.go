@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -92,9 +93,7 @@ func TestOneNode(t *testing.T) {
 
 // A node that took the PATCH is gone before the PUT.
 func TestPutAfterThePatchNodeDied(t *testing.T) {
-	if testing.Short() {
-		t.Skip("TestChunksAgainOnOtherNodes loses a node between two steps, too")
-	}
+	needtest.Slow(t, "TestChunksAgainOnOtherNodes loses a node between two steps, too")
 	t.Parallel()
 	c := Start(t, 3)
 	content := Bytes(1, 9<<20)
@@ -154,9 +153,7 @@ func (g *turnstile) Read(p []byte) (int, error) {
 // Any node but the one that the client talks to dies in the middle of a push:
 // the client notices nothing, in that request nor in the next ones.
 func TestHolderDiesDuringPush(t *testing.T) {
-	if testing.Short() {
-		t.Skip("TestTwoOfFiveNodesDie loses a node in the middle of a push, too")
-	}
+	needtest.Slow(t, "TestTwoOfFiveNodesDie loses a node in the middle of a push, too")
 	t.Parallel()
 	c := Start(t, 3)
 	for i := range 3 {
@@ -204,9 +201,7 @@ func pushThrough(t *testing.T, c *Cluster, via *Member, content []byte, at func(
 
 // A node dies in the middle of a pull through another one.
 func TestHolderDiesDuringPull(t *testing.T) {
-	if testing.Short() {
-		t.Skip("moves much, and loses each node in turn")
-	}
+	needtest.Slow(t, "moves much, and loses each node in turn")
 	t.Parallel()
 	c := Start(t, 3)
 	const size, before = 16 << 20, 2 << 20 // What is left is more than sockets hold.
@@ -239,9 +234,7 @@ func TestHolderDiesDuringPull(t *testing.T) {
 
 // With two parity shards any two nodes may go, the first one in the middle of a push.
 func TestTwoOfFiveNodesDie(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for nodes to die and return")
-	}
+	needtest.Slow(t, "waits for nodes to die and return")
 	t.Parallel()
 	c := Start(t, 5)
 	push(t, c, "a", "v1", 1, c.Members...)
@@ -264,9 +257,7 @@ func TestTwoOfFiveNodesDie(t *testing.T) {
 // A leader that is cut off must not serve what the others have replaced, and a
 // write on its side must not be acknowledged.
 func TestCutOffLeaderServesNothingStale(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	t.Parallel()
 	c := Start(t, 3)
 	old := push(t, c, "a", "latest", 1, c.Members...)
@@ -308,9 +299,7 @@ func TestCutOffLeaderServesNothingStale(t *testing.T) {
 // An operator who prefers an old answer to none gets tags and lists from a node
 // without a quorum, with a warning, and no writes.
 func TestAvailableReads(t *testing.T) {
-	if testing.Short() {
-		t.Skip("TestCutOffLeaderServesNothingStale cuts a node off, too")
-	}
+	needtest.Slow(t, "TestCutOffLeaderServesNothingStale cuts a node off, too")
 	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Reads = node.ReadsAvailable })
 	digest := push(t, c, "a", "v1", 1, c.Members...)
@@ -408,9 +397,7 @@ func wantEnd(t *testing.T, m *Member, words ...string) {
 
 // Without a quorum requests wait for one, and then go on as if nothing had been.
 func TestRequestsWaitForAnElection(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for three elections")
-	}
+	needtest.Slow(t, "waits for three elections")
 	c := Start(t, 3)
 	push(t, c, "a", "v1", 1, c.Members...)
 	for range 3 {
@@ -437,9 +424,7 @@ func TestRequestsWaitForAnElection(t *testing.T) {
 // The client hangs up in the middle: nothing of it remains after a sweep, and
 // the upload goes on from what was acknowledged.
 func TestClientHangsUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a broken upload")
-	}
+	needtest.Slow(t, "waits for a broken upload")
 	t.Parallel()
 	c := Start(t, 3)
 	response, _, err := c.Members[0].expect(http.StatusAccepted, "POST", "/v2/a/blobs/uploads/", nil)
@@ -476,9 +461,7 @@ func TestClientHangsUp(t *testing.T) {
 // does, stops the transfer between the nodes: no more is read than what is on its
 // way to the client and the reader's read-ahead.
 func TestPullIsLazy(t *testing.T) {
-	if testing.Short() {
-		t.Skip("moves much")
-	}
+	needtest.Slow(t, "moves much")
 	const (
 		size, wanted = 24 << 20, 1 << 20
 		// ahead is what the sockets hold (4 MiB at most to send by default on Linux,

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -32,9 +33,7 @@ func moveElsewhere(t *testing.T, m *Member) {
 
 // Of two processes with one identity, the one that was there keeps its place.
 func TestCopyOfARunningNodeExits(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a node again and again")
-	}
+	needtest.Slow(t, "starts a node again and again")
 	t.Parallel()
 	c := Start(t, 3)
 	m := c.Members[2]
@@ -103,9 +102,7 @@ func awaitKnown(c *Cluster, by, other *Member) {
 
 // A restored node catches up by itself, and gets back the shards that it was given after its snapshot.
 func TestRestoredNodeCatchesUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for repair")
-	}
+	needtest.Slow(t, "waits for repair")
 	t.Parallel()
 	c := Start(t, 3)
 	m, log := c.Members[1], &logBook{}
@@ -130,9 +127,7 @@ func TestRestoredNodeCatchesUp(t *testing.T) {
 
 // The snapshot is from before the node moved, so its own records don't show that the others look for it elsewhere.
 func TestRestoredNodeReturnsToItsFormerAddress(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a twin in vain")
-	}
+	needtest.Slow(t, "waits for a twin in vain")
 	t.Parallel()
 	c := Start(t, 3)
 	m := c.Members[2]
@@ -151,9 +146,7 @@ func TestRestoredNodeReturnsToItsFormerAddress(t *testing.T) {
 
 // n2 is restored, and n1, which alone has the last push, is gone.
 func TestContinueWithoutALostVoter(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a leader in vain")
-	}
+	needtest.Slow(t, "waits for a leader in vain")
 	t.Parallel()
 	c := Start(t, 3)
 	n1, n2, n3, log := c.Members[0], c.Members[1], c.Members[2], &logBook{}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -87,9 +88,7 @@ func (p crashPoint) String() string {
 //
 // The steps are those that a run without a crash has gone through.
 func TestCrashPoints(t *testing.T) {
-	if testing.Short() {
-		t.Skip("kills nodes at many steps")
-	}
+	needtest.Slow(t, "kills nodes at many steps")
 	t.Parallel()
 	random := rand.New(rand.NewPCG(*crashSeed, 0))
 	t.Logf("seed %d", *crashSeed)

@@ -21,6 +21,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/ramdisk"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -43,7 +44,7 @@ func TestMain(m *testing.M) {
 	if file == "" {
 		flag.Parse()
 		parallel := sideBySide
-		if testing.Short() {
+		if !needtest.All() {
 			parallel = shortSideBySide
 		}
 		if err := flag.Set("test.parallel", parallel); err != nil {

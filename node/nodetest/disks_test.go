@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -30,7 +31,7 @@ func killDisk(t *testing.T, mount string) {
 	}
 	defer dir.Close()
 	if err := unix.IoctlSetPointerInt(int(dir.Fd()), ioctlShutdown, noLogFlush); err != nil {
-		skip(t, fmt.Sprintf("this kernel can't kill a file system: %v", err))
+		needtest.Missing(t, fmt.Sprintf("this kernel can't kill a file system: %v", err))
 	}
 }
 
@@ -49,9 +50,7 @@ func fillDisks(t *testing.T, c *Cluster, seed uint64) {
 // are rebuilt while the node lives on, and a new disk in its place is taken into use
 // with the next start.
 func TestDiskDies(t *testing.T) {
-	if testing.Short() {
-		t.Skip("mounts disks, and waits until they count as lost")
-	}
+	needtest.Slow(t, "mounts disks, and waits until they count as lost")
 	t.Parallel()
 	folder := filepath.Join(t.TempDir(), "disk2")
 	c := Start(t, 3, quickExpiry, func(cfg *node.Config) {

@@ -7,14 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
 // What is pushed again, or in vain, leaves nothing on the disks; what was dropped and waits for the sweep is told of.
 func TestPushedAgain(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for sweeps")
-	}
+	needtest.Slow(t, "waits for sweeps")
 	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Collect = node.CollectConfig{Grace: time.Second, Interval: time.Hour} })
 	m, layer := c.Members[0], Bytes(1, 3<<20)

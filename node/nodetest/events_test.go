@@ -9,13 +9,14 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // eventLine is what tests look at of the feed.
@@ -168,12 +169,8 @@ func (g tagger) push(t *testing.T, tag string) {
 // TestFollowEvents has clients follow the feed behind a balancer while nodes stop, die and return. Each gets every acknowledged push
 // once, in order.
 func TestFollowEvents(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for nodes to die and return")
-	}
-	if _, err := exec.LookPath("curl"); err != nil && os.Getenv("CI") == "" {
-		t.Skip("there is no curl")
-	}
+	needtest.Slow(t, "waits for nodes to die and return")
+	needtest.Programs(t, "curl")
 	t.Parallel()
 	c := Start(t, 3)
 	base, setUp := c.balance(t)
@@ -252,9 +249,7 @@ func (m *Member) readers(t *testing.T) (readers int) {
 
 // TestEventsOfACutOffNode: a follower there is not left in the belief that nothing happens.
 func TestEventsOfACutOffNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	t.Parallel()
 	c := Start(t, 3)
 	m := c.Members[1]
@@ -286,9 +281,7 @@ func TestEventsOfACutOffNode(t *testing.T) {
 
 // TestPagesHearOfEvents has a script on a page listen, with the session of who looks at it, while its node dies.
 func TestPagesHearOfEvents(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a browser and a cluster")
-	}
+	needtest.Slow(t, "takes a browser and a cluster")
 	t.Parallel()
 	browser := startBrowser(t)
 	c := StartWithTokens(t, 3, func(m *Member) { m.Config.Auth.Enabled, m.User = true, url.UserPassword("root", "password of root") })

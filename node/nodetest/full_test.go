@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -36,29 +37,18 @@ func onSmallDisks(t *testing.T) func(*node.Config) {
 // when absent.
 func mountDisk(t *testing.T, mount string) string {
 	t.Helper()
-	if os.Getuid() != 0 {
-		skip(t, "mounting takes root")
-	}
+	needtest.Root(t)
 	image := filepath.Join(t.TempDir(), "image")
 	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, smallDiskBytes), os.MkdirAll(mount, 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	for _, argv := range [][]string{{"mkfs.ext4", "-q", "-F", "-m", "0", image}, {"mount", "-o", "loop", image, mount}} {
 		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
-			skip(t, fmt.Sprintf("%s: %v: %s", argv[0], err, out))
+			needtest.Missing(t, fmt.Sprintf("%s: %v: %s", argv[0], err, out))
 		}
 	}
 	t.Cleanup(func() { _ = exec.Command("umount", "-l", mount).Run() })
 	return mount
-}
-
-// skip skips a test for what this machine lacks; in CI that is a fault.
-func skip(t *testing.T, reason string) {
-	t.Helper()
-	if os.Getenv("CI") != "" {
-		t.Fatalf("can't be skipped in CI: %s", reason)
-	}
-	t.Skip(reason)
 }
 
 // leave has somebody else take what is left of a member's disk but so many bytes
@@ -106,9 +96,7 @@ func (c *Cluster) forgetSince(first int) {
 // all: pushes are refused, pulls and deletes go on, and what deletes free is used
 // again without a restart.
 func TestDisksFillUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("fills disks")
-	}
+	needtest.Slow(t, "fills disks")
 	t.Parallel()
 	const layer = 4 << 20
 	small := onSmallDisks(t)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -108,9 +109,7 @@ func quickExpiry(cfg *node.Config) { cfg.Collect.Interval = time.Second }
 // redundancy is whole again without anybody doing anything. The last one to lose its
 // disk has lost it before.
 func TestWipedNodesRoundTheRing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("rebuilds nodes under load")
-	}
+	needtest.Slow(t, "rebuilds nodes under load")
 	t.Parallel()
 	const rounds = 4
 	c := Start(t, 3, quickExpiry)
@@ -136,9 +135,7 @@ func TestWipedNodesRoundTheRing(t *testing.T) {
 
 // Of five nodes two lose their disks at once, the one that leads among them.
 func TestTwoOfFiveWiped(t *testing.T) {
-	if testing.Short() {
-		t.Skip("rebuilds nodes under load")
-	}
+	needtest.Slow(t, "rebuilds nodes under load")
 	t.Parallel()
 	c := Start(t, 5, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)
@@ -166,9 +163,7 @@ func TestTwoOfFiveWiped(t *testing.T) {
 // shrinks to three again, under load. No request fails, and at no time does a
 // blob have fewer shards than it should.
 func TestGrowAndShrink(t *testing.T) {
-	if testing.Short() {
-		t.Skip("moves shards under load")
-	}
+	needtest.Slow(t, "moves shards under load")
 	t.Parallel()
 	c, spares := StartWithSpares(t, 3, 3, quickExpiry)
 	all := append(slices.Clone(c.Members), spares...)
@@ -274,9 +269,7 @@ func lookAtRedundancy(t *testing.T, members []*Member) (extents int) {
 // pushed and deleted. It comes back with shards that are nobody's any more, and
 // is a node like all others again.
 func TestStaleNodeReturns(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until a node counts as lost")
-	}
+	needtest.Slow(t, "waits until a node counts as lost")
 	t.Parallel()
 	c := Start(t, 4, quickExpiry, withoutHistory, func(cfg *node.Config) { cfg.DownAfter = 15 * time.Second })
 	const images = 3
@@ -334,9 +327,7 @@ func (c *Cluster) forgetRepository(name string) {
 // TestWipedNodeTakesNoShardsInItsOldName: before the others have noticed that a node
 // lost its data, a push that goes to its address is refused there.
 func TestWipedNodeTakesNoShardsInItsOldName(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster for one request")
-	}
+	needtest.Slow(t, "starts a cluster for one request")
 	t.Parallel()
 	c := Start(t, 3)
 	push(t, c, "a", "v1", 1, c.Members...)

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -172,9 +173,7 @@ func (m *Member) wantStartFault(words string) {
 // A node comes in by a token, keeps its certificate, needs another token once its disk is
 // gone, and is out when it is removed. Its certificate is good for nobody else.
 func TestClusterWithJoinTokens(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	t.Parallel()
 	c := StartWithTokens(t, 3, nil)
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
@@ -273,9 +272,7 @@ func (m *Member) certificates() (map[string]time.Time, error) {
 // Certificates of some seconds are renewed again and again, and no client sees it. They must
 // last for as long as a node takes to join on a busy machine.
 func TestRenewalUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for certificates to expire")
-	}
+	needtest.Slow(t, "waits for certificates to expire")
 	t.Parallel()
 	const lifetime = 15 * time.Second
 	c := StartWithTokens(t, 3, func(m *Member) { m.Options = []node.Option{node.WithCertificateLifetime(lifetime)} })
@@ -317,9 +314,7 @@ func (m *Member) rotated(state string) *node.AuthorityStatus {
 
 // The authority is changed under load, while the leader dies after each step.
 func TestAuthorityRotation(t *testing.T) {
-	if testing.Short() {
-		t.Skip("kills leaders under load")
-	}
+	needtest.Slow(t, "kills leaders under load")
 	t.Parallel()
 	c := StartWithTokens(t, 3, nil)
 	push(t, c, "app", "v1", 1, c.Members...)
@@ -380,9 +375,7 @@ func TestAuthorityRotation(t *testing.T) {
 // A node that was away while the authority was changed says so, and gets back with its
 // data by a token.
 func TestAwayDuringRotation(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until a node counts as lost")
-	}
+	needtest.Slow(t, "waits until a node counts as lost")
 	t.Parallel()
 	log := &lines{}
 	c := StartWithTokens(t, 3, func(m *Member) { m.Config.DownAfter = 15 * time.Second })
@@ -428,9 +421,7 @@ func TestAwayDuringRotation(t *testing.T) {
 // After the loss of quorum a node with the cluster's own certificates is recovered, and
 // another one rejoins.
 func TestRecoverWithJoinTokens(t *testing.T) {
-	if testing.Short() {
-		t.Skip("loses a whole cluster")
-	}
+	needtest.Slow(t, "loses a whole cluster")
 	t.Parallel()
 	c := StartWithTokens(t, 3, quickExpiryOf)
 	push(t, c, "app", "v1", 1, c.Members...)
@@ -457,9 +448,7 @@ func TestRecoverWithJoinTokens(t *testing.T) {
 // The authority was changed after a recovery, and a node that was away the whole time
 // has to get a certificate before it can find out that it must rejoin.
 func TestRejoinAfterRotation(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until a node counts as lost")
-	}
+	needtest.Slow(t, "waits until a node counts as lost")
 	t.Parallel()
 	c := StartWithTokens(t, 3, func(m *Member) {
 		quickExpiryOf(m)
@@ -497,9 +486,7 @@ func quickExpiryOf(m *Member) { quickExpiry(&m.Config) }
 // A cluster has one authority: a node whose disk is gone forms no second one while the
 // first is there, whatever it is told.
 func TestBootstrapBesideACluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts two clusters")
-	}
+	needtest.Slow(t, "starts two clusters")
 	t.Parallel()
 	c := StartWithTokens(t, 2, nil)
 	n1 := c.Members[0]

@@ -5,14 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
 // An operator invites somebody in a browser, who sets a password, makes a robot, and leaves.
 func TestInvitationAndDeparturePages(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a browser")
-	}
+	needtest.Slow(t, "takes a browser")
 	t.Parallel()
 	browser := startBrowser(t)
 	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled = true })

@@ -15,6 +15,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/issuertest"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node"
@@ -43,9 +44,7 @@ func (v *visitor) allowRequestsTo(address string) {
 // TestLogInAtIssuer has somebody log in at an issuer with a real browser, behind a balancer: every request may meet another node.
 func TestLogInAtIssuer(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes a browser and a cluster")
-	}
+	needtest.Slow(t, "takes a browser and a cluster")
 	browser, issuer := startBrowser(t), issuertest.Start(t)
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte(issuertest.ClientSecret), 0o600); err != nil {

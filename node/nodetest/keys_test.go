@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/node"
 )
@@ -37,9 +38,7 @@ func (c *Cluster) signedURL(repository, digest string) (target string) {
 // TestKeysAreRotated: what was logged in, and the redirects that were given out, end on every node when the command
 // returns, and everybody can log in again.
 func TestKeysAreRotated(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three nodes that redirect")
-	}
+	needtest.Slow(t, "starts three nodes that redirect")
 	t.Parallel()
 	c := loggedIn(t, 3, func(cfg *node.Config) {
 		cfg.Registry.URL, cfg.Registry.Redirect = "http://"+cfg.Registry.Listen, string(gateway.RedirectAlways)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -27,9 +28,7 @@ func atOnce(n int, work func(i int) error) []error {
 // Many clients at once share the memory that a node has for stripes. Some push the
 // same blob on several nodes, into one repository or several.
 func TestManyClientsAtOnce(t *testing.T) {
-	if testing.Short() {
-		t.Skip("has two hundred clients")
-	}
+	needtest.Slow(t, "has two hundred clients")
 	const uploads, pulls, size = 48, 150, 300 << 10
 	// Less memory than all of them want, and no more of them than two cores can serve under the race detector before nodes seem to be stuck.
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Limits.BufferBytes = 16 << 20 })
@@ -51,9 +50,7 @@ func TestManyClientsAtOnce(t *testing.T) {
 
 // Past the limits a node says when to come back, and serves those it has.
 func TestPastTheLimits(t *testing.T) {
-	if testing.Short() {
-		t.Skip("moves much")
-	}
+	needtest.Slow(t, "moves much")
 	t.Parallel()
 	c := Start(t, 1, func(cfg *node.Config) { cfg.Limits.Uploads, cfg.Limits.Pulls = 1, 1 })
 	m := c.Members[0]

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node"
@@ -122,9 +123,7 @@ func TestOneLoginForAllNodes(t *testing.T) {
 // TestRevocationIsLinearizable takes a right away again and again: once that is
 // acknowledged, no node lets the bearer in.
 func TestRevocationIsLinearizable(t *testing.T) {
-	if testing.Short() {
-		t.Skip("TestOneLoginForAllNodes logs in, too")
-	}
+	needtest.Slow(t, "TestOneLoginForAllNodes logs in, too")
 	t.Parallel()
 	c := loggedIn(t, 3)
 	c.addUser("alice", "password of alice", "developers")
@@ -160,9 +159,7 @@ func TestRevocationIsLinearizable(t *testing.T) {
 // TestEverybodyIsLetInAtOnce gives everybody a right and takes it away, again and again: once that is acknowledged, it
 // counts on every node for who shows no credentials.
 func TestEverybodyIsLetInAtOnce(t *testing.T) {
-	if testing.Short() {
-		t.Skip("hashes many passwords")
-	}
+	needtest.Slow(t, "hashes many passwords")
 	t.Parallel()
 	c := loggedIn(t, 3)
 	if _, err := c.PushImage("team/app", "v1", nil, c.Members...); err != nil {
@@ -196,9 +193,7 @@ func TestEverybodyIsLetInAtOnce(t *testing.T) {
 // TestLoginWithoutQuorum has one node alone: what is known by digest is read on, and
 // nothing else is.
 func TestLoginWithoutQuorum(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a quorum in vain")
-	}
+	needtest.Slow(t, "waits for a quorum in vain")
 	t.Parallel()
 	c := loggedIn(t, 3)
 	layer := Bytes(1, 1<<10)

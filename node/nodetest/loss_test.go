@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -61,9 +62,7 @@ func (m *Member) answers(t *testing.T, status int, method, path string, body []b
 // A blob that the records say is lost is not there for a client that asks, or mounts
 // it, before it pushes; and when it pushes, the blob is well again.
 func TestLostBlobIsPushedAgain(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until a loss is on record")
-	}
+	needtest.Slow(t, "waits until a loss is on record")
 	t.Parallel()
 	c := Start(t, 3)
 	m, content := c.Members[2], Bytes(77, 700<<10)
@@ -102,9 +101,7 @@ func TestLostBlobIsPushedAgain(t *testing.T) {
 
 // An upload that the records say is lost becomes no blob; the client begins again.
 func TestLostUploadIsNotCommitted(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until a loss is on record")
-	}
+	needtest.Slow(t, "waits until a loss is on record")
 	t.Parallel()
 	c := Start(t, 3)
 	m, content := c.Members[2], Bytes(78, 700<<10)
@@ -147,9 +144,7 @@ func TestLostUploadIsNotCommitted(t *testing.T) {
 // A gateway that is cut off from half of the nodes is no reason to give up what the
 // others have: known content stays where it is.
 func TestCutOffGatewayReplacesNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until nodes count as unreachable")
-	}
+	needtest.Slow(t, "waits until nodes count as unreachable")
 	t.Parallel()
 	c := Start(t, 4)
 	leader := c.Leader()

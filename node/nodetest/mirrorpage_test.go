@@ -4,15 +4,14 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 func TestPagesOfMirrorsAndCopies(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a browser")
-	}
+	needtest.Slow(t, "takes a browser")
 	t.Parallel()
 	browser := startBrowser(t)
 	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })

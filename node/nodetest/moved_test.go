@@ -7,13 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // Nodes come back at other addresses. They are known by their ids, and nobody but they have to be told.
 func TestNodesMove(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts its nodes again and again")
-	}
+	needtest.Slow(t, "starts its nodes again and again")
 	t.Parallel()
 	c := StartWithTokens(t, 3, nil)
 	recorded := func() error {
@@ -74,9 +74,7 @@ func TestNodesMove(t *testing.T) {
 // A crash takes a node's state back to its last sync. If the node has just moved and now moves back, that state says that
 // all is well, while the others look for it elsewhere.
 func TestNodeMovesBackAfterACrash(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a node again and again")
-	}
+	needtest.Slow(t, "starts a node again and again")
 	t.Parallel()
 	c := Start(t, 3)
 	m := c.Members[2]
@@ -118,9 +116,7 @@ func TestNodeMovesBackAfterACrash(t *testing.T) {
 
 // A node that gives an address at which the others can't reach it is not let in, and both sides say so.
 func TestJoiningFromNowhere(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a node in vain")
-	}
+	needtest.Slow(t, "waits for a node in vain")
 	t.Parallel()
 	first := &logBook{}
 	c := StartWithTokens(t, 1, func(m *Member) { m.Log = first })

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -38,9 +39,7 @@ func wantError(t *testing.T, err error, words string) {
 // The node that leads is emptied under load and taken out of the cluster, at the
 // word of another one.
 func TestDrainAndRemoveTheLeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("moves shards under load")
-	}
+	needtest.Slow(t, "moves shards under load")
 	t.Parallel()
 	c := Start(t, 3, quickExpiry)
 	for seed := range 5 {
@@ -97,9 +96,7 @@ func TestDrainAndRemoveTheLeader(t *testing.T) {
 // Of three nodes one can be spared. Two of them are to be drained at the same moment,
 // each through another node: one is, the other is refused.
 func TestTwoDrainsAtOnce(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster for a few requests")
-	}
+	needtest.Slow(t, "starts a cluster for a few requests")
 	t.Parallel()
 	c := Start(t, 3)
 	for round := range 5 {
@@ -130,9 +127,7 @@ func TestTwoDrainsAtOnce(t *testing.T) {
 // A node that is gone is not removed while that costs data or the quorum, unless
 // the data is given up. When it is back, it is told so.
 func TestRemoveDeadNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until a node counts as unreachable")
-	}
+	needtest.Slow(t, "waits until a node counts as unreachable")
 	t.Parallel()
 	c := Start(t, 3, withoutHistory, func(cfg *node.Config) { cfg.Parity, cfg.Collect.Interval = 0, time.Second })
 	digest := push(t, c, "app", "v1", 1, c.Members...)
@@ -182,9 +177,7 @@ func TestRemoveDeadNode(t *testing.T) {
 
 // A new machine takes the place of a dead one: the same name, another address.
 func TestReplaceOnAnotherAddress(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until a node counts as unreachable")
-	}
+	needtest.Slow(t, "waits until a node counts as unreachable")
 	t.Parallel()
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "app", "v1", 1, c.Members...)
@@ -212,9 +205,7 @@ func TestReplaceOnAnotherAddress(t *testing.T) {
 // Every node shows how the repair is doing, which only the leader knows, and takes
 // changes of its settings for all.
 func TestRepairIsShownAndChangedAnywhere(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster for a few requests")
-	}
+	needtest.Slow(t, "starts a cluster for a few requests")
 	t.Parallel()
 	c := Start(t, 3)
 	for i, m := range c.Members {
@@ -243,9 +234,7 @@ func TestRepairIsShownAndChangedAnywhere(t *testing.T) {
 // TestEmptyFolderIsNoReplacement: a node on an empty folder does not take its old place
 // while what it had can't be done without, since its disk may only not be mounted.
 func TestEmptyFolderIsNoReplacement(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until a node counts as unreachable")
-	}
+	needtest.Slow(t, "waits until a node counts as unreachable")
 	t.Parallel()
 	c := Start(t, 5, func(cfg *node.Config) { cfg.Parity = 1 })
 	push(t, c, "app", "v1", 1, c.Members...)

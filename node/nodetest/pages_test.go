@@ -15,6 +15,8 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // hostile is a text that must stay one: markup, the end of an attribute and of a script, and a mark that turns what follows around.
@@ -56,9 +58,7 @@ func (c *Cluster) pushDescribed(t *testing.T, repository, tag, text string) {
 
 // TestPages looks at the pages below /ui/ with a real browser, behind a balancer: every request may meet another node.
 func TestPages(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a browser and a cluster")
-	}
+	needtest.Slow(t, "takes a browser and a cluster")
 	t.Parallel()
 	browser := startBrowser(t)
 	c := StartWithTokens(t, 3, func(m *Member) { m.Config.Auth.Enabled, m.User = true, url.UserPassword("root", "password of root") })

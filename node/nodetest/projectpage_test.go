@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // projectPages is a cluster in which a team gets the project payments.
@@ -20,9 +22,7 @@ type projectPages struct {
 
 // TestPagesOfProjects has an operator fill in one form for a new team, whose lead does the rest alone.
 func TestPagesOfProjects(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a browser")
-	}
+	needtest.Slow(t, "takes a browser")
 	t.Parallel()
 	browser := startBrowser(t)
 	c := loggedIn(t, 1)

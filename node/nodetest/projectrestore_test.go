@@ -7,15 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // What was private stays so through a recovery and a restore, whatever projects the new cluster has.
 func TestProjectsAreRestored(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a cluster")
-	}
+	needtest.Slow(t, "takes a cluster")
 	t.Parallel()
 	const open = `rules: [{repositories: ["**"], subjects: ["user:ops"], rights: [admin]}, {repositories: ["**"], subjects: [anonymous], rights: [pull]}]`
 	old, from := startWithTwoProjects(t, 2)

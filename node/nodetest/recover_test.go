@@ -14,6 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -105,9 +106,7 @@ func (m *Member) lost() []string {
 // Two of three nodes are gone, one with its disk. The third is recovered, the second
 // rejoins with its shards, and a new one takes the place of the lost one.
 func TestRecoverFromLossOfQuorum(t *testing.T) {
-	if testing.Short() {
-		t.Skip("loses a whole cluster")
-	}
+	needtest.Slow(t, "loses a whole cluster")
 	t.Parallel()
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...) // what can't be read takes 3 s each to be given up
@@ -188,9 +187,7 @@ func (m *Member) readsMeanwhile(tag Acked, happens func()) {
 // Three of five nodes are gone with their disks, and are given up. What the others can't
 // read is known, and heals by being pushed again.
 func TestRecoverTwoOfFive(t *testing.T) {
-	if testing.Short() {
-		t.Skip("loses a whole cluster")
-	}
+	needtest.Slow(t, "loses a whole cluster")
 	t.Parallel()
 	c := Start(t, 5, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)
@@ -242,9 +239,7 @@ func TestRecoverTwoOfFive(t *testing.T) {
 
 // A node with another URL waits for a quorum to record it. It ends like any other when its cluster is recovered without it.
 func TestNodeThatWaitsToJoinIsSuperseded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("loses a whole cluster")
-	}
+	needtest.Slow(t, "loses a whole cluster")
 	t.Parallel()
 	c := Start(t, 3)
 	chosen, waiting := c.Members[0], c.Members[1]
@@ -268,9 +263,7 @@ func TestNodeThatWaitsToJoinIsSuperseded(t *testing.T) {
 // A node is recovered while the others, which it does not reach, have a quorum. As soon as
 // they hear of each other, the cluster as it was ends.
 func TestRecoverTooEarly(t *testing.T) {
-	if testing.Short() {
-		t.Skip("loses a whole cluster")
-	}
+	needtest.Slow(t, "loses a whole cluster")
 	t.Parallel()
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)
@@ -306,9 +299,7 @@ func TestRecoverTooEarly(t *testing.T) {
 // Two nodes are recovered, each without the other. The one that went on from less, or
 // later, gives way.
 func TestRecoverTwice(t *testing.T) {
-	if testing.Short() {
-		t.Skip("loses a whole cluster")
-	}
+	needtest.Slow(t, "loses a whole cluster")
 	t.Parallel()
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)
@@ -347,9 +338,7 @@ func TestRecoverTwice(t *testing.T) {
 // A crash after any step of a recovery or of a rejoin keeps the node from starting until
 // the same command has completed it.
 func TestCrashWhileRecovering(t *testing.T) {
-	if testing.Short() {
-		t.Skip("recovers at each step anew")
-	}
+	needtest.Slow(t, "recovers at each step anew")
 	t.Parallel()
 	c := Start(t, 2, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -157,9 +158,7 @@ func (c *Cluster) stopUnnoticed(m *Member, digest string, content []byte) {
 // A large blob is served by one node, its home, whichever node was asked; if that
 // is not well, by another. No client of another node notices that it stops.
 func TestPullsAreRedirectedToTheHome(t *testing.T) {
-	if testing.Short() {
-		t.Skip("moves much, and loses a node")
-	}
+	needtest.Slow(t, "moves much, and loses a node")
 	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Registry.URL = "http://" + cfg.Registry.Listen })
 	homes := map[string]bool{}

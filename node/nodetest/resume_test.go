@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -14,9 +15,7 @@ import (
 
 // A restore goes on where it was cut off, and brings nothing back anywhere else.
 func TestResumeOnlyWhatWasCutOff(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three clusters")
-	}
+	needtest.Slow(t, "starts three clusters")
 	t.Parallel()
 	c, to := Start(t, 1), t.TempDir()
 	for i, tag := range []string{"v1", "v2", "v3"} {

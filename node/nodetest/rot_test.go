@@ -5,14 +5,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // Where the key of a record has rotted, the record is not found, and no checksum of its own tells. A node
 // must notice before it tells anybody that what was pushed is not there.
 func TestRottenKeyIsNoticedAtTheStart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts its nodes again and again")
-	}
+	needtest.Slow(t, "starts its nodes again and again")
 	t.Parallel()
 	c := Start(t, 3)
 	push(t, c, "app", "v1", 1, c.Members[0])

@@ -18,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -121,9 +122,7 @@ func (n *nights) has(want bool, files ...string) {
 }
 
 func TestSchedule(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes some thirty backups")
-	}
+	needtest.Slow(t, "makes some thirty backups")
 	t.Parallel()
 	quick := func(cfg *node.Config) { cfg.ShutdownTimeout = 5 * time.Second }
 	c := Start(t, 1, quick)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -39,9 +40,7 @@ func (c *Cluster) scrubAll() (found uint64) {
 // place, while clients read. What they get is right, the scrub finds the rest, and
 // all is mended.
 func TestRottenDisk(t *testing.T) {
-	if testing.Short() {
-		t.Skip("reads all shards again and again")
-	}
+	needtest.Slow(t, "reads all shards again and again")
 	t.Parallel()
 	c := Start(t, 3)
 	push(t, c, "a/image", "v1", 1, c.Members...)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -49,9 +50,7 @@ func (m *Member) wantSamples(samples ...string) {
 
 // What the status says of an outage is compared with what clients get.
 func TestStatusOfAnOutage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until nodes are unreachable")
-	}
+	needtest.Slow(t, "waits until nodes are unreachable")
 	t.Parallel()
 	c := Start(t, 3, placed("abc"))
 	n1, others := c.Members[0], c.Members[1:]
@@ -90,9 +89,7 @@ func TestStatusOfAnOutage(t *testing.T) {
 }
 
 func TestStatusAndCommandsKnowZones(t *testing.T) {
-	if testing.Short() {
-		t.Skip("has five nodes")
-	}
+	needtest.Slow(t, "has five nodes")
 	t.Parallel()
 	c := Start(t, 5, placed("aabbw"))
 	n1, n2, n3, witness := c.Members[0], c.Members[1], c.Members[2], c.Members[4]
@@ -137,9 +134,7 @@ func TestStatusAndCommandsKnowZones(t *testing.T) {
 }
 
 func TestStatusNamesBrokenLinks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("has five nodes, and waits until some are unready")
-	}
+	needtest.Slow(t, "has five nodes, and waits until some are unready")
 	t.Parallel()
 	c := Start(t, 5, placed("aabbw"))
 	witness := c.Members[4]

@@ -11,15 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
 // A node that stops hands leadership over, finishes what is under way, and serves who still comes, whom it tells to go:
 // on connections that were idle, and on new ones. Then it ends.
 func TestStopServesWhoStillComes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	const timeout = 40 * time.Second
 	c := Start(t, 3, func(cfg *node.Config) { cfg.ShutdownTimeout = timeout })
 	m := c.Leader()

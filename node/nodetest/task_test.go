@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -30,9 +31,7 @@ func (m *Member) ask(method, path string, into any) (status int, code string) {
 
 // A task runs on the node that was asked, and any other tells of it, and ends it.
 func TestTasks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster for a few requests")
-	}
+	needtest.Slow(t, "starts a cluster for a few requests")
 	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
 	if _, err := c.PushBlob("app", Bytes(1, 4<<20), c.Members...); err != nil {
@@ -103,9 +102,7 @@ func TestTasks(t *testing.T) {
 
 // Any node tells whether another one can be stopped, and has it hand over leadership.
 func TestStopCheckOfAnotherNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster for a few requests")
-	}
+	needtest.Slow(t, "starts a cluster for a few requests")
 	t.Parallel()
 	c := Start(t, 3)
 	leader := c.Leader()

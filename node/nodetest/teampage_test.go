@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node"
 )
@@ -24,9 +25,7 @@ func (c *Cluster) setPolicy(text string) {
 
 // TestPageOfRobots has the admin of a team manage its robots with a browser.
 func TestPageOfRobots(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a browser")
-	}
+	needtest.Slow(t, "takes a browser")
 	t.Parallel()
 	browser := startBrowser(t)
 	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled = true })

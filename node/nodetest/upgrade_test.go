@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -13,9 +14,7 @@ import (
 // TestStopCheck: a node may be stopped while the others are there, and hands leadership over first. From the moment on that another one
 // is gone it may not.
 func TestStopCheck(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a change of leaders")
-	}
+	needtest.Slow(t, "waits for a change of leaders")
 	c := Start(t, 3)
 	leader := c.Leader()
 	check := func(m *Member, want bool) error {
@@ -44,9 +43,7 @@ func TestStopCheck(t *testing.T) {
 // TestUpgradeIsHeld through any node, and shown by all at once.
 func TestUpgradeIsHeld(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a cluster for a few requests")
-	}
+	needtest.Slow(t, "starts a cluster for a few requests")
 	c := Start(t, 3)
 	for i, held := range []bool{true, false} {
 		say := operator.HoldUpgrade
@@ -72,9 +69,7 @@ func TestUpgradeIsHeld(t *testing.T) {
 // A node that has come back at a new address may not be reachable for all, as long as DNS answers with the old one. The next node
 // must not stop before the remaining ones reach each other.
 func TestStopCheckWaitsForLinksOfOthers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a cluster")
-	}
+	needtest.Slow(t, "takes a cluster")
 	t.Parallel()
 	c := Start(t, 3)
 	leader := c.Leader() // The others stay ready as long as they reach it.

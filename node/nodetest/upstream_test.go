@@ -15,6 +15,7 @@ import (
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/node"
@@ -312,9 +313,7 @@ func obeysLimits(t *testing.T, r cachedRegistry) {
 }
 
 func TestUpstreamIsAskedByOneNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes several nodes")
-	}
+	needtest.Slow(t, "takes several nodes")
 	t.Parallel()
 	c := Start(t, 3)
 	r := c.Members[0].addUpstream(t, "hub", "1h", registrytest.Options{})
@@ -358,9 +357,7 @@ func TestUpstreamIsAskedByOneNode(t *testing.T) {
 }
 
 func TestUpstreamWithLogins(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes several nodes")
-	}
+	needtest.Slow(t, "takes several nodes")
 	t.Parallel()
 	audit := filepath.Join(t.TempDir(), "audit")
 	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled, cfg.Audit.File = true, audit })

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
@@ -107,9 +108,7 @@ func TestWebhookAfterRestore(t *testing.T) {
 }
 
 func TestPageOfWebhooks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a browser")
-	}
+	needtest.Slow(t, "takes a browser")
 	t.Parallel()
 	browser := startBrowser(t)
 	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled = true })

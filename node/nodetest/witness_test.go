@@ -13,6 +13,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -49,9 +50,7 @@ func refusesToStart(t *testing.T, m *Member, text string) {
 }
 
 func TestEitherRoomMayBeLost(t *testing.T) {
-	if testing.Short() {
-		t.Skip("has five nodes")
-	}
+	needtest.Slow(t, "has five nodes")
 	t.Parallel()
 	c := Start(t, 5, placed("aabbw"))
 	a, b, witness := c.Members[:2], c.Members[2:4], c.Members[4]
@@ -107,9 +106,7 @@ func TestEitherRoomMayBeLost(t *testing.T) {
 
 // The first rack has three of five votes when the third one is added. It may fail as soon as that one is ready.
 func TestVotesAreSpreadWhenAThirdZoneIsReady(t *testing.T) {
-	if testing.Short() {
-		t.Skip("has six nodes")
-	}
+	needtest.Slow(t, "has six nodes")
 	t.Parallel()
 	c, spares := StartWithSpares(t, 5, 1, placed("aaabbc"))
 	c.Add(spares...)
@@ -122,9 +119,7 @@ func TestVotesAreSpreadWhenAThirdZoneIsReady(t *testing.T) {
 }
 
 func TestRolesAreFixed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts its nodes again and again")
-	}
+	needtest.Slow(t, "starts its nodes again and again")
 	t.Parallel()
 	c := Start(t, 3, placed("abw"))
 	holder, witness := c.Members[1], c.Members[2]
@@ -155,9 +150,7 @@ func TestRolesAreFixed(t *testing.T) {
 
 // Three voters would let zone a fail, but are worth it only once the shards survive that too.
 func TestFewerVotersOnlyForProtectedZones(t *testing.T) {
-	if testing.Short() {
-		t.Skip("has five nodes")
-	}
+	needtest.Slow(t, "has five nodes")
 	t.Parallel()
 	c := Start(t, 5, placed("aaabc"))
 	votersAre := func(want int) error {
@@ -179,9 +172,7 @@ func TestFewerVotersOnlyForProtectedZones(t *testing.T) {
 
 // One room is lost for good, and the witness has a write that the other room lacks. So the cluster is recovered from the witness.
 func TestRecoverFromAWitness(t *testing.T) {
-	if testing.Short() {
-		t.Skip("loses a whole cluster")
-	}
+	needtest.Slow(t, "loses a whole cluster")
 	t.Parallel()
 	c := Start(t, 3, placed("abw"))
 	lost, left, witness := c.Members[0], c.Members[1], c.Members[2]

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/space"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -89,9 +90,7 @@ func (m *Member) readAll() {
 
 // Seven nodes in three racks begin without protection, get it, and lose one rack after the other.
 func TestThreeZones(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts seven nodes")
-	}
+	needtest.Slow(t, "starts seven nodes")
 	t.Parallel()
 	c := startInZones(t, "aaabbcc")
 	via := c.inZones("c")[0]
@@ -123,9 +122,7 @@ func TestThreeZones(t *testing.T) {
 }
 
 func TestDrainWarnsInTwoRooms(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts five nodes")
-	}
+	needtest.Slow(t, "starts five nodes")
 	t.Parallel()
 	c := startInZones(t, "aabbw")
 	via, name := c.inZones("a")[0], c.inZones("a")[1].Config.Name
@@ -160,9 +157,7 @@ func TestDrainWarnsInTwoRooms(t *testing.T) {
 
 // The larger room takes pushes alone. The smaller one has a single node, which serves pulls and refuses pushes.
 func TestTwoRoomsKeepAllLayers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until a push is refused")
-	}
+	needtest.Slow(t, "waits until a push is refused")
 	t.Parallel()
 	c := startInZones(t, "aabw")
 	a, b, witness := c.inZones("a")[0], c.inZones("b")[0], c.inZones("w")[0]
@@ -211,9 +206,7 @@ func TestRedundancyIsSetAndRestored(t *testing.T) {
 
 // Shards without a record may belong to writes that the cluster has lost, so none is deleted while a node has such writes.
 func TestNoShardIsSweptWhileWritesAreLost(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for sweeps")
-	}
+	needtest.Slow(t, "waits for sweeps")
 	t.Parallel()
 	var log logBook
 	c := StartWithTokens(t, 3, func(m *Member) {

@@ -21,6 +21,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
@@ -56,9 +57,7 @@ func (s *Server) SetFault(fault Fault) { s.fault.Store(&fault) }
 // Start starts a server. Without versitygw the test is skipped, except in CI.
 func Start(t *testing.T) *Server {
 	t.Helper()
-	if _, err := exec.LookPath("versitygw"); err != nil && os.Getenv("CI") == "" {
-		t.Skip("needs versitygw, which .ci/run installs")
-	}
+	needtest.Programs(t, "versitygw")
 	dir, address := t.TempDir(), freeAddress(t)
 	s := &Server{Endpoint: "https://" + address, CA: filepath.Join(dir, "ca"), CredentialsFile: filepath.Join(dir, "credentials"), Folder: filepath.Join(dir, "data")}
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: address})

@@ -14,6 +14,7 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/transport/line"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -115,11 +116,7 @@ func (p *linePair) interrupt(ctx context.Context, do func()) codes.Code {
 
 func (p *linePair) await(what string, holds func() bool) {
 	p.Helper()
-	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) || p.Failed() {
-			p.Fatalf("waited in vain for %s", what)
-		}
-	}
+	waittest.For(p, time.Minute, what, holds)
 }
 
 func TestLinesKeepCallsApart(t *testing.T) {

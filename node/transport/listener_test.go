@@ -12,6 +12,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/membertest"
 )
@@ -194,9 +195,7 @@ func TestHandshakesOfOneHost(t *testing.T) {
 // Somebody who connects and says nothing is cut off, and meanwhile keeps nobody
 // else waiting.
 func TestSilentStrangerBlocksNobody(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	identities := testIdentities(t, "", "n1", "n2")
 	server := startListener(t, identities["n1"])
 	silent, err := net.Dial("tcp", server.tcp.Addr().String())
@@ -260,9 +259,7 @@ func TestSilentFloodKeepsNoNodeOut(t *testing.T) {
 
 // Many that could enrol, and say nothing, keep no node out that has a token.
 func TestSilentStrangersKeepNobodyFromEnrolling(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for time-outs of real length")
-	}
+	needtest.Slow(t, "waits for time-outs of real length")
 	m := startMember(t)
 	var silent []*tls.Conn
 	for range 3 * maxEnrollments {

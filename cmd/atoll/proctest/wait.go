@@ -2,6 +2,7 @@
 package proctest
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -9,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // Alive reports whether a process runs; one that is dead and not waited for does
@@ -26,19 +29,15 @@ func Alive(pid int) bool {
 // within the time given.
 func Eventually(t *testing.T, within time.Duration, what string, condition func() bool) {
 	t.Helper()
-	deadline := time.After(within)
-	ticker := time.NewTicker(PollInterval)
-	defer ticker.Stop()
-	for !condition() {
-		select {
-		case <-ticker.C:
-		case <-deadline:
-			t.Fatalf("after %s still not: %s", within, what)
+	waittest.ForNil(t, within, what, func() error {
+		if !condition() {
+			return errors.New("the condition is false")
 		}
-	}
+		return nil
+	})
 }
 
-// PollInterval is how often eventually looks.
+// PollInterval is a pause between two checks of a process.
 const PollInterval = 100 * time.Millisecond
 
 const (

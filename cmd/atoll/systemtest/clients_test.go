@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // clientLayers are the sizes of the layers that each client pushes.
@@ -102,7 +103,7 @@ func clientDocker(t *testing.T, host string) {
 }
 
 func clientSkopeo(t *testing.T, host string) {
-	requireTool(t, "skopeo")
+	needtest.Programs(t, "skopeo")
 	first, second := "docker://"+host+"/clients/skopeo:one", "docker://"+host+"/clients/skopeo-copy:two"
 	command(t, "skopeo", "copy", "--dest-tls-verify=false", "docker-archive:"+makeImage(t, clientLayers()...), first)
 	image := pushed{"clients/skopeo:one", craneDigest(t, host, "clients/skopeo:one")}
@@ -148,7 +149,7 @@ func clientCrane(t *testing.T, host string) {
 // containersTool returns a command of podman or buildah with storage of its own.
 func containersTool(t *testing.T, name string) (run func(args ...string) string) {
 	t.Helper()
-	requireTool(t, name)
+	needtest.Programs(t, name)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "containers.conf")
 	// Not the locks in shared memory, which all processes of the machine have.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // composeProject keeps the test's containers apart from others.
@@ -148,9 +149,9 @@ func makeHAProxyImage(t *testing.T, name string) {
 func TestCompose(t *testing.T) {
 	besideOthers(t)
 	requireDocker(t)
-	requireTool(t, "docker-compose")
+	needtest.Programs(t, "docker-compose")
 	if _, err := os.Stat("/usr/sbin/haproxy"); err != nil {
-		skip(t, "haproxy is not installed")
+		needtest.Missing(t, "haproxy is not installed")
 	}
 	c := startCompose(t)
 	name := c.host + "/compose/app:one"

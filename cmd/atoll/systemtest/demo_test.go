@@ -17,6 +17,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 )
@@ -32,7 +33,7 @@ type demo struct {
 // TestDemo runs each form of pull command that pages show, as they show it, with TLS and logins and without.
 func TestDemo(t *testing.T) {
 	besideOthers(t)
-	requireTool(t, "curl", "podman", "helm", "oras", "cosign")
+	needtest.Programs(t, "curl", "podman", "helm", "oras", "cosign")
 	requireDocker(t)
 	for _, auth := range []bool{true, false} { // in turn, since both have the same images, and there is one Docker engine
 		t.Run(fmt.Sprint("auth=", auth), func(t *testing.T) {

@@ -15,13 +15,14 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
 // A cluster from its first start to its second, with real clients on the way.
 func TestDevCluster(t *testing.T) {
 	besideOthers(t)
-	requireTool(t, "skopeo")
+	needtest.Programs(t, "skopeo")
 	dir := filepath.Join(t.TempDir(), "data")
 	c := startDev(t, dir)
 	file := c.file()

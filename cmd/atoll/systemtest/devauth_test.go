@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // shownPassword is how dev shows the password that it has made.
@@ -78,7 +80,7 @@ func dockerLogsIn(t *testing.T, c *devCluster, password, authority string) {
 		err = os.WriteFile(filepath.Join(folder, "ca.crt"), content, 0o600)
 	}
 	if err != nil {
-		skip(t, "the authority can't be given to docker: "+err.Error())
+		needtest.Missing(t, "the authority can't be given to docker: "+err.Error())
 	}
 	t.Cleanup(func() {
 		if err := os.RemoveAll(folder); err != nil {

@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // differencesFile has the differences that are meant, each with its reason.
@@ -56,7 +57,7 @@ func (d difference) String() string {
 // for what docs/differences.md lists, and all of that still differs.
 func TestDifferences(t *testing.T) {
 	besideOthers(t)
-	requireTool(t, "docker-registry")
+	needtest.Programs(t, "docker-registry")
 	listed := listedDifferences(t)
 	steps := differencesScript()
 	reference := answers(t, startReference(t), steps)

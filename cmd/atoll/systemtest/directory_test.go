@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/slapdtest"
 )
 
@@ -62,7 +63,7 @@ const directoryPolicy = loginPolicy + `
 // TestDirectory has people of an LDAP directory push and pull, while it is there and while it is not.
 func TestDirectory(t *testing.T) {
 	besideOthers(t)
-	requireTool(t, "skopeo")
+	needtest.Programs(t, "skopeo")
 	slapd := slapdtest.Start(t)
 	audit := filepath.Join(t.TempDir(), "audit.log")
 	c := startLogin(t, audit,

@@ -5,14 +5,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // requireDocker skips a test without a Docker engine.
 func requireDocker(t *testing.T) {
 	t.Helper()
-	requireTool(t, "docker")
+	needtest.Programs(t, "docker")
 	if out, err := tryCommand(t, "docker", "version", "--format", "{{.Server.Version}}"); err != nil {
-		skip(t, "no Docker engine answers: "+out)
+		needtest.Missing(t, "no Docker engine answers: "+out)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // containerdSettings keep a daemon inside one folder.
@@ -62,9 +63,8 @@ func startUntilTheEnd(t *testing.T, env []string, argv ...string) *os.Process {
 // startContainerd returns the kubelet's interface to a daemon of the test's own, and its folder.
 func startContainerd(t *testing.T) (cri.ImageServiceClient, string) {
 	t.Helper()
-	if requireTool(t, "containerd"); os.Getuid() != 0 {
-		skip(t, "containerd takes root")
-	}
+	needtest.Programs(t, "containerd")
+	needtest.Root(t)
 	dir := t.TempDir()
 	settings := filepath.Join(dir, "config.toml")
 	if err := os.WriteFile(settings, []byte(strings.ReplaceAll(containerdSettings, "DIR", dir)), 0o600); err != nil {

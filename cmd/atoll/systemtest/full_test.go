@@ -18,23 +18,22 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
 // mountDisk mounts a new file system on a folder, which is made.
 func mountDisk(t *testing.T, mount string) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		skip(t, "mounting takes root")
-	}
-	requireTool(t, "mkfs.ext4")
+	needtest.Root(t)
+	needtest.Programs(t, "mkfs.ext4")
 	image := filepath.Join(t.TempDir(), "image")
 	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, 2<<30), os.Mkdir(mount, 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	for _, argv := range [][]string{{"mkfs.ext4", "-q", "-F", "-m", "0", image}, {"mount", "-o", "loop", image, mount}} {
 		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
-			skip(t, fmt.Sprintf("%s: %v: %s", argv[0], err, out))
+			needtest.Missing(t, fmt.Sprintf("%s: %v: %s", argv[0], err, out))
 		}
 	}
 	t.Cleanup(func() { _ = exec.Command("umount", "-l", mount).Run() })
@@ -146,7 +145,7 @@ func TestOutOfInodesAndDescriptors(t *testing.T) {
 	n := c.spare[0]
 	must(t, os.Mkdir(n.data, 0o700))
 	if err := unix.Mount("tmpfs", n.data, "tmpfs", 0, "size=300m,nr_inodes=5000"); err != nil {
-		skip(t, "mount a tmpfs: "+err.Error())
+		needtest.Missing(t, "mount a tmpfs: "+err.Error())
 	}
 	t.Cleanup(func() { _ = unix.Unmount(n.data, unix.MNT_DETACH) })
 	c.found(program(t, "atoll"), 1)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // killAt is how many bytes have passed when a node is killed, in transfers of
@@ -27,7 +28,7 @@ func neighbours() [][2]string {
 // own retry does.
 func TestKillDuringPush(t *testing.T) {
 	besideOthers(t)
-	requireTool(t, "skopeo")
+	needtest.Programs(t, "skopeo")
 	c := startDev(t, t.TempDir())
 	balanced := startPacedProxy(t, c.host(""))
 	var acknowledged []pushed
@@ -64,7 +65,7 @@ func TestKillDuringPush(t *testing.T) {
 // A node is killed in the middle of two clients' pulls. If it only holds shards, no client notices.
 func TestKillDuringPull(t *testing.T) {
 	besideOthers(t)
-	requireTool(t, "skopeo")
+	needtest.Programs(t, "skopeo")
 	// The bytes must come through the proxy, which sees how far a pull is.
 	c := startDev(t, t.TempDir(), "--set=registry.redirect=off")
 	image := cranePush(t, c.host(""), "app:one", makeImage(t, killLayer))

@@ -22,6 +22,8 @@ import (
 	"oras.land/oras-go/v2"
 	"oras.land/oras-go/v2/content/memory"
 	"oras.land/oras-go/v2/registry/remote/auth"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // loginPolicy lets everybody pull what is public, and developers push what is theirs.
@@ -183,7 +185,7 @@ func loginPodman(t *testing.T, c *loginCluster) {
 }
 
 func loginSkopeo(t *testing.T, c *loginCluster) {
-	requireTool(t, "skopeo")
+	needtest.Programs(t, "skopeo")
 	host, image := c.host(""), "docker-archive:"+makeImage(t, 300<<10, 2<<20)
 	own, public := "docker://"+host+"/team/skopeo:one", "docker://"+host+"/public/skopeo:one"
 	robot := "ci:" + c.secret

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // loginFile is what clients keep of logins, and what a pull secret of Kubernetes has.
@@ -18,7 +20,7 @@ type loginFile struct {
 func TestLoginFile(t *testing.T) {
 	besideOthers(t)
 	requireDocker(t)
-	requireTool(t, "skopeo")
+	needtest.Programs(t, "skopeo")
 	podman := containersTool(t, "podman")
 	c := startLogin(t, filepath.Join(t.TempDir(), "audit.log"))
 	host := c.host("")

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 var mirrorReleases = flag.Int("mirror-releases", 0, "have TestMirrorBetweenSites time so many releases of 50 MB")
@@ -106,7 +107,7 @@ func TestMirrorBetweenSites(t *testing.T) {
 // TestMirrorWithDockerRegistry sends an image there and back. It is signed in between, and docker-registry has no API for that.
 func TestMirrorWithDockerRegistry(t *testing.T) {
 	besideOthers(t)
-	requireTool(t, "docker-registry")
+	needtest.Programs(t, "docker-registry")
 	other, c := startReference(t), startDev(t, filepath.Join(t.TempDir(), "data"), "--nodes=1")
 	cranePush(t, c.host(""), "team/app:v1", makeImage(t, 200_000))
 	digest := craneDigest(t, c.host(""), "team/app:v1")

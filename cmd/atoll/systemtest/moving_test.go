@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/bcrypt"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // The commands of docs/moving.md work, from a docker-registry that clients have filled to the tools that read an export.
 func TestMovingPage(t *testing.T) {
 	besideOthers(t)
-	requireTool(t, "docker-registry", "skopeo")
+	needtest.Programs(t, "docker-registry", "skopeo")
 	requireDocker(t)
 	dir, atoll, crane, podman := t.TempDir(), program(t, "atoll"), program(t, "crane"), containersTool(t, "podman")
 	hash, _ := bcrypt.GenerateFromPassword([]byte("sesame"), bcrypt.MinCost)

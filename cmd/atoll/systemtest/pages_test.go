@@ -12,6 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/browsertest"
 )
 
@@ -20,7 +21,7 @@ func TestPagesOutliveNodes(t *testing.T) {
 	besideOthers(t)
 	browser, stop, err := browsertest.Start(t.Context(), t.Logf)
 	if errors.Is(err, browsertest.ErrNoBrowser) {
-		skip(t, err.Error())
+		needtest.Missing(t, err.Error())
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -216,7 +217,7 @@ func (c *proxiedCluster) serves(t *testing.T, host, name string, flags ...string
 // TLS off, then one that passes it on.
 func TestProxies(t *testing.T) {
 	besideOthers(t)
-	requireTool(t, "skopeo")
+	needtest.Programs(t, "skopeo")
 	c := startProxied(t)
 	for _, p := range proxyRuns {
 		t.Run(p.program, func(t *testing.T) {
@@ -224,14 +225,14 @@ func TestProxies(t *testing.T) {
 				if p.program == "traefik" {
 					t.Skip("Debian has no traefik")
 				}
-				skip(t, p.program+" is not installed")
+				needtest.Missing(t, p.program+" is not installed")
 			}
 			c.serves(t, c.run(t, p), p.program)
 		})
 	}
 	t.Run("passing TLS", func(t *testing.T) {
 		if _, err := findProxy("haproxy"); err != nil {
-			skip(t, "haproxy is not installed")
+			needtest.Missing(t, "haproxy is not installed")
 		}
 		secured := []string{"--registry-plain-http=false", "--registry-url=", "--registry-tls-cert=" + c.certificate.Cert, "--registry-tls-key=" + c.certificate.Key}
 		c.kill(c.nodes...)

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // stops is how often TestStopsUnderLoad stops a node.
@@ -33,7 +34,7 @@ var stops = flag.Int("stops", 3, "how often TestStopsUnderLoad stops a node and 
 // dev's balancer, and through HAProxy as in deploy/haproxy.cfg. No request fails.
 func TestStopsUnderLoad(t *testing.T) {
 	alone(t)
-	requireTool(t, "/usr/sbin/haproxy")
+	needtest.Programs(t, "/usr/sbin/haproxy")
 	c := startDev(t, t.TempDir())
 	nodes := []string{c.host("n1"), c.host("n2"), c.host("n3")}
 	haproxy := c.startHAProxy()

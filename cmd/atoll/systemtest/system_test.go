@@ -23,6 +23,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -61,7 +62,7 @@ func giveWay() {
 	}
 }
 
-// besideOthers has a test run beside others, and skips it with -short.
+// besideOthers has a test run beside others.
 func besideOthers(t *testing.T) {
 	t.Helper()
 	alone(t)
@@ -71,9 +72,7 @@ func besideOthers(t *testing.T) {
 // alone is for tests that measure how long clients wait. They run one after the other, before those that run side by side.
 func alone(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("runs nodes, which takes long")
-	}
+	needtest.Slow(t, "runs nodes, which takes long")
 	program(t, "atoll") // before the test sets any deadline
 }
 
@@ -98,24 +97,6 @@ func environ(t *testing.T) []string {
 		all = append(all, own...)
 	}
 	return all
-}
-
-// skip skips a test for which this machine lacks something. In CI that is a fault.
-func skip(t *testing.T, reason string) {
-	t.Helper()
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("can't be skipped in CI: %s", reason)
-	}
-	t.Skip(reason)
-}
-
-func requireTool(t *testing.T, names ...string) {
-	t.Helper()
-	for _, name := range names {
-		if _, err := exec.LookPath(name); err != nil {
-			skip(t, name+" is not installed")
-		}
-	}
 }
 
 // buildOnce builds programs of this module for all tests of the run.

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // release is a commit that users run. Its program is built from the history, once for all tests of the run.
@@ -46,11 +48,11 @@ var errNoHistory = errors.New("the history of this clone does not reach back to 
 // program returns the path of the release's program, which is among the builtPrograms.
 func (r *release) program(t *testing.T) string {
 	t.Helper()
-	requireTool(t, "git", "tar")
+	needtest.Programs(t, "git", "tar")
 	path := program(t, "atoll") + "-" + r.version
 	r.once.Do(func() { r.err = buildRelease(r.commit, path) })
 	if errors.Is(r.err, errNoHistory) {
-		skip(t, r.err.Error())
+		needtest.Missing(t, r.err.Error())
 	}
 	if r.err != nil {
 		t.Fatalf("build release %s: %v", r.version, r.err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 )
 
@@ -22,9 +23,8 @@ func sealedOff(t *testing.T) bool {
 	if os.Getenv(sealedPrograms) != "" {
 		return true
 	}
-	if requireTool(t, "unshare", "ip"); os.Getuid() != 0 {
-		skip(t, "namespaces take root")
-	}
+	needtest.Programs(t, "unshare", "ip")
+	needtest.Root(t)
 	const prepare = `ip link set lo up; for d in /run /etc/docker /var/lib/containers; do [ ! -d $d ] || mount -t tmpfs none $d; done; exec "$@"`
 	cmd := exec.CommandContext(t.Context(), "unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child", "sh", "-ec", prepare, "sh",
 		os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=10m")
@@ -59,7 +59,7 @@ func startDaemon(t *testing.T, ready []string, argv ...string) {
 // TestUpstreamsOfTheManual runs the commands of docs/upstreams.md, and real clients with its settings.
 func TestUpstreamsOfTheManual(t *testing.T) {
 	besideOthers(t)
-	requireTool(t, "docker", "dockerd", "containerd", "ctr", "podman", "skopeo")
+	needtest.Programs(t, "docker", "dockerd", "containerd", "ctr", "podman", "skopeo")
 	if !sealedOff(t) {
 		return
 	}

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // addWebhook adds a webhook whose requests go to a handler.
@@ -64,7 +65,7 @@ func (e *envelopes) sorted() []string {
 // TestWebhookLikeDockerRegistry has a client do the same with both, and compares the bytes that their endpoints get.
 func TestWebhookLikeDockerRegistry(t *testing.T) {
 	besideOthers(t)
-	requireTool(t, "docker-registry")
+	needtest.Programs(t, "docker-registry")
 	var theirs, ours envelopes
 	endpoint := httptest.NewServer(&theirs)
 	defer endpoint.Close()
@@ -87,7 +88,7 @@ func TestWebhookLikeDockerRegistry(t *testing.T) {
 // TestReceiverOfTheManual runs the receiver in docs/events.md.
 func TestReceiverOfTheManual(t *testing.T) {
 	besideOthers(t)
-	requireTool(t, "python3")
+	needtest.Programs(t, "python3")
 	page, err := os.ReadFile("../../../docs/events.md")
 	if err != nil {
 		t.Fatal(err)

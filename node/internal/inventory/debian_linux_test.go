@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 )
 
@@ -93,7 +94,7 @@ func (r *debianRoot) check(layers ...[]byte) string {
 func TestPackagesEqualThoseOfDpkg(t *testing.T) {
 	t.Parallel()
 	if _, err := os.Stat("/var/lib/dpkg/status"); err != nil {
-		skip(t, "this machine has no database of dpkg")
+		needtest.Missing(t, "this machine has no database of dpkg")
 	}
 	r := &debianRoot{T: t, dir: t.TempDir()}
 	r.write(r.dir+"/var/lib/dpkg/status", fileAt(t, "/var/lib/dpkg/status"))

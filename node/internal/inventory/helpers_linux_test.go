@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/node/internal/inventory/unpack"
 )
@@ -92,19 +93,9 @@ func fold(t testing.TB, layers ...[]byte) *packages.Contents {
 	return contents
 }
 
-func skip(t testing.TB, reason string) {
-	t.Helper()
-	if os.Getenv("CI") != "" {
-		t.Fatalf("can't be skipped in CI: %s", reason)
-	}
-	t.Skip(reason)
-}
-
 func output(t testing.TB, argv ...string) string {
 	t.Helper()
-	if _, err := exec.LookPath(argv[0]); err != nil {
-		skip(t, "there is no "+argv[0])
-	}
+	needtest.Programs(t, argv[0])
 	var complaint bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
 	cmd.Stderr = &complaint

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node/s3test"
 )
 
@@ -201,9 +202,7 @@ func TestNamesNeverChange(t *testing.T) {
 
 func TestTheProgramAgeOpensFiles(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("age"); err != nil && os.Getenv("CI") == "" {
-		t.Skip("needs age")
-	}
+	needtest.Programs(t, "age")
 	dir, key := t.TempDir(), newKeyFile(t)
 	write(t, open(t, Config{Location: dir, KeyFile: key}), "file", random(2*chunkBytes))
 	if got, err := exec.Command("age", "--decrypt", "--identity", key, filepath.Join(dir, "file")).Output(); err != nil || !bytes.Equal(got, random(2*chunkBytes)) {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 func must(t *testing.T, err error) {
@@ -17,13 +19,13 @@ func must(t *testing.T, err error) {
 
 // Each time that the disk fills up, small files get the ballast's space. A database can grow even when that is gone too.
 func TestSpaceOutlastsAFullDisk(t *testing.T) {
+	needtest.Root(t)
 	const diskBytes = 10 * minPortionBytes
 	dir := t.TempDir()
 	err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=40m")
-	if err != nil && os.Getenv("CI") == "" {
-		t.Skipf("mount a tmpfs: %v", err)
+	if err != nil {
+		needtest.Missing(t, "mount a tmpfs: "+err.Error())
 	}
-	must(t, err)
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 	database, err := os.Create(filepath.Join(dir, "database"))
 	must(t, err)

@@ -19,6 +19,7 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/browsertest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
@@ -42,8 +43,8 @@ type browser struct {
 func startBrowser(t *testing.T, m *nodetest.Member) *browser {
 	t.Helper()
 	started, stop, err := browsertest.Start(t.Context(), t.Logf, "MAP registry.example.com:5000 "+m.Config.Registry.Listen)
-	if errors.Is(err, browsertest.ErrNoBrowser) && os.Getenv("CI") == "" {
-		t.Skip(err)
+	if errors.Is(err, browsertest.ErrNoBrowser) {
+		needtest.Missing(t, err.Error())
 	}
 	if err != nil {
 		t.Fatal(err)

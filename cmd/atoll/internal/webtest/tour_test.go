@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/demo"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/gateway/web"
 	"github.com/atollregistry/atoll/node"
@@ -51,9 +52,7 @@ const readLayerCommand = "read-layer"
 
 // TestEveryPage follows all links, and has the browser look at each page that shows something in a way that none before it has.
 func TestEveryPage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a browser")
-	}
+	needtest.Slow(t, "takes a browser")
 	c := nodetest.StartWithTokens(t, 1, func(m *nodetest.Member) {
 		m.Config.Auth.Enabled = true
 		m.Options = append(m.Options, node.WithLayerReader("/proc/self/exe", readLayerCommand))

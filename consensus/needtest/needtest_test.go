@@ -1,0 +1,50 @@
+package needtest
+
+import (
+	"os"
+	"path/filepath"
+	"runtime"
+	"sync"
+	"testing"
+)
+
+// observedTest records how a test ends.
+type observedTest struct {
+	testing.TB
+	outcome string
+}
+
+func (o *observedTest) Name() string          { return "TestExample" }
+func (o *observedTest) Skip(...any)           { o.end("skipped") }
+func (o *observedTest) Skipf(string, ...any)  { o.end("skipped") }
+func (o *observedTest) Fatalf(string, ...any) { o.end("failed") }
+
+func (o *observedTest) end(outcome string) {
+	o.outcome = outcome
+	runtime.Goexit()
+}
+
+func TestWhichTestsRun(t *testing.T) {
+	for _, c := range []struct{ tests, ci, program, outcome, listed string }{
+		{program: "go", outcome: "skipped"},
+		{ci: "true", program: "no-such-program", outcome: "skipped"},
+		{tests: "all", program: "go", outcome: "ran"},
+		{tests: "all", program: "no-such-program", outcome: "skipped", listed: "TestExample: no-such-program is not installed\n"},
+		{tests: "all", ci: "true", program: "no-such-program", outcome: "failed"},
+	} {
+		list := filepath.Join(t.TempDir(), "skipped")
+		t.Setenv("ATOLL_TESTS", c.tests)
+		t.Setenv("ATOLL_TESTS_SKIPPED", list)
+		t.Setenv("CI", c.ci)
+
+		test := &observedTest{TB: t, outcome: "ran"}
+		var running sync.WaitGroup
+		running.Go(func() { Programs(test, c.program) })
+		running.Wait()
+
+		listed, _ := os.ReadFile(list) // An empty list has no file.
+		if test.outcome != c.outcome || string(listed) != c.listed {
+			t.Errorf("%+v: the test %s, and the list has %q", c, test.outcome, listed)
+		}
+	}
+}
