@@ -9,12 +9,24 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/directory"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/web"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/upgrade"
 )
+
+// logins has the sources of logins. Those that are not configured are nil.
+type logins struct {
+	htpasswd  *gateway.Htpasswd
+	directory *directory.Directory
+	issuers   []gateway.Issuer
+	// sources report their faults to the status.
+	sources  []operator.LoginSource
+	recorder *login.Recorder
+	guesses  login.Guesses
+}
 
 // openAuth returns the gateway's configuration for logins; nil if clients need not log in.
 func (p *parts) openAuth() (*gateway.AuthConfig, error) {
@@ -26,22 +38,26 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 	auth := &gateway.AuthConfig{
 		Accounts: p.store, Sessions: p.store, Service: cfg.Service, Realm: cfg.Realm, TokenLife: cfg.TokenLife, RefreshLife: cfg.RefreshLife, LoginLife: cfg.LoginLife,
 		Recorder: login.NewRecorder(p.store, p.store.LocalPolicy, p.component("gateway"), p.now), Log: p.component("gateway"),
+		Used: p.store.NoteAccountUse, Guesses: &p.logins.guesses,
 	}
-	p.recorder, auth.Used, auth.Guesses = auth.Recorder, p.store.NoteAccountUse, &p.guesses
-	p.logins = append(p.logins, operator.LoginSource{Fault: func() string { return "" }, Findings: p.recorder.Findings})
+	p.logins.recorder = auth.Recorder
+	p.logins.sources = append(p.logins.sources, operator.LoginSource{Fault: func() string { return "" }, Findings: p.logins.recorder.Findings})
 	if cfg.Htpasswd != "" {
 		users, err := gateway.OpenHtpasswd(cfg.Htpasswd, p.component("gateway"))
 		if err != nil {
 			return nil, fmt.Errorf("auth.htpasswd: %w", err)
 		}
-		auth.Htpasswd, p.htpasswd, p.followed["auth.htpasswd"] = users, users, users
+		auth.Htpasswd = users
+		p.logins.htpasswd = users
+		p.followed["auth.htpasswd"] = users
 	}
 	directory, err := cfg.LDAP.Open(p.component("gateway"))
 	if err != nil {
 		return nil, err
 	}
 	if directory != nil {
-		auth.Directory, p.directory = directory, directory
+		auth.Directory = directory
+		p.logins.directory = directory
 		p.watchLogins(operator.LoginSource{Name: "the directory", Setting: "auth.ldap", Fault: directory.Outage, Findings: directory.Findings}, directory.Fault)
 	}
 	auth.Browsers = &login.Browsers{Log: p.component("gateway")}
@@ -56,7 +72,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 		}, opened.Health.Fault)
 		auth.Issuers = append(auth.Issuers, opened)
 	}
-	p.issuers = auth.Issuers
+	p.logins.issuers = auth.Issuers
 	if offers := settings.BrowserIssuers(cfg); len(offers) > 0 && p.cfg.Registry.PublicURL != "" {
 		p.log.Info().Strs("issuers", offers).Str("redirect", strings.TrimRight(p.cfg.Registry.PublicURL, "/")+web.Prefix+web.Callback).
 			Msg("people can log in at these issuers, which must know this redirect address")
@@ -66,7 +82,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 
 // watchLogins has the status and a metric tell when a source of logins fails. fault covers outages and mistakes alike.
 func (p *parts) watchLogins(source operator.LoginSource, fault func() string) {
-	p.logins = append(p.logins, source)
+	p.logins.sources = append(p.logins.sources, source)
 	p.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "atoll_login_source_failing", Help: "1 while this node can't ask the directory or an issuer.", ConstLabels: prometheus.Labels{"source": source.Name},
 	}, func() float64 { return oneIf(fault() != "") }))
@@ -85,12 +101,12 @@ func (p *parts) openAudit() (*gateway.AuditLog, error) {
 	return log, nil
 }
 
-// followAuth reloads changed files with users, and checks the issuers, until work ends.
-func (p *parts) followAuth(work context.Context, group *errgroup.Group) {
-	if p.htpasswd != nil {
-		group.Go(func() error { return p.htpasswd.Run(work) })
+// follow reloads changed files with users, and checks the issuers, until work ends.
+func (l *logins) follow(work context.Context, group *errgroup.Group) {
+	if l.htpasswd != nil {
+		group.Go(func() error { return l.htpasswd.Run(work) })
 	}
-	for _, issuer := range p.issuers {
+	for _, issuer := range l.issuers {
 		group.Go(func() error { issuer.Watch(work); return nil })
 	}
 }

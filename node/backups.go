@@ -14,13 +14,13 @@ func (p *parts) openBackups() {
 	})
 }
 
-func (p *parts) backupCapability(operations *operator.Operations) capability {
+func backupCapability(schedule *backup.Schedule, operations *operator.Operations) capability {
 	return capability{
-		metrics: p.backups.Metrics(),
+		metrics: schedule.Metrics(),
 		problems: func(context.Context) (problems, notes []string, err error) {
 			problems, notes = operations.BackupProblems()
 			return problems, notes, nil
 		},
-		work: p.backups.Run,
+		work: schedule.Run,
 	}
 }

@@ -4,46 +4,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/operator"
 )
-
-// capabilities is the one place where a capability joins the node. Each entry comes from a file of its own.
-// CONTRIBUTING.md has the checklist for a new one.
-func (p *parts) capabilities(operations *operator.Operations) capabilities {
-	return capabilities{
-		p.networkCapability(),
-		p.shortageCapability(),
-		p.backupCapability(operations),
-		p.retentionCapability(),
-		p.listingCapability(),
-		p.trendCapability(),
-		p.projectCapability(operations),
-		permissionCapability(operations),
-		p.gateCapability(operations),
-		p.admissionCapability(),
-		p.signerCapability(operations),
-		p.upstreamCapability(operations),
-		p.webhookCapability(operations),
-		p.mirrorCapability(operations),
-		p.edgeCapability(operations),
-		p.advisoryCapability(operations),
-		p.importCapability(operations),
-		p.inventoryCapability(operations),
-		p.applyCapability(operations),
-		p.accountUseCapability(),
-	}
-}
 
 // capability is what a feature adds to a node. It sets only the fields that it needs.
 type capability struct {
 	// routes adds its routes to the API.
 	routes func(*api.API)
+	// rpc adds its services for other nodes.
+	rpc func(*grpc.Server)
+	// gateway sets its hooks in the gateway's configuration.
+	gateway func(*gateway.Config)
+	// middleware wraps the handler of the registry port.
+	middleware func(http.Handler) http.Handler
 	// metrics are exported by every node.
 	metrics []prometheus.Collector
 	// problems returns its lines for the status: problems make the cluster degraded, and notes don't. It must work without a quorum.
@@ -55,22 +36,34 @@ type capability struct {
 	// lead has the duties that run side by side while this node leads. They can be cut off at any point, and the next leader continues.
 	lead []func(context.Context)
 
-	// restore adds one of a backup's definitions (metadata.Definition) of the kind restores. If the cluster has one of that name,
-	// it returns nil or metadata.ErrChanged.
-	restores string
-	restore  func(ctx context.Context, record []byte) error
+	// restorers add a backup's definitions (metadata.Definition), by their kind.
+	restorers map[string]restorer
+	// endStreams ends its endless requests when the node begins to stop.
+	endStreams func()
+	// close releases what it holds, once nothing runs any more.
+	close func() error
 }
 
 type capabilities []capability
 
-// register adds their routes and metrics, and their parts of the status and of restores.
-func (all capabilities) register(a *api.API, metrics prometheus.Registerer, operations *operator.Operations) {
-	operations.Problems, operations.RestoreDefinition = all.problems, all.restore
-	for _, c := range all {
+// register connects the capabilities with the node's servers, its status and its restores.
+func (p *parts) register(a *api.API, cfg *gateway.Config) {
+	p.operations.Problems = p.capabilities.problems
+	p.operations.RestoreDefinition = p.capabilities.restore
+	for _, c := range p.capabilities {
 		if c.routes != nil {
 			c.routes(a)
 		}
-		metrics.MustRegister(c.metrics...)
+		if c.rpc != nil {
+			c.rpc(p.rpc)
+		}
+		if c.gateway != nil {
+			c.gateway(cfg)
+		}
+		if c.close != nil {
+			p.closers = append(p.closers, c.close)
+		}
+		p.metrics.MustRegister(c.metrics...)
 	}
 }
 
@@ -78,7 +71,9 @@ func (all capabilities) problems(ctx context.Context) (problems, notes []string,
 	for _, c := range all {
 		if c.problems != nil {
 			moreProblems, moreNotes, moreErr := c.problems(ctx)
-			problems, notes, err = append(problems, moreProblems...), append(notes, moreNotes...), errors.Join(err, moreErr)
+			problems = append(problems, moreProblems...)
+			notes = append(notes, moreNotes...)
+			err = errors.Join(err, moreErr)
 		}
 	}
 	return problems, notes, err
@@ -86,8 +81,8 @@ func (all capabilities) problems(ctx context.Context) (problems, notes []string,
 
 func (all capabilities) restore(ctx context.Context, kind string, record []byte) error {
 	for _, c := range all {
-		if c.restore != nil && c.restores == kind {
-			return c.restore(ctx, record)
+		if restore, ok := c.restorers[kind]; ok {
+			return restore(ctx, record)
 		}
 	}
 	return fmt.Errorf("%w: this node can't restore a %s: use a node with the release that made the backup, or a later one", metadata.ErrInvalid, kind)
@@ -101,10 +96,17 @@ func (all capabilities) duties() (duties []func(context.Context)) {
 	return duties
 }
 
-// decodeDefinition reads a backup's record for a capability's restore.
-func decodeDefinition(record []byte, into pb.Message) error {
-	if err := pb.Unmarshal(record, into); err != nil {
-		return fmt.Errorf("%w: the backup's record can't be decoded: %w", metadata.ErrInvalid, err)
+// restorer adds one record of a backup. If the cluster has one of that name, it returns nil or metadata.ErrChanged.
+type restorer func(ctx context.Context, record []byte) error
+
+// restoreWith returns a restorer that decodes the record and passes it to add.
+func restoreWith[R pb.Message](store *metadata.Store, add func(context.Context, *metadata.Store, R) error) restorer {
+	return func(ctx context.Context, encoded []byte) error {
+		var none R
+		record := none.ProtoReflect().New().Interface().(R)
+		if err := pb.Unmarshal(encoded, record); err != nil {
+			return fmt.Errorf("%w: the backup's record can't be decoded: %w", metadata.ErrInvalid, err)
+		}
+		return add(ctx, store, record)
 	}
-	return nil
 }

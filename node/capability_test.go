@@ -24,7 +24,7 @@ func TestOneFailingCapabilityHidesNoOther(t *testing.T) {
 
 func TestAnUnknownDefinitionIsNotDropped(t *testing.T) {
 	restored := 0
-	all := capabilities{{}, {restores: "known", restore: func(context.Context, []byte) error { restored++; return nil }}}
+	all := capabilities{{}, {restorers: map[string]restorer{"known": func(context.Context, []byte) error { restored++; return nil }}}}
 	if err := all.restore(t.Context(), "known", nil); err != nil || restored != 1 {
 		t.Errorf("a known kind was restored %d times: %v", restored, err)
 	}

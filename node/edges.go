@@ -2,45 +2,41 @@ package node
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
 
+	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/edges"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/edgehub"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/internal/gatekeeper"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// openEdges comes before the gateway, which hands it the requests of edges.
-func (p *parts) openEdges() {
-	p.edges = edgehub.New(edgehub.Config{
-		Store: p.store, Peers: p.peers, Gates: p.keeper, Audit: p.audit, Log: p.component("edges"),
-		Registry: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.untraced.ServeHTTP(w, r) }),
+func edgeCapability(c *core, keeper *gatekeeper.Keeper) capability {
+	hub := edgehub.New(edgehub.Config{
+		Store: c.store, Peers: c.peers, Gates: keeper, Audit: c.trail.Audit, Log: c.component("edges"),
+		Registry: &c.untraced,
 	})
-	atoll.RegisterEdgesServer(p.rpc, p.edges.Service())
-	p.serveSwarms()
-}
-
-func (p *parts) edgeCapability(operations *operator.Operations) capability {
+	serveSwarms(c, hub)
 	return capability{
-		routes:   func(a *api.API) { edges.Register(a, p.store, p.edges, &operations.Trail) },
-		metrics:  []prometheus.Collector{p.edges},
-		problems: p.edges.Problems,
-		work:     p.edges.Run,
-		lead:     []func(context.Context){p.edges.Lead},
-		restores: metadata.DefinesEdges, restore: p.restoreEdgeGroup,
+		rpc:        func(server *grpc.Server) { atoll.RegisterEdgesServer(server, hub.Service()) },
+		gateway:    func(cfg *gateway.Config) { cfg.Edges = hub },
+		endStreams: hub.End,
+		routes:     func(a *api.API) { edges.Register(a, c.store, hub, &c.trail) },
+		metrics:    []prometheus.Collector{hub},
+		problems:   hub.Problems,
+		work:       hub.Run,
+		lead:       []func(context.Context){hub.Lead},
+		restorers:  map[string]restorer{metadata.DefinesEdges: restoreWith(c.store, restoreEdgeGroup)},
 	}
 }
 
 // restoreEdgeGroup adds a group with a new key: one that was stolen must not outlive its cluster.
-func (p *parts) restoreEdgeGroup(ctx context.Context, record []byte) error {
-	group := &atoll.EdgeGroup{}
-	if err := decodeDefinition(record, group); err != nil {
-		return err
-	}
-	group.Revision, group.Seed = 0, metadata.NewEdgeGroup(group.GetName()).GetSeed()
-	return p.store.PutEdgeGroup(ctx, group)
+func restoreEdgeGroup(ctx context.Context, store *metadata.Store, group *atoll.EdgeGroup) error {
+	group.Revision = 0
+	group.Seed = metadata.NewEdgeGroup(group.GetName()).GetSeed()
+	return store.PutEdgeGroup(ctx, group)
 }

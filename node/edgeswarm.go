@@ -22,23 +22,26 @@ const (
 )
 
 // serveSwarms adds the routes by which edges get blobs, and learn which neighbour has them.
-func (p *parts) serveSwarms() {
-	tracker := swarm.NewTracker(p.rankTrackers, func(ctx context.Context, node string, question []byte) ([]byte, error) {
-		return p.edges.Ask(ctx, node, trackerTopic, question)
+func serveSwarms(c *core, hub *edgehub.Hub) {
+	rank := func(key string) []string { return rankTrackers(c, key) }
+	tracker := swarm.NewTracker(rank, func(ctx context.Context, node string, question []byte) ([]byte, error) {
+		return hub.Ask(ctx, node, trackerTopic, question)
 	})
-	p.edges.Answer(trackerTopic, tracker.Answer)
+	hub.Answer(trackerTopic, tracker.Answer)
 	streams := semaphore.NewWeighted(maxEdgeStreams)
-	p.edges.Handle("POST "+swarm.PathFrames, func(w http.ResponseWriter, r *http.Request, c *edgehub.Caller) error { return p.seed(w, r, c, streams) })
-	p.edges.Handle("POST "+swarm.PathTrack, func(w http.ResponseWriter, r *http.Request, c *edgehub.Caller) error {
+	hub.Handle("POST "+swarm.PathFrames, func(w http.ResponseWriter, r *http.Request, caller *edgehub.Caller) error {
+		return seed(c, hub, w, r, caller, streams)
+	})
+	hub.Handle("POST "+swarm.PathTrack, func(w http.ResponseWriter, r *http.Request, caller *edgehub.Caller) error {
 		var progress swarm.Progress
 		if err := edgewire.ReadJSON(w, r, &progress); err != nil {
 			return err
 		}
-		blob, err := p.edges.Granted(r.Context(), c, progress.Grant)
+		blob, err := hub.Granted(r.Context(), caller, progress.Grant)
 		if err != nil {
 			return err
 		}
-		assignment, err := tracker.Assign(r.Context(), c.Authority, c.Edge, c.Epoch(), swarmBlob(blob), progress.Report)
+		assignment, err := tracker.Assign(r.Context(), caller.Authority, caller.Edge, caller.Epoch(), swarmBlob(blob), progress.Report)
 		if err != nil {
 			return err
 		}
@@ -51,11 +54,11 @@ func swarmBlob(blob *atoll.Blob) swarm.Blob {
 }
 
 // rankTrackers returns the nodes that answer, in the order in which they are responsible for a swarm.
-func (p *parts) rankTrackers(key string) []string {
-	ids := []string{p.peers.Self()}
-	for _, node := range p.store.LocalNodes() {
+func rankTrackers(c *core, key string) []string {
+	ids := []string{c.peers.Self()}
+	for _, node := range c.store.LocalNodes() {
 		serves := node.GetState() != atoll.NodeState_NODE_STATE_REMOVED && !node.GetWitness()
-		if id := node.GetId(); id != p.peers.Self() && serves && p.peers.Reachable(id) {
+		if id := node.GetId(); id != c.peers.Self() && serves && c.peers.Reachable(id) {
 			ids = append(ids, id)
 		}
 	}
@@ -64,7 +67,7 @@ func (p *parts) rankTrackers(key string) []string {
 }
 
 // seed sends an edge the frames of a blob.
-func (p *parts) seed(w http.ResponseWriter, r *http.Request, c *edgehub.Caller, streams *semaphore.Weighted) error {
+func seed(c *core, hub *edgehub.Hub, w http.ResponseWriter, r *http.Request, caller *edgehub.Caller, streams *semaphore.Weighted) error {
 	var want swarm.Want
 	if err := edgewire.ReadJSON(w, r, &want); err != nil {
 		return err
@@ -73,17 +76,17 @@ func (p *parts) seed(w http.ResponseWriter, r *http.Request, c *edgehub.Caller, 
 		return err
 	}
 	defer streams.Release(1)
-	blob, err := p.edges.Granted(r.Context(), c, want.Right)
+	blob, err := hub.Granted(r.Context(), caller, want.Right)
 	if err != nil {
 		return err
 	}
 	open := func(offset, length uint64) (io.ReadCloser, error) {
-		return p.blobs.Pull(r.Context(), blob.GetDigest(), blob.GetExtents(), offset, length, false)
+		return c.blobs.Pull(r.Context(), blob.GetDigest(), blob.GetExtents(), offset, length, false)
 	}
-	err = swarm.Seed(w, c.Authority, swarmBlob(blob), want.From, open, func() bool { return p.edges.Admits(c.Edge) })
+	err = swarm.Seed(w, caller.Authority, swarmBlob(blob), want.From, open, func() bool { return hub.Admits(caller.Edge) })
 	if err != nil && r.Context().Err() == nil {
-		log := p.component("edges")
-		log.Warn().Err(err).Str("blob", blob.GetDigest()).Stringer("edge", c).Msg("cannot send a blob to an edge")
+		log := c.component("edges")
+		log.Warn().Err(err).Str("blob", blob.GetDigest()).Stringer("edge", caller).Msg("cannot send a blob to an edge")
 	}
 	return nil // The answer has begun.
 }

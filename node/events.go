@@ -6,13 +6,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/events"
 )
 
-// openEvents opens the feed of events.
-func (p *parts) openEvents() {
-	p.events = events.Register(p.api, p.store)
-	p.metrics.MustRegister(newEventMetrics(p.events.Readers, p.store.ChangesOnRecord, p.component("metrics")))
+func openEvents(c *core, a *api.API) (*events.Events, capability) {
+	feed := events.Register(a, c.store)
+	return feed, capability{
+		metrics:    []prometheus.Collector{newEventMetrics(feed.Readers, c.store.ChangesOnRecord, c.component("metrics"))},
+		endStreams: feed.End,
+	}
 }
 
 // eventMetrics exports what there is of events, and how many read them on this node.

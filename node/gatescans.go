@@ -5,15 +5,16 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/node/internal/findings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func (p *parts) cannotScan() string { return p.findings.Cannot() }
+type gateScanner struct{ finder *findings.Finder }
 
-// scanForGate returns an image's findings as gates judge them. To a gate, those of a system that the feed does not cover are unknown.
+// scan returns an image's findings as gates judge them. To a gate, those of a system that the feed does not cover are unknown.
 // Other gaps are in almost every image, as a Go program without a version is.
-func (p *parts) scanForGate(ctx context.Context, repository, digest string) (gate.Scan, error) {
-	result, err := p.findings.Of(ctx, repository, digest)
+func (s gateScanner) scan(ctx context.Context, repository, digest string) (gate.Scan, error) {
+	result, err := s.finder.Of(ctx, repository, digest)
 	if err != nil {
 		return gate.Scan{}, err
 	}
@@ -24,7 +25,7 @@ func (p *parts) scanForGate(ctx context.Context, repository, digest string) (gat
 		scan.Unknown = "its vulnerabilities are not known: ask for an exception"
 	case scan.Waiting:
 		scan.Unknown += ": try again in a minute"
-	case p.cannotScan() == "": // Otherwise the reason has its remedy.
+	case s.finder.Cannot() == "": // Otherwise the reason has its remedy.
 		scan.Unknown += ": use another image, or ask for an exception"
 	}
 	if result.Feed != nil {

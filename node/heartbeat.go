@@ -24,12 +24,12 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 		Repair: operator.RepairProgress(p.blobs), Disks: diskReports(p.blobs),
 		Release: upgrade.Release(), Levels: upgrade.KnownLevels(), RunningMs: time.Since(p.began).Milliseconds(), UpgradeHold: p.upgrades.Hold.Latest(), ClockUnixMs: time.Now().UnixMilli(),
 		UnrecordedShards: unrecorded, UnrecordedBytes: unrecordedBytes, Collect: tellCollect(p.store.Ages()),
-		Problems: operator.OwnProblems(p.configFault, p.cfg.Doubts(), p.followed, p.certificates, p.logins), Backup: p.backups.Report(),
+		Problems: operator.OwnProblems(p.configFault, p.cfg.Doubts(), p.followed, p.certificates, p.logins.sources), Backup: p.backups.Report(),
 		SyncUs: p.replica.SyncTime().Microseconds(), RolledBack: p.replica.RolledBack(), Links: p.peers.Links(),
 	}
 	p.credentials.Describe(stats)
-	stats.LogDiskFull = p.logSpace.IsFull()
-	stats.Problems = append(stats.Problems, p.shortages()...)
+	stats.LogDiskFull = p.shortages.logSpace.IsFull()
+	stats.Problems = append(stats.Problems, p.shortages.problems()...)
 	return stats
 }
 

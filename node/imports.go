@@ -6,6 +6,6 @@ import (
 	"github.com/atollregistry/atoll/node/transfers"
 )
 
-func (p *parts) importCapability(operations *operator.Operations) capability {
-	return capability{routes: func(a *api.API) { transfers.Register(a, operations, p.handler, p.guard) }}
+func importCapability(c *core, operations *operator.Operations) capability {
+	return capability{routes: func(a *api.API) { transfers.Register(a, operations, &c.handler, c.guard) }}
 }

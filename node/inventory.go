@@ -9,7 +9,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/node/internal/inventory"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/upgrade"
 )
 
@@ -21,26 +20,28 @@ const inventoryDir = "inventory"
 // off.
 func WithLayerReader(program ...string) Option { return func(n *Node) { n.layerReader = program } }
 
-func (p *parts) inventoryCapability(operations *operator.Operations) capability {
-	metrics, log := inventory.NewMetrics(p.store), p.component("inventory")
-	c := capability{
-		routes:  func(a *api.API) { packages.Register(a, p.inventory, p.store, &operations.Trail, upgrade.Release()) },
+func openInventory(c *core, layerReader []string) (*inventory.Inventory, capability) {
+	layers := inventory.New(c.store, c.blobs)
+	metrics := inventory.NewMetrics(c.store)
+	log := c.component("inventory")
+	joined := capability{
+		routes:  func(a *api.API) { packages.Register(a, layers, c.store, &c.trail, upgrade.Release()) },
 		metrics: []prometheus.Collector{metrics},
 		problems: func(context.Context) (problems, notes []string, err error) {
-			notes, err = p.inventory.Notes(p.now())
+			notes, err = layers.Notes(c.now())
 			return nil, notes, err
 		},
-		lead: []func(context.Context){func(ctx context.Context) { p.inventory.Lead(ctx, log) }},
+		lead: []func(context.Context){func(ctx context.Context) { layers.Lead(ctx, log) }},
 	}
-	if len(p.layerReader) == 0 || p.cfg.Witness {
-		return c
+	if len(layerReader) == 0 || c.cfg.Witness {
+		return layers, joined
 	}
 	traffic := &inventory.Traffic{}
-	p.registry.Handler = traffic.Watch(p.registry.Handler)
+	joined.middleware = traffic.Watch
 	reader := &inventory.Reader{
-		Inventory: p.inventory, Program: p.layerReader, Dir: filepath.Join(p.folder.Path, inventoryDir), Self: p.self.Id,
-		Busy: traffic.Busy, Room: p.spareBytes, Now: p.now, Log: log, Metrics: metrics,
+		Inventory: layers, Program: layerReader, Dir: filepath.Join(c.folder.Path, inventoryDir), Self: c.self.Id,
+		Busy: traffic.Busy, Room: c.spareBytes, Now: c.now, Log: log, Metrics: metrics,
 	}
-	c.work = reader.Run
-	return c
+	joined.work = reader.Run
+	return layers, joined
 }

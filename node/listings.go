@@ -12,14 +12,14 @@ import (
 const summaryInterval = time.Minute
 
 // listingCapability keeps the listings of repositories up to date with their images.
-func (p *parts) listingCapability() capability {
-	return capability{lead: []func(context.Context){p.summarize}}
+func listingCapability(c *core) capability {
+	return capability{lead: []func(context.Context){func(ctx context.Context) { summarize(ctx, c) }}}
 }
 
-func (p *parts) summarize(ctx context.Context) {
+func summarize(ctx context.Context, c *core) {
 	for loop.Sleep(ctx, summaryInterval) == nil {
-		if err := p.store.Summarize(ctx); err != nil && ctx.Err() == nil {
-			p.log.Warn().Err(err).Msg("could not save the kinds and descriptions of repositories")
+		if err := c.store.Summarize(ctx); err != nil && ctx.Err() == nil {
+			c.log.Warn().Err(err).Msg("could not save the kinds and descriptions of repositories")
 		}
 	}
 }

@@ -11,34 +11,31 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 	"github.com/atollregistry/atoll/gateway/mirror"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/operator"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func (p *parts) mirrorCapability(operations *operator.Operations) capability {
+func mirrorCapability(c *core) capability {
 	all := &mirror.Mirrors{
-		Store: p.store, Registry: p.untraced, Node: p.self.Name, Guard: p.guard, Passwords: p.passwordFolder(), Log: p.component("mirror"),
+		Store: c.store, Registry: &c.untraced, Node: c.self.Name, Guard: c.guard, Passwords: c.passwordFolder(), Log: c.component("mirror"),
 	}
 	return capability{
-		routes:  func(a *api.API) { mirrors.Register(a, all, &operations.Trail) },
+		routes:  func(a *api.API) { mirrors.Register(a, all, &c.trail) },
 		metrics: []prometheus.Collector{all},
 		problems: func(context.Context) (problems, notes []string, err error) {
-			return mirror.Problems(p.store, time.Now())
+			return mirror.Problems(c.store, time.Now())
 		},
-		lead:     []func(context.Context){all.Lead},
-		restores: metadata.DefinesMirror, restore: p.restoreMirror,
+		lead:      []func(context.Context){all.Lead},
+		restorers: map[string]restorer{metadata.DefinesMirror: restoreWith(c.store, restoreMirror)},
 	}
 }
 
 // restoreMirror adds a mirror, paused: it would send old tags to the other registry, or undo the restore.
-func (p *parts) restoreMirror(ctx context.Context, record []byte) error {
-	put := &atoll.PutMirror{}
-	if err := decodeDefinition(record, put); err != nil {
-		return err
-	}
+func restoreMirror(ctx context.Context, store *metadata.Store, put *atoll.PutMirror) error {
 	if put.Mirror == nil {
 		return fmt.Errorf("%w: the backup's record has no mirror", metadata.ErrInvalid)
 	}
-	put.Mirror.Revision, put.Mirror.Paused, put.Mirror.Confirmed = 0, true, ""
-	return p.store.PutMirror(ctx, put)
+	put.Mirror.Revision = 0
+	put.Mirror.Paused = true
+	put.Mirror.Confirmed = ""
+	return store.PutMirror(ctx, put)
 }

@@ -20,8 +20,8 @@ func (p *parts) openHealth() {
 // isImpaired is for consensus, which is opened first.
 func (p *parts) isImpaired(id string) bool { return p.health != nil && p.health.IsImpaired(id) }
 
-func (p *parts) networkCapability() capability {
-	return capability{serve: p.health.Run, problems: p.health.Problems, metrics: []prometheus.Collector{p.health}}
+func networkCapability(monitor *health.Monitor) capability {
+	return capability{serve: monitor.Run, problems: monitor.Problems, metrics: []prometheus.Collector{monitor}}
 }
 
 // networkService implements atoll.NetworkServer.

@@ -32,6 +32,6 @@ func (p *parts) newGuard(public *url.URL) *outbound.Guard {
 }
 
 // passwordFolder has the files with passwords for other registries.
-func (p *parts) passwordFolder() outbound.PasswordFolder {
-	return outbound.PasswordFolder{Path: p.cfg.PasswordFolder, Node: p.self.Name}
+func (c *core) passwordFolder() outbound.PasswordFolder {
+	return outbound.PasswordFolder{Path: c.cfg.PasswordFolder, Node: c.self.Name}
 }

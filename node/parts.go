@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
-	"net/netip"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -18,33 +15,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/gateway"
-	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/events"
-	"github.com/atollregistry/atoll/gateway/directory"
-	"github.com/atollregistry/atoll/gateway/limit"
-	"github.com/atollregistry/atoll/gateway/login"
-	"github.com/atollregistry/atoll/gateway/outbound"
-	"github.com/atollregistry/atoll/gateway/proxies"
-	"github.com/atollregistry/atoll/gateway/redirect"
-	"github.com/atollregistry/atoll/gateway/upstream"
-	"github.com/atollregistry/atoll/gateway/webhook"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/internal/edgehub"
-	"github.com/atollregistry/atoll/node/internal/findings"
-	"github.com/atollregistry/atoll/node/internal/gatekeeper"
-	"github.com/atollregistry/atoll/node/internal/inventory"
-	"github.com/atollregistry/atoll/node/internal/shortage"
-	"github.com/atollregistry/atoll/node/internal/trust"
 	"github.com/atollregistry/atoll/node/internal/upkeepmetrics"
 	"github.com/atollregistry/atoll/node/lineage"
 	"github.com/atollregistry/atoll/node/membership"
@@ -52,7 +31,6 @@ import (
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/node/settings"
-	"github.com/atollregistry/atoll/node/space"
 	"github.com/atollregistry/atoll/node/tracing"
 	"github.com/atollregistry/atoll/node/transport"
 	"github.com/atollregistry/atoll/node/transport/line"
@@ -60,105 +38,73 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// parts are the parts of an open node.
+// parts are the layers of an open node, and the ports that serve them.
 type parts struct {
-	cfg settings.Config
-	log zerolog.Logger
+	core
+	clusterPort
+	registryPort
+	capabilities capabilities
 
-	folder    *datafolder.Folder
-	knownID   string // cluster that the folder named when it was opened
-	listeners listeners
-	cluster   *transport.Listener
-	// credentials identify this node to the others.
-	credentials identity.Credentials
-	lifetime    time.Duration // of certificates that this node signs
-	gate        *transport.Gate
-	// published receives a token when the records that the gate follows may have changed.
-	published chan struct{}
-	pool      *transport.Pool
-	// addresses has the addresses of nodes that have moved.
-	addresses  *transport.AddressBook
+	began      time.Time
+	knownID    string // cluster that the folder named when it was opened
+	listeners  listeners
 	machine    *metadata.Machine
 	applier    applier // machine, as the replica has it
-	store      *metadata.Store
 	replica    *consensus.Replica
-	blobs      *blobstore.Store
 	sweeps     atomic.Pointer[blobstore.Store] // blobs, for noteDropped and noteCaughtUp
 	eraLength  time.Duration                   // of leadership
-	peers      *peers.Watcher
-	health     *health.Monitor
-	backlog    redirect.Backlog
 	membership *membership.Service
-	ready      *readiness
-	places     limit.Places   // for clients
-	proxies    []netip.Prefix // that are trusted
-	proxyNotes proxies.Notes
-	fullness   *fullness
-	upgrades   *upgrade.Tracker
-	space      *space.Keeper
-	logSpace   *shortage.Space
-	files      *shortage.Files
-	inventory  *inventory.Inventory
-	backups    *backup.Schedule
+	operations *operator.Operations
 	tracing    *tracing.Tracing
-	began      time.Time
-	self       *atoll.Node
-	rpc        *grpc.Server
-	lines      *line.Server
-	links      *blobstore.LinkServer
 	metrics    *prometheus.Registry
-	handler    http.Handler // of clients' requests
-	upstreams  *upstream.Upstreams
-	verifier   *trust.Verifier
-	findings   *findings.Finder
-	keeper     *gatekeeper.Keeper
-	edges      *edgehub.Hub
-	// api answers below /api/; run adds its routes.
-	api      *api.API
-	events   *events.Events
-	webhooks *webhook.Webhooks
-	registry *http.Server
-	// untraced is handler for the node's own requests, which begin no traces.
-	untraced http.Handler
-	// guard keeps the node from connecting to what trusts it.
-	guard *outbound.Guard
-	// certificates provides the certificate that clients see, clientAuthority verifies theirs;
-	// nil if not used.
-	certificates    gateway.Certificates
-	clientAuthority *gateway.ClientAuthority
-	// acme is certificates if an ACME authority signs them; else nil.
-	acme *gateway.ACME
-	// htpasswd has the users of a password file; nil without one.
-	htpasswd *gateway.Htpasswd
-	// logins are the directory and the issuers.
-	logins  []operator.LoginSource
-	issuers []gateway.Issuer
-	// directory is nil without one, and recorder without logins.
-	directory *directory.Directory
-	recorder  *login.Recorder
-	guesses   login.Guesses
+
+	// Heartbeats report on these.
+	health    *health.Monitor
+	ready     *readiness
+	upgrades  *upgrade.Tracker
+	shortages shortages
+	backups   *backup.Schedule
 	// followed are the files that can be replaced while the node runs, by setting.
 	followed map[string]operator.Follower
-	// layerReader is the Node's.
+
+	// These are the Node's.
+	lifetime    time.Duration
 	layerReader []string
-	// configFault and shown are the Node's.
 	configFault *operator.ConfigFault
 	shown       *debug.Settings
-	// audit is the audit log; nil for none.
-	audit *gateway.AuditLog
 
 	closers []func() error // in the order of opening
 }
 
+// clusterPort connects a node with the others.
+type clusterPort struct {
+	cluster *transport.Listener
+	// credentials identify this node to the others.
+	credentials identity.Credentials
+	peerAuth    *transport.Gate
+	// published receives a token when the records that peerAuth follows may have changed.
+	published chan struct{}
+	pool      *transport.Pool
+	// addresses has the addresses of nodes that have moved.
+	addresses *transport.AddressBook
+	rpc       *grpc.Server
+	lines     *line.Server
+	links     *blobstore.LinkServer
+}
+
 // open opens the node from the disk up. On an error it closes what it has opened.
 func (n *Node) open(ctx context.Context) (p *parts, err error) {
-	p = &parts{cfg: n.cfg, log: n.log, lifetime: n.lifetime, published: make(chan struct{}, 1), began: time.Now(), metrics: prometheus.NewRegistry(), followed: make(map[string]operator.Follower), configFault: n.configFault, shown: &n.shown}
+	p = &parts{
+		core:        core{cfg: n.cfg, log: n.log},
+		clusterPort: clusterPort{published: make(chan struct{}, 1)},
+		began:       time.Now(), metrics: prometheus.NewRegistry(), followed: make(map[string]operator.Follower),
+		lifetime: n.lifetime, layerReader: n.layerReader, configFault: n.configFault, shown: &n.shown,
+	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.close())
 		}
 	}()
-	p.layerReader = n.layerReader
 	p.metrics.MustRegister(newBuildMetric(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if p.folder, err = datafolder.Open(n.cfg.Home(), n.cfg.Name); err != nil {
 		return p, err
@@ -170,7 +116,7 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 	if err := p.folder.CheckRescued(); err != nil && !n.rescuing {
 		return p, err
 	}
-	p.openShortages()
+	p.shortages = openShortages(&p.core)
 	p.knownID = p.folder.Identity.ClusterID
 	if p.credentials, err = n.openCredentials(ctx, p.folder); err != nil {
 		return p, err
@@ -196,10 +142,6 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 	return p, p.openServices(n)
 }
 
-func (p *parts) component(name string) zerolog.Logger {
-	return p.log.With().Str("component", name).Logger()
-}
-
 // wholeBlocksLevel is the level from which the journal of Raft's log has a format that the first release can't read.
 const wholeBlocksLevel = 2
 
@@ -221,7 +163,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	if err := errors.Join(p.checkOwnAddress(), p.checkOwnRole()); err != nil {
 		return err
 	}
-	if err := p.openGate(); err != nil {
+	if err := p.openPeerAuth(); err != nil {
 		return err
 	}
 	p.addresses = transport.NewAddressBook(p.machine.Nodes)
@@ -230,7 +172,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	p.closers = append(p.closers, p.pool.Close)
 
 	cfg := p.folder.Consensus(p.self.ClusterAddress, n.die)
-	cfg.Logger, cfg.GroupID, cfg.Holds = p.component("consensus"), p.clusterID, p.gate.CheckConn
+	cfg.Logger, cfg.GroupID, cfg.Holds = p.component("consensus"), p.clusterID, p.peerAuth.CheckConn
 	cfg.Whereabouts, cfg.Places, cfg.KeepVoters = p.addresses.AddressesOf, p.nodePlaces, p.keepsVoters
 	cfg.WholeBlocks = func() bool { return p.machine.Level() >= wholeBlocksLevel }
 	cfg.GuardRollbacks, cfg.CaughtUp = func() bool { return p.machine.Level() >= guardLevel }, p.noteCaughtUp
@@ -256,14 +198,6 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	return nil
 }
 
-// now returns the time for commands.
-func (p *parts) now() time.Time {
-	if p.peers == nil { // while the node is being opened
-		return time.Now()
-	}
-	return p.peers.Now()
-}
-
 func (p *parts) peersPassed() (time.Time, bool) { return p.peers.Passed() }
 
 // closeMachine closes the state, unless the disk hangs: the state then continues from its last sync at the next start.
@@ -282,16 +216,16 @@ func (p *parts) closeMachine() error {
 func (p *parts) notePublished() {
 	select {
 	case p.published <- struct{}{}:
-	default: // the gate will look anyway
+	default: // peerAuth will look anyway
 	}
 }
 
-// openGate opens the gate and adopts the state's authority.
-func (p *parts) openGate() error {
-	p.gate = transport.NewGate(p.machine.Nodes, p.published, p.component("cluster"))
-	p.gate.InGroup = func(id string) bool { return membership.InGroup(p.replica, id) }
-	p.gate.Cluster, p.gate.Credentials, p.gate.Authority = p.cluster, p.credentials, p.machine.Authority
-	p.cluster.Gate = p.gate
+// openPeerAuth sets up the check of other nodes' certificates, and adopts the state's CA.
+func (p *parts) openPeerAuth() error {
+	p.peerAuth = transport.NewGate(p.machine.Nodes, p.published, p.component("cluster"))
+	p.peerAuth.InGroup = func(id string) bool { return membership.InGroup(p.replica, id) }
+	p.peerAuth.Cluster, p.peerAuth.Credentials, p.peerAuth.Authority = p.cluster, p.credentials, p.machine.Authority
+	p.cluster.Gate = p.peerAuth
 	if err := p.credentials.Adopt(p.machine.Authority()); err != nil {
 		return err
 	}
@@ -337,7 +271,6 @@ func (p *parts) openServices(n *Node) (err error) {
 		return err
 	}
 	p.upgrades = &upgrade.Tracker{Store: p.store, Peers: p.peers, Hold: hold}
-	p.space = space.New(p.store, p.component("space"))
 	p.openBackups()
 
 	cfg := blobstore.DefaultConfig()
@@ -359,23 +292,21 @@ func (p *parts) openServices(n *Node) (err error) {
 	if p.blobs, err = blobstore.Open(cfg, p.peers, through[blobstore.Catalog](n.seams.Catalog, p.store)); err != nil {
 		return err
 	}
-	p.space.ReadFrom(p.blobs)
-	p.verifier = trust.New(p.store, p.blobs)
-	p.inventory = inventory.New(p.store, p.blobs)
-	p.openFindings()
 	p.sweeps.Store(p.blobs)
 	p.closers = append(p.closers, p.blobs.Close)
 	known := &operator.Operations{Access: access.Access{Store: p.store}, Self: p.self, Replica: p.replica, Blobs: p.blobs, Peers: p.peers}
 	p.metrics.MustRegister(newClusterMetrics(p), upkeepmetrics.Repair(known.Repair, p.blobs.ScrubStatus, p.component("metrics")), upkeepmetrics.Cache(p.blobs.Cache))
 
-	p.rpc = transport.NewServer(p.clusterID, p.gate.MayCall, p.tracing.Calls())
-	p.lines = transport.NewLineServer(p.clusterID, p.gate.MayCall)
+	p.rpc = transport.NewServer(p.clusterID, p.peerAuth.MayCall, p.tracing.Calls())
+	p.lines = transport.NewLineServer(p.clusterID, p.peerAuth.MayCall)
 	p.blobs.Register(p.rpc)
-	p.links = p.blobs.LinkServer(func(conn net.Conn, clusterID string) error { return p.gate.AdmitLink(conn, clusterID, p.clusterID()) })
+	p.links = p.blobs.LinkServer(func(conn net.Conn, clusterID string) error {
+		return p.peerAuth.AdmitLink(conn, clusterID, p.clusterID())
+	})
 	p.links.Tracer = p.tracing.Tracer()
 	p.membership = &membership.Service{
 		Self: p.self, Store: p.store, Replica: p.replica, Peers: p.peers, Pool: p.pool, Log: p.component("membership"), ClusterID: p.clusterID,
-		Joining: &p.upgrades.Joining, Gate: p.gate, Lifetime: p.lifetime, Addresses: p.addresses, Began: p.began,
+		Joining: &p.upgrades.Joining, Gate: p.peerAuth, Lifetime: p.lifetime, Addresses: p.addresses, Began: p.began,
 	}
 	for _, server := range []grpc.ServiceRegistrar{p.rpc, p.lines} {
 		p.replica.Register(server)
@@ -386,13 +317,6 @@ func (p *parts) openServices(n *Node) (err error) {
 		p.cluster.Enroll = identity.NewEnroller(p.store, p.clusterID, p.lifetime, p.component("enrolment")).Serve
 	}
 	return p.openGateway(n.seams.Handler)
-}
-
-// members returns the nodes that are not removed.
-func (p *parts) members() []*atoll.Node {
-	return slices.DeleteFunc(slices.Clone(p.store.LocalNodes()), func(node *atoll.Node) bool {
-		return node.State == atoll.NodeState_NODE_STATE_REMOVED
-	})
 }
 
 // close closes everything in reverse order, and returns all errors.

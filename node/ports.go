@@ -1,9 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
+	"strconv"
+	"strings"
 
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -40,4 +44,25 @@ func ignoreClosed(err error) error {
 		return nil
 	}
 	return err
+}
+
+// registryAddress returns the registry's URL for answers on the socket, where no request shows it. guessed says that no setting has it,
+// so that it is made from the node's own addresses. A witness has none of those, and then returns an empty string.
+func (p *parts) registryAddress() (address string, guessed bool) {
+	if set := cmp.Or(p.cfg.Registry.PublicURL, p.cfg.Registry.URL); set != "" || p.listeners.registry == nil {
+		return strings.TrimRight(set, "/"), false
+	}
+	listens := p.listeners.registry.Addr().(*net.TCPAddr)
+	host := listens.IP.String()
+	if own, _, err := net.SplitHostPort(p.self.ClusterAddress); err == nil && listens.IP.IsUnspecified() {
+		host = own
+	}
+	if domains := p.cfg.Registry.TLS.ACME.Domains; len(domains) > 0 {
+		host = domains[0]
+	}
+	u := url.URL{Scheme: "https", Host: net.JoinHostPort(host, strconv.Itoa(listens.Port))}
+	if p.cfg.Registry.PlainHTTP {
+		u.Scheme = "http"
+	}
+	return u.String(), true
 }

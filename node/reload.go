@@ -26,9 +26,9 @@ func (n *Node) Reload() {
 	if err != nil {
 		p.log.Error().Err(err).Msg("can't use the new certificate for the cluster port, keeping the old one")
 	}
-	if p.audit != nil && p.cfg.Audit.File != gateway.AuditStdout {
+	if p.trail.Audit != nil && p.cfg.Audit.File != gateway.AuditStdout {
 		settings = append(settings, "audit.file")
-		if err := p.audit.Reopen(); err != nil {
+		if err := p.trail.Audit.Reopen(); err != nil {
 			p.log.Error().Err(err).Msg("can't reopen the audit log, keeping the old file")
 		}
 	}

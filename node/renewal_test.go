@@ -18,7 +18,11 @@ func TestExpiredWhileOff(t *testing.T) {
 	expired := func() (*membertest.Member, *parts) {
 		m := membertest.Found(t, -time.Minute)
 		self := &atoll.Node{Id: m.Folder.Identity.ID, Name: "n1"}
-		return m, &parts{credentials: m.Keys, machine: m.Log.Machine, self: self, lifetime: identity.IssuedLifetime, log: zerolog.Nop()}
+		return m, &parts{
+			clusterPort: clusterPort{credentials: m.Keys},
+			machine:     m.Log.Machine, lifetime: identity.IssuedLifetime,
+			core: core{self: self, log: zerolog.Nop()},
+		}
 	}
 	_, p := expired()
 	if err := p.renewExpired(); err != nil {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/internal/rescue"
-	"github.com/atollregistry/atoll/node/operator/trail"
 )
 
 // Rescue is called instead of Run for a node that has stopped with acknowledged writes that its cluster has lost. It runs the node
@@ -46,17 +45,16 @@ func (n *Node) rescueWhenReady(ctx context.Context, discard bool, out io.Writer)
 			return err
 		}
 	}
-	audit := trail.Trail{Log: p.component("operator"), Audit: p.audit}
-	if err := audit.CheckAudit(); err != nil {
+	if err := p.trail.CheckAudit(); err != nil {
 		return err
 	}
 	work := &rescue.Rescue{
-		Folder: p.folder, Store: p.store, Blobs: p.blobs, Reachable: p.peers.Reachable, Registry: p.handler, Log: p.component("rescue"), Out: out,
+		Folder: p.folder, Store: p.store, Blobs: p.blobs, Reachable: p.peers.Reachable, Registry: &p.handler, Log: p.component("rescue"), Out: out,
 	}
 	err, change := work.Run(ctx, discard), "bring back lost writes"
 	if discard {
 		change = "give up lost writes"
 	}
-	audit.RecordChange(ctx, "rescue", p.self.Name, change, err)
+	p.trail.RecordChange(ctx, "rescue", p.self.Name, change, err)
 	return err
 }

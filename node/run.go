@@ -10,21 +10,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/atollregistry/atoll/gateway"
-	"github.com/atollregistry/atoll/gateway/api/contents"
-	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/connection"
-	"github.com/atollregistry/atoll/gateway/login"
-	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/membership"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	"github.com/atollregistry/atoll/node/operator/trail"
-	"github.com/atollregistry/atoll/node/task"
-	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // headerTimeout bounds reading a request's header on the operations port and the operator's
@@ -46,19 +36,9 @@ func (p *parts) run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("open operator's socket: %w", err)
 	}
-	tasks := task.New(p.self.Name, p.component("task"))
-	a := p.newOperations(tasks)
-	a.Register(p.api)
-	a.RegisterOwn(p.api)
-	p.metrics.MustRegister(a.Metrics(), a.SecretMetrics())
-	copies.RegisterGated(p.api, p.handler, p.keeper.CheckCopy)
-	contents.RegisterAdmitting(p.api, p.store, p.blobs, p.audit, p.upstreams.Admit, verifications{p.verifier}, p.inventory, p.keeper)
-	capabilities := p.capabilities(a)
-	capabilities.register(p.api, p.metrics, a)
-	atoll.RegisterOperationsServer(p.rpc, a.Service())
-	adminServer := &http.Server{Handler: debug.Handler(a.Handler(), p.shown, p.metrics), ReadHeaderTimeout: headerTimeout, ConnContext: operatorContext}
+	adminServer := &http.Server{Handler: debug.Handler(p.operations.Handler(), p.shown, p.metrics), ReadHeaderTimeout: headerTimeout, ConnContext: operatorContext}
 
-	group.Go(func() error { return p.gate.Run(work) })
+	group.Go(func() error { return p.peerAuth.Run(work) })
 	group.Go(func() error { return p.cluster.Run(work) })
 	group.Go(func() error { return serveUntilClosed(p.rpc.Serve(&p.cluster.GRPC)) })
 	group.Go(func() error { return serveUntilClosed(p.lines.Serve(&p.cluster.Lines)) })
@@ -67,18 +47,17 @@ func (p *parts) run(ctx context.Context) error {
 	group.Go(func() error { return p.peers.Run(work) })
 	group.Go(func() error { return p.ready.Run(work) })
 	group.Go(func() error { return p.verifyState(work) })
-	group.Go(func() error { return tasks.Run(work) })
-	for _, c := range capabilities {
+	group.Go(func() error { return p.operations.Tasks.Run(work) })
+	for _, c := range p.capabilities {
 		if c.serve != nil {
 			group.Go(func() error { return c.serve(work) })
 		}
 	}
 	group.Go(func() error { return serveUntilClosed(operations.Serve(p.operationsListener())) })
 	group.Go(func() error { return serveUntilClosed(adminServer.Serve(listener)) })
-	group.Go(func() error { return a.Counted.Run(work) })
 	clients := p.serveClients(work, group)
-	p.followAuth(work, group)
-	group.Go(func() error { return p.join(ctx, work, capabilities) })
+	p.logins.follow(work, group)
+	group.Go(func() error { return p.join(ctx, work) })
 	group.Go(func() error { return p.awaitSuperseded(work) })
 	group.Go(func() error { return p.membership.WatchTwins(work) })
 	group.Go(func() error { return p.logStalemates(work) })
@@ -102,27 +81,6 @@ func (p *parts) run(ctx context.Context) error {
 	return err
 }
 
-// newOperations returns what an operator can do through this node.
-func (p *parts) newOperations(tasks *task.Tasks) *operator.Operations {
-	return &operator.Operations{
-		Access: access.Access{
-			Trail: trail.Trail{Log: p.component("operator"), Audit: p.audit},
-			Store: p.store, External: access.ExternalIdentitiesOf(p.cfg.Auth), Now: p.peers.Now,
-			Recorder: p.recorder, Directory: p.directory, Htpasswd: p.htpasswd, Guesses: &p.guesses, Address: p.registryAddress,
-			Stops: p.keeper.Stops,
-		},
-		Self: p.self, Machine: p.machine, Replica: p.replica, Blobs: p.blobs, Peers: p.peers, Ready: p.ready.forWrites, Upgrades: p.upgrades,
-		Registry: gateway.AsOperator(p.handler), Certificates: p.certificates, ProxyNotes: &p.proxyNotes, Followed: p.followed,
-		Warnings: p.cfg.Warnings, ConfigFault: p.configFault, Counted: &operator.Counts{}, DownAfter: p.cfg.DownAfter,
-		Tasks: tasks, Logins: p.logins, Space: p.space, TracingNotes: p.tracing.Notes, Join: p.cfg.Join, MeasureLink: p.health.MeasureLink,
-	}
-}
-
-// operatorContext names who is behind the requests on the operator's socket.
-func operatorContext(ctx context.Context, conn net.Conn) context.Context {
-	return socket.WithCaller(metadata.WithAccount(ctx, string(login.MethodOperator)), conn)
-}
-
 // serveClients serves the registry port, and returns how to stop that gently; nil on a witness.
 func (p *parts) serveClients(work context.Context, group *errgroup.Group) *connection.Farewell {
 	if p.cfg.Witness {
@@ -143,7 +101,7 @@ func (p *parts) serveClients(work context.Context, group *errgroup.Group) *conne
 }
 
 // join makes the node a member of its cluster, then starts what only members do.
-func (p *parts) join(ctx, work context.Context, capabilities capabilities) error {
+func (p *parts) join(ctx, work context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(work, cancel)() // a part has failed, which ends the node
@@ -165,7 +123,7 @@ func (p *parts) join(ctx, work context.Context, capabilities capabilities) error
 
 	duties := &leadership{
 		store: p.store, replica: p.replica, peers: p.peers, blobs: p.blobs, acme: p.acme, upgrades: p.upgrades,
-		duties: capabilities.duties(), downAfter: p.cfg.DownAfter, eraLength: p.eraLength, log: p.component("leadership"),
+		duties: p.capabilities.duties(), downAfter: p.cfg.DownAfter, eraLength: p.eraLength, log: p.component("leadership"),
 	}
 	group, work := errgroup.WithContext(work)
 	group.Go(func() error {
@@ -178,7 +136,7 @@ func (p *parts) join(ctx, work context.Context, capabilities capabilities) error
 	group.Go(func() error { return f.Reclaim(work, p.membership.ExpectedElsewhere) })
 	group.Go(func() error { return p.blobs.Run(work) })
 	if !p.cfg.Witness { // If a witness is elected, consensus hands leadership over.
-		for _, c := range capabilities {
+		for _, c := range p.capabilities {
 			if c.work != nil {
 				group.Go(func() error { return c.work(work) })
 			}

@@ -20,24 +20,31 @@ const shortageInterval = time.Second
 
 var errLogDisksFull = fmt.Errorf("too few voters have disk space for the log; 'atoll status' names the full ones: %w", blobstore.ErrNoSpace)
 
-// openShortages must precede the log and the state, which may need the ballast's space to open.
-func (p *parts) openShortages() {
-	dir := p.folder.Path
-	p.files = &shortage.Files{Dirs: p.cfg.Data, Log: p.component("shortage")}
-	p.logSpace = &shortage.Space{
-		Dir:       dir,
-		Databases: []string{filepath.Join(dir, datafolder.RaftDir, "raft.db"), filepath.Join(dir, datafolder.StateDir, "state.db")},
-		Reserve:   func(total uint64) uint64 { return reserveOf(total, p.cfg.ReserveBytes) },
-		Log:       p.component("shortage"),
-	}
-	p.logSpace.Check()
+// shortages watch what the node's machine can run out of.
+type shortages struct {
+	logSpace *shortage.Space
+	files    *shortage.Files
 }
 
-func (p *parts) shortageCapability() capability {
+// openShortages must precede the log and the state, which may need the ballast's space to open.
+func openShortages(c *core) shortages {
+	dir := c.folder.Path
+	files := &shortage.Files{Dirs: c.cfg.Data, Log: c.component("shortage")}
+	logSpace := &shortage.Space{
+		Dir:       dir,
+		Databases: []string{filepath.Join(dir, datafolder.RaftDir, "raft.db"), filepath.Join(dir, datafolder.StateDir, "state.db")},
+		Reserve:   func(total uint64) uint64 { return reserveOf(total, c.cfg.ReserveBytes) },
+		Log:       c.component("shortage"),
+	}
+	logSpace.Check()
+	return shortages{logSpace, files}
+}
+
+func shortageCapability(s shortages) capability {
 	return capability{
-		problems: func(context.Context) (problems, notes []string, err error) { return p.shortages(), nil, nil },
+		problems: func(context.Context) (problems, notes []string, err error) { return s.problems(), nil, nil },
 		serve: func(ctx context.Context) error {
-			for _, check := range []func(){p.logSpace.Check, p.files.Check} {
+			for _, check := range []func(){s.logSpace.Check, s.files.Check} {
 				go func() { // Nobody waits for it, since a disk may hang.
 					check()
 					for loop.Sleep(ctx, shortageInterval) == nil {
@@ -51,9 +58,9 @@ func (p *parts) shortageCapability() capability {
 	}
 }
 
-// shortages returns what this node's machine has run out of, as lines for the status.
-func (p *parts) shortages() []string {
-	return slices.Concat(p.logSpace.Problems(), p.files.Problems())
+// problems returns what this node's machine has run out of, as lines for the status.
+func (s shortages) problems() []string {
+	return slices.Concat(s.logSpace.Problems(), s.files.Problems())
 }
 
 // checkLogSpace fails if the quorum depends on a node whose disk is full. Pushes would use up the space that it holds, and
@@ -70,7 +77,7 @@ func (p *parts) checkLogSpace() error {
 
 func (p *parts) isLogDiskFull(nodeID string) bool {
 	if nodeID == p.self.Id {
-		return p.logSpace.IsFull()
+		return p.shortages.logSpace.IsFull()
 	}
 	heartbeat, _, _ := p.peers.LastHeartbeat(nodeID)
 	return heartbeat.GetLogDiskFull() && p.peers.Reachable(nodeID)

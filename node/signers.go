@@ -10,25 +10,21 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/trust"
-	"github.com/atollregistry/atoll/node/operator"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func (p *parts) signerCapability(operations *operator.Operations) capability {
-	return capability{
-		routes:   func(a *api.API) { signers.Register(a, p.store, trust.Describe, &operations.Trail) },
-		metrics:  []prometheus.Collector{p.verifier},
-		problems: func(context.Context) (problems, notes []string, err error) { return p.verifier.Problems(), nil, nil },
-		restores: metadata.DefinesSigner, restore: p.restoreSigner,
+func openSigners(c *core) (*trust.Verifier, capability) {
+	verifier := trust.New(c.store, c.blobs)
+	return verifier, capability{
+		routes:    func(a *api.API) { signers.Register(a, c.store, trust.Describe, &c.trail) },
+		metrics:   []prometheus.Collector{verifier},
+		problems:  func(context.Context) (problems, notes []string, err error) { return verifier.Problems(), nil, nil },
+		restorers: map[string]restorer{metadata.DefinesSigner: restoreWith(c.store, restoreSigner)},
 	}
 }
 
-func (p *parts) restoreSigner(ctx context.Context, record []byte) error {
-	signer := &atoll.Signer{}
-	if err := decodeDefinition(record, signer); err != nil {
-		return err
-	}
-	return p.store.PutSigner(ctx, signer, 0)
+func restoreSigner(ctx context.Context, store *metadata.Store, signer *atoll.Signer) error {
+	return store.PutSigner(ctx, signer, 0)
 }
 
 // verifications gives the results of a verifier the form of the API. It implements contents.Verifier.

@@ -36,8 +36,11 @@ func (p *parts) stop(work context.Context, cancel context.CancelFunc, clients *c
 	if clients != nil { // A witness has none.
 		clients.Begin(p.ready.isWatched(quiet))
 	}
-	p.events.End()
-	p.edges.End()
+	for _, c := range p.capabilities {
+		if c.endStreams != nil {
+			c.endStreams()
+		}
+	}
 	ctx, done := context.WithTimeout(context.Background(), p.cfg.ShutdownTimeout)
 	defer done()
 	p.flushPulls(work)

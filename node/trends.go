@@ -11,19 +11,20 @@ import (
 )
 
 // trendCapability tells how storage and pulls develop. The state records the days by itself.
-func (p *parts) trendCapability() capability {
-	return capability{routes: func(a *api.API) { trends.Register(a, p.store, p.roomLeft) }}
+func trendCapability(c *core) capability {
+	room := func() trends.Room { return roomLeft(c) }
+	return capability{routes: func(a *api.API) { trends.Register(a, c.store, room) }}
 }
 
 // roomLeft returns what the disks can still take.
-func (p *parts) roomLeft() trends.Room {
+func roomLeft(c *core) trends.Room {
 	takers := 0
-	for _, node := range p.store.LocalNodes() {
+	for _, node := range c.store.LocalNodes() {
 		if node.GetState() == atoll.NodeState_NODE_STATE_ACTIVE && !node.GetWitness() {
 			takers++
 		}
 	}
-	rooms, protection := p.rooms(), p.blobs.Protection()
+	rooms, protection := c.rooms(), c.blobs.Protection()
 	return trends.Room{Known: len(rooms) >= takers, Bytes: roomFor(rooms, protection), Factor: protection.Factor()}
 }
 

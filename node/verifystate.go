@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 // stateVerifyInterval is the pause between two checks of the whole state, which find damage since
@@ -12,16 +14,10 @@ const stateVerifyInterval = time.Hour
 // verifyState checks the whole state every stateVerifyInterval, until ctx ends. If it is damaged,
 // the state machine itself ends the node.
 func (p *parts) verifyState(ctx context.Context) error {
-	ticker := time.NewTicker(stateVerifyInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
+	for loop.Sleep(ctx, stateVerifyInterval) == nil {
 		if err := p.machine.Verify(); err != nil {
 			return err
 		}
 	}
+	return nil
 }

@@ -7,43 +7,38 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 	"github.com/atollregistry/atoll/gateway/webhook"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/operator"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// openWebhooks comes before the gateway, which tells them of pulls. public is the registry's URL; nil if none is set.
-func (p *parts) openWebhooks(public *url.URL) {
-	cfg := webhook.Config{Store: p.store, Changes: p.events.Changes, Registry: p.self.RegistryUrl, Log: p.component("webhook")}
+func openWebhooks(c *core, feed *events.Events, public *url.URL) (*webhook.Webhooks, capability) {
+	cfg := webhook.Config{Store: c.store, Changes: feed.Changes, Registry: c.self.RegistryUrl, Log: c.component("webhook")}
 	if public != nil {
 		cfg.Registry = public.String()
 	}
-	cfg.Guard.Own = p.guard.Own
-	p.webhooks = webhook.New(cfg)
-}
-
-func (p *parts) webhookCapability(operations *operator.Operations) capability {
-	return capability{
-		routes:  func(a *api.API) { webhooks.Register(a, p.webhooks, &operations.Trail) },
-		metrics: []prometheus.Collector{p.webhooks},
+	cfg.Guard.Own = c.guard.Own
+	hooks := webhook.New(cfg)
+	return hooks, capability{
+		gateway: func(cfg *gateway.Config) { cfg.PullEvents = hooks },
+		routes:  func(a *api.API) { webhooks.Register(a, hooks, &c.trail) },
+		metrics: []prometheus.Collector{hooks},
 		problems: func(context.Context) (problems, notes []string, err error) {
-			return webhook.Problems(p.store, time.Now())
+			return webhook.Problems(c.store, time.Now())
 		},
-		serve:    p.webhooks.SendPulls,
-		lead:     []func(context.Context){p.webhooks.Lead},
-		restores: metadata.DefinesWebhook, restore: p.restoreWebhook,
+		serve:     hooks.SendPulls,
+		lead:      []func(context.Context){hooks.Lead},
+		restorers: map[string]restorer{metadata.DefinesWebhook: restoreWith(c.store, restoreWebhook)},
 	}
 }
 
 // restoreWebhook adds a webhook, paused: the restore may be a rehearsal, which must start no deployment.
-func (p *parts) restoreWebhook(ctx context.Context, record []byte) error {
-	hook := &atoll.Webhook{}
-	if err := decodeDefinition(record, hook); err != nil {
-		return err
-	}
-	hook.Revision, hook.Paused = 0, true
-	return p.store.PutWebhook(metadata.WithAccount(ctx, hook.GetAccount()), &atoll.PutWebhook{Webhook: hook})
+func restoreWebhook(ctx context.Context, store *metadata.Store, hook *atoll.Webhook) error {
+	hook.Revision = 0
+	hook.Paused = true
+	return store.PutWebhook(metadata.WithAccount(ctx, hook.GetAccount()), &atoll.PutWebhook{Webhook: hook})
 }

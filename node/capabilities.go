@@ -1,0 +1,52 @@
+package node
+
+import (
+	"net/url"
+
+	"github.com/atollregistry/atoll/gateway/api"
+)
+
+// openCapabilities is the one place where a capability joins the node. Each comes from a file of its own.
+// CONTRIBUTING.md has the checklist for a new one. public is the registry's URL; nil if none is set.
+func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, error) {
+	c := &p.core
+	upstreams, upstreamCapability, err := openUpstreams(c, p.metrics)
+	if err != nil {
+		return nil, err
+	}
+	feed, eventCapability := openEvents(c, a)
+	hooks, webhookCapability := openWebhooks(c, feed, public)
+	space, retentionCapability := openRetention(c)
+	verifier, signerCapability := openSigners(c)
+	inventory, inventoryCapability := openInventory(c, p.layerReader)
+	finder, advisoryCapability := openAdvisories(c, inventory, verifier, p.operations)
+	gatekeeper, gateCapability := openGates(c, upstreams, verifier, finder)
+	p.operations.Space = space
+	p.operations.Stops = gatekeeper.Stops
+
+	// The status lists problems in this order.
+	return capabilities{
+		eventCapability,
+		operatorCapability(p.operations),
+		contentCapability(c, upstreams, verifier, inventory, gatekeeper),
+		networkCapability(p.health),
+		shortageCapability(p.shortages),
+		backupCapability(p.backups, p.operations),
+		retentionCapability,
+		listingCapability(c),
+		trendCapability(c),
+		projectCapability(c, gatekeeper, p.operations),
+		permissionCapability(p.operations),
+		gateCapability,
+		signerCapability,
+		upstreamCapability,
+		webhookCapability,
+		mirrorCapability(c),
+		edgeCapability(c, gatekeeper),
+		advisoryCapability,
+		importCapability(c, p.operations),
+		inventoryCapability,
+		applyCapability(c, space, hooks, p.operations),
+		accountUseCapability(c),
+	}, nil
+}

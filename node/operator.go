@@ -1,0 +1,51 @@
+package node
+
+import (
+	"context"
+	"net"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
+
+	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/operator/socket"
+	"github.com/atollregistry/atoll/node/task"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// newOperations returns what an operator can do through this node.
+func (p *parts) newOperations() *operator.Operations {
+	return &operator.Operations{
+		Access: access.Access{
+			Trail: p.trail, Store: p.store, External: access.ExternalIdentitiesOf(p.cfg.Auth), Now: p.peers.Now,
+			Recorder: p.logins.recorder, Directory: p.logins.directory, Htpasswd: p.logins.htpasswd, Guesses: &p.logins.guesses, Address: p.registryAddress,
+		},
+		Self: p.self, Machine: p.machine, Replica: p.replica, Blobs: p.blobs, Peers: p.peers, Ready: p.ready.forWrites, Upgrades: p.upgrades,
+		Registry: gateway.AsOperator(&p.handler), Certificates: p.certificates, ProxyNotes: &p.proxyNotes, Followed: p.followed,
+		Warnings: p.cfg.Warnings, ConfigFault: p.configFault, Counted: &operator.Counts{}, DownAfter: p.cfg.DownAfter,
+		Tasks:  task.New(p.self.Name, p.component("task")),
+		Logins: p.logins.sources, TracingNotes: p.tracing.Notes, Join: p.cfg.Join, MeasureLink: p.health.MeasureLink,
+	}
+}
+
+func operatorCapability(operations *operator.Operations) capability {
+	return capability{
+		routes: func(a *api.API) {
+			operations.Register(a)
+			operations.RegisterOwn(a)
+		},
+		rpc:     func(server *grpc.Server) { atoll.RegisterOperationsServer(server, operations.Service()) },
+		metrics: []prometheus.Collector{operations.Metrics(), operations.SecretMetrics()},
+		serve:   operations.Counted.Run,
+	}
+}
+
+// operatorContext names who is behind the requests on the operator's socket.
+func operatorContext(ctx context.Context, conn net.Conn) context.Context {
+	return socket.WithCaller(metadata.WithAccount(ctx, string(login.MethodOperator)), conn)
+}
