@@ -101,7 +101,8 @@ func (t *translation) noteExtras(p project) {
 		switch value := p.Metadata[key]; {
 		case slices.Contains(translatedMetadata, key), slices.Contains([]string{"", "false", "0", "-1"}, value):
 		case lostChecks[key] != "":
-			t.note(p.about(), "Harbor refuses pulls of %s (%s), and atoll serves them; Harbor may refuse their import, too", lostChecks[key], key)
+			t.note(p.about(), "Harbor refuses pulls of %s (%s), and may refuse their import, too; "+
+				"atoll refuses them once you add a gate: see 'atoll gate --help'", lostChecks[key], key)
 		default:
 			t.note(p.about(), "the setting %s=%s has no equal", key, value)
 		}

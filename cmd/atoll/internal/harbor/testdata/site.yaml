@@ -26,7 +26,7 @@
 # - webhook "Deploy to staging" of payments: its events have atoll's format cloudevents, not Harbor's: change the receiver if it reads them
 # - webhook "chat" of payments: left out, since atoll sends no messages of the type slack
 # - project payments: the setting auto_scan=true has no equal
-# - project payments: Harbor refuses pulls of vulnerable images (prevent_vul), and atoll serves them; Harbor may refuse their import, too
+# - project payments: Harbor refuses pulls of vulnerable images (prevent_vul), and may refuse their import, too; atoll refuses them once you add a gate: see 'atoll gate --help'
 # - project payments: its list of allowed CVEs (1) has no equal
 # - project hub: the retention rule (nDaysSinceLastPull 7, repoMatches "**", matches "**") keeps more: an untagged image stays for that time after a push or a pull
 # - robot "robot$backup": these permissions have no equal by themselves, and are left out: catalog:read
