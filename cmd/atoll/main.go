@@ -83,6 +83,17 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 // others is the section of commands that fit nowhere else.
 const others = "Others"
 
+// introduction begins the program's help.
+const introduction = `A replicated container registry
+
+Begin with these commands:
+  atoll dev           Try a cluster on this machine
+  atoll serve         Run a node of a real cluster
+  atoll login         Log in to a cluster, for the commands below
+  atoll status        Check the cluster's health
+  atoll project add   Make a place for a team's images
+  atoll user add      Give somebody an account`
+
 // newRootCommand returns the program with all its commands.
 func newRootCommand() *cobra.Command {
 	root := cli.NewRoot(
@@ -113,6 +124,7 @@ func newRootCommand() *cobra.Command {
 		}},
 		cli.Section{Title: others, Commands: []*cobra.Command{benchmark.NewCommand(), manual.NewCommand(), newVersionCommand()}},
 	)
+	root.Long = introduction
 	root.SetCompletionCommandGroupID(others)
 	root.SetHelpCommandGroupID(others)
 	complete.Add(root)
