@@ -17,6 +17,8 @@ import (
 // testReport is that of a server with one turn, in which every metric that rows go by has a value in its unit.
 func testReport(name server, by bench.Metric, value float64) bench.RegistryReport {
 	turn := bench.Turn{Seconds: 1, Operations: int(value), Bytes: int64(value * 1e6), Latency: bench.Latency{P50: value, Max: value}}
+	turn.Servers = &bench.Usage{}
+	turn.Client = &bench.Usage{}
 	median, _ := turn.Value(by)
 	return bench.RegistryReport{Name: string(name), Turns: []bench.Turn{turn}, Summary: map[bench.Metric]bench.Summary{
 		by: {Median: median}, bench.CPUPerGB: {Median: 3}, bench.P99Seconds: {Median: 0.04},
@@ -170,8 +172,8 @@ func TestResultsSection(t *testing.T) {
 	for _, want := range []string{
 		`A\|B, 2 cores`,
 		"Measured with `--turns 1 --duration 10s`. Not measured: `pull-hot-3`, ", "Measured with `--turns 3 --duration 10s`: `push-5`.",
-		"(`push-3`) | at least 1.0x the MB/s | 150 MB/s | distribution: 100 MB/s; zot: 120 MB/s | 1.25 (1.25 to 1.25) | 3.00 s/GB, 3.00 s/GB | 150 MiB | met |",
-		"(`push-5`) |  | 50.0 MB/s | distribution: 100 MB/s | 0.50 (0.50 to 0.50) | 3.00 s/GB, 3.00 s/GB | 150 MiB |  |",
+		"(`push-3`) | 150 MB/s | distribution: 100 MB/s; zot: 120 MB/s | 1.25 (1.25 to 1.25) | 3.00 s/GB, 3.00 s/GB | 150 MiB |\n",
+		"(`push-5`) | 50.0 MB/s | distribution: 100 MB/s | 0.50 (0.50 to 0.50) | 3.00 s/GB, 3.00 s/GB | 150 MiB |\n",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in\n%s", want, got)
@@ -179,7 +181,16 @@ func TestResultsSection(t *testing.T) {
 	}
 }
 
-// The plot is well-formed, has a bar for each row with an aim for its ratio, and none beyond it.
+func TestResultsSectionCountsFailures(t *testing.T) {
+	r := testResult(t, "push-3", 2)
+	r.ours().Turns[0].Failed = 3
+	got := resultsSection([]*result{r})
+	if !strings.Contains(got, "| 2.00 (2.00 to 2.00); 3 of 303 operations failed |") {
+		t.Errorf("the failed operations are missing in\n%s", got)
+	}
+}
+
+// The plot is well-formed, and has a bar of bounded length for each comparison. More seconds count as slower.
 func TestPlot(t *testing.T) {
 	results := []*result{
 		testResult(t, "push-3", 0.5), testResult(t, "push-5", 1), testResult(t, "head-tag", 600), testResult(t, "herd", 1.3),
@@ -206,10 +217,10 @@ func TestPlot(t *testing.T) {
 			text += string(token) + "\n"
 		}
 	}
-	if classes["rect met"] != 2 || classes["rect missed"] != 1 || classes["line range"] != 3 || classes["line aim"] != 1 {
+	if classes["rect faster"] != 2 || classes["rect slower"] != 2 || classes["line range"] != 4 || classes["line peer"] != 1 {
 		t.Errorf("elements are %v", classes)
 	}
-	for _, want := range []string{`<push> & "3"`, "0.50x MB/s, 1.0 wanted", "600.00x operations/s, 1.0 wanted", "1.30x seconds, at most 1.3 wanted"} {
+	for _, want := range []string{`<push> & "3"`, "0.50x the MB/s", "600.00x the operations/s", "1.30x the seconds"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing in %s", want, text)
 		}

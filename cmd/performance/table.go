@@ -10,19 +10,19 @@ import (
 func resultsSection(results []*result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n%s\n\n", escape(results[0].Machine.String()), turnsText(results))
-	fmt.Fprintf(&b, "| what | wanted | atoll | peers | ratio to the faster peer (turns) | CPU: atoll, that peer | largest node, of %d MiB | verdict |\n", maxNodeBytes/mib)
-	b.WriteString("|-|-|-|-|-|-|-|-|\n")
+	b.WriteString("| what | atoll | peers | ratio to the faster peer (rounds) | CPU: atoll, that peer | largest node |\n")
+	b.WriteString("|-|-|-|-|-|-|\n")
 	for _, r := range comparisons(results) {
 		writeLine(&b, resultCells(r)...)
 	}
-	fmt.Fprintf(&b, "\n![How much of each aim was reached](%s)\n", strings.TrimPrefix(plotName, "docs/"))
+	fmt.Fprintf(&b, "\n![Speed relative to the faster peer](%s)\n", strings.TrimPrefix(plotName, "docs/"))
 	writeFindings(&b, results)
 	return b.String()
 }
 
 // writeFindings writes the table of trials, if there are any.
 func writeFindings(b *strings.Builder, results []*result) {
-	head := "\n| what | figure | wanted | median (turns) | verdict |\n|-|-|-|-|-|\n"
+	head := "\n| what | figure | median (rounds) |\n|-|-|-|\n"
 	for _, r := range results {
 		if r.row.trial == nil {
 			continue
@@ -30,24 +30,26 @@ func writeFindings(b *strings.Builder, results []*result) {
 		what := fmt.Sprintf("%s (`%s`)", escape(r.row.what), r.Row)
 		for _, f := range r.findings() {
 			b.WriteString(head)
-			writeLine(b, what, f.What, f.Wanted, f.Measured, f.verdict())
+			writeLine(b, what, f.What, f.Measured)
 			head, what = "", ""
 		}
 	}
 }
 
-// resultCells are those of one line.
+// resultCells returns the cells of one line. A ratio says little if operations have failed, so it comes with their count.
 func resultCells(r *result) []string {
-	checks := r.checks()
+	ratio := r.ratioText()
+	done, failed := r.Report.Counts()
+	if failed > 0 {
+		ratio += fmt.Sprintf("; %d of %d operations failed", failed, done+failed)
+	}
 	return []string{
 		fmt.Sprintf("%s (`%s`)", escape(r.row.what), r.Row),
-		aimsText(checks),
 		r.speedText(r.ours()),
 		r.othersText(),
-		r.ratioText(),
+		ratio,
 		figure(r.ours(), r.costMetric()) + ", " + figure(r.reference(), r.costMetric()),
 		r.memoryText(),
-		verdict(checks),
 	}
 }
 

@@ -28,13 +28,31 @@ func TestBounds(t *testing.T) {
 func TestTrialsHaveATableOfTheirOwn(t *testing.T) {
 	results := []*result{testResult(t, "push-3", 1.5), testResult(t, "idle", 2)}
 	got := resultsSection(results)
-	for _, want := range []string{"(`idle`) | the leader | median at most 1 % | 2.00 % (2.00 to 2.00) | not met |", "| largest node | at most 150 MiB | 150 MiB | met |"} {
+	for _, want := range []string{"(`idle`) | the leader | 2.00 % (2.00 to 2.00) |\n", "| largest node | 150 MiB |\n"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in\n%s", want, got)
 		}
 	}
 	if bars := barsOf(results); len(bars) != 1 {
 		t.Errorf("bars are %v", bars)
+	}
+}
+
+// The page has only figures, but the command also prints the aims and whether they were met.
+func TestPrintedResultsHaveVerdicts(t *testing.T) {
+	for _, test := range []struct{ row, want string }{
+		{"push-3", "2.00 (2.00 to 2.00) at least 1.0x the MB/s met"},
+		{"idle", "the leader 2.00 % (2.00 to 2.00) median at most 1 % not met"},
+		{"idle", "largest node 150 MiB at most 150 MiB met"},
+	} {
+		var printed strings.Builder
+		if err := printResult(&printed, testResult(t, test.row, 2), 0); err != nil {
+			t.Fatal(err)
+		}
+		got := strings.Join(strings.Fields(printed.String()), " ")
+		if !strings.Contains(got, test.want) {
+			t.Errorf("%q is missing in %q", test.want, got)
+		}
 	}
 }
 
