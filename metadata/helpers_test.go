@@ -339,6 +339,10 @@ func formatValue(t testing.TB, b bucket, key, value []byte) string {
 			m = &proto.RegistryCertificate{}
 			break
 		}
+		if string(key) == keyRecoveries {
+			m = &proto.Recoveries{}
+			break
+		}
 		if string(key) == keyPolicy {
 			m = &proto.Policy{}
 			break

@@ -1,11 +1,13 @@
 package metadata
 
 import (
+	"crypto/sha256"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -23,6 +25,9 @@ var rewrite = flag.Bool("rewrite", false, "write what the state machine answers 
 //
 //	dump [bucket ...]    prints records
 //	at MILLISECONDS      sets the clock that commands are stamped with
+//	repeat N COMMAND     applies a command N times, with a number in the place of each $
+//	definitions          prints what a restore would hand to the capabilities
+//	hash                 prints a hash of all state hashes so far. At released levels, only an edit of the script may change it
 //	anything else        is a command, a proto.Command in text form
 //
 // @{TEXT} stands for the SHA-256 digest of TEXT, and &{NAME REPOSITORY OWNER} for the id of an upload to the
@@ -62,6 +67,8 @@ type script struct {
 	now     int64
 	// names are the texts of digests and of ids of uploads.
 	names map[string]string
+	// hashes has the state hash after each command.
+	hashes []byte
 }
 
 // run returns the script with what its steps print now.
@@ -125,12 +132,41 @@ func (s *script) step(input string) string {
 			s.t.Fatal(err)
 		}
 		return "ok"
+	case "repeat":
+		return s.repeat(words[1], strings.Join(words[2:], " "))
+	case "definitions":
+		return s.definitions()
+	case "hash":
+		return fmt.Sprintf("%.16x", sha256.Sum256(s.hashes))
 	default:
 		return s.apply(input)
 	}
 }
 
-func (s *script) apply(input string) string {
+func (s *script) repeat(times, input string) string {
+	count, err := strconv.Atoi(times)
+	noError(s.t, err)
+	for i := range count {
+		result := s.resultOf(strings.ReplaceAll(input, "$", strconv.Itoa(i)))
+		if result.GetRefusal() != proto.Refusal_REFUSAL_UNSPECIFIED {
+			return fmt.Sprintf("after %d: %s", i, formatMessage(result.ProtoReflect()))
+		}
+	}
+	return "ok"
+}
+
+func (s *script) definitions() string {
+	all, err := NewStore(s.machine, noLog{}, StoreConfig{}).Definitions()
+	noError(s.t, err)
+	var out strings.Builder
+	for _, d := range all {
+		fmt.Fprintf(&out, "%s %s = %q\n", d.Kind, d.Name, d.Record)
+	}
+	return out.String()
+}
+
+// resultOf applies a command.
+func (s *script) resultOf(input string) *proto.Result {
 	s.last++
 	command := &proto.Command{RequestId: requestID(s.last), TimeUnixMs: s.now}
 	var given proto.Command
@@ -138,7 +174,6 @@ func (s *script) apply(input string) string {
 		s.t.Fatalf("%s: %v", input, err)
 	}
 	pb.Merge(command, &given)
-	before, undone := dump(s.t, s.machine), s.machine.at.Load().hash
 	results, err := s.machine.Apply([]consensus.Entry{entryOf(s.t, s.last, command)})
 	if err != nil {
 		s.t.Fatalf("%s: %v", input, err)
@@ -147,6 +182,14 @@ func (s *script) apply(input string) string {
 	if err := pb.Unmarshal(results[0], &result); err != nil {
 		s.t.Fatal(err)
 	}
+	_, hash := s.machine.StateHash()
+	s.hashes = append(s.hashes, hash...)
+	return &result
+}
+
+func (s *script) apply(input string) string {
+	before, undone := dump(s.t, s.machine), s.machine.at.Load().hash
+	result := s.resultOf(input)
 	if result.GetRefusal() != proto.Refusal_REFUSAL_UNSPECIFIED && withoutRequests(before) != withoutRequests(dump(s.t, s.machine)) {
 		s.t.Errorf("%s: was refused and changed the state (hash before: %x)", input, undone)
 	}
