@@ -27,6 +27,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 const (
@@ -95,7 +97,7 @@ type Replica struct {
 	raft        *raft.Raft
 	applied     *progress
 	lead        *leadership
-	election    *signal
+	election    loop.Signal
 	backing     *backing
 	leaderCalls leaderCalls
 	// reloading is held while Raft's timeouts are changed.
@@ -147,7 +149,7 @@ func Open(cfg Config, sm StateMachine, network Network) (r *Replica, err error) 
 	}
 	r = &Replica{
 		cfg: cfg, log: cfg.Logger, network: network, life: newLife(cfg.Fatal), streams: newStreams(network, &cfg),
-		lead: newLeadership(), election: newSignal(), leaderCalls: leaderCalls{to: map[*context.CancelFunc]string{}}, check: sm.Check,
+		lead: newLeadership(), leaderCalls: leaderCalls{to: map[*context.CancelFunc]string{}}, check: sm.Check,
 		proposals: make(chan struct{}, maxProposals), membership: make(chan struct{}, 1),
 	}
 	if r.storage, err = openStorage(&r.cfg, sm, r.life); err != nil {

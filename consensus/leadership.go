@@ -140,28 +140,6 @@ func (r *Replica) leadWith(ctx context.Context, lost <-chan struct{}, f func(ctx
 	f(ctx)
 }
 
-// signal wakes all goroutines that wait for a change of leader.
-type signal struct {
-	mu   sync.Mutex // guards next
-	next chan struct{}
-}
-
-func newSignal() *signal { return &signal{next: make(chan struct{})} }
-
-// wait returns a channel that is closed by the next call of raise.
-func (s *signal) wait() <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.next
-}
-
-func (s *signal) raise() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	close(s.next)
-	s.next = make(chan struct{})
-}
-
 // watchElections raises r.election when Raft learns of a new leader or loses the old one.
 func (r *Replica) watchElections() {
 	changes := make(chan raft.Observation, 1) // one wakes as many as ten
@@ -174,7 +152,7 @@ func (r *Replica) watchElections() {
 			select {
 			case <-changes:
 				r.noteLeader()
-				r.election.raise()
+				r.election.Raise()
 				r.endLeaderCalls()
 			case <-r.life.over:
 				r.endLeaderCalls()

@@ -27,7 +27,7 @@ func (r *Replica) Propose(ctx context.Context, command []byte) (result []byte, l
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.ProposeTimeout)
 	defer cancel()
 	for {
-		elected := r.election.wait() // first: an election may be what ends the attempt
+		elected := r.election.Next() // first: an election may be what ends the attempt
 		result, logIndex, err = r.proposeOnce(ctx, command)
 		if err == nil {
 			return result, logIndex, nil

@@ -27,7 +27,7 @@ func (r *Replica) ReadIndex(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
 	defer cancel()
 	for {
-		elected := r.election.wait() // first: an election may be what ends the attempt
+		elected := r.election.Next() // first: an election may be what ends the attempt
 		index, err := r.localReads.join(ctx)
 		if err == nil {
 			err = r.applied.wait(ctx, index)

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 // Raft's keys for its term and the two parts of a vote (raft.go, keyCurrentTerm, keyLastVoteTerm and keyLastVoteCand).
@@ -33,14 +35,14 @@ type stableStore struct {
 	disk *disk
 	// newTerms counts the terms that this process has stored. changed is raised after each.
 	newTerms atomic.Uint64
-	changed  *signal
+	changed  loop.Signal
 	// storedAt is when this process last stored a term or a vote; nil for never.
 	storedAt atomic.Pointer[time.Time]
 
 	mu sync.Mutex // held during writes: the library may set the term on a heartbeat's goroutine
 }
 
-func newStableStore(d *disk) *stableStore { return &stableStore{disk: d, changed: newSignal()} }
+func newStableStore(d *disk) *stableStore { return &stableStore{disk: d} }
 
 // forgetCandidate makes nobody the candidate on disk. A new log has none there, and earlier releases stored the real one.
 func (s *stableStore) forgetCandidate() {
@@ -80,7 +82,7 @@ func (s *stableStore) SetUint64(key []byte, value uint64) error {
 		case value == stored:
 			return nil
 		}
-		defer s.changed.raise()
+		defer s.changed.Raise()
 		s.newTerms.Add(1)
 	}
 	s.write(key, binary.BigEndian.AppendUint64(nil, value))

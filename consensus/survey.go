@@ -221,7 +221,7 @@ func (r *Replica) ContinueWithout(ctx context.Context, gone []string) error {
 	}
 	r.log.Warn().Strs("without", gone).Msg("an operator lets the nodes that were rolled back vote")
 	for clearance := clearanceFrom(voters); !r.IsLed(); {
-		elected := r.election.wait()
+		elected := r.election.Next()
 		r.guard.clear(ctx, left, answers, clearance)
 		if err := r.pause(ctx, elected); err != nil {
 			return fmt.Errorf("%w: no leader was elected: %w", ErrNoQuorum, err)

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 const (
@@ -16,14 +18,14 @@ const (
 // syncTimes remembers how long the latest syncs of the log took. Safe for concurrent use.
 type syncTimes struct {
 	// slow is raised after each sync of notableSync or more.
-	slow *signal
+	slow loop.Signal
 
 	mu     sync.Mutex // guards both
 	latest [syncSamples]time.Duration
 	count  int
 }
 
-func newSyncTimes() *syncTimes { return &syncTimes{slow: newSignal()} }
+func newSyncTimes() *syncTimes { return &syncTimes{} }
 
 func (s *syncTimes) add(took time.Duration) {
 	s.mu.Lock()
@@ -31,7 +33,7 @@ func (s *syncTimes) add(took time.Duration) {
 	s.count++
 	s.mu.Unlock()
 	if took >= notableSync {
-		s.slow.raise()
+		s.slow.Raise()
 	}
 }
 

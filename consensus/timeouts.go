@@ -53,7 +53,7 @@ func (c *Config) timeouts(role raft.RaftState, sync time.Duration, elections uin
 func (r *Replica) adaptTimeouts(ctx context.Context) {
 	stable, syncs := r.storage.stable, r.storage.disk.syncs
 	for ledAt := uint64(0); ; { // stable.newTerms when this node last had a leader
-		elected, newTerm, slow := r.election.wait(), stable.changed.wait(), syncs.slow.wait()
+		elected, newTerm, slow := r.election.Next(), stable.changed.Next(), syncs.slow.Next()
 		terms := stable.newTerms.Load()
 		if r.IsLed() {
 			ledAt = terms
@@ -94,7 +94,7 @@ func (r *Replica) setTimeouts(heartbeat, election time.Duration) {
 func (r *Replica) notePreVote(took time.Duration) {
 	if 2*took > r.cfg.ElectionTimeout && int64(took) > r.slowestPreVote.Load() {
 		r.slowestPreVote.Store(int64(took))
-		r.election.raise()
+		r.election.Raise()
 	}
 }
 

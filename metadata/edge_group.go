@@ -12,6 +12,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -139,7 +140,7 @@ func (c *commandTx) callForReview() error {
 type publishedEdges struct {
 	groups  atomic.Pointer[[]*proto.EdgeGroup]
 	reviews atomic.Uint64
-	bell    changeBell
+	bell    loop.Signal
 }
 
 func (p *publishedEdges) publish(v view, level uint32) error {
@@ -157,7 +158,7 @@ func (p *publishedEdges) publish(v view, level uint32) error {
 	}
 	p.groups.Store(&groups)
 	p.reviews.Store(reviews)
-	p.bell.ring()
+	p.bell.Raise()
 	return nil
 }
 
@@ -178,7 +179,7 @@ func (s *Store) LocalEdgeGroup(name string) *proto.EdgeGroup {
 func (s *Store) LocalEdgeReviews() uint64 { return s.machine.edges.reviews.Load() }
 
 // EdgesChanged returns a channel that is closed when LocalEdgeGroups or LocalEdgeReviews has changed.
-func (s *Store) EdgesChanged() <-chan struct{} { return s.machine.edges.bell.wait() }
+func (s *Store) EdgesChanged() <-chan struct{} { return s.machine.edges.bell.Next() }
 
 // NewEdgeGroup returns the record of a group with a new key.
 func NewEdgeGroup(name string) *proto.EdgeGroup {

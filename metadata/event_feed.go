@@ -3,41 +3,15 @@ package metadata
 import (
 	"errors"
 	"math"
-	"sync"
 	"time"
 )
 
 // Readers of the record of changes go on from a place, on any node. A place is the same on all of them, so what follows
 // it is, too: a reader that keeps its place misses nothing and gets nothing twice.
 
-// changeBell wakes those who wait for changes. While nobody does, it costs a transaction next to nothing.
-type changeBell struct {
-	mu sync.Mutex
-	// next is closed by the next ring; nil while nobody waits.
-	next chan struct{}
-}
-
-func (b *changeBell) ring() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.next != nil {
-		close(b.next)
-		b.next = nil
-	}
-}
-
-func (b *changeBell) wait() <-chan struct{} {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.next == nil {
-		b.next = make(chan struct{})
-	}
-	return b.next
-}
-
 // MoreChanges returns a channel that is closed when this node has applied further changes. Call it before ChangesAfter:
 // what that misses closes the channel.
-func (s *Store) MoreChanges() <-chan struct{} { return s.machine.bell.wait() }
+func (s *Store) MoreChanges() <-chan struct{} { return s.machine.moreChanges.Next() }
 
 // ErrChangesDropped says that changes after a place are no longer on record.
 var ErrChangesDropped = errors.New("changes are no longer on record")

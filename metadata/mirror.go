@@ -9,6 +9,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -95,7 +96,7 @@ func (v view) mirrorProgress(name string, id uint64) (*proto.MirrorProgress, err
 // publishedMirrors has the state's mirrors in memory.
 type publishedMirrors struct {
 	all  atomic.Pointer[[]*proto.Mirror]
-	bell changeBell
+	bell loop.Signal
 }
 
 func (p *publishedMirrors) publish(v view, level uint32) (err error) {
@@ -108,7 +109,7 @@ func (p *publishedMirrors) publish(v view, level uint32) (err error) {
 	}
 	if err == nil {
 		p.all.Store(&mirrors)
-		p.bell.ring()
+		p.bell.Raise()
 	}
 	return err
 }
@@ -117,7 +118,7 @@ func (p *publishedMirrors) publish(v view, level uint32) (err error) {
 func (s *Store) LocalMirrors() []*proto.Mirror { return *s.machine.mirrors.all.Load() }
 
 // MirrorsChanged returns a channel that is closed when LocalMirrors may have changed.
-func (s *Store) MirrorsChanged() <-chan struct{} { return s.machine.mirrors.bell.wait() }
+func (s *Store) MirrorsChanged() <-chan struct{} { return s.machine.mirrors.bell.Next() }
 
 // Mirror returns a copy of a mirror, or nil if there is none. Error: ErrUnavailable.
 func (s *Store) Mirror(ctx context.Context, name string) (*proto.Mirror, error) {

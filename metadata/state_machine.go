@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/anchor"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -62,18 +63,18 @@ type Machine struct {
 	fatalOnce sync.Once
 
 	// What readers need all the time, published after each transaction.
-	at        atomic.Pointer[position]
-	nodes     atomic.Pointer[[]*proto.Node]
-	clusterID atomic.Pointer[string]
-	settings  atomic.Pointer[proto.Settings]
-	eraSeen   atomic.Pointer[eraSeen]
-	level     atomic.Uint32
-	collected collected
-	names     repositoryNames
-	bell      changeBell
+	at          atomic.Pointer[position]
+	nodes       atomic.Pointer[[]*proto.Node]
+	clusterID   atomic.Pointer[string]
+	settings    atomic.Pointer[proto.Settings]
+	eraSeen     atomic.Pointer[eraSeen]
+	level       atomic.Uint32
+	collected   collected
+	names       repositoryNames
+	moreChanges loop.Signal
 
 	webhooks    atomic.Pointer[[]*proto.Webhook]
-	webhookBell changeBell
+	webhookBell loop.Signal
 	mirrors     publishedMirrors
 	rulings     atomic.Pointer[gate.Rulings]
 	signers     publishedSigners
@@ -267,7 +268,7 @@ func (m *Machine) announce(c *commandTx) (err error) {
 		m.at.Store(&c.at)
 	}
 	if c.recorded {
-		m.bell.ring()
+		m.moreChanges.Raise()
 	}
 	m.collected.add(c.collected)
 	if err == nil && m.cfg.Dropped != nil && len(c.dropped) > 0 {

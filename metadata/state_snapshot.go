@@ -225,7 +225,7 @@ func (m *Machine) swapDatabase(db *bolt.DB) error {
 	if err == nil {
 		err = m.publish(nil)
 	}
-	m.bell.ring()
+	m.moreChanges.Raise()
 	if err != nil {
 		m.fail(err)
 	}

@@ -99,7 +99,7 @@ func (m *Machine) publishWebhooks(v view, level uint32) (err error) {
 	}
 	if err == nil {
 		m.webhooks.Store(&hooks)
-		m.webhookBell.ring()
+		m.webhookBell.Raise()
 	}
 	return err
 }
@@ -124,7 +124,7 @@ func (m *Machine) republishWebhooks(names []string) error {
 			}
 		}
 		m.webhooks.Store(&hooks)
-		m.webhookBell.ring()
+		m.webhookBell.Raise()
 		return nil
 	})
 }
@@ -147,7 +147,7 @@ func (s *Store) LocalWebhook(name string) *proto.Webhook {
 func (s *Store) LocalWebhooks() []*proto.Webhook { return *s.machine.webhooks.Load() }
 
 // WebhooksChanged returns a channel that is closed when LocalWebhooks may have changed.
-func (s *Store) WebhooksChanged() <-chan struct{} { return s.machine.webhookBell.wait() }
+func (s *Store) WebhooksChanged() <-chan struct{} { return s.machine.webhookBell.Next() }
 
 // Webhook returns a copy of a webhook, or nil if there is none. Error: ErrUnavailable.
 func (s *Store) Webhook(ctx context.Context, name string) (*proto.Webhook, error) {
