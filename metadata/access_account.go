@@ -35,17 +35,27 @@ const accountNamesLevel = 2
 // personalSecretsLevel is the level from which users can have secrets besides their password, for programs of theirs.
 const personalSecretsLevel = 2
 
-// hasPersonalSecrets reports whether a command gives a user secrets.
-func hasPersonalSecrets(command *proto.Command) bool {
-	account := command.GetPutAccount().GetAccount()
-	return account.GetKind() == proto.AccountKind_ACCOUNT_KIND_USER && len(account.GetSecrets()) > 0
-}
-
 // firstAccountName is the grammar of account and group names below that level.
 var firstAccountName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 
 // AccountNameRule describes valid names in errors.
 const AccountNameRule = "a name has 1 to 255 bytes, begins with a letter or digit, and has no colon, *, ? or control character"
+
+func init() {
+	declareCommand((*commandTx).putAccount, commandKind{
+		action:       proto.ChangeAction_CHANGE_ACTION_ACCOUNT_CHANGED,
+		subject:      func(c *proto.Command) string { return c.GetPutAccount().GetAccount().GetName() },
+		contentLevel: accountLevel,
+		precheck:     func(c *proto.Command) error { return checkAccount(c.GetPutAccount().GetAccount()) },
+		details: func(_ *Store, c *proto.Command) ([]string, error) {
+			return diffAccounts(c.GetPutAccount().GetPrevious(), c.GetPutAccount().GetAccount()), nil
+		},
+	})
+	declareCommand((*commandTx).deleteAccount, commandKind{
+		action:  proto.ChangeAction_CHANGE_ACTION_ACCOUNT_DELETED,
+		subject: func(c *proto.Command) string { return c.GetDeleteAccount().GetName() },
+	})
+}
 
 // IsAccountName reports whether a user, a robot or a group can have this name.
 func IsAccountName(name string) bool {
@@ -64,17 +74,17 @@ func isFoldedAccountName(name string) bool {
 		})
 }
 
-// hasNewNames reports whether a command has names of accounts, groups or subjects that need accountNamesLevel.
-func hasNewNames(command *proto.Command) bool {
-	switch body := command.GetBody().(type) {
-	case *proto.Command_PutAccount:
-		account := body.PutAccount.GetAccount()
-		isNew := func(name string) bool { return !firstAccountName.MatchString(name) }
-		return isNew(account.GetName()) || slices.ContainsFunc(account.GetGroups(), isNew)
-	case *proto.Command_PutPolicy:
-		return !policy.HasFirstNames(body.PutPolicy.GetPolicy())
+// accountLevel returns the level that the names and secrets of an account require.
+func accountLevel(command *proto.Command) uint32 {
+	account := command.GetPutAccount().GetAccount()
+	isNew := func(name string) bool { return !firstAccountName.MatchString(name) }
+	switch {
+	case account.GetKind() == proto.AccountKind_ACCOUNT_KIND_USER && len(account.GetSecrets()) > 0:
+		return personalSecretsLevel
+	case isNew(account.GetName()) || slices.ContainsFunc(account.GetGroups(), isNew):
+		return accountNamesLevel
 	}
-	return false
+	return OldestLevel
 }
 
 // putAccount creates or changes an account, unless it has changed since the proposer read it.

@@ -26,7 +26,10 @@ const (
 // ErrLoginUnknown says that there is no such record of a login.
 var ErrLoginUnknown = errors.New("the login is not on record")
 
-func (c *commandTx) putLogin(login *proto.LoginRecord) error {
+func init() { declareCommand((*commandTx).putLogin, commandKind{level: loginsLevel}) }
+
+func (c *commandTx) putLogin(command *proto.PutLogin) error {
+	login := command.GetLogin()
 	subject, id := login.GetSubject(), login.GetId()
 	switch {
 	case subject == "" || strings.ContainsRune(subject, separator) || !isName(id):

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"context"
+	"fmt"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -14,6 +15,18 @@ const operateLevel = 2
 
 // patternsLevel is the level from which a policy can have regular expressions, semantic versions and labels.
 const patternsLevel = 3
+
+func init() {
+	declareCommand((*commandTx).putPolicy, commandKind{
+		invalidatesEdges: true,
+		action:           proto.ChangeAction_CHANGE_ACTION_POLICY_CHANGED,
+		subject: func(c *proto.Command) string {
+			return fmt.Sprint("revision ", c.GetPutPolicy().GetPreviousRevision()+1)
+		},
+		contentLevel: policyLevel,
+		details:      (*Store).policyDetails,
+	})
+}
 
 // putPolicy replaces the policy, unless it has changed since the proposer read it.
 func (c *commandTx) putPolicy(command *proto.PutPolicy) error {
@@ -41,6 +54,21 @@ func (c *commandTx) putPolicy(command *proto.PutPolicy) error {
 	c.policy = policy.Compile(next).WithUpstreams(c.policy.Upstreams()).WithProjects(c.policy.Projects())
 	c.republish = true
 	return nil
+}
+
+// policyLevel returns the level that the names, permissions and patterns of a new policy require. The highest comes first.
+func policyLevel(command *proto.Command) uint32 {
+	switch next := command.GetPutPolicy().GetPolicy(); {
+	case policy.HasBypass(next):
+		return GatesLevel
+	case policy.HasPrefixedPatterns(next):
+		return patternsLevel
+	case policy.HasOperate(next):
+		return operateLevel
+	case !policy.HasFirstNames(next):
+		return accountNamesLevel
+	}
+	return OldestLevel
 }
 
 // currentPolicy returns the policy, which is the default one until somebody changes it.

@@ -30,6 +30,11 @@ const (
 // ErrSessionUnknown says that there is no such session, or that it has ended.
 var ErrSessionUnknown = errors.New("the session has ended")
 
+func init() {
+	declareCommand((*commandTx).putSession, commandKind{level: sessionsLevel})
+	declareCommand((*commandTx).deleteSession, commandKind{level: sessionsLevel})
+}
+
 // NewSessionSecret returns a session's secret and the hash to keep of it.
 func NewSessionSecret() (secret string, sum []byte) {
 	random := make([]byte, secretBytes)

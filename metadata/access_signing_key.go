@@ -21,6 +21,8 @@ const (
 	signingKeyAge = 30 * 24 * time.Hour
 )
 
+func init() { declareCommand((*commandTx).putSigningKey, commandKind{}) }
+
 // putSigningKey adds the successor of the newest key.
 func (c *commandTx) putSigningKey(command *proto.PutSigningKey) error {
 	key := command.GetKey()

@@ -23,6 +23,8 @@ const (
 	TokenKeyLife = (tokenKeysKept - 1) * tokenKeyAge
 )
 
+func init() { declareCommand((*commandTx).putTokenKey, commandKind{}) }
+
 // putTokenKey adds the successor of the newest key.
 func (c *commandTx) putTokenKey(command *proto.PutTokenKey) error {
 	key := command.GetKey()

@@ -32,6 +32,8 @@ type gatheredUses struct {
 	last map[string]int64
 }
 
+func init() { declareCommand((*commandTx).recordAccountUse, commandKind{level: AccountOriginLevel}) }
+
 func (g *gatheredUses) add(name string, unixMS int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

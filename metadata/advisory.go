@@ -28,26 +28,36 @@ const (
 // ErrFeedInUse says that something can't be deleted, because it is part of the active feed of advisories.
 var ErrFeedInUse = errors.New("this is part of the feed of advisories that is in use")
 
-// runAdvisories dispatches the commands about the feed of advisories.
-func (c *commandTx) runAdvisories(command *proto.Command) error {
-	state, err := c.advisories()
-	if err != nil {
-		return err
-	}
-	switch body := command.GetBody().(type) {
-	case *proto.Command_ActivateFeed:
-		err = c.activateFeed(state, body.ActivateFeed)
-	case *proto.Command_AnnounceFindings:
-		err = c.announceFindings(state, body.AnnounceFindings)
-	case *proto.Command_NoteFeedRefresh:
-		if state.Refresh = body.NoteFeedRefresh.GetRefresh(); pb.Size(state.GetRefresh()) > maxAdvisoryBytes {
-			err = invalid("the description of the refresh has more than %d bytes", maxAdvisoryBytes)
+func init() {
+	declareCommand(editingAdvisories((*commandTx).activateFeed), commandKind{
+		level:   AdvisoriesLevel,
+		action:  proto.ChangeAction_CHANGE_ACTION_ADVISORIES_CHANGED,
+		subject: func(c *proto.Command) string { return c.GetActivateFeed().GetFeed().GetDigest() },
+	})
+	declareCommand(editingAdvisories((*commandTx).noteFeedRefresh), commandKind{level: AdvisoriesLevel})
+	declareCommand(editingAdvisories((*commandTx).announceFindings), commandKind{level: AdvisoriesLevel})
+}
+
+// editingAdvisories returns a function that applies a command by editing the record of the feed.
+func editingAdvisories[M pb.Message](edit func(*commandTx, *proto.Advisories, M) error) func(*commandTx, M) error {
+	return func(c *commandTx, command M) error {
+		state, err := c.advisories()
+		if err != nil {
+			return err
 		}
+		if err := edit(c, state, command); err != nil {
+			return err
+		}
+		return c.put(bucketCluster, []byte(keyAdvisories), state)
 	}
-	if err != nil {
-		return err
+}
+
+func (c *commandTx) noteFeedRefresh(state *proto.Advisories, command *proto.NoteFeedRefresh) error {
+	if pb.Size(command.GetRefresh()) > maxAdvisoryBytes {
+		return invalid("the description of the refresh has more than %d bytes", maxAdvisoryBytes)
 	}
-	return c.put(bucketCluster, []byte(keyAdvisories), state)
+	state.Refresh = command.GetRefresh()
+	return nil
 }
 
 func (c *commandTx) activateFeed(state *proto.Advisories, command *proto.ActivateFeed) error {
@@ -164,11 +174,6 @@ func (v view) spareFeed(repository, digest string) error {
 		}
 	}
 	return nil
-}
-
-// wantsFindings reports whether a command has a webhook ask for new findings, which older releases would not send.
-func wantsFindings(command *proto.Command) bool {
-	return slices.Contains(command.GetPutWebhook().GetWebhook().GetActions(), webhookActionVulnerability)
 }
 
 // LocalAdvisories returns which feed is active by this node's state.

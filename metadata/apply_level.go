@@ -10,7 +10,6 @@ import (
 	bolt "go.etcd.io/bbolt"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -35,10 +34,10 @@ const (
 
 // fieldLevels has the levels of fields and enumeration values that are newer than the first release. It leaves out
 // raise_level and the fields of InitCluster, which begin a level. What is inside a listed field needs no entry of its own.
+// declareCommand adds the commands and their actions.
 var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Node.witness":             3,
 	"atoll.v1.Node.lost_writes_unix_ms": 3,
-	"atoll.v1.Command.set_lost_writes":  3,
 	"atoll.v1.Settings.redundancy":      3,
 
 	"atoll.v1.PutManifest.origin":             TagOriginLevel,
@@ -47,7 +46,6 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Change.old_tag":                 TagOriginLevel,
 	"atoll.v1.PutManifest.extends":            attachmentLevel,
 	"atoll.v1.Command.makes_room":             unfinishedLevel,
-	"atoll.v1.Command.drop_unfinished":        unfinishedLevel,
 	"atoll.v1.Restore.began_unix_ms":          restoreHoldLevel,
 	"atoll.v1.Restore.abandoned":              restoreHoldLevel,
 	"atoll.v1.RetentionRule.expire_by_label":  patternsLevel,
@@ -57,15 +55,12 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.RetentionRule.newest_untagged":  patternsLevel,
 	"atoll.v1.KeepTags.newest_of":             patternsLevel,
 	"atoll.v1.KeepTags.labels":                patternsLevel,
-	"atoll.v1.Command.put_login":              loginsLevel,
 	"atoll.v1.Session.login_id":               loginsLevel,
 
 	"atoll.v1.Command.details":                    ProjectsLevel,
 	"atoll.v1.Change.details":                     ProjectsLevel,
 	"atoll.v1.Change.project":                     ProjectsLevel,
 	"atoll.v1.Change.in_private_project":          ProjectsLevel,
-	"atoll.v1.Command.put_project":                ProjectsLevel,
-	"atoll.v1.Command.delete_project":             ProjectsLevel,
 	"atoll.v1.Account.project":                    ProjectsLevel,
 	"atoll.v1.PutAccount.project_revision":        ProjectsLevel,
 	"atoll.v1.DeleteAccount.project_revision":     ProjectsLevel,
@@ -75,11 +70,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Settings.public_projects_forbidden": ProjectsLevel,
 	"atoll.v1.Settings.self_service":              ProjectsLevel,
 	"atoll.v1.Settings.self_service_quota_bytes":  ProjectsLevel,
-	"atoll.v1.CHANGE_ACTION_PROJECT_CHANGED":      ProjectsLevel,
-	"atoll.v1.CHANGE_ACTION_PROJECT_DELETED":      ProjectsLevel,
 
-	"atoll.v1.Command.describe_repository":        listingsLevel,
-	"atoll.v1.Command.put_summaries":              listingsLevel,
 	"atoll.v1.Import.descriptions":                listingsLevel,
 	"atoll.v1.CHANGE_ACTION_REPOSITORY_DESCRIBED": listingsLevel,
 
@@ -87,20 +78,11 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Import.days":                daysLevel,
 	"atoll.v1.Import.days_since_unix_ms":  daysLevel,
 
-	"atoll.v1.Command.put_name_check": ProjectsLevel,
-
-	"atoll.v1.Command.put_layer_state":          InventoryLevel,
-	"atoll.v1.Command.retry_layers":             InventoryLevel,
-	"atoll.v1.Command.queue_old_layers":         InventoryLevel,
 	"atoll.v1.Settings.inventory":               InventoryLevel,
 	"atoll.v1.Settings.inventory_by_default":    InventoryLevel,
 	"atoll.v1.CHANGE_ACTION_LAYER_NOT_EXAMINED": InventoryLevel,
 
 	"atoll.v1.Policy.gates":                    GatesLevel,
-	"atoll.v1.Command.admit":                   GatesLevel,
-	"atoll.v1.Command.note_exempt_read":        GatesLevel,
-	"atoll.v1.Command.put_ruling":              GatesLevel,
-	"atoll.v1.Command.delete_ruling":           GatesLevel,
 	"atoll.v1.CHANGE_ACTION_MANIFEST_ADMITTED": GatesLevel,
 	"atoll.v1.CHANGE_ACTION_BAN_ADDED":         GatesLevel,
 	"atoll.v1.CHANGE_ACTION_BAN_REMOVED":       GatesLevel,
@@ -111,49 +93,24 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Account.invitation":           AccountOriginLevel,
 	"atoll.v1.AccountSecret.seen_by":        AccountOriginLevel,
 	"atoll.v1.AccountSecret.seen_by_others": AccountOriginLevel,
-	"atoll.v1.Command.record_account_use":   AccountOriginLevel,
 
-	"atoll.v1.Command.activate_feed":               AdvisoriesLevel,
-	"atoll.v1.Command.note_feed_refresh":           AdvisoriesLevel,
-	"atoll.v1.Command.announce_findings":           AdvisoriesLevel,
 	"atoll.v1.Change.findings":                     AdvisoriesLevel,
 	"atoll.v1.Settings.advisories_source":          AdvisoriesLevel,
 	"atoll.v1.Settings.advisories_ecosystems":      AdvisoriesLevel,
 	"atoll.v1.Settings.advisories_every_ms":        AdvisoriesLevel,
 	"atoll.v1.Settings.advisories_max_age_ms":      AdvisoriesLevel,
 	"atoll.v1.CHANGE_ACTION_VULNERABILITIES_FOUND": AdvisoriesLevel,
-	"atoll.v1.CHANGE_ACTION_ADVISORIES_CHANGED":    AdvisoriesLevel,
 
 	"atoll.v1.Upstream.password_file":         3,
 	"atoll.v1.Mirror.password_file":           3,
 	"atoll.v1.Mirror.platforms":               3,
 	"atoll.v1.MirrorRun.paused_until_unix_ms": MirrorPauseLevel,
 
-	"atoll.v1.Command.put_edge_group":      EdgesLevel,
-	"atoll.v1.Command.delete_edge_group":   EdgesLevel,
-	"atoll.v1.CHANGE_ACTION_EDGES_CHANGED": EdgesLevel,
-	"atoll.v1.CHANGE_ACTION_EDGES_DELETED": EdgesLevel,
-
-	"atoll.v1.Command.put_signer":           SignersLevel,
-	"atoll.v1.Command.delete_signer":        SignersLevel,
-	"atoll.v1.CHANGE_ACTION_SIGNER_CHANGED": SignersLevel,
-	"atoll.v1.CHANGE_ACTION_SIGNER_DELETED": SignersLevel,
-
-	"atoll.v1.Command.put_upstream":      upstreamsLevel,
-	"atoll.v1.Command.delete_upstream":   upstreamsLevel,
 	"atoll.v1.Command.upstream_revision": upstreamsLevel,
 
 	"atoll.v1.Command.keep_history":               historyLevel,
 	"atoll.v1.Command.forever":                    historyLevel,
 	"atoll.v1.Command.from_backup":                historyLevel,
-	"atoll.v1.Command.restore_tag":                historyLevel,
-	"atoll.v1.Command.restore_missing":            historyLevel,
-	"atoll.v1.Command.prune":                      historyLevel,
-	"atoll.v1.Command.forget_tag":                 historyLevel,
-	"atoll.v1.Command.drop_history":               historyLevel,
-	"atoll.v1.Command.collect_now":                historyLevel,
-	"atoll.v1.Command.count_pulls":                historyLevel,
-	"atoll.v1.Command.import":                     historyLevel,
 	"atoll.v1.Expire.history_before_unix_ms":      historyLevel,
 	"atoll.v1.Expire.events_before_unix_ms":       historyLevel,
 	"atoll.v1.PutManifest.tag_import":             historyLevel,
@@ -173,15 +130,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Settings.uncounted_accounts":        historyLevel,
 	"atoll.v1.Settings.usage_metrics":             historyLevel,
 
-	"atoll.v1.Command.put_mirror":     mirrorsLevel,
-	"atoll.v1.Command.delete_mirror":  mirrorsLevel,
-	"atoll.v1.Command.advance_mirror": mirrorsLevel,
-
-	"atoll.v1.Command.client_request":   webhooksLevel,
-	"atoll.v1.Command.put_webhook":      webhooksLevel,
-	"atoll.v1.Command.delete_webhook":   webhooksLevel,
-	"atoll.v1.Command.advance_webhooks": webhooksLevel,
-	"atoll.v1.Command.set_event_aside":  webhooksLevel,
+	"atoll.v1.Command.client_request": webhooksLevel,
 
 	"atoll.v1.Command.account":                changesLevel,
 	"atoll.v1.Expire.changes_before_unix_ms":  changesLevel,
@@ -201,8 +150,6 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.PutAccount.policy_revision":     ownRulesLevel,
 	"atoll.v1.DeleteAccount.previous":         ownRulesLevel,
 	"atoll.v1.DeleteAccount.policy_revision":  ownRulesLevel,
-	"atoll.v1.Command.put_session":            sessionsLevel,
-	"atoll.v1.Command.delete_session":         sessionsLevel,
 	"atoll.v1.PutSession.session":             sessionsLevel,
 	"atoll.v1.DeleteSession.sha256":           sessionsLevel,
 	"atoll.v1.Session.sha256":                 sessionsLevel,
@@ -214,9 +161,10 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Session.client":                 sessionsLevel,
 	"atoll.v1.Session.created_unix_ms":        sessionsLevel,
 	"atoll.v1.Session.expires_unix_ms":        sessionsLevel,
-	"atoll.v1.Command.delete_repository":      deleteRepositoryLevel,
 	"atoll.v1.DeleteRepository.repository":    deleteRepositoryLevel,
 }
+
+func init() { declareCommand((*commandTx).raiseLevel, commandKind{}) }
 
 // level returns the state's level, or an error if this program does not know it.
 func (v view) level() (uint32, error) {
@@ -299,23 +247,8 @@ func checkLevel(command *proto.Command, level uint32) error {
 	}
 	needed := level
 	eachName(command.ProtoReflect(), func(name protoreflect.FullName) { needed = max(needed, fieldLevels[name]) })
-	if hasNewNames(command) {
-		needed = max(needed, accountNamesLevel)
-	}
-	if wantsFindings(command) {
-		needed = max(needed, AdvisoriesLevel)
-	}
-	if hasPersonalSecrets(command) {
-		needed = max(needed, personalSecretsLevel)
-	}
-	if policy.HasOperate(command.GetPutPolicy().GetPolicy()) {
-		needed = max(needed, operateLevel)
-	}
-	if policy.HasPrefixedPatterns(command.GetPutPolicy().GetPolicy()) {
-		needed = max(needed, patternsLevel)
-	}
-	if policy.HasBypass(command.GetPutPolicy().GetPolicy()) {
-		needed = max(needed, GatesLevel)
+	if kind := kindOf(command); kind.contentLevel != nil {
+		needed = max(needed, kind.contentLevel(command))
 	}
 	if needed > level {
 		return fmt.Errorf("%w: this needs level %d, and the cluster has level %d: 'atoll upgrade' shows what it is waiting for", ErrLevel, needed, level)

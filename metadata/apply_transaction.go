@@ -95,7 +95,7 @@ func (c *commandTx) apply(entry consensus.Entry) ([]byte, error) {
 		return nil, nil
 	}
 	command, err := decodeCommand(entry.Data)
-	if err == nil && !mayPend(command) {
+	if err == nil && kindOf(command).deletesInBulk {
 		err = c.writeThrough()
 	}
 	if err != nil {
@@ -141,7 +141,7 @@ func (c *commandTx) carryOut(command *proto.Command) (*proto.Result, error) {
 		err = c.recordOperation(c.collected[collected:])
 	}
 	if err == nil {
-		err = c.callForReview()
+		err = c.invalidateEdgeCaches()
 	}
 	if err == nil {
 		err = c.saveUsage()

@@ -16,6 +16,10 @@ import (
 
 type fromBackupKey struct{}
 
+func init() {
+	declareCommand((*commandTx).importPart, commandKind{level: historyLevel, addsContent: true, deletesManifests: true})
+}
+
 // FromBackup marks the writes made with the returned context as part of the restore of a backup. They are no events, and no
 // quota refuses them.
 func FromBackup(ctx context.Context) context.Context {
@@ -34,10 +38,6 @@ func (s *Store) Import(ctx context.Context, part *proto.Import) error {
 		for _, change := range part.GetChanges() {
 			change.OldTag, change.Project, change.Details, change.InPrivateProject = nil, "", nil, false
 		}
-		part.Changes = slices.DeleteFunc(part.Changes, func(change *proto.Change) bool { // Lower levels lack what these are about.
-			action := change.GetAction().Descriptor().Values().ByNumber(change.GetAction().Number())
-			return action != nil && fieldLevels[action.FullName()] >= TagOriginLevel
-		})
 		for _, record := range part.GetRecords() {
 			if target := record.GetTarget(); target != nil {
 				target.Earlier = nil
@@ -47,6 +47,9 @@ func (s *Store) Import(ctx context.Context, part *proto.Import) error {
 			}
 		}
 	}
+	part.Changes = slices.DeleteFunc(part.Changes, func(change *proto.Change) bool { // Lower levels lack what these are about.
+		return fieldLevels[actionName(change.GetAction())] > s.Level()
+	})
 	if s.Level() < daysLevel {
 		part.Days, part.DaysSinceUnixMs = nil, 0
 	}

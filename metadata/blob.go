@@ -7,6 +7,10 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+func init() {
+	declareCommand((*commandTx).commitBlob, commandKind{addsContent: true, obeysQuotas: true})
+}
+
 // commitBlob makes a blob from an upload, from extents in the command, or from both, and links it.
 // Repeating it is harmless.
 func (c *commandTx) commitBlob(command *proto.CommitBlob) error {

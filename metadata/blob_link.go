@@ -9,6 +9,12 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+func init() {
+	declareCommand((*commandTx).mountBlob, commandKind{addsContent: true, obeysQuotas: true})
+	declareCommand((*commandTx).unlinkBlob, commandKind{invalidatesEdges: true, record: (*commandTx).recordUnlink})
+	declareCommand((*commandTx).renewBlob, commandKind{})
+}
+
 // link makes a blob readable in a repository. Linking again restarts the grace of a blob that no manifest
 // refers to, since whoever links it is about to refer to it.
 func (c *commandTx) link(repository, digest string) error {
@@ -201,6 +207,13 @@ func (c *commandTx) unlinkBlob(command *proto.UnlinkBlob) error {
 		return err
 	}
 	return c.unlink(command.GetRepository(), command.GetDigest(), &link, c.now)
+}
+
+func (c *commandTx) recordUnlink() error {
+	unlink := c.command.GetUnlinkBlob()
+	return c.recordChange(&proto.Change{
+		Action: proto.ChangeAction_CHANGE_ACTION_BLOB_DELETED, Repository: unlink.GetRepository(), OldDigest: unlink.GetDigest(),
+	})
 }
 
 // renewBlob keeps a blob from collection for another grace, or tells the caller that it is already gone.

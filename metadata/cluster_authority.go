@@ -19,6 +19,8 @@ const (
 	maxAuthorityBytes = 8 << 10
 )
 
+func init() { declareCommand((*commandTx).putAuthority, commandKind{}) }
+
 // putAuthority changes the authority, unless it has changed since the proposer read it.
 func (c *commandTx) putAuthority(command *proto.PutAuthority) error {
 	certificates := command.GetAuthority().GetCertificates()

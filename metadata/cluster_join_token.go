@@ -27,6 +27,12 @@ const (
 	joinTokenKept = 7 * 24 * time.Hour
 )
 
+func init() {
+	declareCommand((*commandTx).putJoinToken, commandKind{})
+	declareCommand((*commandTx).redeemJoinToken, commandKind{})
+	declareCommand((*commandTx).deleteJoinToken, commandKind{})
+}
+
 func (c *commandTx) putJoinToken(command *proto.PutJoinToken) error {
 	token := command.GetToken()
 	lifetime := token.GetExpiresUnixMs() - c.now

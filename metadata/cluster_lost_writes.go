@@ -6,6 +6,8 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+func init() { declareCommand((*commandTx).setLostWrites, commandKind{level: 3}) }
+
 // setLostWrites marks a node that has writes which the cluster has lost, or takes the mark off.
 func (c *commandTx) setLostWrites(command *proto.SetLostWrites) error {
 	var node proto.Node

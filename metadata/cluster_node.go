@@ -11,6 +11,13 @@ import (
 
 // This file is about the nodes that may hold shards. consensus knows which of them vote.
 
+func init() {
+	declareCommand((*commandTx).initCluster, commandKind{})
+	declareCommand((*commandTx).putNode, commandKind{})
+	declareCommand((*commandTx).setNodeState, commandKind{record: (*commandTx).recordNodeState})
+	declareCommand((*commandTx).setLiveness, commandKind{})
+}
+
 func (c *commandTx) initCluster(command *proto.InitCluster) error {
 	if !isName(command.GetClusterId()) {
 		return invalid("cluster id %q", command.GetClusterId())
@@ -150,6 +157,14 @@ func (c *commandTx) setNodeState(command *proto.SetNodeState) error {
 	default:
 		return invalid("node state %v", command.GetState())
 	}
+}
+
+func (c *commandTx) recordNodeState() error {
+	var node proto.Node
+	if _, err := c.record(bucketNodes, keyOf(c.command.GetSetNodeState().GetId()), &node); err != nil {
+		return err
+	}
+	return c.recordAction(proto.ChangeAction_CHANGE_ACTION_NODE_CHANGED, node.GetName())
 }
 
 // checkActive refuses the command unless the active nodes are those that its proposer counted on.

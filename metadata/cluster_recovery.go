@@ -13,6 +13,8 @@ import (
 // another cluster.
 const maxRecoveries = 64
 
+func init() { declareCommand((*commandTx).recoverCluster, commandKind{}) }
+
 // recoverCluster gives the cluster a new id. Only the id, which every connection between nodes carries, separates it
 // from nodes that still have the old one.
 func (c *commandTx) recoverCluster(command *proto.RecoverCluster) error {

@@ -14,6 +14,8 @@ import (
 // maxRegistryCertificateBytes bounds the record. A chain has a few KiB, a challenge less than 300 bytes.
 const maxRegistryCertificateBytes = 128 << 10
 
+func init() { declareCommand((*commandTx).putRegistryCertificate, commandKind{}) }
+
 // putRegistryCertificate replaces the record, unless it has changed since the proposer read it.
 func (c *commandTx) putRegistryCertificate(command *proto.PutRegistryCertificate) error {
 	if size := pb.Size(command.GetCertificate()); size > maxRegistryCertificateBytes {

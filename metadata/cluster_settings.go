@@ -21,6 +21,16 @@ const (
 	maxRepairConcurrency = 64
 )
 
+func init() {
+	declareCommand((*commandTx).putSettings, commandKind{
+		action: proto.ChangeAction_CHANGE_ACTION_SETTINGS_CHANGED,
+		subject: func(c *proto.Command) string {
+			return changedSettings(c.GetPutSettings().GetPrevious(), c.GetPutSettings().GetSettings())
+		},
+		precheck: func(c *proto.Command) error { return checkAges(c.GetPutSettings().GetSettings()) },
+	})
+}
+
 // putSettings changes the settings, unless they have changed since the proposer read them.
 func (c *commandTx) putSettings(command *proto.PutSettings) error {
 	current, err := c.settings()

@@ -20,6 +20,10 @@ const (
 	confirmedFor = time.Hour
 )
 
+func init() {
+	declareCommand((*commandTx).prune, commandKind{level: historyLevel, deletesManifests: true, deletesInBulk: true})
+}
+
 // eachTarget handles targets as far as one command may, and at least one.
 func (c *commandTx) eachTarget(targets []*proto.Target, handle func(*proto.Target) error) error {
 	for i, target := range targets {

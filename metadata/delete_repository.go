@@ -10,6 +10,14 @@ import (
 // deleteRepositoryLevel is the level from which a whole repository can be deleted.
 const deleteRepositoryLevel = 2
 
+func init() {
+	declareCommand((*commandTx).deleteRepository, commandKind{
+		level:            deleteRepositoryLevel,
+		deletesManifests: true,
+		deletesInBulk:    true,
+	})
+}
+
 // deleteRepository deletes tags, then manifests, then links, and the repository last. It stops when it has done enough for one
 // command, and says that something is left.
 func (c *commandTx) deleteRepository(command *proto.DeleteRepository) error {

@@ -32,13 +32,28 @@ const (
 	// edgeEditAttempts bounds how often an edit begins anew because another one came first.
 	edgeEditAttempts = 20
 
-	// keyEdgeReviews is a counter in bucketCluster: see callForReview.
+	// keyEdgeReviews is a counter in bucketCluster: see invalidateEdgeCaches.
 	keyEdgeReviews = "edge-reviews"
 )
 
 var edgeGroupName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 
-func (c *commandTx) putEdgeGroup(group *proto.EdgeGroup) error {
+func init() {
+	declareCommand((*commandTx).putEdgeGroup, commandKind{
+		level:    EdgesLevel,
+		action:   proto.ChangeAction_CHANGE_ACTION_EDGES_CHANGED,
+		subject:  func(c *proto.Command) string { return c.GetPutEdgeGroup().GetGroup().GetName() },
+		precheck: func(c *proto.Command) error { return checkEdgeGroup(c.GetPutEdgeGroup().GetGroup()) },
+	})
+	declareCommand((*commandTx).deleteEdgeGroup, commandKind{
+		level:   EdgesLevel,
+		action:  proto.ChangeAction_CHANGE_ACTION_EDGES_DELETED,
+		subject: func(c *proto.Command) string { return c.GetDeleteEdgeGroup().GetName() },
+	})
+}
+
+func (c *commandTx) putEdgeGroup(command *proto.PutEdgeGroup) error {
+	group := command.GetGroup()
 	if err := checkEdgeGroup(group); err != nil {
 		return err
 	}
@@ -115,18 +130,11 @@ func (c *commandTx) unchangedEdgeGroup(name string, revision uint64) error {
 	return err
 }
 
-// callForReview counts the commands after which edges may hold something that they must drop: what is deleted for good, and
+// invalidateEdgeCaches counts the commands after which edges may hold something that they must drop: what is deleted for good, and
 // what is no longer for everybody. The state needs no list of what is gone, since edges ask about what they have.
-func (c *commandTx) callForReview() error {
-	switch c.command.GetBody().(type) {
-	case *proto.Command_DropHistory, *proto.Command_UnlinkBlob, *proto.Command_PutPolicy, *proto.Command_PutProject,
-		*proto.Command_PutRuling, *proto.Command_DeleteRuling, *proto.Command_PutSigner, *proto.Command_DeleteSigner:
-	default:
-		if !c.command.GetForever() {
-			return nil
-		}
-	}
-	if c.level < EdgesLevel {
+func (c *commandTx) invalidateEdgeCaches() error {
+	invalidates := kindOf(c.command).invalidatesEdges || c.command.GetForever()
+	if !invalidates || c.level < EdgesLevel {
 		return nil
 	}
 	if _, some, err := c.suffixes(bucketEdgeGroups, span{}, 0); err != nil || !some {

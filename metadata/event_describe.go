@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -15,26 +14,21 @@ import (
 // maxDetailBytes bounds what the trail says about one change.
 const maxDetailBytes = 8 << 10
 
-// describe says what a command changes in a policy, a project or an account. It compares with this node's state: if that is not what
-// the command expects, the command is refused, and its details with it.
-func (s *Store) describe(command *proto.Command) (details []string, err error) {
-	switch body := command.GetBody().(type) {
-	case *proto.Command_PutPolicy:
-		err = s.machine.view(func(v view) error {
-			current, err := v.currentPolicy()
-			details = strings.FieldsFunc(policy.Diff(current, body.PutPolicy.GetPolicy()), func(r rune) bool { return r == '\n' })
-			return err
-		})
-	case *proto.Command_PutProject:
-		var current *proto.Project
-		current, err = s.LocalProject(body.PutProject.GetProject().GetName())
-		if details = policy.DiffProjects(current, body.PutProject.GetProject()); current == nil {
-			details = slices.Insert(details, 0, "created")
-		}
-	case *proto.Command_PutRuling:
-		details = []string{gate.Describe(body.PutRuling.GetRuling())}
-	case *proto.Command_PutAccount:
-		details = diffAccounts(body.PutAccount.GetPrevious(), body.PutAccount.GetAccount())
+func (s *Store) policyDetails(command *proto.Command) (details []string, err error) {
+	err = s.machine.view(func(v view) error {
+		current, err := v.currentPolicy()
+		details = strings.FieldsFunc(policy.Diff(current, command.GetPutPolicy().GetPolicy()), func(r rune) bool { return r == '\n' })
+		return err
+	})
+	return details, err
+}
+
+func (s *Store) projectDetails(command *proto.Command) ([]string, error) {
+	next := command.GetPutProject().GetProject()
+	current, err := s.LocalProject(next.GetName())
+	details := policy.DiffProjects(current, next)
+	if current == nil {
+		details = slices.Insert(details, 0, "created")
 	}
 	return details, err
 }

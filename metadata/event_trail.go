@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -24,59 +23,20 @@ func isEvent(change *proto.Change) bool {
 
 // recordOperation puts a command that has succeeded on the trail, if it is one that changes no tag or manifest.
 func (c *commandTx) recordOperation(collected []collectedRecord) error {
-	record := func(action proto.ChangeAction, subject string) error {
-		return c.recordChange(&proto.Change{Action: action, Subject: subject, Details: c.command.GetDetails(), Project: c.about})
-	}
-	switch body := c.command.GetBody().(type) {
-	case *proto.Command_PutPolicy:
-		return record(proto.ChangeAction_CHANGE_ACTION_POLICY_CHANGED, fmt.Sprint("revision ", body.PutPolicy.GetPreviousRevision()+1))
-	case *proto.Command_PutSettings:
-		return record(proto.ChangeAction_CHANGE_ACTION_SETTINGS_CHANGED, changedSettings(body.PutSettings.GetPrevious(), body.PutSettings.GetSettings()))
-	case *proto.Command_PutAccount:
-		return record(proto.ChangeAction_CHANGE_ACTION_ACCOUNT_CHANGED, body.PutAccount.GetAccount().GetName())
-	case *proto.Command_DeleteAccount:
-		return record(proto.ChangeAction_CHANGE_ACTION_ACCOUNT_DELETED, body.DeleteAccount.GetName())
-	case *proto.Command_PutProject:
-		return record(proto.ChangeAction_CHANGE_ACTION_PROJECT_CHANGED, body.PutProject.GetProject().GetName())
-	case *proto.Command_DeleteProject:
-		return record(proto.ChangeAction_CHANGE_ACTION_PROJECT_DELETED, body.DeleteProject.GetName())
-	case *proto.Command_PutSigner:
-		return record(proto.ChangeAction_CHANGE_ACTION_SIGNER_CHANGED, body.PutSigner.GetSigner().GetName())
-	case *proto.Command_DeleteSigner:
-		return record(proto.ChangeAction_CHANGE_ACTION_SIGNER_DELETED, body.DeleteSigner.GetName())
-	case *proto.Command_PutUpstream:
-		return record(proto.ChangeAction_CHANGE_ACTION_UPSTREAM_CHANGED, body.PutUpstream.GetUpstream().GetName())
-	case *proto.Command_DeleteUpstream:
-		return record(proto.ChangeAction_CHANGE_ACTION_UPSTREAM_DELETED, body.DeleteUpstream.GetName())
-	case *proto.Command_SetNodeState:
-		var node proto.Node
-		if _, err := c.record(bucketNodes, keyOf(body.SetNodeState.GetId()), &node); err != nil {
-			return err
-		}
-		return record(proto.ChangeAction_CHANGE_ACTION_NODE_CHANGED, node.GetName())
-	case *proto.Command_ActivateFeed:
-		return record(proto.ChangeAction_CHANGE_ACTION_ADVISORIES_CHANGED, body.ActivateFeed.GetFeed().GetDigest())
-	case *proto.Command_PutEdgeGroup:
-		return record(proto.ChangeAction_CHANGE_ACTION_EDGES_CHANGED, body.PutEdgeGroup.GetGroup().GetName())
-	case *proto.Command_DeleteEdgeGroup:
-		return record(proto.ChangeAction_CHANGE_ACTION_EDGES_DELETED, body.DeleteEdgeGroup.GetName())
-	case *proto.Command_PutMirror:
-		return record(proto.ChangeAction_CHANGE_ACTION_MIRROR_CHANGED, body.PutMirror.GetMirror().GetName())
-	case *proto.Command_DeleteMirror:
-		return record(proto.ChangeAction_CHANGE_ACTION_MIRROR_DELETED, body.DeleteMirror.GetName())
-	case *proto.Command_PutWebhook:
-		return record(proto.ChangeAction_CHANGE_ACTION_WEBHOOK_CHANGED, body.PutWebhook.GetWebhook().GetName())
-	case *proto.Command_DeleteWebhook:
-		return record(proto.ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED, body.DeleteWebhook.GetName())
-	case *proto.Command_UnlinkBlob:
-		return c.recordChange(&proto.Change{
-			Action: proto.ChangeAction_CHANGE_ACTION_BLOB_DELETED, Repository: body.UnlinkBlob.GetRepository(), OldDigest: body.UnlinkBlob.GetDigest(),
-		})
+	switch kind := kindOf(c.command); {
+	case kind.record != nil:
+		return kind.record(c)
+	case kind.subject != nil:
+		return c.recordAction(kind.action, kind.subject(c.command))
 	}
 	if size := blobBytes(collected); size > 0 {
 		return c.recordChange(&proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_COLLECTED, Bytes: size})
 	}
 	return nil
+}
+
+func (c *commandTx) recordAction(action proto.ChangeAction, subject string) error {
+	return c.recordChange(&proto.Change{Action: action, Subject: subject, Details: c.command.GetDetails(), Project: c.about})
 }
 
 // changedSettings names what differs. The words are part of the state.

@@ -3,7 +3,6 @@ package metadata
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -36,24 +35,14 @@ const (
 	DefinesRuling     = "ruling"     // proto.Ruling
 )
 
-// runGates dispatches the commands about gates.
-func (c *commandTx) runGates(command *proto.Command) error {
-	switch body := command.GetBody().(type) {
-	case *proto.Command_Admit:
-		return c.admitManifests(body.Admit.GetAdmissions())
-	case *proto.Command_NoteExemptRead:
-		return c.noteExemptRead(body.NoteExemptRead)
-	case *proto.Command_PutRuling:
-		return c.putRuling(body.PutRuling.GetRuling())
-	case *proto.Command_DeleteRuling:
-		return c.deleteRuling(body.DeleteRuling.GetId())
-	default:
-		return fmt.Errorf("%w: %T", ErrUnknownCommand, body)
-	}
+func init() {
+	declareCommand((*commandTx).admitManifests, commandKind{level: GatesLevel})
+	declareCommand((*commandTx).noteExemptRead, commandKind{level: GatesLevel})
 }
 
 // admitManifests refuses the command if its image is gone, and leaves out parts that are.
-func (c *commandTx) admitManifests(all []*proto.Admission) error {
+func (c *commandTx) admitManifests(command *proto.Admit) error {
+	all := command.GetAdmissions()
 	for i, facts := range all {
 		repository, digest := facts.GetRepository(), facts.GetDigest()
 		admission, present, err := c.admissionToChange(repository, digest)

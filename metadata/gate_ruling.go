@@ -25,8 +25,20 @@ const (
 	maxReasonBytes = 500
 )
 
+func init() {
+	declareCommand((*commandTx).putRuling, commandKind{
+		level:            GatesLevel,
+		invalidatesEdges: true,
+		details: func(_ *Store, c *proto.Command) ([]string, error) {
+			return []string{gate.Describe(c.GetPutRuling().GetRuling())}, nil
+		},
+	})
+	declareCommand((*commandTx).deleteRuling, commandKind{level: GatesLevel, invalidatesEdges: true})
+}
+
 // putRuling adds a ban or an exception, and drops those that have ended.
-func (c *commandTx) putRuling(ruling *proto.Ruling) error {
+func (c *commandTx) putRuling(command *proto.PutRuling) error {
+	ruling := command.GetRuling()
 	if err := cmp.Or(checkRuling(ruling), c.checkProject(ruling.GetProject(), 0)); err != nil {
 		return err
 	}
@@ -76,7 +88,8 @@ func checkRuling(r *proto.Ruling) error {
 	return nil
 }
 
-func (c *commandTx) deleteRuling(id string) error {
+func (c *commandTx) deleteRuling(command *proto.DeleteRuling) error {
+	id := command.GetId()
 	ruling := &proto.Ruling{}
 	if found, err := c.record(bucketRulings, keyOf(id), ruling); err != nil || !found {
 		return cmp.Or(err, refuse(proto.Refusal_REFUSAL_CHANGED, "ruling %.80s", id))

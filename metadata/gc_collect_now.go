@@ -15,6 +15,10 @@ const DefaultSpare = time.Hour
 // collectNowLooks bounds the links, and the blobs, that one command looks at.
 const collectNowLooks = 500
 
+func init() {
+	declareCommand((*commandTx).collectNow, commandKind{level: historyLevel, deletesInBulk: true})
+}
+
 func (c *commandTx) collectNow(command *proto.CollectNow) error {
 	keys, more, err := c.suffixes(bucketUnreferencedLinks, span{after: command.GetAfter()}, collectNowLooks)
 	if err != nil {

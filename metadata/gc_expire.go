@@ -29,6 +29,10 @@ const (
 // expireRounds bounds the commands of one interval, so that a large collection does not fill the log.
 const expireRounds = 50
 
+func init() {
+	declareCommand((*commandTx).expire, commandKind{deletesManifests: true, deletesInBulk: true})
+}
+
 // expire drops expired records, oldest first.
 func (c *commandTx) expire(command *proto.Expire) error {
 	limit := int(command.GetLimit())

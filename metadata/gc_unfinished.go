@@ -15,6 +15,10 @@ import (
 // unfinishedLevel is the level from which such layers are dropped before a quota refuses a push.
 const unfinishedLevel = 3
 
+func init() {
+	declareCommand((*commandTx).dropUnfinished, commandKind{level: unfinishedLevel, deletesInBulk: true})
+}
+
 func (c *commandTx) dropUnfinished(command *proto.DropUnfinished) error {
 	repository := command.GetRepository()
 	for _, digest := range command.GetDigests() {

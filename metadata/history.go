@@ -24,12 +24,8 @@ const (
 	droppedForSpace = "space"
 )
 
-func deletesManifests(command *proto.Command) bool {
-	switch command.GetBody().(type) {
-	case *proto.Command_DeleteManifest, *proto.Command_DeleteRepository, *proto.Command_Prune, *proto.Command_Expire, *proto.Command_Import:
-		return true
-	}
-	return false
+func init() {
+	declareCommand((*commandTx).dropHistory, commandKind{level: historyLevel, deletesInBulk: true, invalidatesEdges: true})
 }
 
 // deletedPrefix is what a scope's keys in bucketDeletedByTime begin with.

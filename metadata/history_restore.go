@@ -17,6 +17,11 @@ import (
 // maxRestoredReferrers bounds the referrers that come back with one subject. Others can be restored by their digests.
 const maxRestoredReferrers = 1000
 
+func init() {
+	declareCommand((*commandTx).restoreTag, commandKind{level: historyLevel, obeysQuotas: true})
+	declareCommand((*commandTx).restoreMissing, commandKind{level: historyLevel, obeysQuotas: true})
+}
+
 // isRestorable reports whether the repository has a manifest, or history has all that it takes. known has earlier answers.
 func (v view) isRestorable(repository, digest string, known map[string]bool) (restorable bool, err error) {
 	if answer, asked := known[digest]; asked {

@@ -19,6 +19,8 @@ type TagChange struct {
 	OldRestorable, NewRestorable bool
 }
 
+func init() { declareCommand((*commandTx).forgetTag, commandKind{level: historyLevel}) }
+
 // TagHistory returns at most limit changes of a tag from before a place, newest first. The zero place stands for the end.
 // Errors: ErrLevel, ErrUnavailable.
 func (s *Store) TagHistory(ctx context.Context, repository, tag string, before ChangePlace, limit int) (history []TagChange, err error) {

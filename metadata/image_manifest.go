@@ -18,6 +18,12 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+func init() {
+	declareCommand((*commandTx).putManifest, commandKind{addsContent: true, obeysQuotas: true})
+	declareCommand((*commandTx).deleteManifest, commandKind{deletesManifests: true})
+	declareCommand((*commandTx).renewManifest, commandKind{})
+}
+
 // putManifest stores a manifest, new or known, and points tags at it.
 func (c *commandTx) putManifest(command *proto.PutManifest) error {
 	repository, manifest := command.GetRepository(), command.GetManifest()

@@ -30,6 +30,11 @@ const (
 	maxLayerEvents = 16
 )
 
+func init() {
+	declareCommand((*commandTx).putLayerState, commandKind{level: InventoryLevel})
+	declareCommand((*commandTx).retryLayers, commandKind{level: InventoryLevel})
+}
+
 // HasInventory reports whether layers are read in a cluster with these settings.
 func HasInventory(s *proto.Settings) bool {
 	if s != nil && s.Inventory != nil {
@@ -42,18 +47,6 @@ func HasInventory(s *proto.Settings) bool {
 func leaveOutInventory(part *proto.Import) {
 	if settings := part.GetSettings(); settings != nil {
 		settings.Inventory, settings.InventoryByDefault = nil, false
-	}
-}
-
-// runLayers dispatches the commands about layers.
-func (c *commandTx) runLayers(command *proto.Command) error {
-	switch body := command.GetBody().(type) {
-	case *proto.Command_PutLayerState:
-		return c.putLayerState(body.PutLayerState)
-	case *proto.Command_RetryLayers:
-		return c.retryLayers(body.RetryLayers.GetDigests())
-	default:
-		return c.queueOldLayers()
 	}
 }
 
@@ -148,7 +141,8 @@ func (c *commandTx) announceLayer(digest, reason string) error {
 	return nil
 }
 
-func (c *commandTx) retryLayers(digests []string) error {
+func (c *commandTx) retryLayers(command *proto.RetryLayers) error {
+	digests := command.GetDigests()
 	if len(digests) > MaxRetriedLayers || slices.ContainsFunc(digests, func(digest string) bool { return !isName(digest) }) {
 		return invalid("give at most %d digests of layers", MaxRetriedLayers)
 	}

@@ -30,6 +30,8 @@ var phaseCounters = map[proto.LayerPhase]string{
 	proto.LayerPhase_LAYER_PHASE_NOT_EXAMINED: "layers-not-examined",
 }
 
+func init() { declareCommand((*commandTx).queueOldLayers, commandKind{level: InventoryLevel}) }
+
 // layerQueueKey returns a state's key in bucketLayerQueue, or nil if it is in no queue.
 func layerQueueKey(digest string, state *proto.LayerState) []byte {
 	var queue LayerQueue
@@ -144,7 +146,7 @@ func (c *commandTx) followInventorySetting(had bool, next *proto.Settings) error
 	}
 }
 
-func (c *commandTx) queueOldLayers() error {
+func (c *commandTx) queueOldLayers(*proto.QueueOldLayers) error {
 	last, pending, err := c.value(bucketCluster, []byte(keyOldLayers))
 	if err != nil || !pending {
 		return err

@@ -22,6 +22,8 @@ const (
 	maxReadmeBytes = 64 << 10
 )
 
+func init() { declareCommand((*commandTx).describeRepository, commandKind{level: listingsLevel}) }
+
 func (c *commandTx) describeRepository(command *proto.DescribeRepository) error {
 	repository, description := command.GetRepository(), &proto.Description{}
 	if err := c.requireRepository(repository); err != nil {

@@ -31,6 +31,8 @@ const (
 	maxKindBytes = 32
 )
 
+func init() { declareCommand((*commandTx).putSummaries, commandKind{level: listingsLevel}) }
+
 func queueKey(repository string) []byte { return []byte(queuePrefix + repository) }
 
 func (c *commandTx) queueSummary(repository string) error {

@@ -22,6 +22,20 @@ const (
 	MaxMirrors = 50
 )
 
+func init() {
+	declareCommand((*commandTx).putMirror, commandKind{
+		level:   mirrorsLevel,
+		action:  proto.ChangeAction_CHANGE_ACTION_MIRROR_CHANGED,
+		subject: func(c *proto.Command) string { return c.GetPutMirror().GetMirror().GetName() },
+	})
+	declareCommand((*commandTx).deleteMirror, commandKind{
+		level:   mirrorsLevel,
+		action:  proto.ChangeAction_CHANGE_ACTION_MIRROR_DELETED,
+		subject: func(c *proto.Command) string { return c.GetDeleteMirror().GetName() },
+	})
+	declareCommand((*commandTx).advanceMirror, commandKind{level: mirrorsLevel})
+}
+
 func (c *commandTx) putMirror(command *proto.PutMirror) error {
 	name := command.GetMirror().GetName()
 	old, err := c.unchangedMirror(name, command.GetMirror().GetRevision())
@@ -72,7 +86,8 @@ func (c *commandTx) unchangedMirror(name string, revision uint64) (*proto.Mirror
 	return mirror, err
 }
 
-func (c *commandTx) advanceMirror(next *proto.MirrorProgress) error {
+func (c *commandTx) advanceMirror(command *proto.AdvanceMirror) error {
+	next := command.GetProgress()
 	old, err := c.mirrorProgress(next.GetName(), next.GetId())
 	if err != nil || old == nil {
 		return err

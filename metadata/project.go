@@ -22,6 +22,21 @@ const (
 	MaxSelfServiceProjects = 10
 )
 
+func init() {
+	declareCommand((*commandTx).putProject, commandKind{
+		level:            ProjectsLevel,
+		invalidatesEdges: true,
+		action:           proto.ChangeAction_CHANGE_ACTION_PROJECT_CHANGED,
+		subject:          func(c *proto.Command) string { return c.GetPutProject().GetProject().GetName() },
+		details:          (*Store).projectDetails,
+	})
+	declareCommand((*commandTx).deleteProject, commandKind{
+		level:   ProjectsLevel,
+		action:  proto.ChangeAction_CHANGE_ACTION_PROJECT_DELETED,
+		subject: func(c *proto.Command) string { return c.GetDeleteProject().GetName() },
+	})
+}
+
 func (c *commandTx) putProject(command *proto.PutProject) error {
 	next := pb.CloneOf(command.GetProject())
 	if err := policy.CheckProject(next); err != nil {

@@ -17,6 +17,8 @@ type eraSeen struct {
 	since time.Time
 }
 
+func init() { declareCommand((*commandTx).advanceEra, commandKind{}) }
+
 // advanceEra begins the next era, unless another command has already.
 func (c *commandTx) advanceEra(command *proto.AdvanceEra) error {
 	era, err := c.era()

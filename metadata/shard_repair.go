@@ -12,6 +12,12 @@ import (
 // maxMoves bounds the shards that one command can move or report.
 const maxMoves = 1000
 
+func init() {
+	declareCommand((*commandTx).moveShards, commandKind{})
+	declareCommand((*commandTx).replaceExtent, commandKind{})
+	declareCommand((*commandTx).reportShards, commandKind{})
+}
+
 // moveShards records new locations of shards. It leaves out moves that come too late: the extent may have been deleted,
 // another node may have moved the shard, or the mover was delayed for so long that its copy may have been swept.
 func (c *commandTx) moveShards(command *proto.MoveShards) error {

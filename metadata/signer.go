@@ -26,6 +26,21 @@ const (
 	MaxSignerRepositories = 100
 )
 
+func init() {
+	declareCommand((*commandTx).putSigner, commandKind{
+		level:            SignersLevel,
+		invalidatesEdges: true,
+		action:           proto.ChangeAction_CHANGE_ACTION_SIGNER_CHANGED,
+		subject:          func(c *proto.Command) string { return c.GetPutSigner().GetSigner().GetName() },
+	})
+	declareCommand((*commandTx).deleteSigner, commandKind{
+		level:            SignersLevel,
+		invalidatesEdges: true,
+		action:           proto.ChangeAction_CHANGE_ACTION_SIGNER_DELETED,
+		subject:          func(c *proto.Command) string { return c.GetDeleteSigner().GetName() },
+	})
+}
+
 func (c *commandTx) putSigner(command *proto.PutSigner) error {
 	next := pb.CloneOf(command.GetSigner())
 	if err := c.unchangedSigner(next.GetName(), command.GetPreviousRevision()); err != nil {

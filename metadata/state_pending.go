@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 
 	bolt "go.etcd.io/bbolt"
-
-	"github.com/atollregistry/atoll/proto"
 )
 
 // maxPendingWork is after how much work pending records go into the database: some four hundred commands, or 8 MiB.
@@ -41,17 +39,6 @@ type pendingBucket struct {
 
 // pendingRecord is a sealed value, or nil for one that is deleted.
 type pendingRecord struct{ key, sealed []byte }
-
-// mayPend reports whether a command's records may wait. The exceptions may delete so much that scans would spend their time on
-// skipping it. The choice makes no difference to the state.
-func mayPend(command *proto.Command) bool {
-	switch command.GetBody().(type) {
-	case *proto.Command_Expire, *proto.Command_CollectNow, *proto.Command_DeleteRepository, *proto.Command_DeleteTagsOf,
-		*proto.Command_Prune, *proto.Command_DropHistory, *proto.Command_DropUnfinished:
-		return false
-	}
-	return true
-}
 
 // next returns a version that can be changed.
 func (p *pending) next() *pending {

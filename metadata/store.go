@@ -175,7 +175,7 @@ var retryPauses = loop.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 
 // propose replicates a command and returns the state machine's answer, or an error if the command was refused.
 func (s *Store) propose(ctx context.Context, command *proto.Command) (*proto.Result, error) {
-	if s.cfg.CheckSpace != nil && addsContent(command) {
+	if s.cfg.CheckSpace != nil && kindOf(command).addsContent {
 		if err := s.cfg.CheckSpace(); err != nil {
 			return nil, err
 		}
@@ -195,16 +195,6 @@ func (s *Store) propose(ctx context.Context, command *proto.Command) (*proto.Res
 		return nil, err
 	}
 	return result, refusalError(result)
-}
-
-// addsContent is true of the commands of pushes and imports. Full disks must not stop the others, which let people log in, pull,
-// delete, and add nodes.
-func addsContent(command *proto.Command) bool {
-	switch command.GetBody().(type) {
-	case *proto.Command_ExtendUpload, *proto.Command_CommitBlob, *proto.Command_MountBlob, *proto.Command_PutManifest, *proto.Command_Import:
-		return true
-	}
-	return false
 }
 
 // proposeOnce stamps the command and proposes the same bytes until the outcome is known or ctx ends.
@@ -244,15 +234,16 @@ func (s *Store) proposeOnce(ctx context.Context, command *proto.Command) (*proto
 // enough: levels never fall, and the command will follow the one that raised it.
 func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, error) {
 	level := s.Level()
+	kind := kindOf(command)
 	if level >= changesLevel {
 		command.Account, command.ClientRequest = AccountOf(ctx), ClientRequestOf(ctx)
 	}
 	if level >= historyLevel {
 		command.FromBackup, command.UpstreamRevision = IsFromBackup(ctx), upstreamRevisionOf(ctx)
-		command.KeepHistory = command.GetKeepHistory() || deletesManifests(command) && !command.GetForever() && s.Ages().History > 0
+		command.KeepHistory = command.GetKeepHistory() || kind.deletesManifests && !command.GetForever() && s.Ages().History > 0
 	}
-	if level >= ProjectsLevel && !command.GetFromBackup() {
-		details, err := s.describe(command)
+	if kind.details != nil && level >= ProjectsLevel && !command.GetFromBackup() {
+		details, err := kind.details(s, command)
 		if err != nil {
 			return nil, err
 		}

@@ -16,13 +16,8 @@ func (s *Store) Precheck(command *proto.Command) error {
 	if err := checkLevel(command, s.Level()); err != nil {
 		return err
 	}
-	switch body := command.GetBody().(type) {
-	case *proto.Command_PutAccount:
-		return asInvalid(checkAccount(body.PutAccount.GetAccount()))
-	case *proto.Command_PutEdgeGroup:
-		return asInvalid(checkEdgeGroup(body.PutEdgeGroup.GetGroup()))
-	case *proto.Command_PutSettings:
-		return asInvalid(checkAges(body.PutSettings.GetSettings()))
+	if kind := kindOf(command); kind.precheck != nil {
+		return asInvalid(kind.precheck(command))
 	}
 	return nil
 }

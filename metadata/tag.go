@@ -7,6 +7,11 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+func init() {
+	declareCommand((*commandTx).deleteTag, commandKind{})
+	declareCommand((*commandTx).deleteManyTags, commandKind{deletesInBulk: true})
+}
+
 // putTag points a tag at a manifest of the repository.
 func (c *commandTx) putTag(repository, tag string, pushed *proto.Tag) error {
 	digest := pushed.GetDigest()

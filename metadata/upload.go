@@ -9,6 +9,11 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+func init() {
+	declareCommand((*commandTx).extendUpload, commandKind{addsContent: true})
+	declareCommand((*commandTx).cancelUpload, commandKind{})
+}
+
 // uploadIn returns the record of an upload to the repository, or a refusal. If there is none yet and begin allows it,
 // it returns a new record, which is not stored.
 func (c *commandTx) uploadIn(repository, id string, begin *proto.UploadBegin) (record *proto.UploadRecord, stored bool, err error) {

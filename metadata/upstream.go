@@ -23,7 +23,21 @@ const (
 	maxUpstreams = 64
 )
 
-func (c *commandTx) putUpstream(wanted *proto.Upstream) error {
+func init() {
+	declareCommand((*commandTx).putUpstream, commandKind{
+		level:   upstreamsLevel,
+		action:  proto.ChangeAction_CHANGE_ACTION_UPSTREAM_CHANGED,
+		subject: func(c *proto.Command) string { return c.GetPutUpstream().GetUpstream().GetName() },
+	})
+	declareCommand((*commandTx).deleteUpstream, commandKind{
+		level:   upstreamsLevel,
+		action:  proto.ChangeAction_CHANGE_ACTION_UPSTREAM_DELETED,
+		subject: func(c *proto.Command) string { return c.GetDeleteUpstream().GetName() },
+	})
+}
+
+func (c *commandTx) putUpstream(command *proto.PutUpstream) error {
+	wanted := command.GetUpstream()
 	name := wanted.GetName()
 	if !isName(name) || strings.Contains(name, "/") {
 		return invalid("upstream name %q", name)
@@ -52,7 +66,8 @@ func (c *commandTx) putUpstream(wanted *proto.Upstream) error {
 	return errors.Join(c.put(bucketUpstreams, keyOf(name), next), c.adoptUpstreams())
 }
 
-func (c *commandTx) deleteUpstream(name string) error {
+func (c *commandTx) deleteUpstream(command *proto.DeleteUpstream) error {
+	name := command.GetName()
 	if left, err := c.firstBelow(name); err != nil || left != "" || !slices.Contains(c.policy.Upstreams(), name) {
 		return cmp.Or(err, refuse(proto.Refusal_REFUSAL_CHANGED, "upstream %s", name))
 	}

@@ -8,6 +8,8 @@ import (
 
 // A repository of a user's project records whether the default upstream has its name, so that pulls need not ask.
 
+func init() { declareCommand((*commandTx).putNameCheck, commandKind{level: ProjectsLevel}) }
+
 func (c *commandTx) putNameCheck(command *proto.PutNameCheck) error {
 	repository, check := command.GetRepository(), command.GetCheck()
 	if !isName(repository) || check.GetUpstreamUrl() == "" {

@@ -35,6 +35,8 @@ type gatheredPulls struct {
 	counts map[string]*uint32
 }
 
+func init() { declareCommand((*commandTx).countPulls, commandKind{level: historyLevel}) }
+
 func (g *gatheredPulls) add(key pullKey, count uint32) {
 	joined := make([]byte, 0, 256)
 	for _, part := range [...]string{key.repository, key.tag, key.digest} {

@@ -26,7 +26,7 @@ const (
 // excess returns the quota of a scope that the command exceeds, or nil. The usage includes the command's growth.
 func (c *commandTx) excess(scope policy.Scope, usage *proto.Usage) *proto.QuotaExcess {
 	quota, limited := c.policy.Quota(scope)
-	if !limited || !obeysQuotas(c.command) {
+	if !limited || !kindOf(c.command).obeysQuotas || c.command.GetFromBackup() {
 		return nil
 	}
 	switch g := c.growth[scope]; {
@@ -38,15 +38,6 @@ func (c *commandTx) excess(scope policy.Scope, usage *proto.Usage) *proto.QuotaE
 		}
 	}
 	return nil
-}
-
-// obeysQuotas is true of pushes and restores. Other commands make counters grow only while they are first filled.
-func obeysQuotas(command *proto.Command) bool {
-	switch command.GetBody().(type) {
-	case *proto.Command_CommitBlob, *proto.Command_MountBlob, *proto.Command_PutManifest, *proto.Command_RestoreTag, *proto.Command_RestoreMissing:
-		return !command.GetFromBackup()
-	}
-	return false
 }
 
 func fitsWithoutHistory(e *proto.QuotaExcess) bool {

@@ -20,6 +20,20 @@ const (
 	MaxWebhooks = 200
 )
 
+func init() {
+	declareCommand((*commandTx).putWebhook, commandKind{
+		level:        webhooksLevel,
+		action:       proto.ChangeAction_CHANGE_ACTION_WEBHOOK_CHANGED,
+		subject:      func(c *proto.Command) string { return c.GetPutWebhook().GetWebhook().GetName() },
+		contentLevel: webhookLevel,
+	})
+	declareCommand((*commandTx).deleteWebhook, commandKind{
+		level:   webhooksLevel,
+		action:  proto.ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED,
+		subject: func(c *proto.Command) string { return c.GetDeleteWebhook().GetName() },
+	})
+}
+
 func (c *commandTx) putWebhook(command *proto.PutWebhook) error {
 	name := command.GetWebhook().GetName()
 	if !isName(name) {
@@ -51,6 +65,14 @@ func (c *commandTx) putWebhook(command *proto.PutWebhook) error {
 	}
 	c.webhooks = append(c.webhooks, name)
 	return c.put(bucketWebhooks, keyOf(name), next)
+}
+
+// webhookLevel returns the level that a webhook's actions require: older releases would not send new findings.
+func webhookLevel(command *proto.Command) uint32 {
+	if slices.Contains(command.GetPutWebhook().GetWebhook().GetActions(), webhookActionVulnerability) {
+		return AdvisoriesLevel
+	}
+	return webhooksLevel
 }
 
 // beginWebhook gives a new webhook its place in the record of changes: that of its own creation, which is recorded next.

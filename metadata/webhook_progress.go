@@ -18,6 +18,11 @@ const (
 	progressAtOnce = 32
 )
 
+func init() {
+	declareCommand((*commandTx).advanceWebhooks, commandKind{level: webhooksLevel})
+	declareCommand((*commandTx).setEventAside, commandKind{level: webhooksLevel})
+}
+
 // PlaceReached returns the place of the last change that a webhook is done with.
 func PlaceReached(progress *proto.WebhookProgress) ChangePlace {
 	return ChangePlace{progress.GetLogIndex(), progress.GetNumber()}

@@ -1,0 +1,40 @@
+package metadata
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+func TestEveryCommandIsDeclared(t *testing.T) {
+	for i := range commandBody.Fields().Len() {
+		field := commandBody.Fields().Get(i)
+		command := &proto.Command{}
+		command.ProtoReflect().Mutable(field)
+		switch kind := kindOf(command); {
+		case kind.field != field:
+			t.Errorf("%s is not declared: give it a message of its own, and call declareCommand beside its code", field.Name())
+		case kind.level > NewestLevel:
+			t.Errorf("%s has level %d, which no cluster reaches", field.Name(), kind.level)
+		case (kind.action == proto.ChangeAction_CHANGE_ACTION_UNSPECIFIED) != (kind.subject == nil):
+			t.Errorf("%s must have both an action and a subject, or neither", field.Name())
+		}
+	}
+}
+
+func TestUndeclaredCommandIsNotRun(t *testing.T) {
+	if err := new(commandTx).run(&proto.Command{}); !errors.Is(err, ErrUnknownCommand) {
+		t.Errorf("a command without a body: %v", err)
+	}
+}
+
+func TestDispatchAllocatesNothing(t *testing.T) {
+	c := &commandTx{level: NewestLevel}
+	noEffect := &proto.Command{Body: &proto.Command_RaiseLevel{RaiseLevel: &proto.RaiseLevel{Level: NewestLevel}}}
+	var err error
+	allocations := testing.AllocsPerRun(100, func() { err = c.run(noEffect) })
+	if err != nil || allocations != 0 {
+		t.Errorf("%v allocations, error %v", allocations, err)
+	}
+}
