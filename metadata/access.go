@@ -14,14 +14,13 @@ type access struct {
 	policy atomic.Pointer[policy.Compiled]
 	// tokenKeys are secret; the newest comes first.
 	tokenKeys atomic.Pointer[[]*proto.TokenKey]
-	upstreams atomic.Pointer[[]*proto.Upstream]
 	// compiled is the record that policy was compiled from. It saves compiling again when only nodes or
 	// settings change, which happens more often. Only publish uses it, and calls of publish never overlap.
 	compiled []byte
 }
 
-// publish takes the projects from known, the policy after a transaction, since there can be thousands. Without one it reads them all.
-func (a *access) publish(v view, settings *proto.Settings, known *policy.Compiled) error {
+// publish takes the projects from the policy after a transaction, since there can be thousands. Without one it reads them all.
+func (a *access) publish(v view, settings *proto.Settings, after *commandTx) error {
 	keys, err := v.tokenKeys()
 	if err != nil {
 		return err
@@ -30,11 +29,11 @@ func (a *access) publish(v view, settings *proto.Settings, known *policy.Compile
 	if err != nil {
 		return err
 	}
-	upstreams, err := v.upstreams()
+	upstreams, err := v.upstreamNames()
 	if err != nil {
 		return err
 	}
-	projects, err := compiledProjects(v, known)
+	projects, err := compiledProjects(v, after)
 	if err != nil {
 		return err
 	}
@@ -46,15 +45,14 @@ func (a *access) publish(v view, settings *proto.Settings, known *policy.Compile
 		}
 		compiled, a.compiled = policy.Compile(current), bytes.Clone(record)
 	}
-	a.policy.Store(compiled.WithUpstreams(upstreamNames(upstreams)).WithProjects(projects).WithPublicForbidden(settings.GetPublicProjectsForbidden()))
-	a.upstreams.Store(&upstreams)
+	a.policy.Store(compiled.WithUpstreams(upstreams).WithProjects(projects).WithPublicForbidden(settings.GetPublicProjectsForbidden()))
 	a.tokenKeys.Store(&keys)
 	return nil
 }
 
-func compiledProjects(v view, known *policy.Compiled) (policy.Projects, error) {
-	if known != nil {
-		return known.Projects(), nil
+func compiledProjects(v view, after *commandTx) (policy.Projects, error) {
+	if after != nil {
+		return after.policy.Projects(), nil
 	}
 	var all []*policy.Project
 	err := v.eachProject(func(p *proto.Project) { all = append(all, policy.CompileProject(p)) })

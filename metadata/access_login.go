@@ -78,11 +78,7 @@ func (c *commandTx) dropLogin(login *proto.LoginRecord) error {
 
 // loginsOf returns the records of a subject, newest first.
 func (v view) loginsOf(subject string) (logins []*proto.LoginRecord, err error) {
-	err = v.scan(bucketLogins, span{prefix: keyOf(subject, "")}, func(id, value []byte) error {
-		login := &proto.LoginRecord{}
-		logins = append(logins, login)
-		return decode(bucketLogins, id, value, login)
-	})
+	logins, err = recordsIn[*proto.LoginRecord](v, bucketLogins, span{prefix: keyOf(subject, "")})
 	slices.SortFunc(logins, func(a, b *proto.LoginRecord) int { return cmp.Compare(b.GetRecordedUnixMs(), a.GetRecordedUnixMs()) })
 	return logins, err
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/proto"
@@ -56,14 +57,8 @@ func signingKeyKey(id uint32) []byte { return binary.BigEndian.AppendUint32(nil,
 
 // signingKeys returns the keys, newest first.
 func (v view) signingKeys() (keys []*proto.SigningKey, err error) {
-	err = v.scan(bucketSigningKeys, span{}, func(id, value []byte) error {
-		key := &proto.SigningKey{}
-		if err := decode(bucketSigningKeys, id, value, key); err != nil {
-			return err
-		}
-		keys = append([]*proto.SigningKey{key}, keys...)
-		return nil
-	})
+	keys, err = recordsIn[*proto.SigningKey](v, bucketSigningKeys, span{})
+	slices.Reverse(keys)
 	return keys, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/proto"
@@ -57,14 +58,8 @@ func (c *commandTx) putTokenKey(command *proto.PutTokenKey) error {
 
 // tokenKeys returns the keys, newest first.
 func (v view) tokenKeys() (keys []*proto.TokenKey, err error) {
-	err = v.scan(bucketTokenKeys, span{}, func(id, value []byte) error {
-		key := &proto.TokenKey{}
-		if err := decode(bucketTokenKeys, id, value, key); err != nil {
-			return err
-		}
-		keys = append([]*proto.TokenKey{key}, keys...)
-		return nil
-	})
+	keys, err = recordsIn[*proto.TokenKey](v, bucketTokenKeys, span{})
+	slices.Reverse(keys)
 	return keys, err
 }
 

@@ -32,7 +32,13 @@ type gatheredUses struct {
 	last map[string]int64
 }
 
-func init() { declareCommand((*commandTx).recordAccountUse, commandKind{level: AccountOriginLevel}) }
+// bucketAccountUse has each account's last use, by its name.
+var bucketAccountUse = declareBucket("account-use", AccountOriginLevel, &proto.AccountUse{}, restored(), NotDumped)
+
+func init() {
+	declareDefinitions(DefinesAccountUse, (*Store).defineAccountUse)
+	declareCommand((*commandTx).recordAccountUse, commandKind{level: AccountOriginLevel})
+}
 
 func (g *gatheredUses) add(name string, unixMS int64) {
 	g.mu.Lock()
@@ -128,23 +134,18 @@ func (s *Store) recordedUse(name string) (int64, error) {
 	return use.GetUsedUnixMs(), err
 }
 
-// accountUseBatches returns all uses in this node's state.
-func (s *Store) accountUseBatches() (batches []*proto.RecordAccountUse, err error) {
+// defineAccountUse adds all uses to a backup's definitions, in batches.
+func (s *Store) defineAccountUse(define defineFunc) error {
 	if s.Level() < AccountOriginLevel {
-		return nil, nil
+		return nil
 	}
-	var uses []*proto.AccountUse
-	err = s.machine.view(func(v view) error {
-		return v.scan(bucketAccountUse, span{}, func(name, value []byte) error {
-			use := &proto.AccountUse{}
-			uses = append(uses, use)
-			return decode(bucketAccountUse, name, value, use)
-		})
+	return s.machine.view(func(v view) error {
+		uses, err := recordsIn[*proto.AccountUse](v, bucketAccountUse, span{})
+		for batch := range slices.Chunk(uses, accountUseBatch) {
+			define("from "+batch[0].GetName(), &proto.RecordAccountUse{Uses: batch})
+		}
+		return err
 	})
-	for batch := range slices.Chunk(uses, accountUseBatch) {
-		batches = append(batches, &proto.RecordAccountUse{Uses: batch})
-	}
-	return batches, err
 }
 
 func (c *commandTx) recordAccountUse(command *proto.RecordAccountUse) error {

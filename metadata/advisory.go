@@ -28,7 +28,11 @@ const (
 // ErrFeedInUse says that something can't be deleted, because it is part of the active feed of advisories.
 var ErrFeedInUse = errors.New("this is part of the feed of advisories that is in use")
 
+// keyAdvisories says which feed of advisories is active.
+var keyAdvisories = declareKey("advisories", AdvisoriesLevel, &proto.Advisories{}, restored("refresh"), NotDumped)
+
 func init() {
+	declareDefinitions(DefinesFeed, (*Store).defineFeed)
 	declareCommand(editingAdvisories((*commandTx).activateFeed), commandKind{
 		level:   AdvisoriesLevel,
 		action:  proto.ChangeAction_CHANGE_ACTION_ADVISORIES_CHANGED,
@@ -222,4 +226,12 @@ func (s *Store) LocalFeedManifests(ctx context.Context) (manifests []*proto.Mani
 		return decode(bucketManifests, []byte(digest), value, manifests[len(manifests)-1])
 	})
 	return manifests, err
+}
+
+func (s *Store) defineFeed(define defineFunc) error {
+	state, err := s.LocalAdvisories()
+	if feed := state.GetActive(); feed != nil {
+		define(feed.GetDigest(), feed)
+	}
+	return err
 }

@@ -50,8 +50,8 @@ type commandTx struct {
 	// republish is set when the transaction changes something that the machine publishes: nodes, cluster id,
 	// settings, level, era, recoveries, authority, policy or token keys.
 	republish bool
-	// webhooks are the names of those that may have changed.
-	webhooks []string
+	// written has the names of the records of each table that may have changed.
+	written map[bucket][]string
 	// rulings is set when bans or exceptions may have changed.
 	rulings bool
 	// names are the repositories that the transaction creates or deletes, in order.

@@ -3,10 +3,10 @@ package metadata
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	pb "google.golang.org/protobuf/proto"
-
-	"github.com/atollregistry/atoll/proto"
 )
 
 // Definition is a record by which an operator has set up a capability, such as a mirror. A restore reads these from a backup, and
@@ -28,47 +28,37 @@ const (
 	DefinesWebhook  = "webhook"  // proto.Webhook
 )
 
-// Definitions returns all of them by this node's state, in the order in which a restore adds them. A restore relies on the projects being first.
+// restoreOrder has the kinds that a restore adds first. It relies on the projects coming before all others. Kinds that are not
+// listed follow, by name.
+var restoreOrder = []string{
+	DefinesProject, DefinesSigner, DefinesUpstream, DefinesRuling, DefinesAdmissions,
+	DefinesEdges, DefinesMirror, DefinesFeed, DefinesWebhook, DefinesAccountUse,
+}
+
+// defineFunc adds a definition.
+type defineFunc func(name string, record pb.Message)
+
+// definitionReaders does not change after the package is initialized.
+var definitionReaders = map[string]func(*Store, defineFunc) error{}
+
+// declareDefinitions declares a kind of definition, and how to read all of that kind at any level.
+func declareDefinitions(kind string, read func(*Store, defineFunc) error) {
+	definitionReaders[kind] = read
+}
+
+// Definitions returns all of them by this node's state, in the order in which a restore adds them.
 func (s *Store) Definitions() (all []Definition, err error) {
-	define := func(kind, name string, record pb.Message) {
-		encoded, encodeErr := pb.Marshal(record)
-		all, err = append(all, Definition{kind, name, encoded}), errors.Join(err, encodeErr)
-	}
-	if err := s.VisitLocalProjects(func(p *proto.Project) { define(DefinesProject, p.GetName(), p) }); err != nil {
-		return nil, fmt.Errorf("read projects: %w", err)
-	}
-	for _, signer := range s.LocalSigners() {
-		define(DefinesSigner, signer.GetName(), signer)
-	}
-	for _, upstream := range s.LocalUpstreams() {
-		define(DefinesUpstream, upstream.GetName(), upstream)
-	}
-	if err := s.defineGates(define); err != nil {
-		return nil, fmt.Errorf("read admissions: %w", err)
-	}
-	for _, group := range s.LocalEdgeGroups() {
-		define(DefinesEdges, group.GetName(), &proto.EdgeGroup{
-			Name: group.GetName(), Open: group.GetOpen(), OfflineMs: group.GetOfflineMs(), Warmers: group.GetWarmers(), Rules: group.GetRules(), Images: group.GetImages(),
-		})
-	}
-	for _, mirror := range s.LocalMirrors() {
-		progress, err := s.MirrorProgress(mirror)
-		if err != nil {
-			return nil, fmt.Errorf("read mirror %s: %w", mirror.GetName(), err)
+	others := slices.Sorted(maps.Keys(definitionReaders))
+	others = slices.DeleteFunc(others, func(kind string) bool { return slices.Contains(restoreOrder, kind) })
+	for _, kind := range slices.Concat(restoreOrder, others) {
+		define := func(name string, record pb.Message) {
+			encoded, encodeErr := pb.Marshal(record)
+			all = append(all, Definition{kind, name, encoded})
+			err = errors.Join(err, encodeErr)
 		}
-		define(DefinesMirror, mirror.GetName(), &proto.PutMirror{Mirror: mirror, Source: progress.GetSource()})
+		if err := definitionReaders[kind](s, define); err != nil {
+			return nil, fmt.Errorf("read the definitions of kind %s: %w", kind, err)
+		}
 	}
-	if state, err := s.LocalAdvisories(); err != nil {
-		return nil, fmt.Errorf("read the feed of advisories: %w", err)
-	} else if feed := state.GetActive(); feed != nil {
-		define(DefinesFeed, feed.GetDigest(), feed)
-	}
-	for _, hook := range s.LocalWebhooks() {
-		define(DefinesWebhook, hook.GetName(), hook)
-	}
-	uses, useErr := s.accountUseBatches()
-	for _, batch := range uses {
-		define(DefinesAccountUse, "from "+batch.GetUses()[0].GetName(), batch)
-	}
-	return all, errors.Join(err, useErr)
+	return all, err
 }

@@ -185,12 +185,7 @@ func (c *commandTx) expireJoinTokens(limit int) (int, error) {
 
 // joinTokens returns all tokens, sorted by id.
 func (v view) joinTokens() (tokens []*proto.JoinToken, err error) {
-	err = v.scan(bucketJoinTokens, span{}, func(key, value []byte) error {
-		token := &proto.JoinToken{}
-		tokens = append(tokens, token)
-		return decode(bucketJoinTokens, key, value, token)
-	})
-	return tokens, err
+	return recordsIn[*proto.JoinToken](v, bucketJoinTokens, span{})
 }
 
 // JoinTokens returns all join tokens on record, including expired and used ones, sorted by id. Error: ErrUnavailable.

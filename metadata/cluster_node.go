@@ -233,12 +233,7 @@ func (v view) isAvailable(id string) (bool, error) {
 
 // nodes returns all nodes, including removed ones, sorted by id.
 func (v view) nodes() (nodes []*proto.Node, err error) {
-	err = v.scan(bucketNodes, span{}, func(key, value []byte) error {
-		node := &proto.Node{}
-		nodes = append(nodes, node)
-		return decode(bucketNodes, key, value, node)
-	})
-	return nodes, err
+	return recordsIn[*proto.Node](v, bucketNodes, span{})
 }
 
 // clusterID returns the cluster's id, or an empty string if it has none yet.

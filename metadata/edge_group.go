@@ -7,12 +7,10 @@ import (
 	"errors"
 	"regexp"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -31,12 +29,29 @@ const (
 	maxWarmNewest   = 20
 	// edgeEditAttempts bounds how often an edit begins anew because another one came first.
 	edgeEditAttempts = 20
-
-	// keyEdgeReviews is a counter in bucketCluster: see invalidateEdgeCaches.
-	keyEdgeReviews = "edge-reviews"
 )
 
 var edgeGroupName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
+
+var edgeGroupTable = declareTable(&table[*proto.EdgeGroup]{
+	bucket:  "edge-groups",
+	level:   EdgesLevel,
+	noun:    "group",
+	plural:  "groups of edges",
+	limit:   MaxEdgeGroups,
+	backup:  restored("revision", "seed", "tokens", "last_token", "removals", "epoch"),
+	dump:    "edge-groups",
+	defines: DefinesEdges,
+	definition: func(_ *Store, g *proto.EdgeGroup) (pb.Message, error) {
+		return &proto.EdgeGroup{
+			Name: g.GetName(), Open: g.GetOpen(), OfflineMs: g.GetOfflineMs(),
+			Warmers: g.GetWarmers(), Rules: g.GetRules(), Images: g.GetImages(),
+		}, nil
+	},
+})
+
+// keyEdgeReviews is a counter: see invalidateEdgeCaches.
+var keyEdgeReviews = declareRawKey("edge-reviews", EdgesLevel, leftOut(ofLog))
 
 func init() {
 	declareCommand((*commandTx).putEdgeGroup, commandKind{
@@ -53,23 +68,15 @@ func init() {
 }
 
 func (c *commandTx) putEdgeGroup(command *proto.PutEdgeGroup) error {
-	group := command.GetGroup()
-	if err := checkEdgeGroup(group); err != nil {
+	next := pb.CloneOf(command.GetGroup())
+	if err := checkEdgeGroup(next); err != nil { // Unlike a table's check, this comes before that of the revision.
 		return err
 	}
-	if err := c.unchangedEdgeGroup(group.GetName(), group.GetRevision()); err != nil {
+	if _, err := edgeGroupTable.checkPut(c, next, next.GetRevision()); err != nil {
 		return err
 	}
-	if group.GetRevision() == 0 {
-		if _, full, err := c.suffixes(bucketEdgeGroups, span{}, MaxEdgeGroups-1); err != nil {
-			return err
-		} else if full {
-			return invalid("the cluster has %d groups of edges, its limit: remove one", MaxEdgeGroups)
-		}
-	}
-	next := pb.CloneOf(group)
-	next.Revision, c.republish = c.at.logIndex, true
-	return c.put(bucketEdgeGroups, keyOf(next.GetName()), next)
+	next.Revision = c.at.logIndex
+	return edgeGroupTable.put(c, next)
 }
 
 func checkEdgeGroup(g *proto.EdgeGroup) error {
@@ -111,23 +118,10 @@ func checkEdgeGroup(g *proto.EdgeGroup) error {
 }
 
 func (c *commandTx) deleteEdgeGroup(command *proto.DeleteEdgeGroup) error {
-	if !isName(command.GetName()) {
-		return invalid("group name %q", command.GetName())
-	}
-	if err := c.unchangedEdgeGroup(command.GetName(), command.GetRevision()); err != nil {
+	if _, err := edgeGroupTable.unchanged(c, command.GetName(), command.GetRevision()); err != nil {
 		return err
 	}
-	c.republish = true
-	return c.remove(bucketEdgeGroups, keyOf(command.GetName()))
-}
-
-func (c *commandTx) unchangedEdgeGroup(name string, revision uint64) error {
-	var group proto.EdgeGroup
-	_, err := c.record(bucketEdgeGroups, keyOf(name), &group)
-	if err == nil && group.GetRevision() != revision {
-		err = refuse(proto.Refusal_REFUSAL_CHANGED, "group %s", name)
-	}
-	return err
+	return edgeGroupTable.remove(c, command.GetName())
 }
 
 // invalidateEdgeCaches counts the commands after which edges may hold something that they must drop: what is deleted for good, and
@@ -137,57 +131,36 @@ func (c *commandTx) invalidateEdgeCaches() error {
 	if !invalidates || c.level < EdgesLevel {
 		return nil
 	}
-	if _, some, err := c.suffixes(bucketEdgeGroups, span{}, 0); err != nil || !some {
+	if _, some, err := c.suffixes(edgeGroupTable.bucket, span{}, 0); err != nil || !some {
 		return err
 	}
 	c.republish = true
 	return c.count(bucketCluster, keyEdgeReviews, 1)
 }
 
-// publishedEdges has the state's groups in memory.
-type publishedEdges struct {
-	groups  atomic.Pointer[[]*proto.EdgeGroup]
-	reviews atomic.Uint64
-	bell    loop.Signal
-}
-
-func (p *publishedEdges) publish(v view, level uint32) error {
-	var groups []*proto.EdgeGroup
+// publishEdgeReviews wakes those who have edges review what they hold. The rules for that review must be published first.
+func (m *Machine) publishEdgeReviews(v view) error {
 	reviews, err := v.number(bucketCluster, keyEdgeReviews)
-	if err == nil && level >= EdgesLevel {
-		err = v.scan(bucketEdgeGroups, span{}, func(key, value []byte) error {
-			groups = append(groups, &proto.EdgeGroup{})
-			return decode(bucketEdgeGroups, key, value, groups[len(groups)-1])
-		})
+	if err == nil && reviews != m.edgeReviews.Load() {
+		m.edgeReviews.Store(reviews)
+		edgeGroupTable.changed(m).Raise()
 	}
-	same := func(a, b *proto.EdgeGroup) bool { return a.GetRevision() == b.GetRevision() }
-	if old := p.groups.Load(); err != nil || old != nil && slices.EqualFunc(*old, groups, same) && reviews == p.reviews.Load() {
-		return err
-	}
-	p.groups.Store(&groups)
-	p.reviews.Store(reviews)
-	p.bell.Raise()
-	return nil
+	return err
 }
 
 // LocalEdgeGroups returns all groups of edges by name, without asking other nodes. Callers must not change them.
-func (s *Store) LocalEdgeGroups() []*proto.EdgeGroup { return *s.machine.edges.groups.Load() }
+func (s *Store) LocalEdgeGroups() []*proto.EdgeGroup { return edgeGroupTable.local(s.machine) }
 
 // LocalEdgeGroup returns one of LocalEdgeGroups, or nil.
 func (s *Store) LocalEdgeGroup(name string) *proto.EdgeGroup {
-	for _, group := range s.LocalEdgeGroups() {
-		if group.GetName() == name {
-			return group
-		}
-	}
-	return nil
+	return edgeGroupTable.localNamed(s.machine, name)
 }
 
 // LocalEdgeReviews returns a number that rises when edges may hold something that they must drop.
-func (s *Store) LocalEdgeReviews() uint64 { return s.machine.edges.reviews.Load() }
+func (s *Store) LocalEdgeReviews() uint64 { return s.machine.edgeReviews.Load() }
 
 // EdgesChanged returns a channel that is closed when LocalEdgeGroups or LocalEdgeReviews has changed.
-func (s *Store) EdgesChanged() <-chan struct{} { return s.machine.edges.bell.Next() }
+func (s *Store) EdgesChanged() <-chan struct{} { return edgeGroupTable.changed(s.machine).Next() }
 
 // NewEdgeGroup returns the record of a group with a new key.
 func NewEdgeGroup(name string) *proto.EdgeGroup {

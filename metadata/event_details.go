@@ -8,7 +8,7 @@ import (
 
 // addDetails adds to a change what only webhooks are told. That doubles its size, so a cluster without any does without.
 func (c *commandTx) addDetails(what *proto.Change) error {
-	if wanted, err := c.hasPrefix(bucketWebhooks, nil); err != nil || !wanted || what.GetTagged() {
+	if wanted, err := c.hasPrefix(webhookTable.bucket, nil); err != nil || !wanted || what.GetTagged() {
 		return err
 	}
 	what.Request = c.command.GetClientRequest()

@@ -35,7 +35,11 @@ const (
 	DefinesRuling     = "ruling"     // proto.Ruling
 )
 
+// bucketAdmissions has the admissions by repository 0 digest.
+var bucketAdmissions = declareBucket("admissions", GatesLevel, &proto.Admission{}, restored(), NotDumped)
+
 func init() {
+	declareDefinitions(DefinesAdmissions, (*Store).defineAdmissions)
 	declareCommand((*commandTx).admitManifests, commandKind{level: GatesLevel})
 	declareCommand((*commandTx).noteExemptRead, commandKind{level: GatesLevel})
 }
@@ -214,18 +218,15 @@ func (s *Store) NoteExemptRead(ctx context.Context, c *gate.Case, account string
 	return err
 }
 
-// defineGates adds the rulings and admissions to a backup's definitions.
-func (s *Store) defineGates(define func(kind, name string, record pb.Message)) error {
+// defineAdmissions adds the admissions to a backup's definitions, in batches.
+func (s *Store) defineAdmissions(define defineFunc) error {
 	if s.Level() < GatesLevel {
 		return nil
-	}
-	for _, ruling := range s.LocalRulings().All() {
-		define(DefinesRuling, ruling.GetId(), ruling)
 	}
 	batch, size := &proto.Admit{}, 0
 	flush := func() {
 		if size > 0 {
-			define(DefinesAdmissions, "from "+batch.GetAdmissions()[0].GetRepository(), batch)
+			define("from "+batch.GetAdmissions()[0].GetRepository(), batch)
 		}
 		batch, size = &proto.Admit{}, 0
 	}

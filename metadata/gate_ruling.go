@@ -25,7 +25,11 @@ const (
 	maxReasonBytes = 500
 )
 
+// bucketRulings has the bans and exceptions by id.
+var bucketRulings = declareBucket("rulings", GatesLevel, &proto.Ruling{}, restored(), NotDumped)
+
 func init() {
+	declareDefinitions(DefinesRuling, (*Store).defineRulings)
 	declareCommand((*commandTx).putRuling, commandKind{
 		level:            GatesLevel,
 		invalidatesEdges: true,
@@ -132,11 +136,7 @@ func (v view) allRulings() (all []*proto.Ruling, _ error) {
 	if level, err := v.level(); err != nil || level < GatesLevel {
 		return nil, err
 	}
-	err := v.scan(bucketRulings, span{}, func(key, value []byte) error {
-		all = append(all, &proto.Ruling{})
-		return decode(bucketRulings, key, value, all[len(all)-1])
-	})
-	return all, err
+	return recordsIn[*proto.Ruling](v, bucketRulings, span{})
 }
 
 func (m *Machine) publishRulings(v view) error {
@@ -160,4 +160,11 @@ func (s *Store) PutRuling(ctx context.Context, ruling *proto.Ruling) error {
 func (s *Store) DeleteRuling(ctx context.Context, id string) error {
 	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteRuling{DeleteRuling: &proto.DeleteRuling{Id: id}}})
 	return err
+}
+
+func (s *Store) defineRulings(define defineFunc) error {
+	for _, ruling := range s.LocalRulings().All() {
+		define(ruling.GetId(), ruling)
+	}
+	return nil
 }

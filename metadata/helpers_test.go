@@ -18,7 +18,6 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
-	pb "google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/rs/zerolog"
@@ -183,7 +182,7 @@ func dump(t testing.TB, m *Machine, only ...string) string {
 	t.Helper()
 	var out strings.Builder
 	err := m.view(func(v view) error {
-		for _, b := range stateBuckets(m.Level()) {
+		for _, b := range dumpOrder(m.Level()) {
 			if len(only) > 0 && !strings.Contains(" "+strings.Join(only, " ")+" ", " "+string(b)+" ") {
 				continue
 			}
@@ -250,112 +249,16 @@ func formatTimeKey(prefix string, key []byte) string {
 
 func formatValue(t testing.TB, b bucket, key, value []byte) string {
 	t.Helper()
-	var m pb.Message
-	switch b {
-	case bucketRepositories:
-		m = &proto.Repository{}
-	case bucketListings:
-		m = &proto.Listing{}
-	case bucketDescriptions, bucketDeletedDescriptions:
-		m = &proto.Description{}
-	case bucketProjects:
-		m = &proto.Project{}
-	case bucketAccountUse:
-		m = &proto.AccountUse{}
-	case bucketEdgeGroups:
-		m = &proto.EdgeGroup{}
-	case bucketSigners:
-		m = &proto.Signer{}
-	case bucketLayers:
-		m = &proto.LayerState{}
-	case bucketMirrors:
-		m = &proto.Mirror{}
-	case bucketMirrorProgress:
-		m = &proto.MirrorProgress{}
-	case bucketAdmissions:
-		m = &proto.Admission{}
-	case bucketRulings:
-		m = &proto.Ruling{}
-	case bucketWebhooks:
-		m = &proto.Webhook{}
-	case bucketUpstreams:
-		m = &proto.Upstream{}
-	case bucketWebhookProgress:
-		m = &proto.WebhookProgress{}
-	case bucketRefusedEvents:
-		m = &proto.RefusedEvent{}
-	case bucketLinks:
-		m = &proto.Link{}
-	case bucketManifests:
-		m = &proto.Manifest{}
-	case bucketTags:
-		m = &proto.Tag{}
-	case bucketBlobs:
-		m = &proto.BlobRecord{}
-	case bucketExtents:
-		m = &proto.ExtentRecord{}
-	case bucketUploads:
-		m = &proto.UploadRecord{}
-	case bucketNodes:
-		m = &proto.Node{}
-	case bucketRequests:
-		m = &proto.Result{}
-	case bucketSigningKeys:
-		m = &proto.SigningKey{}
-	case bucketShardUsage:
-		m = &proto.ShardUsage{}
-	case bucketJoinTokens:
-		m = &proto.JoinToken{}
-	case bucketAccounts:
-		m = &proto.Account{}
-	case bucketTokenKeys:
-		m = &proto.TokenKey{}
-	case bucketChanges:
-		m = &proto.Change{}
-	case bucketDeleted:
-		m = &proto.DeletedManifest{}
-	case bucketUsage:
-		m = &proto.Usage{}
-	case bucketUsageDays:
-		m = &proto.UsageDay{}
-	case bucketActivity:
-		m = &proto.Activity{}
-	case bucketUploadsByOwner:
+	kind, _ := kindOfRecord(b, key)
+	switch {
+	case kind.Message != nil:
+		m := kind.Message.ProtoReflect().New()
+		noError(t, decode(b, key, value, m.Interface()))
+		return formatMessage(m)
+	case b == bucketUploadsByOwner, b == bucketCluster && len(value) == 8:
 		return fmt.Sprint(binary.BigEndian.Uint64(value))
-	default:
-		if string(key) == keySettings {
-			m = &proto.Settings{}
-			break
-		}
-		if string(key) == keyAdvisories {
-			m = &proto.Advisories{}
-			break
-		}
-		if string(key) == keyAuthority {
-			m = &proto.ClusterAuthority{}
-			break
-		}
-		if string(key) == keyRegistryCertificate {
-			m = &proto.RegistryCertificate{}
-			break
-		}
-		if string(key) == keyRecoveries {
-			m = &proto.Recoveries{}
-			break
-		}
-		if string(key) == keyPolicy {
-			m = &proto.Policy{}
-			break
-		}
-		if len(value) == 8 && b == bucketCluster {
-			return fmt.Sprint(binary.BigEndian.Uint64(value))
-		}
-		return fmt.Sprintf("%q", value)
 	}
-	if err := decode(b, key, value, m); err != nil {
-		t.Fatal(err)
-	}
-	return formatMessage(m.ProtoReflect())
+	return fmt.Sprintf("%q", value)
 }
 
 // formatMessage writes a message on one line, with its fields in order. The

@@ -19,6 +19,9 @@ func checkInvariants(t testing.TB, m *Machine) {
 	if err := m.Verify(); err != nil {
 		t.Error(err)
 	}
+	if err := m.view(checkKeysAreDeclared); err != nil {
+		t.Error(err)
+	}
 	check := &invariants{t: t, expected: map[bucket][]string{}, references: map[string]uint64{}, uploadsByOwner: map[string]uint64{}}
 	if err := m.view(check.run); err != nil {
 		t.Error(err)

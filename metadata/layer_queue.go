@@ -24,10 +24,10 @@ const oldLayersPage = 200
 
 // phaseCounters are the keys in bucketCluster that count layers.
 var phaseCounters = map[proto.LayerPhase]string{
-	proto.LayerPhase_LAYER_PHASE_WAITING:      "layers-waiting",
-	proto.LayerPhase_LAYER_PHASE_READING:      "layers-reading",
-	proto.LayerPhase_LAYER_PHASE_EXAMINED:     "layers-examined",
-	proto.LayerPhase_LAYER_PHASE_NOT_EXAMINED: "layers-not-examined",
+	proto.LayerPhase_LAYER_PHASE_WAITING:      declareRawKey("layers-waiting", InventoryLevel, leftOut(ofLayers)),
+	proto.LayerPhase_LAYER_PHASE_READING:      declareRawKey("layers-reading", InventoryLevel, leftOut(ofLayers)),
+	proto.LayerPhase_LAYER_PHASE_EXAMINED:     declareRawKey("layers-examined", InventoryLevel, leftOut(ofLayers)),
+	proto.LayerPhase_LAYER_PHASE_NOT_EXAMINED: declareRawKey("layers-not-examined", InventoryLevel, leftOut(ofLayers)),
 }
 
 func init() { declareCommand((*commandTx).queueOldLayers, commandKind{level: InventoryLevel}) }

@@ -4,12 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
-	"sync/atomic"
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -21,6 +18,24 @@ const (
 	// MaxMirrors bounds their number: the leader runs them all.
 	MaxMirrors = 50
 )
+
+var mirrorTable = declareTable(&table[*proto.Mirror]{
+	bucket:  "mirrors",
+	level:   mirrorsLevel,
+	noun:    "mirror",
+	plural:  "mirrors",
+	limit:   MaxMirrors,
+	backup:  restored("id", "revision"),
+	dump:    "mirrors",
+	defines: DefinesMirror,
+	definition: func(s *Store, mirror *proto.Mirror) (pb.Message, error) {
+		progress, err := s.MirrorProgress(mirror)
+		return &proto.PutMirror{Mirror: mirror, Source: progress.GetSource()}, err
+	},
+})
+
+// bucketMirrorProgress says how each mirror is doing, by its name.
+var bucketMirrorProgress = declareBucket("mirror-progress", mirrorsLevel, &proto.MirrorProgress{}, restoredKeys, NotDumped)
 
 func init() {
 	declareCommand((*commandTx).putMirror, commandKind{
@@ -37,53 +52,28 @@ func init() {
 }
 
 func (c *commandTx) putMirror(command *proto.PutMirror) error {
-	name := command.GetMirror().GetName()
-	old, err := c.unchangedMirror(name, command.GetMirror().GetRevision())
+	next := pb.CloneOf(command.GetMirror())
+	old, err := mirrorTable.checkPut(c, next, next.GetRevision())
 	if err != nil {
 		return err
 	}
+	next.Id = cmp.Or(old.GetId(), c.at.logIndex)
+	next.Revision = c.at.logIndex
 	if old.GetId() == 0 {
-		if err := c.beginMirror(name, command.GetSource()); err != nil {
+		progress := &proto.MirrorProgress{Name: next.GetName(), Id: next.GetId(), Source: command.GetSource()}
+		if err := c.put(bucketMirrorProgress, keyOf(next.GetName()), progress); err != nil {
 			return err
 		}
 	}
-	next := pb.CloneOf(command.GetMirror())
-	next.Id, next.Revision = cmp.Or(old.GetId(), c.at.logIndex), c.at.logIndex
-	c.republish = true
-	return c.put(bucketMirrors, keyOf(name), next)
-}
-
-func (c *commandTx) beginMirror(name, source string) error {
-	_, full, err := c.suffixes(bucketMirrors, span{}, MaxMirrors-1)
-	if err != nil {
-		return err
-	}
-	if full {
-		return invalid("the cluster has %d mirrors, its limit: remove one", MaxMirrors)
-	}
-	return c.put(bucketMirrorProgress, keyOf(name), &proto.MirrorProgress{Name: name, Id: c.at.logIndex, Source: source})
+	return mirrorTable.put(c, next)
 }
 
 func (c *commandTx) deleteMirror(command *proto.DeleteMirror) error {
 	name := command.GetName()
-	if _, err := c.unchangedMirror(name, command.GetRevision()); err != nil {
+	if _, err := mirrorTable.unchanged(c, name, command.GetRevision()); err != nil {
 		return err
 	}
-	c.republish = true
-	return errors.Join(c.remove(bucketMirrorProgress, keyOf(name)), c.remove(bucketMirrors, keyOf(name)))
-}
-
-// unchangedMirror returns a mirror, empty if there is none, and refuses the command if its proposer saw another revision.
-func (c *commandTx) unchangedMirror(name string, revision uint64) (*proto.Mirror, error) {
-	if !isName(name) {
-		return nil, invalid("mirror name %q", name)
-	}
-	mirror := &proto.Mirror{}
-	_, err := c.record(bucketMirrors, keyOf(name), mirror)
-	if err == nil && mirror.GetRevision() != revision {
-		err = refuse(proto.Refusal_REFUSAL_CHANGED, "mirror %s", name)
-	}
-	return mirror, err
+	return errors.Join(c.remove(bucketMirrorProgress, keyOf(name)), mirrorTable.remove(c, name))
 }
 
 func (c *commandTx) advanceMirror(command *proto.AdvanceMirror) error {
@@ -108,43 +98,18 @@ func (v view) mirrorProgress(name string, id uint64) (*proto.MirrorProgress, err
 	return progress, nil
 }
 
-// publishedMirrors has the state's mirrors in memory.
-type publishedMirrors struct {
-	all  atomic.Pointer[[]*proto.Mirror]
-	bell loop.Signal
-}
-
-func (p *publishedMirrors) publish(v view, level uint32) (err error) {
-	var mirrors []*proto.Mirror
-	if level >= mirrorsLevel {
-		err = v.scan(bucketMirrors, span{}, func(key, value []byte) error {
-			mirrors = append(mirrors, &proto.Mirror{})
-			return decode(bucketMirrors, key, value, mirrors[len(mirrors)-1])
-		})
-	}
-	if err == nil {
-		p.all.Store(&mirrors)
-		p.bell.Raise()
-	}
-	return err
-}
-
 // LocalMirrors returns all mirrors by name, without asking other nodes. Callers must not change them.
-func (s *Store) LocalMirrors() []*proto.Mirror { return *s.machine.mirrors.all.Load() }
+func (s *Store) LocalMirrors() []*proto.Mirror { return mirrorTable.local(s.machine) }
 
 // MirrorsChanged returns a channel that is closed when LocalMirrors may have changed.
-func (s *Store) MirrorsChanged() <-chan struct{} { return s.machine.mirrors.bell.Next() }
+func (s *Store) MirrorsChanged() <-chan struct{} { return mirrorTable.changed(s.machine).Next() }
 
 // Mirror returns a copy of a mirror, or nil if there is none. Error: ErrUnavailable.
 func (s *Store) Mirror(ctx context.Context, name string) (*proto.Mirror, error) {
 	if err := s.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	mirrors := s.LocalMirrors()
-	if i := slices.IndexFunc(mirrors, func(m *proto.Mirror) bool { return m.GetName() == name }); i >= 0 {
-		return pb.CloneOf(mirrors[i]), nil
-	}
-	return nil, nil
+	return pb.CloneOf(mirrorTable.localNamed(s.machine, name)), nil
 }
 
 // MirrorProgress returns how a mirror is doing by this node's state, or nil if it is gone.

@@ -22,7 +22,12 @@ const (
 	MaxSelfServiceProjects = 10
 )
 
+// bucketProjects has the projects by name.
+var bucketProjects = declareBucket("projects", ProjectsLevel, &proto.Project{},
+	restored("id", "revision", "retention_changed_unix_ms"), "projects")
+
 func init() {
+	declareDefinitions(DefinesProject, (*Store).defineProjects)
 	declareCommand((*commandTx).putProject, commandKind{
 		level:            ProjectsLevel,
 		invalidatesEdges: true,
@@ -219,4 +224,8 @@ func (v view) eachProject(visit func(*proto.Project)) error {
 		visit(p)
 		return nil
 	})
+}
+
+func (s *Store) defineProjects(define defineFunc) error {
+	return s.VisitLocalProjects(func(p *proto.Project) { define(p.GetName(), p) })
 }

@@ -5,9 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"slices"
-	"strings"
-	"sync/atomic"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -26,6 +23,18 @@ const (
 	MaxSignerRepositories = 100
 )
 
+var signerTable = declareTable(&table[*proto.Signer]{
+	bucket:  "signers",
+	level:   SignersLevel,
+	noun:    "signer",
+	plural:  "signers",
+	limit:   MaxSigners,
+	check:   checkSigner,
+	backup:  restored(),
+	dump:    "signers",
+	defines: DefinesSigner,
+})
+
 func init() {
 	declareCommand((*commandTx).putSigner, commandKind{
 		level:            SignersLevel,
@@ -43,26 +52,14 @@ func init() {
 
 func (c *commandTx) putSigner(command *proto.PutSigner) error {
 	next := pb.CloneOf(command.GetSigner())
-	if err := c.unchangedSigner(next.GetName(), command.GetPreviousRevision()); err != nil {
+	if _, err := signerTable.checkPut(c, next, command.GetPreviousRevision()); err != nil {
 		return err
-	}
-	if err := checkSigner(next); err != nil {
-		return err
-	}
-	if command.GetPreviousRevision() == 0 {
-		_, full, err := c.suffixes(bucketSigners, span{}, MaxSigners-1)
-		if err != nil {
-			return err
-		}
-		if full {
-			return invalid("the cluster has %d signers, its limit: remove one", MaxSigners)
-		}
 	}
 	if next.GetChangedUnixMs() == 0 {
-		next.ChangedUnixMs, next.ChangedBy = c.now, c.account
+		next.ChangedUnixMs = c.now
+		next.ChangedBy = c.account
 	}
-	c.republish = true
-	return c.put(bucketSigners, keyOf(next.GetName()), next)
+	return signerTable.put(c, next)
 }
 
 // checkSigner bounds a signer. Whether its key or root can be read is for the proposer to say.
@@ -84,57 +81,18 @@ func checkSigner(signer *proto.Signer) error {
 }
 
 func (c *commandTx) deleteSigner(command *proto.DeleteSigner) error {
-	if err := c.unchangedSigner(command.GetName(), command.GetRevision()); err != nil {
+	if _, err := signerTable.unchanged(c, command.GetName(), command.GetRevision()); err != nil {
 		return err
 	}
-	c.republish = true
-	return c.remove(bucketSigners, keyOf(command.GetName()))
-}
-
-// unchangedSigner refuses the command if its proposer saw another revision of a signer. One that does not exist has revision 0.
-func (c *commandTx) unchangedSigner(name string, revision uint64) error {
-	if !isName(name) {
-		return invalid("signer name %q", name)
-	}
-	var signer proto.Signer
-	_, err := c.record(bucketSigners, keyOf(name), &signer)
-	if err == nil && signer.GetRevision() != revision {
-		err = refuse(proto.Refusal_REFUSAL_CHANGED, "signer %s", name)
-	}
-	return err
-}
-
-// publishedSigners has the state's signers in memory.
-type publishedSigners struct {
-	all atomic.Pointer[[]*proto.Signer]
-}
-
-func (p *publishedSigners) publish(v view, level uint32) (err error) {
-	var signers []*proto.Signer
-	if level >= SignersLevel {
-		err = v.scan(bucketSigners, span{}, func(key, value []byte) error {
-			signers = append(signers, &proto.Signer{})
-			return decode(bucketSigners, key, value, signers[len(signers)-1])
-		})
-	}
-	if old := p.all.Load(); err != nil || old != nil && slices.EqualFunc(*old, signers, func(a, b *proto.Signer) bool { return pb.Equal(a, b) }) {
-		return err
-	}
-	p.all.Store(&signers)
-	return nil
+	return signerTable.remove(c, command.GetName())
 }
 
 // LocalSigners returns all signers by name, without asking other nodes. Callers must not change them.
-func (s *Store) LocalSigners() []*proto.Signer { return *s.machine.signers.all.Load() }
+func (s *Store) LocalSigners() []*proto.Signer { return signerTable.local(s.machine) }
 
 // LocalSigner returns one of LocalSigners, or nil. It reads only memory, so a pull can afford to compare revisions.
 func (s *Store) LocalSigner(name string) *proto.Signer {
-	signers := s.LocalSigners()
-	i, found := slices.BinarySearchFunc(signers, name, func(signer *proto.Signer, name string) int { return strings.Compare(signer.GetName(), name) })
-	if !found {
-		return nil
-	}
-	return signers[i]
+	return signerTable.localNamed(s.machine, name)
 }
 
 // SignerRevision returns the revision that a signer with this content has.

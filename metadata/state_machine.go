@@ -17,7 +17,6 @@ import (
 	"github.com/atollregistry/atoll/consensus/anchor"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata/gate"
-	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -73,12 +72,9 @@ type Machine struct {
 	names       repositoryNames
 	moreChanges loop.Signal
 
-	webhooks    atomic.Pointer[[]*proto.Webhook]
-	webhookBell loop.Signal
-	mirrors     publishedMirrors
+	tables      map[bucket]*tableCache
 	rulings     atomic.Pointer[gate.Rulings]
-	signers     publishedSigners
-	edges       publishedEdges
+	edgeReviews atomic.Uint64
 
 	recoveries atomic.Pointer[[]*proto.Recovery]
 	access     access
@@ -109,7 +105,10 @@ func OpenMachine(cfg MachineConfig) (*Machine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
-	m := &Machine{cfg: cfg, db: db, syncAfter: syncAfter}
+	m := &Machine{cfg: cfg, db: db, syncAfter: syncAfter, tables: map[bucket]*tableCache{}}
+	for b := range tables {
+		m.tables[b] = &tableCache{}
+	}
 	err = db.Sync() // A process that was killed in a commit may have left it in the page cache.
 	if err == nil && cfg.Verify {
 		err = viewDatabase(db, verifyAll)
@@ -135,8 +134,9 @@ func removeAnchor(path string) error {
 	}
 }
 
-// publish copies from the database what readers need all the time. It must not overlap with Restore.
-func (m *Machine) publish(known *policy.Compiled) error {
+// publish copies from the database what readers need all the time. after is the transaction that has changed it, or nil if the state
+// was opened or replaced. It must not overlap with Restore.
+func (m *Machine) publish(after *commandTx) error {
 	err := viewPending(m.db, m.pending.Load(), func(v view) error {
 		at, err := v.position()
 		if err != nil {
@@ -171,10 +171,10 @@ func (m *Machine) publish(known *policy.Compiled) error {
 		if err != nil {
 			return err
 		}
-		err = errors.Join(m.access.publish(v, settings, known), m.mirrors.publish(v, level), m.signers.publish(v, level), m.edges.publish(v, level))
-		if err == nil && known == nil { // Otherwise announce has seen to them.
-			err = errors.Join(m.publishWebhooks(v, level), m.publishRulings(v))
+		if after == nil { // Otherwise announce has seen to them.
+			err = m.publishRulings(v)
 		}
+		err = errors.Join(err, m.access.publish(v, settings, after), m.publishTables(v, after), m.publishEdgeReviews(v))
 		if err != nil {
 			return err
 		}
@@ -254,17 +254,17 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 // announce tells those who wait for it what a transaction has done.
 func (m *Machine) announce(c *commandTx) (err error) {
 	m.names.note(c.names)
-	if err := m.republishWebhooks(c.webhooks); err != nil {
-		return err
-	}
 	if c.rulings {
 		if err := viewPending(m.db, m.pending.Load(), m.publishRulings); err != nil {
 			return err
 		}
 	}
 	if c.republish {
-		err = m.publish(c.policy)
-	} else {
+		err = m.publish(c)
+	} else if len(c.written) > 0 {
+		err = viewPending(m.db, m.pending.Load(), func(v view) error { return m.publishTables(v, c) })
+	}
+	if err == nil {
 		m.at.Store(&c.at)
 	}
 	if c.recorded {

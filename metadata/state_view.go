@@ -108,6 +108,22 @@ func decode(b bucket, key, value []byte, into pb.Message) error {
 	return nil
 }
 
+// newMessage returns an empty message.
+func newMessage[M pb.Message]() M {
+	var none M
+	return none.ProtoReflect().New().Interface().(M)
+}
+
+// recordsIn decodes all messages of a span, in the order of their keys.
+func recordsIn[M pb.Message](v view, b bucket, s span) (records []M, err error) {
+	err = v.scan(b, s, func(key, value []byte) error {
+		record := newMessage[M]()
+		records = append(records, record)
+		return decode(b, key, value, record)
+	})
+	return records, err
+}
+
 // number returns a counter, which is 0 if it was never set.
 func (v view) number(b bucket, key string) (uint64, error) {
 	value, found, err := v.value(b, []byte(key))

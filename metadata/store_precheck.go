@@ -7,9 +7,6 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// MaxUpstreams bounds the upstreams of a cluster.
-const MaxUpstreams = maxUpstreams
-
 // Precheck refuses a command that the cluster's level does not allow, or that has an invalid account, group of edges, or times in its settings.
 // It proposes nothing, and is for those who check many changes before they make the first. Errors: ErrLevel, ErrInvalid.
 func (s *Store) Precheck(command *proto.Command) error {

@@ -19,9 +19,20 @@ import (
 const (
 	// upstreamsLevel is the level from which there are upstreams.
 	upstreamsLevel = 2
-	// maxUpstreams bounds their number: every pull looks through them.
-	maxUpstreams = 64
+	// MaxUpstreams bounds their number: every pull looks through them.
+	MaxUpstreams = 64
 )
+
+var upstreamTable = declareTable(&table[*proto.Upstream]{
+	bucket:  "upstreams",
+	level:   upstreamsLevel,
+	noun:    "upstream",
+	plural:  "upstreams",
+	limit:   MaxUpstreams,
+	backup:  restored("revision"),
+	dump:    "upstreams",
+	defines: DefinesUpstream,
+})
 
 func init() {
 	declareCommand((*commandTx).putUpstream, commandKind{
@@ -37,33 +48,42 @@ func init() {
 }
 
 func (c *commandTx) putUpstream(command *proto.PutUpstream) error {
-	wanted := command.GetUpstream()
-	name := wanted.GetName()
-	if !isName(name) || strings.Contains(name, "/") {
+	next := pb.CloneOf(command.GetUpstream())
+	name := next.GetName()
+	if strings.Contains(name, "/") {
 		return invalid("upstream name %q", name)
 	}
-	all, err := c.upstreams()
+	if _, err := upstreamTable.unchanged(c, name, next.GetRevision()); err != nil {
+		return err
+	}
+	all, err := recordsIn[*proto.Upstream](c.view, upstreamTable.bucket, span{})
 	if err != nil {
 		return err
 	}
-	old, other := upstreamNamed(all, name), slices.IndexFunc(all, (*proto.Upstream).GetDefault)
-	switch {
-	case old.GetRevision() != wanted.GetRevision():
-		return refuse(proto.Refusal_REFUSAL_CHANGED, "upstream %s", name)
-	case wanted.GetDefault() && other >= 0 && all[other] != old:
+	other := slices.IndexFunc(all, (*proto.Upstream).GetDefault)
+	if next.GetDefault() && other >= 0 && all[other].GetName() != name {
 		return invalid("upstream %s is the default, and only one can be: change that one first", all[other].GetName())
-	case old == nil && len(all) == maxUpstreams:
-		return invalid("the cluster has %d upstreams, its limit: remove one", maxUpstreams)
-	case old == nil && c.policy.Project(name) != nil && c.policy.Project(name).SelfService:
-		return invalid("%s is a user's project, whose owners would manage the cached images: give the upstream another name, or adopt the project", name)
-	case old == nil:
-		if own, err := c.firstBelow(name); err != nil || own != "" {
-			return cmp.Or(err, invalid("%s/ has repositories of its own, such as %s: give the upstream another name, or delete them", name, own))
+	}
+	if next.GetRevision() == 0 {
+		if err := cmp.Or(upstreamTable.checkRoom(c), c.checkPrefixFree(name)); err != nil {
+			return err
 		}
 	}
-	next := pb.CloneOf(wanted)
 	next.Revision = c.at.logIndex
-	return errors.Join(c.put(bucketUpstreams, keyOf(name), next), c.adoptUpstreams())
+	return errors.Join(upstreamTable.put(c, next), c.adoptUpstreams())
+}
+
+// checkPrefixFree refuses a name for a new upstream if a user's project or a repository has it.
+func (c *commandTx) checkPrefixFree(name string) error {
+	if project := c.policy.Project(name); project != nil && project.SelfService {
+		return invalid("%s is a user's project, whose owners would manage the cached images: "+
+			"give the upstream another name, or adopt the project", name)
+	}
+	own, err := c.firstBelow(name)
+	if err == nil && own != "" {
+		err = invalid("%s/ has repositories of its own, such as %s: give the upstream another name, or delete them", name, own)
+	}
+	return err
 }
 
 func (c *commandTx) deleteUpstream(command *proto.DeleteUpstream) error {
@@ -71,13 +91,14 @@ func (c *commandTx) deleteUpstream(command *proto.DeleteUpstream) error {
 	if left, err := c.firstBelow(name); err != nil || left != "" || !slices.Contains(c.policy.Upstreams(), name) {
 		return cmp.Or(err, refuse(proto.Refusal_REFUSAL_CHANGED, "upstream %s", name))
 	}
-	return errors.Join(c.remove(bucketUpstreams, keyOf(name)), c.adoptUpstreams())
+	return errors.Join(upstreamTable.remove(c, name), c.adoptUpstreams())
 }
 
 // adoptUpstreams has the upstreams count from the next command on. Nothing after it may refuse the command.
 func (c *commandTx) adoptUpstreams() error {
-	all, err := c.upstreams()
-	c.policy, c.republish = c.policy.WithUpstreams(upstreamNames(all)), true
+	names, err := c.upstreamNames()
+	c.policy = c.policy.WithUpstreams(names)
+	c.republish = true
 	return err
 }
 
@@ -90,39 +111,20 @@ func (v view) firstBelow(name string) (string, error) {
 	return name + "/" + rest[0], err
 }
 
-func (v view) upstreams() (all []*proto.Upstream, err error) {
+func (v view) upstreamNames() ([]string, error) {
 	if level, err := v.level(); err != nil || level < upstreamsLevel {
 		return nil, err
 	}
-	err = v.scan(bucketUpstreams, span{}, func(key, value []byte) error {
-		all = append(all, &proto.Upstream{})
-		return decode(bucketUpstreams, key, value, all[len(all)-1])
-	})
-	return all, err
-}
-
-func upstreamNames(all []*proto.Upstream) (names []string) {
-	for _, upstream := range all {
-		names = append(names, upstream.GetName())
-	}
-	return names
-}
-
-func upstreamNamed(all []*proto.Upstream, name string) *proto.Upstream {
-	for _, upstream := range all {
-		if upstream.GetName() == name {
-			return upstream
-		}
-	}
-	return nil
+	names, _, err := v.suffixes(upstreamTable.bucket, span{}, MaxUpstreams)
+	return names, err
 }
 
 // LocalUpstreams returns all upstreams by name, without asking other nodes. Callers must not change them.
-func (s *Store) LocalUpstreams() []*proto.Upstream { return *s.machine.access.upstreams.Load() }
+func (s *Store) LocalUpstreams() []*proto.Upstream { return upstreamTable.local(s.machine) }
 
 // LocalUpstream returns one of them, or nil.
 func (s *Store) LocalUpstream(name string) *proto.Upstream {
-	return upstreamNamed(s.LocalUpstreams(), name)
+	return upstreamTable.localNamed(s.machine, name)
 }
 
 // PutUpstream adds an upstream, or changes the revision that it names. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,
@@ -144,7 +146,7 @@ func (s *Store) RemoveUpstream(ctx context.Context, upstream *proto.Upstream) (d
 		var next string
 		var current proto.Upstream
 		err := s.read(ctx, func(v view) (err error) {
-			if _, err = v.record(bucketUpstreams, keyOf(name), &current); err == nil && current.GetRemoving() {
+			if _, err = v.record(upstreamTable.bucket, keyOf(name), &current); err == nil && current.GetRemoving() {
 				next, err = v.firstBelow(name)
 			}
 			return err

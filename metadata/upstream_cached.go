@@ -54,7 +54,7 @@ func (c *commandTx) checkCached(command *proto.Command) error {
 		return nil
 	}
 	var upstream proto.Upstream
-	_, err := c.record(bucketUpstreams, keyOf(name), &upstream)
+	_, err := c.record(upstreamTable.bucket, keyOf(name), &upstream)
 	if err == nil && (upstream.GetRevision() != command.GetUpstreamRevision() || upstream.GetRemoving()) {
 		err = refuse(proto.Refusal_REFUSAL_CHANGED, "upstream %s", name)
 	}

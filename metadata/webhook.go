@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -19,6 +18,16 @@ const (
 	// MaxWebhooks bounds those that belong to no project: all are in memory, and each has a connection from the leader.
 	MaxWebhooks = 200
 )
+
+// webhookTable has no single limit: see checkRoomForWebhook.
+var webhookTable = declareTable(&table[*proto.Webhook]{
+	bucket:  "webhooks",
+	level:   webhooksLevel,
+	noun:    "webhook",
+	backup:  restored("id", "revision"),
+	dump:    "webhooks",
+	defines: DefinesWebhook,
+})
 
 func init() {
 	declareCommand((*commandTx).putWebhook, commandKind{
@@ -36,10 +45,7 @@ func init() {
 
 func (c *commandTx) putWebhook(command *proto.PutWebhook) error {
 	name := command.GetWebhook().GetName()
-	if !isName(name) {
-		return invalid("webhook name %q", name)
-	}
-	old, err := c.unchangedWebhook(name, command.GetWebhook().GetRevision())
+	old, err := webhookTable.unchanged(c, name, command.GetWebhook().GetRevision())
 	if err != nil {
 		return err
 	}
@@ -47,7 +53,10 @@ func (c *commandTx) putWebhook(command *proto.PutWebhook) error {
 	if err := c.checkWebhookProject(next, command.GetProjectRevision()); err != nil {
 		return err
 	}
-	next.Id, next.Account, next.RetryIndex, next.Revision = old.GetId(), old.GetAccount(), old.GetRetryIndex(), c.at.logIndex
+	next.Id = old.GetId()
+	next.Account = old.GetAccount()
+	next.RetryIndex = old.GetRetryIndex()
+	next.Revision = c.at.logIndex
 	if next.GetUrl() != old.GetUrl() {
 		next.Account = c.account
 	}
@@ -63,8 +72,7 @@ func (c *commandTx) putWebhook(command *proto.PutWebhook) error {
 	if err != nil {
 		return err
 	}
-	c.webhooks = append(c.webhooks, name)
-	return c.put(bucketWebhooks, keyOf(name), next)
+	return webhookTable.put(c, next)
 }
 
 // webhookLevel returns the level that a webhook's actions require: older releases would not send new findings.
@@ -89,87 +97,24 @@ func (c *commandTx) beginWebhook(name string) error {
 
 func (c *commandTx) deleteWebhook(command *proto.DeleteWebhook) error {
 	name := command.GetName()
-	if !isName(name) {
-		return invalid("webhook name %q", name)
-	}
-	hook, err := c.unchangedWebhook(name, command.GetRevision())
+	hook, err := webhookTable.unchanged(c, name, command.GetRevision())
 	if err != nil {
 		return err
 	}
-	c.about, c.webhooks = hook.GetProject(), append(c.webhooks, name)
-	return errors.Join(c.trimRefused(name, 0), c.remove(bucketWebhookProgress, keyOf(name)), c.remove(bucketWebhooks, keyOf(name)))
-}
-
-// unchangedWebhook returns a webhook, empty if there is none, and refuses the command if its proposer saw another revision.
-func (c *commandTx) unchangedWebhook(name string, revision uint64) (*proto.Webhook, error) {
-	hook := &proto.Webhook{}
-	_, err := c.record(bucketWebhooks, keyOf(name), hook)
-	if err == nil && hook.GetRevision() != revision {
-		err = refuse(proto.Refusal_REFUSAL_CHANGED, "webhook %s", name)
-	}
-	return hook, err
-}
-
-// publishWebhooks reads all webhooks, when the state is opened or replaced.
-func (m *Machine) publishWebhooks(v view, level uint32) (err error) {
-	var hooks []*proto.Webhook
-	if level >= webhooksLevel {
-		err = v.scan(bucketWebhooks, span{}, func(key, value []byte) error {
-			hooks = append(hooks, &proto.Webhook{})
-			return decode(bucketWebhooks, key, value, hooks[len(hooks)-1])
-		})
-	}
-	if err == nil {
-		m.webhooks.Store(&hooks)
-		m.webhookBell.Raise()
-	}
-	return err
-}
-
-// republishWebhooks reads those that a transaction may have changed, and no others: there can be thousands.
-func (m *Machine) republishWebhooks(names []string) error {
-	if len(names) == 0 {
-		return nil
-	}
-	return viewPending(m.db, m.pending.Load(), func(v view) error {
-		hooks := slices.Clone(*m.webhooks.Load())
-		for _, name := range names {
-			i, known := findWebhook(hooks, name)
-			if known {
-				hooks = slices.Delete(hooks, i, i+1)
-			}
-			hook := &proto.Webhook{}
-			if found, err := v.record(bucketWebhooks, keyOf(name), hook); err != nil {
-				return err
-			} else if found {
-				hooks = slices.Insert(hooks, i, hook)
-			}
-		}
-		m.webhooks.Store(&hooks)
-		m.webhookBell.Raise()
-		return nil
-	})
-}
-
-// findWebhook returns where a name is or would be among webhooks that are sorted by name.
-func findWebhook(hooks []*proto.Webhook, name string) (int, bool) {
-	return slices.BinarySearchFunc(hooks, name, func(hook *proto.Webhook, name string) int { return strings.Compare(hook.GetName(), name) })
+	c.about = hook.GetProject()
+	return errors.Join(c.trimRefused(name, 0), c.remove(bucketWebhookProgress, keyOf(name)), webhookTable.remove(c, name))
 }
 
 // LocalWebhook returns one of LocalWebhooks, or nil.
 func (s *Store) LocalWebhook(name string) *proto.Webhook {
-	hooks := s.LocalWebhooks()
-	if i, found := findWebhook(hooks, name); found {
-		return hooks[i]
-	}
-	return nil
+	return webhookTable.localNamed(s.machine, name)
 }
 
 // LocalWebhooks returns all webhooks by name, without asking other nodes. Callers must not change them.
-func (s *Store) LocalWebhooks() []*proto.Webhook { return *s.machine.webhooks.Load() }
+func (s *Store) LocalWebhooks() []*proto.Webhook { return webhookTable.local(s.machine) }
 
 // WebhooksChanged returns a channel that is closed when LocalWebhooks may have changed.
-func (s *Store) WebhooksChanged() <-chan struct{} { return s.machine.webhookBell.Next() }
+func (s *Store) WebhooksChanged() <-chan struct{} { return webhookTable.changed(s.machine).Next() }
 
 // Webhook returns a copy of a webhook, or nil if there is none. Error: ErrUnavailable.
 func (s *Store) Webhook(ctx context.Context, name string) (*proto.Webhook, error) {

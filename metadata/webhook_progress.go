@@ -18,6 +18,13 @@ const (
 	progressAtOnce = 32
 )
 
+// bucketWebhookProgress has each webhook's place, by its name.
+var bucketWebhookProgress = declareBucket("webhook-progress", webhooksLevel, &proto.WebhookProgress{}, restoredKeys, NotDumped)
+
+// bucketRefusedEvents has events by the webhook's name 0 the place of the change, 12 bytes.
+var bucketRefusedEvents = declareBucket("refused-events", webhooksLevel, &proto.RefusedEvent{},
+	leftOut("a restore may be a rehearsal, which must send nothing"), NotDumped)
+
 func init() {
 	declareCommand((*commandTx).advanceWebhooks, commandKind{level: webhooksLevel})
 	declareCommand((*commandTx).setEventAside, commandKind{level: webhooksLevel})

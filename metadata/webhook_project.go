@@ -58,7 +58,7 @@ func (c *commandTx) checkRoomForWebhook(name string) error {
 		}
 		return ProjectOfWebhook(name)
 	}
-	names, _, err := c.suffixes(bucketWebhooks, span{}, math.MaxInt)
+	names, _, err := c.suffixes(webhookTable.bucket, span{}, math.MaxInt)
 	if err != nil {
 		return err
 	}
@@ -80,15 +80,9 @@ func (c *commandTx) checkRoomForWebhook(name string) error {
 
 // deleteWebhooksOf deletes a project's webhooks, so that none hears of a later project of that name.
 func (c *commandTx) deleteWebhooksOf(project string) error {
-	var deletions []*proto.DeleteWebhook
-	err := c.scan(bucketWebhooks, span{prefix: []byte(project + "+")}, func(name, value []byte) error {
-		var hook proto.Webhook
-		err := decode(bucketWebhooks, name, value, &hook)
-		deletions = append(deletions, &proto.DeleteWebhook{Name: hook.GetName(), Revision: hook.GetRevision()})
-		return err
-	})
-	for _, deletion := range deletions {
-		err = cmp.Or(err, c.deleteWebhook(deletion))
+	hooks, err := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{prefix: []byte(project + "+")})
+	for _, hook := range hooks {
+		err = cmp.Or(err, c.deleteWebhook(&proto.DeleteWebhook{Name: hook.GetName(), Revision: hook.GetRevision()}))
 	}
 	return err
 }
@@ -96,7 +90,7 @@ func (c *commandTx) deleteWebhooksOf(project string) error {
 // LocalWebhooksOf returns those of LocalWebhooks that belong to a project.
 func (s *Store) LocalWebhooksOf(project string) []*proto.Webhook {
 	hooks := s.LocalWebhooks()
-	first, _ := findWebhook(hooks, project+"+")
-	end, _ := findWebhook(hooks, project+",") // The comma follows the plus in ASCII.
+	first, _ := findByName(hooks, project+"+")
+	end, _ := findByName(hooks, project+",") // The comma follows the plus in ASCII.
 	return hooks[first:end:end]
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/metadata"
-	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // These are the rows for departures, invitations and the last use of accounts in the tests that cover every route and every bucket.
@@ -25,7 +24,6 @@ func init() {
 		{"POST /ui/invitation", "/ui/invitation", "invitation=none", everybody, ""},
 	}, pageRoles)
 
-	fates["account-use"] = fate{form: &atoll.AccountUse{}}
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		store.NoteAccountUse("ci")
 		return store.FlushAccountUse(ctx)

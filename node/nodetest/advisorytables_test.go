@@ -25,7 +25,6 @@ func init() {
 		{"GET /ui/vulnerabilities", "/ui/vulnerabilities?repository=team/app&reference={digest}", "", pullers, ""},
 	}, pageRoles)
 
-	fates["cluster/advisories"] = fate{form: &atoll.Advisories{}, anew: "refresh"}
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		feed := &atoll.AdvisoryFeed{Digest: Digest(nil), DateUnixMs: 1, Records: 2, Source: "hub/feed:latest", LoadedUnixMs: 3, LoadedBy: "user:ann"}
 		return errors.Join(

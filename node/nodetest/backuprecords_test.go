@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -17,107 +19,64 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// fate says what a restore does with the records of a bucket. The zero value is for records that come back byte for byte.
-type fate struct {
-	// leftOut is the reason for records that don't come back.
-	leftOut string
-	// form is the type of the values. They come back whole, except for the fields named in anew.
-	form pb.Message
-	anew string
-	// keysOnly is for values that are times or counts of the new cluster, and dated for keys that begin with such a time.
-	keysOnly, dated bool
-	// byValue is for records whose keys are log indexes.
-	byValue bool
-}
-
-func leftOut(why string) fate { return fate{leftOut: why} }
-
-const (
-	ofShards  = "the new cluster stores blobs in its own layout, on its own nodes"
-	ofUploads = "clients begin their uploads again"
-	ofLogins  = "a stolen session or key must not outlive the cluster"
-	ofLog     = "it is about the old cluster's log"
-)
-
-// fates has every bucket of the state, and each key of the bucket "cluster".
-var fates = map[string]fate{
-	"repositories":             {form: &atoll.Repository{}, anew: "created_unix_ms"},
-	"links":                    {form: &atoll.Link{}, anew: "created_unix_ms unreferenced_unix_ms confirmed_unix_ms used"},
-	"unreferenced-links":       {dated: true},
-	"repositories-by-blob":     {},
-	"blob-references":          {},
-	"manifests":                {form: &atoll.Manifest{}},
-	"manifest-contents":        {},
-	"repositories-by-manifest": {},
-	"referrers":                {},
-	"manifest-parents":         {},
-	"manifest-ages":            {keysOnly: true},
-	"untagged-manifests":       {dated: true},
-	"tags":                     {form: &atoll.Tag{}},
-	"tags-by-manifest":         {},
-	"tags-by-time":             {},
-	"tags-by-version":          {},
-	"repositories-by-tag":      {},
-	"deleted-manifests":        {form: &atoll.DeletedManifest{}},
-	"deleted-by-time":          {},
-	"deleted-referrers":        {},
-	"deleted-parents":          {},
-	"blob-claims":              {},
-	"usage":                    {form: &atoll.Usage{}, anew: "pushed_unix_ms"},
-	"activity":                 {form: &atoll.Activity{}, anew: "pulled_log_index ahead_of_parts"},
-	"changes":                  {form: &atoll.Change{}, anew: "serial imported", byValue: true},
-	"accounts":                 {form: &atoll.Account{}, anew: "generation created_unix_ms updated_unix_ms"},
-	"upstreams":                {form: &atoll.Upstream{}, anew: "revision"},
-	"webhooks":                 {form: &atoll.Webhook{}, anew: "id revision"},
-	"webhook-progress":         {keysOnly: true},
-	"blobs":                    {form: &atoll.BlobRecord{}, anew: "extent_ids created_unix_ms"},
-	"cluster/policy":           {form: &atoll.Policy{}, anew: "revision updated_unix_ms retention_changed_unix_ms"},
-	"cluster/settings":         {form: &atoll.Settings{}, anew: "restore retention_paused"},
-
-	"unreferenced-blobs": leftOut("nothing refers to them"),
-	"change-runs":        leftOut("it is an index of the changes, which is made anew"),
-	"refused-events":     leftOut("a restore may be a rehearsal, which must send nothing"),
-	"extents":            leftOut(ofShards), "extent-contents": leftOut(ofShards), "degraded-extents": leftOut(ofShards),
-	"shards-by-node": leftOut(ofShards), "shard-usage": leftOut(ofShards), "nodes": leftOut(ofShards),
-	"cluster/blob-count": leftOut(ofShards), "cluster/era": leftOut(ofShards),
-	"uploads": leftOut(ofUploads), "uploads-by-time": leftOut(ofUploads), "uploads-by-owner": leftOut(ofUploads),
-	"upload-extents": leftOut(ofUploads), "owner-uploads": leftOut(ofUploads),
-	"sessions": leftOut(ofLogins), "sessions-by-time": leftOut(ofLogins), "sessions-by-subject": leftOut(ofLogins),
-	"logins": leftOut(ofLogins), "logins-by-time": leftOut(ofLogins),
-	"signing-keys": leftOut(ofLogins), "token-keys": leftOut(ofLogins), "join-tokens": leftOut(ofLogins), "cluster/authority": leftOut(ofLogins),
-	"requests": leftOut(ofLog), "request-order": leftOut(ofLog), "cluster/cluster-id": leftOut(ofLog), "cluster/clock": leftOut(ofLog),
-}
-
-// comparable returns what must be the same of a record after a restore.
-func (f fate) comparable(t *testing.T, key string, value []byte) string {
-	switch {
-	case f.dated:
-		key = key[8:]
-	case f.byValue:
-		key = ""
+// recordKinds has every bucket of the state, and each key of the bucket "cluster" as cluster/KEY.
+var recordKinds = func() map[string]metadata.RecordKind {
+	kinds := map[string]metadata.RecordKind{}
+	for _, kind := range metadata.RecordKinds() {
+		kinds[path.Join(kind.Bucket, kind.Key)] = kind
 	}
-	if f.keysOnly {
+	return kinds
+}()
+
+// restoredPart returns what must be the same of a record after a restore.
+func restoredPart(t *testing.T, kind metadata.RecordKind, key string, value []byte) string {
+	switch kind.Backup.Mode {
+	case metadata.RestoredRedated:
+		key = key[8:]
+	case metadata.RestoredValues:
+		key = ""
+	case metadata.RestoredKeys:
 		value = nil
 	}
-	if f.form == nil {
+	if kind.Message == nil {
 		return fmt.Sprintf("%q = %q", key, value)
 	}
-	record := f.form.ProtoReflect().New()
+	record := kind.Message.ProtoReflect().New()
 	if err := pb.Unmarshal(value, record.Interface()); err != nil {
 		t.Fatal(err)
 	}
-	for name := range strings.FieldsSeq(f.anew) {
+	for _, name := range kind.Backup.NewFields {
 		record.Clear(record.Descriptor().Fields().ByName(protoreflect.Name(name)))
 	}
 	return fmt.Sprintf("%q = %s", key, prototext.MarshalOptions{}.Format(record.Interface()))
 }
 
-// recordsOf returns the comparable records of a cluster, by the names in fates.
+func TestDumpHasTheDeclaredSections(t *testing.T) {
+	var declared, sections []string
+	for _, kind := range recordKinds {
+		if kind.Dump != metadata.NotDumped {
+			declared = append(declared, strings.Fields(string(kind.Dump))...)
+		}
+	}
+	for field := range reflect.TypeFor[configfile.File]().Fields() {
+		if name, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); name != "-" {
+			sections = append(sections, name)
+		}
+	}
+	slices.Sort(declared)
+	slices.Sort(sections)
+	if !slices.Equal(slices.Compact(declared), sections) {
+		t.Errorf("records declare the sections %q, and a dump has %q", declared, sections)
+	}
+}
+
+// recordsOf returns the comparable records of a cluster, by the names in recordKinds.
 func recordsOf(t *testing.T, c *Cluster) map[string]map[string]bool {
 	response, err := (&http.Client{Transport: c.Members[0].operator()}).Get("http://admin/backup")
 	if err != nil {
@@ -138,7 +97,7 @@ func recordsOf(t *testing.T, c *Cluster) map[string]map[string]bool {
 				name += "/" + key
 				all[name] = map[string]bool{}
 			}
-			all[name][fates[name].comparable(t, key, value)] = true
+			all[name][restoredPart(t, recordKinds[name], key, value)] = true
 			return nil
 		}))
 	}
@@ -233,16 +192,16 @@ func TestEveryBucketIsRestored(t *testing.T) {
 	}
 	after := recordsOf(t, next)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		f, known := fates[name]
+		kind, known := recordKinds[name]
 		switch {
 		case !known:
-			t.Errorf("%s is new: have restores bring it back, or list it as left out with a reason", name)
+			t.Errorf("%s is new: declare it in package metadata", name)
 		case len(before[name]) == 0:
 			t.Errorf("%s is empty: fill it in this test", name)
 		}
 		for record := range before[name] {
 			isGarbage := name == "blobs" && !strings.Contains(record, "references")
-			if f.leftOut == "" && !after[name][record] && !isGarbage {
+			if kind.Backup.Mode != metadata.NotRestored && !after[name][record] && !isGarbage {
 				t.Errorf("%s has lost %s; it has %.600s", name, record, fmt.Sprint(slices.Sorted(maps.Keys(after[name]))))
 				break
 			}

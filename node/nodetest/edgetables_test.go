@@ -33,8 +33,6 @@ func init() {
 		{"POST /ui/edges", "/ui/edges", "do=remove-group&group=none", operators, ""},
 	}, pageRoles)
 
-	fates["edge-groups"] = fate{form: &atoll.EdgeGroup{}, anew: "revision seed tokens last_token removals epoch"}
-	fates["cluster/edge-reviews"] = leftOut(ofLog)
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		return store.EditEdgeGroup(ctx, "gpu", func(group *atoll.EdgeGroup) error {
 			group.Open, group.Rules = []string{"models/**"}, []*atoll.WarmRule{{Repositories: "models/**", Tags: "*", Newest: 1}}

@@ -25,7 +25,6 @@ func init() {
 		{"POST /ui/gates", "/ui/gates", "do=revoke&id=none", managers, ""},
 	}, pageRoles)
 
-	fates["admissions"], fates["rulings"] = fate{}, fate{}
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		image, err := store.ManifestByTag(ctx, "many", "imported")
 		proofs := []*atoll.Proof{{Signer: "release", Revision: 7, PredicateType: "https://spdx.dev/Document"}}

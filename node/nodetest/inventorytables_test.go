@@ -25,9 +25,6 @@ func init() {
 		{"POST /ui/inventory", "/ui/inventory", "layer=", operators, ""},
 	}, pageRoles)
 
-	for _, name := range []string{"layers", "layer-queue", "cluster/layers-waiting", "cluster/old-layers"} {
-		fates[name] = leftOut("the new cluster reads the layers again")
-	}
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		if err := store.ChangeSettings(ctx, func(s *atoll.Settings) { s.Inventory = new(true) }); err != nil {
 			return err

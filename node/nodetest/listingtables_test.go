@@ -17,10 +17,6 @@ func init() {
 	}...)
 	pageRoles = slices.Concat([]roleRequest{{"GET /ui/repositories", "/ui/repositories", "", everybody, ""}}, pageRoles) // The logout must stay the last row.
 
-	fates["listings"] = fate{form: &atoll.Listing{}, anew: "pushed_unix_ms bytes kind image_description"}
-	fates["listing-orders"] = leftOut("it is an index of the listings, which is made anew")
-	fates["descriptions"] = fate{form: &atoll.Description{}}
-	fates["deleted-descriptions"] = fate{form: &atoll.Description{}}
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		content := []byte(`{"schemaVersion":2,"manifests":[],"annotations":{"about":"descriptions"}}`)
 		// This is the record that a push makes: only those of referrers have annotations.

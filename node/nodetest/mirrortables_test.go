@@ -28,8 +28,6 @@ func init() {
 		{"POST /ui/mirror", "/ui/mirror?name=none", "do=pause", operators, ""},
 	}, pageRoles)
 
-	fates["mirrors"] = fate{form: &atoll.Mirror{}, anew: "id revision"}
-	fates["mirror-progress"] = fate{keysOnly: true}
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		return store.PutMirror(ctx, &atoll.PutMirror{Mirror: &atoll.Mirror{
 			Name: "west", Url: "https://registry.invalid", Repositories: []string{"**"}, Tags: []string{"*"}, Paused: true,

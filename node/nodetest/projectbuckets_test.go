@@ -11,7 +11,6 @@ import (
 
 // These are the rows of TestEveryBucketIsRestored for projects. The project "many" has more tags than its quota allows, all immutable.
 func init() {
-	fates["projects"] = fate{form: &atoll.Project{}, anew: "id revision retention_changed_unix_ms"}
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		rules, err := policy.ParseProjectRules("many", []byte(`{immutable: [{tags: ["*"]}], retention: [{keep: {newest: 5000}}]}`))
 		project := &atoll.Project{

@@ -23,7 +23,6 @@ func init() {
 		{"POST /ui/signers", "/ui/signers", "do=remove&name=none", operators, ""},
 	}, pageRoles)
 
-	fates["signers"] = fate{form: &atoll.Signer{}}
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		return store.PutSigner(ctx, &atoll.Signer{Name: "release", Key: signtest.NewKey().PEM, Repositories: []string{"prod/**"}}, 0)
 	})

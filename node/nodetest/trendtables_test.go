@@ -21,5 +21,4 @@ func init() {
 		"GET /usage/days", "GET /usage/days?name=team/**", "GET /usage/largest?name=team/**", "GET /activity?project=team", "GET /activity?account=robot:team%2Bci",
 		"GET /ui/activity?project=team",
 	)
-	fates["usage-days"] = fate{}
 }
