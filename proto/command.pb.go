@@ -185,6 +185,230 @@ func (Refusal) EnumDescriptor() ([]byte, []int) {
 	return file_command_proto_rawDescGZIP(), []int{0}
 }
 
+// ChangeAction is what happened to a repository, manifest or tag.
+type ChangeAction int32
+
+const (
+	ChangeAction_CHANGE_ACTION_UNSPECIFIED ChangeAction = 0
+	// The repository got its first blob or manifest.
+	ChangeAction_CHANGE_ACTION_REPOSITORY_CREATED ChangeAction = 1
+	// The manifest is new in the repository, or has another media type.
+	ChangeAction_CHANGE_ACTION_MANIFEST_PUSHED  ChangeAction = 2
+	ChangeAction_CHANGE_ACTION_MANIFEST_DELETED ChangeAction = 3
+	// The manifest had been untagged for longer than the cluster keeps such manifests.
+	ChangeAction_CHANGE_ACTION_MANIFEST_EXPIRED ChangeAction = 4
+	// The tag is new, or points at another manifest.
+	ChangeAction_CHANGE_ACTION_TAG_MOVED   ChangeAction = 5
+	ChangeAction_CHANGE_ACTION_TAG_DELETED ChangeAction = 6
+	// The repository and everything in it was deleted. Its tags and manifests have changes of their own.
+	ChangeAction_CHANGE_ACTION_REPOSITORY_DELETED ChangeAction = 7
+	// A blob of another repository is new in this one.
+	ChangeAction_CHANGE_ACTION_BLOB_MOUNTED ChangeAction = 20
+	// Reading a layer for its packages has failed for good. Change.subject is its digest, and details has the reason.
+	ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED ChangeAction = 200
+	// A gate has admitted the manifest.
+	ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED ChangeAction = 190
+	// A new feed of advisories has found something in an image that is in use. Only those who ask for it are told.
+	ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND ChangeAction = 210
+	// History no longer keeps the deleted manifest, or what the tag pointed at.
+	ChangeAction_CHANGE_ACTION_HISTORY_DROPPED ChangeAction = 8
+	ChangeAction_CHANGE_ACTION_BLOB_DELETED    ChangeAction = 9
+	// Somebody has changed the repository's description or README.
+	ChangeAction_CHANGE_ACTION_REPOSITORY_DESCRIBED ChangeAction = 140
+	// Blobs that nothing referred to were dropped.
+	ChangeAction_CHANGE_ACTION_COLLECTED        ChangeAction = 10
+	ChangeAction_CHANGE_ACTION_POLICY_CHANGED   ChangeAction = 11
+	ChangeAction_CHANGE_ACTION_SETTINGS_CHANGED ChangeAction = 12
+	ChangeAction_CHANGE_ACTION_ACCOUNT_CHANGED  ChangeAction = 13
+	ChangeAction_CHANGE_ACTION_ACCOUNT_DELETED  ChangeAction = 14
+	ChangeAction_CHANGE_ACTION_UPSTREAM_CHANGED ChangeAction = 115
+	ChangeAction_CHANGE_ACTION_UPSTREAM_DELETED ChangeAction = 116
+	ChangeAction_CHANGE_ACTION_SIGNER_CHANGED   ChangeAction = 180
+	ChangeAction_CHANGE_ACTION_SIGNER_DELETED   ChangeAction = 181
+	ChangeAction_CHANGE_ACTION_EDGES_CHANGED    ChangeAction = 250
+	ChangeAction_CHANGE_ACTION_EDGES_DELETED    ChangeAction = 251
+	// A node is drained, active again, or removed.
+	ChangeAction_CHANGE_ACTION_NODE_CHANGED ChangeAction = 15
+	// Another feed of advisories is active, or none.
+	ChangeAction_CHANGE_ACTION_ADVISORIES_CHANGED ChangeAction = 211
+	ChangeAction_CHANGE_ACTION_WEBHOOK_CHANGED    ChangeAction = 16
+	ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED    ChangeAction = 17
+	ChangeAction_CHANGE_ACTION_BAN_ADDED          ChangeAction = 191
+	ChangeAction_CHANGE_ACTION_BAN_REMOVED        ChangeAction = 192
+	ChangeAction_CHANGE_ACTION_EXCEPTION_ADDED    ChangeAction = 193
+	ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED  ChangeAction = 194
+	ChangeAction_CHANGE_ACTION_MIRROR_CHANGED     ChangeAction = 125
+	ChangeAction_CHANGE_ACTION_MIRROR_DELETED     ChangeAction = 126
+	ChangeAction_CHANGE_ACTION_PROJECT_CHANGED    ChangeAction = 130
+	ChangeAction_CHANGE_ACTION_PROJECT_DELETED    ChangeAction = 131
+)
+
+// Enum value maps for ChangeAction.
+var (
+	ChangeAction_name = map[int32]string{
+		0:   "CHANGE_ACTION_UNSPECIFIED",
+		1:   "CHANGE_ACTION_REPOSITORY_CREATED",
+		2:   "CHANGE_ACTION_MANIFEST_PUSHED",
+		3:   "CHANGE_ACTION_MANIFEST_DELETED",
+		4:   "CHANGE_ACTION_MANIFEST_EXPIRED",
+		5:   "CHANGE_ACTION_TAG_MOVED",
+		6:   "CHANGE_ACTION_TAG_DELETED",
+		7:   "CHANGE_ACTION_REPOSITORY_DELETED",
+		20:  "CHANGE_ACTION_BLOB_MOUNTED",
+		200: "CHANGE_ACTION_LAYER_NOT_EXAMINED",
+		190: "CHANGE_ACTION_MANIFEST_ADMITTED",
+		210: "CHANGE_ACTION_VULNERABILITIES_FOUND",
+		8:   "CHANGE_ACTION_HISTORY_DROPPED",
+		9:   "CHANGE_ACTION_BLOB_DELETED",
+		140: "CHANGE_ACTION_REPOSITORY_DESCRIBED",
+		10:  "CHANGE_ACTION_COLLECTED",
+		11:  "CHANGE_ACTION_POLICY_CHANGED",
+		12:  "CHANGE_ACTION_SETTINGS_CHANGED",
+		13:  "CHANGE_ACTION_ACCOUNT_CHANGED",
+		14:  "CHANGE_ACTION_ACCOUNT_DELETED",
+		115: "CHANGE_ACTION_UPSTREAM_CHANGED",
+		116: "CHANGE_ACTION_UPSTREAM_DELETED",
+		180: "CHANGE_ACTION_SIGNER_CHANGED",
+		181: "CHANGE_ACTION_SIGNER_DELETED",
+		250: "CHANGE_ACTION_EDGES_CHANGED",
+		251: "CHANGE_ACTION_EDGES_DELETED",
+		15:  "CHANGE_ACTION_NODE_CHANGED",
+		211: "CHANGE_ACTION_ADVISORIES_CHANGED",
+		16:  "CHANGE_ACTION_WEBHOOK_CHANGED",
+		17:  "CHANGE_ACTION_WEBHOOK_DELETED",
+		191: "CHANGE_ACTION_BAN_ADDED",
+		192: "CHANGE_ACTION_BAN_REMOVED",
+		193: "CHANGE_ACTION_EXCEPTION_ADDED",
+		194: "CHANGE_ACTION_EXCEPTION_REMOVED",
+		125: "CHANGE_ACTION_MIRROR_CHANGED",
+		126: "CHANGE_ACTION_MIRROR_DELETED",
+		130: "CHANGE_ACTION_PROJECT_CHANGED",
+		131: "CHANGE_ACTION_PROJECT_DELETED",
+	}
+	ChangeAction_value = map[string]int32{
+		"CHANGE_ACTION_UNSPECIFIED":           0,
+		"CHANGE_ACTION_REPOSITORY_CREATED":    1,
+		"CHANGE_ACTION_MANIFEST_PUSHED":       2,
+		"CHANGE_ACTION_MANIFEST_DELETED":      3,
+		"CHANGE_ACTION_MANIFEST_EXPIRED":      4,
+		"CHANGE_ACTION_TAG_MOVED":             5,
+		"CHANGE_ACTION_TAG_DELETED":           6,
+		"CHANGE_ACTION_REPOSITORY_DELETED":    7,
+		"CHANGE_ACTION_BLOB_MOUNTED":          20,
+		"CHANGE_ACTION_LAYER_NOT_EXAMINED":    200,
+		"CHANGE_ACTION_MANIFEST_ADMITTED":     190,
+		"CHANGE_ACTION_VULNERABILITIES_FOUND": 210,
+		"CHANGE_ACTION_HISTORY_DROPPED":       8,
+		"CHANGE_ACTION_BLOB_DELETED":          9,
+		"CHANGE_ACTION_REPOSITORY_DESCRIBED":  140,
+		"CHANGE_ACTION_COLLECTED":             10,
+		"CHANGE_ACTION_POLICY_CHANGED":        11,
+		"CHANGE_ACTION_SETTINGS_CHANGED":      12,
+		"CHANGE_ACTION_ACCOUNT_CHANGED":       13,
+		"CHANGE_ACTION_ACCOUNT_DELETED":       14,
+		"CHANGE_ACTION_UPSTREAM_CHANGED":      115,
+		"CHANGE_ACTION_UPSTREAM_DELETED":      116,
+		"CHANGE_ACTION_SIGNER_CHANGED":        180,
+		"CHANGE_ACTION_SIGNER_DELETED":        181,
+		"CHANGE_ACTION_EDGES_CHANGED":         250,
+		"CHANGE_ACTION_EDGES_DELETED":         251,
+		"CHANGE_ACTION_NODE_CHANGED":          15,
+		"CHANGE_ACTION_ADVISORIES_CHANGED":    211,
+		"CHANGE_ACTION_WEBHOOK_CHANGED":       16,
+		"CHANGE_ACTION_WEBHOOK_DELETED":       17,
+		"CHANGE_ACTION_BAN_ADDED":             191,
+		"CHANGE_ACTION_BAN_REMOVED":           192,
+		"CHANGE_ACTION_EXCEPTION_ADDED":       193,
+		"CHANGE_ACTION_EXCEPTION_REMOVED":     194,
+		"CHANGE_ACTION_MIRROR_CHANGED":        125,
+		"CHANGE_ACTION_MIRROR_DELETED":        126,
+		"CHANGE_ACTION_PROJECT_CHANGED":       130,
+		"CHANGE_ACTION_PROJECT_DELETED":       131,
+	}
+)
+
+func (x ChangeAction) Enum() *ChangeAction {
+	p := new(ChangeAction)
+	*p = x
+	return p
+}
+
+func (x ChangeAction) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChangeAction) Descriptor() protoreflect.EnumDescriptor {
+	return file_command_proto_enumTypes[1].Descriptor()
+}
+
+func (ChangeAction) Type() protoreflect.EnumType {
+	return &file_command_proto_enumTypes[1]
+}
+
+func (x ChangeAction) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChangeAction.Descriptor instead.
+func (ChangeAction) EnumDescriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{1}
+}
+
+// ChangeCause says why a tag or manifest changed, unless a client pushed or deleted just that.
+type ChangeCause int32
+
+const (
+	ChangeCause_CHANGE_CAUSE_UNSPECIFIED ChangeCause = 0
+	// It came back from history.
+	ChangeCause_CHANGE_CAUSE_RESTORE   ChangeCause = 1
+	ChangeCause_CHANGE_CAUSE_RETENTION ChangeCause = 2
+	// It went with its repository.
+	ChangeCause_CHANGE_CAUSE_REPOSITORY ChangeCause = 3
+)
+
+// Enum value maps for ChangeCause.
+var (
+	ChangeCause_name = map[int32]string{
+		0: "CHANGE_CAUSE_UNSPECIFIED",
+		1: "CHANGE_CAUSE_RESTORE",
+		2: "CHANGE_CAUSE_RETENTION",
+		3: "CHANGE_CAUSE_REPOSITORY",
+	}
+	ChangeCause_value = map[string]int32{
+		"CHANGE_CAUSE_UNSPECIFIED": 0,
+		"CHANGE_CAUSE_RESTORE":     1,
+		"CHANGE_CAUSE_RETENTION":   2,
+		"CHANGE_CAUSE_REPOSITORY":  3,
+	}
+)
+
+func (x ChangeCause) Enum() *ChangeCause {
+	p := new(ChangeCause)
+	*p = x
+	return p
+}
+
+func (x ChangeCause) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChangeCause) Descriptor() protoreflect.EnumDescriptor {
+	return file_command_proto_enumTypes[2].Descriptor()
+}
+
+func (ChangeCause) Type() protoreflect.EnumType {
+	return &file_command_proto_enumTypes[2]
+}
+
+func (x ChangeCause) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChangeCause.Descriptor instead.
+func (ChangeCause) EnumDescriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{2}
+}
+
 // Command is one change of the state. It contains everything that is not a function of the state, such as times and new
 // ids: the state machine has no clock and no randomness.
 type Command struct {
@@ -5609,6 +5833,407 @@ func (x *Result) GetNext() []byte {
 	return nil
 }
 
+// Change is the record of one acknowledged change. Its key consists of the command's log index and the change's number
+// within the command. From level 2 on.
+type Change struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The serial of the change before plus one, or 1. The first and last serials on record tell how many changes there
+	// are.
+	Serial uint64 `protobuf:"varint,1,opt,name=serial,proto3" json:"serial,omitempty"`
+	// The command's time, by the state's clock.
+	TimeUnixMs int64 `protobuf:"varint,2,opt,name=time_unix_ms,json=timeUnixMs,proto3" json:"time_unix_ms,omitempty"`
+	// Command.account.
+	Account    string       `protobuf:"bytes,3,opt,name=account,proto3" json:"account,omitempty"`
+	Action     ChangeAction `protobuf:"varint,4,opt,name=action,proto3,enum=atoll.v1.ChangeAction" json:"action,omitempty"`
+	Repository string       `protobuf:"bytes,5,opt,name=repository,proto3" json:"repository,omitempty"`
+	// Empty for changes of manifests and repositories.
+	Tag string `protobuf:"bytes,6,opt,name=tag,proto3" json:"tag,omitempty"`
+	// What the tag pointed at, or the manifest that was removed; empty if there was none.
+	OldDigest string `protobuf:"bytes,7,opt,name=old_digest,json=oldDigest,proto3" json:"old_digest,omitempty"`
+	// What the tag points at now, or the new manifest; empty if there is none.
+	NewDigest string      `protobuf:"bytes,8,opt,name=new_digest,json=newDigest,proto3" json:"new_digest,omitempty"`
+	Cause     ChangeCause `protobuf:"varint,9,opt,name=cause,proto3,enum=atoll.v1.ChangeCause" json:"cause,omitempty"`
+	// History does not keep what was deleted.
+	Forever bool `protobuf:"varint,10,opt,name=forever,proto3" json:"forever,omitempty"`
+	// The account, node or settings that were changed, or the revision of the policy; for dropped history, why: "age",
+	// "quota", "space", or empty on request.
+	Subject string `protobuf:"bytes,11,opt,name=subject,proto3" json:"subject,omitempty"`
+	// What was collected.
+	Bytes uint64 `protobuf:"varint,12,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// The change was made elsewhere, and came with a backup or an import. It is no event.
+	Imported bool `protobuf:"varint,13,opt,name=imported,proto3" json:"imported,omitempty"`
+	// When a tag that went with its repository was last pushed.
+	PushedUnixMs int64 `protobuf:"varint,14,opt,name=pushed_unix_ms,json=pushedUnixMs,proto3" json:"pushed_unix_ms,omitempty"`
+	// The record of the tag that was moved or deleted, without its digest. From level 3 on.
+	OldTag *Tag `protobuf:"bytes,15,opt,name=old_tag,json=oldTag,proto3" json:"old_tag,omitempty"`
+	// What was found in new_digest. From level 3 on.
+	Findings *NewFindings `protobuf:"bytes,210,opt,name=findings,proto3" json:"findings,omitempty"`
+	// The manifest came with tags, whose changes follow.
+	Tagged bool `protobuf:"varint,20,opt,name=tagged,proto3" json:"tagged,omitempty"`
+	// Where a blob was mounted from.
+	FromRepository string `protobuf:"bytes,21,opt,name=from_repository,json=fromRepository,proto3" json:"from_repository,omitempty"`
+	// These describe new_digest and the request, while the cluster has webhooks.
+	MediaType string         `protobuf:"bytes,22,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
+	Size      uint64         `protobuf:"varint,23,opt,name=size,proto3" json:"size,omitempty"`
+	Request   *ClientRequest `protobuf:"bytes,24,opt,name=request,proto3" json:"request,omitempty"`
+	// Command.details. From level 3 on, as is the next.
+	Details []string `protobuf:"bytes,25,rep,name=details,proto3" json:"details,omitempty"`
+	// The project that was changed, or whose robot or webhook was.
+	Project string `protobuf:"bytes,26,opt,name=project,proto3" json:"project,omitempty"`
+	// The repository was in a private project at that time. From level 3 on.
+	InPrivateProject bool `protobuf:"varint,27,opt,name=in_private_project,json=inPrivateProject,proto3" json:"in_private_project,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *Change) Reset() {
+	*x = Change{}
+	mi := &file_command_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Change) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Change) ProtoMessage() {}
+
+func (x *Change) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Change.ProtoReflect.Descriptor instead.
+func (*Change) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *Change) GetSerial() uint64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *Change) GetTimeUnixMs() int64 {
+	if x != nil {
+		return x.TimeUnixMs
+	}
+	return 0
+}
+
+func (x *Change) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *Change) GetAction() ChangeAction {
+	if x != nil {
+		return x.Action
+	}
+	return ChangeAction_CHANGE_ACTION_UNSPECIFIED
+}
+
+func (x *Change) GetRepository() string {
+	if x != nil {
+		return x.Repository
+	}
+	return ""
+}
+
+func (x *Change) GetTag() string {
+	if x != nil {
+		return x.Tag
+	}
+	return ""
+}
+
+func (x *Change) GetOldDigest() string {
+	if x != nil {
+		return x.OldDigest
+	}
+	return ""
+}
+
+func (x *Change) GetNewDigest() string {
+	if x != nil {
+		return x.NewDigest
+	}
+	return ""
+}
+
+func (x *Change) GetCause() ChangeCause {
+	if x != nil {
+		return x.Cause
+	}
+	return ChangeCause_CHANGE_CAUSE_UNSPECIFIED
+}
+
+func (x *Change) GetForever() bool {
+	if x != nil {
+		return x.Forever
+	}
+	return false
+}
+
+func (x *Change) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Change) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *Change) GetImported() bool {
+	if x != nil {
+		return x.Imported
+	}
+	return false
+}
+
+func (x *Change) GetPushedUnixMs() int64 {
+	if x != nil {
+		return x.PushedUnixMs
+	}
+	return 0
+}
+
+func (x *Change) GetOldTag() *Tag {
+	if x != nil {
+		return x.OldTag
+	}
+	return nil
+}
+
+func (x *Change) GetFindings() *NewFindings {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+func (x *Change) GetTagged() bool {
+	if x != nil {
+		return x.Tagged
+	}
+	return false
+}
+
+func (x *Change) GetFromRepository() string {
+	if x != nil {
+		return x.FromRepository
+	}
+	return ""
+}
+
+func (x *Change) GetMediaType() string {
+	if x != nil {
+		return x.MediaType
+	}
+	return ""
+}
+
+func (x *Change) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Change) GetRequest() *ClientRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *Change) GetDetails() []string {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
+func (x *Change) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
+}
+
+func (x *Change) GetInPrivateProject() bool {
+	if x != nil {
+		return x.InPrivateProject
+	}
+	return false
+}
+
+// RefusedEvent is an event that was set aside, since the webhook refused it. It outlives the record of changes.
+type RefusedEvent struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The change and its place.
+	LogIndex uint64         `protobuf:"varint,1,opt,name=log_index,json=logIndex,proto3" json:"log_index,omitempty"`
+	Number   uint32         `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	Change   *Change        `protobuf:"bytes,3,opt,name=change,proto3" json:"change,omitempty"`
+	Answer   *WebhookAnswer `protobuf:"bytes,4,opt,name=answer,proto3" json:"answer,omitempty"`
+	// The log index at which it was last set aside. Apply sets it.
+	RefusedIndex  uint64 `protobuf:"varint,5,opt,name=refused_index,json=refusedIndex,proto3" json:"refused_index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusedEvent) Reset() {
+	*x = RefusedEvent{}
+	mi := &file_command_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusedEvent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusedEvent) ProtoMessage() {}
+
+func (x *RefusedEvent) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusedEvent.ProtoReflect.Descriptor instead.
+func (*RefusedEvent) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{64}
+}
+
+func (x *RefusedEvent) GetLogIndex() uint64 {
+	if x != nil {
+		return x.LogIndex
+	}
+	return 0
+}
+
+func (x *RefusedEvent) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *RefusedEvent) GetChange() *Change {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *RefusedEvent) GetAnswer() *WebhookAnswer {
+	if x != nil {
+		return x.Answer
+	}
+	return nil
+}
+
+func (x *RefusedEvent) GetRefusedIndex() uint64 {
+	if x != nil {
+		return x.RefusedIndex
+	}
+	return 0
+}
+
+// SetEventAside keeps a refused event. It is ignored if the webhook is gone.
+type SetEventAside struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Webhook.name and Webhook.id.
+	Name  string        `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Id    uint64        `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Event *RefusedEvent `protobuf:"bytes,3,opt,name=event,proto3" json:"event,omitempty"`
+	// The event was delivered after all, and is forgotten.
+	Settled       bool `protobuf:"varint,4,opt,name=settled,proto3" json:"settled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetEventAside) Reset() {
+	*x = SetEventAside{}
+	mi := &file_command_proto_msgTypes[65]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetEventAside) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetEventAside) ProtoMessage() {}
+
+func (x *SetEventAside) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[65]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetEventAside.ProtoReflect.Descriptor instead.
+func (*SetEventAside) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{65}
+}
+
+func (x *SetEventAside) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetEventAside) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *SetEventAside) GetEvent() *RefusedEvent {
+	if x != nil {
+		return x.Event
+	}
+	return nil
+}
+
+func (x *SetEventAside) GetSettled() bool {
+	if x != nil {
+		return x.Settled
+	}
+	return false
+}
+
 var File_command_proto protoreflect.FileDescriptor
 
 const file_command_proto_rawDesc = "" +
@@ -6072,7 +6697,50 @@ const file_command_proto_rawDesc = "" +
 	"\x05bytes\x18\x10 \x01(\x04R\x05bytes\x12\x1f\n" +
 	"\vshard_bytes\x18\x11 \x01(\x04R\n" +
 	"shardBytes\x12\x12\n" +
-	"\x04next\x18\x12 \x01(\fR\x04next*\xdf\x06\n" +
+	"\x04next\x18\x12 \x01(\fR\x04next\"\x9a\x06\n" +
+	"\x06Change\x12\x16\n" +
+	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12 \n" +
+	"\ftime_unix_ms\x18\x02 \x01(\x03R\n" +
+	"timeUnixMs\x12\x18\n" +
+	"\aaccount\x18\x03 \x01(\tR\aaccount\x12.\n" +
+	"\x06action\x18\x04 \x01(\x0e2\x16.atoll.v1.ChangeActionR\x06action\x12\x1e\n" +
+	"\n" +
+	"repository\x18\x05 \x01(\tR\n" +
+	"repository\x12\x10\n" +
+	"\x03tag\x18\x06 \x01(\tR\x03tag\x12\x1d\n" +
+	"\n" +
+	"old_digest\x18\a \x01(\tR\toldDigest\x12\x1d\n" +
+	"\n" +
+	"new_digest\x18\b \x01(\tR\tnewDigest\x12+\n" +
+	"\x05cause\x18\t \x01(\x0e2\x15.atoll.v1.ChangeCauseR\x05cause\x12\x18\n" +
+	"\aforever\x18\n" +
+	" \x01(\bR\aforever\x12\x18\n" +
+	"\asubject\x18\v \x01(\tR\asubject\x12\x14\n" +
+	"\x05bytes\x18\f \x01(\x04R\x05bytes\x12\x1a\n" +
+	"\bimported\x18\r \x01(\bR\bimported\x12$\n" +
+	"\x0epushed_unix_ms\x18\x0e \x01(\x03R\fpushedUnixMs\x12&\n" +
+	"\aold_tag\x18\x0f \x01(\v2\r.atoll.v1.TagR\x06oldTag\x122\n" +
+	"\bfindings\x18\xd2\x01 \x01(\v2\x15.atoll.v1.NewFindingsR\bfindings\x12\x16\n" +
+	"\x06tagged\x18\x14 \x01(\bR\x06tagged\x12'\n" +
+	"\x0ffrom_repository\x18\x15 \x01(\tR\x0efromRepository\x12\x1d\n" +
+	"\n" +
+	"media_type\x18\x16 \x01(\tR\tmediaType\x12\x12\n" +
+	"\x04size\x18\x17 \x01(\x04R\x04size\x121\n" +
+	"\arequest\x18\x18 \x01(\v2\x17.atoll.v1.ClientRequestR\arequest\x12\x18\n" +
+	"\adetails\x18\x19 \x03(\tR\adetails\x12\x18\n" +
+	"\aproject\x18\x1a \x01(\tR\aproject\x12,\n" +
+	"\x12in_private_project\x18\x1b \x01(\bR\x10inPrivateProject\"\xc3\x01\n" +
+	"\fRefusedEvent\x12\x1b\n" +
+	"\tlog_index\x18\x01 \x01(\x04R\blogIndex\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\rR\x06number\x12(\n" +
+	"\x06change\x18\x03 \x01(\v2\x10.atoll.v1.ChangeR\x06change\x12/\n" +
+	"\x06answer\x18\x04 \x01(\v2\x17.atoll.v1.WebhookAnswerR\x06answer\x12#\n" +
+	"\rrefused_index\x18\x05 \x01(\x04R\frefusedIndex\"{\n" +
+	"\rSetEventAside\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12,\n" +
+	"\x05event\x18\x03 \x01(\v2\x16.atoll.v1.RefusedEventR\x05event\x12\x18\n" +
+	"\asettled\x18\x04 \x01(\bR\asettled*\xdf\x06\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aREFUSAL_REPOSITORY_UNKNOWN\x10\x01\x12\x18\n" +
@@ -6107,7 +6775,53 @@ const file_command_proto_rawDesc = "" +
 	"\x16REFUSAL_NOT_IN_HISTORY\x10\x1d\x12\x1c\n" +
 	"\x18REFUSAL_RETENTION_PAUSED\x10\x1e\x12\x18\n" +
 	"\x13REFUSAL_FEED_IN_USE\x10\xd2\x01\x12\x12\n" +
-	"\x0eREFUSAL_CACHED\x10sB&Z$github.com/atollregistry/atoll/protob\x06proto3"
+	"\x0eREFUSAL_CACHED\x10s*\xbf\n" +
+	"\n" +
+	"\fChangeAction\x12\x1d\n" +
+	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
+	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
+	"\x1dCHANGE_ACTION_MANIFEST_PUSHED\x10\x02\x12\"\n" +
+	"\x1eCHANGE_ACTION_MANIFEST_DELETED\x10\x03\x12\"\n" +
+	"\x1eCHANGE_ACTION_MANIFEST_EXPIRED\x10\x04\x12\x1b\n" +
+	"\x17CHANGE_ACTION_TAG_MOVED\x10\x05\x12\x1d\n" +
+	"\x19CHANGE_ACTION_TAG_DELETED\x10\x06\x12$\n" +
+	" CHANGE_ACTION_REPOSITORY_DELETED\x10\a\x12\x1e\n" +
+	"\x1aCHANGE_ACTION_BLOB_MOUNTED\x10\x14\x12%\n" +
+	" CHANGE_ACTION_LAYER_NOT_EXAMINED\x10\xc8\x01\x12$\n" +
+	"\x1fCHANGE_ACTION_MANIFEST_ADMITTED\x10\xbe\x01\x12(\n" +
+	"#CHANGE_ACTION_VULNERABILITIES_FOUND\x10\xd2\x01\x12!\n" +
+	"\x1dCHANGE_ACTION_HISTORY_DROPPED\x10\b\x12\x1e\n" +
+	"\x1aCHANGE_ACTION_BLOB_DELETED\x10\t\x12'\n" +
+	"\"CHANGE_ACTION_REPOSITORY_DESCRIBED\x10\x8c\x01\x12\x1b\n" +
+	"\x17CHANGE_ACTION_COLLECTED\x10\n" +
+	"\x12 \n" +
+	"\x1cCHANGE_ACTION_POLICY_CHANGED\x10\v\x12\"\n" +
+	"\x1eCHANGE_ACTION_SETTINGS_CHANGED\x10\f\x12!\n" +
+	"\x1dCHANGE_ACTION_ACCOUNT_CHANGED\x10\r\x12!\n" +
+	"\x1dCHANGE_ACTION_ACCOUNT_DELETED\x10\x0e\x12\"\n" +
+	"\x1eCHANGE_ACTION_UPSTREAM_CHANGED\x10s\x12\"\n" +
+	"\x1eCHANGE_ACTION_UPSTREAM_DELETED\x10t\x12!\n" +
+	"\x1cCHANGE_ACTION_SIGNER_CHANGED\x10\xb4\x01\x12!\n" +
+	"\x1cCHANGE_ACTION_SIGNER_DELETED\x10\xb5\x01\x12 \n" +
+	"\x1bCHANGE_ACTION_EDGES_CHANGED\x10\xfa\x01\x12 \n" +
+	"\x1bCHANGE_ACTION_EDGES_DELETED\x10\xfb\x01\x12\x1e\n" +
+	"\x1aCHANGE_ACTION_NODE_CHANGED\x10\x0f\x12%\n" +
+	" CHANGE_ACTION_ADVISORIES_CHANGED\x10\xd3\x01\x12!\n" +
+	"\x1dCHANGE_ACTION_WEBHOOK_CHANGED\x10\x10\x12!\n" +
+	"\x1dCHANGE_ACTION_WEBHOOK_DELETED\x10\x11\x12\x1c\n" +
+	"\x17CHANGE_ACTION_BAN_ADDED\x10\xbf\x01\x12\x1e\n" +
+	"\x19CHANGE_ACTION_BAN_REMOVED\x10\xc0\x01\x12\"\n" +
+	"\x1dCHANGE_ACTION_EXCEPTION_ADDED\x10\xc1\x01\x12$\n" +
+	"\x1fCHANGE_ACTION_EXCEPTION_REMOVED\x10\xc2\x01\x12 \n" +
+	"\x1cCHANGE_ACTION_MIRROR_CHANGED\x10}\x12 \n" +
+	"\x1cCHANGE_ACTION_MIRROR_DELETED\x10~\x12\"\n" +
+	"\x1dCHANGE_ACTION_PROJECT_CHANGED\x10\x82\x01\x12\"\n" +
+	"\x1dCHANGE_ACTION_PROJECT_DELETED\x10\x83\x01*~\n" +
+	"\vChangeCause\x12\x1c\n" +
+	"\x18CHANGE_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14CHANGE_CAUSE_RESTORE\x10\x01\x12\x1a\n" +
+	"\x16CHANGE_CAUSE_RETENTION\x10\x02\x12\x1b\n" +
+	"\x17CHANGE_CAUSE_REPOSITORY\x10\x03B&Z$github.com/atollregistry/atoll/protob\x06proto3"
 
 var (
 	file_command_proto_rawDescOnce sync.Once
@@ -6121,271 +6835,284 @@ func file_command_proto_rawDescGZIP() []byte {
 	return file_command_proto_rawDescData
 }
 
-var file_command_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_command_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
 var file_command_proto_goTypes = []any{
 	(Refusal)(0),                   // 0: atoll.v1.Refusal
-	(*Command)(nil),                // 1: atoll.v1.Command
-	(*InitCluster)(nil),            // 2: atoll.v1.InitCluster
-	(*RaiseLevel)(nil),             // 3: atoll.v1.RaiseLevel
-	(*RecoverCluster)(nil),         // 4: atoll.v1.RecoverCluster
-	(*PutNode)(nil),                // 5: atoll.v1.PutNode
-	(*SetNodeState)(nil),           // 6: atoll.v1.SetNodeState
-	(*UploadBegin)(nil),            // 7: atoll.v1.UploadBegin
-	(*ExtendUpload)(nil),           // 8: atoll.v1.ExtendUpload
-	(*CancelUpload)(nil),           // 9: atoll.v1.CancelUpload
-	(*CommitBlob)(nil),             // 10: atoll.v1.CommitBlob
-	(*MountBlob)(nil),              // 11: atoll.v1.MountBlob
-	(*UnlinkBlob)(nil),             // 12: atoll.v1.UnlinkBlob
-	(*RenewBlob)(nil),              // 13: atoll.v1.RenewBlob
-	(*Precondition)(nil),           // 14: atoll.v1.Precondition
-	(*PutManifest)(nil),            // 15: atoll.v1.PutManifest
-	(*SourceUse)(nil),              // 16: atoll.v1.SourceUse
-	(*PutNameCheck)(nil),           // 17: atoll.v1.PutNameCheck
-	(*TagImport)(nil),              // 18: atoll.v1.TagImport
-	(*DeleteManifest)(nil),         // 19: atoll.v1.DeleteManifest
-	(*DeleteTagsOf)(nil),           // 20: atoll.v1.DeleteTagsOf
-	(*DeleteRepository)(nil),       // 21: atoll.v1.DeleteRepository
-	(*DeleteTag)(nil),              // 22: atoll.v1.DeleteTag
-	(*RenewManifest)(nil),          // 23: atoll.v1.RenewManifest
-	(*RestoreTag)(nil),             // 24: atoll.v1.RestoreTag
-	(*Target)(nil),                 // 25: atoll.v1.Target
-	(*RestoreMissing)(nil),         // 26: atoll.v1.RestoreMissing
-	(*Prune)(nil),                  // 27: atoll.v1.Prune
-	(*RetentionBasis)(nil),         // 28: atoll.v1.RetentionBasis
-	(*DropHistory)(nil),            // 29: atoll.v1.DropHistory
-	(*ForgetTag)(nil),              // 30: atoll.v1.ForgetTag
-	(*CollectNow)(nil),             // 31: atoll.v1.CollectNow
-	(*DropUnfinished)(nil),         // 32: atoll.v1.DropUnfinished
-	(*CountPulls)(nil),             // 33: atoll.v1.CountPulls
-	(*PullCount)(nil),              // 34: atoll.v1.PullCount
-	(*Import)(nil),                 // 35: atoll.v1.Import
-	(*ImportedRecord)(nil),         // 36: atoll.v1.ImportedRecord
-	(*ImportedUsage)(nil),          // 37: atoll.v1.ImportedUsage
-	(*PutSigningKey)(nil),          // 38: atoll.v1.PutSigningKey
-	(*MoveShards)(nil),             // 39: atoll.v1.MoveShards
-	(*ShardMove)(nil),              // 40: atoll.v1.ShardMove
-	(*ReplaceExtent)(nil),          // 41: atoll.v1.ReplaceExtent
-	(*ReportShards)(nil),           // 42: atoll.v1.ReportShards
-	(*SetLiveness)(nil),            // 43: atoll.v1.SetLiveness
-	(*SetLostWrites)(nil),          // 44: atoll.v1.SetLostWrites
-	(*PutSettings)(nil),            // 45: atoll.v1.PutSettings
-	(*AdvanceEra)(nil),             // 46: atoll.v1.AdvanceEra
-	(*PutAccount)(nil),             // 47: atoll.v1.PutAccount
-	(*DeleteAccount)(nil),          // 48: atoll.v1.DeleteAccount
-	(*RecordAccountUse)(nil),       // 49: atoll.v1.RecordAccountUse
-	(*PutPolicy)(nil),              // 50: atoll.v1.PutPolicy
-	(*PutSession)(nil),             // 51: atoll.v1.PutSession
-	(*DeleteSession)(nil),          // 52: atoll.v1.DeleteSession
-	(*PutLogin)(nil),               // 53: atoll.v1.PutLogin
-	(*PutTokenKey)(nil),            // 54: atoll.v1.PutTokenKey
-	(*PutAuthority)(nil),           // 55: atoll.v1.PutAuthority
-	(*PutJoinToken)(nil),           // 56: atoll.v1.PutJoinToken
-	(*RedeemJoinToken)(nil),        // 57: atoll.v1.RedeemJoinToken
-	(*DeleteJoinToken)(nil),        // 58: atoll.v1.DeleteJoinToken
-	(*PutRegistryCertificate)(nil), // 59: atoll.v1.PutRegistryCertificate
-	(*Expire)(nil),                 // 60: atoll.v1.Expire
-	(*Checkpoint)(nil),             // 61: atoll.v1.Checkpoint
-	(*QuotaExcess)(nil),            // 62: atoll.v1.QuotaExcess
-	(*Result)(nil),                 // 63: atoll.v1.Result
-	(*ClientRequest)(nil),          // 64: atoll.v1.ClientRequest
-	(*DescribeRepository)(nil),     // 65: atoll.v1.DescribeRepository
-	(*PutSummaries)(nil),           // 66: atoll.v1.PutSummaries
-	(*PutLayerState)(nil),          // 67: atoll.v1.PutLayerState
-	(*RetryLayers)(nil),            // 68: atoll.v1.RetryLayers
-	(*QueueOldLayers)(nil),         // 69: atoll.v1.QueueOldLayers
-	(*PutSigner)(nil),              // 70: atoll.v1.PutSigner
-	(*DeleteSigner)(nil),           // 71: atoll.v1.DeleteSigner
-	(*PutEdgeGroup)(nil),           // 72: atoll.v1.PutEdgeGroup
-	(*DeleteEdgeGroup)(nil),        // 73: atoll.v1.DeleteEdgeGroup
-	(*ActivateFeed)(nil),           // 74: atoll.v1.ActivateFeed
-	(*NoteFeedRefresh)(nil),        // 75: atoll.v1.NoteFeedRefresh
-	(*AnnounceFindings)(nil),       // 76: atoll.v1.AnnounceFindings
-	(*Admit)(nil),                  // 77: atoll.v1.Admit
-	(*NoteExemptRead)(nil),         // 78: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),              // 79: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),           // 80: atoll.v1.DeleteRuling
-	(*PutMirror)(nil),              // 81: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 82: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 83: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 84: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 85: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 86: atoll.v1.AdvanceWebhooks
-	(*SetEventAside)(nil),          // 87: atoll.v1.SetEventAside
-	(*PutUpstream)(nil),            // 88: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 89: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 90: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 91: atoll.v1.DeleteProject
-	(*Recovery)(nil),               // 92: atoll.v1.Recovery
-	(*Node)(nil),                   // 93: atoll.v1.Node
-	(NodeState)(0),                 // 94: atoll.v1.NodeState
-	(*Extent)(nil),                 // 95: atoll.v1.Extent
-	(*HashState)(nil),              // 96: atoll.v1.HashState
-	(*Manifest)(nil),               // 97: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 98: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 99: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 100: atoll.v1.Tag
-	(*Change)(nil),                 // 101: atoll.v1.Change
-	(*Settings)(nil),               // 102: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 103: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 104: atoll.v1.ImportedDay
-	(*Activity)(nil),               // 105: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 106: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 107: atoll.v1.Usage
-	(*SigningKey)(nil),             // 108: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 109: atoll.v1.ShardRef
-	(Liveness)(0),                  // 110: atoll.v1.Liveness
-	(*Account)(nil),                // 111: atoll.v1.Account
-	(*AccountUse)(nil),             // 112: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 113: atoll.v1.Policy
-	(*Session)(nil),                // 114: atoll.v1.Session
-	(*LoginRecord)(nil),            // 115: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 116: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 117: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 118: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 119: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 120: atoll.v1.RegistryCertificate
+	(ChangeAction)(0),              // 1: atoll.v1.ChangeAction
+	(ChangeCause)(0),               // 2: atoll.v1.ChangeCause
+	(*Command)(nil),                // 3: atoll.v1.Command
+	(*InitCluster)(nil),            // 4: atoll.v1.InitCluster
+	(*RaiseLevel)(nil),             // 5: atoll.v1.RaiseLevel
+	(*RecoverCluster)(nil),         // 6: atoll.v1.RecoverCluster
+	(*PutNode)(nil),                // 7: atoll.v1.PutNode
+	(*SetNodeState)(nil),           // 8: atoll.v1.SetNodeState
+	(*UploadBegin)(nil),            // 9: atoll.v1.UploadBegin
+	(*ExtendUpload)(nil),           // 10: atoll.v1.ExtendUpload
+	(*CancelUpload)(nil),           // 11: atoll.v1.CancelUpload
+	(*CommitBlob)(nil),             // 12: atoll.v1.CommitBlob
+	(*MountBlob)(nil),              // 13: atoll.v1.MountBlob
+	(*UnlinkBlob)(nil),             // 14: atoll.v1.UnlinkBlob
+	(*RenewBlob)(nil),              // 15: atoll.v1.RenewBlob
+	(*Precondition)(nil),           // 16: atoll.v1.Precondition
+	(*PutManifest)(nil),            // 17: atoll.v1.PutManifest
+	(*SourceUse)(nil),              // 18: atoll.v1.SourceUse
+	(*PutNameCheck)(nil),           // 19: atoll.v1.PutNameCheck
+	(*TagImport)(nil),              // 20: atoll.v1.TagImport
+	(*DeleteManifest)(nil),         // 21: atoll.v1.DeleteManifest
+	(*DeleteTagsOf)(nil),           // 22: atoll.v1.DeleteTagsOf
+	(*DeleteRepository)(nil),       // 23: atoll.v1.DeleteRepository
+	(*DeleteTag)(nil),              // 24: atoll.v1.DeleteTag
+	(*RenewManifest)(nil),          // 25: atoll.v1.RenewManifest
+	(*RestoreTag)(nil),             // 26: atoll.v1.RestoreTag
+	(*Target)(nil),                 // 27: atoll.v1.Target
+	(*RestoreMissing)(nil),         // 28: atoll.v1.RestoreMissing
+	(*Prune)(nil),                  // 29: atoll.v1.Prune
+	(*RetentionBasis)(nil),         // 30: atoll.v1.RetentionBasis
+	(*DropHistory)(nil),            // 31: atoll.v1.DropHistory
+	(*ForgetTag)(nil),              // 32: atoll.v1.ForgetTag
+	(*CollectNow)(nil),             // 33: atoll.v1.CollectNow
+	(*DropUnfinished)(nil),         // 34: atoll.v1.DropUnfinished
+	(*CountPulls)(nil),             // 35: atoll.v1.CountPulls
+	(*PullCount)(nil),              // 36: atoll.v1.PullCount
+	(*Import)(nil),                 // 37: atoll.v1.Import
+	(*ImportedRecord)(nil),         // 38: atoll.v1.ImportedRecord
+	(*ImportedUsage)(nil),          // 39: atoll.v1.ImportedUsage
+	(*PutSigningKey)(nil),          // 40: atoll.v1.PutSigningKey
+	(*MoveShards)(nil),             // 41: atoll.v1.MoveShards
+	(*ShardMove)(nil),              // 42: atoll.v1.ShardMove
+	(*ReplaceExtent)(nil),          // 43: atoll.v1.ReplaceExtent
+	(*ReportShards)(nil),           // 44: atoll.v1.ReportShards
+	(*SetLiveness)(nil),            // 45: atoll.v1.SetLiveness
+	(*SetLostWrites)(nil),          // 46: atoll.v1.SetLostWrites
+	(*PutSettings)(nil),            // 47: atoll.v1.PutSettings
+	(*AdvanceEra)(nil),             // 48: atoll.v1.AdvanceEra
+	(*PutAccount)(nil),             // 49: atoll.v1.PutAccount
+	(*DeleteAccount)(nil),          // 50: atoll.v1.DeleteAccount
+	(*RecordAccountUse)(nil),       // 51: atoll.v1.RecordAccountUse
+	(*PutPolicy)(nil),              // 52: atoll.v1.PutPolicy
+	(*PutSession)(nil),             // 53: atoll.v1.PutSession
+	(*DeleteSession)(nil),          // 54: atoll.v1.DeleteSession
+	(*PutLogin)(nil),               // 55: atoll.v1.PutLogin
+	(*PutTokenKey)(nil),            // 56: atoll.v1.PutTokenKey
+	(*PutAuthority)(nil),           // 57: atoll.v1.PutAuthority
+	(*PutJoinToken)(nil),           // 58: atoll.v1.PutJoinToken
+	(*RedeemJoinToken)(nil),        // 59: atoll.v1.RedeemJoinToken
+	(*DeleteJoinToken)(nil),        // 60: atoll.v1.DeleteJoinToken
+	(*PutRegistryCertificate)(nil), // 61: atoll.v1.PutRegistryCertificate
+	(*Expire)(nil),                 // 62: atoll.v1.Expire
+	(*Checkpoint)(nil),             // 63: atoll.v1.Checkpoint
+	(*QuotaExcess)(nil),            // 64: atoll.v1.QuotaExcess
+	(*Result)(nil),                 // 65: atoll.v1.Result
+	(*Change)(nil),                 // 66: atoll.v1.Change
+	(*RefusedEvent)(nil),           // 67: atoll.v1.RefusedEvent
+	(*SetEventAside)(nil),          // 68: atoll.v1.SetEventAside
+	(*ClientRequest)(nil),          // 69: atoll.v1.ClientRequest
+	(*DescribeRepository)(nil),     // 70: atoll.v1.DescribeRepository
+	(*PutSummaries)(nil),           // 71: atoll.v1.PutSummaries
+	(*PutLayerState)(nil),          // 72: atoll.v1.PutLayerState
+	(*RetryLayers)(nil),            // 73: atoll.v1.RetryLayers
+	(*QueueOldLayers)(nil),         // 74: atoll.v1.QueueOldLayers
+	(*PutSigner)(nil),              // 75: atoll.v1.PutSigner
+	(*DeleteSigner)(nil),           // 76: atoll.v1.DeleteSigner
+	(*PutEdgeGroup)(nil),           // 77: atoll.v1.PutEdgeGroup
+	(*DeleteEdgeGroup)(nil),        // 78: atoll.v1.DeleteEdgeGroup
+	(*ActivateFeed)(nil),           // 79: atoll.v1.ActivateFeed
+	(*NoteFeedRefresh)(nil),        // 80: atoll.v1.NoteFeedRefresh
+	(*AnnounceFindings)(nil),       // 81: atoll.v1.AnnounceFindings
+	(*Admit)(nil),                  // 82: atoll.v1.Admit
+	(*NoteExemptRead)(nil),         // 83: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),              // 84: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),           // 85: atoll.v1.DeleteRuling
+	(*PutMirror)(nil),              // 86: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 87: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 88: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 89: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 90: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 91: atoll.v1.AdvanceWebhooks
+	(*PutUpstream)(nil),            // 92: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 93: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 94: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 95: atoll.v1.DeleteProject
+	(*Recovery)(nil),               // 96: atoll.v1.Recovery
+	(*Node)(nil),                   // 97: atoll.v1.Node
+	(NodeState)(0),                 // 98: atoll.v1.NodeState
+	(*Extent)(nil),                 // 99: atoll.v1.Extent
+	(*HashState)(nil),              // 100: atoll.v1.HashState
+	(*Manifest)(nil),               // 101: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 102: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 103: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 104: atoll.v1.Tag
+	(*Settings)(nil),               // 105: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 106: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 107: atoll.v1.ImportedDay
+	(*Activity)(nil),               // 108: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 109: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 110: atoll.v1.Usage
+	(*SigningKey)(nil),             // 111: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 112: atoll.v1.ShardRef
+	(Liveness)(0),                  // 113: atoll.v1.Liveness
+	(*Account)(nil),                // 114: atoll.v1.Account
+	(*AccountUse)(nil),             // 115: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 116: atoll.v1.Policy
+	(*Session)(nil),                // 117: atoll.v1.Session
+	(*LoginRecord)(nil),            // 118: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 119: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 120: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 121: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 122: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 123: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 124: atoll.v1.NewFindings
+	(*WebhookAnswer)(nil),          // 125: atoll.v1.WebhookAnswer
 }
 var file_command_proto_depIdxs = []int32{
-	64,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
-	2,   // 1: atoll.v1.Command.init_cluster:type_name -> atoll.v1.InitCluster
-	5,   // 2: atoll.v1.Command.put_node:type_name -> atoll.v1.PutNode
-	6,   // 3: atoll.v1.Command.set_node_state:type_name -> atoll.v1.SetNodeState
-	4,   // 4: atoll.v1.Command.recover_cluster:type_name -> atoll.v1.RecoverCluster
-	8,   // 5: atoll.v1.Command.extend_upload:type_name -> atoll.v1.ExtendUpload
-	9,   // 6: atoll.v1.Command.cancel_upload:type_name -> atoll.v1.CancelUpload
-	10,  // 7: atoll.v1.Command.commit_blob:type_name -> atoll.v1.CommitBlob
-	11,  // 8: atoll.v1.Command.mount_blob:type_name -> atoll.v1.MountBlob
-	12,  // 9: atoll.v1.Command.unlink_blob:type_name -> atoll.v1.UnlinkBlob
-	13,  // 10: atoll.v1.Command.renew_blob:type_name -> atoll.v1.RenewBlob
-	15,  // 11: atoll.v1.Command.put_manifest:type_name -> atoll.v1.PutManifest
-	19,  // 12: atoll.v1.Command.delete_manifest:type_name -> atoll.v1.DeleteManifest
-	22,  // 13: atoll.v1.Command.delete_tag:type_name -> atoll.v1.DeleteTag
-	23,  // 14: atoll.v1.Command.renew_manifest:type_name -> atoll.v1.RenewManifest
-	20,  // 15: atoll.v1.Command.delete_tags_of:type_name -> atoll.v1.DeleteTagsOf
-	21,  // 16: atoll.v1.Command.delete_repository:type_name -> atoll.v1.DeleteRepository
-	65,  // 17: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
-	66,  // 18: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
-	24,  // 19: atoll.v1.Command.restore_tag:type_name -> atoll.v1.RestoreTag
-	26,  // 20: atoll.v1.Command.restore_missing:type_name -> atoll.v1.RestoreMissing
-	27,  // 21: atoll.v1.Command.prune:type_name -> atoll.v1.Prune
-	30,  // 22: atoll.v1.Command.forget_tag:type_name -> atoll.v1.ForgetTag
-	60,  // 23: atoll.v1.Command.expire:type_name -> atoll.v1.Expire
-	61,  // 24: atoll.v1.Command.checkpoint:type_name -> atoll.v1.Checkpoint
-	38,  // 25: atoll.v1.Command.put_signing_key:type_name -> atoll.v1.PutSigningKey
-	29,  // 26: atoll.v1.Command.drop_history:type_name -> atoll.v1.DropHistory
-	31,  // 27: atoll.v1.Command.collect_now:type_name -> atoll.v1.CollectNow
-	33,  // 28: atoll.v1.Command.count_pulls:type_name -> atoll.v1.CountPulls
-	35,  // 29: atoll.v1.Command.import:type_name -> atoll.v1.Import
-	32,  // 30: atoll.v1.Command.drop_unfinished:type_name -> atoll.v1.DropUnfinished
-	39,  // 31: atoll.v1.Command.move_shards:type_name -> atoll.v1.MoveShards
-	41,  // 32: atoll.v1.Command.replace_extent:type_name -> atoll.v1.ReplaceExtent
-	42,  // 33: atoll.v1.Command.report_shards:type_name -> atoll.v1.ReportShards
-	43,  // 34: atoll.v1.Command.set_liveness:type_name -> atoll.v1.SetLiveness
-	45,  // 35: atoll.v1.Command.put_settings:type_name -> atoll.v1.PutSettings
-	46,  // 36: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
-	44,  // 37: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
-	67,  // 38: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
-	68,  // 39: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
-	69,  // 40: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
-	47,  // 41: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
-	48,  // 42: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
-	50,  // 43: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
-	54,  // 44: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
-	51,  // 45: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
-	52,  // 46: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
-	53,  // 47: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
-	70,  // 48: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
-	71,  // 49: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
-	72,  // 50: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
-	73,  // 51: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
-	55,  // 52: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
-	56,  // 53: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
-	57,  // 54: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
-	58,  // 55: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
-	59,  // 56: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
-	3,   // 57: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	74,  // 58: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
-	75,  // 59: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
-	76,  // 60: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
-	77,  // 61: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
-	78,  // 62: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
-	79,  // 63: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
-	80,  // 64: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
-	81,  // 65: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	82,  // 66: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	83,  // 67: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	84,  // 68: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	85,  // 69: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	86,  // 70: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
-	87,  // 71: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	88,  // 72: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	89,  // 73: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
-	17,  // 74: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	90,  // 75: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	91,  // 76: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
-	49,  // 77: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	92,  // 78: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	93,  // 79: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	94,  // 80: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	95,  // 81: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	96,  // 82: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	7,   // 83: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	95,  // 84: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	7,   // 85: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	97,  // 86: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	95,  // 87: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	14,  // 88: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	18,  // 89: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	98,  // 90: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	16,  // 91: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	99,  // 92: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	14,  // 93: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	14,  // 94: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	14,  // 95: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	14,  // 96: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	100, // 97: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	100, // 98: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	25,  // 99: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	25,  // 100: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	28,  // 101: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	34,  // 102: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	101, // 103: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	36,  // 104: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	37,  // 105: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	102, // 106: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	103, // 107: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	104, // 108: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	25,  // 109: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	105, // 110: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	106, // 111: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	107, // 112: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	108, // 113: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	40,  // 114: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	95,  // 115: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	109, // 116: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	110, // 117: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	102, // 118: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	102, // 119: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	111, // 120: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	111, // 121: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	111, // 122: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	112, // 123: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	113, // 124: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	114, // 125: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	115, // 126: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	116, // 127: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	117, // 128: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	118, // 129: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	119, // 130: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	120, // 131: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	69,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
+	4,   // 1: atoll.v1.Command.init_cluster:type_name -> atoll.v1.InitCluster
+	7,   // 2: atoll.v1.Command.put_node:type_name -> atoll.v1.PutNode
+	8,   // 3: atoll.v1.Command.set_node_state:type_name -> atoll.v1.SetNodeState
+	6,   // 4: atoll.v1.Command.recover_cluster:type_name -> atoll.v1.RecoverCluster
+	10,  // 5: atoll.v1.Command.extend_upload:type_name -> atoll.v1.ExtendUpload
+	11,  // 6: atoll.v1.Command.cancel_upload:type_name -> atoll.v1.CancelUpload
+	12,  // 7: atoll.v1.Command.commit_blob:type_name -> atoll.v1.CommitBlob
+	13,  // 8: atoll.v1.Command.mount_blob:type_name -> atoll.v1.MountBlob
+	14,  // 9: atoll.v1.Command.unlink_blob:type_name -> atoll.v1.UnlinkBlob
+	15,  // 10: atoll.v1.Command.renew_blob:type_name -> atoll.v1.RenewBlob
+	17,  // 11: atoll.v1.Command.put_manifest:type_name -> atoll.v1.PutManifest
+	21,  // 12: atoll.v1.Command.delete_manifest:type_name -> atoll.v1.DeleteManifest
+	24,  // 13: atoll.v1.Command.delete_tag:type_name -> atoll.v1.DeleteTag
+	25,  // 14: atoll.v1.Command.renew_manifest:type_name -> atoll.v1.RenewManifest
+	22,  // 15: atoll.v1.Command.delete_tags_of:type_name -> atoll.v1.DeleteTagsOf
+	23,  // 16: atoll.v1.Command.delete_repository:type_name -> atoll.v1.DeleteRepository
+	70,  // 17: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
+	71,  // 18: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
+	26,  // 19: atoll.v1.Command.restore_tag:type_name -> atoll.v1.RestoreTag
+	28,  // 20: atoll.v1.Command.restore_missing:type_name -> atoll.v1.RestoreMissing
+	29,  // 21: atoll.v1.Command.prune:type_name -> atoll.v1.Prune
+	32,  // 22: atoll.v1.Command.forget_tag:type_name -> atoll.v1.ForgetTag
+	62,  // 23: atoll.v1.Command.expire:type_name -> atoll.v1.Expire
+	63,  // 24: atoll.v1.Command.checkpoint:type_name -> atoll.v1.Checkpoint
+	40,  // 25: atoll.v1.Command.put_signing_key:type_name -> atoll.v1.PutSigningKey
+	31,  // 26: atoll.v1.Command.drop_history:type_name -> atoll.v1.DropHistory
+	33,  // 27: atoll.v1.Command.collect_now:type_name -> atoll.v1.CollectNow
+	35,  // 28: atoll.v1.Command.count_pulls:type_name -> atoll.v1.CountPulls
+	37,  // 29: atoll.v1.Command.import:type_name -> atoll.v1.Import
+	34,  // 30: atoll.v1.Command.drop_unfinished:type_name -> atoll.v1.DropUnfinished
+	41,  // 31: atoll.v1.Command.move_shards:type_name -> atoll.v1.MoveShards
+	43,  // 32: atoll.v1.Command.replace_extent:type_name -> atoll.v1.ReplaceExtent
+	44,  // 33: atoll.v1.Command.report_shards:type_name -> atoll.v1.ReportShards
+	45,  // 34: atoll.v1.Command.set_liveness:type_name -> atoll.v1.SetLiveness
+	47,  // 35: atoll.v1.Command.put_settings:type_name -> atoll.v1.PutSettings
+	48,  // 36: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
+	46,  // 37: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
+	72,  // 38: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
+	73,  // 39: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
+	74,  // 40: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
+	49,  // 41: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
+	50,  // 42: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
+	52,  // 43: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
+	56,  // 44: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
+	53,  // 45: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
+	54,  // 46: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
+	55,  // 47: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
+	75,  // 48: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
+	76,  // 49: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
+	77,  // 50: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
+	78,  // 51: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
+	57,  // 52: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
+	58,  // 53: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
+	59,  // 54: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
+	60,  // 55: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
+	61,  // 56: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
+	5,   // 57: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
+	79,  // 58: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
+	80,  // 59: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
+	81,  // 60: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
+	82,  // 61: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
+	83,  // 62: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
+	84,  // 63: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
+	85,  // 64: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
+	86,  // 65: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	87,  // 66: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	88,  // 67: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	89,  // 68: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	90,  // 69: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	91,  // 70: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	68,  // 71: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
+	92,  // 72: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	93,  // 73: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	19,  // 74: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
+	94,  // 75: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	95,  // 76: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	51,  // 77: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
+	96,  // 78: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	97,  // 79: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	98,  // 80: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	99,  // 81: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	100, // 82: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 83: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	99,  // 84: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 85: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	101, // 86: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	99,  // 87: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 88: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 89: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	102, // 90: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 91: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	103, // 92: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 93: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 94: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 95: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 96: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	104, // 97: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	104, // 98: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 99: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 100: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 101: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 102: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	66,  // 103: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 104: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	39,  // 105: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	105, // 106: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	106, // 107: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	107, // 108: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	27,  // 109: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	108, // 110: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	109, // 111: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	110, // 112: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	111, // 113: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	42,  // 114: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	99,  // 115: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	112, // 116: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	113, // 117: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	105, // 118: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	105, // 119: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	114, // 120: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	114, // 121: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	114, // 122: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	115, // 123: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	116, // 124: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	117, // 125: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	118, // 126: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	119, // 127: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	120, // 128: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	121, // 129: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	122, // 130: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	123, // 131: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
 	0,   // 132: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	62,  // 133: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	134, // [134:134] is the sub-list for method output_type
-	134, // [134:134] is the sub-list for method input_type
-	134, // [134:134] is the sub-list for extension type_name
-	134, // [134:134] is the sub-list for extension extendee
-	0,   // [0:134] is the sub-list for field type_name
+	64,  // 133: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 134: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 135: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	104, // 136: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	124, // 137: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	69,  // 138: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	66,  // 139: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	125, // 140: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	67,  // 141: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	142, // [142:142] is the sub-list for method output_type
+	142, // [142:142] is the sub-list for method input_type
+	142, // [142:142] is the sub-list for extension type_name
+	142, // [142:142] is the sub-list for extension extendee
+	0,   // [0:142] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -6493,8 +7220,8 @@ func file_command_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_command_proto_rawDesc), len(file_command_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   63,
+			NumEnums:      3,
+			NumMessages:   66,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -8,4 +8,4 @@ GOBIN=$bin go install google.golang.org/protobuf/cmd/protoc-gen-go google.golang
 PATH=$bin:$PATH protoc \
 	--go_out=. --go_opt=paths=source_relative \
 	--go-grpc_out=. --go-grpc_opt=paths=source_relative \
-	advisory.proto records.proto inventory.proto days.proto listing.proto edge.proto gate.proto mirror.proto project.proto signer.proto upstream.proto webhook.proto command.proto consensus.proto blobstore.proto node.proto
+	./*.proto

@@ -24,230 +24,6 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ChangeAction is what happened to a repository, manifest or tag.
-type ChangeAction int32
-
-const (
-	ChangeAction_CHANGE_ACTION_UNSPECIFIED ChangeAction = 0
-	// The repository got its first blob or manifest.
-	ChangeAction_CHANGE_ACTION_REPOSITORY_CREATED ChangeAction = 1
-	// The manifest is new in the repository, or has another media type.
-	ChangeAction_CHANGE_ACTION_MANIFEST_PUSHED  ChangeAction = 2
-	ChangeAction_CHANGE_ACTION_MANIFEST_DELETED ChangeAction = 3
-	// The manifest had been untagged for longer than the cluster keeps such manifests.
-	ChangeAction_CHANGE_ACTION_MANIFEST_EXPIRED ChangeAction = 4
-	// The tag is new, or points at another manifest.
-	ChangeAction_CHANGE_ACTION_TAG_MOVED   ChangeAction = 5
-	ChangeAction_CHANGE_ACTION_TAG_DELETED ChangeAction = 6
-	// The repository and everything in it was deleted. Its tags and manifests have changes of their own.
-	ChangeAction_CHANGE_ACTION_REPOSITORY_DELETED ChangeAction = 7
-	// A blob of another repository is new in this one.
-	ChangeAction_CHANGE_ACTION_BLOB_MOUNTED ChangeAction = 20
-	// Reading a layer for its packages has failed for good. Change.subject is its digest, and details has the reason.
-	ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED ChangeAction = 200
-	// A gate has admitted the manifest.
-	ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED ChangeAction = 190
-	// A new feed of advisories has found something in an image that is in use. Only those who ask for it are told.
-	ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND ChangeAction = 210
-	// History no longer keeps the deleted manifest, or what the tag pointed at.
-	ChangeAction_CHANGE_ACTION_HISTORY_DROPPED ChangeAction = 8
-	ChangeAction_CHANGE_ACTION_BLOB_DELETED    ChangeAction = 9
-	// Somebody has changed the repository's description or README.
-	ChangeAction_CHANGE_ACTION_REPOSITORY_DESCRIBED ChangeAction = 140
-	// Blobs that nothing referred to were dropped.
-	ChangeAction_CHANGE_ACTION_COLLECTED        ChangeAction = 10
-	ChangeAction_CHANGE_ACTION_POLICY_CHANGED   ChangeAction = 11
-	ChangeAction_CHANGE_ACTION_SETTINGS_CHANGED ChangeAction = 12
-	ChangeAction_CHANGE_ACTION_ACCOUNT_CHANGED  ChangeAction = 13
-	ChangeAction_CHANGE_ACTION_ACCOUNT_DELETED  ChangeAction = 14
-	ChangeAction_CHANGE_ACTION_UPSTREAM_CHANGED ChangeAction = 115
-	ChangeAction_CHANGE_ACTION_UPSTREAM_DELETED ChangeAction = 116
-	ChangeAction_CHANGE_ACTION_SIGNER_CHANGED   ChangeAction = 180
-	ChangeAction_CHANGE_ACTION_SIGNER_DELETED   ChangeAction = 181
-	ChangeAction_CHANGE_ACTION_EDGES_CHANGED    ChangeAction = 250
-	ChangeAction_CHANGE_ACTION_EDGES_DELETED    ChangeAction = 251
-	// A node is drained, active again, or removed.
-	ChangeAction_CHANGE_ACTION_NODE_CHANGED ChangeAction = 15
-	// Another feed of advisories is active, or none.
-	ChangeAction_CHANGE_ACTION_ADVISORIES_CHANGED ChangeAction = 211
-	ChangeAction_CHANGE_ACTION_WEBHOOK_CHANGED    ChangeAction = 16
-	ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED    ChangeAction = 17
-	ChangeAction_CHANGE_ACTION_BAN_ADDED          ChangeAction = 191
-	ChangeAction_CHANGE_ACTION_BAN_REMOVED        ChangeAction = 192
-	ChangeAction_CHANGE_ACTION_EXCEPTION_ADDED    ChangeAction = 193
-	ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED  ChangeAction = 194
-	ChangeAction_CHANGE_ACTION_MIRROR_CHANGED     ChangeAction = 125
-	ChangeAction_CHANGE_ACTION_MIRROR_DELETED     ChangeAction = 126
-	ChangeAction_CHANGE_ACTION_PROJECT_CHANGED    ChangeAction = 130
-	ChangeAction_CHANGE_ACTION_PROJECT_DELETED    ChangeAction = 131
-)
-
-// Enum value maps for ChangeAction.
-var (
-	ChangeAction_name = map[int32]string{
-		0:   "CHANGE_ACTION_UNSPECIFIED",
-		1:   "CHANGE_ACTION_REPOSITORY_CREATED",
-		2:   "CHANGE_ACTION_MANIFEST_PUSHED",
-		3:   "CHANGE_ACTION_MANIFEST_DELETED",
-		4:   "CHANGE_ACTION_MANIFEST_EXPIRED",
-		5:   "CHANGE_ACTION_TAG_MOVED",
-		6:   "CHANGE_ACTION_TAG_DELETED",
-		7:   "CHANGE_ACTION_REPOSITORY_DELETED",
-		20:  "CHANGE_ACTION_BLOB_MOUNTED",
-		200: "CHANGE_ACTION_LAYER_NOT_EXAMINED",
-		190: "CHANGE_ACTION_MANIFEST_ADMITTED",
-		210: "CHANGE_ACTION_VULNERABILITIES_FOUND",
-		8:   "CHANGE_ACTION_HISTORY_DROPPED",
-		9:   "CHANGE_ACTION_BLOB_DELETED",
-		140: "CHANGE_ACTION_REPOSITORY_DESCRIBED",
-		10:  "CHANGE_ACTION_COLLECTED",
-		11:  "CHANGE_ACTION_POLICY_CHANGED",
-		12:  "CHANGE_ACTION_SETTINGS_CHANGED",
-		13:  "CHANGE_ACTION_ACCOUNT_CHANGED",
-		14:  "CHANGE_ACTION_ACCOUNT_DELETED",
-		115: "CHANGE_ACTION_UPSTREAM_CHANGED",
-		116: "CHANGE_ACTION_UPSTREAM_DELETED",
-		180: "CHANGE_ACTION_SIGNER_CHANGED",
-		181: "CHANGE_ACTION_SIGNER_DELETED",
-		250: "CHANGE_ACTION_EDGES_CHANGED",
-		251: "CHANGE_ACTION_EDGES_DELETED",
-		15:  "CHANGE_ACTION_NODE_CHANGED",
-		211: "CHANGE_ACTION_ADVISORIES_CHANGED",
-		16:  "CHANGE_ACTION_WEBHOOK_CHANGED",
-		17:  "CHANGE_ACTION_WEBHOOK_DELETED",
-		191: "CHANGE_ACTION_BAN_ADDED",
-		192: "CHANGE_ACTION_BAN_REMOVED",
-		193: "CHANGE_ACTION_EXCEPTION_ADDED",
-		194: "CHANGE_ACTION_EXCEPTION_REMOVED",
-		125: "CHANGE_ACTION_MIRROR_CHANGED",
-		126: "CHANGE_ACTION_MIRROR_DELETED",
-		130: "CHANGE_ACTION_PROJECT_CHANGED",
-		131: "CHANGE_ACTION_PROJECT_DELETED",
-	}
-	ChangeAction_value = map[string]int32{
-		"CHANGE_ACTION_UNSPECIFIED":           0,
-		"CHANGE_ACTION_REPOSITORY_CREATED":    1,
-		"CHANGE_ACTION_MANIFEST_PUSHED":       2,
-		"CHANGE_ACTION_MANIFEST_DELETED":      3,
-		"CHANGE_ACTION_MANIFEST_EXPIRED":      4,
-		"CHANGE_ACTION_TAG_MOVED":             5,
-		"CHANGE_ACTION_TAG_DELETED":           6,
-		"CHANGE_ACTION_REPOSITORY_DELETED":    7,
-		"CHANGE_ACTION_BLOB_MOUNTED":          20,
-		"CHANGE_ACTION_LAYER_NOT_EXAMINED":    200,
-		"CHANGE_ACTION_MANIFEST_ADMITTED":     190,
-		"CHANGE_ACTION_VULNERABILITIES_FOUND": 210,
-		"CHANGE_ACTION_HISTORY_DROPPED":       8,
-		"CHANGE_ACTION_BLOB_DELETED":          9,
-		"CHANGE_ACTION_REPOSITORY_DESCRIBED":  140,
-		"CHANGE_ACTION_COLLECTED":             10,
-		"CHANGE_ACTION_POLICY_CHANGED":        11,
-		"CHANGE_ACTION_SETTINGS_CHANGED":      12,
-		"CHANGE_ACTION_ACCOUNT_CHANGED":       13,
-		"CHANGE_ACTION_ACCOUNT_DELETED":       14,
-		"CHANGE_ACTION_UPSTREAM_CHANGED":      115,
-		"CHANGE_ACTION_UPSTREAM_DELETED":      116,
-		"CHANGE_ACTION_SIGNER_CHANGED":        180,
-		"CHANGE_ACTION_SIGNER_DELETED":        181,
-		"CHANGE_ACTION_EDGES_CHANGED":         250,
-		"CHANGE_ACTION_EDGES_DELETED":         251,
-		"CHANGE_ACTION_NODE_CHANGED":          15,
-		"CHANGE_ACTION_ADVISORIES_CHANGED":    211,
-		"CHANGE_ACTION_WEBHOOK_CHANGED":       16,
-		"CHANGE_ACTION_WEBHOOK_DELETED":       17,
-		"CHANGE_ACTION_BAN_ADDED":             191,
-		"CHANGE_ACTION_BAN_REMOVED":           192,
-		"CHANGE_ACTION_EXCEPTION_ADDED":       193,
-		"CHANGE_ACTION_EXCEPTION_REMOVED":     194,
-		"CHANGE_ACTION_MIRROR_CHANGED":        125,
-		"CHANGE_ACTION_MIRROR_DELETED":        126,
-		"CHANGE_ACTION_PROJECT_CHANGED":       130,
-		"CHANGE_ACTION_PROJECT_DELETED":       131,
-	}
-)
-
-func (x ChangeAction) Enum() *ChangeAction {
-	p := new(ChangeAction)
-	*p = x
-	return p
-}
-
-func (x ChangeAction) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (ChangeAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_records_proto_enumTypes[0].Descriptor()
-}
-
-func (ChangeAction) Type() protoreflect.EnumType {
-	return &file_records_proto_enumTypes[0]
-}
-
-func (x ChangeAction) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use ChangeAction.Descriptor instead.
-func (ChangeAction) EnumDescriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{0}
-}
-
-// ChangeCause says why a tag or manifest changed, unless a client pushed or deleted just that.
-type ChangeCause int32
-
-const (
-	ChangeCause_CHANGE_CAUSE_UNSPECIFIED ChangeCause = 0
-	// It came back from history.
-	ChangeCause_CHANGE_CAUSE_RESTORE   ChangeCause = 1
-	ChangeCause_CHANGE_CAUSE_RETENTION ChangeCause = 2
-	// It went with its repository.
-	ChangeCause_CHANGE_CAUSE_REPOSITORY ChangeCause = 3
-)
-
-// Enum value maps for ChangeCause.
-var (
-	ChangeCause_name = map[int32]string{
-		0: "CHANGE_CAUSE_UNSPECIFIED",
-		1: "CHANGE_CAUSE_RESTORE",
-		2: "CHANGE_CAUSE_RETENTION",
-		3: "CHANGE_CAUSE_REPOSITORY",
-	}
-	ChangeCause_value = map[string]int32{
-		"CHANGE_CAUSE_UNSPECIFIED": 0,
-		"CHANGE_CAUSE_RESTORE":     1,
-		"CHANGE_CAUSE_RETENTION":   2,
-		"CHANGE_CAUSE_REPOSITORY":  3,
-	}
-)
-
-func (x ChangeCause) Enum() *ChangeCause {
-	p := new(ChangeCause)
-	*p = x
-	return p
-}
-
-func (x ChangeCause) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (ChangeCause) Descriptor() protoreflect.EnumDescriptor {
-	return file_records_proto_enumTypes[1].Descriptor()
-}
-
-func (ChangeCause) Type() protoreflect.EnumType {
-	return &file_records_proto_enumTypes[1]
-}
-
-func (x ChangeCause) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use ChangeCause.Descriptor instead.
-func (ChangeCause) EnumDescriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{1}
-}
-
 // NodeState is what an operator or the leader has decided about a node.
 type NodeState int32
 
@@ -288,11 +64,11 @@ func (x NodeState) String() string {
 }
 
 func (NodeState) Descriptor() protoreflect.EnumDescriptor {
-	return file_records_proto_enumTypes[2].Descriptor()
+	return file_records_proto_enumTypes[0].Descriptor()
 }
 
 func (NodeState) Type() protoreflect.EnumType {
-	return &file_records_proto_enumTypes[2]
+	return &file_records_proto_enumTypes[0]
 }
 
 func (x NodeState) Number() protoreflect.EnumNumber {
@@ -301,7 +77,7 @@ func (x NodeState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeState.Descriptor instead.
 func (NodeState) EnumDescriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{2}
+	return file_records_proto_rawDescGZIP(), []int{0}
 }
 
 // Liveness is what the leader has seen of a node's heartbeats.
@@ -341,11 +117,11 @@ func (x Liveness) String() string {
 }
 
 func (Liveness) Descriptor() protoreflect.EnumDescriptor {
-	return file_records_proto_enumTypes[3].Descriptor()
+	return file_records_proto_enumTypes[1].Descriptor()
 }
 
 func (Liveness) Type() protoreflect.EnumType {
-	return &file_records_proto_enumTypes[3]
+	return &file_records_proto_enumTypes[1]
 }
 
 func (x Liveness) Number() protoreflect.EnumNumber {
@@ -354,7 +130,7 @@ func (x Liveness) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Liveness.Descriptor instead.
 func (Liveness) EnumDescriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{3}
+	return file_records_proto_rawDescGZIP(), []int{1}
 }
 
 // Redundancy is the failure that the layout of extents protects against.
@@ -394,11 +170,11 @@ func (x Redundancy) String() string {
 }
 
 func (Redundancy) Descriptor() protoreflect.EnumDescriptor {
-	return file_records_proto_enumTypes[4].Descriptor()
+	return file_records_proto_enumTypes[2].Descriptor()
 }
 
 func (Redundancy) Type() protoreflect.EnumType {
-	return &file_records_proto_enumTypes[4]
+	return &file_records_proto_enumTypes[2]
 }
 
 func (x Redundancy) Number() protoreflect.EnumNumber {
@@ -407,7 +183,7 @@ func (x Redundancy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Redundancy.Descriptor instead.
 func (Redundancy) EnumDescriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{4}
+	return file_records_proto_rawDescGZIP(), []int{2}
 }
 
 // AccountKind distinguishes people from programs.
@@ -446,11 +222,11 @@ func (x AccountKind) String() string {
 }
 
 func (AccountKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_records_proto_enumTypes[5].Descriptor()
+	return file_records_proto_enumTypes[3].Descriptor()
 }
 
 func (AccountKind) Type() protoreflect.EnumType {
-	return &file_records_proto_enumTypes[5]
+	return &file_records_proto_enumTypes[3]
 }
 
 func (x AccountKind) Number() protoreflect.EnumNumber {
@@ -459,7 +235,7 @@ func (x AccountKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AccountKind.Descriptor instead.
 func (AccountKind) EnumDescriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{5}
+	return file_records_proto_rawDescGZIP(), []int{3}
 }
 
 // Layout says how an extent is cut into shards.
@@ -2181,257 +1957,6 @@ func (x *Usage) GetPulledUnixMs() int64 {
 	return 0
 }
 
-// Change is the record of one acknowledged change. Its key consists of the command's log index and the change's number
-// within the command. From level 2 on.
-type Change struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The serial of the change before plus one, or 1. The first and last serials on record tell how many changes there
-	// are.
-	Serial uint64 `protobuf:"varint,1,opt,name=serial,proto3" json:"serial,omitempty"`
-	// The command's time, by the state's clock.
-	TimeUnixMs int64 `protobuf:"varint,2,opt,name=time_unix_ms,json=timeUnixMs,proto3" json:"time_unix_ms,omitempty"`
-	// Command.account.
-	Account    string       `protobuf:"bytes,3,opt,name=account,proto3" json:"account,omitempty"`
-	Action     ChangeAction `protobuf:"varint,4,opt,name=action,proto3,enum=atoll.v1.ChangeAction" json:"action,omitempty"`
-	Repository string       `protobuf:"bytes,5,opt,name=repository,proto3" json:"repository,omitempty"`
-	// Empty for changes of manifests and repositories.
-	Tag string `protobuf:"bytes,6,opt,name=tag,proto3" json:"tag,omitempty"`
-	// What the tag pointed at, or the manifest that was removed; empty if there was none.
-	OldDigest string `protobuf:"bytes,7,opt,name=old_digest,json=oldDigest,proto3" json:"old_digest,omitempty"`
-	// What the tag points at now, or the new manifest; empty if there is none.
-	NewDigest string      `protobuf:"bytes,8,opt,name=new_digest,json=newDigest,proto3" json:"new_digest,omitempty"`
-	Cause     ChangeCause `protobuf:"varint,9,opt,name=cause,proto3,enum=atoll.v1.ChangeCause" json:"cause,omitempty"`
-	// History does not keep what was deleted.
-	Forever bool `protobuf:"varint,10,opt,name=forever,proto3" json:"forever,omitempty"`
-	// The account, node or settings that were changed, or the revision of the policy; for dropped history, why: "age",
-	// "quota", "space", or empty on request.
-	Subject string `protobuf:"bytes,11,opt,name=subject,proto3" json:"subject,omitempty"`
-	// What was collected.
-	Bytes uint64 `protobuf:"varint,12,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// The change was made elsewhere, and came with a backup or an import. It is no event.
-	Imported bool `protobuf:"varint,13,opt,name=imported,proto3" json:"imported,omitempty"`
-	// When a tag that went with its repository was last pushed.
-	PushedUnixMs int64 `protobuf:"varint,14,opt,name=pushed_unix_ms,json=pushedUnixMs,proto3" json:"pushed_unix_ms,omitempty"`
-	// The record of the tag that was moved or deleted, without its digest. From level 3 on.
-	OldTag *Tag `protobuf:"bytes,15,opt,name=old_tag,json=oldTag,proto3" json:"old_tag,omitempty"`
-	// What was found in new_digest. From level 3 on.
-	Findings *NewFindings `protobuf:"bytes,210,opt,name=findings,proto3" json:"findings,omitempty"`
-	// The manifest came with tags, whose changes follow.
-	Tagged bool `protobuf:"varint,20,opt,name=tagged,proto3" json:"tagged,omitempty"`
-	// Where a blob was mounted from.
-	FromRepository string `protobuf:"bytes,21,opt,name=from_repository,json=fromRepository,proto3" json:"from_repository,omitempty"`
-	// These describe new_digest and the request, while the cluster has webhooks.
-	MediaType string         `protobuf:"bytes,22,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
-	Size      uint64         `protobuf:"varint,23,opt,name=size,proto3" json:"size,omitempty"`
-	Request   *ClientRequest `protobuf:"bytes,24,opt,name=request,proto3" json:"request,omitempty"`
-	// Command.details. From level 3 on, as is the next.
-	Details []string `protobuf:"bytes,25,rep,name=details,proto3" json:"details,omitempty"`
-	// The project that was changed, or whose robot or webhook was.
-	Project string `protobuf:"bytes,26,opt,name=project,proto3" json:"project,omitempty"`
-	// The repository was in a private project at that time. From level 3 on.
-	InPrivateProject bool `protobuf:"varint,27,opt,name=in_private_project,json=inPrivateProject,proto3" json:"in_private_project,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
-}
-
-func (x *Change) Reset() {
-	*x = Change{}
-	mi := &file_records_proto_msgTypes[21]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Change) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Change) ProtoMessage() {}
-
-func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[21]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Change.ProtoReflect.Descriptor instead.
-func (*Change) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{21}
-}
-
-func (x *Change) GetSerial() uint64 {
-	if x != nil {
-		return x.Serial
-	}
-	return 0
-}
-
-func (x *Change) GetTimeUnixMs() int64 {
-	if x != nil {
-		return x.TimeUnixMs
-	}
-	return 0
-}
-
-func (x *Change) GetAccount() string {
-	if x != nil {
-		return x.Account
-	}
-	return ""
-}
-
-func (x *Change) GetAction() ChangeAction {
-	if x != nil {
-		return x.Action
-	}
-	return ChangeAction_CHANGE_ACTION_UNSPECIFIED
-}
-
-func (x *Change) GetRepository() string {
-	if x != nil {
-		return x.Repository
-	}
-	return ""
-}
-
-func (x *Change) GetTag() string {
-	if x != nil {
-		return x.Tag
-	}
-	return ""
-}
-
-func (x *Change) GetOldDigest() string {
-	if x != nil {
-		return x.OldDigest
-	}
-	return ""
-}
-
-func (x *Change) GetNewDigest() string {
-	if x != nil {
-		return x.NewDigest
-	}
-	return ""
-}
-
-func (x *Change) GetCause() ChangeCause {
-	if x != nil {
-		return x.Cause
-	}
-	return ChangeCause_CHANGE_CAUSE_UNSPECIFIED
-}
-
-func (x *Change) GetForever() bool {
-	if x != nil {
-		return x.Forever
-	}
-	return false
-}
-
-func (x *Change) GetSubject() string {
-	if x != nil {
-		return x.Subject
-	}
-	return ""
-}
-
-func (x *Change) GetBytes() uint64 {
-	if x != nil {
-		return x.Bytes
-	}
-	return 0
-}
-
-func (x *Change) GetImported() bool {
-	if x != nil {
-		return x.Imported
-	}
-	return false
-}
-
-func (x *Change) GetPushedUnixMs() int64 {
-	if x != nil {
-		return x.PushedUnixMs
-	}
-	return 0
-}
-
-func (x *Change) GetOldTag() *Tag {
-	if x != nil {
-		return x.OldTag
-	}
-	return nil
-}
-
-func (x *Change) GetFindings() *NewFindings {
-	if x != nil {
-		return x.Findings
-	}
-	return nil
-}
-
-func (x *Change) GetTagged() bool {
-	if x != nil {
-		return x.Tagged
-	}
-	return false
-}
-
-func (x *Change) GetFromRepository() string {
-	if x != nil {
-		return x.FromRepository
-	}
-	return ""
-}
-
-func (x *Change) GetMediaType() string {
-	if x != nil {
-		return x.MediaType
-	}
-	return ""
-}
-
-func (x *Change) GetSize() uint64 {
-	if x != nil {
-		return x.Size
-	}
-	return 0
-}
-
-func (x *Change) GetRequest() *ClientRequest {
-	if x != nil {
-		return x.Request
-	}
-	return nil
-}
-
-func (x *Change) GetDetails() []string {
-	if x != nil {
-		return x.Details
-	}
-	return nil
-}
-
-func (x *Change) GetProject() string {
-	if x != nil {
-		return x.Project
-	}
-	return ""
-}
-
-func (x *Change) GetInPrivateProject() bool {
-	if x != nil {
-		return x.InPrivateProject
-	}
-	return false
-}
-
 // ClientRequest is an HTTP request, as webhooks are told of it.
 type ClientRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -2447,7 +1972,7 @@ type ClientRequest struct {
 
 func (x *ClientRequest) Reset() {
 	*x = ClientRequest{}
-	mi := &file_records_proto_msgTypes[22]
+	mi := &file_records_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2459,7 +1984,7 @@ func (x *ClientRequest) String() string {
 func (*ClientRequest) ProtoMessage() {}
 
 func (x *ClientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[22]
+	mi := &file_records_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2472,7 +1997,7 @@ func (x *ClientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientRequest.ProtoReflect.Descriptor instead.
 func (*ClientRequest) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{22}
+	return file_records_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ClientRequest) GetId() string {
@@ -2568,7 +2093,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_records_proto_msgTypes[23]
+	mi := &file_records_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2580,7 +2105,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[23]
+	mi := &file_records_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2593,7 +2118,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{23}
+	return file_records_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Settings) GetRepairBytesPerSecond() uint64 {
@@ -2811,7 +2336,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_records_proto_msgTypes[24]
+	mi := &file_records_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2823,7 +2348,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[24]
+	mi := &file_records_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2836,7 +2361,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{24}
+	return file_records_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Restore) GetClusterId() string {
@@ -2910,7 +2435,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_records_proto_msgTypes[25]
+	mi := &file_records_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2922,7 +2447,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[25]
+	mi := &file_records_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2935,7 +2460,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{25}
+	return file_records_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Node) GetId() string {
@@ -3055,7 +2580,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_records_proto_msgTypes[26]
+	mi := &file_records_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3067,7 +2592,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[26]
+	mi := &file_records_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3080,7 +2605,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{26}
+	return file_records_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Recovery) GetFormerClusterId() string {
@@ -3128,7 +2653,7 @@ type Recoveries struct {
 
 func (x *Recoveries) Reset() {
 	*x = Recoveries{}
-	mi := &file_records_proto_msgTypes[27]
+	mi := &file_records_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3140,7 +2665,7 @@ func (x *Recoveries) String() string {
 func (*Recoveries) ProtoMessage() {}
 
 func (x *Recoveries) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[27]
+	mi := &file_records_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3153,7 +2678,7 @@ func (x *Recoveries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recoveries.ProtoReflect.Descriptor instead.
 func (*Recoveries) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{27}
+	return file_records_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Recoveries) GetRecoveries() []*Recovery {
@@ -3178,7 +2703,7 @@ type SigningKey struct {
 
 func (x *SigningKey) Reset() {
 	*x = SigningKey{}
-	mi := &file_records_proto_msgTypes[28]
+	mi := &file_records_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3190,7 +2715,7 @@ func (x *SigningKey) String() string {
 func (*SigningKey) ProtoMessage() {}
 
 func (x *SigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[28]
+	mi := &file_records_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3203,7 +2728,7 @@ func (x *SigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningKey.ProtoReflect.Descriptor instead.
 func (*SigningKey) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{28}
+	return file_records_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SigningKey) GetId() uint32 {
@@ -3260,7 +2785,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_records_proto_msgTypes[29]
+	mi := &file_records_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +2797,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[29]
+	mi := &file_records_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +2810,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{29}
+	return file_records_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Account) GetName() string {
@@ -3397,7 +2922,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_records_proto_msgTypes[30]
+	mi := &file_records_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3409,7 +2934,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[30]
+	mi := &file_records_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3422,7 +2947,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{30}
+	return file_records_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -3450,7 +2975,7 @@ type AccountUse struct {
 
 func (x *AccountUse) Reset() {
 	*x = AccountUse{}
-	mi := &file_records_proto_msgTypes[31]
+	mi := &file_records_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3462,7 +2987,7 @@ func (x *AccountUse) String() string {
 func (*AccountUse) ProtoMessage() {}
 
 func (x *AccountUse) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[31]
+	mi := &file_records_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3475,7 +3000,7 @@ func (x *AccountUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountUse.ProtoReflect.Descriptor instead.
 func (*AccountUse) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{31}
+	return file_records_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AccountUse) GetName() string {
@@ -3515,7 +3040,7 @@ type AccountSecret struct {
 
 func (x *AccountSecret) Reset() {
 	*x = AccountSecret{}
-	mi := &file_records_proto_msgTypes[32]
+	mi := &file_records_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3527,7 +3052,7 @@ func (x *AccountSecret) String() string {
 func (*AccountSecret) ProtoMessage() {}
 
 func (x *AccountSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[32]
+	mi := &file_records_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3540,7 +3065,7 @@ func (x *AccountSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountSecret.ProtoReflect.Descriptor instead.
 func (*AccountSecret) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{32}
+	return file_records_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AccountSecret) GetId() string {
@@ -3618,7 +3143,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_records_proto_msgTypes[33]
+	mi := &file_records_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3630,7 +3155,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[33]
+	mi := &file_records_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3643,7 +3168,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{33}
+	return file_records_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Session) GetSha256() []byte {
@@ -3738,7 +3263,7 @@ type LoginRecord struct {
 
 func (x *LoginRecord) Reset() {
 	*x = LoginRecord{}
-	mi := &file_records_proto_msgTypes[34]
+	mi := &file_records_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3750,7 +3275,7 @@ func (x *LoginRecord) String() string {
 func (*LoginRecord) ProtoMessage() {}
 
 func (x *LoginRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[34]
+	mi := &file_records_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3763,7 +3288,7 @@ func (x *LoginRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRecord.ProtoReflect.Descriptor instead.
 func (*LoginRecord) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{34}
+	return file_records_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LoginRecord) GetSubject() string {
@@ -3838,7 +3363,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_records_proto_msgTypes[35]
+	mi := &file_records_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3850,7 +3375,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[35]
+	mi := &file_records_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3863,7 +3388,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{35}
+	return file_records_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Policy) GetRevision() uint64 {
@@ -3944,7 +3469,7 @@ type PolicyRule struct {
 
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
-	mi := &file_records_proto_msgTypes[36]
+	mi := &file_records_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3956,7 +3481,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[36]
+	mi := &file_records_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3969,7 +3494,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{36}
+	return file_records_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PolicyRule) GetRepositories() []string {
@@ -4010,7 +3535,7 @@ type Gate struct {
 
 func (x *Gate) Reset() {
 	*x = Gate{}
-	mi := &file_records_proto_msgTypes[37]
+	mi := &file_records_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4022,7 +3547,7 @@ func (x *Gate) String() string {
 func (*Gate) ProtoMessage() {}
 
 func (x *Gate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[37]
+	mi := &file_records_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4035,7 +3560,7 @@ func (x *Gate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gate.ProtoReflect.Descriptor instead.
 func (*Gate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{37}
+	return file_records_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Gate) GetRepositories() []string {
@@ -4088,7 +3613,7 @@ type VulnerabilityLimit struct {
 
 func (x *VulnerabilityLimit) Reset() {
 	*x = VulnerabilityLimit{}
-	mi := &file_records_proto_msgTypes[38]
+	mi := &file_records_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4100,7 +3625,7 @@ func (x *VulnerabilityLimit) String() string {
 func (*VulnerabilityLimit) ProtoMessage() {}
 
 func (x *VulnerabilityLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[38]
+	mi := &file_records_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4113,7 +3638,7 @@ func (x *VulnerabilityLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VulnerabilityLimit.ProtoReflect.Descriptor instead.
 func (*VulnerabilityLimit) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{38}
+	return file_records_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *VulnerabilityLimit) GetSeverity() string {
@@ -4148,7 +3673,7 @@ type ImmutableTags struct {
 
 func (x *ImmutableTags) Reset() {
 	*x = ImmutableTags{}
-	mi := &file_records_proto_msgTypes[39]
+	mi := &file_records_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4160,7 +3685,7 @@ func (x *ImmutableTags) String() string {
 func (*ImmutableTags) ProtoMessage() {}
 
 func (x *ImmutableTags) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[39]
+	mi := &file_records_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4173,7 +3698,7 @@ func (x *ImmutableTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImmutableTags.ProtoReflect.Descriptor instead.
 func (*ImmutableTags) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{39}
+	return file_records_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ImmutableTags) GetRepositories() []string {
@@ -4208,7 +3733,7 @@ type RetentionRule struct {
 
 func (x *RetentionRule) Reset() {
 	*x = RetentionRule{}
-	mi := &file_records_proto_msgTypes[40]
+	mi := &file_records_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4220,7 +3745,7 @@ func (x *RetentionRule) String() string {
 func (*RetentionRule) ProtoMessage() {}
 
 func (x *RetentionRule) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[40]
+	mi := &file_records_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4233,7 +3758,7 @@ func (x *RetentionRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRule.ProtoReflect.Descriptor instead.
 func (*RetentionRule) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{40}
+	return file_records_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RetentionRule) GetRepositories() []string {
@@ -4290,7 +3815,7 @@ type KeepTags struct {
 
 func (x *KeepTags) Reset() {
 	*x = KeepTags{}
-	mi := &file_records_proto_msgTypes[41]
+	mi := &file_records_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4302,7 +3827,7 @@ func (x *KeepTags) String() string {
 func (*KeepTags) ProtoMessage() {}
 
 func (x *KeepTags) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[41]
+	mi := &file_records_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4315,7 +3840,7 @@ func (x *KeepTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepTags.ProtoReflect.Descriptor instead.
 func (*KeepTags) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{41}
+	return file_records_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *KeepTags) GetNewest() uint32 {
@@ -4378,7 +3903,7 @@ type NewestOf struct {
 
 func (x *NewestOf) Reset() {
 	*x = NewestOf{}
-	mi := &file_records_proto_msgTypes[42]
+	mi := &file_records_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4390,7 +3915,7 @@ func (x *NewestOf) String() string {
 func (*NewestOf) ProtoMessage() {}
 
 func (x *NewestOf) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[42]
+	mi := &file_records_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4403,7 +3928,7 @@ func (x *NewestOf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewestOf.ProtoReflect.Descriptor instead.
 func (*NewestOf) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{42}
+	return file_records_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *NewestOf) GetTags() []string {
@@ -4433,7 +3958,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_records_proto_msgTypes[43]
+	mi := &file_records_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4445,7 +3970,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[43]
+	mi := &file_records_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4458,7 +3983,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{43}
+	return file_records_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Quota) GetRepositories() []string {
@@ -4503,7 +4028,7 @@ type TokenKey struct {
 
 func (x *TokenKey) Reset() {
 	*x = TokenKey{}
-	mi := &file_records_proto_msgTypes[44]
+	mi := &file_records_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4515,7 +4040,7 @@ func (x *TokenKey) String() string {
 func (*TokenKey) ProtoMessage() {}
 
 func (x *TokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[44]
+	mi := &file_records_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4528,7 +4053,7 @@ func (x *TokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenKey.ProtoReflect.Descriptor instead.
 func (*TokenKey) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{44}
+	return file_records_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TokenKey) GetId() uint32 {
@@ -4565,7 +4090,7 @@ type ClusterAuthority struct {
 
 func (x *ClusterAuthority) Reset() {
 	*x = ClusterAuthority{}
-	mi := &file_records_proto_msgTypes[45]
+	mi := &file_records_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4577,7 +4102,7 @@ func (x *ClusterAuthority) String() string {
 func (*ClusterAuthority) ProtoMessage() {}
 
 func (x *ClusterAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[45]
+	mi := &file_records_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4590,7 +4115,7 @@ func (x *ClusterAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterAuthority.ProtoReflect.Descriptor instead.
 func (*ClusterAuthority) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{45}
+	return file_records_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ClusterAuthority) GetRevision() uint64 {
@@ -4620,7 +4145,7 @@ type AuthorityCertificate struct {
 
 func (x *AuthorityCertificate) Reset() {
 	*x = AuthorityCertificate{}
-	mi := &file_records_proto_msgTypes[46]
+	mi := &file_records_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4632,7 +4157,7 @@ func (x *AuthorityCertificate) String() string {
 func (*AuthorityCertificate) ProtoMessage() {}
 
 func (x *AuthorityCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[46]
+	mi := &file_records_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4645,7 +4170,7 @@ func (x *AuthorityCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityCertificate.ProtoReflect.Descriptor instead.
 func (*AuthorityCertificate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{46}
+	return file_records_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AuthorityCertificate) GetDer() []byte {
@@ -4691,7 +4216,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_records_proto_msgTypes[47]
+	mi := &file_records_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4703,7 +4228,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[47]
+	mi := &file_records_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4716,7 +4241,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{47}
+	return file_records_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *JoinToken) GetId() string {
@@ -4788,7 +4313,7 @@ type JoinTokenUse struct {
 
 func (x *JoinTokenUse) Reset() {
 	*x = JoinTokenUse{}
-	mi := &file_records_proto_msgTypes[48]
+	mi := &file_records_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4800,7 +4325,7 @@ func (x *JoinTokenUse) String() string {
 func (*JoinTokenUse) ProtoMessage() {}
 
 func (x *JoinTokenUse) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[48]
+	mi := &file_records_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4813,7 +4338,7 @@ func (x *JoinTokenUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinTokenUse.ProtoReflect.Descriptor instead.
 func (*JoinTokenUse) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{48}
+	return file_records_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *JoinTokenUse) GetNodeId() string {
@@ -4868,7 +4393,7 @@ type RegistryCertificate struct {
 
 func (x *RegistryCertificate) Reset() {
 	*x = RegistryCertificate{}
-	mi := &file_records_proto_msgTypes[49]
+	mi := &file_records_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4880,7 +4405,7 @@ func (x *RegistryCertificate) String() string {
 func (*RegistryCertificate) ProtoMessage() {}
 
 func (x *RegistryCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[49]
+	mi := &file_records_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4893,7 +4418,7 @@ func (x *RegistryCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryCertificate.ProtoReflect.Descriptor instead.
 func (*RegistryCertificate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{49}
+	return file_records_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RegistryCertificate) GetRevision() uint64 {
@@ -4970,7 +4495,7 @@ type ACMEChallenge struct {
 
 func (x *ACMEChallenge) Reset() {
 	*x = ACMEChallenge{}
-	mi := &file_records_proto_msgTypes[50]
+	mi := &file_records_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4982,7 +4507,7 @@ func (x *ACMEChallenge) String() string {
 func (*ACMEChallenge) ProtoMessage() {}
 
 func (x *ACMEChallenge) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[50]
+	mi := &file_records_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4995,7 +4520,7 @@ func (x *ACMEChallenge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ACMEChallenge.ProtoReflect.Descriptor instead.
 func (*ACMEChallenge) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{50}
+	return file_records_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ACMEChallenge) GetDomain() string {
@@ -5016,7 +4541,7 @@ var File_records_proto protoreflect.FileDescriptor
 
 const file_records_proto_rawDesc = "" +
 	"\n" +
-	"\rrecords.proto\x12\batoll.v1\x1a\x0eadvisory.proto\"m\n" +
+	"\rrecords.proto\x12\batoll.v1\"m\n" +
 	"\x06Layout\x12\x1f\n" +
 	"\vdata_shards\x18\x01 \x01(\rR\n" +
 	"dataShards\x12#\n" +
@@ -5169,39 +4694,7 @@ const file_records_proto_rawDesc = "" +
 	"\x06pushes\x18\x06 \x01(\x04R\x06pushes\x12\x14\n" +
 	"\x05pulls\x18\a \x01(\x04R\x05pulls\x12$\n" +
 	"\x0epushed_unix_ms\x18\b \x01(\x03R\fpushedUnixMs\x12$\n" +
-	"\x0epulled_unix_ms\x18\t \x01(\x03R\fpulledUnixMs\"\x9a\x06\n" +
-	"\x06Change\x12\x16\n" +
-	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12 \n" +
-	"\ftime_unix_ms\x18\x02 \x01(\x03R\n" +
-	"timeUnixMs\x12\x18\n" +
-	"\aaccount\x18\x03 \x01(\tR\aaccount\x12.\n" +
-	"\x06action\x18\x04 \x01(\x0e2\x16.atoll.v1.ChangeActionR\x06action\x12\x1e\n" +
-	"\n" +
-	"repository\x18\x05 \x01(\tR\n" +
-	"repository\x12\x10\n" +
-	"\x03tag\x18\x06 \x01(\tR\x03tag\x12\x1d\n" +
-	"\n" +
-	"old_digest\x18\a \x01(\tR\toldDigest\x12\x1d\n" +
-	"\n" +
-	"new_digest\x18\b \x01(\tR\tnewDigest\x12+\n" +
-	"\x05cause\x18\t \x01(\x0e2\x15.atoll.v1.ChangeCauseR\x05cause\x12\x18\n" +
-	"\aforever\x18\n" +
-	" \x01(\bR\aforever\x12\x18\n" +
-	"\asubject\x18\v \x01(\tR\asubject\x12\x14\n" +
-	"\x05bytes\x18\f \x01(\x04R\x05bytes\x12\x1a\n" +
-	"\bimported\x18\r \x01(\bR\bimported\x12$\n" +
-	"\x0epushed_unix_ms\x18\x0e \x01(\x03R\fpushedUnixMs\x12&\n" +
-	"\aold_tag\x18\x0f \x01(\v2\r.atoll.v1.TagR\x06oldTag\x122\n" +
-	"\bfindings\x18\xd2\x01 \x01(\v2\x15.atoll.v1.NewFindingsR\bfindings\x12\x16\n" +
-	"\x06tagged\x18\x14 \x01(\bR\x06tagged\x12'\n" +
-	"\x0ffrom_repository\x18\x15 \x01(\tR\x0efromRepository\x12\x1d\n" +
-	"\n" +
-	"media_type\x18\x16 \x01(\tR\tmediaType\x12\x12\n" +
-	"\x04size\x18\x17 \x01(\x04R\x04size\x121\n" +
-	"\arequest\x18\x18 \x01(\v2\x17.atoll.v1.ClientRequestR\arequest\x12\x18\n" +
-	"\adetails\x18\x19 \x03(\tR\adetails\x12\x18\n" +
-	"\aproject\x18\x1a \x01(\tR\aproject\x12,\n" +
-	"\x12in_private_project\x18\x1b \x01(\bR\x10inPrivateProject\"\x8c\x01\n" +
+	"\x0epulled_unix_ms\x18\t \x01(\x03R\fpulledUnixMs\"\x8c\x01\n" +
 	"\rClientRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06method\x18\x02 \x01(\tR\x06method\x12\x1d\n" +
@@ -5446,53 +4939,7 @@ const file_records_proto_rawDesc = "" +
 	"\aproblem\x18\t \x01(\tR\aproblem\"=\n" +
 	"\rACMEChallenge\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\tR\x05token*\xbf\n" +
-	"\n" +
-	"\fChangeAction\x12\x1d\n" +
-	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
-	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
-	"\x1dCHANGE_ACTION_MANIFEST_PUSHED\x10\x02\x12\"\n" +
-	"\x1eCHANGE_ACTION_MANIFEST_DELETED\x10\x03\x12\"\n" +
-	"\x1eCHANGE_ACTION_MANIFEST_EXPIRED\x10\x04\x12\x1b\n" +
-	"\x17CHANGE_ACTION_TAG_MOVED\x10\x05\x12\x1d\n" +
-	"\x19CHANGE_ACTION_TAG_DELETED\x10\x06\x12$\n" +
-	" CHANGE_ACTION_REPOSITORY_DELETED\x10\a\x12\x1e\n" +
-	"\x1aCHANGE_ACTION_BLOB_MOUNTED\x10\x14\x12%\n" +
-	" CHANGE_ACTION_LAYER_NOT_EXAMINED\x10\xc8\x01\x12$\n" +
-	"\x1fCHANGE_ACTION_MANIFEST_ADMITTED\x10\xbe\x01\x12(\n" +
-	"#CHANGE_ACTION_VULNERABILITIES_FOUND\x10\xd2\x01\x12!\n" +
-	"\x1dCHANGE_ACTION_HISTORY_DROPPED\x10\b\x12\x1e\n" +
-	"\x1aCHANGE_ACTION_BLOB_DELETED\x10\t\x12'\n" +
-	"\"CHANGE_ACTION_REPOSITORY_DESCRIBED\x10\x8c\x01\x12\x1b\n" +
-	"\x17CHANGE_ACTION_COLLECTED\x10\n" +
-	"\x12 \n" +
-	"\x1cCHANGE_ACTION_POLICY_CHANGED\x10\v\x12\"\n" +
-	"\x1eCHANGE_ACTION_SETTINGS_CHANGED\x10\f\x12!\n" +
-	"\x1dCHANGE_ACTION_ACCOUNT_CHANGED\x10\r\x12!\n" +
-	"\x1dCHANGE_ACTION_ACCOUNT_DELETED\x10\x0e\x12\"\n" +
-	"\x1eCHANGE_ACTION_UPSTREAM_CHANGED\x10s\x12\"\n" +
-	"\x1eCHANGE_ACTION_UPSTREAM_DELETED\x10t\x12!\n" +
-	"\x1cCHANGE_ACTION_SIGNER_CHANGED\x10\xb4\x01\x12!\n" +
-	"\x1cCHANGE_ACTION_SIGNER_DELETED\x10\xb5\x01\x12 \n" +
-	"\x1bCHANGE_ACTION_EDGES_CHANGED\x10\xfa\x01\x12 \n" +
-	"\x1bCHANGE_ACTION_EDGES_DELETED\x10\xfb\x01\x12\x1e\n" +
-	"\x1aCHANGE_ACTION_NODE_CHANGED\x10\x0f\x12%\n" +
-	" CHANGE_ACTION_ADVISORIES_CHANGED\x10\xd3\x01\x12!\n" +
-	"\x1dCHANGE_ACTION_WEBHOOK_CHANGED\x10\x10\x12!\n" +
-	"\x1dCHANGE_ACTION_WEBHOOK_DELETED\x10\x11\x12\x1c\n" +
-	"\x17CHANGE_ACTION_BAN_ADDED\x10\xbf\x01\x12\x1e\n" +
-	"\x19CHANGE_ACTION_BAN_REMOVED\x10\xc0\x01\x12\"\n" +
-	"\x1dCHANGE_ACTION_EXCEPTION_ADDED\x10\xc1\x01\x12$\n" +
-	"\x1fCHANGE_ACTION_EXCEPTION_REMOVED\x10\xc2\x01\x12 \n" +
-	"\x1cCHANGE_ACTION_MIRROR_CHANGED\x10}\x12 \n" +
-	"\x1cCHANGE_ACTION_MIRROR_DELETED\x10~\x12\"\n" +
-	"\x1dCHANGE_ACTION_PROJECT_CHANGED\x10\x82\x01\x12\"\n" +
-	"\x1dCHANGE_ACTION_PROJECT_DELETED\x10\x83\x01*~\n" +
-	"\vChangeCause\x12\x1c\n" +
-	"\x18CHANGE_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n" +
-	"\x14CHANGE_CAUSE_RESTORE\x10\x01\x12\x1a\n" +
-	"\x16CHANGE_CAUSE_RETENTION\x10\x02\x12\x1b\n" +
-	"\x17CHANGE_CAUSE_REPOSITORY\x10\x03*o\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token*o\n" +
 	"\tNodeState\x12\x1a\n" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11NODE_STATE_ACTIVE\x10\x01\x12\x17\n" +
@@ -5524,114 +4971,105 @@ func file_records_proto_rawDescGZIP() []byte {
 	return file_records_proto_rawDescData
 }
 
-var file_records_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_records_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_records_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_records_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_records_proto_goTypes = []any{
-	(ChangeAction)(0),            // 0: atoll.v1.ChangeAction
-	(ChangeCause)(0),             // 1: atoll.v1.ChangeCause
-	(NodeState)(0),               // 2: atoll.v1.NodeState
-	(Liveness)(0),                // 3: atoll.v1.Liveness
-	(Redundancy)(0),              // 4: atoll.v1.Redundancy
-	(AccountKind)(0),             // 5: atoll.v1.AccountKind
-	(*Layout)(nil),               // 6: atoll.v1.Layout
-	(*Extent)(nil),               // 7: atoll.v1.Extent
-	(*ShardRef)(nil),             // 8: atoll.v1.ShardRef
-	(*ShardUsage)(nil),           // 9: atoll.v1.ShardUsage
-	(*Blob)(nil),                 // 10: atoll.v1.Blob
-	(*BlobRecord)(nil),           // 11: atoll.v1.BlobRecord
-	(*ExtentRecord)(nil),         // 12: atoll.v1.ExtentRecord
-	(*Repository)(nil),           // 13: atoll.v1.Repository
-	(*NameCheck)(nil),            // 14: atoll.v1.NameCheck
-	(*Link)(nil),                 // 15: atoll.v1.Link
-	(*HashState)(nil),            // 16: atoll.v1.HashState
-	(*Upload)(nil),               // 17: atoll.v1.Upload
-	(*UploadRecord)(nil),         // 18: atoll.v1.UploadRecord
-	(*Descriptor)(nil),           // 19: atoll.v1.Descriptor
-	(*Manifest)(nil),             // 20: atoll.v1.Manifest
-	(*Tag)(nil),                  // 21: atoll.v1.Tag
-	(*TagOrigin)(nil),            // 22: atoll.v1.TagOrigin
-	(*TagRestoration)(nil),       // 23: atoll.v1.TagRestoration
-	(*DeletedManifest)(nil),      // 24: atoll.v1.DeletedManifest
-	(*Activity)(nil),             // 25: atoll.v1.Activity
-	(*Usage)(nil),                // 26: atoll.v1.Usage
-	(*Change)(nil),               // 27: atoll.v1.Change
-	(*ClientRequest)(nil),        // 28: atoll.v1.ClientRequest
-	(*Settings)(nil),             // 29: atoll.v1.Settings
-	(*Restore)(nil),              // 30: atoll.v1.Restore
-	(*Node)(nil),                 // 31: atoll.v1.Node
-	(*Recovery)(nil),             // 32: atoll.v1.Recovery
-	(*Recoveries)(nil),           // 33: atoll.v1.Recoveries
-	(*SigningKey)(nil),           // 34: atoll.v1.SigningKey
-	(*Account)(nil),              // 35: atoll.v1.Account
-	(*Invitation)(nil),           // 36: atoll.v1.Invitation
-	(*AccountUse)(nil),           // 37: atoll.v1.AccountUse
-	(*AccountSecret)(nil),        // 38: atoll.v1.AccountSecret
-	(*Session)(nil),              // 39: atoll.v1.Session
-	(*LoginRecord)(nil),          // 40: atoll.v1.LoginRecord
-	(*Policy)(nil),               // 41: atoll.v1.Policy
-	(*PolicyRule)(nil),           // 42: atoll.v1.PolicyRule
-	(*Gate)(nil),                 // 43: atoll.v1.Gate
-	(*VulnerabilityLimit)(nil),   // 44: atoll.v1.VulnerabilityLimit
-	(*ImmutableTags)(nil),        // 45: atoll.v1.ImmutableTags
-	(*RetentionRule)(nil),        // 46: atoll.v1.RetentionRule
-	(*KeepTags)(nil),             // 47: atoll.v1.KeepTags
-	(*NewestOf)(nil),             // 48: atoll.v1.NewestOf
-	(*Quota)(nil),                // 49: atoll.v1.Quota
-	(*TokenKey)(nil),             // 50: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),     // 51: atoll.v1.ClusterAuthority
-	(*AuthorityCertificate)(nil), // 52: atoll.v1.AuthorityCertificate
-	(*JoinToken)(nil),            // 53: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),         // 54: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),  // 55: atoll.v1.RegistryCertificate
-	(*ACMEChallenge)(nil),        // 56: atoll.v1.ACMEChallenge
-	nil,                          // 57: atoll.v1.Manifest.AnnotationsEntry
-	(*NewFindings)(nil),          // 58: atoll.v1.NewFindings
+	(NodeState)(0),               // 0: atoll.v1.NodeState
+	(Liveness)(0),                // 1: atoll.v1.Liveness
+	(Redundancy)(0),              // 2: atoll.v1.Redundancy
+	(AccountKind)(0),             // 3: atoll.v1.AccountKind
+	(*Layout)(nil),               // 4: atoll.v1.Layout
+	(*Extent)(nil),               // 5: atoll.v1.Extent
+	(*ShardRef)(nil),             // 6: atoll.v1.ShardRef
+	(*ShardUsage)(nil),           // 7: atoll.v1.ShardUsage
+	(*Blob)(nil),                 // 8: atoll.v1.Blob
+	(*BlobRecord)(nil),           // 9: atoll.v1.BlobRecord
+	(*ExtentRecord)(nil),         // 10: atoll.v1.ExtentRecord
+	(*Repository)(nil),           // 11: atoll.v1.Repository
+	(*NameCheck)(nil),            // 12: atoll.v1.NameCheck
+	(*Link)(nil),                 // 13: atoll.v1.Link
+	(*HashState)(nil),            // 14: atoll.v1.HashState
+	(*Upload)(nil),               // 15: atoll.v1.Upload
+	(*UploadRecord)(nil),         // 16: atoll.v1.UploadRecord
+	(*Descriptor)(nil),           // 17: atoll.v1.Descriptor
+	(*Manifest)(nil),             // 18: atoll.v1.Manifest
+	(*Tag)(nil),                  // 19: atoll.v1.Tag
+	(*TagOrigin)(nil),            // 20: atoll.v1.TagOrigin
+	(*TagRestoration)(nil),       // 21: atoll.v1.TagRestoration
+	(*DeletedManifest)(nil),      // 22: atoll.v1.DeletedManifest
+	(*Activity)(nil),             // 23: atoll.v1.Activity
+	(*Usage)(nil),                // 24: atoll.v1.Usage
+	(*ClientRequest)(nil),        // 25: atoll.v1.ClientRequest
+	(*Settings)(nil),             // 26: atoll.v1.Settings
+	(*Restore)(nil),              // 27: atoll.v1.Restore
+	(*Node)(nil),                 // 28: atoll.v1.Node
+	(*Recovery)(nil),             // 29: atoll.v1.Recovery
+	(*Recoveries)(nil),           // 30: atoll.v1.Recoveries
+	(*SigningKey)(nil),           // 31: atoll.v1.SigningKey
+	(*Account)(nil),              // 32: atoll.v1.Account
+	(*Invitation)(nil),           // 33: atoll.v1.Invitation
+	(*AccountUse)(nil),           // 34: atoll.v1.AccountUse
+	(*AccountSecret)(nil),        // 35: atoll.v1.AccountSecret
+	(*Session)(nil),              // 36: atoll.v1.Session
+	(*LoginRecord)(nil),          // 37: atoll.v1.LoginRecord
+	(*Policy)(nil),               // 38: atoll.v1.Policy
+	(*PolicyRule)(nil),           // 39: atoll.v1.PolicyRule
+	(*Gate)(nil),                 // 40: atoll.v1.Gate
+	(*VulnerabilityLimit)(nil),   // 41: atoll.v1.VulnerabilityLimit
+	(*ImmutableTags)(nil),        // 42: atoll.v1.ImmutableTags
+	(*RetentionRule)(nil),        // 43: atoll.v1.RetentionRule
+	(*KeepTags)(nil),             // 44: atoll.v1.KeepTags
+	(*NewestOf)(nil),             // 45: atoll.v1.NewestOf
+	(*Quota)(nil),                // 46: atoll.v1.Quota
+	(*TokenKey)(nil),             // 47: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),     // 48: atoll.v1.ClusterAuthority
+	(*AuthorityCertificate)(nil), // 49: atoll.v1.AuthorityCertificate
+	(*JoinToken)(nil),            // 50: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),         // 51: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),  // 52: atoll.v1.RegistryCertificate
+	(*ACMEChallenge)(nil),        // 53: atoll.v1.ACMEChallenge
+	nil,                          // 54: atoll.v1.Manifest.AnnotationsEntry
 }
 var file_records_proto_depIdxs = []int32{
-	6,  // 0: atoll.v1.Extent.layout:type_name -> atoll.v1.Layout
-	7,  // 1: atoll.v1.Blob.extents:type_name -> atoll.v1.Extent
-	7,  // 2: atoll.v1.ExtentRecord.extent:type_name -> atoll.v1.Extent
-	14, // 3: atoll.v1.Repository.name_check:type_name -> atoll.v1.NameCheck
-	16, // 4: atoll.v1.Upload.hash_states:type_name -> atoll.v1.HashState
-	7,  // 5: atoll.v1.Upload.extents:type_name -> atoll.v1.Extent
-	16, // 6: atoll.v1.UploadRecord.hash_states:type_name -> atoll.v1.HashState
-	19, // 7: atoll.v1.Manifest.blobs:type_name -> atoll.v1.Descriptor
-	19, // 8: atoll.v1.Manifest.manifests:type_name -> atoll.v1.Descriptor
-	57, // 9: atoll.v1.Manifest.annotations:type_name -> atoll.v1.Manifest.AnnotationsEntry
-	19, // 10: atoll.v1.Manifest.optional_blobs:type_name -> atoll.v1.Descriptor
-	22, // 11: atoll.v1.Tag.origin:type_name -> atoll.v1.TagOrigin
-	23, // 12: atoll.v1.Tag.restoration:type_name -> atoll.v1.TagRestoration
-	20, // 13: atoll.v1.DeletedManifest.manifest:type_name -> atoll.v1.Manifest
-	0,  // 14: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	1,  // 15: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	21, // 16: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	58, // 17: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	28, // 18: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	30, // 19: atoll.v1.Settings.restore:type_name -> atoll.v1.Restore
-	4,  // 20: atoll.v1.Settings.redundancy:type_name -> atoll.v1.Redundancy
-	2,  // 21: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
-	3,  // 22: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
-	32, // 23: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
-	5,  // 24: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
-	38, // 25: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
-	42, // 26: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
-	36, // 27: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
-	42, // 28: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
-	45, // 29: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
-	46, // 30: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
-	49, // 31: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
-	43, // 32: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
-	44, // 33: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
-	47, // 34: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
-	48, // 35: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
-	52, // 36: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
-	54, // 37: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
-	56, // 38: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	4,  // 0: atoll.v1.Extent.layout:type_name -> atoll.v1.Layout
+	5,  // 1: atoll.v1.Blob.extents:type_name -> atoll.v1.Extent
+	5,  // 2: atoll.v1.ExtentRecord.extent:type_name -> atoll.v1.Extent
+	12, // 3: atoll.v1.Repository.name_check:type_name -> atoll.v1.NameCheck
+	14, // 4: atoll.v1.Upload.hash_states:type_name -> atoll.v1.HashState
+	5,  // 5: atoll.v1.Upload.extents:type_name -> atoll.v1.Extent
+	14, // 6: atoll.v1.UploadRecord.hash_states:type_name -> atoll.v1.HashState
+	17, // 7: atoll.v1.Manifest.blobs:type_name -> atoll.v1.Descriptor
+	17, // 8: atoll.v1.Manifest.manifests:type_name -> atoll.v1.Descriptor
+	54, // 9: atoll.v1.Manifest.annotations:type_name -> atoll.v1.Manifest.AnnotationsEntry
+	17, // 10: atoll.v1.Manifest.optional_blobs:type_name -> atoll.v1.Descriptor
+	20, // 11: atoll.v1.Tag.origin:type_name -> atoll.v1.TagOrigin
+	21, // 12: atoll.v1.Tag.restoration:type_name -> atoll.v1.TagRestoration
+	18, // 13: atoll.v1.DeletedManifest.manifest:type_name -> atoll.v1.Manifest
+	27, // 14: atoll.v1.Settings.restore:type_name -> atoll.v1.Restore
+	2,  // 15: atoll.v1.Settings.redundancy:type_name -> atoll.v1.Redundancy
+	0,  // 16: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
+	1,  // 17: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
+	29, // 18: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
+	3,  // 19: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
+	35, // 20: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
+	39, // 21: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
+	33, // 22: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
+	39, // 23: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
+	42, // 24: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
+	43, // 25: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
+	46, // 26: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
+	40, // 27: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
+	41, // 28: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
+	44, // 29: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
+	45, // 30: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
+	49, // 31: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
+	51, // 32: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
+	53, // 33: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_records_proto_init() }
@@ -5639,20 +5077,19 @@ func file_records_proto_init() {
 	if File_records_proto != nil {
 		return
 	}
-	file_advisory_proto_init()
 	file_records_proto_msgTypes[6].OneofWrappers = []any{
 		(*ExtentRecord_BlobDigest)(nil),
 		(*ExtentRecord_UploadId)(nil),
 		(*ExtentRecord_LayerDigest)(nil),
 	}
-	file_records_proto_msgTypes[23].OneofWrappers = []any{}
+	file_records_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_records_proto_rawDesc), len(file_records_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   52,
+			NumEnums:      4,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

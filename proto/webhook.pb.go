@@ -412,85 +412,6 @@ func (x *WebhookAnswer) GetError() string {
 	return ""
 }
 
-// RefusedEvent is an event that was set aside, since the webhook refused it. It outlives the record of changes.
-type RefusedEvent struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The change and its place.
-	LogIndex uint64         `protobuf:"varint,1,opt,name=log_index,json=logIndex,proto3" json:"log_index,omitempty"`
-	Number   uint32         `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	Change   *Change        `protobuf:"bytes,3,opt,name=change,proto3" json:"change,omitempty"`
-	Answer   *WebhookAnswer `protobuf:"bytes,4,opt,name=answer,proto3" json:"answer,omitempty"`
-	// The log index at which it was last set aside. Apply sets it.
-	RefusedIndex  uint64 `protobuf:"varint,5,opt,name=refused_index,json=refusedIndex,proto3" json:"refused_index,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RefusedEvent) Reset() {
-	*x = RefusedEvent{}
-	mi := &file_webhook_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RefusedEvent) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RefusedEvent) ProtoMessage() {}
-
-func (x *RefusedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_webhook_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RefusedEvent.ProtoReflect.Descriptor instead.
-func (*RefusedEvent) Descriptor() ([]byte, []int) {
-	return file_webhook_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *RefusedEvent) GetLogIndex() uint64 {
-	if x != nil {
-		return x.LogIndex
-	}
-	return 0
-}
-
-func (x *RefusedEvent) GetNumber() uint32 {
-	if x != nil {
-		return x.Number
-	}
-	return 0
-}
-
-func (x *RefusedEvent) GetChange() *Change {
-	if x != nil {
-		return x.Change
-	}
-	return nil
-}
-
-func (x *RefusedEvent) GetAnswer() *WebhookAnswer {
-	if x != nil {
-		return x.Answer
-	}
-	return nil
-}
-
-func (x *RefusedEvent) GetRefusedIndex() uint64 {
-	if x != nil {
-		return x.RefusedIndex
-	}
-	return 0
-}
-
 // PutWebhook creates or changes a webhook. It is refused unless the webhook's revision is the current one, or 0 for a
 // new name. A new webhook gets the changes that follow this command.
 type PutWebhook struct {
@@ -508,7 +429,7 @@ type PutWebhook struct {
 
 func (x *PutWebhook) Reset() {
 	*x = PutWebhook{}
-	mi := &file_webhook_proto_msgTypes[4]
+	mi := &file_webhook_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -520,7 +441,7 @@ func (x *PutWebhook) String() string {
 func (*PutWebhook) ProtoMessage() {}
 
 func (x *PutWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_webhook_proto_msgTypes[4]
+	mi := &file_webhook_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -533,7 +454,7 @@ func (x *PutWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhook.ProtoReflect.Descriptor instead.
 func (*PutWebhook) Descriptor() ([]byte, []int) {
-	return file_webhook_proto_rawDescGZIP(), []int{4}
+	return file_webhook_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PutWebhook) GetWebhook() *Webhook {
@@ -575,7 +496,7 @@ type DeleteWebhook struct {
 
 func (x *DeleteWebhook) Reset() {
 	*x = DeleteWebhook{}
-	mi := &file_webhook_proto_msgTypes[5]
+	mi := &file_webhook_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -587,7 +508,7 @@ func (x *DeleteWebhook) String() string {
 func (*DeleteWebhook) ProtoMessage() {}
 
 func (x *DeleteWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_webhook_proto_msgTypes[5]
+	mi := &file_webhook_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -600,7 +521,7 @@ func (x *DeleteWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhook.ProtoReflect.Descriptor instead.
 func (*DeleteWebhook) Descriptor() ([]byte, []int) {
-	return file_webhook_proto_rawDescGZIP(), []int{5}
+	return file_webhook_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DeleteWebhook) GetName() string {
@@ -627,7 +548,7 @@ type AdvanceWebhooks struct {
 
 func (x *AdvanceWebhooks) Reset() {
 	*x = AdvanceWebhooks{}
-	mi := &file_webhook_proto_msgTypes[6]
+	mi := &file_webhook_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +560,7 @@ func (x *AdvanceWebhooks) String() string {
 func (*AdvanceWebhooks) ProtoMessage() {}
 
 func (x *AdvanceWebhooks) ProtoReflect() protoreflect.Message {
-	mi := &file_webhook_proto_msgTypes[6]
+	mi := &file_webhook_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +573,7 @@ func (x *AdvanceWebhooks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceWebhooks.ProtoReflect.Descriptor instead.
 func (*AdvanceWebhooks) Descriptor() ([]byte, []int) {
-	return file_webhook_proto_rawDescGZIP(), []int{6}
+	return file_webhook_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AdvanceWebhooks) GetProgress() []*WebhookProgress {
@@ -662,82 +583,11 @@ func (x *AdvanceWebhooks) GetProgress() []*WebhookProgress {
 	return nil
 }
 
-// SetEventAside keeps a refused event. It is ignored if the webhook is gone.
-type SetEventAside struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Webhook.name and Webhook.id.
-	Name  string        `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Id    uint64        `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
-	Event *RefusedEvent `protobuf:"bytes,3,opt,name=event,proto3" json:"event,omitempty"`
-	// The event was delivered after all, and is forgotten.
-	Settled       bool `protobuf:"varint,4,opt,name=settled,proto3" json:"settled,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SetEventAside) Reset() {
-	*x = SetEventAside{}
-	mi := &file_webhook_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SetEventAside) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SetEventAside) ProtoMessage() {}
-
-func (x *SetEventAside) ProtoReflect() protoreflect.Message {
-	mi := &file_webhook_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SetEventAside.ProtoReflect.Descriptor instead.
-func (*SetEventAside) Descriptor() ([]byte, []int) {
-	return file_webhook_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *SetEventAside) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *SetEventAside) GetId() uint64 {
-	if x != nil {
-		return x.Id
-	}
-	return 0
-}
-
-func (x *SetEventAside) GetEvent() *RefusedEvent {
-	if x != nil {
-		return x.Event
-	}
-	return nil
-}
-
-func (x *SetEventAside) GetSettled() bool {
-	if x != nil {
-		return x.Settled
-	}
-	return false
-}
-
 var File_webhook_proto protoreflect.FileDescriptor
 
 const file_webhook_proto_rawDesc = "" +
 	"\n" +
-	"\rwebhook.proto\x12\batoll.v1\x1a\rrecords.proto\"\xbc\x03\n" +
+	"\rwebhook.proto\x12\batoll.v1\"\xbc\x03\n" +
 	"\aWebhook\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1a\n" +
@@ -782,13 +632,7 @@ const file_webhook_proto_rawDesc = "" +
 	"\x03tag\x18\x06 \x01(\tR\x03tag\x12\x16\n" +
 	"\x06digest\x18\a \x01(\tR\x06digest\x12\x16\n" +
 	"\x06status\x18\b \x01(\rR\x06status\x12\x14\n" +
-	"\x05error\x18\t \x01(\tR\x05error\"\xc3\x01\n" +
-	"\fRefusedEvent\x12\x1b\n" +
-	"\tlog_index\x18\x01 \x01(\x04R\blogIndex\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\rR\x06number\x12(\n" +
-	"\x06change\x18\x03 \x01(\v2\x10.atoll.v1.ChangeR\x06change\x12/\n" +
-	"\x06answer\x18\x04 \x01(\v2\x17.atoll.v1.WebhookAnswerR\x06answer\x12#\n" +
-	"\rrefused_index\x18\x05 \x01(\x04R\frefusedIndex\"\x94\x01\n" +
+	"\x05error\x18\t \x01(\tR\x05error\"\x94\x01\n" +
 	"\n" +
 	"PutWebhook\x12+\n" +
 	"\awebhook\x18\x01 \x01(\v2\x11.atoll.v1.WebhookR\awebhook\x12\x14\n" +
@@ -799,12 +643,7 @@ const file_webhook_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\"H\n" +
 	"\x0fAdvanceWebhooks\x125\n" +
-	"\bprogress\x18\x01 \x03(\v2\x19.atoll.v1.WebhookProgressR\bprogress\"{\n" +
-	"\rSetEventAside\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\x12,\n" +
-	"\x05event\x18\x03 \x01(\v2\x16.atoll.v1.RefusedEventR\x05event\x12\x18\n" +
-	"\asettled\x18\x04 \x01(\bR\asettledB&Z$github.com/atollregistry/atoll/protob\x06proto3"
+	"\bprogress\x18\x01 \x03(\v2\x19.atoll.v1.WebhookProgressR\bprogressB&Z$github.com/atollregistry/atoll/protob\x06proto3"
 
 var (
 	file_webhook_proto_rawDescOnce sync.Once
@@ -818,32 +657,26 @@ func file_webhook_proto_rawDescGZIP() []byte {
 	return file_webhook_proto_rawDescData
 }
 
-var file_webhook_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_webhook_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_webhook_proto_goTypes = []any{
 	(*Webhook)(nil),         // 0: atoll.v1.Webhook
 	(*WebhookProgress)(nil), // 1: atoll.v1.WebhookProgress
 	(*WebhookAnswer)(nil),   // 2: atoll.v1.WebhookAnswer
-	(*RefusedEvent)(nil),    // 3: atoll.v1.RefusedEvent
-	(*PutWebhook)(nil),      // 4: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),   // 5: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil), // 6: atoll.v1.AdvanceWebhooks
-	(*SetEventAside)(nil),   // 7: atoll.v1.SetEventAside
-	nil,                     // 8: atoll.v1.Webhook.HeadersEntry
-	(*Change)(nil),          // 9: atoll.v1.Change
+	(*PutWebhook)(nil),      // 3: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),   // 4: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil), // 5: atoll.v1.AdvanceWebhooks
+	nil,                     // 6: atoll.v1.Webhook.HeadersEntry
 }
 var file_webhook_proto_depIdxs = []int32{
-	8, // 0: atoll.v1.Webhook.headers:type_name -> atoll.v1.Webhook.HeadersEntry
+	6, // 0: atoll.v1.Webhook.headers:type_name -> atoll.v1.Webhook.HeadersEntry
 	2, // 1: atoll.v1.WebhookProgress.answers:type_name -> atoll.v1.WebhookAnswer
-	9, // 2: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	2, // 3: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	0, // 4: atoll.v1.PutWebhook.webhook:type_name -> atoll.v1.Webhook
-	1, // 5: atoll.v1.AdvanceWebhooks.progress:type_name -> atoll.v1.WebhookProgress
-	3, // 6: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	0, // 2: atoll.v1.PutWebhook.webhook:type_name -> atoll.v1.Webhook
+	1, // 3: atoll.v1.AdvanceWebhooks.progress:type_name -> atoll.v1.WebhookProgress
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_webhook_proto_init() }
@@ -851,14 +684,13 @@ func file_webhook_proto_init() {
 	if File_webhook_proto != nil {
 		return
 	}
-	file_records_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_webhook_proto_rawDesc), len(file_webhook_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
