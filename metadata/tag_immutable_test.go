@@ -4,10 +4,24 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/atollregistry/atoll/proto"
 )
+
+// lookupsOf returns how often a command searches the database. It leaves the state as it was.
+func lookupsOf(t *testing.T, log *localLog, command *proto.Command) int64 {
+	t.Helper()
+	m := log.machine
+	noError(t, m.Sync())
+	tx, err := m.db.Begin(true)
+	noError(t, err)
+	command.RequestId = requestID(log.last + 1)
+	c := &commandTx{view: view{tx: tx}, at: *m.at.Load(), level: m.Level(), policy: m.access.policy.Load()}
+	result, err := c.carryOut(command)
+	stats := tx.Stats()
+	noError(t, errors.Join(err, refusalError(result), tx.Rollback()))
+	return stats.GetCursorCount()
+}
 
 // A blob that is part of many images, each of which is part of many others, is looked up
 // in each of them once: all other commands wait meanwhile.
@@ -30,13 +44,13 @@ func TestDeletionOfAMuchUsedBlob(t *testing.T) {
 		}
 		below = []*proto.Descriptor{{Digest: put.Manifest.GetDigest()}}
 	}
-	start := time.Now()
+	unlink := &proto.Command{Body: &proto.Command_UnlinkBlob{UnlinkBlob: &proto.UnlinkBlob{Repository: "app", Digest: blob}}}
+	// To begin anew with each image would take half a million visits.
+	if lookups := lookupsOf(t, log, unlink); lookups < indexes || lookups > 10*indexes {
+		t.Errorf("the deletion took %d lookups for %d images", lookups, indexes)
+	}
 	if err := s.DeleteBlob(t.Context(), "app", blob); err != nil {
 		t.Fatal(err)
-	}
-	// Some 10 ms; to begin anew with each of them takes 10 s.
-	if took := time.Since(start); took > 2*time.Second {
-		t.Errorf("the deletion took %v", took)
 	}
 	// What stays is found behind all those that do not.
 	pushBlob(t, s, "app", "shared", "a", "b")
