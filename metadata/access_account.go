@@ -250,24 +250,16 @@ func SubjectOf(account *proto.Account) policy.Subject {
 
 // Account returns an account by its name, ignoring case. It contains hashes of secrets, which must not be
 // shown. Errors: ErrAccountUnknown, ErrUnavailable.
-func (s *Store) Account(ctx context.Context, name string) (account *proto.Account, err error) {
+func (s *Store) Account(ctx context.Context, name string) (*proto.Account, error) {
 	name, _ = policy.FoldName(name)
-	err = s.read(ctx, func(v view) error {
-		account, err = v.account(name)
-		return err
-	})
-	return account, err
+	return readCurrent(ctx, s, func(v view) (*proto.Account, error) { return v.account(name) })
 }
 
 // LocalAccount is Account from this node's state, without asking other nodes. Errors:
 // ErrAccountUnknown, ErrCorrupt, ErrClosed.
-func (s *Store) LocalAccount(name string) (account *proto.Account, err error) {
+func (s *Store) LocalAccount(name string) (*proto.Account, error) {
 	name, _ = policy.FoldName(name)
-	err = s.machine.view(func(v view) error {
-		account, err = v.account(name)
-		return err
-	})
-	return account, err
+	return readLocal(s, func(v view) (*proto.Account, error) { return v.account(name) })
 }
 
 // Accounts returns at most limit accounts with names after the given one, sorted by name, and whether there
@@ -322,14 +314,12 @@ func (s *Store) putAccount(ctx context.Context, account *proto.Account, command 
 	}
 	account.Name, account.Groups = names[0], names[1:]
 	command.Account = account
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutAccount{PutAccount: command}})
-	return err
+	return s.submit(ctx, command)
 }
 
 // DeleteAccount deletes an account and ends its logins. Errors: ErrAccountUnknown, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) DeleteAccount(ctx context.Context, name string) error {
 	name, _ = policy.FoldName(name)
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteAccount{DeleteAccount: &proto.DeleteAccount{Name: name}}})
-	return err
+	return s.submit(ctx, &proto.DeleteAccount{Name: name})
 }

@@ -111,8 +111,7 @@ func (c *commandTx) expireLogins(before int64, limit int) (int, error) {
 // PutLogin adds or renews the record of a login. Errors: ErrLevel, ErrInvalid if it is too large for the log, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) PutLogin(ctx context.Context, login *proto.LoginRecord) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutLogin{PutLogin: &proto.PutLogin{Login: login}}})
-	return err
+	return s.submit(ctx, &proto.PutLogin{Login: login})
 }
 
 // LocalLogin returns the record of a login from this node's state. Errors: ErrLoginUnknown, ErrCorrupt, ErrClosed.

@@ -82,12 +82,8 @@ func (v view) currentPolicy() (*proto.Policy, error) {
 }
 
 // Policy returns the cluster's policy. Error: ErrUnavailable.
-func (s *Store) Policy(ctx context.Context) (current *proto.Policy, err error) {
-	err = s.read(ctx, func(v view) error {
-		current, err = v.currentPolicy()
-		return err
-	})
-	return current, err
+func (s *Store) Policy(ctx context.Context) (*proto.Policy, error) {
+	return readCurrent(ctx, s, view.currentPolicy)
 }
 
 // LocalPolicy returns the compiled policy from this node's state, without asking other nodes. It is never nil.
@@ -96,8 +92,5 @@ func (s *Store) LocalPolicy() *policy.Compiled { return s.machine.access.policy.
 // PutPolicy replaces the policy of the revision that the caller has seen. Errors: ErrChanged, ErrInvalid,
 // ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutPolicy(ctx context.Context, previousRevision uint64, next *proto.Policy) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutPolicy{PutPolicy: &proto.PutPolicy{
-		Policy: next, PreviousRevision: previousRevision,
-	}}})
-	return err
+	return s.submit(ctx, &proto.PutPolicy{Policy: next, PreviousRevision: previousRevision})
 }

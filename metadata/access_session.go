@@ -156,8 +156,7 @@ func (c *commandTx) expireSessions(before int64, limit int) (int, error) {
 // PutSession records a session: see NewSessionSecret for its hash. The state machine sets when it began. Errors: ErrInvalid,
 // ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutSession(ctx context.Context, session *proto.Session) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutSession{PutSession: &proto.PutSession{Session: session}}})
-	return err
+	return s.submit(ctx, &proto.PutSession{Session: session})
 }
 
 // LocalSession returns the session with this secret, by what this node knows. Errors: ErrSessionUnknown, ErrCorrupt, ErrClosed.
@@ -204,6 +203,5 @@ func (s *Store) Sessions(ctx context.Context, subject string) (sessions []*proto
 
 // EndSession ends a session, on all nodes at once. Errors: ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) EndSession(ctx context.Context, sha256 []byte) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteSession{DeleteSession: &proto.DeleteSession{Sha256: sha256}}})
-	return err
+	return s.submit(ctx, &proto.DeleteSession{Sha256: sha256})
 }

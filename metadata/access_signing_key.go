@@ -64,12 +64,8 @@ func (v view) signingKeys() (keys []*proto.SigningKey, err error) {
 
 // SigningKeys returns the keys in this node's state, newest first, without asking other nodes. To look for a missing
 // key, call CatchUp and try again. Errors: ErrCorrupt, ErrClosed.
-func (s *Store) SigningKeys() (keys []*proto.SigningKey, err error) {
-	err = s.machine.view(func(v view) error {
-		keys, err = v.signingKeys()
-		return err
-	})
-	return keys, err
+func (s *Store) SigningKeys() ([]*proto.SigningKey, error) {
+	return readLocal(s, view.signingKeys)
 }
 
 // renewSigningKey adds a signing key if there is none, or the newest is old.

@@ -103,8 +103,7 @@ func (s *Store) FlushAccountUse(ctx context.Context) error {
 
 // RecordAccountUse moves the last use of accounts forward. Errors: ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) RecordAccountUse(ctx context.Context, batch *proto.RecordAccountUse) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_RecordAccountUse{RecordAccountUse: batch}})
-	return err
+	return s.submit(ctx, batch)
 }
 
 // LocalLastUse returns when an account was last used, by this node's state and what it has yet to write; zero if no use is known.

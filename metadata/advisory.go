@@ -181,31 +181,24 @@ func (v view) spareFeed(repository, digest string) error {
 }
 
 // LocalAdvisories returns which feed is active by this node's state.
-func (s *Store) LocalAdvisories() (state *proto.Advisories, err error) {
-	err = s.machine.view(func(v view) error {
-		state, err = v.advisories()
-		return err
-	})
-	return state, err
+func (s *Store) LocalAdvisories() (*proto.Advisories, error) {
+	return readLocal(s, view.advisories)
 }
 
 // ActivateFeed makes a feed the active one, or none. Errors: ErrChanged, ErrManifestUnknown, ErrInvalid, ErrLevel, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) ActivateFeed(ctx context.Context, activate *proto.ActivateFeed) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_ActivateFeed{ActivateFeed: activate}})
-	return err
+	return s.submit(ctx, activate)
 }
 
 // NoteFeedRefresh records how a scheduled refresh has ended. Errors: ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) NoteFeedRefresh(ctx context.Context, refresh *proto.AdvisoryRefresh) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_NoteFeedRefresh{NoteFeedRefresh: &proto.NoteFeedRefresh{Refresh: refresh}}})
-	return err
+	return s.submit(ctx, &proto.NoteFeedRefresh{Refresh: refresh})
 }
 
 // AnnounceFindings makes events of new findings. Errors: ErrChanged if somebody else has, and those of NoteFeedRefresh.
 func (s *Store) AnnounceFindings(ctx context.Context, announce *proto.AnnounceFindings) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_AnnounceFindings{AnnounceFindings: announce}})
-	return err
+	return s.submit(ctx, announce)
 }
 
 // RetireFeeds deletes manifests of FeedRepository, except those that are in use or have a tag. History keeps them for its time.

@@ -38,3 +38,15 @@ func TestDispatchAllocatesNothing(t *testing.T) {
 		t.Errorf("%v allocations, error %v", allocations, err)
 	}
 }
+
+func TestSubmitRefusesWhatIsNoCommand(t *testing.T) {
+	s, log := openStore(t, StoreConfig{})
+	raiseTo(t, s, NewestLevel)
+	before := log.last
+	if err := s.submit(t.Context(), &proto.Mirror{Name: "west"}); !errors.Is(err, ErrUnknownCommand) || log.last != before {
+		t.Errorf("a record instead of a command: %v; the log grew by %d", err, log.last-before)
+	}
+	if err := s.PutMirror(t.Context(), nil); !errors.Is(err, ErrInvalid) {
+		t.Errorf("a nil body: %v", err)
+	}
+}

@@ -137,9 +137,6 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Expire.sessions_before_unix_ms": sessionsLevel,
 	"atoll.v1.Settings.upgrade_held":          HoldLevel,
 	"atoll.v1.Settings.restore":               2,
-	"atoll.v1.Restore.cluster_id":             2,
-	"atoll.v1.Restore.log_index":              2,
-	"atoll.v1.Restore.complete":               2,
 	"atoll.v1.Checkpoint.clock_unix_ms":       clockLevel,
 	"atoll.v1.ExtendUpload.rewritten_bytes":   uploadExtentsLevel,
 	"atoll.v1.UploadBegin.rest_limit_ms":      ownerUploadsLevel,
@@ -150,18 +147,6 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.PutAccount.policy_revision":     ownRulesLevel,
 	"atoll.v1.DeleteAccount.previous":         ownRulesLevel,
 	"atoll.v1.DeleteAccount.policy_revision":  ownRulesLevel,
-	"atoll.v1.PutSession.session":             sessionsLevel,
-	"atoll.v1.DeleteSession.sha256":           sessionsLevel,
-	"atoll.v1.Session.sha256":                 sessionsLevel,
-	"atoll.v1.Session.subject":                sessionsLevel,
-	"atoll.v1.Session.method":                 sessionsLevel,
-	"atoll.v1.Session.groups":                 sessionsLevel,
-	"atoll.v1.Session.generation":             sessionsLevel,
-	"atoll.v1.Session.secret_id":              sessionsLevel,
-	"atoll.v1.Session.client":                 sessionsLevel,
-	"atoll.v1.Session.created_unix_ms":        sessionsLevel,
-	"atoll.v1.Session.expires_unix_ms":        sessionsLevel,
-	"atoll.v1.DeleteRepository.repository":    deleteRepositoryLevel,
 }
 
 func init() { declareCommand((*commandTx).raiseLevel, commandKind{}) }
@@ -299,10 +284,7 @@ func (s *Store) Level() uint32 { return s.machine.Level() }
 // members know it; nodes, as from LocalNodes, are those that it has asked. Errors: ErrLevelHeld if an operator holds it
 // back, or if a node has joined or was removed since, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) RaiseLevel(ctx context.Context, level uint32, nodes []*proto.Node) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_RaiseLevel{RaiseLevel: &proto.RaiseLevel{
-		Level: level, Members: memberIDs(nodes),
-	}}})
-	return err
+	return s.submit(ctx, &proto.RaiseLevel{Level: level, Members: memberIDs(nodes)})
 }
 
 // Errors about the level.

@@ -48,7 +48,7 @@ type commandTx struct {
 	// collected are the records that expired in this transaction.
 	collected []collectedRecord
 	// republish is set when the transaction changes something that the machine publishes: nodes, cluster id,
-	// settings, level, era, recoveries, authority, policy or token keys.
+	// settings, level, era, recoveries, authority, policy, token keys or the reviews of edges.
 	republish bool
 	// written has the names of the records of each table that may have changed.
 	written map[bucket][]string

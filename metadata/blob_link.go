@@ -319,10 +319,7 @@ func (s *Store) MountBlob(ctx context.Context, repository, from, digest string) 
 // an image with an immutable tag. Errors: ErrRepositoryUnknown, ErrBlobUnknown, ErrTagImmutable, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) DeleteBlob(ctx context.Context, repository, digest string) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_UnlinkBlob{UnlinkBlob: &proto.UnlinkBlob{
-		Repository: repository, Digest: digest,
-	}}})
-	return err
+	return s.submit(ctx, &proto.UnlinkBlob{Repository: repository, Digest: digest})
 }
 
 // BlobRepositories returns at most limit repositories that have the blob, after the given one in byte order, and

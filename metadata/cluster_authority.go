@@ -68,8 +68,7 @@ func (s *Store) LocalAuthority() *proto.ClusterAuthority { return s.machine.Auth
 // PutAuthority replaces the certificates of the revision that the caller has seen (0 for none). All are trusted,
 // and the first one signs. Errors: ErrChanged, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutAuthority(ctx context.Context, previousRevision uint64, certificates []*proto.AuthorityCertificate) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutAuthority{PutAuthority: &proto.PutAuthority{
+	return s.submit(ctx, &proto.PutAuthority{
 		Authority: &proto.ClusterAuthority{Certificates: certificates}, PreviousRevision: previousRevision,
-	}}})
-	return err
+	})
 }

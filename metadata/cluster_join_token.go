@@ -189,12 +189,8 @@ func (v view) joinTokens() (tokens []*proto.JoinToken, err error) {
 }
 
 // JoinTokens returns all join tokens on record, including expired and used ones, sorted by id. Error: ErrUnavailable.
-func (s *Store) JoinTokens(ctx context.Context) (tokens []*proto.JoinToken, err error) {
-	err = s.read(ctx, func(v view) error {
-		tokens, err = v.joinTokens()
-		return err
-	})
-	return tokens, err
+func (s *Store) JoinTokens(ctx context.Context) ([]*proto.JoinToken, error) {
+	return readCurrent(ctx, s, view.joinTokens)
 }
 
 // KnowsJoinToken reports whether a token has this id and this hash of its secret, by the newest records, whether or not
@@ -212,22 +208,17 @@ func (s *Store) KnowsJoinToken(ctx context.Context, id string, sum []byte) (know
 // PutJoinToken adds a join token. It takes the token's id, hash, expiry, uses, description and member. Errors:
 // ErrChanged if the id exists, ErrNodeUnknown if the member does not, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutJoinToken(ctx context.Context, token *proto.JoinToken) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutJoinToken{PutJoinToken: &proto.PutJoinToken{Token: token}}})
-	return err
+	return s.submit(ctx, &proto.PutJoinToken{Token: token})
 }
 
 // RedeemJoinToken takes one use from a join token, unless the same node has already used it with the same key. Errors:
 // ErrJoinToken, ErrNodeRemoved, ErrNodeNameTaken if the id belongs to a node of another name, ErrInvalid,
 // ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) RedeemJoinToken(ctx context.Context, id string, sum []byte, use *proto.JoinTokenUse) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_RedeemJoinToken{RedeemJoinToken: &proto.RedeemJoinToken{
-		Id: id, Sha256: sum, Use: use,
-	}}})
-	return err
+	return s.submit(ctx, &proto.RedeemJoinToken{Id: id, Sha256: sum, Use: use})
 }
 
 // DeleteJoinToken revokes a join token. Errors: ErrJoinToken if there is none, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) DeleteJoinToken(ctx context.Context, id string) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteJoinToken{DeleteJoinToken: &proto.DeleteJoinToken{Id: id}}})
-	return err
+	return s.submit(ctx, &proto.DeleteJoinToken{Id: id})
 }

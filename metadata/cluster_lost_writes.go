@@ -33,6 +33,5 @@ func (c *commandTx) setLostWrites(command *proto.SetLostWrites) error {
 // SetLostWrites records whether a node has acknowledged writes that the cluster has lost. Errors: ErrLevel,
 // ErrNodeUnknown, ErrNodeRemoved, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) SetLostWrites(ctx context.Context, id string, lost bool) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_SetLostWrites{SetLostWrites: &proto.SetLostWrites{Id: id, Lost: lost}}})
-	return err
+	return s.submit(ctx, &proto.SetLostWrites{Id: id, Lost: lost})
 }

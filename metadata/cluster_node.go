@@ -243,12 +243,8 @@ func (v view) clusterID() (string, error) {
 }
 
 // Nodes returns all nodes, including removed ones, sorted by id. Error: ErrUnavailable.
-func (s *Store) Nodes(ctx context.Context) (nodes []*proto.Node, err error) {
-	err = s.read(ctx, func(v view) error {
-		nodes, err = v.nodes()
-		return err
-	})
-	return nodes, err
+func (s *Store) Nodes(ctx context.Context) ([]*proto.Node, error) {
+	return readCurrent(ctx, s, view.nodes)
 }
 
 // LocalNodes returns all nodes that this node knows, including removed ones, sorted by id, without asking other nodes.
@@ -261,29 +257,20 @@ func (s *Store) ClusterID() string { return s.machine.ClusterID() }
 // InitCluster gives a new cluster its id and the newest level. Errors: ErrClusterID, ErrInvalid, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) InitCluster(ctx context.Context, clusterID string) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_InitCluster{InitCluster: &proto.InitCluster{
-		ClusterId: clusterID, Level: NewestLevel, Inventory: s.cfg.FoundsWithInventory,
-	}}})
-	return err
+	return s.submit(ctx, &proto.InitCluster{ClusterId: clusterID, Level: NewestLevel, Inventory: s.cfg.FoundsWithInventory})
 }
 
 // PutNode adds a node, or updates its name, addresses, zone and capacity. If replacesID is not empty, the node takes
 // over that node's name, and that node is removed in the same step. Errors: ErrNodeNameTaken, ErrNodeRemoved,
 // ErrNodeUnknown for replacesID, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutNode(ctx context.Context, node *proto.Node, replacesID string) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutNode{PutNode: &proto.PutNode{
-		Node: node, ReplacesId: replacesID,
-	}}})
-	return err
+	return s.submit(ctx, &proto.PutNode{Node: node, ReplacesId: replacesID})
 }
 
 // SetNodeState makes a node active or draining, or removes it for good. Errors:
 // ErrNodeUnknown, ErrNodeRemoved, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) SetNodeState(ctx context.Context, id string, state proto.NodeState) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_SetNodeState{SetNodeState: &proto.SetNodeState{
-		Id: id, State: state,
-	}}})
-	return err
+	return s.submit(ctx, &proto.SetNodeState{Id: id, State: state})
 }
 
 // DrainNode makes a node draining after check has found that the other nodes can take its place. Two concurrent drains
@@ -294,19 +281,13 @@ func (s *Store) DrainNode(ctx context.Context, id string, check func() error) er
 	if err := check(); err != nil {
 		return err
 	}
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_SetNodeState{SetNodeState: &proto.SetNodeState{
-		Id: id, State: proto.NodeState_NODE_STATE_DRAINING, Active: active,
-	}}})
-	return err
+	return s.submit(ctx, &proto.SetNodeState{Id: id, State: proto.NodeState_NODE_STATE_DRAINING, Active: active})
 }
 
 // RemoveEmptyNode removes a node for good, unless it holds shards. Errors:
 // ErrNodeNotEmpty, and those of SetNodeState.
 func (s *Store) RemoveEmptyNode(ctx context.Context, id string) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_SetNodeState{SetNodeState: &proto.SetNodeState{
-		Id: id, State: proto.NodeState_NODE_STATE_REMOVED, MustBeEmpty: true,
-	}}})
-	return err
+	return s.submit(ctx, &proto.SetNodeState{Id: id, State: proto.NodeState_NODE_STATE_REMOVED, MustBeEmpty: true})
 }
 
 // SetLiveness records what the leader has seen of a node's heartbeats, unless something was recorded since the leader
@@ -314,8 +295,5 @@ func (s *Store) RemoveEmptyNode(ctx context.Context, id string) error {
 // ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) SetLiveness(ctx context.Context, seen *proto.Node, liveness proto.Liveness) error {
 	at := seen.GetLivenessUnixMs()
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_SetLiveness{SetLiveness: &proto.SetLiveness{
-		Id: seen.GetId(), Liveness: liveness, SeenUnixMs: &at,
-	}}})
-	return err
+	return s.submit(ctx, &proto.SetLiveness{Id: seen.GetId(), Liveness: liveness, SeenUnixMs: &at})
 }

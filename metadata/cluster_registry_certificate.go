@@ -46,12 +46,8 @@ func (v view) registryCertificate() (*proto.RegistryCertificate, error) {
 // RegistryCertificate returns the certificate for clients from this node's state, with revision 0 if there is none. It
 // does not ask other nodes, since clients are served without a quorum, too. It is secret. Errors: ErrCorrupt,
 // ErrClosed.
-func (s *Store) RegistryCertificate() (certificate *proto.RegistryCertificate, err error) {
-	err = s.machine.view(func(v view) error {
-		certificate, err = v.registryCertificate()
-		return err
-	})
-	return certificate, err
+func (s *Store) RegistryCertificate() (*proto.RegistryCertificate, error) {
+	return readLocal(s, view.registryCertificate)
 }
 
 // PutRegistryCertificate replaces the record whose revision the certificate has (0 for none), and increments its

@@ -92,8 +92,5 @@ func (s *Store) changeSettings(ctx context.Context, edit func(*proto.Settings)) 
 	previous := s.LocalSettings()
 	next := pb.Clone(previous).(*proto.Settings)
 	edit(next)
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutSettings{PutSettings: &proto.PutSettings{
-		Settings: next, Previous: previous,
-	}}})
-	return err
+	return s.submit(ctx, &proto.PutSettings{Settings: next, Previous: previous})
 }

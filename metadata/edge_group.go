@@ -196,14 +196,10 @@ func (s *Store) EditEdgeGroup(ctx context.Context, name string, edit func(*proto
 // PutEdgeGroup replaces the group that has the record's revision, or adds it if that is 0. Errors: ErrChanged, ErrInvalid,
 // ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutEdgeGroup(ctx context.Context, group *proto.EdgeGroup) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutEdgeGroup{PutEdgeGroup: &proto.PutEdgeGroup{Group: group}}})
-	return err
+	return s.submit(ctx, &proto.PutEdgeGroup{Group: group})
 }
 
 // DeleteEdgeGroup deletes a group, unless it has changed since it was read. Errors: those of PutEdgeGroup.
 func (s *Store) DeleteEdgeGroup(ctx context.Context, group *proto.EdgeGroup) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteEdgeGroup{DeleteEdgeGroup: &proto.DeleteEdgeGroup{
-		Name: group.GetName(), Revision: group.GetRevision(),
-	}}})
-	return err
+	return s.submit(ctx, &proto.DeleteEdgeGroup{Name: group.GetName(), Revision: group.GetRevision()})
 }

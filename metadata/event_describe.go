@@ -14,13 +14,13 @@ import (
 // maxDetailBytes bounds what the trail says about one change.
 const maxDetailBytes = 8 << 10
 
-func (s *Store) policyDetails(command *proto.Command) (details []string, err error) {
-	err = s.machine.view(func(v view) error {
-		current, err := v.currentPolicy()
-		details = strings.FieldsFunc(policy.Diff(current, command.GetPutPolicy().GetPolicy()), func(r rune) bool { return r == '\n' })
-		return err
-	})
-	return details, err
+func (s *Store) policyDetails(command *proto.Command) ([]string, error) {
+	current, err := readLocal(s, view.currentPolicy)
+	if err != nil {
+		return nil, err
+	}
+	difference := policy.Diff(current, command.GetPutPolicy().GetPolicy())
+	return strings.FieldsFunc(difference, func(r rune) bool { return r == '\n' }), nil
 }
 
 func (s *Store) projectDetails(command *proto.Command) ([]string, error) {

@@ -76,12 +76,8 @@ func (s *Store) NewestPlace() ChangePlace {
 }
 
 // OldestPlace returns the place before all changes that are on record.
-func (s *Store) OldestPlace() (place ChangePlace, err error) {
-	err = s.machine.view(func(v view) error {
-		place, err = v.droppedChanges()
-		return err
-	})
-	return place, err
+func (s *Store) OldestPlace() (ChangePlace, error) {
+	return readLocal(s, view.droppedChanges)
 }
 
 // FeedBounds say where the feed begins and ends. Serials also count the changes that are only on the trail.

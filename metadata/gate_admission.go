@@ -46,8 +46,7 @@ func init() {
 
 // admitManifests refuses the command if its image is gone, and leaves out parts that are.
 func (c *commandTx) admitManifests(command *proto.Admit) error {
-	all := command.GetAdmissions()
-	for i, facts := range all {
+	for i, facts := range command.GetAdmissions() {
 		repository, digest := facts.GetRepository(), facts.GetDigest()
 		admission, present, err := c.admissionToChange(repository, digest)
 		switch restored := c.command.GetFromBackup(); {
@@ -202,8 +201,7 @@ func (s *Store) LocalFirstPusher(repository string, manifest *proto.Manifest) (a
 // Admit adds facts to the admissions of an image and its parts. Errors: ErrManifestUnknown, ErrInvalid, ErrLevel, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) Admit(ctx context.Context, facts []*proto.Admission) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_Admit{Admit: &proto.Admit{Admissions: facts}}})
-	return err
+	return s.submit(ctx, &proto.Admit{Admissions: facts})
 }
 
 // NoteExemptRead records that an account reads a manifest which a gate refuses, unless that is on record. Errors: ErrLevel,
@@ -212,10 +210,9 @@ func (s *Store) NoteExemptRead(ctx context.Context, c *gate.Case, account string
 	if !lacksExemptRead(c.Admission, account, byRight) {
 		return nil
 	}
-	_, err := s.propose(WithAccount(ctx, account), &proto.Command{Body: &proto.Command_NoteExemptRead{NoteExemptRead: &proto.NoteExemptRead{
+	return s.submit(WithAccount(ctx, account), &proto.NoteExemptRead{
 		Repository: c.Repository, Digest: c.Digest, ByRight: byRight,
-	}}})
-	return err
+	})
 }
 
 // defineAdmissions adds the admissions to a backup's definitions, in batches.

@@ -152,14 +152,12 @@ func (s *Store) LocalRulings() *gate.Rulings { return s.machine.rulings.Load() }
 
 // PutRuling adds a ban or an exception. Errors: ErrChanged if its id is taken, ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutRuling(ctx context.Context, ruling *proto.Ruling) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutRuling{PutRuling: &proto.PutRuling{Ruling: ruling}}})
-	return err
+	return s.submit(ctx, &proto.PutRuling{Ruling: ruling})
 }
 
 // DeleteRuling removes a ban or an exception. Errors: ErrChanged if it is gone, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) DeleteRuling(ctx context.Context, id string) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteRuling{DeleteRuling: &proto.DeleteRuling{Id: id}}})
-	return err
+	return s.submit(ctx, &proto.DeleteRuling{Id: id})
 }
 
 func (s *Store) defineRulings(define defineFunc) error {

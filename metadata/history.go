@@ -33,11 +33,7 @@ func deletedPrefix(scope policy.Scope) string { return string(keyOf(scope.String
 
 // deleted returns a manifest that history keeps, or nil.
 func (v view) deleted(repository, digest string) (*proto.DeletedManifest, error) {
-	deleted := &proto.DeletedManifest{}
-	if found, err := v.record(bucketDeleted, keyOf(repository, digest), deleted); err != nil || !found {
-		return nil, err
-	}
-	return deleted, nil
+	return findRecord[*proto.DeletedManifest](v, bucketDeleted, keyOf(repository, digest))
 }
 
 // anyManifest returns a manifest of the repository or of its history, without content, or nil.

@@ -52,11 +52,7 @@ func leaveOutInventory(part *proto.Import) {
 
 // layer returns a layer's state, or nil if it has none. The level must have layers.
 func (v view) layer(digest string) (*proto.LayerState, error) {
-	state := &proto.LayerState{}
-	if found, err := v.record(bucketLayers, keyOf(digest), state); err != nil || !found {
-		return nil, err
-	}
-	return state, nil
+	return findRecord[*proto.LayerState](v, bucketLayers, keyOf(digest))
 }
 
 // changeLayer replaces a layer's state, and drops the old one's list. Either may be nil.
@@ -188,8 +184,7 @@ func (c *commandTx) replaceInList(digest string, id []byte, next []*proto.Extent
 // PutLayerState replaces the revision of a layer's state that it names. Errors: ErrChanged, also if the layer is gone,
 // ErrHolderUnknown, ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutLayerState(ctx context.Context, put *proto.PutLayerState) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutLayerState{PutLayerState: put}})
-	return err
+	return s.submit(ctx, put)
 }
 
 // RetryLayers has at most MaxRetriedLayers layers read anew, and returns how many of them it knows. Errors: ErrInvalid, ErrLevel,

@@ -173,8 +173,7 @@ func (c *commandTx) queueOldLayers(*proto.QueueOldLayers) error {
 // QueueOldLayers queues the layers of some more images, while LayerCounts.CatchingUp is set. Errors: ErrLevel, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) QueueOldLayers(ctx context.Context) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_QueueOldLayers{QueueOldLayers: &proto.QueueOldLayers{}}})
-	return err
+	return s.submit(ctx, &proto.QueueOldLayers{})
 }
 
 // LayerCounts counts layers by their phase.

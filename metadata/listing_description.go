@@ -173,8 +173,7 @@ func (s *Store) DescribeRepository(ctx context.Context, repository string, text,
 	if refused, ok := errors.AsType[*refusal](checkDescriptionSize(&proto.Description{Text: command.GetText(), Readme: command.GetReadme()})); ok {
 		return refusalError(refused.result) // The log might not even take it.
 	}
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DescribeRepository{DescribeRepository: command}})
-	return err
+	return s.submit(ctx, command)
 }
 
 // Description returns what was written by hand about a repository; an empty record for nothing. Errors: ErrRepositoryUnknown, ErrUnavailable.

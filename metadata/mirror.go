@@ -90,9 +90,8 @@ func (c *commandTx) advanceMirror(command *proto.AdvanceMirror) error {
 
 // mirrorProgress returns nil if there is no mirror of that name and id.
 func (v view) mirrorProgress(name string, id uint64) (*proto.MirrorProgress, error) {
-	progress := &proto.MirrorProgress{}
-	found, err := v.record(bucketMirrorProgress, keyOf(name), progress)
-	if err != nil || !found || progress.GetId() != id {
+	progress, err := findRecord[*proto.MirrorProgress](v, bucketMirrorProgress, keyOf(name))
+	if err != nil || progress.GetId() != id {
 		return nil, err
 	}
 	return progress, nil
@@ -113,31 +112,22 @@ func (s *Store) Mirror(ctx context.Context, name string) (*proto.Mirror, error) 
 }
 
 // MirrorProgress returns how a mirror is doing by this node's state, or nil if it is gone.
-func (s *Store) MirrorProgress(mirror *proto.Mirror) (progress *proto.MirrorProgress, err error) {
-	err = s.machine.view(func(v view) error {
-		progress, err = v.mirrorProgress(mirror.GetName(), mirror.GetId())
-		return err
-	})
-	return progress, err
+func (s *Store) MirrorProgress(mirror *proto.Mirror) (*proto.MirrorProgress, error) {
+	return readLocal(s, func(v view) (*proto.MirrorProgress, error) { return v.mirrorProgress(mirror.GetName(), mirror.GetId()) })
 }
 
 // PutMirror creates a mirror, or changes the revision that it names. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) PutMirror(ctx context.Context, put *proto.PutMirror) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutMirror{PutMirror: put}})
-	return err
+	return s.submit(ctx, put)
 }
 
 // DeleteMirror deletes a mirror, unless it has changed since it was read. Errors: those of PutMirror.
 func (s *Store) DeleteMirror(ctx context.Context, mirror *proto.Mirror) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteMirror{DeleteMirror: &proto.DeleteMirror{
-		Name: mirror.GetName(), Revision: mirror.GetRevision(),
-	}}})
-	return err
+	return s.submit(ctx, &proto.DeleteMirror{Name: mirror.GetName(), Revision: mirror.GetRevision()})
 }
 
 // AdvanceMirror records how a mirror is doing. Errors: ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) AdvanceMirror(ctx context.Context, progress *proto.MirrorProgress) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_AdvanceMirror{AdvanceMirror: &proto.AdvanceMirror{Progress: progress}}})
-	return err
+	return s.submit(ctx, &proto.AdvanceMirror{Progress: progress})
 }

@@ -204,11 +204,7 @@ func (v view) project(name string) (*proto.Project, error) {
 	if level, err := v.level(); err != nil || level < ProjectsLevel {
 		return nil, err
 	}
-	p := &proto.Project{}
-	if found, err := v.record(bucketProjects, keyOf(name), p); err != nil || !found {
-		return nil, err
-	}
-	return p, nil
+	return findRecord[*proto.Project](v, bucketProjects, keyOf(name))
 }
 
 // eachProject visits all projects by name.

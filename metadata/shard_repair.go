@@ -181,17 +181,13 @@ func (s *Store) MoveShards(ctx context.Context, moves []*proto.ShardMove) (moved
 // ReportShards marks at most 1000 shards as damaged, ignoring those that have moved since. Errors: ErrInvalid,
 // ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) ReportShards(ctx context.Context, shards []*proto.ShardRef) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_ReportShards{ReportShards: &proto.ReportShards{Shards: shards}}})
-	return err
+	return s.submit(ctx, &proto.ReportShards{Shards: shards})
 }
 
 // ReplaceExtent replaces an extent by durable ones with the same bytes. The old shards become garbage. Errors:
 // ErrExtentUnknown, ErrHolderUnknown, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) ReplaceExtent(ctx context.Context, id []byte, extents []*proto.Extent) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_ReplaceExtent{ReplaceExtent: &proto.ReplaceExtent{
-		ExtentId: id, Extents: extents,
-	}}})
-	return err
+	return s.submit(ctx, &proto.ReplaceExtent{ExtentId: id, Extents: extents})
 }
 
 // Extents returns up to limit extents from this node's state, sorted by id, starting after the given id or at the first

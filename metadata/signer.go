@@ -106,14 +106,10 @@ func SignerRevision(signer *proto.Signer) uint64 {
 // ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutSigner(ctx context.Context, signer *proto.Signer, previous uint64) error {
 	signer.Revision = SignerRevision(signer)
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutSigner{PutSigner: &proto.PutSigner{Signer: signer, PreviousRevision: previous}}})
-	return err
+	return s.submit(ctx, &proto.PutSigner{Signer: signer, PreviousRevision: previous})
 }
 
 // DeleteSigner deletes a signer, unless it has changed since it was read. Errors: those of PutSigner.
 func (s *Store) DeleteSigner(ctx context.Context, signer *proto.Signer) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteSigner{DeleteSigner: &proto.DeleteSigner{
-		Name: signer.GetName(), Revision: signer.GetRevision(),
-	}}})
-	return err
+	return s.submit(ctx, &proto.DeleteSigner{Name: signer.GetName(), Revision: signer.GetRevision()})
 }

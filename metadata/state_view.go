@@ -114,6 +114,15 @@ func newMessage[M pb.Message]() M {
 	return none.ProtoReflect().New().Interface().(M)
 }
 
+// findRecord returns the message stored under key, or nil if there is none.
+func findRecord[M pb.Message](v view, b bucket, key []byte) (none M, _ error) {
+	record := newMessage[M]()
+	if found, err := v.record(b, key, record); err != nil || !found {
+		return none, err
+	}
+	return record, nil
+}
+
 // recordsIn decodes all messages of a span, in the order of their keys.
 func recordsIn[M pb.Message](v view, b bucket, s span) (records []M, err error) {
 	err = v.scan(b, s, func(key, value []byte) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 	pb "google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/loop"
@@ -119,6 +120,24 @@ func (s *Store) read(ctx context.Context, read func(view) error) error {
 	return s.machine.view(read)
 }
 
+// readCurrent is Store.read for a function that returns a value.
+func readCurrent[T any](ctx context.Context, s *Store, read func(view) (T, error)) (found T, err error) {
+	err = s.read(ctx, func(v view) error {
+		found, err = read(v)
+		return err
+	})
+	return found, err
+}
+
+// readLocal returns what read finds in this node's state, without asking other nodes.
+func readLocal[T any](s *Store, read func(view) (T, error)) (found T, err error) {
+	err = s.machine.view(func(v view) error {
+		found, err = read(v)
+		return err
+	})
+	return found, err
+}
+
 // cutOffWait leaves time for a quorum that has just returned.
 const cutOffWait = 50 * time.Millisecond
 
@@ -195,6 +214,18 @@ func (s *Store) propose(ctx context.Context, command *proto.Command) (*proto.Res
 		return nil, err
 	}
 	return result, refusalError(result)
+}
+
+// submit proposes the declared command that has this body, for callers that need no result.
+func (s *Store) submit(ctx context.Context, body pb.Message) error {
+	kind, declared := declaredCommands[body.ProtoReflect().Descriptor()]
+	if !declared {
+		return fmt.Errorf("%w: %T", ErrUnknownCommand, body)
+	}
+	command := &proto.Command{}
+	command.ProtoReflect().Set(kind.field, protoreflect.ValueOfMessage(body.ProtoReflect()))
+	_, err := s.propose(ctx, command)
+	return err
 }
 
 // proposeOnce stamps the command and proposes the same bytes until the outcome is known or ctx ends.

@@ -20,19 +20,14 @@ func (s *Store) Precheck(command *proto.Command) error {
 }
 
 // LocalFirstBelow returns a repository of this node's state that has an upstream's prefix; empty if there is none.
-func (s *Store) LocalFirstBelow(upstream string) (repository string, err error) {
-	err = s.machine.view(func(v view) error {
-		repository, err = v.firstBelow(upstream)
-		return err
-	})
-	return repository, err
+func (s *Store) LocalFirstBelow(upstream string) (string, error) {
+	return readLocal(s, func(v view) (string, error) { return v.firstBelow(upstream) })
 }
 
 // DeleteEmptyUpstream deletes an upstream that has no repositories. Errors: ErrChanged if it has some or is gone, ErrLevel,
 // ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) DeleteEmptyUpstream(ctx context.Context, name string) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteUpstream{DeleteUpstream: &proto.DeleteUpstream{Name: name}}})
-	return err
+	return s.submit(ctx, &proto.DeleteUpstream{Name: name})
 }
 
 // asInvalid turns a refusal of the state machine into the error that its proposer would get.

@@ -161,8 +161,5 @@ func (s *Store) Tags(ctx context.Context, repository, after string, limit int) (
 // DeleteTag deletes a tag but not its manifest, if the precondition holds for the tag; nil means no precondition.
 // Errors: ErrPrecondition, ErrTagImmutable, ErrRepositoryUnknown, ErrTagUnknown, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) DeleteTag(ctx context.Context, repository, tag string, wanted *proto.Precondition) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteTag{DeleteTag: &proto.DeleteTag{
-		Repository: repository, Tag: tag, Precondition: wanted,
-	}}})
-	return err
+	return s.submit(ctx, &proto.DeleteTag{Repository: repository, Tag: tag, Precondition: wanted})
 }

@@ -352,15 +352,11 @@ func (s *Store) ExtendUpload(ctx context.Context, extend *proto.ExtendUpload) er
 		}
 	}
 	s.limitAge(extend.GetBegin())
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_ExtendUpload{ExtendUpload: extend}})
-	return err
+	return s.submit(ctx, extend)
 }
 
 // CancelUpload deletes the owner's upload in progress. Errors: ErrUploadUnknown, ErrUploadFinished, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) CancelUpload(ctx context.Context, repository, id, owner string) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_CancelUpload{CancelUpload: &proto.CancelUpload{
-		Id: id, Repository: repository, Owner: owner, AgeLimitMs: s.ageLimit(),
-	}}})
-	return err
+	return s.submit(ctx, &proto.CancelUpload{Id: id, Repository: repository, Owner: owner, AgeLimitMs: s.ageLimit()})
 }

@@ -130,8 +130,7 @@ func (s *Store) LocalUpstream(name string) *proto.Upstream {
 // PutUpstream adds an upstream, or changes the revision that it names. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) PutUpstream(ctx context.Context, upstream *proto.Upstream) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutUpstream{PutUpstream: &proto.PutUpstream{Upstream: upstream}}})
-	return err
+	return s.submit(ctx, &proto.PutUpstream{Upstream: upstream})
 }
 
 // RemoveUpstream deletes an upstream's repositories, counts them, and then deletes the upstream. If it is cut off, it can be repeated.
@@ -155,8 +154,7 @@ func (s *Store) RemoveUpstream(ctx context.Context, upstream *proto.Upstream) (d
 			return deleted, err
 		}
 		if next == "" {
-			_, err = s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteUpstream{DeleteUpstream: &proto.DeleteUpstream{Name: name}}})
-			return deleted, err
+			return deleted, s.DeleteEmptyUpstream(ctx, name)
 		}
 		if err := s.DeleteRepository(ctx, next); err != nil && !errors.Is(err, ErrRepositoryUnknown) {
 			return deleted, fmt.Errorf("delete repository %s: %w", next, err)

@@ -29,8 +29,7 @@ func (c *commandTx) putNameCheck(command *proto.PutNameCheck) error {
 // PutNameCheck records what the default upstream has said about a repository's name. Errors: ErrRepositoryUnknown, ErrInvalid, ErrLevel,
 // ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutNameCheck(ctx context.Context, repository string, check *proto.NameCheck) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutNameCheck{PutNameCheck: &proto.PutNameCheck{Repository: repository, Check: check}}})
-	return err
+	return s.submit(ctx, &proto.PutNameCheck{Repository: repository, Check: check})
 }
 
 // NameUse says what is stored under the name of a repository.

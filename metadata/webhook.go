@@ -127,14 +127,10 @@ func (s *Store) Webhook(ctx context.Context, name string) (*proto.Webhook, error
 // PutWebhook creates a webhook, or changes the revision that it names. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) PutWebhook(ctx context.Context, put *proto.PutWebhook) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutWebhook{PutWebhook: put}})
-	return err
+	return s.submit(ctx, put)
 }
 
 // DeleteWebhook deletes a webhook, unless it has changed since it was read. Errors: those of PutWebhook.
 func (s *Store) DeleteWebhook(ctx context.Context, hook *proto.Webhook) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteWebhook{DeleteWebhook: &proto.DeleteWebhook{
-		Name: hook.GetName(), Revision: hook.GetRevision(),
-	}}})
-	return err
+	return s.submit(ctx, &proto.DeleteWebhook{Name: hook.GetName(), Revision: hook.GetRevision()})
 }

@@ -37,9 +37,8 @@ func PlaceReached(progress *proto.WebhookProgress) ChangePlace {
 
 // webhookProgress returns nil if there is no webhook of that name and id.
 func (v view) webhookProgress(name string, id uint64) (*proto.WebhookProgress, error) {
-	progress := &proto.WebhookProgress{}
-	found, err := v.record(bucketWebhookProgress, keyOf(name), progress)
-	if err != nil || !found || progress.GetId() != id {
+	progress, err := findRecord[*proto.WebhookProgress](v, bucketWebhookProgress, keyOf(name))
+	if err != nil || progress.GetId() != id {
 		return nil, err
 	}
 	return progress, nil
@@ -95,12 +94,8 @@ func (c *commandTx) trimRefused(name string, keep int) error {
 }
 
 // WebhookProgress returns how far a webhook has come by this node's state, or nil if it is gone.
-func (s *Store) WebhookProgress(hook *proto.Webhook) (progress *proto.WebhookProgress, err error) {
-	err = s.machine.view(func(v view) error {
-		progress, err = v.webhookProgress(hook.GetName(), hook.GetId())
-		return err
-	})
-	return progress, err
+func (s *Store) WebhookProgress(hook *proto.Webhook) (*proto.WebhookProgress, error) {
+	return readLocal(s, func(v view) (*proto.WebhookProgress, error) { return v.webhookProgress(hook.GetName(), hook.GetId()) })
 }
 
 // RefusedEvents returns the first limit events that a webhook has set aside by this node's state, and how many there are.
@@ -132,8 +127,5 @@ func (s *Store) AdvanceWebhooks(ctx context.Context, progress []*proto.WebhookPr
 
 // SetEventAside keeps an event that a webhook has refused, or forgets it once it is settled. Errors: ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) SetEventAside(ctx context.Context, hook *proto.Webhook, event *proto.RefusedEvent, settled bool) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_SetEventAside{SetEventAside: &proto.SetEventAside{
-		Name: hook.GetName(), Id: hook.GetId(), Event: event, Settled: settled,
-	}}})
-	return err
+	return s.submit(ctx, &proto.SetEventAside{Name: hook.GetName(), Id: hook.GetId(), Event: event, Settled: settled})
 }
