@@ -10,6 +10,7 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/findings"
 	"github.com/atollregistry/atoll/node/internal/inventory"
+	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/internal/trust"
 	"github.com/atollregistry/atoll/node/operator"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -27,7 +28,7 @@ func openAdvisories(c *core, layers *inventory.Inventory, verifier *trust.Verifi
 	finder.Guard = c.guard
 	return finder, capability{
 		routes:    func(a *api.API) { finder.Register(a, operations) },
-		metrics:   []prometheus.Collector{finder},
+		metrics:   []prometheus.Collector{scrape.Func(finder.Export)},
 		problems:  finder.Problems,
 		work:      finder.Survey,
 		lead:      []func(context.Context){finder.Refresh, finder.Announce, finder.Tidy},

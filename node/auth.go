@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/directory"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/web"
+	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/upgrade"
@@ -83,9 +83,10 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 // watchLogins has the status and a metric tell when a source of logins fails. fault covers outages and mistakes alike.
 func (p *parts) watchLogins(source operator.LoginSource, fault func() string) {
 	p.logins.sources = append(p.logins.sources, source)
-	p.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "atoll_login_source_failing", Help: "1 while this node can't ask the directory or an issuer.", ConstLabels: prometheus.Labels{"source": source.Name},
-	}, func() float64 { return oneIf(fault() != "") }))
+	p.metrics.MustRegister(scrape.Func(func(out scrape.Output) {
+		out.Gauge("atoll_login_source_failing", "1 while this node can't ask the directory or an issuer.", "source").
+			SetBool(fault() != "", source.Name)
+	}))
 }
 
 // openAudit opens the audit log; nil if there is none.

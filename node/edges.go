@@ -12,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/edgehub"
 	"github.com/atollregistry/atoll/node/internal/gatekeeper"
+	"github.com/atollregistry/atoll/node/internal/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -26,7 +27,7 @@ func edgeCapability(c *core, keeper *gatekeeper.Keeper) capability {
 		gateway:    func(cfg *gateway.Config) { cfg.Edges = hub },
 		endStreams: hub.End,
 		routes:     func(a *api.API) { edges.Register(a, c.store, hub, &c.trail) },
-		metrics:    []prometheus.Collector{hub},
+		metrics:    []prometheus.Collector{scrape.Func(hub.Export)},
 		problems:   hub.Problems,
 		work:       hub.Run,
 		lead:       []func(context.Context){hub.Lead},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/node/internal/health"
+	"github.com/atollregistry/atoll/node/internal/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -21,7 +22,7 @@ func (p *parts) openHealth() {
 func (p *parts) isImpaired(id string) bool { return p.health != nil && p.health.IsImpaired(id) }
 
 func networkCapability(monitor *health.Monitor) capability {
-	return capability{serve: monitor.Run, problems: monitor.Problems, metrics: []prometheus.Collector{monitor}}
+	return capability{serve: monitor.Run, problems: monitor.Problems, metrics: []prometheus.Collector{scrape.Func(monitor.Export)}}
 }
 
 // networkService implements atoll.NetworkServer.

@@ -10,20 +10,20 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/flow"
-	"github.com/atollregistry/atoll/node/internal/health"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"google.golang.org/grpc"
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/internal/health"
+	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/internal/upkeepmetrics"
 	"github.com/atollregistry/atoll/node/lineage"
 	"github.com/atollregistry/atoll/node/membership"
@@ -105,7 +105,7 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 			err = errors.Join(err, p.close())
 		}
 	}()
-	p.metrics.MustRegister(newBuildMetric(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	p.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if p.folder, err = datafolder.Open(n.cfg.Home(), n.cfg.Name); err != nil {
 		return p, err
 	}
@@ -295,7 +295,9 @@ func (p *parts) openServices(n *Node) (err error) {
 	p.sweeps.Store(p.blobs)
 	p.closers = append(p.closers, p.blobs.Close)
 	known := &operator.Operations{Access: access.Access{Store: p.store}, Self: p.self, Replica: p.replica, Blobs: p.blobs, Peers: p.peers}
-	p.metrics.MustRegister(newClusterMetrics(p), upkeepmetrics.Repair(known.Repair, p.blobs.ScrubStatus, p.component("metrics")), upkeepmetrics.Cache(p.blobs.Cache))
+	cluster := &clusterMetrics{node: p, log: p.component("metrics")}
+	p.metrics.MustRegister(scrape.Func(cluster.export))
+	p.metrics.MustRegister(upkeepmetrics.Repair(known.Repair, p.blobs.ScrubStatus, p.component("metrics")), upkeepmetrics.Cache(p.blobs.Cache))
 
 	p.rpc = transport.NewServer(p.clusterID, p.peerAuth.MayCall, p.tracing.Calls())
 	p.lines = transport.NewLineServer(p.clusterID, p.peerAuth.MayCall)

@@ -9,6 +9,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/gatekeeper"
+	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/internal/troubles"
 	"github.com/atollregistry/atoll/node/operator"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -26,7 +27,7 @@ func projectCapability(c *core, keeper *gatekeeper.Keeper, operations *operator.
 				LacksAccount: operations.LacksAccount,
 			})
 		},
-		metrics:   []prometheus.Collector{finder},
+		metrics:   []prometheus.Collector{scrape.Func(finder.Export)},
 		problems:  func(context.Context) (problems, notes []string, err error) { return nil, finder.Notes(), nil },
 		restorers: map[string]restorer{metadata.DefinesProject: restoreWith(c.store, restoreProject)},
 	}

@@ -34,7 +34,6 @@ func (p *parts) clientTLS(logger zerolog.Logger) (_ *tls.Config, err error) {
 		}
 		p.followed["registry.tls.client-ca"] = p.clientAuthority
 	}
-	p.metrics.MustRegister(newExpiryMetric(p.certificates.NotAfter))
 	return gateway.TLSConfig(p.certificates, p.clientAuthority), nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -271,47 +272,25 @@ func (s *Status) noteAlignment(p prospects) {
 // scrapeWait is how long a scrape waits for the margin of the extents.
 const scrapeWait = time.Second
 
-var (
-	survivesNodes = prometheus.NewDesc("atoll_survives_nodes",
-		"How many more nodes may fail now, whichever they are, without the loss of the quorum or of a blob.", nil, nil)
-	survivesZone = prometheus.NewDesc("atoll_survives_zone",
-		"1 if any one zone may fail now without the loss of the quorum or of a blob.", nil, nil)
-	expectedNodes = prometheus.NewDesc("atoll_survives_nodes_expected",
-		"What atoll_survives_nodes is once all nodes answer and all extents have the layout of new ones.", nil, nil)
-	expectedZone = prometheus.NewDesc("atoll_survives_zone_expected",
-		"1 if the setting redundancy is zone, or if it is auto and the nodes are in three or more zones.", nil, nil)
-)
-
 // Metrics returns the metrics of what the cluster survives. They share their counts with the status.
-func (o *Operations) Metrics() prometheus.Collector { return survivalMetrics{o} }
+func (o *Operations) Metrics() prometheus.Collector { return scrape.Func(o.exportSurvival) }
 
-type survivalMetrics struct{ o *Operations }
-
-// Describe implements prometheus.Collector.
-func (m survivalMetrics) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{survivesNodes, survivesZone, expectedNodes, expectedZone} {
-		descriptions <- d
-	}
-}
-
-// Collect implements prometheus.Collector. It leaves out what is not known yet.
-func (m survivalMetrics) Collect(metrics chan<- prometheus.Metric) {
-	send := func(nodes, zone *prometheus.Desc, s Survival) {
-		survivesZone := 0.0
-		if s.Zone {
-			survivesZone = 1
-		}
-		metrics <- prometheus.MustNewConstMetric(nodes, prometheus.GaugeValue, float64(s.Nodes))
-		metrics <- prometheus.MustNewConstMetric(zone, prometheus.GaugeValue, survivesZone)
-	}
-	nodes := m.o.nodeStatuses()
-	p, err := m.o.prospects(context.Background(), nodes, votesOf(nodes).hasQuorum(m.o.Ready()), scrapeWait)
+// exportSurvival leaves out what is not known yet.
+func (o *Operations) exportSurvival(out scrape.Output) {
+	nodes := o.nodeStatuses()
+	p, err := o.prospects(context.Background(), nodes, votesOf(nodes).hasQuorum(o.Ready()), scrapeWait)
 	if err != nil {
-		m.o.Log.Warn().Err(err).Msg("no metrics of what the cluster survives")
+		o.Log.Warn().Err(err).Msg("no metrics of what the cluster survives")
 		return
 	}
-	send(expectedNodes, expectedZone, p.expected())
+	expected := p.expected()
+	out.Gauge("atoll_survives_nodes_expected",
+		"What atoll_survives_nodes is once all nodes answer and all extents have the layout of new ones.").Set(float64(expected.Nodes))
+	out.Gauge("atoll_survives_zone_expected", "1 if the setting redundancy is zone, or if it is auto and the nodes are in three or more zones.").
+		SetBool(expected.Zone)
 	if now, _ := p.survival(); now != nil {
-		send(survivesNodes, survivesZone, *now)
+		out.Gauge("atoll_survives_nodes", "How many more nodes may fail now, whichever they are, without the loss of the quorum or of a blob.").
+			Set(float64(now.Nodes))
+		out.Gauge("atoll_survives_zone", "1 if any one zone may fail now without the loss of the quorum or of a blob.").SetBool(now.Zone)
 	}
 }

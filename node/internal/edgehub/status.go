@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api/edges"
+	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -91,32 +90,25 @@ func (h *Hub) Lead(ctx context.Context) {
 	}
 }
 
-var (
-	edgesDesc  = prometheus.NewDesc("atoll_edges", "Edges that have reported within the last hour, by their state. Only the leader has it.", []string{"group", "state"}, nil)
-	failedDesc = prometheus.NewDesc("atoll_edges_warm_failed", "Edges that can't get an image which they should keep warm. Only the leader has it.", []string{"group"}, nil)
-	tokenDesc  = prometheus.NewDesc("atoll_edges_token_expiry_timestamp_seconds", "When the last token of a group expires, Unix time. Only the leader has it.", []string{"group"}, nil)
-)
-
-// Describe implements prometheus.Collector.
-func (h *Hub) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{edgesDesc, failedDesc, tokenDesc} {
-		descriptions <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (h *Hub) Collect(metrics chan<- prometheus.Metric) {
+// Export sets the metrics of edges.
+func (h *Hub) Export(out scrape.Output) {
 	tallies := h.tallies.Load()
 	if tallies == nil {
 		return
 	}
+	counts := out.Gauge("atoll_edges",
+		"Edges that have reported within the last hour, by their state. Only the leader has it.", "group", "state")
+	failed := out.Gauge("atoll_edges_warm_failed",
+		"Edges that can't get an image which they should keep warm. Only the leader has it.", "group")
+	expiry := out.Gauge("atoll_edges_token_expiry_timestamp_seconds",
+		"When the last token of a group expires, Unix time. Only the leader has it.", "group")
 	for name, t := range *tallies {
 		for state, count := range t.states {
-			metrics <- prometheus.MustNewConstMetric(edgesDesc, prometheus.GaugeValue, float64(count), name, state)
+			counts.Set(float64(count), name, state)
 		}
-		metrics <- prometheus.MustNewConstMetric(failedDesc, prometheus.GaugeValue, float64(t.failed), name)
+		failed.Set(float64(t.failed), name)
 		if last := t.lastToken(); last > 0 {
-			metrics <- prometheus.MustNewConstMetric(tokenDesc, prometheus.GaugeValue, float64(last/1000), name)
+			expiry.SetTime(time.UnixMilli(last), name)
 		}
 	}
 }

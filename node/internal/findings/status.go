@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -124,37 +123,20 @@ func (f *Finder) problems(state *proto.Advisories) (problems, notes []string) {
 	return problems, notes
 }
 
-var (
-	dateMetric     = prometheus.NewDesc("atoll_advisories_date_timestamp_seconds", "The time of the newest record in the active feed of advisories.", nil, nil)
-	oldMetric      = prometheus.NewDesc("atoll_advisories_old", "1 if the active feed of advisories is older than advisories.max-age.", nil, nil)
-	recordsMetric  = prometheus.NewDesc("atoll_advisories_records", "Records in the active feed of advisories; 0 without one.", nil, nil)
-	failuresMetric = prometheus.NewDesc("atoll_advisories_failed_refreshes", "Scheduled refreshes of the advisories that have failed in a row.", nil, nil)
-	pendingMetric  = prometheus.NewDesc("atoll_advisories_announcing", "1 while new findings have yet to become events.", nil, nil)
-)
-
-// Describe implements prometheus.Collector.
-func (f *Finder) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{dateMetric, oldMetric, recordsMetric, failuresMetric, pendingMetric} {
-		descriptions <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (f *Finder) Collect(values chan<- prometheus.Metric) {
+// Export sets the metrics of advisories.
+func (f *Finder) Export(out scrape.Output) {
 	state, err := f.Store.LocalAdvisories()
 	if err != nil {
 		f.Log.Warn().Err(err).Msg("no metrics of advisories")
 		return
 	}
-	gauge := func(d *prometheus.Desc, value float64) {
-		values <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value)
-	}
-	oneIf := map[bool]float64{true: 1}
 	active := state.GetActive()
 	date := time.UnixMilli(active.GetDateUnixMs())
-	gauge(dateMetric, float64(date.Unix()))
-	gauge(oldMetric, oneIf[active != nil && f.isOld(date)])
-	gauge(recordsMetric, float64(active.GetRecords()))
-	gauge(failuresMetric, float64(f.lastRefresh(state).GetFailures()))
-	gauge(pendingMetric, oneIf[state.GetAnnouncing() != ""])
+	out.Gauge("atoll_advisories_date_timestamp_seconds", "The time of the newest record in the active feed of advisories.").SetTime(date)
+	out.Gauge("atoll_advisories_old", "1 if the active feed of advisories is older than advisories.max-age.").
+		SetBool(active != nil && f.isOld(date))
+	out.Gauge("atoll_advisories_records", "Records in the active feed of advisories; 0 without one.").Set(float64(active.GetRecords()))
+	out.Gauge("atoll_advisories_failed_refreshes", "Scheduled refreshes of the advisories that have failed in a row.").
+		Set(float64(f.lastRefresh(state).GetFailures()))
+	out.Gauge("atoll_advisories_announcing", "1 while new findings have yet to become events.").SetBool(state.GetAnnouncing() != "")
 }

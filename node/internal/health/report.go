@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
+	"github.com/atollregistry/atoll/node/internal/scrape"
 )
 
 // Problems returns the lines for the status. A broken network is a problem, and a busy one is a note.
@@ -73,31 +73,17 @@ func (c complaint) direction() string {
 	return "inbound"
 }
 
-var (
-	busyMetric  = prometheus.NewDesc("atoll_network_busy", "1 while transfers fill this node's network link, so that its clients take turns.", nil, nil)
-	asideMetric = prometheus.NewDesc("atoll_network_set_aside",
-		"1 for a node that is set aside because its network only half works, with the fault and its direction at that node; otherwise 0.",
-		[]string{"name", "fault", "direction"}, nil)
-)
-
-// Describe implements prometheus.Collector.
-func (m *Monitor) Describe(descriptions chan<- *prometheus.Desc) {
-	descriptions <- busyMetric
-	descriptions <- asideMetric
-}
-
-// Collect implements prometheus.Collector.
-func (m *Monitor) Collect(metrics chan<- prometheus.Metric) {
-	busy := 0.0
-	if m.verdictOn(m.peers.Self()).busy {
-		busy = 1
-	}
-	metrics <- prometheus.MustNewConstMetric(busyMetric, prometheus.GaugeValue, busy)
+// Export sets the metrics of the network.
+func (m *Monitor) Export(out scrape.Output) {
+	out.Gauge("atoll_network_busy", "1 while transfers fill this node's network link, so that its clients take turns.").
+		SetBool(m.verdictOn(m.peers.Self()).busy)
+	aside := out.Gauge("atoll_network_set_aside",
+		"1 for a node that is set aside because its network only half works, with the fault and its direction at that node; otherwise 0.", "name", "fault", "direction")
 	for _, v := range *m.verdicts.Load() {
 		if v.setAside {
-			metrics <- prometheus.MustNewConstMetric(asideMetric, prometheus.GaugeValue, 1, v.name, v.fault, v.direction())
+			aside.Set(1, v.name, v.fault, v.direction())
 		} else {
-			metrics <- prometheus.MustNewConstMetric(asideMetric, prometheus.GaugeValue, 0, v.name, "none", "none")
+			aside.Set(0, v.name, "none", "none")
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/atollregistry/atoll/node/internal/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -87,26 +88,18 @@ func (o *Access) SecretNotes() (notes []string) {
 	return notes
 }
 
-var secretsExpiring = prometheus.NewDesc("atoll_secrets_expiring",
-	"Secrets that expire within 14 days, by the kind of their account. A robot also counts for 14 days after its last secret has expired.",
-	[]string{"kind"}, nil)
-
 // SecretMetrics returns the metric of secrets that expire soon.
-func (o *Access) SecretMetrics() prometheus.Collector { return secretMetrics{o} }
+func (o *Access) SecretMetrics() prometheus.Collector { return scrape.Func(o.exportExpiries) }
 
-type secretMetrics struct{ o *Access }
-
-// Describe implements prometheus.Collector.
-func (secretMetrics) Describe(descriptions chan<- *prometheus.Desc) { descriptions <- secretsExpiring }
-
-// Collect implements prometheus.Collector.
-func (m secretMetrics) Collect(metrics chan<- prometheus.Metric) {
-	due, err := m.o.expiries(time.Now())
+func (o *Access) exportExpiries(out scrape.Output) {
+	due, err := o.expiries(time.Now())
 	if err != nil {
-		m.o.Log.Warn().Err(err).Msg("no metric of expiring secrets")
+		o.Log.Warn().Err(err).Msg("no metric of expiring secrets")
 		return
 	}
+	expiring := out.Gauge("atoll_secrets_expiring",
+		"Secrets that expire within 14 days, by the kind of their account. A robot also counts for 14 days after its last secret has expired.", "kind")
 	for kind, list := range due {
-		metrics <- prometheus.MustNewConstMetric(secretsExpiring, prometheus.GaugeValue, float64(len(list)), kind)
+		expiring.Set(float64(len(list)), kind)
 	}
 }
