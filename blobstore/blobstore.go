@@ -27,6 +27,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/link"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -161,14 +162,9 @@ func (s *Store) watch(ctx context.Context, d *Disk) {
 	if !d.Watch(ctx) {
 		return
 	}
-	ticker := time.NewTicker(lostDiskInterval)
-	defer ticker.Stop()
-	for ctx.Err() == nil {
+	s.CompareShards()
+	for range loop.Ticks(ctx, lostDiskInterval) {
 		s.CompareShards()
-		select {
-		case <-ctx.Done():
-		case <-ticker.C:
-		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -16,15 +17,8 @@ const livenessInterval = time.Second
 
 // watchLiveness keeps recording which nodes are alive, until ctx ends.
 func (l *leadership) watchLiveness(ctx context.Context) {
-	ticker := time.NewTicker(livenessInterval)
-	defer ticker.Stop()
 	recorded := make(map[string]bool)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for range loop.Ticks(ctx, livenessInterval) {
 		if err := l.recordLiveness(ctx, recorded); err != nil && ctx.Err() == nil {
 			l.log.Warn().Err(err).Msg("could not record which nodes are alive, trying again")
 		}

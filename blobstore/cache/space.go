@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 const (
@@ -31,15 +33,8 @@ func (c *Cache) Run(ctx context.Context) {
 }
 
 func every(ctx context.Context, interval time.Duration, do func()) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-			do()
-		case <-ctx.Done():
-			return
-		}
+	for range loop.Ticks(ctx, interval) {
+		do()
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -58,14 +59,7 @@ func (r *Reports) Add(extentID []byte, number int, node string) {
 
 // Run passes on the reports until ctx ends.
 func (r *Reports) Run(ctx context.Context) {
-	ticker := time.NewTicker(reportInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for range loop.Ticks(ctx, reportInterval) {
 		if err := r.Flush(ctx); err != nil && ctx.Err() == nil {
 			r.log.Warn().Err(err).Msg("cannot report damaged shards, will try again")
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 	"github.com/atollregistry/atoll/proto/eras"
 )
@@ -74,14 +75,7 @@ func newSweep(node string, d *disk.Disk, all *disk.Disks, catalog Catalog, inter
 
 // run sweeps once every interval until ctx ends or the disk is out of service. It logs failed rounds.
 func (s *sweep) run(ctx context.Context) {
-	ticker := time.NewTicker(s.interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for range loop.Ticks(ctx, s.interval) {
 		if s.disk.Retired() != nil {
 			return
 		}

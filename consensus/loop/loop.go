@@ -4,6 +4,7 @@ package loop
 
 import (
 	"context"
+	"iter"
 	"time"
 )
 
@@ -14,4 +15,22 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	case <-time.After(d):
 	}
 	return context.Cause(ctx)
+}
+
+// Ticks yields at each interval until ctx ends. Unlike with Sleep, the time that a round takes counts toward the interval.
+func Ticks(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
+	return func(yield func(time.Time) bool) {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case now := <-ticker.C:
+				if !yield(now) {
+					return
+				}
+			}
+		}
+	}
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 const (
@@ -118,12 +120,8 @@ func (f *Farewell) stopAccepting(ctx context.Context) {
 
 // await polls a condition until it holds or ctx ends.
 func (f *Farewell) await(ctx context.Context, holds func() bool) {
-	ticker := time.NewTicker(farewellPoll)
-	defer ticker.Stop()
 	for !holds() {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if loop.Sleep(ctx, farewellPoll) != nil {
 			return
 		}
 	}

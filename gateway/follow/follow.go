@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 // Interval is the time between two checks.
@@ -39,16 +41,10 @@ func (f *Files) Run(ctx context.Context) error { return Every(ctx, f.interval, f
 
 // Every calls look at each interval until ctx ends.
 func Every(ctx context.Context, interval time.Duration, look func()) error {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-			look()
-		}
+	for range loop.Ticks(ctx, interval) {
+		look()
 	}
+	return nil
 }
 
 // Reload checks the files now.

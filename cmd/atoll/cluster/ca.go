@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -86,18 +87,14 @@ join tokens become invalid.`,
 
 // waitAuthority waits until the authority is replaced.
 func waitAuthority(ctx context.Context, w io.Writer, data string, last *node.AuthorityStatus) error {
-	ticker := time.NewTicker(rotatePoll)
-	defer ticker.Stop()
 	shown := ""
 	for failed := 0; last.State != "settled"; {
 		if line := strings.Join(append([]string{last.State}, last.Waiting...), "; "); line != shown {
 			fmt.Fprintln(w, line)
 			shown = line
 		}
-		select {
-		case <-ctx.Done():
+		if loop.Sleep(ctx, rotatePoll) != nil {
 			return fmt.Errorf("stopped waiting; the change continues: %w", ctx.Err())
-		case <-ticker.C:
 		}
 		status, err := fetchAuthority(ctx, data)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -73,13 +74,9 @@ func followDrain(ctx context.Context, w io.Writer, data string, d *node.Drain, w
 
 // waitDrain waits until the node is empty.
 func waitDrain(ctx context.Context, w io.Writer, data string, last *node.Drain) error {
-	ticker := time.NewTicker(drainPoll)
-	defer ticker.Stop()
 	for failed := 0; last.Shards > 0; {
-		select {
-		case <-ctx.Done():
+		if loop.Sleep(ctx, drainPoll) != nil {
 			return fmt.Errorf("stopped waiting; the drain continues: %w", ctx.Err())
-		case <-ticker.C:
 		}
 		d, err := cli.Ask(data, func(folder string) (*node.Drain, error) { return node.FetchDrain(ctx, folder, last.Node) })
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -63,13 +64,9 @@ func scrub(ctx context.Context, data string, now bool) ([]node.Scrub, error) {
 	if err != nil {
 		return nil, err
 	}
-	ticker := time.NewTicker(scrubPoll)
-	defer ticker.Stop()
 	for isScrubbing(scrubs) {
-		select {
-		case <-ctx.Done():
+		if loop.Sleep(ctx, scrubPoll) != nil {
 			return nil, fmt.Errorf("stopped waiting; the scrub continues: %w", ctx.Err())
-		case <-ticker.C:
 		}
 		if scrubs, err = cli.Ask(data, fetch); err != nil {
 			return nil, err

@@ -10,13 +10,12 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev/balancer"
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 // form prints progress until the nodes are ready, and then instructions. It fails if all nodes have ended.
 func (d *cluster) form(ctx context.Context) error {
 	began := time.Now()
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
 	var firstReady time.Time
 	shown := ""
 	for {
@@ -39,9 +38,7 @@ func (d *cluster) form(ctx context.Context) error {
 			d.report.progress("forming the cluster: " + text)
 			shown = text
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if loop.Sleep(ctx, pollInterval) != nil {
 			return nil
 		}
 		if d.orphaned() {

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 const (
@@ -28,13 +30,9 @@ func (d *cluster) waitIdle() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), d.plan.shutdownTimeout)
 	defer cancel()
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
 	transfers := func(n *clusterNode) bool { return hasTransfers(ctx, n.target.Operations) }
 	for d.balancer.Busy(idleAfter) > 0 || slices.ContainsFunc(d.nodes, transfers) {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if loop.Sleep(ctx, pollInterval) != nil {
 			return
 		}
 	}

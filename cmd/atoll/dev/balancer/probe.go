@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 const (
@@ -63,13 +65,9 @@ func ProbeAll(ctx context.Context, targets []*Target) {
 	var running sync.WaitGroup
 	for _, t := range targets {
 		running.Go(func() {
-			ticker := time.NewTicker(probeInterval)
-			defer ticker.Stop()
 			for {
 				t.Set(probe(ctx, client, t.Operations))
-				select {
-				case <-ticker.C:
-				case <-ctx.Done():
+				if loop.Sleep(ctx, probeInterval) != nil {
 					return
 				}
 			}
