@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -197,10 +198,11 @@ func (r *reader) choice(fields map[string]*yaml.Node, key string, words ...strin
 	if node == nil {
 		return ""
 	}
-	if node.Kind != yaml.ScalarNode || !slices.Contains(words, node.Value) {
+	word := yamltext.Keyword(node.Value)
+	if node.Kind != yaml.ScalarNode || !slices.Contains(words, word) {
 		r.add(node.Line, "%s must be one of %s", key, strings.Join(words, ", "))
 	}
-	return node.Value
+	return word
 }
 
 func gateNode(gate *proto.Gate) *yaml.Node {

@@ -2,9 +2,9 @@ package policy
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -29,47 +29,32 @@ func Parse(text []byte) (*proto.Policy, error) {
 	if len(text) > MaxTextBytes {
 		return nil, fmt.Errorf("policy has %d bytes, more than %d: give rights to groups, and use patterns for repositories", len(text), MaxTextBytes)
 	}
-	p, err := parse(text)
-	return p, yamltext.Explain(string(text), err)
-}
-
-func parse(text []byte) (*proto.Policy, error) {
-	root, err := parseYAML(text)
-	if err != nil {
-		return nil, err
-	}
-	r := &reader{}
 	p := &proto.Policy{Text: bytes.Clone(text)}
-	r.document(root, p)
-	if err := r.err(); err != nil {
-		return nil, err
+	r := &reader{}
+	root, err := parseYAML(text)
+	if err == nil {
+		r.document(root, p)
 	}
-	return p, Check(p)
+	if err := cmp.Or(err, r.err()); err != nil {
+		return nil, yamltext.Explain(string(text), err)
+	}
+	return p, yamltext.Explain(string(text), Check(p))
 }
 
 var errEmpty = errors.New("policy is empty: write \"rules: []\" to give nobody any rights")
 
 // parseYAML returns the root of the text's only document.
 func parseYAML(text []byte) (*yaml.Node, error) {
-	var document, second yaml.Node
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	switch err := decoder.Decode(&document); {
-	case errors.Is(err, io.EOF):
+	switch root, err := yamltext.Document(string(text)); {
+	case err == nil && root == nil:
 		return nil, errEmpty
-	case err != nil && strings.Contains(err.Error(), "escape character"):
-		return nil, fmt.Errorf("policy is not valid YAML: %w (regular expressions need single quotes: 'regex:v\\d+')", err)
-	case err != nil && len(yamltext.Lookalikes(string(text))) > 0: // Parse names the cause.
+	case err == nil || errors.Is(err, yamltext.ErrSecondDocument):
+		return root, err
+	case strings.Contains(err.Error(), "escape character") || len(yamltext.Lookalikes(string(text))) > 0: // yamltext names the cause.
 		return nil, fmt.Errorf("policy is not valid YAML: %w", err)
-	case err != nil:
+	default:
 		return nil, fmt.Errorf("policy is not valid YAML: %w (patterns that begin with * need quotes: \"**\")", err)
 	}
-	switch err := decoder.Decode(&second); {
-	case err == nil:
-		return nil, fmt.Errorf("line %d: a second document begins here, and a policy is only one", second.Line)
-	case !errors.Is(err, io.EOF):
-		return nil, fmt.Errorf("policy is not valid YAML: %w", err)
-	}
-	return document.Content[0], nil
 }
 
 // reader turns YAML into a policy. It reads nodes instead of unmarshalling into structs, so that every fault has its
@@ -81,10 +66,6 @@ type reader struct {
 }
 
 func (r *reader) document(root *yaml.Node, p *proto.Policy) {
-	if root.Kind == yaml.ScalarNode && root.Tag == "!!null" {
-		r.at(root.Line, "", errEmpty)
-		return
-	}
 	fields := r.mapping(root, "the policy", []string{keyRules}, keyRules, keyImmutable, keyRetention, keyQuotas, keyGates)
 	rules := r.sequence(fields[keyRules], keyRules)
 	r.checkCount(lineOf(fields[keyRules]), "rules", len(rules))
@@ -183,6 +164,9 @@ func (r *reader) list(fields map[string]*yaml.Node, key string, check func(strin
 			r.add(entry.Line, "an entry of %s is %s, but must be a text", key, kindOf(entry))
 			continue
 		}
+		if key == keyRights {
+			entry.Value = yamltext.Keyword(entry.Value)
+		}
 		r.at(entry.Line, "", check(entry.Value))
 		values = append(values, entry.Value)
 	}
@@ -209,8 +193,13 @@ func (r *reader) number(fields map[string]*yaml.Node, key string, parse func(str
 }
 
 // yes returns a value that is true or false; false if the key is missing.
-func (r *reader) yes(fields map[string]*yaml.Node, key string) (value bool) {
-	if node := fields[key]; node != nil && (node.Kind != yaml.ScalarNode || node.Tag == "!!null" || node.Decode(&value) != nil) {
+func (r *reader) yes(fields map[string]*yaml.Node, key string) bool {
+	node := fields[key]
+	if node == nil {
+		return false
+	}
+	value, ok := yamltext.Bool(node.Value)
+	if !ok || node.Kind != yaml.ScalarNode {
 		r.add(node.Line, "%s must be true or false", key)
 	}
 	return value

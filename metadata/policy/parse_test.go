@@ -118,3 +118,13 @@ func FuzzParse(f *testing.F) {
 		Compile(p).Rights(Subject{Kind: User, Name: "u", Groups: []string{"g"}}, "a/b")
 	})
 }
+
+func TestKeywordsIgnoreCase(t *testing.T) {
+	const form = "rules: [{repositories: [a], subjects: [anonymous], rights: [%s]}]\n" +
+		"gates: [{repositories: [a], mode: %s, vulnerabilities: {severity: %s, fixed: %s}}]\n---\n"
+	plain := mustParse(t, fmt.Sprintf(form, "pull", "enforce", "high", "true"))
+	typed := mustParse(t, fmt.Sprintf(form, "PULL", "Enforce", "HIGH", `"TRUE"`))
+	if diff := Diff(plain, typed); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -107,7 +107,7 @@ func ParseProjectRules(project string, text []byte) (*proto.Policy, error) {
 	}
 	rules := &proto.Policy{Text: bytes.Clone(text)}
 	root, err := parseYAML(text)
-	if errors.Is(err, errEmpty) || err == nil && root.Tag == "!!null" {
+	if errors.Is(err, errEmpty) {
 		return rules, nil
 	}
 	if err == nil {

@@ -1,5 +1,5 @@
-// Package yamltext explains why a text that looks right to people is not the YAML that they meant. Every reader of YAML uses it: the
-// YAML library names only the token that it stumbled over.
+// Package yamltext reads the YAML that people write, so that all of atoll's files accept the same forms. It also explains why a text
+// that looks right is not the YAML that was meant: the YAML library names only the token that it stumbled over.
 package yamltext
 
 import (

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/atollregistry/atoll/cmd/bench"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/yamltext"
@@ -58,11 +56,9 @@ func readBenchFile(path string) (all []bench.Registry, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read registries: %w", err)
 	}
-	decoder := yaml.NewDecoder(strings.NewReader(text))
-	decoder.KnownFields(true)
 	var entries []benchEntry
-	if err := decoder.Decode(&entries); err != nil {
-		return nil, fmt.Errorf("read registries: %s: %w", path, yamltext.Explain(text, err))
+	if err := yamltext.Decode(text, &entries); err != nil {
+		return nil, fmt.Errorf("read registries: %s: %w", path, err)
 	}
 	for _, e := range entries {
 		password, err := benchPassword(e.PasswordFile)

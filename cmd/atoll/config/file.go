@@ -3,9 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -35,33 +33,28 @@ func readConfigFile(path string) (documents []document, doubts []error, err erro
 		return nil, nil, fmt.Errorf("read configuration file: %w", err)
 	}
 	lookalikes := yamltext.Lookalikes(text)
-	decoder := yaml.NewDecoder(strings.NewReader(text))
-	for {
-		var root yaml.Node
-		err := decoder.Decode(&root)
-		if errors.Is(err, io.EOF) {
-			return documents, doubts, nil
-		}
+	explain := func(err error) error {
+		return fmt.Errorf("read configuration file %s: %w", path, yamltext.Explain(text, err))
+	}
+	roots, syntaxErr := yamltext.Documents(text)
+	for i, root := range roots {
 		next := document{lines: map[string]int{}, lookalikes: lookalikes}
-		unreadable := err != nil
-		if !unreadable {
-			err = next.parse(root.Content[0])
-		}
-		if err != nil {
-			err = fmt.Errorf("read configuration file %s: %w", path, errors.Join(append([]error{err}, lookalikes...)...))
-		}
-		switch {
+		switch err := next.parse(root); {
 		case err == nil:
 			documents = append(documents, next)
-		case len(documents) == 0:
-			return nil, nil, err
+		case i == 0:
+			return nil, nil, explain(err)
 		default:
-			doubts = append(doubts, err)
-		}
-		if unreadable { // the decoder can't continue
-			return documents, doubts, nil
+			doubts = append(doubts, explain(err))
 		}
 	}
+	switch {
+	case syntaxErr == nil:
+		return documents, doubts, nil
+	case len(roots) == 0:
+		return nil, nil, explain(syntaxErr)
+	}
+	return documents, append(doubts, explain(syntaxErr)), nil
 }
 
 func (d *document) parse(root *yaml.Node) error {

@@ -11,7 +11,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/atollregistry/atoll/cmd/atoll/config"
 	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 
@@ -20,7 +19,7 @@ type keys map[string]string
 
 // parse reads the text of a config.yml.
 func parse(text string) (keys, error) {
-	root, err := config.OnlyDocument(text)
+	root, err := yamltext.Document(text)
 	if err == nil && (root == nil || root.Kind != yaml.MappingNode) {
 		err = errors.New("it has no settings in the form KEY: VALUE")
 	}
@@ -88,7 +87,7 @@ func valueOf(text string) (value any) {
 	if text == "[*]" { // A shell has taken the quotes.
 		return "*"
 	}
-	if root, err := config.OnlyDocument(text); err != nil || root != nil && root.Decode(&value) != nil {
+	if root, err := yamltext.Document(text); err != nil || root != nil && root.Decode(&value) != nil {
 		return text
 	}
 	return value

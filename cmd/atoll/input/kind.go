@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -42,73 +41,50 @@ const (
 	Headers
 )
 
-// String is the kind's name in help.
-func (k Kind) String() string {
-	return [...]string{"", "text", "list", "bool", "number", "bytes", "duration", "issuers", "text", "list", "headers"}[k]
+var kinds = [...]struct {
+	name    string
+	parse   func(any) (any, error)
+	allowed string
+}{
+	Text:     {"text", scalar(parseText), "a text"},
+	List:     {"list", parseList, "a list of texts"},
+	Bool:     {"bool", parseBool, "true or false"},
+	Number:   {"number", scalar(parseNumber), "a whole number"},
+	Bytes:    {"bytes", scalar(ParseBytes), "a number of bytes, like 1048576, 64MiB or 10GB"},
+	Duration: {"duration", scalar(ParseDuration), "a duration, like 500ms, 30s, 12h or 90d"},
+	Issuers:  {"issuers", parseIssuers, `a list of issuers, like [{issuer: https://login.example, audience: registry, prefix: "sso:"}]`},
+	File:     {"text", scalar(parseText), "the name of a file"},
+	Folders:  {"list", parseFolders, "a list of folders"},
+	Headers:  {"headers", parseHeaders, `a list of headers, like ["Strict-Transport-Security: max-age=31536000"]`},
 }
 
+// String is the kind's name in help.
+func (k Kind) String() string { return kinds[k].name }
+
 // Allowed describes valid values, to complete "x is not ...".
-func (k Kind) Allowed() string {
-	return [...]string{
-		"",
-		"a text",
-		"a list of texts",
-		"true or false",
-		"a whole number",
-		"a number of bytes, like 1048576, 64MiB or 10GB",
-		"a duration, like 500ms, 30s, 12h or 90d",
-		"a list of issuers, like [{issuer: https://login.example, audience: registry, prefix: \"sso:\"}]",
-		"the name of a file",
-		"a list of folders",
-		"a list of headers, like [\"Strict-Transport-Security: max-age=31536000\"]",
-	}[k]
-}
+func (k Kind) Allowed() string { return kinds[k].allowed }
 
 // Parse converts a value from YAML, the environment or the command line to the setting's type.
 func (k Kind) Parse(value any) (any, error) {
-	if text, ok := value.(string); ok && k != List && k != Folders && k != Headers {
-		value = Unquote(text)
+	text, isText := value.(string)
+	if isText && k != List && k != Folders && k != Headers {
+		text = Unquote(text)
+		value = text
 	}
-	var parsed any
-	var err error
-	switch k {
-	case Text, File:
-		parsed, err = parseText(value)
-	case List:
-		parsed, err = parseList(value)
-	case Bool:
-		parsed, err = parseBool(value)
-	case Number:
-		parsed, err = parseNumber(value)
-	case Bytes:
-		parsed, err = parseBytes(value)
-	case Duration:
-		parsed, err = parseDuration(value)
-	case Issuers:
-		parsed, err = parseIssuers(value)
-		err = explainYAML(value, err)
-	case Folders:
-		parsed, err = parseFolders(value)
-	case Headers:
-		parsed, err = parseHeaders(value)
-		err = explainYAML(value, err)
+	parsed, err := kinds[k].parse(value)
+	switch causes := yamltext.Lookalikes(text); {
+	case err == nil:
+		return parsed, nil
+	case len(causes) > 0 && (k == Issuers || k == Headers): // Their texts are YAML.
+		return nil, Advice("in its value, " + causes[0].Error())
+	case errors.As(err, new(pathError)) || errors.As(err, new(Advice)):
+		return nil, err
+	case value == nil:
+		return nil, fmt.Errorf("no value: expected %s", k.Allowed())
+	case isText:
+		return nil, fmt.Errorf("%q is not %s", text, k.Allowed())
 	}
-	if err != nil {
-		if path := pathError(""); errors.As(err, &path) {
-			return nil, path
-		}
-		if advice := Advice(""); errors.As(err, &advice) {
-			return nil, advice
-		}
-		if value == nil {
-			return nil, fmt.Errorf("no value: expected %s", k.Allowed())
-		}
-		if text, ok := value.(string); ok {
-			return nil, fmt.Errorf("%q is not %s", text, k.Allowed())
-		}
-		return nil, fmt.Errorf("%v is not %s", value, k.Allowed())
-	}
-	return parsed, nil
+	return nil, fmt.Errorf("%v is not %s", value, k.Allowed())
 }
 
 // Format writes a default value in a form that Parse reads.
@@ -128,15 +104,20 @@ func (k Kind) Format(value any) string {
 // errValue stands for any unfit value: Parse describes it.
 var errValue = errors.New("value does not fit")
 
-func parseText(value any) (any, error) {
-	switch value := value.(type) {
-	case string:
-		return value, nil
-	case int: // from a YAML alias
-		return strconv.Itoa(value), nil
+// scalar has a parser of texts also accept what YAML has read as a whole number.
+func scalar[T any](parse func(string) (T, error)) func(any) (any, error) {
+	return func(value any) (any, error) {
+		switch value.(type) {
+		case string, int:
+			return parse(fmt.Sprint(value))
+		}
+		return nil, errValue
 	}
-	return nil, errValue
 }
+
+func parseText(text string) (string, error) { return text, nil }
+
+func parseNumber(text string) (int, error) { return strconv.Atoi(strings.TrimSpace(text)) }
 
 // parseList accepts a YAML list, or texts separated by commas.
 func parseList(value any) (any, error) {
@@ -163,74 +144,21 @@ func parseList(value any) (any, error) {
 }
 
 func parseBool(value any) (any, error) {
-	switch value {
-	case true, 1:
-		return true, nil
-	case false, 0:
-		return false, nil
+	parsed, ok := yamltext.Bool(fmt.Sprint(value))
+	if !ok {
+		return nil, errValue
 	}
-	if text, ok := value.(string); ok {
-		switch strings.ToLower(strings.TrimSpace(text)) {
-		case "true", "yes", "on", "1":
-			return true, nil
-		case "false", "no", "off", "0":
-			return false, nil
-		}
-	}
-	return nil, errValue
-}
-
-func parseNumber(value any) (any, error) {
-	switch value := value.(type) {
-	case int:
-		return value, nil
-	case string:
-		return strconv.Atoi(strings.TrimSpace(value))
-	}
-	return nil, errValue
-}
-
-func parseBytes(value any) (any, error) {
-	switch value := value.(type) {
-	case int:
-		if value >= 0 {
-			return int64(value), nil
-		}
-	case string:
-		return ParseBytes(value)
-	}
-	return nil, errValue
-}
-
-func parseDuration(value any) (any, error) {
-	switch value := value.(type) {
-	case string:
-		return ParseDuration(value)
-	case int: // 0 needs no unit
-		if value == 0 {
-			return time.Duration(0), nil
-		}
-	}
-	return nil, errValue
-}
-
-// explainYAML replaces the error about a text in YAML by its likely cause, if the text has one.
-func explainYAML(value any, err error) error {
-	text, _ := value.(string)
-	if causes := yamltext.Lookalikes(text); err != nil && len(causes) > 0 {
-		return Advice("in its value, " + causes[0].Error())
-	}
-	return err
+	return parsed, nil
 }
 
 // parseIssuers accepts a YAML list of maps, or a text with one in YAML or JSON.
 func parseIssuers(value any) (any, error) {
 	if text, ok := value.(string); ok {
-		var written yaml.Node
-		if err := yaml.Unmarshal([]byte(text), &written); err != nil {
+		written, err := yamltext.Document(text)
+		if err != nil || written == nil {
 			return nil, errValue
 		}
-		AsText(&written)
+		AsText(written)
 		if err := written.Decode(&value); err != nil {
 			return nil, errValue
 		}
@@ -268,7 +196,7 @@ func parseHeaders(value any) (any, error) {
 		if !strings.HasPrefix(strings.TrimSpace(text), "[") {
 			return []string{text}, nil
 		}
-		if err := yaml.Unmarshal([]byte(text), &value); err != nil {
+		if err := yamltext.Decode(text, &value); err != nil {
 			return nil, errValue
 		}
 	}

@@ -1,0 +1,102 @@
+package yamltext
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// ErrSecondDocument is wrapped by the error for a text that must have only one document.
+var ErrSecondDocument = errors.New("a second document begins above this line (---), but only one is allowed")
+
+// Documents returns the root of each document in a text, up to the first that is not valid YAML.
+func Documents(text string) (roots []*yaml.Node, err error) {
+	decoder := yaml.NewDecoder(strings.NewReader(text))
+	for {
+		var document yaml.Node
+		switch err := decoder.Decode(&document); {
+		case err == nil:
+			roots = append(roots, document.Content[0])
+		case errors.Is(err, io.EOF):
+			return roots, nil
+		case strings.Contains(err.Error(), "unknown anchor"): // The library quotes it, and it may be a password.
+			return roots, errors.New("a text that begins with * needs quotes")
+		case strings.Contains(err.Error(), "escape character"):
+			return roots, fmt.Errorf(`%w (regular expressions and other texts with a \ need single quotes: 'regex:v\d+')`, err)
+		default:
+			return roots, err
+		}
+	}
+}
+
+// Document returns the root of the only document in a text that is not empty, or nil.
+func Document(text string) (*yaml.Node, error) {
+	roots, err := Documents(text)
+	roots = slices.DeleteFunc(roots, func(root *yaml.Node) bool { return root.Tag == "!!null" })
+	switch {
+	case err != nil || len(roots) == 0:
+		return nil, err
+	case len(roots) > 1:
+		return nil, fmt.Errorf("line %d: %w: remove the line ---, and merge duplicate keys", roots[1].Line, ErrSecondDocument)
+	}
+	return roots[0], nil
+}
+
+// Decode reads a text with one document into a value. A key that a struct lacks is an error.
+func Decode(text string, into any) error {
+	_, err := Document(text)
+	if err == nil {
+		decoder := yaml.NewDecoder(strings.NewReader(text)) // Node.Decode would ignore unknown keys.
+		decoder.KnownFields(true)
+		err = decoder.Decode(into)
+	}
+	return Explain(text, err)
+}
+
+// Keyword returns a value from a fixed set, such as PRIVATE, in the form in which it is compared and stored.
+func Keyword(text string) string { return strings.ToLower(strings.TrimSpace(text)) }
+
+// Bool reads true or false in any of their usual spellings.
+func Bool(text string) (value, ok bool) {
+	switch Keyword(text) {
+	case "true", "yes", "y", "on", "1":
+		return true, true
+	case "false", "no", "n", "off", "0":
+		return false, true
+	}
+	return false, false
+}
+
+var (
+	dateLayouts = []string{
+		"2006-1-2", "2006/1/2", "2006.1.2", "20060102", "2-1-2006", "2/1/2006", "2.1.2006", "1-2-2006", "1/2/2006", "1.2.2006",
+		"2 Jan 2006", "2-Jan-2006", "2 January 2006", "Jan 2, 2006", "January 2, 2006",
+	}
+	clockLayouts = []string{"", "T15:04:05Z07:00", " 15:04:05Z07:00", "T15:04:05", " 15:04:05", "T15:04", " 15:04"}
+)
+
+// Time reads a date after 1970-01-01, with or without a time of day. As in YAML, a time without a zone is in UTC. It refuses a date
+// that has two readings, like 01/02/2030. The error continues a sentence that begins with the name of the value.
+func Time(text string) (time.Time, error) {
+	var readings []time.Time
+	for _, date := range dateLayouts {
+		for _, clock := range clockLayouts {
+			reading, err := time.Parse(date+clock, strings.TrimSpace(text))
+			if err == nil && reading.UnixMilli() > 0 && !slices.ContainsFunc(readings, reading.Equal) {
+				readings = append(readings, reading)
+			}
+		}
+	}
+	switch len(readings) {
+	case 0:
+		return time.Time{}, errors.New("is not a time: write one like 2030-01-31 or 2030-01-31T12:00:00Z")
+	case 1:
+		return readings[0], nil
+	}
+	return time.Time{}, fmt.Errorf("%q is ambiguous: write %s or %s", text, readings[0].Format(time.DateOnly), readings[1].Format(time.DateOnly))
+}

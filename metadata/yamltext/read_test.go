@@ -1,0 +1,47 @@
+package yamltext
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestTime(t *testing.T) {
+	for want, texts := range map[string][]string{
+		"2030-01-31T00:00:00Z":                         {"2030-01-31", "2030/01/31", " 2030.1.31", "20300131", "31.01.2030", "1/31/2030", "31 JAN 2030", "January 31, 2030"},
+		"2030-01-31T12:00:00Z":                         {"2030-01-31T12:00:00Z", "2030-01-31T14:00:00.000+02:00", "2030/01/31 12:00"},
+		"2030-02-02T00:00:00Z":                         {"02/02/2030"},
+		"is ambiguous: write 2030-02-01 or 2030-01-02": {"01/02/2030", "1.2.2030"},
+		"is not a time":                                {"", "soon", "2030-02-30", "30/01/31", "1970-01-01", "2030-01-31 12:00 CST"},
+	} {
+		for _, text := range texts {
+			when, err := Time(text)
+			got := when.UTC().Format(time.RFC3339)
+			if err != nil {
+				got = err.Error()
+			}
+			if !strings.Contains(got, want) {
+				t.Errorf("%q: %s, want %s", text, got, want)
+			}
+		}
+	}
+}
+
+func TestDecode(t *testing.T) {
+	var into struct{ Name string }
+	if err := Decode("---\nname: 010\n---\n", &into); err != nil || into.Name != "010" {
+		t.Errorf("the name is %q: %v", into.Name, err)
+	}
+	for text, want := range map[string]string{
+		"name: a\n---\nname: b":   "line 3: a second document",
+		"nmae: a":                 "nmae not found",
+		"```yaml\nname: a\n```\n": "line 1 is a code fence",
+		`name: "v\d"`:             "single quotes",
+		"name: *hunter2":          "needs quotes",
+	} {
+		err := Decode(text, &into)
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
