@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/internal/merge"
 	"github.com/atollregistry/atoll/gateway/transfer"
-	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -32,6 +32,7 @@ type MirrorSettings struct {
 	NodePasswordFile string   `json:"node_password_file,omitempty" maxLength:"128" doc:"Instead of a password, the name of a file in each node's password-folder, which is read at each login."`
 	Platforms        []string `json:"platforms,omitempty" doc:"Of an index, copy only platforms like linux/amd64. By default, or with the value all, every platform is copied."`
 	CA               string   `json:"ca,omitempty" maxLength:"65536" doc:"CAs to trust in addition to those of the system, in PEM."`
+	NoCA             bool     `json:"no_ca,omitempty" doc:"Forget the CA."`
 	Repositories     []string `json:"repositories,omitempty" doc:"Names at the source, or patterns like team/**."`
 	Tags             []string `json:"tags,omitempty" doc:"Names, or patterns like v*. By default all."`
 	Prefix           *string  `json:"prefix,omitempty" doc:"What precedes the names of repositories at the target, like west/."`
@@ -40,55 +41,35 @@ type MirrorSettings struct {
 	OnChange         *bool    `json:"on_change,omitempty" doc:"Also copy each push at once. The source must be atoll."`
 }
 
-// applyOther sets what is given of the other registry.
-func (s MirrorSettings) applyOther(m *proto.Mirror) error {
-	url := cmp.Or(strings.TrimRight(strings.TrimSpace(s.From+s.To), "/"), m.GetUrl())
-	if s.User != nil && *s.User != m.GetUser() {
-		m.User, m.Password, m.PasswordFile = *s.User, "", ""
-	}
+// Merge sets what is given in a record, and the defaults of what it still lacks. The API and apply both call it. The error has a line
+// for each fault.
+func (s MirrorSettings) Merge(m *proto.Mirror) (err error) {
 	switch {
-	case url == "" || s.From != "" && s.To != "":
-		return errors.New("a mirror copies from another registry or to one: give exactly one of the two URLs")
+	case s.From+s.To+m.GetUrl() == "" || s.From != "" && s.To != "":
+		err = errors.New("a mirror copies from another registry or to one: give exactly one of from and to")
+	case m.GetUrl() == "":
+		m.Pushes = s.To != ""
 	case s.From != "" && m.GetPushes() || s.To != "" && !m.GetPushes():
-		return errors.New("a mirror keeps its direction: remove it, and add another")
-	case s.Password != "" && s.NodePasswordFile != "":
-		return errors.New("give a password or a password file on the nodes, not both")
-	case s.Password+s.NodePasswordFile != "":
-		m.Password, m.PasswordFile = s.Password, s.NodePasswordFile
-	case url != m.GetUrl() && m.GetPassword()+m.GetPasswordFile() != "":
-		return errors.New("the mirror's password is not sent to another URL: give it again")
+		err = errors.New("a mirror keeps its direction: remove it, and add another")
 	}
-	m.Url, m.Ca = url, cmp.Or(s.CA, m.GetCa())
-	return nil
-}
-
-// applyTo sets what is given.
-func (s MirrorSettings) applyTo(m *proto.Mirror) error {
-	if len(s.Repositories) > 0 {
-		m.Repositories = s.Repositories
-	}
-	if len(s.Tags) > 0 {
-		m.Tags = s.Tags
-	}
-	if len(s.Platforms) > 0 {
-		platforms, err := transfer.ParsePlatforms(s.Platforms)
-		if err != nil {
-			return fmt.Errorf("platforms: %w", err)
-		}
-		m.Platforms = platforms
-	}
+	m.Repositories = merge.List(s.Repositories, m.GetRepositories())
+	m.Tags = merge.List(s.Tags, m.GetTags(), "*")
+	m.EveryMs = cmp.Or(m.GetEveryMs(), defaultEvery.Milliseconds())
+	m.Deletes = *cmp.Or(s.Delete, &m.Deletes)
+	m.OnChange = *cmp.Or(s.OnChange, &m.OnChange)
 	if s.Prefix != nil {
 		m.Prefix = strings.TrimPrefix(strings.TrimSuffix(*s.Prefix, "/")+"/", "/")
 	}
-	if s.Every != "" {
-		every, err := policy.ParseAge(s.Every)
-		if err != nil {
-			return fmt.Errorf("every: %w", err)
-		}
-		m.EveryMs = every.Milliseconds()
+	platforms, platformsErr := transfer.ParsePlatforms(merge.List(s.Platforms, m.GetPlatforms()))
+	if platformsErr != nil {
+		err = errors.Join(err, fmt.Errorf("platforms: %w", platformsErr))
 	}
-	m.Deletes, m.OnChange = *cmp.Or(s.Delete, &m.Deletes), *cmp.Or(s.OnChange, &m.OnChange)
-	return s.applyOther(m)
+	m.Platforms = platforms
+	user := *cmp.Or(s.User, &m.User)
+	registry := merge.Registry{
+		URL: cmp.Or(s.From, s.To), User: user, Password: s.Password, PasswordFile: s.NodePasswordFile, NoLogin: user == "", CA: s.CA, NoCA: s.NoCA,
+	}
+	return errors.Join(err, merge.Age("every", s.Every, &m.EveryMs), registry.Into(&m.Url, &m.User, &m.Password, &m.PasswordFile, &m.Ca))
 }
 
 func (r *routes) add(ctx context.Context, in *struct{ Body NewMirror }) (*Mirror, error) {
@@ -98,8 +79,7 @@ func (r *routes) add(ctx context.Context, in *struct{ Body NewMirror }) (*Mirror
 	case old != nil:
 		return nil, &api.Error{Status: http.StatusConflict, Code: "name_taken", Message: "there is a mirror " + old.GetName() + " already: change it, or choose another name"}
 	}
-	m := &proto.Mirror{Name: in.Body.Name, Pushes: in.Body.To != "", Tags: []string{"*"}, EveryMs: defaultEvery.Milliseconds()}
-	return r.putWith(ctx, "add", m, in.Body.MirrorSettings)
+	return r.putWith(ctx, "add", &proto.Mirror{Name: in.Body.Name}, in.Body.MirrorSettings)
 }
 
 func (r *routes) change(ctx context.Context, in *struct {
@@ -115,7 +95,7 @@ func (r *routes) change(ctx context.Context, in *struct {
 
 // putWith saves a mirror with settings, if they are valid.
 func (r *routes) putWith(ctx context.Context, verb string, m *proto.Mirror, settings MirrorSettings) (*Mirror, error) {
-	err := settings.applyTo(m)
+	err := settings.Merge(m)
 	if err == nil {
 		err = cmp.Or(r.Check(m), r.Passwords.Check(settings.NodePasswordFile))
 	}

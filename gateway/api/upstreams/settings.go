@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/internal/merge"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
-const defaultTTL = time.Hour
+// DefaultTTL is how long a tag is served without a check, unless the settings say otherwise.
+const DefaultTTL = time.Hour
 
 // NewUpstream is an upstream to add.
 type NewUpstream struct {
@@ -38,38 +39,15 @@ type UpstreamSettings struct {
 	Default          *bool    `json:"default,omitempty" doc:"Use this upstream for names that no repository here has, as docker's registry-mirrors requires. By default, docker.io is used."`
 }
 
-// applyTo sets what is given.
-func (s UpstreamSettings) applyTo(u *proto.Upstream) error {
-	if s.NoLogin {
-		u.User, u.Password, u.PasswordFile = "", "", ""
+// Merge sets what is given in a record, and the defaults of what it still lacks. The API and apply both call it. The error has a line
+// for each fault. Since 0 is a valid TTL, a new record must come with DefaultTTL.
+func (s UpstreamSettings) Merge(u *proto.Upstream) error {
+	u.Repositories = merge.List(s.Repositories, u.GetRepositories(), "**")
+	u.Default = *cmp.Or(s.Default, &u.Default)
+	registry := merge.Registry{
+		URL: s.URL, User: s.User, Password: s.Password, PasswordFile: s.NodePasswordFile, NoLogin: s.NoLogin, CA: s.CA, NoCA: s.NoCA,
 	}
-	if s.NoCA {
-		u.Ca = ""
-	}
-	url, user := cmp.Or(strings.TrimRight(strings.TrimSpace(s.URL), "/"), u.GetUrl()), cmp.Or(strings.TrimSpace(s.User), u.GetUser())
-	switch {
-	case s.Password != "" && s.NodePasswordFile != "":
-		return errors.New("give a password or a password file on the nodes, not both")
-	case s.Password+s.NodePasswordFile != "":
-		u.Password, u.PasswordFile = s.Password, s.NodePasswordFile
-	case (url != u.GetUrl() || user != u.GetUser()) && u.GetPassword()+u.GetPasswordFile() != "":
-		return errors.New("the upstream's password is not used for another URL or user: give it again, or drop the login")
-	}
-	u.Url, u.User, u.Ca = url, user, cmp.Or(s.CA, u.GetCa())
-	if len(s.Repositories) > 0 {
-		u.Repositories = s.Repositories
-	}
-	if s.Default != nil {
-		u.Default = *s.Default
-	}
-	if s.TTL != "" {
-		ttl, err := policy.ParseAge(s.TTL)
-		if err != nil {
-			return fmt.Errorf("ttl: %w", err)
-		}
-		u.TtlMs = ttl.Milliseconds()
-	}
-	return nil
+	return errors.Join(registry.Into(&u.Url, &u.User, &u.Password, &u.PasswordFile, &u.Ca), merge.Age("ttl", s.TTL, &u.TtlMs))
 }
 
 func (r *routes) add(ctx context.Context, in *struct{ Body NewUpstream }) (*Upstream, error) {
@@ -80,7 +58,7 @@ func (r *routes) add(ctx context.Context, in *struct{ Body NewUpstream }) (*Upst
 	if r.Store.LocalUpstream(name) != nil {
 		return nil, &api.Error{Status: http.StatusConflict, Code: "name_taken", Message: "there is an upstream " + name + " already: change it, or choose another name"}
 	}
-	added := &proto.Upstream{Name: name, TtlMs: defaultTTL.Milliseconds(), Repositories: []string{"**"}, Default: name == upstream.Hub && !r.Names().HasDefault()}
+	added := &proto.Upstream{Name: name, TtlMs: DefaultTTL.Milliseconds(), Default: name == upstream.Hub && !r.Names().HasDefault()}
 	return r.put(ctx, "add", added, in.Body.UpstreamSettings)
 }
 
@@ -96,7 +74,7 @@ func (r *routes) change(ctx context.Context, in *struct {
 }
 
 func (r *routes) put(ctx context.Context, verb string, u *proto.Upstream, settings UpstreamSettings) (*Upstream, error) {
-	if err := cmp.Or(settings.applyTo(u), upstream.Check(u, r.Guard), r.Passwords.Check(settings.NodePasswordFile)); err != nil {
+	if err := cmp.Or(settings.Merge(u), upstream.Check(u, r.Guard), r.Passwords.Check(settings.NodePasswordFile)); err != nil {
 		return nil, invalid(err.Error())
 	}
 	if err := r.trail.CheckAudit(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/internal/merge"
 	"github.com/atollregistry/atoll/gateway/webhook"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -31,6 +32,7 @@ type WebhookSettings struct {
 	Headers      map[string]string `json:"headers,omitempty" doc:"Headers to send with each request. Their values are never shown again."`
 	Secret       string            `json:"secret,omitempty" doc:"The key of X-Atoll-Signature. It is never shown again."`
 	CA           string            `json:"ca,omitempty" doc:"The CA of the endpoint's certificate, in PEM. By default those of the system."`
+	NoCA         bool              `json:"no_ca,omitempty" doc:"Forget the CA."`
 }
 
 // ParseHeaders reads headers as people write them: NAME=VALUE, or NAME: VALUE. It skips empty lines.
@@ -57,23 +59,21 @@ func invalid(message string) error {
 	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: message}
 }
 
-// applyTo sets what is given.
-func (s WebhookSettings) applyTo(hook *proto.Webhook) error {
-	url := cmp.Or(strings.TrimSpace(s.URL), hook.GetUrl())
-	if url != hook.GetUrl() && len(hook.GetHeaders()) > 0 && len(s.Headers) == 0 {
-		return invalid("the webhook's headers are secret, and not sent to another URL: give them again with it")
-	}
-	hook.Url, hook.Format, hook.Secret, hook.Ca = url, cmp.Or(s.Format, hook.GetFormat()), cmp.Or(s.Secret, hook.GetSecret()), cmp.Or(s.CA, hook.GetCa())
-	if len(s.Repositories) > 0 {
-		hook.Repositories = s.Repositories
-	}
-	if len(s.Actions) > 0 {
-		hook.Actions = s.Actions
-	}
+// Merge sets what is given in a record, and the defaults of what it still lacks. The API and apply both call it.
+func (s WebhookSettings) Merge(hook *proto.Webhook) error {
+	oldURL := hook.GetUrl()
+	hook.Url = cmp.Or(strings.TrimSpace(s.URL), oldURL)
+	hook.Repositories = merge.List(s.Repositories, hook.GetRepositories())
+	hook.Actions = merge.List(s.Actions, hook.GetActions())
+	hook.Format = cmp.Or(s.Format, hook.GetFormat())
+	hook.Secret = cmp.Or(s.Secret, hook.GetSecret())
+	hook.Ca = merge.Removable(s.CA, hook.GetCa(), s.NoCA)
+	webhook.SetDefaults(hook)
 	if len(s.Headers) > 0 {
 		hook.Headers = s.Headers
+	} else if len(hook.GetHeaders()) > 0 && hook.GetUrl() != oldURL {
+		return invalid("its headers are secret, and not sent to another URL: give them again with it")
 	}
-	webhook.SetDefaults(hook)
 	return nil
 }
 
@@ -148,7 +148,7 @@ func (r *routes) changeSettings(ctx context.Context, in *struct {
 
 // put saves a webhook with settings, if they are valid and the caller still manages it then.
 func (r *routes) put(ctx context.Context, verb string, hook *proto.Webhook, settings WebhookSettings) (*Webhook, error) {
-	if err := settings.applyTo(hook); err != nil {
+	if err := settings.Merge(hook); err != nil {
 		return nil, err
 	}
 	if err := webhook.Check(hook, r.hooks.Guard); err != nil {
