@@ -31,7 +31,7 @@ const (
 // ConfigChange is the difference in one object.
 type ConfigChange struct {
 	Action  string   `json:"action" doc:"add, change or remove."`
-	Kind    string   `json:"kind" doc:"setting, policy, project, user, robot, signer, webhook, upstream, mirror or edge-group."`
+	Kind    string   `json:"kind" doc:"The section of the file, in the singular: setting, policy, project, edge-group and so on."`
 	Name    string   `json:"name,omitempty"`
 	Details []string `json:"details,omitempty" doc:"What changes, a line each, without secrets."`
 }

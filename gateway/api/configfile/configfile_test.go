@@ -3,6 +3,7 @@ package configfile
 import (
 	"maps"
 	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -56,8 +57,19 @@ func TestTheManualHasEveryKey(t *testing.T) {
 	if mistakes := Read(source).Mistakes(); len(mistakes) > 0 {
 		t.Errorf("the example has the mistakes %v", mistakes)
 	}
+	// The keys of a kind may stand on the page of its capability.
+	var manual strings.Builder
+	paths, _ := filepath.Glob("../../../docs/*.md")
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		manual.Write(text)
+	}
 	for _, section := range fieldsOf(reflect.TypeFor[File]())[2:] {
-		if keys := strings.ReplaceAll(keysOf(fieldsOf(section.Type.Elem())), ", ", "`, `"); !strings.Contains(string(page), "| `"+keys+"` |") {
+		keys := strings.ReplaceAll(keysOf(fieldsOf(section.Type.Elem())), ", ", "`, `")
+		if !strings.Contains(manual.String(), "| `"+keys+"` |") {
 			t.Errorf("the manual should list `%s` for %s", keys, section.key)
 		}
 	}

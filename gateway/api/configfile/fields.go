@@ -41,6 +41,12 @@ func IsProjectKey(word string) bool {
 	return slices.ContainsFunc(fieldsOf(reflect.TypeFor[Project]()), func(f field) bool { return f.key == word })
 }
 
+// IsEmpty reports whether the file names no setting, policy or object.
+func (f File) IsEmpty() bool {
+	sections := reflect.ValueOf(f)
+	return !slices.ContainsFunc(fieldsOf(sections.Type()), func(s field) bool { return sections.FieldByIndex(s.Index).Len() > 0 })
+}
+
 // Complete returns the object at a path, with the values of another one for the keys that the files leave out.
 func Complete[T any](in *Input, at Path, given, other T) T {
 	into, from := reflect.ValueOf(&given).Elem(), reflect.ValueOf(other)

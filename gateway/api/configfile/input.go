@@ -50,6 +50,8 @@ type Input struct {
 
 	mistakes []Mistake
 	places   map[string]Place
+	// lookalikes count as mistakes only in a file that has others.
+	lookalikes []Mistake
 	// damaged has the objects of which a value could not be read.
 	damaged map[string]bool
 	// ruleLines has, for each of the Rules, the lines of the file by those of their text.
@@ -92,12 +94,14 @@ func cutLine(message string) (int, string) {
 }
 
 // Refuse notes each line of an error as a mistake at a key, and reports whether there was one. In Rules, it goes by their lines.
+// A line that begins with a key of the object, as in "ttl: ...", is noted at that key.
 func (in *Input) Refuse(path Path, err error) bool {
 	if err == nil {
 		return false
 	}
 	for message := range strings.SplitSeq(err.Error(), "\n") {
-		place := in.Place(path)
+		key, _, _ := strings.Cut(message, ": ")
+		place := in.Place(path.To(key))
 		if lines := in.ruleLines[path.key()]; lines != nil {
 			var line int
 			line, message = cutLine(message)
@@ -124,9 +128,13 @@ func about(path Path) string {
 	return ""
 }
 
-// Mistakes returns all that were found, by file and line.
+// Mistakes returns all that were found, by file and line. Their likely causes, such as a tab or a code fence, come first.
 func (in *Input) Mistakes() []Mistake {
 	slices.SortStableFunc(in.mistakes, func(a, b Mistake) int { return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line)) })
 	in.mistakes = slices.Compact(in.mistakes)
-	return in.mistakes
+	harmless := func(lookalike Mistake) bool {
+		return !slices.ContainsFunc(in.mistakes, func(m Mistake) bool { return m.File == lookalike.File })
+	}
+	causes := slices.DeleteFunc(slices.Clone(in.lookalikes), harmless)
+	return append(causes, in.mistakes...)
 }

@@ -2,9 +2,7 @@ package configfile
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"reflect"
 	"slices"
 	"strconv"
@@ -34,27 +32,21 @@ type reader struct {
 }
 
 func (r *reader) file() {
-	text, err := textfile.Decode([]byte(r.source.Text))
+	text, encodingErr := textfile.Decode([]byte(r.source.Text))
 	r.lines = strings.Split(text, "\n")
-	for decoder := yaml.NewDecoder(strings.NewReader(text)); err == nil; {
-		var document yaml.Node
-		if err = decoder.Decode(&document); err == nil {
-			r.value(nil, &document, document.Content[0], reflect.ValueOf(&r.File).Elem(), nil)
-		}
-	}
-	if errors.Is(err, io.EOF) {
-		return
-	}
-	r.Unparsed = true
 	for _, cause := range yamltext.Lookalikes(text) {
 		line, message := cutLine(cause.Error())
-		r.mistakes = append(r.mistakes, Mistake{Place{r.source.Name, line}, message})
+		r.lookalikes = append(r.lookalikes, Mistake{Place{r.source.Name, line}, message})
 	}
-	line, message := cutLine(err.Error())
-	if strings.Contains(message, "unknown anchor") { // The library quotes it, and it may be a password.
-		message = "a text that begins with * needs quotes"
+	roots, syntaxErr := yamltext.Documents(text)
+	for _, root := range roots {
+		r.collection(nil, root, reflect.ValueOf(&r.File).Elem(), nil)
 	}
-	r.mistakes = append(r.mistakes, Mistake{Place{r.source.Name, line}, "this is not valid YAML: " + strings.TrimPrefix(message, "yaml: ")})
+	if err := cmp.Or(encodingErr, syntaxErr); err != nil {
+		r.Unparsed = true
+		line, message := cutLine(err.Error())
+		r.mistakes = append(r.mistakes, Mistake{Place{r.source.Name, line}, "this is not valid YAML: " + strings.TrimPrefix(message, "yaml: ")})
+	}
 }
 
 func (r *reader) mistake(path Path, node *yaml.Node, format string, args ...any) {
@@ -97,8 +89,13 @@ func (r *reader) value(path Path, key, node *yaml.Node, into reflect.Value, allo
 		r.text(path, node, target, false)
 	case *string:
 		r.word(path, node, target, allowed)
-	case *bool, **bool:
-		if r.is(path, node, yaml.ScalarNode, "true or false") && node.Decode(target) != nil {
+	case **bool:
+		*target = new(false)
+		r.value(path, key, node, into.Elem(), nil)
+	case *bool:
+		var ok bool
+		*target, ok = yamltext.Bool(node.Value)
+		if r.is(path, node, yaml.ScalarNode, "true or false") && !ok {
 			r.damage(path, node, "%s must be true or false", key.Value)
 		}
 	case *uint64:
@@ -120,10 +117,12 @@ func (r *reader) word(path Path, node *yaml.Node, into *string, allowed []string
 	}
 	switch {
 	case !r.is(path, node, yaml.ScalarNode, "a single value"):
-	case len(allowed) > 0 && !slices.Contains(allowed, node.Value):
-		r.damage(path, node, "%.40q is not one of %s", node.Value, strings.Join(allowed, ", "))
-	default:
+	case len(allowed) == 0:
 		*into = node.Value
+	case slices.Contains(allowed, yamltext.Keyword(node.Value)):
+		*into = yamltext.Keyword(node.Value)
+	default:
+		r.damage(path, node, "%.40q is not one of %s", node.Value, strings.Join(allowed, ", "))
 	}
 }
 

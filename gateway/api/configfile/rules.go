@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 
 // NoRules are the rules of a project that has none.
@@ -18,25 +20,16 @@ var unnestable = regexp.MustCompile(`(?m)^(---|\.\.\.|%)|[\r\x{85}\x{2028}\x{202
 // Block returns the rules as lines that can be indented; empty if they have no key. Their form changes only if it must.
 func (r Rules) Block() (string, error) {
 	text := strings.ReplaceAll(string(r), "\r\n", "\n")
-	root, err := rootOf(text)
+	root, err := yamltext.Document(text)
 	switch {
-	case err != nil || len(root.Content) == 0:
-		return "", err
+	case err != nil:
+		return "", fmt.Errorf("the rules are not valid YAML: %w", err)
+	case root == nil || len(root.Content) == 0:
+		return "", nil
 	case root.Style&yaml.FlowStyle != 0 || root.Column != 1 || unnestable.MatchString(text):
 		return reformat(root)
 	}
 	return tidy(slices.Collect(strings.Lines(text))), nil
-}
-
-func rootOf(text string) (*yaml.Node, error) {
-	var document yaml.Node
-	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
-		return nil, fmt.Errorf("the rules are not valid YAML: %w", err)
-	}
-	if len(document.Content) == 0 {
-		return &document, nil
-	}
-	return document.Content[0], nil
 }
 
 // tidy joins lines, without spaces at their ends and without empty lines around them.
@@ -66,15 +59,16 @@ func eachNode(n *yaml.Node, visit func(*yaml.Node)) {
 func unnest(file []string, key, mapping *yaml.Node) (text string, lines map[int]int, err error) {
 	if mapping.Style&yaml.FlowStyle == 0 {
 		text, lines = cutBlock(file[min(key.Line, len(file)):], key.Column, mapping.Column), map[int]int{}
-		if root, err := rootOf(text); err == nil && matchLines(root, mapping, lines) {
+		if root, _ := yamltext.Document(text); root != nil && matchLines(root, mapping, lines) {
 			return text, lines, nil
 		}
 	}
 	if text, err = reformat(mapping); err != nil {
 		return "", nil, err
 	}
-	root, err := rootOf(text)
-	if lines = map[int]int{}; err == nil {
+	root, err := yamltext.Document(text)
+	lines = map[int]int{}
+	if root != nil {
 		matchLines(root, mapping, lines)
 	}
 	return text, lines, err

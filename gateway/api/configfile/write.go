@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -15,22 +15,9 @@ import (
 func Write(f *File) ([]byte, error) {
 	w := &writer{}
 	w.comment("", f.Note)
-	if f.Settings != nil {
-		w.gap()
-		w.value("", map[string]any{"settings": f.Settings})
+	for _, section := range fieldsOf(reflect.TypeFor[File]()) {
+		w.section(section.key, reflect.ValueOf(*f).FieldByIndex(section.Index))
 	}
-	if f.Policy != "" {
-		w.gap()
-		w.rules("", "policy", f.Policy)
-	}
-	writeAll(w, "projects", f.Projects, func(p Project) string { return p.Note })
-	writeAll(w, "users", f.Users, func(u User) string { return u.Note })
-	writeAll(w, "robots", f.Robots, func(r Robot) string { return r.Note })
-	writeAll(w, "signers", f.Signers, func(s Signer) string { return s.Note })
-	writeAll(w, "webhooks", f.Webhooks, func(h Webhook) string { return h.Note })
-	writeAll(w, "upstreams", f.Upstreams, func(u Upstream) string { return u.Note })
-	writeAll(w, "mirrors", f.Mirrors, func(m Mirror) string { return m.Note })
-	writeAll(w, "edge-groups", f.EdgeGroups, func(EdgeGroup) string { return "" })
 	return w.Bytes(), w.err
 }
 
@@ -42,25 +29,34 @@ type writer struct {
 	err error
 }
 
-// writeAll writes a section object by object, since the YAML library would hold the events of all of them at once. A section that
-// is empty but not nil is written, too: it says that there are to be none.
-func writeAll[T any](w *writer, key string, objects map[string]T, note func(T) string) {
-	if objects == nil {
+// section writes object by object, since the YAML library would hold the events of all of them at once. A section that is empty
+// but not nil is written, too: it says that there are to be none.
+func (w *writer) section(key string, content reflect.Value) {
+	if content.IsZero() {
 		return
 	}
-	w.gap()
-	if len(objects) == 0 {
-		w.WriteString(key + ": {}\n")
-		return
+	if w.Len() > 0 {
+		w.WriteByte('\n')
 	}
-	w.WriteString(key + ":\n")
-	for _, name := range slices.Sorted(maps.Keys(objects)) {
-		w.comment(indent, note(objects[name]))
-		w.object(name, objects[name])
+	switch {
+	case content.Type() == reflect.TypeFor[Rules]():
+		w.rules("", key, Rules(content.String()))
+	case content.Len() == 0 || content.Type().Elem().Kind() != reflect.Struct:
+		w.value("", map[string]any{key: content.Interface()})
+	default:
+		w.WriteString(key + ":\n")
+		names := content.MapKeys()
+		slices.SortFunc(names, func(a, b reflect.Value) int { return cmp.Compare(a.String(), b.String()) })
+		for _, name := range names {
+			w.object(name.String(), content.MapIndex(name).Interface())
+		}
 	}
 }
 
 func (w *writer) object(name string, object any) {
+	if note := reflect.ValueOf(object).FieldByName("Note"); note.IsValid() {
+		w.comment(indent, note.String())
+	}
 	p, isProject := object.(Project)
 	if !isProject || p.Rules == "" {
 		w.value(indent, map[string]any{name: object})
@@ -84,12 +80,6 @@ func (w *writer) rules(prefix, key string, rules Rules) {
 	}
 	w.WriteString(prefix + key + ":\n")
 	w.lines(prefix+indent, text)
-}
-
-func (w *writer) gap() {
-	if w.Len() > 0 {
-		w.WriteByte('\n')
-	}
 }
 
 func (w *writer) comment(prefix, note string) {

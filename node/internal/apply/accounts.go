@@ -41,6 +41,15 @@ func robotOf(record *proto.Account) configfile.Robot {
 	return robot
 }
 
+func dumpAccounts(d *dumper) {
+	byKind := map[string][]*proto.Account{}
+	for _, account := range d.accounts {
+		byKind[kindOf(account)] = append(byKind[kindOf(account)], account)
+	}
+	d.file.Users = objectsOf(byKind[kindUser], userOf)
+	d.file.Robots = objectsOf(byKind[kindRobot], robotOf)
+}
+
 // accountEdit is what becomes of an account.
 type accountEdit struct {
 	at        configfile.Path
@@ -50,14 +59,13 @@ type accountEdit struct {
 	details     []string
 }
 
-func (p *plan) planAccounts(ctx context.Context) {
+func (p *plan) planAccounts() {
 	listed := map[string]configfile.Path{}
-	passwords := p.comparePasswords(ctx)
 	for _, written := range names(p.in.Users) {
 		if e := p.beginAccount(listed, pathOf(kindUser, written), proto.AccountKind_ACCOUNT_KIND_USER); e != nil {
 			user := complete(p, e.at, p.in.Users[written], userOf(e.old))
 			p.describeAccount(e, user)
-			if _, same := passwords.Load(written); !same {
+			if _, same := p.samePassword.Load(written); !same {
 				p.wantPassword(e, user.Password)
 			}
 			p.planAccount(e)

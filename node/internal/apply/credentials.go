@@ -3,10 +3,8 @@ package apply
 import (
 	"bytes"
 	"context"
-	"errors"
 	"runtime"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -15,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -24,9 +23,8 @@ var hashing = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 // supplied returns the secret that a file gives; empty for none.
 func supplied(secret configfile.Secret) string { return unless(configfile.Hidden, secret.Text) }
 
-// comparePasswords returns the names of the users who have the password that the files give them.
-func (p *plan) comparePasswords(ctx context.Context) *sync.Map {
-	var same sync.Map
+// comparePasswords fills samePassword.
+func (p *plan) comparePasswords(ctx context.Context) {
 	var group errgroup.Group
 	group.SetLimit(cap(hashing))
 	for written, user := range p.in.Users {
@@ -39,13 +37,12 @@ func (p *plan) comparePasswords(ctx context.Context) *sync.Map {
 			hashing <- struct{}{}
 			defer func() { <-hashing }()
 			if _, right := metadata.CheckLogin(&proto.Account{PasswordHash: hash}, password, time.Time{}); right {
-				same.Store(written, true)
+				p.samePassword.Store(written, true)
 			}
 			return nil
 		})
 	}
 	_ = group.Wait() // None fails.
-	return &same
 }
 
 // wantPassword gives a user a password that they don't have. As with any new password, their personal secrets and their invitation end.
@@ -67,26 +64,19 @@ func (p *plan) wantPassword(e *accountEdit, given configfile.Secret) {
 	}
 }
 
-// parseExpiry returns a time in Unix milliseconds; 0 for none.
-func parseExpiry(text string) (int64, error) {
-	if text == "" {
-		return 0, nil
-	}
-	for _, layout := range []string{time.RFC3339, time.DateOnly} {
-		if when, err := time.Parse(layout, text); err == nil && when.UnixMilli() > 0 {
-			return when.UnixMilli(), nil
-		}
-	}
-	return 0, errors.New("expires is not a time: write one like 2030-01-31 or 2030-01-31T12:00:00Z")
-}
-
 // wantSecret gives a robot a secret besides those that it has, or with prune in their place.
 func (p *plan) wantSecret(e *accountEdit, given configfile.Robot) {
-	expires, err := parseExpiry(given.Expires)
-	if expires != 0 && supplied(given.Secret) == "" && !p.in.Damaged(e.at) {
-		err = errors.New("expires is about the secret that the file gives, and it gives none: add secret, or leave expires out")
+	var expires int64
+	switch when, err := yamltext.Time(given.Expires); {
+	case given.Expires == "":
+	case err != nil:
+		p.in.Refusef(e.at.To("expires"), "expires %v", err)
+	case supplied(given.Secret) == "" && !p.in.Damaged(e.at):
+		p.in.Refusef(e.at.To("expires"), "expires is about the secret that the file gives, and it gives none: add secret, or leave expires out")
+	default:
+		expires = when.UnixMilli()
 	}
-	if p.in.Refuse(e.at.To("expires"), err) || supplied(given.Secret) == "" {
+	if supplied(given.Secret) == "" {
 		return
 	}
 	now := p.Now()

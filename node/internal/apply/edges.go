@@ -1,10 +1,10 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/edges"
@@ -17,61 +17,48 @@ const kindEdgeGroup = "edge-group"
 
 func edgeGroupOf(record *proto.EdgeGroup) configfile.EdgeGroup {
 	group := configfile.EdgeGroup{Open: record.GetOpen(), Warmers: record.GetWarmers()}
-	if ms := record.GetOfflineMs(); ms > 0 {
-		group.Offline = policy.FormatAge(time.Duration(ms) * time.Millisecond)
-	}
+	group.Offline = ageOf(record.GetOfflineMs() > 0, record.GetOfflineMs())
 	for _, rule := range record.GetRules() {
 		group.Warm = append(group.Warm, configfile.WarmRule{Repositories: rule.GetRepositories(), Tags: rule.GetTags(), Newest: uint64(rule.GetNewest())})
 	}
 	return group
 }
 
+// planEdgeGroups closes repositories early, and opens them once private projects are private.
 func (p *plan) planEdgeGroups() {
-	for _, name := range names(p.old.edges) {
-		if _, listed := p.in.EdgeGroups[name]; !listed && p.prunes(kindEdgeGroup) {
-			delete(p.next.edges, name)
-			p.warn("the edges of these groups serve nothing until they get a new token: %s", name)
-			p.at(stageRemove, p.note(configfile.Remove, kindEdgeGroup, name, nil), func(ctx context.Context) error { return p.Store.DeleteEdgeGroup(ctx, p.old.edges[name]) })
+	stored := byName(p.Store.LocalEdgeGroups())
+	removed := prune(p, stageRemove, kindEdgeGroup, stored, p.Store.DeleteEdgeGroup)
+	p.warn("the edges of these groups serve nothing until they get a new token: %s", removed...)
+	for _, e := range edits(p, kindEdgeGroup, p.in.EdgeGroups, stored, edgeGroupOf) {
+		next := metadata.NewEdgeGroup(e.name)
+		p.in.Refuse(e.at.To("offline"), setEdgeGroup(next, e.given))
+		details := configfile.Differences(edgeGroupOf(e.old), edgeGroupOf(next))
+		if e.old != nil && len(details) == 0 {
+			continue
 		}
-	}
-	for _, name := range names(p.in.EdgeGroups) {
-		if at := pathOf(kindEdgeGroup, name); !p.in.Damaged(at) {
-			p.planEdgeGroup(at, name)
+		p.allows(e.at, &proto.Command{Body: &proto.Command_PutEdgeGroup{PutEdgeGroup: &proto.PutEdgeGroup{Group: next}}})
+		p.hasRoom(e.at, e.count, metadata.MaxEdgeGroups, "groups of edges")
+		when := stageNarrow
+		if slices.ContainsFunc(next.Open, func(pattern string) bool { return !slices.Contains(e.old.GetOpen(), pattern) }) {
+			when = stageConnect
+			p.warn("everybody who reaches an edge of these groups may pull more without a login: %s", e.name)
 		}
+		p.at(when, p.put(e.old != nil, kindEdgeGroup, e.name, details), func(ctx context.Context) error {
+			return p.Store.EditEdgeGroup(ctx, e.name, func(group *proto.EdgeGroup) error { return setEdgeGroup(group, e.given) })
+		})
 	}
 }
 
-// planEdgeGroup closes repositories early, and opens them once private projects are private.
-func (p *plan) planEdgeGroup(at configfile.Path, name string) {
-	old, next := p.old.edges[name], metadata.NewEdgeGroup(name)
-	given := complete(p, at, p.in.EdgeGroups[name], edgeGroupOf(old))
-	next.Open, next.Warmers = given.Open, given.Warmers
-	if given.Offline != "" && given.Offline != "0" {
-		offline, err := policy.ParseAge(given.Offline)
-		p.in.Refuse(at.To("offline"), err)
-		next.OfflineMs = offline.Milliseconds()
-	}
+// setEdgeGroup sets only what files can say, so the group keeps its tokens.
+func setEdgeGroup(group *proto.EdgeGroup, given configfile.EdgeGroup) error {
+	group.Open = given.Open
+	group.Warmers = given.Warmers
+	group.Rules = nil
 	for _, rule := range given.Warm {
-		next.Rules = append(next.Rules, edges.WarmRule{Repositories: rule.Repositories, Tags: rule.Tags, Newest: uint32(min(rule.Newest, math.MaxUint32))}.Record())
+		newest := uint32(min(rule.Newest, math.MaxUint32))
+		group.Rules = append(group.Rules, edges.WarmRule{Repositories: rule.Repositories, Tags: rule.Tags, Newest: newest}.Record())
 	}
-	details := configfile.Differences(edgeGroupOf(old), edgeGroupOf(next))
-	if old != nil && len(details) == 0 {
-		return
-	}
-	p.next.edges[name] = next
-	p.allows(at, &proto.Command{Body: &proto.Command_PutEdgeGroup{PutEdgeGroup: &proto.PutEdgeGroup{Group: next}}})
-	if old == nil {
-		p.hasRoom(at, len(p.next.edges), metadata.MaxEdgeGroups, "groups of edges")
-	}
-	when := stageNarrow
-	if slices.ContainsFunc(next.Open, func(pattern string) bool { return !slices.Contains(old.GetOpen(), pattern) }) {
-		when = stageConnect
-		p.warn("everybody who reaches an edge of these groups may pull more without a login: %s", name)
-	}
-	p.at(when, p.put(old != nil, kindEdgeGroup, name, details), func(ctx context.Context) error {
-		return p.Store.EditEdgeGroup(ctx, name, func(group *proto.EdgeGroup) error {
-			group.Open, group.OfflineMs, group.Warmers, group.Rules = next.Open, next.OfflineMs, next.Warmers, next.Rules
-			return nil
-		})
-	})
+	offline, err := policy.ParseAge(cmp.Or(given.Offline, "0"))
+	group.OfflineMs = offline.Milliseconds()
+	return err
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -43,6 +44,8 @@ type plan struct {
 
 	// leaving has the subjects of the accounts that are pruned, and whether they have a role in a project.
 	leaving map[string]bool
+	// samePassword has the names of the users who have the password that the files give them.
+	samePassword sync.Map
 
 	changes  []*configfile.ConfigChange
 	warnings []string
@@ -53,34 +56,24 @@ type plan struct {
 	unread error
 }
 
-// make works out all changes. Each kind is checked against the next state of those before it.
+// make works out all changes.
 func (p *plan) make(ctx context.Context) error {
 	p.about = map[string][]string{}
-	if len(p.in.Mistakes()) == 0 && p.isEmpty() {
+	if len(p.in.Mistakes()) == 0 && p.in.IsEmpty() {
 		p.in.Refusef(nil, "the files name no setting, policy or object: check that they are the right ones")
 		return nil
 	}
-	p.planSettings()
-	p.planSigners()
-	p.planPolicy()
+	p.comparePasswords(ctx)
 	p.findLeaving()
-	p.planProjects()
-	p.planAccounts(ctx)
+	for _, kind := range kinds {
+		kind.plan(p)
+	}
 	p.refusePrunedMembers()
 	p.warnOfSeenSecrets()
 	p.warnOfProjects()
-	p.planWebhooks()
-	p.planUpstreams()
-	p.planMirrors()
-	p.planEdgeGroups()
 	p.checkCaller()
 	p.doubtMembers(ctx)
 	return cmp.Or(p.unread, ctx.Err())
-}
-
-func (p *plan) isEmpty() bool {
-	f := p.in.File
-	return len(f.Settings)+len(f.Policy)+len(f.Projects)+len(f.Users)+len(f.Robots)+len(f.Signers)+len(f.Webhooks)+len(f.Upstreams)+len(f.Mirrors)+len(f.EdgeGroups) == 0
 }
 
 // prunes reports whether objects of a kind go if the files leave them out. That takes their section: files without it say nothing of them.
@@ -133,8 +126,12 @@ func (p *plan) note(action, kind, name string, details []string) *configfile.Con
 	return change
 }
 
-// warn adds an object to a warning, which has %s for all that it is about.
-func (p *plan) warn(warning, object string) { p.about[warning] = append(p.about[warning], object) }
+// warn adds objects to a warning, which has %s for all that it is about.
+func (p *plan) warn(warning string, objects ...string) {
+	if len(objects) > 0 {
+		p.about[warning] = append(p.about[warning], objects...)
+	}
+}
 
 // maxNamed bounds the objects that one warning names.
 const maxNamed = 20

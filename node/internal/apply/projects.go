@@ -38,21 +38,24 @@ func projectOf(record *proto.Project) configfile.Project {
 	return project
 }
 
-// dumpProject writes the visibility that is in force, since no project can become public while that is forbidden.
-func dumpProject(record *proto.Project, settings *proto.Settings) configfile.Project {
-	project := projectOf(record)
-	if record.GetVisibility() == public && settings.GetPublicProjectsForbidden() {
-		project.Visibility = policy.VisibilityName(internal)
+// dumpProjects writes the visibility that is in force, since no project can become public while that is forbidden.
+func dumpProjects(d *dumper) {
+	d.file.Projects = map[string]configfile.Project{}
+	for name, record := range d.projects {
+		project := projectOf(record)
+		if record.GetVisibility() == public && d.settings.GetPublicProjectsForbidden() {
+			project.Visibility = policy.VisibilityName(internal)
+		}
+		project.Members = configfile.Members{}
+		for _, member := range record.GetMembers() {
+			project.Members[member.GetSubject()] = policy.RoleName(member.GetRole())
+		}
+		project.Rules = configfile.NoRules
+		if rules := record.GetRules(); len(rules.GetImmutable())+len(rules.GetRetention())+len(rules.GetGates()) > 0 {
+			project.Rules = configfile.Rules(cmp.Or(string(rules.GetText()), string(policy.FormatProjectRules(rules))))
+		}
+		d.file.Projects[name] = project
 	}
-	project.Members = configfile.Members{}
-	for _, member := range record.GetMembers() {
-		project.Members[member.GetSubject()] = policy.RoleName(member.GetRole())
-	}
-	project.Rules = configfile.NoRules
-	if rules := record.GetRules(); len(rules.GetImmutable())+len(rules.GetRetention())+len(rules.GetGates()) > 0 {
-		project.Rules = configfile.Rules(cmp.Or(string(rules.GetText()), string(policy.FormatProjectRules(rules))))
-	}
-	return project
 }
 
 func (p *plan) planProjects() {
@@ -154,7 +157,7 @@ func (p *plan) planProject(at configfile.Path, old, next *proto.Project) {
 	if old == nil {
 		p.hasRoom(at, len(p.next.projects), metadata.MaxProjects, "projects")
 	}
-	if _, listed := p.in.Upstreams[name]; next.GetSelfService() && (listed || p.old.upstreams[name] != nil) {
+	if _, listed := p.in.Upstreams[name]; next.GetSelfService() && (listed || p.Store.LocalUpstream(name) != nil) {
 		p.in.Refusef(at.To("self-service"), "an upstream has this name, so the project must be an operator's: set self-service to false")
 	}
 	if hasOwner(old) && !hasOwner(next) {

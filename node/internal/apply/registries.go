@@ -25,34 +25,16 @@ func loginOf(r registry) configfile.Login {
 	}
 }
 
-// cleanURL returns a registry's URL as it is compared.
-func cleanURL(text string) string {
-	return strings.TrimSuffix(strings.TrimRight(strings.TrimSpace(text), "/"), "/v2")
-}
-
-// wantedLogin returns the login for a URL. A password that the cluster keeps goes to no other URL and serves no other user.
-func (p *plan) wantedLogin(at configfile.Path, old registry, url string, given configfile.Login) configfile.Login {
-	hasPassword, hasFile := p.in.Has(at.To("password")), p.in.Has(at.To("node-password-file"))
-	switch {
-	case hasPassword && hasFile:
-		p.in.Refusef(at.To("password"), "give a password or a password file on the nodes, not both")
-	case hasPassword:
-		given.NodePasswordFile = ""
-	case hasFile:
-		given.Password.Text = ""
-	case given.User == "":
-		given.Password.Text, given.NodePasswordFile = "", ""
-	default:
-		given.Password.Text, given.NodePasswordFile = old.GetPassword(), old.GetPasswordFile()
+// passwordFor returns the password of a file as the API's settings have it, where an empty one keeps the stored one.
+func (p *plan) passwordFor(at configfile.Path, old registry, user string, written configfile.Login) string {
+	if user == "" || written.NodePasswordFile != "" || supplied(written.Password) != "" {
+		return written.Password.Text
 	}
-	kept := given.Password.Text == configfile.Hidden || !hasPassword && !hasFile
-	given.Password = configfile.Secret{Text: p.keep(at.To("password"), old.GetUrl() != "", given.Password.Text, old.GetPassword())}
-	moved := cleanURL(url) != cleanURL(old.GetUrl()) || given.User != old.GetUser()
-	if kept && moved && supplied(given.Password)+given.NodePasswordFile != "" {
-		p.in.Refusef(at, "its password is not used for another URL or user: give it again")
+	kept := p.keep(at.To("password"), old.GetUrl() != "", written.Password.Text, old.GetPassword())
+	if cmp.Or(kept, old.GetPassword()) == configfile.Hidden { // The placeholder is no secret, so it may go to another URL.
+		return configfile.Hidden
 	}
-	given.CA = configfile.Value{Text: strings.TrimSpace(given.CA.Text)}
-	return given
+	return ""
 }
 
 // checkPasswordFile refuses a file that this node can't read, unless it was named before.
@@ -62,25 +44,9 @@ func (p *plan) checkPasswordFile(at configfile.Path, old, next registry) {
 	}
 }
 
-// age returns a time of a file in milliseconds.
-func (p *plan) age(at configfile.Path, text, usual string) int64 {
-	age, err := policy.ParseAge(cmp.Or(text, usual))
-	if p.in.Refuse(at, err) {
-		return p.age(at, "", usual)
-	}
-	return age.Milliseconds()
-}
-
 func ageOf(exists bool, ms int64) string {
 	if !exists {
 		return ""
 	}
 	return policy.FormatAge(time.Duration(ms) * time.Millisecond)
-}
-
-func listOr(list []string, usual string) []string {
-	if len(list) == 0 {
-		return []string{usual}
-	}
-	return list
 }

@@ -1,12 +1,12 @@
 package apply
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"strings"
+	"slices"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
+	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -21,30 +21,48 @@ func upstreamOf(record *proto.Upstream) configfile.Upstream {
 	return u
 }
 
+func dumpUpstreams(d *dumper) {
+	staying := slices.DeleteFunc(slices.Clone(d.Store.LocalUpstreams()), (*proto.Upstream).GetRemoving)
+	d.file.Upstreams = objectsOf(staying, upstreamOf)
+}
+
+// hasUpstream reports whether an upstream will be there after the run.
+func (p *plan) hasUpstream(name string) bool {
+	return p.in.Has(pathOf(kindUpstream, name)) || !p.prunes(kindUpstream) && p.Store.LocalUpstream(name) != nil
+}
+
 func (p *plan) planUpstreams() {
-	for _, name := range names(p.old.upstreams) {
-		if _, listed := p.in.Upstreams[name]; !listed && p.prunes(kindUpstream) {
-			p.pruneUpstream(name)
+	stored := byName(p.Store.LocalUpstreams())
+	remove := func(ctx context.Context, old *proto.Upstream) error {
+		return p.Store.DeleteEmptyUpstream(ctx, old.GetName())
+	}
+	for _, name := range prune(p, stageRemove, kindUpstream, stored, remove) {
+		if cached := p.firstBelow(name); cached != "" {
+			p.in.Refusef(pathOf(kindUpstream, name), "it is not in the files, but has cached repositories such as %s, "+
+				"and applying deletes no image: add it to the files, or remove it by itself first", cached)
 		}
 	}
-	chosen := p.defaultUpstream()
-	for _, name := range names(p.in.Upstreams) {
-		at, old := pathOf(kindUpstream, name), p.old.upstreams[name]
-		if p.in.Damaged(at) {
-			continue
+	chosen := p.defaultUpstream(stored)
+	for _, e := range edits(p, kindUpstream, p.in.Upstreams, stored, upstreamOf) {
+		written := p.in.Upstreams[e.name]
+		settings := upstreams.UpstreamSettings{
+			URL: written.URL, CA: e.given.CA.Text, NoLogin: e.given.User == "",
+			User: e.given.User, Password: p.passwordFor(e.at, e.old, e.given.User, written.Login), NodePasswordFile: written.NodePasswordFile,
+			Repositories: e.given.Repositories, TTL: e.given.TTL, Default: new(e.name == chosen),
 		}
-		given, next := complete(p, at, p.in.Upstreams[name], upstreamOf(old)), copyOr(old, &proto.Upstream{Name: name})
-		next.Url = cmp.Or(strings.TrimRight(strings.TrimSpace(given.URL), "/"), old.GetUrl())
-		login := p.wantedLogin(at, old, next.GetUrl(), given.Login)
-		next.User, next.Password, next.PasswordFile, next.Ca = login.User, login.Password.Text, login.NodePasswordFile, login.CA.Text
-		next.Repositories, next.TtlMs, next.Default = listOr(given.Repositories, "**"), p.age(at.To("ttl"), given.TTL, "1h"), name == chosen
-		p.planUpstream(at, old, next)
+		next := &proto.Upstream{ // The URL and the password stay even with prune.
+			Name: e.name, Revision: e.old.GetRevision(), TtlMs: upstreams.DefaultTTL.Milliseconds(),
+			Url: e.old.GetUrl(), User: e.old.GetUser(), Password: e.old.GetPassword(), PasswordFile: e.old.GetPasswordFile(),
+		}
+		p.in.Refuse(e.at, settings.Merge(next))
+		p.hasRoom(e.at, e.count, metadata.MaxUpstreams, "upstreams")
+		p.planUpstream(e.at, e.old, next)
 	}
 }
 
 // defaultUpstream returns the one that is to be the default; empty for none.
-func (p *plan) defaultUpstream() (chosen string) {
-	for name, old := range p.next.upstreams {
+func (p *plan) defaultUpstream(stored map[string]*proto.Upstream) (chosen string) {
+	for name, old := range stored {
 		if given, listed := p.in.Upstreams[name]; old.GetDefault() && (!listed || given.Default == nil && !p.prune) {
 			chosen = name
 		}
@@ -56,7 +74,7 @@ func (p *plan) defaultUpstream() (chosen string) {
 			chosen = name
 		}
 	}
-	if hub, listed := p.in.Upstreams[upstream.Hub]; chosen == "" && listed && hub.Default == nil && (p.prune || p.old.upstreams[upstream.Hub] == nil) {
+	if hub, listed := p.in.Upstreams[upstream.Hub]; chosen == "" && listed && hub.Default == nil && (p.prune || stored[upstream.Hub] == nil) {
 		return upstream.Hub
 	}
 	return chosen
@@ -73,12 +91,10 @@ func (p *plan) planUpstream(at configfile.Path, old, next *proto.Upstream) {
 	if len(details) == 0 {
 		return
 	}
-	p.next.upstreams[name] = next
 	p.in.Refuse(at, p.CheckUpstream(next))
 	p.checkPasswordFile(at, old, next)
 	p.allows(at, &proto.Command{Body: &proto.Command_PutUpstream{PutUpstream: &proto.PutUpstream{Upstream: next}}})
 	if old == nil {
-		p.hasRoom(at, len(p.next.upstreams), metadata.MaxUpstreams, "upstreams")
 		if own := p.firstBelow(name); own != "" {
 			p.in.Refusef(at, "%s/ has repositories of its own, such as %s: give the upstream another name, or delete them", name, own)
 		}
@@ -111,15 +127,4 @@ func (p *plan) firstBelow(name string) string {
 	repository, err := p.Store.LocalFirstBelow(name)
 	p.unread = errors.Join(p.unread, err)
 	return repository
-}
-
-// pruneUpstream removes an upstream that has cached nothing. The state machine, too, refuses one that has.
-func (p *plan) pruneUpstream(name string) {
-	if cached := p.firstBelow(name); cached != "" {
-		p.in.Refusef(pathOf(kindUpstream, name), "it is not in the files, but has cached repositories such as %s, and applying deletes no image: "+
-			"add it to the files, or remove it by itself first", cached)
-		return
-	}
-	delete(p.next.upstreams, name)
-	p.at(stageRemove, p.note(configfile.Remove, kindUpstream, name, nil), func(ctx context.Context) error { return p.Store.DeleteEmptyUpstream(ctx, name) })
 }

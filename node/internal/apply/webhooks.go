@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
+	"github.com/atollregistry/atoll/gateway/api/webhooks"
 	"github.com/atollregistry/atoll/gateway/webhook"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -67,59 +68,63 @@ func webhookLacksSecrets(hook *proto.Webhook) bool {
 }
 
 func (p *plan) planWebhooks() {
+	stored := byName(p.Store.LocalWebhooks())
 	counts := map[string]int{}
-	for _, name := range names(p.old.webhooks) {
-		old := p.old.webhooks[name]
+	for _, name := range names(stored) {
+		old := stored[name]
 		if _, listed := p.in.Webhooks[name]; listed || !p.prunes(kindWebhook) && !p.losesProject(old.GetProject()) {
 			counts[old.GetProject()]++
 			continue
 		}
-		delete(p.next.webhooks, name)
+		delete(stored, name)
 		p.at(stageRemove, p.note(configfile.Remove, kindWebhook, name, nil), func(ctx context.Context) error { return p.Store.DeleteWebhook(ctx, old) })
 	}
-	for _, name := range names(p.in.Webhooks) {
-		at, project := pathOf(kindWebhook, name), metadata.ProjectOfWebhook(name)
-		if !p.hasProject(at, project, "") || p.in.Damaged(at) {
+	for _, e := range edits(p, kindWebhook, p.in.Webhooks, stored, webhookOf) {
+		project := metadata.ProjectOfWebhook(e.name)
+		if p.hasProject(e.at, project, "") {
+			p.planWebhook(e.at, e.old, p.wantedWebhook(e))
+		}
+		if e.old != nil {
 			continue
 		}
-		p.planWebhook(at, p.old.webhooks[name], p.wantedWebhook(at, name))
-		if p.old.webhooks[name] != nil {
-			continue
-		}
-		if counts[project]++; project == "" {
-			p.hasRoom(at, counts[project], metadata.MaxWebhooks, "webhooks outside projects")
+		counts[project]++
+		if project == "" {
+			p.hasRoom(e.at, counts[project], metadata.MaxWebhooks, "webhooks outside projects")
 		} else {
-			p.hasRoom(at, counts[project], metadata.MaxWebhooksPerProject, "webhooks in one project")
-			p.hasRoom(at, len(p.next.webhooks)-counts[""], metadata.MaxProjectWebhooks, "webhooks in all projects")
+			p.hasRoom(e.at, counts[project], metadata.MaxWebhooksPerProject, "webhooks in one project")
+			p.hasRoom(e.at, e.count-counts[""], metadata.MaxProjectWebhooks, "webhooks in all projects")
 		}
 	}
 }
 
-func (p *plan) wantedWebhook(at configfile.Path, name string) *proto.Webhook {
-	old := p.old.webhooks[name]
-	had := webhookOf(old)
-	given, next := complete(p, at, p.in.Webhooks[name], had), copyOr(old, &proto.Webhook{Name: name})
-	next.Url, next.Ca = cmp.Or(strings.TrimSpace(given.URL.Text), old.GetUrl()), strings.TrimSpace(given.CA.Text)
-	next.Repositories, next.Actions, next.Format, next.Headers = given.Repositories, given.Actions, given.Format, map[string]string{}
-	if old != nil && (next.GetUrl() == configfile.Hidden || next.GetUrl() == hideURL(old.GetUrl())) && strings.HasSuffix(next.GetUrl(), configfile.Hidden) {
-		next.Url = old.GetUrl()
-	} else if old != nil && strings.HasSuffix(next.GetUrl(), hiddenPath) {
-		p.in.Refusef(at.To("url"), "the URL that the cluster keeps has another host: give the whole URL")
+func (p *plan) wantedWebhook(e edit[*proto.Webhook, configfile.Webhook]) *proto.Webhook {
+	settings := webhooks.WebhookSettings{
+		URL: strings.TrimSpace(e.given.URL.Text), Repositories: e.given.Repositories, Actions: e.given.Actions, Format: e.given.Format,
+		Secret: p.keep(e.at.To("secret"), e.old != nil, e.given.Secret.Text, e.old.GetSecret()), CA: e.given.CA.Text,
 	}
-	next.Secret = p.keep(at.To("secret"), old != nil, given.Secret.Text, old.GetSecret())
-	for _, written := range names(given.Headers) {
-		header, value, place := http.CanonicalHeaderKey(written), given.Headers[written].Text, at.To("headers", written)
-		if _, twice := next.Headers[header]; twice {
-			p.in.Refusef(place, "the header %.80s is given twice: join its values with a comma", header)
+	if e.old != nil && (settings.URL == configfile.Hidden || settings.URL == hideURL(e.old.GetUrl())) {
+		settings.URL = ""
+	} else if e.old != nil && strings.HasSuffix(settings.URL, hiddenPath) {
+		p.in.Refusef(e.at.To("url"), "the URL that the cluster keeps has another host: give the whole URL")
+	}
+	next := &proto.Webhook{Name: e.name, Revision: e.old.GetRevision(), Url: e.old.GetUrl()}
+	headers := map[string]string{}
+	for _, written := range names(e.given.Headers) {
+		at := e.at.To("headers", written)
+		name := http.CanonicalHeaderKey(written)
+		if _, twice := headers[name]; twice {
+			p.in.Refusef(at, "the header %.80s is given twice: join its values with a comma", name)
 		}
-		next.Headers[header] = p.keep(place, old != nil, value, had.Headers[header].Text)
-		if kept := value == configfile.Hidden || !p.in.Has(place); kept && next.Headers[header] != configfile.Hidden && next.GetUrl() != old.GetUrl() {
-			p.in.Refusef(at.To("url"), "its headers are secret, and not sent to another URL: give them again with it")
+		value := e.given.Headers[written].Text
+		headers[name] = p.keep(at, e.old != nil, value, webhookOf(e.old).Headers[name].Text)
+		if kept := value == configfile.Hidden || !p.in.Has(at); kept && headers[name] != configfile.Hidden {
+			next.Headers = e.old.GetHeaders() // A stored value stays, so Merge must refuse another URL.
 		}
 	}
-	webhook.SetDefaults(next)
-	if project := unless(configfile.NoProject, given.Project); given.Project != "" && project != next.GetProject() {
-		p.in.Refusef(at.To("project"), "the name of a webhook says its project: name it PROJECT+NAME for one, and without a plus for none")
+	p.in.Refuse(e.at.To("url"), settings.Merge(next))
+	next.Headers = headers
+	if e.given.Project != "" && unless(configfile.NoProject, e.given.Project) != next.GetProject() {
+		p.in.Refusef(e.at.To("project"), "the name of a webhook says its project: name it PROJECT+NAME for one, and without a plus for none")
 	}
 	return next
 }
@@ -135,15 +140,15 @@ func (p *plan) keep(at configfile.Path, exists bool, given, had string) string {
 	return cmp.Or(had, given)
 }
 
-// pauseFor returns whether an object is to be paused, and a line for the difference if that changes.
-func pauseFor(paused, lacked, lacks bool) (bool, []string) {
+// pauseFor returns whether an object is to be paused, and its details with another line if that changes.
+func pauseFor(details []string, paused, lacked, lacks bool) (bool, []string) {
 	switch {
 	case lacks && !paused:
-		return true, []string{"paused, since it lacks secrets"}
+		return true, append(details, "paused, since it lacks secrets")
 	case lacked && !lacks && paused:
-		return false, []string{"resumed, since it has its secrets"}
+		return false, append(details, "resumed, since it has its secrets")
 	}
-	return paused, nil
+	return paused, details
 }
 
 func (p *plan) planWebhook(at configfile.Path, old, next *proto.Webhook) {
@@ -157,11 +162,9 @@ func (p *plan) planWebhook(at configfile.Path, old, next *proto.Webhook) {
 	if next.GetUrl() != old.GetUrl() { // It is the first line.
 		details[0] += ", to " + webhook.Endpoint(next)
 	}
-	var pause []string
-	next.Paused, pause = pauseFor(old.GetPaused(), webhookLacksSecrets(old), webhookLacksSecrets(next))
-	p.next.webhooks[name] = next
+	next.Paused, details = pauseFor(details, old.GetPaused(), webhookLacksSecrets(old), webhookLacksSecrets(next))
 	put := &proto.PutWebhook{Webhook: next}
 	p.in.Refuse(at, p.CheckWebhook(next))
 	p.allows(at, &proto.Command{Body: &proto.Command_PutWebhook{PutWebhook: put}})
-	p.at(stageConnect, p.put(old != nil, kindWebhook, name, append(details, pause...)), func(ctx context.Context) error { return p.Store.PutWebhook(ctx, put) })
+	p.at(stageConnect, p.put(old != nil, kindWebhook, name, details), func(ctx context.Context) error { return p.Store.PutWebhook(ctx, put) })
 }
