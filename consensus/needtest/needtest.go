@@ -1,5 +1,5 @@
 // Package needtest decides which tests run. Plain "go test" runs those that are quick and need only Go.
-// With ATOLL_TESTS=all, which .ci/test sets, the others run too.
+// With TESTS=all, which .ci/test sets, the others run too.
 package needtest
 
 import (
@@ -13,14 +13,14 @@ import (
 
 // All reports whether all tests run, each at its full size.
 func All() bool {
-	return os.Getenv("ATOLL_TESTS") == "all"
+	return os.Getenv("TESTS") == "all"
 }
 
 // Slow skips a test unless all tests run. The reason says what makes the test slow or demanding.
 func Slow(t testing.TB, reason string) {
 	t.Helper()
 	if !All() {
-		t.Skipf("%s: set ATOLL_TESTS=all, or use .ci/test", reason)
+		t.Skipf("%s: set TESTS=all, or use .ci/test", reason)
 	}
 }
 
@@ -44,7 +44,7 @@ func Root(t testing.TB) {
 	}
 }
 
-// Missing skips a test for what this machine lacks, and adds it to the list in the file that ATOLL_TESTS_SKIPPED names.
+// Missing skips a test for what this machine lacks, and adds it to the list in the file that TESTS_SKIPPED names.
 // When CI runs all tests, the test fails instead.
 func Missing(t testing.TB, reason string) {
 	t.Helper()
@@ -58,7 +58,7 @@ func Missing(t testing.TB, reason string) {
 }
 
 func listSkipped(test, reason string) error {
-	path := os.Getenv("ATOLL_TESTS_SKIPPED")
+	path := os.Getenv("TESTS_SKIPPED")
 	if path == "" {
 		return nil
 	}

@@ -33,8 +33,8 @@ func TestWhichTestsRun(t *testing.T) {
 		{tests: "all", ci: "true", program: "no-such-program", outcome: "failed"},
 	} {
 		list := filepath.Join(t.TempDir(), "skipped")
-		t.Setenv("ATOLL_TESTS", c.tests)
-		t.Setenv("ATOLL_TESTS_SKIPPED", list)
+		t.Setenv("TESTS", c.tests)
+		t.Setenv("TESTS_SKIPPED", list)
 		t.Setenv("CI", c.ci)
 
 		test := &observedTest{TB: t, outcome: "ran"}
