@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -75,9 +76,11 @@ func age(name string, ms **int64, inForce time.Duration, about string) field {
 
 func flag(name string, on *bool, about string) field {
 	return field{Setting{name, strconv.FormatBool(*on), *on, about}, func(text string) error {
-		if *on = text == "true"; !*on && text != "false" && text != "" {
+		value, ok := yamltext.Bool(text)
+		if !ok && text != "" {
 			return fmt.Errorf("%.40q is not true or false", text)
 		}
+		*on = value
 		return nil
 	}}
 }
@@ -97,9 +100,11 @@ func inventory(s *proto.Settings) field {
 // permission is a flag that is true unless it is set to false.
 func permission(name string, forbidden *bool, about string) field {
 	return field{Setting{name, strconv.FormatBool(!*forbidden), *forbidden, about}, func(text string) error {
-		if *forbidden = text == "false"; !*forbidden && text != "true" && text != "" {
+		allowed, ok := yamltext.Bool(text)
+		if !ok && text != "" {
 			return fmt.Errorf("%.40q is not true or false", text)
 		}
+		*forbidden = ok && !allowed
 		return nil
 	}}
 }

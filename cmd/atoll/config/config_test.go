@@ -54,6 +54,7 @@ func TestConfigReachesEveryField(t *testing.T) {
 		text string
 		want any
 	}{
+		input.Keyword:  {"WORD", "word"},
 		input.Text:     {"some text", "some text"},
 		input.List:     {"a:1,b:2", []string{"a:1", "b:2"}},
 		input.Bool:     {"true", true},

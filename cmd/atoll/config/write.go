@@ -18,7 +18,7 @@ func (s Setting) write(value any) string {
 		return writeValue(s.Kind, reflect.ValueOf(value))
 	}
 	switch s.Kind {
-	case input.Text, input.File:
+	case input.Text, input.Keyword, input.File:
 		return `""`
 	case input.Bool:
 		return "false"

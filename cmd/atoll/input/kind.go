@@ -39,6 +39,7 @@ const (
 	File
 	Folders
 	Headers
+	Keyword
 )
 
 var kinds = [...]struct {
@@ -56,6 +57,7 @@ var kinds = [...]struct {
 	File:     {"text", scalar(parseText), "the name of a file"},
 	Folders:  {"list", parseFolders, "a list of folders"},
 	Headers:  {"headers", parseHeaders, `a list of headers, like ["Strict-Transport-Security: max-age=31536000"]`},
+	Keyword:  {"text", scalar(parseKeyword), "a text"},
 }
 
 // String is the kind's name in help.
@@ -116,6 +118,8 @@ func scalar[T any](parse func(string) (T, error)) func(any) (any, error) {
 }
 
 func parseText(text string) (string, error) { return text, nil }
+
+func parseKeyword(text string) (string, error) { return yamltext.Keyword(text), nil }
 
 func parseNumber(text string) (int, error) { return strconv.Atoi(strings.TrimSpace(text)) }
 
@@ -221,7 +225,7 @@ func parseHeaders(value any) (any, error) {
 }
 
 // IsText reports whether a value is taken literally, whatever YAML reads.
-func (k Kind) IsText() bool { return k == Text || k == File || k == Issuers }
+func (k Kind) IsText() bool { return k == Text || k == Keyword || k == File || k == Issuers }
 
 func parseFolders(value any) (any, error) {
 	list, err := parseList(value)
