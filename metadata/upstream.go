@@ -73,17 +73,28 @@ func (c *commandTx) putUpstream(command *proto.PutUpstream) error {
 	return errors.Join(upstreamTable.put(c, next), c.adoptUpstreams())
 }
 
-// checkPrefixFree refuses a name for a new upstream if a user's project or a repository has it.
 func (c *commandTx) checkPrefixFree(name string) error {
-	if project := c.policy.Project(name); project != nil && project.SelfService {
-		return invalid("%s is a user's project, whose owners would manage the cached images: "+
-			"give the upstream another name, or adopt the project", name)
-	}
 	own, err := c.firstBelow(name)
-	if err == nil && own != "" {
-		err = invalid("%s/ has repositories of its own, such as %s: give the upstream another name, or delete them", name, own)
+	if err != nil {
+		return err
 	}
-	return err
+	project := c.policy.Project(name)
+	if err := CheckUpstreamName(name, project != nil && project.SelfService, own); err != nil {
+		return invalid("%v", err)
+	}
+	return nil
+}
+
+// CheckUpstreamName refuses a new upstream if a user's project has its name, or if own is a repository below that name.
+func CheckUpstreamName(name string, usersProject bool, own string) error {
+	switch {
+	case usersProject:
+		return fmt.Errorf("%s is a user's project, whose owners would manage the cached images: "+
+			"give the upstream another name, or adopt the project", name)
+	case own != "":
+		return fmt.Errorf("%s/ has repositories of its own, such as %s: give the upstream another name, or delete them", name, own)
+	}
+	return nil
 }
 
 func (c *commandTx) deleteUpstream(command *proto.DeleteUpstream) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os/exec"
 	"slices"
@@ -15,7 +16,7 @@ import (
 func TestCrowdOnFullLinks(t *testing.T) {
 	needtest.Slow(t, "it fills the links of three nodes for some seconds")
 	if err := runCommand(exec.Command("unshare", "--net", "sh", "-ec", "tc qdisc; nft list tables; sysctl net.ipv4.tcp_rmem")); err != nil {
-		t.Skipf("it takes root, iproute2, nftables and procps: %v", err)
+		needtest.Missing(t, fmt.Sprintf("it takes root, iproute2, nftables and procps: %v", err))
 	}
 	if err := checkDisk(defaultFolder); err != nil {
 		t.Skip(err)

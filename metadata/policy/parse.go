@@ -45,11 +45,13 @@ var errEmpty = errors.New("policy is empty: write \"rules: []\" to give nobody a
 
 // parseYAML returns the root of the text's only document.
 func parseYAML(text []byte) (*yaml.Node, error) {
-	switch root, err := yamltext.Document(string(text)); {
-	case err == nil && root == nil:
+	switch roots, err := yamltext.Documents(string(text)); {
+	case len(roots) > 1: // Even an empty one is refused: the text is stored, and earlier releases read only the first.
+		return nil, fmt.Errorf("line %d: a second document begins here, and a policy is only one", roots[1].Line)
+	case err == nil && (len(roots) == 0 || roots[0].Tag == "!!null"):
 		return nil, errEmpty
-	case err == nil || errors.Is(err, yamltext.ErrSecondDocument):
-		return root, err
+	case err == nil:
+		return roots[0], nil
 	case strings.Contains(err.Error(), "escape character") || len(yamltext.Lookalikes(string(text))) > 0: // yamltext names the cause.
 		return nil, fmt.Errorf("policy is not valid YAML: %w", err)
 	default:

@@ -121,7 +121,7 @@ func FuzzParse(f *testing.F) {
 
 func TestKeywordsIgnoreCase(t *testing.T) {
 	const form = "rules: [{repositories: [a], subjects: [anonymous], rights: [%s]}]\n" +
-		"gates: [{repositories: [a], mode: %s, vulnerabilities: {severity: %s, fixed: %s}}]\n---\n"
+		"gates: [{repositories: [a], mode: %s, vulnerabilities: {severity: %s, fixed: %s}}]\n"
 	plain := mustParse(t, fmt.Sprintf(form, "pull", "enforce", "high", "true"))
 	typed := mustParse(t, fmt.Sprintf(form, "PULL", "Enforce", "HIGH", `"TRUE"`))
 	if diff := Diff(plain, typed); diff != "" {

@@ -11,9 +11,6 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// ErrSecondDocument is wrapped by the error for a text that must have only one document.
-var ErrSecondDocument = errors.New("a second document begins above this line (---), but only one is allowed")
-
 // Documents returns the root of each document in a text, up to the first that is not valid YAML.
 func Documents(text string) (roots []*yaml.Node, err error) {
 	decoder := yaml.NewDecoder(strings.NewReader(text))
@@ -42,15 +39,16 @@ func Document(text string) (*yaml.Node, error) {
 	case err != nil || len(roots) == 0:
 		return nil, err
 	case len(roots) > 1:
-		return nil, fmt.Errorf("line %d: %w: remove the line ---, and merge duplicate keys", roots[1].Line, ErrSecondDocument)
+		return nil, fmt.Errorf("line %d: a second document begins above this line (---), but only one is allowed: "+
+			"remove the line ---, and merge duplicate keys", roots[1].Line)
 	}
 	return roots[0], nil
 }
 
-// Decode reads a text with one document into a value. A key that a struct lacks is an error.
+// Decode reads the first document of a text into a value. A key that a struct lacks is an error.
 func Decode(text string, into any) error {
-	_, err := Document(text)
-	if err == nil {
+	roots, err := Documents(text)
+	if len(roots) > 0 {
 		decoder := yaml.NewDecoder(strings.NewReader(text)) // Node.Decode would ignore unknown keys.
 		decoder.KnownFields(true)
 		err = decoder.Decode(into)

@@ -29,11 +29,10 @@ func TestTime(t *testing.T) {
 
 func TestDecode(t *testing.T) {
 	var into struct{ Name string }
-	if err := Decode("---\nname: 010\n---\n", &into); err != nil || into.Name != "010" {
+	if err := Decode("---\nname: 010\n---\nnotes: [", &into); err != nil || into.Name != "010" {
 		t.Errorf("the name is %q: %v", into.Name, err)
 	}
 	for text, want := range map[string]string{
-		"name: a\n---\nname: b":   "line 3: a second document",
 		"nmae: a":                 "nmae not found",
 		"```yaml\nname: a\n```\n": "line 1 is a code fence",
 		`name: "v\d"`:             "single quotes",

@@ -50,7 +50,7 @@ type Input struct {
 
 	mistakes []Mistake
 	places   map[string]Place
-	// lookalikes count as mistakes only in a file that has others.
+	// lookalikes are those of the files whose form has mistakes.
 	lookalikes []Mistake
 	// damaged has the objects of which a value could not be read.
 	damaged map[string]bool
@@ -132,9 +132,5 @@ func about(path Path) string {
 func (in *Input) Mistakes() []Mistake {
 	slices.SortStableFunc(in.mistakes, func(a, b Mistake) int { return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line)) })
 	in.mistakes = slices.Compact(in.mistakes)
-	harmless := func(lookalike Mistake) bool {
-		return !slices.ContainsFunc(in.mistakes, func(m Mistake) bool { return m.File == lookalike.File })
-	}
-	causes := slices.DeleteFunc(slices.Clone(in.lookalikes), harmless)
-	return append(causes, in.mistakes...)
+	return slices.Concat(in.lookalikes, in.mistakes)
 }

@@ -34,10 +34,7 @@ type reader struct {
 func (r *reader) file() {
 	text, encodingErr := textfile.Decode([]byte(r.source.Text))
 	r.lines = strings.Split(text, "\n")
-	for _, cause := range yamltext.Lookalikes(text) {
-		line, message := cutLine(cause.Error())
-		r.lookalikes = append(r.lookalikes, Mistake{Place{r.source.Name, line}, message})
-	}
+	earlier := len(r.mistakes)
 	roots, syntaxErr := yamltext.Documents(text)
 	for _, root := range roots {
 		r.collection(nil, root, reflect.ValueOf(&r.File).Elem(), nil)
@@ -46,6 +43,13 @@ func (r *reader) file() {
 		r.Unparsed = true
 		line, message := cutLine(err.Error())
 		r.mistakes = append(r.mistakes, Mistake{Place{r.source.Name, line}, "this is not valid YAML: " + strings.TrimPrefix(message, "yaml: ")})
+	}
+	if len(r.mistakes) == earlier {
+		return
+	}
+	for _, cause := range yamltext.Lookalikes(text) {
+		line, message := cutLine(cause.Error())
+		r.lookalikes = append(r.lookalikes, Mistake{Place{r.source.Name, line}, message})
 	}
 }
 

@@ -102,6 +102,8 @@ func TestRefusals(t *testing.T) {
 	f.applied(keeping, everything)
 	for _, test := range [][2]string{
 		{"mirrors: {}", "the files name no setting"},
+		{"mirrors: {west: {node-password-file: ''}}", "f:1: mirror west: node-password-file is empty"},
+		{"users: {ann: {description: a * b}}\nmirrors: {east: }", "f:2: mirror east: "},
 		{"mirrors: {east: }", "f:1: mirror east: a mirror copies from another registry or to one"},
 		{"mirrors: {west: {from: 'https://west.test'}}", "f:1: mirror west: a mirror keeps its direction"},
 		{"mirrors: {west: {to: 'https://b.test'}}", "f:1: mirror west: its password is not used"},

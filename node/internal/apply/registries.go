@@ -30,6 +30,9 @@ func (p *plan) passwordFor(at configfile.Path, old registry, user string, writte
 	if user == "" || written.NodePasswordFile != "" || supplied(written.Password) != "" {
 		return written.Password.Text
 	}
+	if file := at.To("node-password-file"); p.in.Has(file) && written.Password.Text == "" {
+		p.in.Refusef(file, "node-password-file is empty: name a file, or leave the key out to keep the password")
+	}
 	kept := p.keep(at.To("password"), old.GetUrl() != "", written.Password.Text, old.GetPassword())
 	if cmp.Or(kept, old.GetPassword()) == configfile.Hidden { // The placeholder is no secret, so it may go to another URL.
 		return configfile.Hidden

@@ -95,12 +95,8 @@ func (p *plan) planUpstream(at configfile.Path, old, next *proto.Upstream) {
 	p.checkPasswordFile(at, old, next)
 	p.allows(at, &proto.Command{Body: &proto.Command_PutUpstream{PutUpstream: &proto.PutUpstream{Upstream: next}}})
 	if old == nil {
-		if own := p.firstBelow(name); own != "" {
-			p.in.Refusef(at, "%s/ has repositories of its own, such as %s: give the upstream another name, or delete them", name, own)
-		}
-		if p.next.projects[name].GetSelfService() || p.losesProject(name) && p.old.projects[name].GetSelfService() {
-			p.in.Refusef(at, "%s is a user's project, whose owners would manage the cached images: give the upstream another name, or adopt the project", name)
-		}
+		usersProject := p.next.projects[name].GetSelfService() || p.losesProject(name) && p.old.projects[name].GetSelfService()
+		p.in.Refuse(at, metadata.CheckUpstreamName(name, usersProject, p.firstBelow(name)))
 	}
 	when := stageConnect
 	if next.GetDefault() {
