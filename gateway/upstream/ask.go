@@ -36,18 +36,6 @@ const (
 	viaPeers route = false
 )
 
-type flightKey struct {
-	question
-	route
-}
-
-// flight is a question under way, for all who have it.
-type flight struct {
-	done   chan struct{}
-	answer *proto.UpstreamAnswer
-	err    error
-}
-
 // fallback says what the cache can answer without the upstream.
 type fallback struct {
 	exists bool
@@ -89,48 +77,18 @@ func (u *Upstreams) awaitBriefly(ctx context.Context, q question) (*proto.Upstre
 
 // await joins the flight of a question, or begins it.
 func (u *Upstreams) await(ctx context.Context, q question, by route) (*proto.UpstreamAnswer, error) {
-	f, err := u.board(flightKey{q, by})
-	if err != nil {
-		return nil, err
+	work := u.answer
+	if by == viaPeers {
+		work = u.askPeers
 	}
-	select {
-	case <-f.done:
-		return f.answer, f.err
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-}
-
-func (u *Upstreams) board(key flightKey) (*flight, error) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if f := u.flights[key]; f != nil {
-		return f, nil
-	}
-	if key.route == viaPeers && key.open[viaPeers] >= maxFlights {
-		u.metrics.refused.Inc()
-		return nil, errBusy
-	}
-	f := &flight{done: make(chan struct{})}
-	work, timeout := u.answer, answerTimeout
-	if key.route == viaPeers {
-		work, timeout = u.askPeers, answerTimeout+patience // so that the upstream's failure arrives
-	}
-	err := u.start(timeout, func(ctx context.Context) {
-		if f.answer, f.err = work(ctx, key.question); f.err == nil {
-			u.memory.note(key.question, f.answer)
+	flight := q.flights[by].Join(q, func(ctx context.Context) (*proto.UpstreamAnswer, error) {
+		answer, err := work(ctx, q)
+		if err == nil {
+			u.memory.note(q, answer)
 		}
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		delete(u.flights, key)
-		key.open[key.route]--
-		close(f.done)
+		return answer, err
 	})
-	if err == nil {
-		u.flights[key] = f
-		key.open[key.route]++
-	}
-	return f, err
+	return flight.Wait(ctx)
 }
 
 // askPeers has the first node answer that can.

@@ -10,6 +10,7 @@ import (
 
 	"oras.land/oras-go/v2/registry/remote"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -23,8 +24,8 @@ type source struct {
 	client *outbound.Client
 	// slowAt is when clients of this node last waited for it in vain, in Unix milliseconds; 0 once it is quick again.
 	slowAt atomic.Int64
-	// open counts its flights, under Upstreams.mu.
-	open map[route]int
+	// flights are the questions under way.
+	flights map[route]*loop.Flights[question, *proto.UpstreamAnswer]
 
 	mu        sync.Mutex
 	health    proto.UpstreamHealth
@@ -75,7 +76,11 @@ func (u *Upstreams) sourceNamed(name string) (*source, error) {
 	if err != nil {
 		return nil, fail(0, err.Error())
 	}
-	u.sources[name] = &source{Upstream: upstream, client: client, open: map[route]int{}}
+	u.sources[name] = &source{Upstream: upstream, client: client, flights: map[route]*loop.Flights[question, *proto.UpstreamAnswer]{
+		direct: {Background: u.background, Timeout: answerTimeout},
+		// This timeout is longer, so that the upstream's failure arrives.
+		viaPeers: {Background: u.background, Timeout: answerTimeout + patience, Max: maxFlights, Busy: u.refuseBusy},
+	}}
 	return u.sources[name], nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -25,13 +26,6 @@ const (
 	// maxNameChecks bounds the names that a node asks about at once.
 	maxNameChecks = 64
 )
-
-// nameFlight is the check of a name under way, for all who need it.
-type nameFlight struct {
-	done  chan struct{}
-	taken bool
-	err   error
-}
 
 // Guards reports whether a repository is in a user's project while there is a default upstream. u may be nil.
 func (u *Upstreams) Guards(repository string) bool {
@@ -89,47 +83,22 @@ func (u *Upstreams) isTaken(ctx context.Context, repository, twin string) (bool,
 	}
 	if use.Check.GetUpstreamUrl() == q.GetUrl() {
 		if time.Since(time.UnixMilli(use.Check.GetCheckedUnixMs())) > checkLife && u.memory.recall(q, "") == nil {
-			_, _ = u.beginCheck(q) // The old answer holds until there is a new one.
+			u.joinCheck(q) // The old answer holds until there is a new one.
 		}
 		return use.Check.GetTaken(), nil
 	}
-	f, err := u.beginCheck(q)
-	if err != nil {
-		return false, err
-	}
-	select {
-	case <-f.done:
-		return f.taken, f.err
-	case <-ctx.Done():
-		return false, context.Cause(ctx)
-	}
+	return u.joinCheck(q).Wait(ctx)
 }
 
-// beginCheck joins the check of a name, or begins it. The question's reference is the repository of the user's project.
-func (u *Upstreams) beginCheck(q question) (*nameFlight, error) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if f := u.checks[q]; f != nil {
-		return f, nil
-	}
-	if len(u.checks) >= maxNameChecks {
-		u.metrics.refused.Inc()
-		return nil, errBusy
-	}
-	f := &nameFlight{done: make(chan struct{})}
-	err := u.start(2*checkTimeout, func(ctx context.Context) {
-		if f.taken, f.err = u.recallOrAsk(ctx, q); f.err == nil {
-			u.recordCheck(ctx, q, f.taken)
+// joinCheck joins the check of a name, or begins it. The question's reference is the repository of the user's project.
+func (u *Upstreams) joinCheck(q question) *loop.Flight[bool] {
+	return u.nameChecks.Join(q, func(ctx context.Context) (bool, error) {
+		taken, err := u.recallOrAsk(ctx, q)
+		if err == nil {
+			u.recordCheck(ctx, q, taken)
 		}
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		delete(u.checks, q)
-		close(f.done)
+		return taken, err
 	})
-	if err == nil {
-		u.checks[q] = f
-	}
-	return f, err
 }
 
 // recallOrAsk remembers that a name is free for long enough to serve the requests of a push, and a failure for long enough to spare the

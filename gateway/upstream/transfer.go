@@ -75,8 +75,7 @@ func (u *Upstreams) enter(key transferKey) (*transfer, error) {
 		return t, nil
 	}
 	if len(u.transfers) >= maxTransfers {
-		u.metrics.refused.Inc()
-		return nil, errBusy
+		return nil, u.refuseBusy()
 	}
 	t := &transfer{transferKey: key, opened: make(chan struct{})}
 	t.users.Add(2) // the caller, and run
@@ -87,7 +86,7 @@ func (u *Upstreams) enter(key transferKey) (*transfer, error) {
 			break
 		}
 	}
-	err := u.start(transferTimeout, func(ctx context.Context) { u.run(ctx, t) })
+	err := u.background.Go(func(ctx context.Context) { u.run(ctx, t) })
 	if err == nil {
 		u.transfers[key] = t
 	}
@@ -96,6 +95,8 @@ func (u *Upstreams) enter(key transferKey) (*transfer, error) {
 
 // run carries out a transfer. It takes it off the list before anybody hears of an error, so that a retry begins anew.
 func (u *Upstreams) run(ctx context.Context, t *transfer) {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
 	defer t.release()
 	from, err := u.openSupply(ctx, t)
 	if err == nil {

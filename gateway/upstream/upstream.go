@@ -8,16 +8,15 @@
 package upstream
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"sync"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/push"
@@ -55,16 +54,13 @@ type Upstreams struct {
 	// layers were fetched, and their images are to be completed.
 	layers chan blobName
 
-	// life ends with Close, which waits for what is running.
-	life    context.Context
-	end     context.CancelFunc
-	running sync.WaitGroup
+	background *loop.Background
+	// nameChecks ask whether the default upstream has a name.
+	nameChecks *loop.Flights[question, bool]
 
 	mu        sync.Mutex
 	sources   map[string]*source
-	flights   map[flightKey]*flight
 	transfers map[transferKey]*transfer
-	checks    map[question]*nameFlight
 }
 
 // Open removes what an earlier process has left in cfg.Dir. It connects to nothing.
@@ -74,35 +70,24 @@ func Open(cfg Config) (*Upstreams, error) {
 	}
 	u := &Upstreams{
 		Config: cfg, metrics: newMetrics(cfg.Metrics), memory: newMemory(), layers: make(chan blobName, maxWaitingLayers),
-		sources: map[string]*source{}, flights: map[flightKey]*flight{}, transfers: map[transferKey]*transfer{}, checks: map[question]*nameFlight{},
+		sources: map[string]*source{}, transfers: map[transferKey]*transfer{}, background: loop.NewBackground(),
 	}
-	u.life, u.end = context.WithCancel(context.Background())
+	u.nameChecks = &loop.Flights[question, bool]{Background: u.background, Timeout: 2 * checkTimeout, Max: maxNameChecks, Busy: u.refuseBusy}
 	turns := limit.New(maxStoring, transferTimeout, errBusy, limit.Metrics{InUse: u.metrics.storing, Refused: u.metrics.refused})
 	turns.MaxWaiting = maxTransfers
 	u.pushes = push.NewReceiver(cfg.Store, cfg.Blobs, turns, &sync.Pool{New: func() any { return new(make([]byte, pieceBytes)) }}, cfg.Log)
-	u.running.Go(func() { u.completeImages(u.life) })
-	return u, nil
+	return u, u.background.Go(u.completeImages)
 }
 
-// start runs work that goes on when its clients leave. The caller holds u.mu.
-func (u *Upstreams) start(timeout time.Duration, work func(context.Context)) error {
-	if err := u.life.Err(); err != nil {
-		return err
-	}
-	u.running.Go(func() {
-		ctx, cancel := context.WithTimeout(u.life, timeout)
-		defer cancel()
-		work(ctx)
-	})
-	return nil
+// refuseBusy counts work that is refused because too much is under way, and returns its error.
+func (u *Upstreams) refuseBusy() error {
+	u.metrics.refused.Inc()
+	return errBusy
 }
 
 // Close ends all work, and waits for that.
 func (u *Upstreams) Close() error {
-	u.mu.Lock()
-	u.end()
-	u.mu.Unlock()
-	u.running.Wait()
+	u.background.Close()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, s := range u.sources {

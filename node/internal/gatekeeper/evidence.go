@@ -125,7 +125,7 @@ func (k *Keeper) fetchEvidence(ctx context.Context, repository string, manifest 
 	if !k.Store.LocalPolicy().Cached(repository) {
 		return false
 	}
-	bounded, cancel := context.WithTimeout(ctx, patience)
+	bounded, cancel := context.WithTimeout(ctx, verdictTimeout)
 	defer cancel()
 	err := k.Upstreams.FetchEvidence(bounded, repository, manifest)
 	if err != nil {

@@ -3,10 +3,11 @@
 package gatekeeper
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -23,17 +24,19 @@ import (
 )
 
 const (
-	// patience is how long a request waits for a verdict. containerd and proxies give up on an answer after 30 s.
-	patience = 10 * time.Second
-	// trialTimeout bounds the work on one verdict, which goes on without the request. Most of it is for layers from an upstream.
-	trialTimeout = 10 * time.Minute
-	// maxTrials bounds the verdicts that requests have asked for and that are under way, and maxVerifying those that use the processor.
-	maxTrials    = 256
+	// verdictTimeout is how long a request waits for a verdict. containerd and proxies give up on an answer after 30 s.
+	verdictTimeout = 10 * time.Second
+	// judgeTimeout bounds the work on one verdict, which goes on without the request. Most of it is for layers from an upstream.
+	judgeTimeout = 10 * time.Minute
+	// maxPending bounds the verdicts that requests have asked for and that are under way, and maxVerifying those that use the processor.
+	maxPending   = 256
 	maxVerifying = 4
 )
 
 // waitPauses are those between two looks at a manifest whose evidence is on its way.
 var waitPauses = loop.Backoff{First: 100 * time.Millisecond, Max: time.Second}
+
+var errBusy = errors.New("too many verdicts are under way")
 
 // Config is what a Keeper needs.
 type Config struct {
@@ -59,32 +62,26 @@ type Keeper struct {
 	verifying, reading chan struct{}
 	// archives has the answers of isArchive by digest.
 	archives *lru.Cache[string, bool]
-
-	// life ends with Close.
-	life    context.Context
-	end     context.CancelFunc
-	running sync.WaitGroup
-	mu      sync.Mutex
-	trials  map[trialKey]*trial
+	// pending are the verdicts that requests have asked for.
+	pending loop.Flights[verdictKey, *gate.Verdict]
 }
 
 // New returns a Keeper, which must be closed.
 func New(cfg Config) *Keeper {
 	k := &Keeper{
-		Config: cfg, metrics: newMetrics(), trials: map[trialKey]*trial{},
+		Config: cfg, metrics: newMetrics(),
+		pending: loop.Flights[verdictKey, *gate.Verdict]{
+			Background: loop.NewBackground(), Timeout: judgeTimeout, Max: maxPending, Busy: func() error { return errBusy },
+		},
 		verifying: make(chan struct{}, maxVerifying), reading: make(chan struct{}, maxVerifying),
 	}
 	k.archives, _ = lru.New[string, bool](knownHeads) // It fails only for a size below 1.
-	k.life, k.end = context.WithCancel(context.Background())
 	return k
 }
 
 // Close ends the verdicts that are under way.
 func (k *Keeper) Close() error {
-	k.mu.Lock()
-	k.end()
-	k.mu.Unlock()
-	k.running.Wait()
+	k.pending.Background.Close()
 	return nil
 }
 
@@ -184,58 +181,37 @@ func (k *Keeper) explainUndecided(c *gate.Case, reason string) string {
 	return fmt.Sprintf("%s has not admitted %s@%s: %s", name, c.Repository, c.Digest, reason)
 }
 
-// awaitVerdict returns a verdict that waits for nothing, or else the last one after patience. That may be nil.
-func (k *Keeper) awaitVerdict(ctx context.Context, s subject) (verdict *gate.Verdict, _ error) {
-	bounded, cancel := context.WithTimeout(ctx, patience)
+// awaitVerdict returns a verdict that waits for nothing, or else the last one after verdictTimeout. That may be nil.
+func (k *Keeper) awaitVerdict(ctx context.Context, s subject) (last *gate.Verdict, _ error) {
+	bounded, cancel := context.WithTimeout(ctx, verdictTimeout)
 	defer cancel()
 	for pause := waitPauses.First; ; pause = waitPauses.Next(pause) {
-		if t := k.join(s); t != nil {
-			select {
-			case <-bounded.Done():
-				return verdict, ctx.Err()
-			case <-t.done:
-				if verdict = t.verdict; t.err != nil || !verdict.Waiting() {
-					return verdict, t.err
-				}
-			}
+		verdict, err := k.joinVerdict(bounded, s)
+		if err != nil || verdict != nil && !verdict.Waiting() {
+			return verdict, err
 		}
+		last = cmp.Or(verdict, last)
 		if loop.Sleep(bounded, pause) != nil {
-			return verdict, ctx.Err()
+			return last, ctx.Err()
 		}
 	}
 }
 
-// trialKey has the log index, so that no request gets a verdict that was begun before a signature which it has seen.
-type trialKey struct {
+// verdictKey has the log index, so that no request gets a verdict that was begun before a signature which it has seen.
+type verdictKey struct {
 	subject
 	logIndex uint64
 }
 
-// trial is a verdict that requests wait for. Its other fields are set once done is closed.
-type trial struct {
-	done    chan struct{}
-	verdict *gate.Verdict
-	err     error
-}
-
-// join returns the trial of a subject, and begins it if there is none. It returns nil if too many are under way.
-func (k *Keeper) join(s subject) *trial {
-	key := trialKey{s, k.Store.NewestPlace().LogIndex}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if t := k.trials[key]; t != nil || len(k.trials) == maxTrials || k.life.Err() != nil {
-		return t
-	}
-	t := &trial{done: make(chan struct{})}
-	k.trials[key] = t
-	k.running.Go(func() {
-		ctx, cancel := context.WithTimeout(k.life, trialTimeout)
-		defer cancel()
-		t.verdict, t.err = k.judge(ctx, k.Store.LocalPolicy(), s)
-		k.mu.Lock()
-		delete(k.trials, key)
-		k.mu.Unlock()
-		close(t.done)
+// joinVerdict judges a subject once for all who ask meanwhile. It returns nil, without an error, if ctx ends first or too many verdicts
+// are under way.
+func (k *Keeper) joinVerdict(ctx context.Context, s subject) (*gate.Verdict, error) {
+	flight := k.pending.Join(verdictKey{s, k.Store.NewestPlace().LogIndex}, func(ctx context.Context) (*gate.Verdict, error) {
+		return k.judge(ctx, k.Store.LocalPolicy(), s)
 	})
-	return t
+	verdict, err := flight.Wait(ctx)
+	if ctx.Err() != nil || errors.Is(err, errBusy) {
+		return nil, nil
+	}
+	return verdict, err
 }

@@ -1,6 +1,7 @@
 package gatekeeper
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -82,18 +83,10 @@ func (k *Keeper) verdictToShow(ctx context.Context, s subject, wait bool) (*gate
 		s.fetch = fetchLayers
 		return k.awaitVerdict(ctx, s)
 	}
-	t := k.join(s)
-	if t == nil {
-		return nil, nil
-	}
-	select {
-	case <-t.done:
-		return t.verdict, t.err
-	case <-time.After(glance):
-		return nil, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	bounded, cancel := context.WithTimeout(ctx, glance)
+	defer cancel()
+	verdict, err := k.joinVerdict(bounded, s)
+	return verdict, cmp.Or(err, ctx.Err())
 }
 
 // image is a manifest with what the report and a survey say of it.

@@ -1,0 +1,101 @@
+package loop
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Background runs work that outlives the requests that start it. It is safe for concurrent use.
+type Background struct {
+	ctx     context.Context
+	cancel  context.CancelFunc
+	mu      sync.Mutex // keeps work from starting once Close waits
+	running sync.WaitGroup
+}
+
+// NewBackground returns a Background, which must be closed.
+func NewBackground() *Background {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Background{ctx: ctx, cancel: cancel}
+}
+
+// Go starts work. After Close it starts nothing, and returns context.Canceled.
+func (b *Background) Go(work func(context.Context)) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ctx.Err() == nil {
+		b.running.Go(func() { work(b.ctx) })
+	}
+	return b.ctx.Err()
+}
+
+// Close cancels all work, and waits until it has returned.
+func (b *Background) Close() {
+	b.mu.Lock()
+	b.cancel()
+	b.mu.Unlock()
+	b.running.Wait()
+}
+
+// Flights runs work once for all who ask for the same key meanwhile. Unlike singleflight, it bounds the number of keys, and its work
+// ends with Background or after Timeout, whatever the callers do. It is safe for concurrent use.
+type Flights[K comparable, V any] struct {
+	Background *Background
+	Timeout    time.Duration
+	// Max bounds the flights under way, unless it is 0. Busy returns the error for each further one.
+	Max  int
+	Busy func() error
+
+	mu      sync.Mutex
+	running map[K]*Flight[V]
+}
+
+// Flight is one run of the work for a key.
+type Flight[V any] struct {
+	done  chan struct{} // nil if the work was refused
+	value V
+	err   error
+}
+
+// Join returns the flight of a key, and starts work if there is none. It never blocks.
+func (f *Flights[K, V]) Join(key K, work func(context.Context) (V, error)) *Flight[V] {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case f.running == nil:
+		f.running = map[K]*Flight[V]{}
+	case f.running[key] != nil:
+		return f.running[key]
+	case f.Max > 0 && len(f.running) >= f.Max:
+		return &Flight[V]{err: f.Busy()}
+	}
+	flight := &Flight[V]{done: make(chan struct{})}
+	err := f.Background.Go(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, f.Timeout)
+		defer cancel()
+		flight.value, flight.err = work(ctx)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		delete(f.running, key)
+		close(flight.done)
+	})
+	if err != nil {
+		return &Flight[V]{err: err}
+	}
+	f.running[key] = flight
+	return flight
+}
+
+// Wait returns the work's result, or why it was refused. If ctx ends first, Wait returns its cause, and the work goes on.
+func (f *Flight[V]) Wait(ctx context.Context) (zero V, _ error) {
+	if f.done == nil {
+		return zero, f.err
+	}
+	select {
+	case <-f.done:
+		return f.value, f.err
+	case <-ctx.Done():
+		return zero, context.Cause(ctx)
+	}
+}
