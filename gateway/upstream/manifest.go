@@ -15,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -130,29 +131,15 @@ func (u *Upstreams) followTag(ctx context.Context, q question, here *proto.Manif
 	case err != nil || len(answer.GetContent()) > 0:
 		return answer, err
 	}
-	manifest, content, err := u.readStored(ctx, q.repository, byDigest.reference)
+	manifest, err := u.Store.Manifest(ctx, q.repository, byDigest.reference)
+	if err != nil {
+		return nil, err
+	}
+	content, err := smallblob.Manifest(ctx, u.Store, u.Blobs, q.repository, manifest)
 	if err != nil {
 		return nil, err
 	}
 	return u.keepManifest(ctx, q, manifest, content), nil
-}
-
-func (u *Upstreams) readStored(ctx context.Context, repository, digest string) (*proto.Manifest, []byte, error) {
-	manifest, err := u.Store.Manifest(ctx, repository, digest)
-	if err != nil || !manifest.GetStoredAsBlob() {
-		return manifest, manifest.GetContent(), err
-	}
-	blob, err := u.Store.ManifestBlob(ctx, repository, digest)
-	if err != nil {
-		return nil, nil, err
-	}
-	body, err := u.Blobs.Read(ctx, blob.GetExtents(), 0, blob.GetSize())
-	if err != nil {
-		return nil, nil, err
-	}
-	defer body.Close()
-	content, err := io.ReadAll(body)
-	return manifest, content, err
 }
 
 func (u *Upstreams) fetchManifest(ctx context.Context, q question) (*proto.UpstreamAnswer, error) {

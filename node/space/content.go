@@ -1,6 +1,7 @@
 package space
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/metadata/retention"
@@ -23,8 +24,8 @@ import (
 const (
 	expiryLabel  = "quay.expires-after"
 	createdLabel = "org.opencontainers.image.created"
-	// maxDocumentBytes is the size of the largest config or manifest that is read.
-	maxDocumentBytes = 4 << 20
+	// maxConfigBytes is the size of the largest config that is read.
+	maxConfigBytes = 4 << 20
 	// maxParts bounds the manifests that are read for one image, with those of indexes within its index.
 	maxParts = 1000
 )
@@ -79,10 +80,9 @@ func (r contentReader) manifest(ctx context.Context, manifest *proto.Manifest, i
 		Config      struct{ MediaType, Digest string }
 		Manifests   []struct{ Annotations map[string]string }
 	}
-	content := manifest.GetContent()
-	if manifest.GetStoredAsBlob() {
-		blob, err := r.store.ManifestBlob(ctx, r.repository, manifest.GetDigest())
-		content = r.read(ctx, blob, err, into)
+	content, err := smallblob.Manifest(ctx, r.store, r, r.repository, manifest)
+	if err != nil {
+		into.Unread = true
 	}
 	_ = json.Unmarshal(content, &document) // It was checked when it was pushed.
 	labels := map[string]string{}
@@ -107,31 +107,32 @@ func (r contentReader) config(ctx context.Context, digest string, into *retentio
 	if errors.Is(err, metadata.ErrBlobUnknown) { // as in a cached repository
 		return ""
 	}
+	var content []byte
+	if err == nil {
+		content, err = smallblob.Read(ctx, r, blob, maxConfigBytes)
+	}
+	if err != nil {
+		into.Unread = true
+	}
 	var config struct {
 		Created string
 		Config  struct{ Labels map[string]string }
 	}
-	_ = json.Unmarshal(r.read(ctx, blob, err, into), &config) // Anybody can push anything as a config.
+	_ = json.Unmarshal(content, &config) // Anybody can push anything as a config.
 	r.addLabels(config.Config.Labels, into)
 	return config.Created
 }
 
-// read returns the bytes of a blob that was looked up with this error, or nil.
-func (r contentReader) read(ctx context.Context, blob *proto.Blob, err error, into *retention.Content) (content []byte) {
-	for _, extent := range blob.GetExtents() {
-		content = append(content, extent.GetContent()...)
+// Read implements smallblob.Source. Without the cluster's blobs, it has only the bytes that are inline in the metadata.
+func (r contentReader) Read(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
+	if r.blobs != nil {
+		return r.blobs.Read(ctx, extents, offset, length)
 	}
-	if size := blob.GetSize(); err == nil && uint64(len(content)) != size && size <= maxDocumentBytes && r.blobs != nil {
-		if from, err := r.blobs.Read(ctx, blob.GetExtents(), 0, size); err == nil {
-			content, _ = io.ReadAll(from) // The digest tells.
-			from.Close()
-		}
+	var inline []byte
+	for _, extent := range extents {
+		inline = append(inline, extent.GetContent()...)
 	}
-	if err != nil || !reference.HasDigest(content, blob.GetDigest()) {
-		into.Unread = true
-		return nil
-	}
-	return content
+	return io.NopCloser(io.NewSectionReader(bytes.NewReader(inline), int64(offset), int64(length))), nil
 }
 
 func (r contentReader) addLabels(labels map[string]string, into *retention.Content) {

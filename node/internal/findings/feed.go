@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/advisory"
+	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -115,7 +116,7 @@ func (f *Finder) readFeed(ctx context.Context, repository, digest string) (*prot
 	if blob.GetSize() > advisory.MaxConfigBytes {
 		return nil, nil, fmt.Errorf("%w: its config has more than %d bytes", advisory.ErrDamaged, advisory.MaxConfigBytes)
 	}
-	content, err := f.readAll(ctx, blob)
+	content, err := smallblob.Read(ctx, f.Blobs, blob, advisory.MaxConfigBytes)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -129,15 +130,6 @@ func (f *Finder) readFeed(ctx context.Context, repository, digest string) (*prot
 		}
 	}
 	return manifest, config, nil
-}
-
-func (f *Finder) readAll(ctx context.Context, blob *proto.Blob) ([]byte, error) {
-	content, err := f.Blobs.Read(ctx, blob.GetExtents(), 0, blob.GetSize())
-	if err != nil {
-		return nil, err
-	}
-	defer content.Close()
-	return io.ReadAll(content)
 }
 
 // fetch copies a table to this node. One that is lost counts as gone, so that nothing waits for it.

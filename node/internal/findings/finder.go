@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/inventory"
 	"github.com/atollregistry/atoll/node/internal/trust"
@@ -30,7 +31,7 @@ const lookPause = 500 * time.Millisecond
 // Config is what a Finder needs.
 type Config struct {
 	Store     *metadata.Store
-	Blobs     trust.Blobs
+	Blobs     smallblob.Source
 	Inventory *inventory.Inventory
 	Verifier  *trust.Verifier
 	// Dir is a folder for temporary files, and Room returns how many more bytes its disk can spare. Nothing else may be there.

@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/inprocess"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
 	"github.com/atollregistry/atoll/metadata"
@@ -159,16 +160,11 @@ func (l load) activate(ctx context.Context, cluster *live.Registry, repository, 
 	if err != nil {
 		return err
 	}
-	if manifest.GetStoredAsBlob() {
-		blob, err := l.Store.ManifestBlob(ctx, repository, digest)
-		if err != nil {
-			return err
-		}
-		if manifest.Content, err = l.readAll(ctx, blob); err != nil {
-			return err
-		}
+	content, err := smallblob.Manifest(ctx, l.Store, l.Blobs, repository, manifest)
+	if err != nil {
+		return err
 	}
-	pushed := transfer.Manifest{Digest: digest, MediaType: manifest.GetMediaType(), Content: manifest.GetContent()}
+	pushed := transfer.Manifest{Digest: digest, MediaType: manifest.GetMediaType(), Content: content}
 	state, err := l.advisories(ctx)
 	if err != nil {
 		return err

@@ -3,11 +3,10 @@ package gatekeeper
 import (
 	"context"
 	"errors"
-	"io"
 
 	"github.com/atollregistry/atoll/gateway/manifests"
-	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/proto"
@@ -76,12 +75,8 @@ func (k *Keeper) checkContent(ctx context.Context, repository string, manifest *
 		return false, err
 	}
 	defer free()
-	blob, err := k.Store.ManifestBlob(ctx, repository, manifest.GetDigest())
-	if err != nil {
-		return false, err
-	}
-	content, err := k.head(ctx, blob, manifests.MaxBytes)
-	if err == nil && !reference.HasDigest(content, manifest.GetDigest()) {
+	content, err := smallblob.Manifest(ctx, k.Store, k.Blobs, repository, manifest)
+	if errors.Is(err, smallblob.ErrDamaged) {
 		err = refusal.ErrManifestDamaged
 	}
 	return err == nil && holds(content), err
@@ -101,23 +96,13 @@ func (k *Keeper) isArchive(ctx context.Context, repository, digest string) (bool
 		return false, err
 	}
 	defer free()
-	head, err := k.head(ctx, blob, gate.HeadBytes)
+	head, err := smallblob.Head(ctx, k.Blobs, blob, gate.HeadBytes)
 	if err != nil {
 		return false, err
 	}
 	archive := gate.IsArchive(head)
 	k.archives.Add(digest, archive)
 	return archive, nil
-}
-
-// head returns the first bytes of a blob.
-func (k *Keeper) head(ctx context.Context, blob *proto.Blob, limit uint64) ([]byte, error) {
-	body, err := k.Blobs.Read(ctx, blob.GetExtents(), 0, min(blob.GetSize(), limit))
-	if err != nil {
-		return nil, err
-	}
-	defer body.Close()
-	return io.ReadAll(body)
 }
 
 // fetchEvidence reports whether it has fetched the blobs of a cached manifest.

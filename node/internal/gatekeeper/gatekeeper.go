@@ -13,8 +13,8 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
@@ -41,7 +41,7 @@ var errBusy = errors.New("too many verdicts are under way")
 // Config is what a Keeper needs.
 type Config struct {
 	Store     *metadata.Store
-	Blobs     *blobstore.Store
+	Blobs     smallblob.Source
 	Upstreams *upstream.Upstreams
 	// Verify returns what is verified of a manifest in the repository from, by the signers who count in the repository to.
 	Verify func(ctx context.Context, from, to, digest string) (trust.Result, error)

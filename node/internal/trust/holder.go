@@ -6,12 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -162,7 +161,7 @@ func (s *search) layer(ctx context.Context, b *budget, subject string, holder *p
 	}
 	defer s.memory.Release(int64(blob.GetSize()))
 	b.spend(int(blob.GetSize()/bytesPerWork) * (1 + len(s.signers)))
-	content, err := s.read(ctx, blob)
+	content, err := s.read(ctx, blob, limit)
 	if err != nil {
 		return unread(ctx, err)
 	}
@@ -191,15 +190,11 @@ func (s *search) examine(ctx context.Context, b *budget, e *evidence, content []
 
 // document parses a manifest. One that does not parse holds nothing.
 func (s *search) document(ctx context.Context, manifest *proto.Manifest) (parsed document, err error) {
-	content := manifest.GetContent()
-	if manifest.GetStoredAsBlob() {
-		blob, err := s.store.ManifestBlob(ctx, s.repository, manifest.GetDigest())
-		if err != nil {
-			return parsed, err
-		}
-		if content, err = s.read(ctx, blob); err != nil {
-			return parsed, err
-		}
+	ctx, cancel := context.WithTimeout(ctx, readTime)
+	defer cancel()
+	content, err := smallblob.Manifest(ctx, s.store, s.blobs, s.repository, manifest)
+	if err != nil {
+		return parsed, err
 	}
 	if json.Unmarshal(content, &parsed) != nil {
 		parsed = document{}
@@ -207,23 +202,11 @@ func (s *search) document(ctx context.Context, manifest *proto.Manifest) (parsed
 	return parsed, nil
 }
 
-// read returns the bytes of a blob whose size the caller has checked.
-func (v *Verifier) read(ctx context.Context, blob *proto.Blob) ([]byte, error) {
+// read is smallblob.Read with a timeout.
+func (v *Verifier) read(ctx context.Context, blob *proto.Blob, limit uint64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
-	from, err := v.blobs.Read(ctx, blob.GetExtents(), 0, blob.GetSize())
-	if err != nil {
-		return nil, err
-	}
-	defer from.Close() // It has nothing to say about what was read.
-	content := make([]byte, blob.GetSize())
-	if _, err := io.ReadFull(from, content); err != nil {
-		return nil, err
-	}
-	if !reference.HasDigest(content, blob.GetDigest()) {
-		return nil, fmt.Errorf("blob %s is damaged on this node: pull it to have it repaired", blob.GetDigest())
-	}
-	return content, nil
+	return smallblob.Read(ctx, v.blobs, blob, limit)
 }
 
 // maxStatementBytes bounds a statement of BuildKit, which is verified without being read.
@@ -238,7 +221,7 @@ func (v *Verifier) Statement(ctx context.Context, repository string, a Attestati
 	if blob.GetSize() > maxStatementBytes {
 		return nil, fmt.Errorf("attestation %s has %d bytes, and only up to %d are read", a.Layer, blob.GetSize(), maxStatementBytes)
 	}
-	content, err := v.read(ctx, blob)
+	content, err := v.read(ctx, blob, maxStatementBytes)
 	if err != nil {
 		return nil, fmt.Errorf("read attestation %s: %w", a.Layer, err)
 	}

@@ -9,7 +9,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/proto"
@@ -44,15 +44,10 @@ type Store interface {
 	IndexesOf(ctx context.Context, repository, digest, after string, limit int) ([]string, bool, error)
 }
 
-// Blobs reads the bytes of blobs. *blobstore.Store is one.
-type Blobs interface {
-	Read(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error)
-}
-
 // Verifier verifies images, and remembers what it has found. It is a prometheus.Collector.
 type Verifier struct {
 	store   Store
-	blobs   Blobs
+	blobs   smallblob.Source
 	loaded  atomic.Pointer[loadedSigners]
 	results *lru.Cache[cacheKey, *Result]
 	places  *lru.Cache[cacheKey, place]
@@ -62,7 +57,7 @@ type Verifier struct {
 }
 
 // New returns a verifier.
-func New(store Store, blobs Blobs) *Verifier {
+func New(store Store, blobs smallblob.Source) *Verifier {
 	results, _ := lru.New[cacheKey, *Result](cachedResults) // It fails only for a size below 1.
 	places, _ := lru.New[cacheKey, place](cachedPlaces)
 	return &Verifier{store: store, blobs: blobs, results: results, places: places, memory: semaphore.NewWeighted(2 * maxAttestationBytes), metrics: newMetrics()}
