@@ -1,11 +1,26 @@
 package webhook
 
-import cloudevents "github.com/cloudevents/sdk-go/v2/event"
+import (
+	"encoding/json"
+	"time"
+)
 
 // cloudTypes are the types of CloudEvents by action. Argo CD Image Updater takes only types with "image" in them.
 var cloudTypes = map[string]string{
 	actionPush: "atoll.image.pushed", actionDelete: "atoll.image.deleted", actionPull: "atoll.image.pulled", actionTest: "atoll.image.test",
 	actionMount: "atoll.blob.mounted", actionDropped: "atoll.events.dropped", actionVulnerability: "atoll.vulnerabilities.found",
+}
+
+// cloudEvent is the envelope of CloudEvents 1.0 in JSON.
+type cloudEvent struct {
+	SpecVersion     string    `json:"specversion"`
+	ID              string    `json:"id"`
+	Source          string    `json:"source"`
+	Type            string    `json:"type"`
+	Subject         string    `json:"subject,omitempty"`
+	DataContentType string    `json:"datacontenttype"`
+	Time            time.Time `json:"time"`
+	Data            cloudData `json:"data"`
 }
 
 type cloudData struct {
@@ -25,19 +40,14 @@ type cloudData struct {
 
 // encodeCloudEvent writes CloudEvents 1.0 in structured mode.
 func encodeCloudEvent(e event) (contentType string, body []byte, err error) {
-	c := cloudevents.New(cloudevents.CloudEventsVersionV1)
-	c.SetID(e.id)
-	c.SetType(cloudTypes[e.action])
-	c.SetSource("urn:atoll:registry") // Receivers know a repetition by source and id, and a recovery changes the cluster's id.
-	c.SetSubject(e.GetRepository())
-	c.SetTime(e.time())
-	err = c.SetData(cloudevents.ApplicationJSON, cloudData{
+	const source = "urn:atoll:registry" // Receivers know a repetition by source and id, and a recovery changes the cluster's id.
+	data := cloudData{
 		Registry: e.host(), Repository: e.GetRepository(), Tag: e.GetTag(), Digest: e.digest(), MediaType: e.GetMediaType(), Size: e.GetSize(),
 		URL: e.url(), FromRepository: e.from, Account: e.GetAccount(), Dropped: e.dropped, Findings: e.findings(),
-	})
-	if err != nil {
-		return "", nil, err
 	}
-	body, err = c.MarshalJSON()
-	return cloudevents.ApplicationCloudEventsJSON, body, err
+	body, err = json.Marshal(cloudEvent{
+		SpecVersion: "1.0", ID: e.id, Source: source, Type: cloudTypes[e.action], Subject: e.GetRepository(), Time: e.time(),
+		DataContentType: "application/json", Data: data,
+	})
+	return "application/cloudevents+json", body, err
 }
