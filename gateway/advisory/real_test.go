@@ -1,57 +1,25 @@
 package advisory
 
 import (
+	"cmp"
+	"errors"
 	"os"
+	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
-
-	"github.com/atollregistry/atoll/gateway/api/packages"
-	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 )
 
 // realRecords has samples of OSV's export. They are not part of the repository, since some of their licenses don't allow that.
 const realRecords = "../../../shared/advisories"
 
 func TestRealRecords(t *testing.T) {
-	folder := realRecords
-	if other := os.Getenv("ATOLL_TEST_ADVISORIES"); other != "" {
-		folder = other
+	folder := cmp.Or(os.Getenv("ATOLL_TEST_ADVISORIES"), realRecords)
+	if _, err := os.Stat(filepath.Dir(folder)); folder == realRecords && errors.Is(err, os.ErrNotExist) {
+		t.Skip("no samples of OSV's export: name a folder with them in ATOLL_TEST_ADVISORIES")
 	}
 	entries, err := os.ReadDir(folder)
-	if err != nil {
-		t.Skipf("no samples of OSV's export: %v", err)
-	}
-	c := newCompiler(t)
-	must(t, c.AddPath(t.Context(), folder))
-	m := push(t, c).matcher(t)
-	if m.Malformed > 0 {
-		t.Errorf("%d records could not be read", m.Malformed)
-	}
-	tested := map[string]bool{}
-	for _, c := range realCases {
-		t.Run(c.table+" "+c.name, func(t *testing.T) {
-			ecosystem, _, _ := strings.Cut(c.table, ":")
-			tested[ecosystem] = true
-			find := func(version string) (vulnerabilities.Finding, bool) {
-				p := packages.Package{Type: ecosystemOfTable(c.table).kind, Name: c.name, Version: version, Epoch: c.epoch, SourceName: c.source}
-				report := match(t, m, c.system, p)
-				if report.Compared != 1 {
-					t.Fatalf("version %s is not compared: %v", version, report.NotCovered)
-				}
-				if i := slices.IndexFunc(report.Findings, func(f vulnerabilities.Finding) bool { return f.ID == c.id }); i >= 0 {
-					return report.Findings[i], true
-				}
-				return vulnerabilities.Finding{}, false
-			}
-			if f, found := find(c.before); !found || f.Ecosystem != c.table || f.Severity != c.severity || !strings.Contains(f.FixedIn(), c.fixed) {
-				t.Errorf("version %s has %+v, want %s of %s, fixed in %s", c.before, f, c.id, c.severity, c.fixed)
-			}
-			if f, found := find(c.fixed); found {
-				t.Errorf("version %s has %+v, which it fixes", c.fixed, f)
-			}
-		})
-	}
+	must(t, err)
+	tested := checkExport(t, folder, realCases)
 	for _, entry := range entries {
 		if entry.IsDir() && slices.Contains(Ecosystems(), entry.Name()) && !tested[entry.Name()] && folder == realRecords {
 			t.Errorf("no case has a record of %s", entry.Name())
@@ -59,15 +27,7 @@ func TestRealRecords(t *testing.T) {
 	}
 }
 
-var realCases = []struct {
-	table         string
-	system        *packages.System
-	name, source  string
-	epoch         int
-	before, fixed string
-	id            string
-	severity      vulnerabilities.Severity
-}{
+var realCases = []fixCase{
 	{"Alpine:v3.20", system("alpine", "3.20.3"), "musl-utils", "musl", 0, "1.2.5-r0", "1.2.5-r1", "CVE-2025-26519", "high"},
 	{"Debian:9", system("debian", "9"), "libssl1.1", "openssl", 0, "1.1.0l-1~deb9u5", "1.1.0l-1~deb9u6", "CVE-2022-1292", "unknown"},
 	{"Ubuntu:18.04:LTS", system("ubuntu", "18.04"), "libwayland-client0", "wayland", 0, "1.16.0-1ubuntu1.1~18.04.3", "1.16.0-1ubuntu1.1~18.04.4", "CVE-2021-3782", "medium"},
