@@ -25,14 +25,20 @@ func (x *pull) relayManifest(answer *http.Response) error {
 		x.manifests.forget(x.alias(), x.reference)
 		x.manifests.forget(x.repository, x.reference)
 	}
-	if answer.StatusCode != http.StatusOK || kept.Repository == "" {
+	notModified := answer.StatusCode == http.StatusNotModified
+	if answer.StatusCode != http.StatusOK && !notModified || kept.Repository == "" {
 		return x.relay(answer, answer.Body)
 	}
 	kept.Digest, kept.MediaType = answer.Header.Get("Docker-Content-Digest"), answer.Header.Get("Content-Type")
 	if kept.Repository != x.repository {
 		kept.Name = x.alias()
+		x.forgetMoved(kept.Repository, kept.Digest) // Offline, the alias falls back to the full name.
 	} else {
 		x.manifests.forget(x.alias(), x.reference)
+	}
+	if notModified {
+		x.forgetMoved(kept.Name, kept.Digest)
+		return x.relay(answer, answer.Body)
 	}
 	if !strings.Contains(x.reference, ":") {
 		kept.Tag = x.reference
@@ -47,6 +53,13 @@ func (x *pull) relayManifest(answer *http.Response) error {
 	}
 	x.manifests.keep(kept)
 	return x.relay(answer, bytes.NewReader(kept.Content))
+}
+
+// forgetMoved drops the request's tag if it is kept with another digest than the current one, which could downgrade a host.
+func (x *pull) forgetMoved(name, current string) {
+	if old, found := x.manifests.find(name, x.reference); found && old.Digest != current {
+		x.manifests.forget(name, x.reference)
+	}
 }
 
 // offlineAnswer returns what answers the request without the cluster; nil if the edge may not, or has nothing.
