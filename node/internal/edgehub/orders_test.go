@@ -3,6 +3,7 @@ package edgehub
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/containerd/platforms"
@@ -42,6 +43,7 @@ func TestReportIsHeldUntilOrdersChange(t *testing.T) {
 			began := time.Now()
 			time.AfterFunc(changeAfter, func() { test.change(f) })
 			next := f.report(f.e1, edgewire.Report{Orders: old.Version}, test.code)
+			synctest.Wait()
 			f.equal("held for", time.Since(began).Truncate(time.Second), test.held)
 			if test.warm != "" {
 				f.equal("the warm tag", next.Warm[0].Tag, test.warm)

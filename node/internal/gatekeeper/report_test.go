@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/gates"
-	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 func TestCheck(t *testing.T) {
@@ -78,9 +77,7 @@ func TestImagesThatAnEnforcedSignatureWouldStop(t *testing.T) {
 		run(t, test.name, test.policy, func(f *fixture) {
 			f.Store.CountPull("user:ann", app, "v1", f.image.Digest.String())
 			test.afterPull(f)
-			next, err := policy.Parse([]byte(requireSignature))
-			f.Must(err)
-			lines, err := f.keeper.Stops(f.Context(), next)
+			lines, err := f.keeper.Stops(f.Context(), f.Policy(requireSignature))
 			f.Must(err)
 			if test.want == "" && len(lines) > 0 {
 				f.Errorf("the change would stop %q, want nothing", lines)

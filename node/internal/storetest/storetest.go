@@ -120,14 +120,20 @@ func (r *Registry) put(repository, mediaType string, document any, tags []string
 	return d
 }
 
-// SetPolicy replaces the policy by one in YAML.
+// Policy returns one that has some YAML, and gives no permissions.
+func (r *Registry) Policy(text string) *proto.Policy {
+	r.t.Helper()
+	parsed, err := policy.Parse([]byte("rules: []\n" + text))
+	r.Must(err)
+	return parsed
+}
+
+// SetPolicy puts what Policy returns in force.
 func (r *Registry) SetPolicy(text string) {
 	r.t.Helper()
-	next, err := policy.Parse([]byte(text))
-	r.Must(err)
 	current, err := r.Store.Policy(r.t.Context())
 	r.Must(err)
-	r.Must(r.Store.PutPolicy(r.t.Context(), current.GetRevision(), next))
+	r.Must(r.Store.PutPolicy(r.t.Context(), current.GetRevision(), r.Policy(text)))
 }
 
 // Ban bans a manifest in all repositories.
