@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -63,6 +64,11 @@ func (c *Contents) tagHistory(ctx context.Context, in *struct {
 		return list, invalid("after must be the value of next from the previous page: begin again without it")
 	}
 	changes, err := c.store.TagHistory(ctx, in.Repository, in.Tag, before, in.Limit+1)
+	sees := c.api.ChangeFilter(ctx)
+	hidden := slices.IndexFunc(changes, func(change metadata.TagChange) bool { return !sees(change.RecordedChange) })
+	if hidden >= 0 { // For this caller, the history begins after a private project that is gone.
+		changes = changes[:hidden]
+	}
 	if len(changes) > in.Limit {
 		changes = changes[:in.Limit]
 		last := changes[in.Limit-1].Place

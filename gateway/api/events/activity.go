@@ -94,7 +94,7 @@ func (e *Events) listActivity(ctx context.Context, in *activityQuery) (list api.
 	if query.Before, err = e.placeOfPage(in.After); err != nil {
 		return list, err
 	}
-	sees := e.logFilter(ctx)
+	sees := e.api.ChangeFilter(ctx)
 	story := &story{store: e.store, limit: in.Limit, kinds: in.Kind, ofTag: in.Tag != "", entries: []Activity{}, open: map[string]int{}}
 	more := true
 	for looked := 0; more && !story.full && looked < maxLooks; looked += query.Limit {

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -29,7 +28,7 @@ func (e *Events) listChanges(ctx context.Context, in *struct {
 		return nil, err
 	}
 	list := api.List[Event]{Items: []Event{}}
-	sees := e.eventFilter(ctx)
+	sees := e.api.ChangeFilter(ctx)
 	for looked, more := 0, true; more; {
 		changes, err := e.store.NewestChanges(ctx, in.Repository, in.Tag, in.Account, before, in.Limit+1)
 		if err != nil {
@@ -75,41 +74,4 @@ func (e *Events) checkNames(ctx context.Context, repository, tag string) error {
 		return invalid("this is no tag")
 	}
 	return e.api.CheckRights(ctx, repository, policy.Pull)
-}
-
-// readable remembers in which repositories somebody may read.
-type readable struct {
-	may   func(repository string) bool
-	known map[string]bool
-}
-
-// eventFilter returns a function that says which changes in repositories the caller sees: those where they may pull. What has happened in
-// a private project that is gone stays with those whom rules name, since neither rules for everybody nor a later project were meant for it.
-func (e *Events) eventFilter(ctx context.Context) func(metadata.RecordedChange) bool {
-	who := api.CallerOf(ctx)
-	pulls := readable{func(repository string) bool { return e.api.Rights(ctx, repository).Has(policy.Pull) }, map[string]bool{}}
-	named := readable{func(repository string) bool {
-		return e.api.Open() || who.Method == login.MethodOperator || e.store.LocalPolicy().NamedRights(who.Subject, repository).Has(policy.Pull)
-	}, map[string]bool{}}
-	return func(change metadata.RecordedChange) bool {
-		repository := change.GetRepository()
-		if change.GetInPrivateProject() && !isDuring(change, e.store.LocalPolicy().Project(repository)) {
-			return named.has(repository)
-		}
-		return pulls.has(repository)
-	}
-}
-
-// isDuring reports whether a change was made while a project existed, which may be nil. What is older is about another one of that name.
-func isDuring(change metadata.RecordedChange, p *policy.Project) bool {
-	return p != nil && (change.Place.LogIndex >= p.ID || change.GetImported() && change.GetTimeUnixMs() >= p.CreatedUnixMs)
-}
-
-func (r readable) has(repository string) bool {
-	may, known := r.known[repository]
-	if !known {
-		may = r.may(repository)
-		r.known[repository] = may
-	}
-	return may
 }

@@ -42,7 +42,7 @@ func (e *Events) listLog(ctx context.Context, in *struct {
 	if err := e.checkProject(ctx, in.Project); err != nil {
 		return list, err
 	}
-	sees := e.logFilter(ctx)
+	sees := e.api.ChangeFilter(ctx)
 	for looked := 0; looked < maxLooks; looked += query.Limit {
 		changes, err := e.store.Trail(ctx, query)
 		for _, change := range changes {
@@ -81,20 +81,6 @@ func (e *Events) checkProject(ctx context.Context, name string) error {
 		return nil
 	}
 	return &api.Error{Status: http.StatusNotFound, Code: "project_unknown", Message: "there is no project " + name + " in which you have a permission: see the list of projects"}
-}
-
-// logFilter returns a function that says which changes the caller sees: those in repositories that they may pull from, those of
-// projects that they own, and as an operator all about the cluster.
-func (e *Events) logFilter(ctx context.Context) func(metadata.RecordedChange) bool {
-	rules, who, operates := e.store.LocalPolicy(), api.CallerOf(ctx).Subject, e.api.Operates(ctx)
-	seesEvent := e.eventFilter(ctx)
-	owned := readable{func(project string) bool { return !e.api.Open() && rules.Owns(who, project) }, map[string]bool{}}
-	return func(change metadata.RecordedChange) bool {
-		if change.GetRepository() != "" {
-			return seesEvent(change)
-		}
-		return operates || owned.has(change.GetProject()) && isDuring(change, rules.Project(change.GetProject()))
-	}
 }
 
 // accountOf returns a name as the trail has it.

@@ -88,7 +88,7 @@ func (r *reader) sendAll(ctx context.Context, out *stream) error {
 				return err
 			}
 		}
-		sees := r.eventFilter(ctx)
+		sees := r.api.ChangeFilter(ctx)
 		for _, change := range wanted {
 			if sees(change.RecordedChange) {
 				r.write(change)

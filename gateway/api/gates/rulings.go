@@ -177,8 +177,7 @@ func (r *routes) resolve(ctx context.Context, image string, ruling *proto.Ruling
 	ruling.Digest = named.Digest
 	at := named.Repository
 	if at == "" {
-		readable := func(name string) bool { return r.api.Rights(ctx, name).Has(policy.Pull) }
-		matches, err := r.store.FindDigest(ctx, named.Digest, readable, digestLooks, 1)
+		matches, err := r.store.FindDigest(ctx, named.Digest, r.api.RepositoryFilter(ctx), digestLooks, 1)
 		if err != nil || len(matches) == 0 {
 			return "", false, err
 		}

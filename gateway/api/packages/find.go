@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // ErrPlace is for a page that is to follow something that no page has ended with.
@@ -46,8 +45,7 @@ func (r *routes) find(ctx context.Context, in *struct {
 	if name == "" {
 		return nil, invalid("name a package, like openssl or openssl@3.0.1")
 	}
-	may := func(repository string) bool { return r.api.Rights(ctx, repository).Has(policy.Pull) }
-	return r.source.Find(ctx, Search{Name: name, Version: version, May: may, After: in.After, Limit: in.Limit})
+	return r.source.Find(ctx, Search{Name: name, Version: version, May: r.api.RepositoryFilter(ctx), After: in.After, Limit: in.Limit})
 }
 
 // splitPackage splits NAME@VERSION. Names of npm may begin with "@".

@@ -89,8 +89,9 @@ func (r routes) image(ctx context.Context, in *struct {
 
 // inProject returns the query for what the caller may pull of a project, or of all repositories if the name is empty.
 func (r routes) inProject(ctx context.Context, project string) inventory.Query {
+	pulls := r.api.RepositoryFilter(ctx)
 	return inventory.Query{Prefix: project, May: func(repository string) bool {
-		return (project == "" || policy.ProjectName(repository) == project) && r.api.Rights(ctx, repository).Has(policy.Pull)
+		return (project == "" || policy.ProjectName(repository) == project) && pulls(repository)
 	}}
 }
 
