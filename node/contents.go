@@ -13,7 +13,10 @@ import (
 // contentCapability lets people browse, tag, copy and delete what the registry holds.
 func contentCapability(c *core, cache *upstream.Upstreams, verifier *trust.Verifier, layers *inventory.Inventory, keeper *gatekeeper.Keeper) capability {
 	return capability{routes: func(a *api.API) {
-		copies.RegisterGated(a, &c.handler, keeper.CheckCopy)
-		contents.RegisterAdmitting(a, c.store, c.blobs, c.trail.Audit, cache.Admit, verifications{verifier}, layers, keeper)
+		copies.Config{Registry: &c.handler, Admit: keeper.CheckCopy}.Register(a)
+		contents.RoutesConfig{
+			Store: c.store, Blobs: c.blobs, Log: c.trail.Audit, Admit: cache.Admit,
+			Verifier: verifications{verifier}, Inventory: layers, Gates: keeper,
+		}.Register(a)
 	}}
 }

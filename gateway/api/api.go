@@ -42,7 +42,7 @@ type API struct {
 	mux    *http.ServeMux
 	huma   huma.API
 	routes []Route
-	// operations are the routes that AddAnswer has added, by method and path.
+	// operations are the routes that addAnswer has added, by method and path.
 	operations map[string]Operation
 }
 
@@ -144,8 +144,8 @@ type Route struct {
 // Answer is what a handler returns that has a body and nothing else.
 type Answer[T any] struct{ Body T }
 
-// Add adds a route. The fields of In are parameters and the body, as huma has them.
-func Add[In, Out any](a *API, route Route, handle func(ctx context.Context, in *In) (*Out, error)) {
+// add adds a route. The fields of In are parameters and the body, as huma has them.
+func add[In, Out any](a *API, route Route, handle func(ctx context.Context, in *In) (*Out, error)) {
 	a.routes = append(a.routes, route)
 	operation := huma.Operation{
 		OperationID: route.ID, Method: route.Method, Path: Prefix + route.Path, Summary: route.Summary, MaxBodyBytes: max(maxBodyBytes, route.MaxBodyBytes),
@@ -164,9 +164,9 @@ func Add[In, Out any](a *API, route Route, handle func(ctx context.Context, in *
 	})
 }
 
-// AddAnswer adds a route whose answer has a body and nothing else.
-func AddAnswer[In, Out any](a *API, route Route, handle func(ctx context.Context, in *In) (Out, error)) {
-	Add(a, route, func(ctx context.Context, in *In) (*Answer[Out], error) {
+// addAnswer adds a route whose answer has a body and nothing else.
+func addAnswer[In, Out any](a *API, route Route, handle func(ctx context.Context, in *In) (Out, error)) {
+	add(a, route, func(ctx context.Context, in *In) (*Answer[Out], error) {
 		out, err := handle(ctx, in)
 		return &Answer[Out]{Body: out}, err
 	})
@@ -186,7 +186,7 @@ func AddAnswer[In, Out any](a *API, route Route, handle func(ctx context.Context
 // permissions, has fill set the fields of the route's input, and returns the handler's result and error as they are.
 type Operation func(ctx context.Context, fill func(in any) error) (any, error)
 
-// Operation returns a route that AddAnswer has added, by a pattern such as "GET /status". It panics if there is no such route.
+// Operation returns a route whose answer is only a body, by a pattern such as "GET /status". It panics if there is no such route.
 func (a *API) Operation(pattern string) Operation {
 	operation, found := a.operations[pattern]
 	if !found {

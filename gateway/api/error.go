@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -37,6 +38,16 @@ func (e *Error) Write(w http.ResponseWriter) {
 	}
 	w.WriteHeader(e.Status)
 	_ = json.NewEncoder(w).Encode(e) // A broken connection is the only way that this fails.
+}
+
+// Invalid returns the error for a request that is wrong in itself.
+func Invalid(format string, args ...any) error {
+	return &Error{Status: http.StatusBadRequest, Code: "invalid", Message: fmt.Sprintf(format, args...)}
+}
+
+// Denied returns the error for a caller who lacks a permission.
+func Denied(format string, args ...any) error {
+	return &Error{Status: http.StatusForbidden, Code: "denied", Message: fmt.Sprintf(format, args...)}
 }
 
 // ReadError returns the error in the body of an answer; nil if there is none.

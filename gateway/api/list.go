@@ -12,3 +12,29 @@ type List[T any] struct {
 	// Next is for the page that follows; empty on the last.
 	Next string `json:"next,omitempty" doc:"What to give as after to get the next page. Absent on the last page."`
 }
+
+// Paging returns the page itself, so that a client can turn the pages of any input that embeds it.
+func (p *Page) Paging() *Page { return p }
+
+// Entries returns the fields of the list, so that a client can read any answer that embeds it.
+func (l List[T]) Entries() (items []T, next string) { return l.Items, l.Next }
+
+// PageOf returns a page of records that are sorted by name, each as show describes it.
+func PageOf[R, T any](page Page, records []R, name func(R) string, show func(R) (T, error)) (List[T], error) {
+	list := List[T]{Items: []T{}}
+	for i, record := range records {
+		if name(record) <= page.After {
+			continue
+		}
+		if len(list.Items) == page.Limit {
+			list.Next = name(records[i-1])
+			break
+		}
+		item, err := show(record)
+		if err != nil {
+			return list, err
+		}
+		list.Items = append(list.Items, item)
+	}
+	return list, nil
+}

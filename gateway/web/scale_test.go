@@ -71,11 +71,12 @@ func openLargeRegistry(t testing.TB, many int) *largeRegistry {
 	r.fill(many)
 	r.must(log.Machine.Sync()) // Otherwise a timer commits the last records while a page is measured.
 	a := api.New(api.Config{Policy: store.LocalPolicy, Unexpected: func(_ context.Context, err error) { t.Error(err) }})
-	contents.Register(a, store, nil, nil)
+	contents.RoutesConfig{Store: store}.Register(a)
 	events.Register(a, store)
 	projects.Register(a, projects.Config{Store: store, Troubles: func(string) []string { return nil }})
 	trendsapi.Register(a, store, func() trendsapi.Room { return trendsapi.Room{} })
-	api.AddAnswer(a, api.Route{ID: "getMe", Method: http.MethodGet, Path: "/me", Needs: api.NeedsNothing}, func(ctx context.Context, _ *struct{}) (me, error) {
+	getMe := api.Op[api.None, me]{ID: "getMe", Method: http.MethodGet, Path: "/me", Needs: api.NeedsNothing}
+	getMe.Handle(api.Group{API: a}, func(ctx context.Context, _ *struct{}) (me, error) {
 		return me{Name: api.CallerOf(ctx).Subject.Name, Kind: "user", Method: "password"}, nil
 	})
 	r.pages = New(a)

@@ -2,45 +2,109 @@ package operator
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/operator/socket"
+	"github.com/atollregistry/atoll/node/space"
+	"github.com/atollregistry/atoll/node/verify"
 )
 
 // Register adds the operations to the JSON API, which is the only place that declares them. The socket also serves some of them by
 // their old paths (oldpaths.go), and has a few routes of its own (handler.go).
 func (o *Operations) Register(a *api.API) {
-	add(a, "getStatus", http.MethodGet, "/status", "The cluster's health: what is wrong, and what to do.", func(ctx context.Context, in *Quickly) (*Status, error) {
+	g := api.Group{API: a, Trail: &o.Trail}
+	GetStatusOp.HandlePointer(g, func(ctx context.Context, in *Quickly) (*Status, error) {
 		if in.Quick {
 			return o.status(ctx, pageWait)
 		}
 		return o.Status(ctx)
 	})
-	add(a, "collect", http.MethodPost, "/collect", "Drop what nothing refers to, or tell what would go.", func(ctx context.Context, in *struct {
-		Quickly
-		DryRun bool `query:"dry-run" doc:"Only tell."`
-	}) (*Collection, error) {
+	CollectOp.HandlePointer(g, func(ctx context.Context, in *CollectInput) (*Collection, error) {
 		if in.Quick && in.DryRun {
 			return o.lastGarbage(ctx)
 		}
 		return o.Collect(ctx, in.DryRun)
 	})
-	o.registerNodes(a)
-	o.registerContinue(a)
-	o.registerKeys(a)
+	GetDrainOp.HandlePointer(g, func(ctx context.Context, in *AboutNode) (*Drain, error) { return o.Drain(ctx, in.Node) })
+	DrainOp.HandlePointer(g, func(ctx context.Context, in *DrainInput) (*Drain, error) {
+		if in.Cancel {
+			return o.CancelDrain(ctx, in.Node)
+		}
+		return o.StartDrain(ctx, in.Node)
+	})
+	RemoveNodeOp.HandlePointer(g, func(ctx context.Context, in *RemoveNodeInput) (*Removal, error) {
+		return o.Remove(ctx, in.Node, in.Force)
+	})
+	GetRepairOp.HandlePointer(g, func(context.Context, *api.None) (*Repair, error) { return o.Repair() })
+	ChangeRepairOp.HandlePointer(g, func(ctx context.Context, in *ChangeRepairInput) (*Repair, error) {
+		change, err := decodeRepairChange(given("bytes-per-second", in.BytesPerSecond, "concurrency", in.Concurrency, "rebalance-paused", in.RebalancePaused, "reencode", in.Reencode))
+		if err != nil {
+			return nil, err
+		}
+		return o.ChangeRepair(ctx, change)
+	})
+	MeasureLinksOp.Handle(g, func(ctx context.Context, _ *api.None) ([]Link, error) {
+		return o.measureLinks(ctx), nil
+	})
+	GetScrubOp.Handle(g, func(ctx context.Context, _ *api.None) ([]Scrub, error) { return o.Scrub(ctx), nil })
+	ScrubOp.Handle(g, func(ctx context.Context, _ *api.None) ([]Scrub, error) { return o.StartScrub(ctx), nil })
+	ContinueOp.HandlePointer(g, func(ctx context.Context, in *ContinueInput) (*Continuation, error) {
+		return o.Continue(ctx, in.Without)
+	})
+	ListJoinTokensOp.Handle(g, func(ctx context.Context, _ *api.None) ([]JoinTokenInfo, error) { return o.JoinTokens(ctx) })
+	CreateJoinTokenOp.HandlePointer(g, func(ctx context.Context, in *CreateJoinTokenInput) (*JoinToken, error) {
+		request, err := decodeJoinTokenRequest(given("ttl", in.TTL, "uses", in.Uses, "member", in.Member, "description", in.Description))
+		if err != nil {
+			return nil, err
+		}
+		return o.CreateJoinToken(ctx, request)
+	})
+	RevokeJoinTokenOp.Handle(g, func(ctx context.Context, in *RevokeJoinTokenInput) (struct{}, error) {
+		return struct{}{}, o.RevokeJoinToken(ctx, in.ID)
+	})
+	GetAuthorityOp.HandlePointer(g, func(context.Context, *api.None) (*AuthorityStatus, error) { return o.Authority() })
+	RotateAuthorityOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*AuthorityStatus, error) { return o.RotateAuthority(ctx) })
+	RotateKeysOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*KeysRotated, error) { return o.RotateKeys(ctx) })
 	o.Access.Register(a)
-	o.registerUpgrade(a)
-	o.registerTasks(a)
-	o.registerSpace(a)
-}
-
-// add adds an operation for who may operate the cluster.
-func add[In, Out any](a *api.API, id, method, path, summary string, operation func(ctx context.Context, in *In) (Out, error)) {
-	addFor(a, api.NeedsOperate, id, method, path, summary, operation)
-}
-
-func addFor[In, Out any](a *api.API, needs api.Need, id, method, path, summary string, operation func(ctx context.Context, in *In) (Out, error)) {
-	api.AddAnswer(a, api.Route{ID: id, Method: method, Path: path, Summary: summary, Needs: needs}, operation)
+	GetUpgradeOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*Upgrade, error) { return o.Upgrade(ctx), nil })
+	HoldUpgradeOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*Upgrade, error) { return o.HoldUpgrade(ctx) })
+	ResumeUpgradeOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*Upgrade, error) { return o.ResumeUpgrade(ctx) })
+	FinishUpgradeOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*Upgrade, error) { return o.FinishUpgrade(ctx) })
+	CheckStopOp.HandlePointer(g, func(ctx context.Context, in *CheckStopInput) (*StopCheck, error) {
+		return o.CheckStopOf(ctx, in.Node)
+	})
+	VerifyOp.HandlePointer(g, func(ctx context.Context, in *VerifyInput) (*Task, error) {
+		return o.StartVerify(ctx, in.Rate)
+	})
+	ListTasksOp.Handle(g, func(ctx context.Context, in *api.Page) (api.List[Task], error) {
+		return o.ListTasks(ctx, *in), nil
+	})
+	GetTaskOp.HandlePointer(g, func(ctx context.Context, in *OfTask) (*Task, error) { return o.Task(ctx, in.ID) })
+	ListTaskFaultsOp.Handle(g, func(ctx context.Context, in *ListTaskFaultsInput) (api.List[verify.VerifyFault], error) {
+		return o.TaskFaults(ctx, in.ID, in.Page)
+	})
+	EndTaskOp.Handle(g, func(ctx context.Context, in *OfTask) (struct{}, error) { return struct{}{}, o.EndTask(ctx, in.ID) })
+	RunRetentionOp.HandlePointer(g, func(ctx context.Context, in *RunRetentionInput) (*Task, error) {
+		return o.StartRetention(ctx, in.Repository, in.Forever)
+	})
+	CollectNowOp.HandlePointer(g, func(ctx context.Context, in *CollectNowInput) (*Freed, error) {
+		spare, err := policy.ParseAge(in.Spare)
+		if err != nil {
+			return nil, socket.Malformed("spare: " + err.Error())
+		}
+		return o.CollectNow(ctx, spare, in.DryRun)
+	})
+	ListSettingsOp.Handle(g, func(ctx context.Context, _ *api.None) (api.List[space.Setting], error) {
+		settings, err := o.Space.Settings(ctx)
+		return api.List[space.Setting]{Items: settings}, err
+	})
+	SetSettingOp.Handle(g, func(ctx context.Context, in *SetSettingInput) (space.Setting, error) {
+		return o.set(ctx, in.Name, in.Value)
+	})
+	UnsetSettingOp.Handle(g, func(ctx context.Context, in *OfSetting) (space.Setting, error) {
+		return o.set(ctx, in.Name, "")
+	})
 }
 
 // Quickly has a request answered without counts that take long.
@@ -53,43 +117,6 @@ type AboutNode struct {
 	Node string `query:"node" required:"true" doc:"The node's name."`
 }
 
-func (o *Operations) registerNodes(a *api.API) {
-	add(a, "getDrain", http.MethodGet, "/drain", "The progress of a node's drain.", func(ctx context.Context, in *AboutNode) (*Drain, error) { return o.Drain(ctx, in.Node) })
-	add(a, "drain", http.MethodPost, "/drain", "Drain a node, or cancel its drain.", func(ctx context.Context, in *struct {
-		AboutNode
-		Cancel bool `query:"cancel" doc:"End the drain."`
-	}) (*Drain, error) {
-		if in.Cancel {
-			return o.CancelDrain(ctx, in.Node)
-		}
-		return o.StartDrain(ctx, in.Node)
-	})
-	add(a, "removeNode", http.MethodPost, "/remove", "Take a node out of the cluster for good.", func(ctx context.Context, in *struct {
-		AboutNode
-		Force bool `query:"force" doc:"Give up what only this node has."`
-	}) (*Removal, error) {
-		return o.Remove(ctx, in.Node, in.Force)
-	})
-	add(a, "getRepair", http.MethodGet, "/repair", "What repair has to do, is doing, and may do.", func(context.Context, *struct{}) (*Repair, error) { return o.Repair() })
-	add(a, "changeRepair", http.MethodPost, "/repair", "Change how fast repair works, and what it does. What is not given stays.", func(ctx context.Context, in *struct {
-		BytesPerSecond  string `query:"bytes-per-second" doc:"What each node may rebuild or move at most; 0 for no bound."`
-		Concurrency     string `query:"concurrency" doc:"How many extents each node works on at once."`
-		RebalancePaused string `query:"rebalance-paused" enum:"true,false" doc:"Move no shards for the sake of balance."`
-		Reencode        string `query:"reencode" enum:"true,false" doc:"Give all blobs the layout that new ones get."`
-	}) (*Repair, error) {
-		change, err := decodeRepairChange(given("bytes-per-second", in.BytesPerSecond, "concurrency", in.Concurrency, "rebalance-paused", in.RebalancePaused, "reencode", in.Reencode))
-		if err != nil {
-			return nil, err
-		}
-		return o.ChangeRepair(ctx, change)
-	})
-	add(a, "measureLinks", http.MethodPost, "/links", "Measure the network between all nodes, in both directions.", func(ctx context.Context, _ *struct{}) ([]Link, error) {
-		return o.measureLinks(ctx), nil
-	})
-	add(a, "getScrub", http.MethodGet, "/scrub", "The progress of the scrub, which checks shards for corruption.", func(ctx context.Context, _ *struct{}) ([]Scrub, error) { return o.Scrub(ctx), nil })
-	add(a, "scrub", http.MethodPost, "/scrub", "Start a scrub on all nodes now.", func(ctx context.Context, _ *struct{}) ([]Scrub, error) { return o.StartScrub(ctx), nil })
-}
-
 // given makes a query of the parameters that a request has, as name and value in turn.
 func given(pairs ...string) map[string][]string {
 	query := map[string][]string{}
@@ -99,40 +126,4 @@ func given(pairs ...string) map[string][]string {
 		}
 	}
 	return query
-}
-
-func (o *Operations) registerKeys(a *api.API) {
-	add(a, "listJoinTokens", http.MethodGet, "/tokens", "Join tokens, the newest first.", func(ctx context.Context, _ *struct{}) ([]JoinTokenInfo, error) { return o.JoinTokens(ctx) })
-	add(a, "createJoinToken", http.MethodPost, "/tokens", "Make a join token, by which nodes join the cluster. It is shown once.", func(ctx context.Context, in *struct {
-		TTL         string `query:"ttl" default:"24h" doc:"How long it counts."`
-		Uses        string `query:"uses" default:"1" doc:"How many nodes it lets in."`
-		Member      string `query:"member" doc:"The one member that it lets back in."`
-		Description string `query:"description" doc:"For people."`
-	}) (*JoinToken, error) {
-		request, err := decodeJoinTokenRequest(given("ttl", in.TTL, "uses", in.Uses, "member", in.Member, "description", in.Description))
-		if err != nil {
-			return nil, err
-		}
-		return o.CreateJoinToken(ctx, request)
-	})
-	add(a, "revokeJoinToken", http.MethodDelete, "/tokens/{id}", "End a join token. Nodes that it has let in stay.", func(ctx context.Context, in *struct {
-		ID string `path:"id"`
-	}) (struct{}, error) {
-		return struct{}{}, o.RevokeJoinToken(ctx, in.ID)
-	})
-	add(a, "getAuthority", http.MethodGet, "/ca", "The CA that signs the nodes' certificates.", func(context.Context, *struct{}) (*AuthorityStatus, error) { return o.Authority() })
-	add(a, "rotateAuthority", http.MethodPost, "/ca/rotate", "Start to replace the cluster's CA.", func(ctx context.Context, _ *struct{}) (*AuthorityStatus, error) { return o.RotateAuthority(ctx) })
-	add(a, "rotateKeys", http.MethodPost, "/keys/rotate", "Change the keys of tokens and redirects. Everybody has to log in again.", func(ctx context.Context, _ *struct{}) (*KeysRotated, error) { return o.RotateKeys(ctx) })
-}
-
-func (o *Operations) registerUpgrade(a *api.API) {
-	add(a, "getUpgrade", http.MethodGet, "/upgrade", "The progress of an upgrade.", func(ctx context.Context, _ *struct{}) (*Upgrade, error) { return o.Upgrade(ctx), nil })
-	add(a, "holdUpgrade", http.MethodPost, "/upgrade/hold", "Hold the upgrade at the current level, so that a downgrade stays possible.", func(ctx context.Context, _ *struct{}) (*Upgrade, error) { return o.HoldUpgrade(ctx) })
-	add(a, "resumeUpgrade", http.MethodPost, "/upgrade/resume", "End a hold.", func(ctx context.Context, _ *struct{}) (*Upgrade, error) { return o.ResumeUpgrade(ctx) })
-	add(a, "finishUpgrade", http.MethodPost, "/upgrade/finish", "Begin the newest level that all nodes know, now.", func(ctx context.Context, _ *struct{}) (*Upgrade, error) { return o.FinishUpgrade(ctx) })
-	add(a, "checkStop", http.MethodPost, "/upgrade/check", "Whether a node may be stopped now. If it may and leads, it hands leadership over.", func(ctx context.Context, in *struct {
-		Node string `query:"node" doc:"The node's name; none for the node that answers."`
-	}) (*StopCheck, error) {
-		return o.CheckStopOf(ctx, in.Node)
-	})
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -102,14 +101,6 @@ func (o *Operations) continueWithout(ctx context.Context, without []string) (*Co
 		return nil, socket.Refusal(fmt.Sprintf("could not go on without %s: %v; see 'atoll status', and try again", strings.Join(silent, ", "), err))
 	}
 	return &Continuation{Without: silent, RolledBack: rolledBack}, nil
-}
-
-func (o *Operations) registerContinue(a *api.API) {
-	add(a, "continue", http.MethodPost, "/continue", "Let nodes that were rolled back elect a leader without voters that are gone for good.", func(ctx context.Context, in *struct {
-		Without []string `query:"without" required:"true" doc:"The names of all voters that don't answer, with commas between them."`
-	}) (*Continuation, error) {
-		return o.Continue(ctx, in.Without)
-	})
 }
 
 // Continue lets the nodes that were rolled back elect a leader without the named voters.

@@ -3,7 +3,6 @@ package operator
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -22,44 +21,9 @@ type OfSetting struct {
 	Name string `path:"name" maxLength:"64" doc:"The setting's name." example:"retention.history"`
 }
 
-func (o *Operations) registerSpace(a *api.API) {
-	add(a, "runRetention", http.MethodPost, "/retention/run", "Start to delete what the retention plan lists, without waiting for retention.notice. This is a task of the node that answers.", func(ctx context.Context, in *struct {
-		Repository string `query:"repository" maxLength:"255" doc:"A repository, or a pattern like ci/**."`
-		Forever    bool   `query:"forever" doc:"Keep none of it in history, and give its space back at once."`
-	}) (*Task, error) {
-		return o.StartRetention(ctx, in.Repository, in.Forever)
-	})
-	add(a, "collectNow", http.MethodPost, "/collect/now", "Free the space of unreferenced data, without waiting for collect.grace.", func(ctx context.Context, in *struct {
-		Spare  string `query:"spare" default:"1h" doc:"Spare what was pushed, mounted or confirmed by HEAD within this time."`
-		DryRun bool   `query:"dry-run" doc:"Only tell."`
-	}) (*Freed, error) {
-		spare, err := policy.ParseAge(in.Spare)
-		if err != nil {
-			return nil, socket.Malformed("spare: " + err.Error())
-		}
-		return o.CollectNow(ctx, spare, in.DryRun)
-	})
-	add(a, "listSettings", http.MethodGet, "/settings", "The cluster's settings of collection, retention and usage.", func(ctx context.Context, _ *struct{}) (api.List[space.Setting], error) {
-		settings, err := o.Space.Settings(ctx)
-		return api.List[space.Setting]{Items: settings}, err
-	})
-	add(a, "setSetting", http.MethodPut, "/settings/{name}", "Change a setting on all nodes.", func(ctx context.Context, in *struct {
-		OfSetting
-		Value string `query:"value" required:"true" maxLength:"8192"`
-	}) (space.Setting, error) {
-		return o.set(ctx, in.Name, in.Value)
-	})
-	add(a, "unsetSetting", http.MethodDelete, "/settings/{name}", "Unset a cluster setting, so that each node's own configuration applies again.", func(ctx context.Context, in *OfSetting) (space.Setting, error) {
-		return o.set(ctx, in.Name, "")
-	})
-}
-
 func (o *Operations) set(ctx context.Context, name, value string) (space.Setting, error) {
-	if err := o.CheckAudit(); err != nil {
-		return space.Setting{}, err
-	}
 	setting, err := o.Space.Set(ctx, name, value)
-	o.RecordChange(ctx, "settings change", name, value, err)
+	api.Record(ctx, name, value, err)
 	return setting, err
 }
 

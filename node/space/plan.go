@@ -2,7 +2,6 @@ package space
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -44,7 +43,8 @@ type PlanEntry struct {
 	Due          time.Time `json:"due" doc:"When retention may delete it automatically."`
 }
 
-type planQuery struct {
+// PlanRetentionInput is the input of PlanRetention.
+type PlanRetentionInput struct {
 	api.Page
 	Repository string `query:"repository" maxLength:"255" doc:"A repository, a project, or a pattern like ci/**."`
 	// hidesSharing is not the caller's to say.
@@ -52,20 +52,18 @@ type planQuery struct {
 	Entries      int `query:"entries" minimum:"1" maximum:"250000" default:"1000" doc:"How many tags and images of each repository are listed at most."`
 }
 
+// PlanRetention is the route that Register adds.
+var PlanRetention = api.Op[PlanRetentionInput, RetentionPlan]{ID: "planRetention", Method: "GET", Path: "/retention/plan",
+	Needs: api.NeedsRights, On: api.PullOrFiltered("repository"),
+	Summary: "What retention would delete in repositories that you may pull from. A page may have no entries, and yet a next one."}
+
 // Register adds the plan to the API. Everybody sees it for what they may pull: that is the notice they get.
 func (k *Keeper) Register(a *api.API) {
-	api.AddAnswer(a, api.Route{
-		ID: "planRetention", Method: http.MethodGet, Path: "/retention/plan", Needs: api.NeedsRights,
-		Summary: "What retention would delete in repositories that you may pull from. A page may have no entries, and yet a next one.",
-	}, func(ctx context.Context, in *planQuery) (*RetentionPlan, error) {
+	g := api.Group{API: a}
+	PlanRetention.HandlePointer(g, func(ctx context.Context, in *PlanRetentionInput) (*RetentionPlan, error) {
 		among, err := policy.ParseRepositories(in.Repository)
 		if err != nil {
-			return nil, invalid("%v", err)
-		}
-		if only := among.Only(); only != "" {
-			if err := a.CheckRights(ctx, only, policy.Pull); err != nil {
-				return nil, err
-			}
+			return nil, api.Invalid("%v", err)
 		}
 		names, err := k.ruled(ctx, among)
 		if err != nil {
@@ -76,7 +74,7 @@ func (k *Keeper) Register(a *api.API) {
 	})
 }
 
-func (k *Keeper) plan(ctx context.Context, names []string, in *planQuery) (*RetentionPlan, error) {
+func (k *Keeper) plan(ctx context.Context, names []string, in *PlanRetentionInput) (*RetentionPlan, error) {
 	if err := k.plans.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}

@@ -183,7 +183,7 @@ func (k *Keeper) Set(ctx context.Context, name, value string) (Setting, error) {
 		return Setting{}, &api.Error{Status: http.StatusNotFound, Code: "setting_unknown", Message: fmt.Sprintf("the cluster has no setting %.40q: 'atoll settings list' shows all", name)}
 	}
 	if err := trial[i].set(value); err != nil {
-		return Setting{}, invalid("%s: %v", name, err)
+		return Setting{}, api.Invalid("%s: %v", name, err)
 	}
 	if err := cmp.Or(k.store.CatchUp(ctx), checkUntagged(k.store.Ages(), alone)); err != nil {
 		return Setting{}, err
@@ -209,12 +209,8 @@ func checkUntagged(ages metadata.Ages, change *proto.Settings) error {
 		return nil
 	}
 	if ages.Untagged > 0 && ages.Untagged < ages.Grace {
-		return invalid("collect.untagged (%s) must not be shorter than collect.grace (%s), or parts of an image could go during its push: change the other one first",
+		return api.Invalid("collect.untagged (%s) must not be shorter than collect.grace (%s), or parts of an image could go during its push: change the other one first",
 			policy.FormatAge(ages.Untagged), policy.FormatAge(ages.Grace))
 	}
 	return nil
-}
-
-func invalid(format string, args ...any) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: fmt.Sprintf(format, args...)}
 }

@@ -41,23 +41,27 @@ type importer struct {
 	guard      *outbound.Guard
 }
 
+// StartImport is the route that Register adds.
+var StartImport = api.Op[api.Body[Import], operator.Task]{ID: "import", Method: "POST", Path: "/tasks/import", Needs: api.NeedsOperate,
+	On: api.Unrestricted("repositories"), Audit: "task start", OwnAudit: true,
+	Summary: "Start to copy what another registry has and this one lacks, with your push permissions. This is a task of the node that " +
+		"answers."}
+
 // Register adds the route to the API. registry is the node's handler.
 func Register(a *api.API, operations *operator.Operations, registry http.Handler, guard *outbound.Guard) {
-	api.AddAnswer(a, api.Route{
-		ID: "import", Method: http.MethodPost, Path: "/tasks/import", Needs: api.NeedsOperate,
-		Summary: "Start to copy what another registry has and this one lacks, with your push permissions. This is a task of the node that answers.",
-	}, importer{operations, registry, guard}.start)
+	g := api.Group{API: a}
+	StartImport.HandlePointer(g, importer{operations, registry, guard}.start)
 }
 
 func (i importer) start(ctx context.Context, in *struct{ Body Import }) (*operator.Task, error) {
 	asked := in.Body
 	platforms, err := transfer.ParsePlatforms(asked.Platforms)
 	if err != nil {
-		return nil, invalid(err)
+		return nil, api.Invalid("%v", err)
 	}
 	client, err := outbound.New(outbound.Config{URL: strings.TrimSpace(asked.From), User: asked.User, Password: asked.Password, CA: asked.CA, Guard: i.guard, Role: outbound.Source})
 	if err != nil {
-		return nil, invalid(err)
+		return nil, api.Invalid("%v", err)
 	}
 	defer client.Close()
 	source, sourceErr := live.New(client.URL(), client)
@@ -72,7 +76,7 @@ func (i importer) start(ctx context.Context, in *struct{ Body Import }) (*operat
 		err = fmt.Errorf("no repository of %s matches: check the patterns, and what the login may pull", client.URL())
 	}
 	if err != nil {
-		return nil, invalid(err)
+		return nil, api.Invalid("%v", err)
 	}
 	accountEnded := i.watchAccount(api.CallerOf(ctx).Subject.Name)
 	return i.operations.StartTask(ctx, operator.TaskImport, "import from "+client.URL(), func(ctx context.Context, t *task.Task) error {
@@ -119,8 +123,4 @@ func conclude(t *task.Task, report *transfer.Report) error {
 		return errors.New("not everything was copied: fix the errors, and import again")
 	}
 	return nil
-}
-
-func invalid(err error) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: err.Error()}
 }

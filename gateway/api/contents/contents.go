@@ -18,10 +18,8 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/audit"
-	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -44,8 +42,7 @@ type Contents struct {
 	api   *api.API
 	store *metadata.Store
 	blobs Blobs
-	// log is where deletions are written down; nil for nowhere.
-	log   *audit.AuditLog
+	trail trail
 	turns *semaphore.Weighted
 	// unpacking has a turn for each artifact whose files are being read.
 	unpacking *semaphore.Weighted
@@ -65,60 +62,57 @@ type Contents struct {
 // Admit runs write, which brings images to a repository, or refuses that with a *refusal.Refusal.
 type Admit func(ctx context.Context, repository string, write func() error) error
 
-// Register adds the routes to the API. Without a log, deletions are written down nowhere.
-func Register(a *api.API, store *metadata.Store, blobs Blobs, log *audit.AuditLog) {
-	RegisterAdmitting(a, store, blobs, log, func(_ context.Context, _ string, write func() error) error { return write() }, nil, nil, nil)
+// RoutesConfig is what the routes need. All but Store and Blobs may be nil.
+type RoutesConfig struct {
+	Store *metadata.Store
+	Blobs Blobs
+	Log   *audit.AuditLog
+	// Admit decides on each restore.
+	Admit Admit
+	// Without a Verifier nothing shows as signed, without an Inventory no packages are compared, and without Gates the files of all
+	// artifacts are read.
+	Verifier  Verifier
+	Inventory Inventory
+	Gates     Gates
 }
 
-// RegisterAdmitting is Register for a registry in which admit decides on each restore. Without a verifier, nothing shows as signed,
-// without an inventory no packages are compared, and without gates the files of all artifacts are read.
-func RegisterAdmitting(a *api.API, store *metadata.Store, blobs Blobs, log *audit.AuditLog, admit Admit, verifier Verifier, inventory Inventory, gates Gates) {
-	c := &Contents{api: a, store: store, blobs: blobs, log: log, turns: semaphore.NewWeighted(atOnce), platforms: newKnownPlatforms(), admit: &admit, verifier: verifier}
-	c.inventory, c.gates = inventory, gates
-	c.unpacking, c.unpacked = semaphore.NewWeighted(unpackedAtOnce), newUnpacked()
-	add(a, "listRepositories", http.MethodGet, "/repositories", "Repositories that you may pull from, by name or in another order.", c.listRepositories)
-	add(a, "getRepository", http.MethodGet, "/repository", "One repository, and what you may do there.", c.getRepository)
-	add(a, "describeRepository", http.MethodPatch, "/repository", "Set or remove a repository's description and README. This requires the push permission.", c.describeRepository)
-	add(a, "getReadme", http.MethodGet, "/repository/readme", "A repository's README: the one that was set by hand, or else that of its main image.", c.getReadme)
-	add(a, "deleteRepository", http.MethodDelete, "/repository", "Delete a repository with everything in it. This requires the admin permission there, and no tag of it may be immutable.", c.deleteRepository)
-	add(a, "listTags", http.MethodGet, "/tags", "A repository's tags, with what they point at.", c.listTags)
-	add(a, "deleteTag", http.MethodDelete, "/tag", "Delete a tag, but not its image. If-Match may say which digest it has to point at.", c.deleteTag)
-	add(a, "getImage", http.MethodGet, "/image", "What an image is made of: platforms, and of each its config and layers. Of another artifact, its files and what they say.", c.getImage)
-	add(a, "deleteImage", http.MethodDelete, "/image", "Delete an image with all tags that point at it. No index may list it.", c.deleteImage)
-	add(a, "listUntaggedImages", http.MethodGet, "/images/untagged", "Images that no tag names, no index lists, and no subject keeps. A page may be short, and yet have a next one.", c.listUntagged)
-	add(a, "listDeletedImages", http.MethodGet, "/images/deleted", "Deleted images that history keeps.", c.listDeleted)
-	add(a, "getTagHistory", http.MethodGet, "/tag/history", "What became of a tag, the newest change first.", c.tagHistory)
-	add(a, "restoreTag", http.MethodPost, "/tag/restore", "Point a tag at an image of its history, by default the previous one. This requires the push permission. If-Match may say where it has to point now.", c.restoreTag)
-	add(a, "restoreImage", http.MethodPost, "/image/restore", "Bring back a deleted image, without a tag. This requires the push permission.", c.restoreImage)
-	add(a, "restoreRepository", http.MethodPost, "/repository/restore", "Bring back a deleted repository. This requires the push permission.", c.restoreRepository)
-	add(a, "deleteHistory", http.MethodDelete, "/history", "Drop the deleted images of a repository for good, and nothing that can be pulled. This requires the admin permission there.", c.deleteHistory)
-	add(a, "getUsage", http.MethodGet, "/usage", "What a repository or a prefix holds, and how much it is used.", c.getUsage)
-	add(a, "listUsage", http.MethodGet, "/usage/below", "The usage of the repositories and prefixes right below a prefix, as far as you may pull from them.", c.listUsage)
-	add(a, "listReferrers", http.MethodGet, "/referrers", "What refers to an image: signatures, SBOMs, attestations and others, also by the tags of older clients.", c.listReferrers)
-	add(a, "compareImages", http.MethodGet, "/difference", "How two images differ, platform by platform.", c.compareImages)
-	add(a, "search", http.MethodGet, "/search", "Find repositories by a part of their name or description, tags by a part of theirs (also as REPOSITORY:TEXT or PROJECT:TEXT), and images by the prefix of a digest: "+
-		"the image's own digest as REPOSITORY@TEXT, or the digest of its config or of a layer in any repository.", c.search)
-}
-
-func add[In, Out any](a *api.API, id, method, path, summary string, handle func(ctx context.Context, in *In) (Out, error)) {
-	route := api.Route{ID: id, Method: method, Path: path, Summary: summary, Needs: api.NeedsRights}
-	api.Add(a, route, func(ctx context.Context, in *In) (*api.Answer[Out], error) {
-		out, err := handle(ctx, in)
-		return &api.Answer[Out]{Body: out}, explain(err)
-	})
+// Register adds the routes to the API.
+func (cfg RoutesConfig) Register(a *api.API) {
+	if cfg.Admit == nil {
+		cfg.Admit = func(_ context.Context, _ string, write func() error) error { return write() }
+	}
+	c := &Contents{
+		api: a, store: cfg.Store, blobs: cfg.Blobs, trail: trail{cfg.Log}, admit: &cfg.Admit,
+		verifier: cfg.Verifier, inventory: cfg.Inventory, gates: cfg.Gates, platforms: newKnownPlatforms(),
+		turns: semaphore.NewWeighted(atOnce), unpacking: semaphore.NewWeighted(unpackedAtOnce), unpacked: newUnpacked(),
+	}
+	g := api.Group{API: a, Trail: c.trail, Explain: explain}
+	ListRepositories.Handle(g, c.listRepositories)
+	GetRepository.HandlePointer(g, c.getRepository)
+	DescribeRepository.HandlePointer(g, c.describeRepository)
+	GetReadme.HandlePointer(g, c.getReadme)
+	DeleteRepository.Handle(g, c.deleteRepository)
+	ListTags.Handle(g, c.listTags)
+	DeleteTag.Handle(g, c.deleteTag)
+	GetImage.HandlePointer(g, c.getImage)
+	DeleteImage.Handle(g, c.deleteImage)
+	ListUntaggedImages.Handle(g, c.listUntagged)
+	ListDeletedImages.Handle(g, c.listDeleted)
+	GetTagHistory.Handle(g, c.tagHistory)
+	RestoreTag.Handle(g, c.restoreTag)
+	RestoreImage.Handle(g, c.restoreImage)
+	RestoreRepository.Handle(g, c.restoreRepository)
+	DeleteHistory.Handle(g, c.deleteHistory)
+	GetUsage.Handle(g, c.getUsage)
+	ListUsage.Handle(g, c.listUsage)
+	ListReferrers.Handle(g, c.listReferrers)
+	CompareImages.HandlePointer(g, c.compareImages)
+	Search.HandlePointer(g, c.search)
 }
 
 // InRepository names the repository that a request is about.
 type InRepository struct {
 	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
-}
-
-// check fails unless the caller has rights in the repository. Whether it exists is told only to who may pull from it.
-func (c *Contents) check(ctx context.Context, repository string, wanted policy.Rights) error {
-	if !reference.ValidRepository(repository) {
-		return invalid("this is not a repository name: names have lower-case letters, digits, '.', '_', '-' and '/'")
-	}
-	return c.api.CheckRights(ctx, repository, wanted)
 }
 
 // takeTurn waits until an answer about images may be put together.
@@ -129,10 +123,6 @@ func (c *Contents) takeTurn(ctx context.Context) (end func(), err error) {
 		return nil, &api.Error{Status: http.StatusServiceUnavailable, Code: "busy", Message: "this node is describing many images: try again"}
 	}
 	return func() { c.turns.Release(1) }, nil
-}
-
-func invalid(message string) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: message}
 }
 
 // explain says what the API's frame does not know of errors.

@@ -13,7 +13,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -28,7 +27,7 @@ func (o OnlyIf) precondition() (*proto.Precondition, error) {
 	}
 	wanted, err := headers.Precondition(http.Header{"If-Match": {o.IfMatch}})
 	if err != nil {
-		return nil, invalid(err.Error())
+		return nil, api.Invalid("%v", err)
 	}
 	return wanted, nil
 }
@@ -40,20 +39,24 @@ type ForGood struct {
 
 // deletion begins a record for the audit log.
 func (f ForGood) deletion(repository string) *audit.AuditRecord {
-	what := &audit.AuditRecord{Event: audit.EventDelete, Request: http.MethodDelete, Repository: repository}
+	what := &audit.AuditRecord{Request: http.MethodDelete, Repository: repository}
 	if f.Forever {
 		what.Change = "forever"
 	}
 	return what
 }
 
-func (c *Contents) deleteTag(ctx context.Context, in *struct {
-	OfTag
+// DeleteTagInput is the input of DeleteTag.
+type DeleteTagInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
+	Tag        string `query:"tag" required:"true" maxLength:"128" doc:"The tag's name."`
 	OnlyIf
 	ForGood
-}) (struct{}, error) {
+}
+
+func (c *Contents) deleteTag(ctx context.Context, in *DeleteTagInput) (struct{}, error) {
 	if !reference.ValidTag(in.Tag) {
-		return struct{}{}, invalid("this is no tag")
+		return struct{}{}, api.Invalid("this is no tag")
 	}
 	wanted, err := in.precondition()
 	if err != nil {
@@ -64,17 +67,20 @@ func (c *Contents) deleteTag(ctx context.Context, in *struct {
 	if in.Forever {
 		remove = c.store.DeleteForever
 	}
-	return struct{}{}, c.change(ctx, policy.Delete, what, func() error { return remove(ctx, in.Repository, in.Tag, wanted) })
+	return struct{}{}, c.record(ctx, what, remove(ctx, in.Repository, in.Tag, wanted))
 }
 
-func (c *Contents) deleteImage(ctx context.Context, in *struct {
-	InRepository
+// DeleteImageInput is the input of DeleteImage.
+type DeleteImageInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
 	OnlyIf
 	ForGood
 	Digest string `query:"digest" required:"true" maxLength:"255" doc:"The image's digest."`
-}) (struct{}, error) {
+}
+
+func (c *Contents) deleteImage(ctx context.Context, in *DeleteImageInput) (struct{}, error) {
 	if reference.CheckDigest(in.Digest) != nil {
-		return struct{}{}, invalid("this is no digest")
+		return struct{}{}, api.Invalid("this is no digest")
 	}
 	wanted, err := in.precondition()
 	if err != nil {
@@ -85,12 +91,10 @@ func (c *Contents) deleteImage(ctx context.Context, in *struct {
 	if in.Forever {
 		remove = c.store.DeleteForever
 	}
-	return struct{}{}, c.change(ctx, policy.Delete, what, func() error {
-		if err := c.checkUnlisted(ctx, in.Repository, in.Digest); err != nil {
-			return err
-		}
-		return remove(ctx, in.Repository, in.Digest, wanted)
-	})
+	if err := c.checkUnlisted(ctx, in.Repository, in.Digest); err != nil {
+		return struct{}{}, c.record(ctx, what, err)
+	}
+	return struct{}{}, c.record(ctx, what, remove(ctx, in.Repository, in.Digest, wanted))
 }
 
 // checkUnlisted refuses to tear a part out of an index. It guards against mistakes, not against an index that is pushed meanwhile.
@@ -106,60 +110,69 @@ func (c *Contents) checkUnlisted(ctx context.Context, repository, digest string)
 	return &api.Error{Status: http.StatusConflict, Code: "image_listed", Message: "the index " + name + " lists this image, and would break without it: delete the index first"}
 }
 
-func (c *Contents) deleteRepository(ctx context.Context, in *struct {
-	InRepository
+// DeleteRepositoryInput is the input of DeleteRepository.
+type DeleteRepositoryInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
 	ForGood
-}) (struct{}, error) {
+}
+
+func (c *Contents) deleteRepository(ctx context.Context, in *DeleteRepositoryInput) (struct{}, error) {
 	what := in.deletion(in.Repository)
 	what.Object = "repository"
-	return struct{}{}, c.change(ctx, policy.Admin, what, func() error {
-		if in.Forever {
-			return c.store.DeleteForever(ctx, in.Repository, "", nil)
-		}
-		return c.store.DeleteRepository(ctx, in.Repository)
-	})
+	if in.Forever {
+		return struct{}{}, c.record(ctx, what, c.store.DeleteForever(ctx, in.Repository, "", nil))
+	}
+	return struct{}{}, c.record(ctx, what, c.store.DeleteRepository(ctx, in.Repository))
 }
 
-func (c *Contents) deleteHistory(ctx context.Context, in *struct{ InRepository }) (struct{}, error) {
+func (c *Contents) deleteHistory(ctx context.Context, in *InRepository) (struct{}, error) {
 	what := ForGood{Forever: true}.deletion(in.Repository)
 	what.Object = "history"
-	return struct{}{}, c.change(ctx, policy.Admin, what, func() error {
-		_, err := c.store.GiveWay(ctx, in.Repository, math.MaxUint64)
-		return err
-	})
+	_, err := c.store.GiveWay(ctx, in.Repository, math.MaxUint64)
+	return struct{}{}, c.record(ctx, what, err)
 }
 
-// change deletes or restores something for a caller who may, and writes that down.
-func (c *Contents) change(ctx context.Context, needs policy.Rights, what *audit.AuditRecord, do func() error) error {
-	if err := c.check(ctx, what.Repository, needs); err != nil {
-		return err
-	}
-	if c.log != nil {
-		if err := c.log.Ready(time.Now()); err != nil {
-			return &api.Error{Status: http.StatusServiceUnavailable, Code: "audit_unavailable", Message: fmt.Sprintf("audit log unavailable, and nothing was changed: %v", err)}
-		}
-	}
-	err := do()
-	switch {
-	case errors.Is(err, metadata.ErrOutcomeUnknown):
-		c.record(ctx, *what, audit.ResultUnknown, err)
-	case err != nil:
-		c.record(ctx, *what, audit.ResultFailed, err)
-	default:
-		c.record(ctx, *what, audit.ResultOK, nil)
-	}
+// record writes the route's audit event with the result of a change, and returns that result.
+func (c *Contents) record(ctx context.Context, what *audit.AuditRecord, err error) error {
+	what.Event = api.SettleAudit(ctx)
+	c.trail.write(ctx, *what, err)
 	return err
 }
 
-func (c *Contents) record(ctx context.Context, what audit.AuditRecord, result string, err error) {
-	who := api.CallerOf(ctx)
-	if c.log == nil {
+// trail is an api.Trail whose records have the form of the registry's pushes and deletions. Its log may be nil.
+type trail struct{ log *audit.AuditLog }
+
+func (t trail) CheckAudit() error {
+	if t.log == nil {
+		return nil
+	}
+	if err := t.log.Ready(time.Now()); err != nil {
+		return &api.Error{Status: http.StatusServiceUnavailable, Code: "audit_unavailable",
+			Message: fmt.Sprintf("audit log unavailable, and nothing was changed: %v", err)}
+	}
+	return nil
+}
+
+func (t trail) RecordChange(ctx context.Context, event, object, change string, err error) {
+	t.write(ctx, audit.AuditRecord{Event: event, Object: object, Change: change}, err)
+}
+
+func (t trail) write(ctx context.Context, what audit.AuditRecord, err error) {
+	if t.log == nil {
 		return
 	}
-	what.Time, what.Result, what.Client = time.Now(), result, api.ClientOf(ctx).Address
-	what.Subject, what.Method = who.Name(), string(who.Method)
+	who := api.CallerOf(ctx)
+	what.Time = time.Now()
+	what.Client = api.ClientOf(ctx).Address
+	what.Subject = who.Name()
+	what.Method = string(who.Method)
+	what.Result = audit.ResultOK
 	if err != nil {
+		what.Result = audit.ResultFailed
 		what.Reason = err.Error()
 	}
-	_ = c.log.Write(what) // If this fails, the log says so, and the next change is refused.
+	if errors.Is(err, metadata.ErrOutcomeUnknown) {
+		what.Result = audit.ResultUnknown
+	}
+	_ = t.log.Write(what) // If this fails, the log says so, and the next change is refused.
 }

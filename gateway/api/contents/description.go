@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/artifact"
-	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // DescriptionChange says what to write about a repository.
@@ -29,10 +29,13 @@ type Readme struct {
 	Problem string     `json:"problem,omitempty" doc:"Why the image's README may be missing or incomplete, for people."`
 }
 
-func (c *Contents) describeRepository(ctx context.Context, in *struct {
-	InRepository
-	Body DescriptionChange
-}) (*RepositoryDetails, error) {
+// DescribeRepositoryInput is the input of DescribeRepository.
+type DescribeRepositoryInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
+	Body       DescriptionChange
+}
+
+func (c *Contents) describeRepository(ctx context.Context, in *DescribeRepositoryInput) (*RepositoryDetails, error) {
 	var changed []string
 	if in.Body.Description != nil {
 		*in.Body.Description, changed = strings.TrimSpace(*in.Body.Description), append(changed, "description")
@@ -42,23 +45,18 @@ func (c *Contents) describeRepository(ctx context.Context, in *struct {
 			*in.Body.Readme = ""
 		}
 	}
-	what := &audit.AuditRecord{Event: "repository describe", Request: http.MethodPatch, Repository: in.Repository, Object: "repository", Change: strings.Join(changed, ", ")}
-	err := c.change(ctx, policy.Push, what, func() error {
-		if len(changed) == 0 {
-			return invalid("nothing was changed: send a description, a readme, or both")
-		}
-		return c.store.DescribeRepository(ctx, in.Repository, in.Body.Description, in.Body.Readme)
-	})
+	what := &audit.AuditRecord{Request: http.MethodPatch, Repository: in.Repository, Object: "repository", Change: strings.Join(changed, ", ")}
+	if len(changed) == 0 {
+		return nil, c.record(ctx, what, api.Invalid("nothing was changed: send a description, a readme, or both"))
+	}
+	err := c.record(ctx, what, c.store.DescribeRepository(ctx, in.Repository, in.Body.Description, in.Body.Readme))
 	if err != nil {
 		return nil, err
 	}
 	return c.repository(ctx, in.Repository)
 }
 
-func (c *Contents) getReadme(ctx context.Context, in *struct{ InRepository }) (*Readme, error) {
-	if err := c.check(ctx, in.Repository, policy.Pull); err != nil {
-		return nil, err
-	}
+func (c *Contents) getReadme(ctx context.Context, in *InRepository) (*Readme, error) {
 	written, err := c.store.Description(ctx, in.Repository)
 	if err != nil || written.GetReadme() != "" {
 		return &Readme{Text: written.GetReadme(), By: written.GetAccount(), Updated: timeOf(written.GetUpdatedUnixMs())}, err

@@ -53,12 +53,15 @@ type ValueChange struct {
 	To   *string `json:"to,omitempty" doc:"There is none if only the first image has it."`
 }
 
-func (c *Contents) compareImages(ctx context.Context, in *struct {
-	InRepository
+// CompareImagesInput is the input of CompareImages.
+type CompareImagesInput struct {
+	Repository     string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
 	From           string `query:"from" required:"true" maxLength:"255" doc:"A tag or a digest."`
 	To             string `query:"to" required:"true" maxLength:"255" doc:"A tag or a digest."`
 	FromRepository string `query:"from-repository" maxLength:"255" doc:"Where the first image is, if elsewhere."`
-}) (*Difference, error) {
+}
+
+func (c *Contents) compareImages(ctx context.Context, in *CompareImagesInput) (*Difference, error) {
 	end, err := c.takeTurn(ctx)
 	if err != nil {
 		return nil, err

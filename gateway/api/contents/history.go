@@ -12,7 +12,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -25,12 +24,6 @@ type TagChange struct {
 	Digest     string    `json:"digest,omitempty" doc:"What the tag pointed at afterwards."`
 	Previous   string    `json:"previous,omitempty" doc:"What it pointed at before."`
 	Restorable bool      `json:"restorable" doc:"The previous image is still kept, so the change can be undone."`
-}
-
-// OfTag names the tag that a request is about.
-type OfTag struct {
-	InRepository
-	Tag string `query:"tag" required:"true" maxLength:"128" doc:"The tag's name."`
 }
 
 // Restored is what has come back.
@@ -48,20 +41,21 @@ type RestoredRepository struct {
 // placeFormat is that of next in a tag's history.
 const placeFormat = "%d.%d"
 
-func (c *Contents) tagHistory(ctx context.Context, in *struct {
-	OfTag
+// GetTagHistoryInput is the input of GetTagHistory.
+type GetTagHistoryInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
+	Tag        string `query:"tag" required:"true" maxLength:"128" doc:"The tag's name."`
 	api.Page
-}) (api.List[TagChange], error) {
+}
+
+func (c *Contents) tagHistory(ctx context.Context, in *GetTagHistoryInput) (api.List[TagChange], error) {
 	list := api.List[TagChange]{Items: []TagChange{}}
-	if err := c.check(ctx, in.Repository, policy.Pull); err != nil {
-		return list, err
-	}
 	if !reference.ValidTag(in.Tag) {
-		return list, invalid("this is no tag")
+		return list, api.Invalid("this is no tag")
 	}
 	var before metadata.ChangePlace
 	if _, err := fmt.Sscanf(in.After, placeFormat, &before.LogIndex, &before.Number); err != nil && in.After != "" {
-		return list, invalid("after must be the value of next from the previous page: begin again without it")
+		return list, api.Invalid("after must be the value of next from the previous page: begin again without it")
 	}
 	changes, err := c.store.TagHistory(ctx, in.Repository, in.Tag, before, in.Limit+1)
 	sees := c.api.ChangeFilter(ctx)
@@ -98,13 +92,17 @@ func tagAction(change *proto.Change) string {
 	}
 }
 
-func (c *Contents) restoreTag(ctx context.Context, in *struct {
-	OfTag
+// RestoreTagInput is the input of RestoreTag.
+type RestoreTagInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
+	Tag        string `query:"tag" required:"true" maxLength:"128" doc:"The tag's name."`
 	OnlyIf
 	IfMissing bool      `query:"if-missing" doc:"Refuse if the tag exists."`
 	Digest    string    `query:"digest" maxLength:"255" doc:"An image of the tag's history."`
 	At        time.Time `query:"at" doc:"A time at which the tag pointed at the image."`
-}) (Restored, error) {
+}
+
+func (c *Contents) restoreTag(ctx context.Context, in *RestoreTagInput) (Restored, error) {
 	wanted, err := in.precondition()
 	if in.IfMissing {
 		wanted = cmp.Or(wanted, &proto.Precondition{})
@@ -114,23 +112,26 @@ func (c *Contents) restoreTag(ctx context.Context, in *struct {
 	case err != nil:
 		return Restored{}, err
 	case !reference.ValidTag(in.Tag):
-		return Restored{}, invalid("this is no tag")
+		return Restored{}, api.Invalid("this is no tag")
 	case in.Digest != "" && !in.At.IsZero():
-		return Restored{}, invalid("name the image by digest or by at, not by both")
+		return Restored{}, api.Invalid("name the image by digest or by at, not by both")
 	}
 	return c.restore(ctx, metadata.TagRestore{Repository: in.Repository, Tag: in.Tag, Digest: in.Digest, At: in.At, Precondition: wanted}, in.Tag)
 }
 
-func (c *Contents) restoreImage(ctx context.Context, in *struct {
-	InRepository
-	Digest string `query:"digest" required:"true" maxLength:"255" doc:"The image's digest."`
-}) (Restored, error) {
+// RestoreImageInput is the input of RestoreImage.
+type RestoreImageInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
+	Digest     string `query:"digest" required:"true" maxLength:"255" doc:"The image's digest."`
+}
+
+func (c *Contents) restoreImage(ctx context.Context, in *RestoreImageInput) (Restored, error) {
 	return c.restore(ctx, metadata.TagRestore{Repository: in.Repository, Digest: in.Digest})
 }
 
 func (c *Contents) restore(ctx context.Context, wanted metadata.TagRestore, tags ...string) (Restored, error) {
 	if wanted.Digest != "" && reference.CheckDigest(wanted.Digest) != nil {
-		return Restored{}, invalid("this is no digest")
+		return Restored{}, api.Invalid("this is no digest")
 	}
 	what := restoration(wanted.Repository)
 	what.Tags = tags
@@ -141,7 +142,7 @@ func (c *Contents) restore(ctx context.Context, wanted metadata.TagRestore, tags
 	return Restored{what.Digest}, err
 }
 
-func (c *Contents) restoreRepository(ctx context.Context, in *struct{ InRepository }) (RestoredRepository, error) {
+func (c *Contents) restoreRepository(ctx context.Context, in *InRepository) (RestoredRepository, error) {
 	what := restoration(in.Repository)
 	what.Object = "repository"
 	var back metadata.Restored
@@ -154,10 +155,10 @@ func (c *Contents) restoreRepository(ctx context.Context, in *struct{ InReposito
 
 // bringBack runs a restore where a push would be allowed.
 func (c *Contents) bringBack(ctx context.Context, what *audit.AuditRecord, restore func() error) error {
-	return c.change(ctx, policy.Push, what, func() error { return (*c.admit)(ctx, what.Repository, restore) })
+	return c.record(ctx, what, (*c.admit)(ctx, what.Repository, restore))
 }
 
 // restoration begins a record for the audit log, where a restore is a push: whoever watches those sees every tag move.
 func restoration(repository string) *audit.AuditRecord {
-	return &audit.AuditRecord{Event: audit.EventPush, Request: http.MethodPost, Change: "restore", Repository: repository}
+	return &audit.AuditRecord{Request: http.MethodPost, Change: "restore", Repository: repository}
 }

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/artifact"
-	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // Image is what a tag or digest names.
@@ -82,23 +82,21 @@ type Layer struct {
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
-// OfImage names the image that a request is about.
-type OfImage struct {
-	InRepository
-	Reference string `query:"reference" required:"true" maxLength:"255" doc:"A tag or a digest." example:"latest"`
-}
-
 func checkReference(text string) error {
 	if reference.ValidTag(text) || reference.CheckDigest(text) == nil {
 		return nil
 	}
-	return invalid("the reference is neither a tag nor a digest")
+	return api.Invalid("the reference is neither a tag nor a digest")
 }
 
-func (c *Contents) getImage(ctx context.Context, in *struct {
-	OfImage
-	Package string `query:"package" maxLength:"255" doc:"Of an SBOM, list only the packages whose name or package URL has this text."`
-}) (*Image, error) {
+// GetImageInput is the input of GetImage.
+type GetImageInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
+	Reference  string `query:"reference" required:"true" maxLength:"255" doc:"A tag or a digest." example:"latest"`
+	Package    string `query:"package" maxLength:"255" doc:"Of an SBOM, list only the packages whose name or package URL has this text."`
+}
+
+func (c *Contents) getImage(ctx context.Context, in *GetImageInput) (*Image, error) {
 	end, err := c.takeTurn(ctx)
 	if err != nil {
 		return nil, err
@@ -126,9 +124,6 @@ func (c *Contents) getImage(ctx context.Context, in *struct {
 
 // image describes an image to somebody who may pull it.
 func (c *Contents) image(ctx context.Context, repository, named string) (*Image, error) {
-	if err := c.check(ctx, repository, policy.Pull); err != nil {
-		return nil, err
-	}
 	if err := checkReference(named); err != nil {
 		return nil, err
 	}

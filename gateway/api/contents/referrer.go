@@ -9,7 +9,6 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/attachment"
-	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -52,15 +51,16 @@ const (
 	maxReferrersBytes = 4 << 20
 )
 
-func (c *Contents) listReferrers(ctx context.Context, in *struct {
-	OfImage
+// ListReferrersInput is the input of ListReferrers.
+type ListReferrersInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
+	Reference  string `query:"reference" required:"true" maxLength:"255" doc:"A tag or a digest." example:"latest"`
 	api.Page
 	Statements bool `query:"statements" doc:"Also read and parse the referrers' files."`
-}) (list api.List[Referrer], err error) {
+}
+
+func (c *Contents) listReferrers(ctx context.Context, in *ListReferrersInput) (list api.List[Referrer], err error) {
 	list.Items = []Referrer{}
-	if err := c.check(ctx, in.Repository, policy.Pull); err != nil {
-		return list, err
-	}
 	if err := checkReference(in.Reference); err != nil {
 		return list, err
 	}

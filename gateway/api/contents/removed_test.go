@@ -16,6 +16,7 @@ import (
 // openShared returns a registry in which all users may push and pull outside private projects.
 func openShared(t *testing.T) *registry {
 	r := open(t, nil)
+	r.must(r.store.ChangeSettings(t.Context(), func(s *proto.Settings) { s.HistoryMs = new(metadata.DefaultHistoryAge.Milliseconds()) }))
 	parsed, err := policy.Parse([]byte(`rules: [{repositories: ["**"], subjects: [authenticated, "user:root"], rights: [pull, push]}]`))
 	r.must(err)
 	r.must(r.store.PutPolicy(t.Context(), r.store.LocalPolicy().Revision(), parsed))

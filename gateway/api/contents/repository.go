@@ -12,7 +12,6 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // countedTags is how many tags of a repository are counted: enough to tell small ones from large ones, and little work for a page of
@@ -54,7 +53,8 @@ var errTooManyRepositories = &api.Error{
 	Status: http.StatusUnprocessableEntity, Code: "too_many", Message: "there are too many repositories to filter them in this order: sort them by name, or choose a project",
 }
 
-func (c *Contents) listRepositories(ctx context.Context, in *struct {
+// ListRepositoriesInput is the input of ListRepositories.
+type ListRepositoriesInput struct {
 	api.Page
 	Search     string `query:"search" maxLength:"255" doc:"A part of the name."`
 	Text       string `query:"text" maxLength:"512" doc:"A part of the name or of the description."`
@@ -62,12 +62,14 @@ func (c *Contents) listRepositories(ctx context.Context, in *struct {
 	Kind       string `query:"kind" enum:"image,chart,model,sbom,files,signature,attestation" doc:"Only those whose main image is of this kind."`
 	Visibility string `query:"visibility" enum:"public,internal,private"`
 	Order      string `query:"order" enum:"name,newest,size,pulls" default:"name" doc:"By name, or first those that were pushed last, are largest, or were pulled most."`
-}) (list api.List[Repository], err error) {
+}
+
+func (c *Contents) listRepositories(ctx context.Context, in *ListRepositoriesInput) (list api.List[Repository], err error) {
 	query := metadata.RepositoryQuery{Text: in.Text, Kind: in.Kind, Order: repositoryOrders[in.Order], After: in.After, Limit: in.Limit}
 	if query.Order != metadata.ByName {
 		place, err := base64.RawURLEncoding.DecodeString(in.After)
 		if err != nil {
-			return list, invalid("with order=" + in.Order + ", after must be next of the previous page")
+			return list, api.Invalid("with order=%s, after must be next of the previous page", in.Order)
 		}
 		query.After = string(place)
 	}
@@ -143,10 +145,7 @@ func (c *Contents) repositories(ctx context.Context, names []string) ([]Reposito
 	return described, err
 }
 
-func (c *Contents) getRepository(ctx context.Context, in *struct{ InRepository }) (*RepositoryDetails, error) {
-	if err := c.check(ctx, in.Repository, policy.Pull); err != nil {
-		return nil, err
-	}
+func (c *Contents) getRepository(ctx context.Context, in *InRepository) (*RepositoryDetails, error) {
 	return c.repository(ctx, in.Repository)
 }
 

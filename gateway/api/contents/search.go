@@ -47,13 +47,16 @@ type FoundID struct {
 	Blob       string `json:"blob,omitempty" doc:"The config or layer that was found in it."`
 }
 
-func (c *Contents) search(ctx context.Context, in *struct {
+// SearchInput is the input of Search.
+type SearchInput struct {
 	Text  string `query:"text" required:"true" minLength:"1" maxLength:"512" doc:"What to look for: a part of a repository's name, REPOSITORY:TAG, REPOSITORY@DIGEST, or the beginning of a tag or digest."`
 	Limit int    `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"How many entries each list has at most."`
 
 	Project  string `query:"project" maxLength:"255" doc:"Look only in the repositories whose names have this first element."`
 	TagsOnly bool   `query:"tags-only" doc:"Find only tags and images, and leave the list of repositories empty."`
-}) (*Found, error) {
+}
+
+func (c *Contents) search(ctx context.Context, in *SearchInput) (*Found, error) {
 	text := searched(in.Text, api.ClientOf(ctx).Host)
 	s := searcher{Contents: c, found: &Found{Text: text, Repositories: []string{}, Tags: []FoundTag{}, Images: []FoundID{}}, limit: in.Limit}
 	var err error

@@ -10,7 +10,6 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/attachment"
-	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -58,26 +57,26 @@ func originOf(tag *proto.Tag) Origin {
 	return Origin{tag.GetRestoration() != nil, tag.GetRestoration().GetAccount(), timeOf(tag.GetOrigin().GetPushedUnixMs())}
 }
 
-func (c *Contents) listTags(ctx context.Context, in *struct {
-	InRepository
+// ListTagsInput is the input of ListTags.
+type ListTagsInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
 	api.Page
 	Order  string `query:"order" enum:"name,newest,version" default:"name" doc:"By name, those that were pushed last first, or the highest versions first."`
 	Prefix string `query:"prefix" maxLength:"128" doc:"What the names begin with. Only in the order of names."`
 
 	Contains   string `query:"contains" maxLength:"128" doc:"A part of the names, in any case. After 250,000 names a page ends, even if it is empty, and has a next one."`
 	Unattached bool   `query:"unattached" doc:"Leave out the tags like sha256-HEX.sig that only carry what is attached to an image of the repository."`
-}) (list api.List[Tag], err error) {
+}
+
+func (c *Contents) listTags(ctx context.Context, in *ListTagsInput) (list api.List[Tag], err error) {
 	list.Items = []Tag{}
-	if err := c.check(ctx, in.Repository, policy.Pull); err != nil {
-		return list, err
-	}
 	page := metadata.TagPage{After: in.After, Prefix: in.Prefix, Limit: in.Limit, Newest: in.Order == newestFirst, Highest: in.Order == highestFirst}
 	page.Contains, page.Unattached = in.Contains, in.Unattached
 	byName := !page.Newest && !page.Highest
 	if !byName {
 		place, err := base64.RawURLEncoding.DecodeString(in.After)
 		if err != nil || in.Prefix != "" {
-			return list, invalid("with order=" + in.Order + ", after must be next of the previous page, and prefix is not allowed")
+			return list, api.Invalid("with order=%s, after must be next of the previous page, and prefix is not allowed", in.Order)
 		}
 		page.After = string(place)
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // Use says how much a tag or an image is used. Nodes report them once a minute.
@@ -35,15 +34,13 @@ type UntaggedImage struct {
 	Use
 }
 
-type pageOfImages struct {
-	InRepository
+// ListImagesInput is the input of ListUntaggedImages and ListDeletedImages.
+type ListImagesInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
 	api.Page
 }
 
-func (c *Contents) listUntagged(ctx context.Context, in *pageOfImages) (api.List[UntaggedImage], error) {
-	if err := c.check(ctx, in.Repository, policy.Pull); err != nil {
-		return api.List[UntaggedImage]{}, err
-	}
+func (c *Contents) listUntagged(ctx context.Context, in *ListImagesInput) (api.List[UntaggedImage], error) {
 	images, next, err := c.store.UntaggedImages(ctx, in.Repository, in.After, in.Limit)
 	list := api.List[UntaggedImage]{Items: []UntaggedImage{}, Next: next}
 	for _, image := range images {
@@ -55,11 +52,8 @@ func (c *Contents) listUntagged(ctx context.Context, in *pageOfImages) (api.List
 	return list, err
 }
 
-func (c *Contents) listDeleted(ctx context.Context, in *pageOfImages) (api.List[UntaggedImage], error) {
+func (c *Contents) listDeleted(ctx context.Context, in *ListImagesInput) (api.List[UntaggedImage], error) {
 	list := api.List[UntaggedImage]{Items: []UntaggedImage{}}
-	if err := c.check(ctx, in.Repository, policy.Pull); err != nil {
-		return list, err
-	}
 	images, more, err := c.store.DeletedImages(ctx, in.Repository, in.After, in.Limit)
 	for _, image := range images {
 		m := image.Manifest

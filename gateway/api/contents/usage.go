@@ -47,16 +47,19 @@ type InScope struct {
 	Name string `query:"name" default:"**" maxLength:"255" doc:"A repository, a prefix like team/**, or ** for all."`
 }
 
-func (c *Contents) getUsage(ctx context.Context, in *InScope) (Usage, error) {
-	scope, err := policy.ParseScope(in.Name)
+// pullsUnlessPrefix requires the pull permission for a repository. The usage of a prefix is filtered instead.
+func pullsUnlessPrefix(ctx context.Context, g api.Group, name string) error {
+	scope, err := policy.ParseScope(name)
 	if err != nil {
-		return Usage{}, invalid(err.Error())
+		return api.Invalid("%v", err)
 	}
-	if !scope.Tree {
-		if err := c.check(ctx, scope.Name, policy.Pull); err != nil {
-			return Usage{}, err
-		}
+	if scope.Tree {
+		return nil
 	}
+	return g.API.CheckRepository(ctx, scope.Name, policy.Pull)
+}
+
+func (c *Contents) getUsage(ctx context.Context, in *InScope) (Usage, error) {
 	counted, err := c.store.Usage(ctx, in.Name)
 	if err != nil {
 		return Usage{}, err
@@ -65,13 +68,16 @@ func (c *Contents) getUsage(ctx context.Context, in *InScope) (Usage, error) {
 	return c.usageOf(ctx, in.Name, counted, unfinished), err
 }
 
-func (c *Contents) listUsage(ctx context.Context, in *struct {
-	InScope
+// ListUsageInput is the input of ListUsage.
+type ListUsageInput struct {
+	Name string `query:"name" default:"**" maxLength:"255" doc:"A repository, a prefix like team/**, or ** for all."`
 	api.Page
-}) (api.List[Usage], error) {
+}
+
+func (c *Contents) listUsage(ctx context.Context, in *ListUsageInput) (api.List[Usage], error) {
 	list := api.List[Usage]{Items: []Usage{}}
 	if scope, err := policy.ParseScope(in.Name); err != nil || !scope.Tree {
-		return list, invalid("this is no prefix: write team/**, or ** for all repositories")
+		return list, api.Invalid("this is no prefix: write team/**, or ** for all repositories")
 	}
 	names, err := c.store.RepositoryNames(ctx)
 	if err != nil {

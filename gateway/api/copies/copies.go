@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/inprocess"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/transfer"
@@ -17,37 +18,39 @@ import (
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
-type routes struct {
-	api      *api.API
-	registry http.Handler
-	admit    Check
+// Config is what the routes need.
+type Config struct {
+	// Registry is the node's handler.
+	Registry http.Handler
+	Admit    Check
 }
+
+type routes Config
 
 // Check returns the sentence with which the gates of the repository to would refuse a manifest of the repository from, or an empty string.
 type Check func(ctx context.Context, from, to, digest string) (string, error)
 
-// Register is RegisterGated for a registry without gates.
-//
-// Deprecated: use RegisterGated.
-func Register(a *api.API, registry http.Handler) {
-	RegisterGated(a, registry, func(context.Context, string, string, string) (string, error) { return "", nil })
-}
+// The routes about copies and downloads.
+var (
+	CopyImage = api.Op[CopyImageInput, Copied]{ID: "copyImage", Method: "POST", Path: "/image/copy", Needs: api.NeedsRights,
+		On: api.May(policy.Push, "to").And(api.May(policy.Pull, "repository")), Audit: audit.EventPush, OwnAudit: true,
+		Summary: "Give an image another name, with its platforms and signatures. No blob is read or stored again."}
+	ExportImage = api.Op[OfImage, api.None]{ID: "exportImage", Method: "GET", Path: "/image/export", Needs: api.NeedsRights,
+		On:      api.May(policy.Pull, "repository"),
+		Summary: "An image with its platforms and signatures, as a tar file of an OCI layout. If a part can't be read, the connection breaks."}
+	DownloadFile = api.Op[DownloadFileInput, api.None]{ID: "downloadFile", Method: "GET", Path: "/image/file", Needs: api.NeedsRights,
+		On: api.May(policy.Pull, "repository"),
+		Summary: "A layer of an artifact, as a file to save. The header Range may ask for one part of it. If a part can't be read, the " +
+			"connection breaks."}
+)
 
-// RegisterGated adds the routes to the API. registry is the node's handler.
-func RegisterGated(a *api.API, registry http.Handler, admit Check) {
-	r := &routes{a, registry, admit}
-	api.AddAnswer(a, api.Route{
-		ID: "copyImage", Method: http.MethodPost, Path: "/image/copy", Needs: api.NeedsRights,
-		Summary: "Give an image another name, with its platforms and signatures. No blob is read or stored again.",
-	}, r.copy)
-	api.Add(a, api.Route{
-		ID: "exportImage", Method: http.MethodGet, Path: "/image/export", Needs: api.NeedsRights,
-		Summary: "An image with its platforms and signatures, as a tar file of an OCI layout. If a part can't be read, the connection breaks.",
-	}, r.export)
-	api.Add(a, api.Route{
-		ID: "downloadFile", Method: http.MethodGet, Path: "/image/file", Needs: api.NeedsRights,
-		Summary: "A layer of an artifact, as a file to save. The header Range may ask for one part of it. If a part can't be read, the connection breaks.",
-	}, r.download)
+// Register adds the routes to the API.
+func (cfg Config) Register(a *api.API) {
+	r := routes(cfg)
+	g := api.Group{API: a}
+	CopyImage.HandlePointer(g, r.copy)
+	api.HandleResponse(g, ExportImage, r.export)
+	api.HandleResponse(g, DownloadFile, r.download)
 }
 
 // AsCaller returns this cluster as an end of transfers, with the rights of who asks the API.
@@ -73,20 +76,17 @@ func (in OfImage) tag() string {
 	return ""
 }
 
-// check fails unless the request names an image that the caller may pull.
-func (r *routes) check(ctx context.Context, in OfImage) error {
+// Validate fails unless the request names an image.
+func (in OfImage) Validate() error {
 	if !reference.ValidRepository(in.Repository) || in.tag() == "" && reference.CheckDigest(in.Reference) != nil {
-		return invalid("that names no image: give a repository like team/app, and a tag or digest")
+		return api.Invalid("that names no image: give a repository like team/app, and a tag or digest")
 	}
-	return r.api.CheckRights(ctx, in.Repository, policy.Pull)
+	return nil
 }
 
 // find returns the cluster, and the digest of an image that the caller may pull.
 func (r *routes) find(ctx context.Context, in OfImage) (cluster *live.Registry, digest string, err error) {
-	if err := r.check(ctx, in); err != nil {
-		return nil, "", err
-	}
-	if cluster, err = AsCaller(ctx, r.registry); err != nil {
+	if cluster, err = AsCaller(ctx, r.Registry); err != nil {
 		return nil, "", err
 	}
 	head, err := cluster.Resolve(ctx, in.Repository, in.Reference)
@@ -95,7 +95,7 @@ func (r *routes) find(ctx context.Context, in OfImage) (cluster *live.Registry, 
 	}
 	switch {
 	case errors.Is(err, transfer.ErrNotAdmitted):
-		return nil, "", denied(err.Error())
+		return nil, "", api.Denied("%v", err)
 	case errors.Is(err, transfer.ErrMissing):
 		return nil, "", &api.Error{Status: http.StatusNotFound, Code: "manifest_unknown", Message: fmt.Sprintf("there is no image %s in %s: give one of its tags or digests", in.Reference, in.Repository)}
 	case err != nil:
@@ -103,14 +103,6 @@ func (r *routes) find(ctx context.Context, in OfImage) (cluster *live.Registry, 
 	default:
 		return cluster, head.Digest, nil
 	}
-}
-
-func denied(message string) error {
-	return &api.Error{Status: http.StatusForbidden, Code: "denied", Message: message}
-}
-
-func invalid(message string) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: message}
 }
 
 // incomplete returns the error for a transfer that has left something out; nil if it has not.

@@ -3,11 +3,10 @@ package copies
 import (
 	"cmp"
 	"context"
-	"fmt"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/transfer"
-	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // Copied is an image under its new name.
@@ -20,28 +19,33 @@ type Copied struct {
 	Findings   []transfer.Finding `json:"findings,omitempty" doc:"Tags that pointed at something else, and platforms that the source lacks."`
 }
 
-func (r *routes) copy(ctx context.Context, in *struct {
+// CopyImageInput is the input of CopyImage.
+type CopyImageInput struct {
 	OfImage
 	To  string `query:"to" required:"true" doc:"The repository to copy to."`
 	Tag string `query:"tag" doc:"The tag there. By default it is the same, and an image that is named by its digest gets none."`
-}) (*Copied, error) {
+}
+
+// Validate fails unless the request names an image and a target.
+func (in CopyImageInput) Validate() error {
 	if err := reference.CheckRepository(in.To); err != nil {
-		return nil, invalid(fmt.Sprintf("can't copy to %.100q: %v", in.To, err))
+		return api.Invalid("can't copy to %.100q: %v", in.To, err)
 	}
 	if err := reference.CheckTag(in.Tag); in.Tag != "" && err != nil {
-		return nil, invalid(fmt.Sprintf("can't copy to the tag %.100q: %v", in.Tag, err))
+		return api.Invalid("can't copy to the tag %.100q: %v", in.Tag, err)
 	}
-	if err := r.api.CheckRights(ctx, in.To, policy.Push); err != nil {
-		return nil, err
-	}
+	return in.OfImage.Validate()
+}
+
+func (r *routes) copy(ctx context.Context, in *CopyImageInput) (*Copied, error) {
 	cluster, digest, err := r.find(ctx, in.OfImage)
 	if err != nil {
 		return nil, err
 	}
-	if refusal, err := r.admit(ctx, in.Repository, in.To, digest); err != nil {
+	if refusal, err := r.Admit(ctx, in.Repository, in.To, digest); err != nil {
 		return nil, err
 	} else if refusal != "" {
-		return nil, denied("can't copy to " + in.To + ": " + refusal)
+		return nil, api.Denied("can't copy to %s: %s", in.To, refusal)
 	}
 	tag := cmp.Or(in.Tag, in.tag())
 	image := transfer.Selection{From: in.Repository, To: in.To, Images: []transfer.Image{{Reference: digest, Tag: tag}}}

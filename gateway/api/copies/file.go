@@ -20,8 +20,8 @@ import (
 	"github.com/atollregistry/atoll/metadata/artifact"
 )
 
-// ofFile has a request name a layer of a manifest.
-type ofFile struct {
+// DownloadFileInput has a request name a layer of a manifest.
+type DownloadFileInput struct {
 	OfImage
 	File    string `query:"file" required:"true" maxLength:"255" doc:"The layer's digest."`
 	Name    string `query:"name" maxLength:"255" doc:"Its save_as, if several layers have that digest."`
@@ -30,10 +30,7 @@ type ofFile struct {
 }
 
 // download pulls the manifest before the layer, so whatever keeps the caller from the manifest keeps them from its files.
-func (r *routes) download(ctx context.Context, in *ofFile) (*huma.StreamResponse, error) {
-	if err := r.check(ctx, in.OfImage); err != nil {
-		return nil, err
-	}
+func (r *routes) download(ctx context.Context, in *DownloadFileInput) (*huma.StreamResponse, error) {
 	name, err := r.nameOfFile(ctx, in)
 	if err != nil {
 		return nil, err
@@ -97,9 +94,9 @@ func copyVerified(to io.Writer, from io.Reader, digest string) error {
 }
 
 // nameOfFile returns the name to save a layer under. It fails unless the manifest has that layer.
-func (r *routes) nameOfFile(ctx context.Context, in *ofFile) (string, error) {
+func (r *routes) nameOfFile(ctx context.Context, in *DownloadFileInput) (string, error) {
 	if reference.CheckDigest(in.File) != nil {
-		return "", invalid("that names no file: give the digest of a layer")
+		return "", api.Invalid("that names no file: give the digest of a layer")
 	}
 	accepted := http.Header{"Accept": {manifests.OCIManifestType, manifests.DockerManifestType, manifests.OCIIndexType, manifests.DockerListType}}
 	answer, err := r.pull(ctx, in.Repository+"/manifests/"+in.Reference, accepted)
@@ -130,7 +127,7 @@ func (r *routes) pull(ctx context.Context, path string, header http.Header) (*ht
 		return nil, err
 	}
 	request.Header = header
-	answer, err := asCaller(ctx, r.registry).RoundTrip(request)
+	answer, err := asCaller(ctx, r.Registry).RoundTrip(request)
 	if err != nil || answer.StatusCode < http.StatusMultipleChoices {
 		return answer, err
 	}

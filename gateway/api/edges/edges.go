@@ -16,11 +16,7 @@ import (
 )
 
 // Trail records who has changed what.
-type Trail interface {
-	// CheckAudit fails while changes can't be recorded.
-	CheckAudit() error
-	RecordChange(ctx context.Context, event, object, change string, err error)
-}
+type Trail api.Trail
 
 // Fleet is what the nodes have in memory about edges.
 type Fleet interface {
@@ -100,39 +96,74 @@ type routes struct {
 	api   *api.API
 	store *metadata.Store
 	fleet Fleet
-	trail Trail
 }
+
+// The routes about edges.
+var (
+	ListEdges = api.Op[ListEdgesInput, EdgeList]{ID: "listEdges", Method: "GET", Path: "/edges", Needs: api.NeedsOperate,
+		Summary: "The edges that have reported within the last hour, by group and name."}
+	RemoveEdge = api.Op[RemoveEdgeInput, RemovedEdge]{ID: "removeEdge", Method: "DELETE", Path: "/edge-groups/{group}/edges/{name}",
+		Needs: api.NeedsOperate, Audit: "edge remove", Summary: "Remove an edge. Its name can enrol again only with a token that is made later."}
+	ListEdgeGroups = api.Op[api.Page, api.List[EdgeGroup]]{ID: "listEdgeGroups", Method: "GET", Path: "/edge-groups",
+		Needs: api.NeedsOperate, Summary: "The groups of edges, by name."}
+	GetEdgeGroup = api.Op[NamedGroup, EdgeGroup]{ID: "getEdgeGroup", Method: "GET", Path: "/edge-groups/{group}", Needs: api.NeedsOperate,
+		Summary: "One group of edges, with its tokens."}
+	SetEdgeGroup = api.Op[SetEdgeGroupInput, EdgeGroup]{ID: "setEdgeGroup", Method: "PATCH", Path: "/edge-groups/{group}",
+		Needs: api.NeedsOperate, Audit: "edge group set", Summary: "Change the given settings of a group, which is made if need be."}
+	RemoveEdgeGroup = api.Op[NamedGroup, EdgeGroup]{ID: "removeEdgeGroup", Method: "DELETE", Path: "/edge-groups/{group}",
+		Needs: api.NeedsOperate, Audit: "edge group remove", Summary: "Remove a group with its tokens and all of its edges."}
+	CreateEdgeToken = api.Op[CreateEdgeTokenInput, EdgeToken]{ID: "createEdgeToken", Method: "POST", Path: "/edge-groups/{group}/tokens",
+		Needs: api.NeedsOperate, Audit: "edge token", Summary: "Make a token for the edges of a group, which is made if need be."}
+	RevokeEdgeToken = api.Op[RevokeEdgeTokenInput, EdgeGroup]{ID: "revokeEdgeToken", Method: "DELETE",
+		Path: "/edge-groups/{group}/tokens/{id}", Needs: api.NeedsOperate, Audit: "edge revoke",
+		Summary: "Revoke a token, so that no more edges enrol with it."}
+	ListWarm = api.Op[NamedGroup, WarmSet]{ID: "listWarm", Method: "GET", Path: "/edge-groups/{group}/warm", Needs: api.NeedsLogin,
+		On: warmer, Summary: "The rules of a group, and the images that it keeps warm. For operators, and the group's warmers."}
+	Warm = api.Op[WarmInput, WarmImage]{ID: "warmImage", Method: "POST", Path: "/edge-groups/{group}/warm", Needs: api.NeedsLogin,
+		On: warmer.And(api.Require("repository", mayWarm)), Audit: "warm",
+		Summary: "Have every edge of a group fetch an image, and keep it for a time. For operators, and the group's warmers."}
+	StopWarming = api.Op[ImageQuery, WarmImage]{ID: "stopWarming", Method: "DELETE", Path: "/edge-groups/{group}/warm",
+		Needs: api.NeedsLogin, On: warmer.And(api.Require("repository", mayWarm)), Audit: "warm stop",
+		Summary: "Stop keeping an image that was warmed. For operators, and the group's warmers."}
+	GetWarmProgress = api.Op[ImageQuery, WarmProgress]{ID: "getWarmProgress", Method: "GET", Path: "/edge-groups/{group}/progress",
+		Needs: api.NeedsLogin, On: warmer.And(api.Filtered("repository")),
+		Summary: "Which edges have an image, and which don't. For operators, and the group's warmers."}
+	SetWarmRule = api.Op[SetWarmRuleInput, WarmRule]{ID: "setWarmRule", Method: "PUT", Path: "/edge-groups/{group}/rules",
+		Needs: api.NeedsLogin, On: warmer.And(api.Require("repositories", mayWarm)), Audit: "warm rule add",
+		Summary: "Add a rule that warms images when they are pushed, or replace the one with the same patterns. For operators, and the group's " +
+			"warmers."}
+	RemoveWarmRule = api.Op[RemoveWarmRuleInput, WarmRule]{ID: "removeWarmRule", Method: "DELETE", Path: "/edge-groups/{group}/rules",
+		Needs: api.NeedsLogin, On: warmer.And(api.Require("repositories", mayWarm)), Audit: "warm rule remove",
+		Summary: "Remove a rule. For operators, and the group's warmers."}
+)
 
 // Register adds the routes to the API.
 func Register(a *api.API, store *metadata.Store, fleet Fleet, trail Trail) {
-	const group = "/edge-groups/{group}"
-	r := &routes{a, store, fleet, trail}
-	operate := func(id, method, path, summary string) api.Route {
-		return api.Route{ID: id, Method: method, Path: path, Summary: summary, Needs: api.NeedsOperate}
-	}
-	warm := func(id, method, path, summary string) api.Route {
-		return api.Route{ID: id, Method: method, Path: group + path, Summary: summary + " For operators, and the group's warmers.", Needs: api.NeedsLogin}
-	}
-	api.AddAnswer(a, operate("listEdges", http.MethodGet, "/edges", "The edges that have reported within the last hour, by group and name."), r.list)
-	api.AddAnswer(a, operate("removeEdge", http.MethodDelete, group+"/edges/{name}", "Remove an edge. Its name can enrol again only with a token that is made later."), r.remove)
-	api.AddAnswer(a, operate("listEdgeGroups", http.MethodGet, "/edge-groups", "The groups of edges, by name."), r.listGroups)
-	api.AddAnswer(a, operate("getEdgeGroup", http.MethodGet, group, "One group of edges, with its tokens."), r.getGroup)
-	api.AddAnswer(a, operate("setEdgeGroup", http.MethodPatch, group, "Change the given settings of a group, which is made if need be."), r.setGroup)
-	api.AddAnswer(a, operate("removeEdgeGroup", http.MethodDelete, group, "Remove a group with its tokens and all of its edges."), r.removeGroup)
-	api.AddAnswer(a, operate("createEdgeToken", http.MethodPost, group+"/tokens", "Make a token for the edges of a group, which is made if need be."), r.createToken)
-	api.AddAnswer(a, operate("revokeEdgeToken", http.MethodDelete, group+"/tokens/{id}", "Revoke a token, so that no more edges enrol with it."), r.revokeToken)
-	api.AddAnswer(a, warm("listWarm", http.MethodGet, "/warm", "The rules of a group, and the images that it keeps warm."), r.listWarm)
-	api.AddAnswer(a, warm("warmImage", http.MethodPost, "/warm", "Have every edge of a group fetch an image, and keep it for a time."), r.warm)
-	api.AddAnswer(a, warm("stopWarming", http.MethodDelete, "/warm", "Stop keeping an image that was warmed."), r.stopWarming)
-	api.AddAnswer(a, warm("getWarmProgress", http.MethodGet, "/progress", "Which edges have an image, and which don't."), r.progress)
-	api.AddAnswer(a, warm("setWarmRule", http.MethodPut, "/rules", "Add a rule that warms images when they are pushed, or replace the one with the same patterns."), r.setRule)
-	api.AddAnswer(a, warm("removeWarmRule", http.MethodDelete, "/rules", "Remove a rule."), r.removeRule)
+	r := &routes{a, store, fleet}
+	g := api.Group{API: a, Trail: trail, Store: store}
+	ListEdges.Handle(g, r.list)
+	RemoveEdge.Handle(g, r.remove)
+	ListEdgeGroups.Handle(g, r.listGroups)
+	GetEdgeGroup.Handle(g, r.getGroup)
+	SetEdgeGroup.Handle(g, r.setGroup)
+	RemoveEdgeGroup.Handle(g, r.removeGroup)
+	CreateEdgeToken.Handle(g, r.createToken)
+	RevokeEdgeToken.Handle(g, r.revokeToken)
+	ListWarm.Handle(g, r.listWarm)
+	Warm.Handle(g, r.warm)
+	StopWarming.Handle(g, r.stopWarming)
+	GetWarmProgress.Handle(g, r.progress)
+	SetWarmRule.Handle(g, r.setRule)
+	RemoveWarmRule.Handle(g, r.removeRule)
 }
 
-func (r *routes) list(ctx context.Context, in *struct {
+// ListEdgesInput is the input of ListEdges.
+type ListEdgesInput struct {
 	api.Page
 	Group string `query:"group" maxLength:"64"`
-}) (EdgeList, error) {
+}
+
+func (r *routes) list(ctx context.Context, in *ListEdgesInput) (EdgeList, error) {
 	if in.Group != "" {
 		if _, err := r.find(ctx, in.Group); err != nil {
 			return EdgeList{}, err
@@ -147,12 +178,15 @@ type RemovedEdge struct {
 	ValidTokens []uint64 `json:"valid_tokens" doc:"The ids of the group's tokens. If the host has one, it can still enrol under another name."`
 }
 
-func (r *routes) remove(ctx context.Context, in *struct {
-	NamedGroup
+// RemoveEdgeInput is the input of RemoveEdge.
+type RemoveEdgeInput struct {
+	Group        string `path:"group" maxLength:"64"`
 	Name         string `path:"name" maxLength:"253"`
 	RevokeTokens bool   `query:"revoke_tokens" doc:"Also revoke all tokens of the group, since the host may have any of them."`
 	Force        bool   `query:"force" doc:"Remove it although it is not in the list of edges."`
-}) (removed RemovedEdge, err error) {
+}
+
+func (r *routes) remove(ctx context.Context, in *RemoveEdgeInput) (removed RemovedEdge, err error) {
 	if _, err := r.find(ctx, in.Group); err != nil {
 		return removed, err
 	}
@@ -160,7 +194,7 @@ func (r *routes) remove(ctx context.Context, in *struct {
 	if !metadata.IsEdgeName(in.Name) || !in.Force && !slices.ContainsFunc(r.fleet.All(ctx, Query{Group: in.Group}).Items, isIt) {
 		return removed, unknown("edge", "no edge %s of group %s has reported lately: check the name, or remove it with --force", in.Name, in.Group)
 	}
-	err = r.edit(ctx, "edge remove", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+	err = r.edit(ctx, in.Group, false, func(group *proto.EdgeGroup) (string, error) {
 		metadata.AddEdgeRemoval(group, in.Name, group.GetLastToken(), time.Now())
 		if removed.ValidTokens = []uint64{}; in.RevokeTokens {
 			group.Tokens = nil
@@ -186,10 +220,7 @@ func (r *routes) find(ctx context.Context, name string) (*proto.EdgeGroup, error
 }
 
 // edit changes a group, and writes what change returns to the audit log.
-func (r *routes) edit(ctx context.Context, event, name string, creates bool, change func(*proto.EdgeGroup) (string, error)) error {
-	if err := r.trail.CheckAudit(); err != nil {
-		return err
-	}
+func (r *routes) edit(ctx context.Context, name string, creates bool, change func(*proto.EdgeGroup) (string, error)) error {
 	var what string
 	err := r.store.EditEdgeGroup(ctx, name, func(group *proto.EdgeGroup) (err error) {
 		if group.GetRevision() == 0 && !creates {
@@ -198,7 +229,7 @@ func (r *routes) edit(ctx context.Context, event, name string, creates bool, cha
 		what, err = change(group)
 		return err
 	})
-	r.trail.RecordChange(ctx, event, name, what, err)
+	api.Record(ctx, name, what, err)
 	if errors.Is(err, metadata.ErrInvalid) {
 		return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: strings.TrimPrefix(err.Error(), metadata.ErrInvalid.Error()+": ")}
 	}

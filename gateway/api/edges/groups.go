@@ -70,20 +70,11 @@ func showGroup(g *proto.EdgeGroup) EdgeGroup {
 }
 
 func (r *routes) listGroups(ctx context.Context, page *api.Page) (api.List[EdgeGroup], error) {
-	list := api.List[EdgeGroup]{Items: []EdgeGroup{}}
 	if err := r.store.CatchUpForContent(ctx); err != nil {
-		return list, err
+		return api.List[EdgeGroup]{}, err
 	}
-	for _, group := range r.store.LocalEdgeGroups() {
-		if len(list.Items) == page.Limit {
-			list.Next = list.Items[page.Limit-1].Name
-			break
-		}
-		if group.GetName() > page.After {
-			list.Items = append(list.Items, showGroup(group))
-		}
-	}
-	return list, nil
+	show := func(group *proto.EdgeGroup) (EdgeGroup, error) { return showGroup(group), nil }
+	return api.PageOf(*page, r.store.LocalEdgeGroups(), (*proto.EdgeGroup).GetName, show)
 }
 
 func (r *routes) getGroup(ctx context.Context, in *NamedGroup) (EdgeGroup, error) {
@@ -91,11 +82,14 @@ func (r *routes) getGroup(ctx context.Context, in *NamedGroup) (EdgeGroup, error
 	return showGroup(group), err
 }
 
-func (r *routes) setGroup(ctx context.Context, in *struct {
-	NamedGroup
-	Body EdgeGroupSettings
-}) (shown EdgeGroup, err error) {
-	err = r.edit(ctx, "edge group set", in.Group, true, func(group *proto.EdgeGroup) (string, error) {
+// SetEdgeGroupInput is the input of SetEdgeGroup.
+type SetEdgeGroupInput struct {
+	Group string `path:"group" maxLength:"64"`
+	Body  EdgeGroupSettings
+}
+
+func (r *routes) setGroup(ctx context.Context, in *SetEdgeGroupInput) (shown EdgeGroup, err error) {
+	err = r.edit(ctx, in.Group, true, func(group *proto.EdgeGroup) (string, error) {
 		if in.Body.Open != nil {
 			if group.Open = *in.Body.Open; len(group.Open) == 0 {
 				group.OfflineMs = 0 // Closing must not fail for the sake of this.
@@ -115,20 +109,23 @@ func (r *routes) setGroup(ctx context.Context, in *struct {
 
 func (r *routes) removeGroup(ctx context.Context, in *NamedGroup) (EdgeGroup, error) {
 	group, err := r.find(ctx, in.Group)
-	if err = cmp.Or(err, r.trail.CheckAudit()); err != nil {
+	if err != nil {
 		return EdgeGroup{}, err
 	}
 	err = r.store.DeleteEdgeGroup(ctx, group)
-	r.trail.RecordChange(ctx, "edge group remove", in.Group, "", err)
+	api.Record(ctx, in.Group, "", err)
 	return showGroup(group), err
 }
 
-func (r *routes) createToken(ctx context.Context, in *struct {
-	NamedGroup
-	Body NewEdgeToken
-}) (shown EdgeToken, err error) {
+// CreateEdgeTokenInput is the input of CreateEdgeToken.
+type CreateEdgeTokenInput struct {
+	Group string `path:"group" maxLength:"64"`
+	Body  NewEdgeToken
+}
+
+func (r *routes) createToken(ctx context.Context, in *CreateEdgeTokenInput) (shown EdgeToken, err error) {
 	life := cmp.Or(time.Duration(in.Body.Seconds)*time.Second, DefaultTokenLife)
-	err = r.edit(ctx, "edge token", in.Group, true, func(group *proto.EdgeGroup) (string, error) {
+	err = r.edit(ctx, in.Group, true, func(group *proto.EdgeGroup) (string, error) {
 		secret, token := metadata.AddEdgeToken(group, api.CallerOf(ctx).Name(), time.Now(), life)
 		shown = showToken(token)
 		shown.Token = secret
@@ -137,12 +134,15 @@ func (r *routes) createToken(ctx context.Context, in *struct {
 	return shown, err
 }
 
-func (r *routes) revokeToken(ctx context.Context, in *struct {
-	NamedGroup
+// RevokeEdgeTokenInput is the input of RevokeEdgeToken.
+type RevokeEdgeTokenInput struct {
+	Group       string `path:"group" maxLength:"64"`
 	ID          uint64 `path:"id" minimum:"1"`
 	RemoveEdges bool   `query:"remove_edges" doc:"Also remove all edges that have enrolled with it, even if it is no longer valid."`
-}) (shown EdgeGroup, err error) {
-	err = r.edit(ctx, "edge revoke", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+}
+
+func (r *routes) revokeToken(ctx context.Context, in *RevokeEdgeTokenInput) (shown EdgeGroup, err error) {
+	err = r.edit(ctx, in.Group, false, func(group *proto.EdgeGroup) (string, error) {
 		what := fmt.Sprint("token ", in.ID)
 		if in.ID > group.GetLastToken() {
 			return what, unknown("edge_token", "group %s has no %s: 'atoll edge tokens --group %[1]s' lists them", in.Group, what)

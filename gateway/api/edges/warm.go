@@ -104,54 +104,51 @@ type LackingEdge struct {
 	Reason string `json:"reason"`
 }
 
-// asWarmer returns a group in which the caller may warm. Others don't learn whether it exists.
-func (r *routes) asWarmer(ctx context.Context, name string) (*proto.EdgeGroup, error) {
-	group, err := r.find(ctx, name)
-	if who := api.CallerOf(ctx); !r.api.Operates(ctx) && !who.Subject.IsAmong(group.GetWarmers()) {
-		return nil, denied(who.Explained(who.Name() + " may not warm the edges of " + name + ": that requires the operate permission, or being one of the group's warmers"))
+// warmer requires that the caller may warm in a group. Others don't learn whether it exists.
+var warmer = api.Require("group", func(ctx context.Context, g api.Group, name string) error {
+	group, err := (&routes{store: g.Store}).find(ctx, name)
+	if who := api.CallerOf(ctx); !g.API.Operates(ctx) && !who.Subject.IsAmong(group.GetWarmers()) {
+		const reason = ": that requires the operate permission, or being one of the group's warmers"
+		return api.Denied("%s", who.Explained(who.Name()+" may not warm the edges of "+name+reason))
 	}
-	return group, err
-}
+	return err
+})
 
 // reaches reports whether the caller may warm all that a name or pattern stands for.
-func (r *routes) reaches(ctx context.Context, pattern string) bool {
-	if !strings.Contains(pattern, "*") && r.api.Rights(ctx, pattern).Has(policy.Pull) {
+func reaches(ctx context.Context, a *api.API, pattern string) bool {
+	if !strings.Contains(pattern, "*") && a.Rights(ctx, pattern).Has(policy.Pull) {
 		return true
 	}
-	return r.api.Operates(ctx) || r.api.PullsAll(ctx, pattern)
+	return a.Operates(ctx) || a.PullsAll(ctx, pattern)
 }
 
-// checkWarmer fails unless the caller may warm these repositories. Warming puts their bytes on hosts, as a pull does.
-func (r *routes) checkWarmer(ctx context.Context, group, pattern string) error {
-	if _, err := r.asWarmer(ctx, group); err != nil || r.reaches(ctx, pattern) {
-		return err
+// mayWarm fails unless the caller may warm these repositories. Warming puts their bytes on hosts, as a pull does.
+func mayWarm(ctx context.Context, g api.Group, pattern string) error {
+	if reaches(ctx, g.API, pattern) {
+		return nil
 	}
-	return denied(api.CallerOf(ctx).Name() + " may not warm " + pattern + ": that requires the permission to pull all of it")
-}
-
-func denied(message string) error {
-	return &api.Error{Status: http.StatusForbidden, Code: "denied", Message: message}
+	return api.Denied("%s may not warm %s: that requires the permission to pull all of it", api.CallerOf(ctx).Name(), pattern)
 }
 
 func (r *routes) listWarm(ctx context.Context, in *NamedGroup) (WarmSet, error) {
-	group, err := r.asWarmer(ctx, in.Group)
+	group, err := r.find(ctx, in.Group)
 	if err != nil {
 		return WarmSet{}, err
 	}
 	images, err := r.fleet.Warm(ctx, in.Group)
 	return WarmSet{
-		Rules:  slices.DeleteFunc(showGroup(group).Rules, func(rule WarmRule) bool { return !r.reaches(ctx, rule.Repositories) }),
-		Images: slices.DeleteFunc(append([]WarmImage{}, images...), func(image WarmImage) bool { return !r.reaches(ctx, image.Repository) }),
+		Rules:  slices.DeleteFunc(showGroup(group).Rules, func(rule WarmRule) bool { return !reaches(ctx, r.api, rule.Repositories) }),
+		Images: slices.DeleteFunc(append([]WarmImage{}, images...), func(image WarmImage) bool { return !reaches(ctx, r.api, image.Repository) }),
 	}, err
 }
 
-func (r *routes) warm(ctx context.Context, in *struct {
-	NamedGroup
-	Body NewWarmImage
-}) (WarmImage, error) {
-	if err := r.checkWarmer(ctx, in.Group, in.Body.Repository); err != nil {
-		return WarmImage{}, err
-	}
+// WarmInput is the input of Warm.
+type WarmInput struct {
+	Group string `path:"group" maxLength:"64"`
+	Body  NewWarmImage
+}
+
+func (r *routes) warm(ctx context.Context, in *WarmInput) (WarmImage, error) {
 	image, err := r.lookUp(ctx, in.Group, in.Body)
 	if err != nil {
 		return WarmImage{}, err
@@ -159,7 +156,7 @@ func (r *routes) warm(ctx context.Context, in *struct {
 	image.UntilUnixMs = time.Now().Add(cmp.Or(time.Duration(in.Body.Seconds)*time.Second, DefaultWarmLife)).UnixMilli()
 	name := ShowImage(image).String()
 	hasName := func(i *proto.WarmImage) bool { return ShowImage(i).String() == name }
-	err = r.edit(ctx, "warm", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+	err = r.edit(ctx, in.Group, false, func(group *proto.EdgeGroup) (string, error) {
 		if at := slices.IndexFunc(group.Images, hasName); at >= 0 && group.Images[at].GetDigest() == image.GetDigest() {
 			image.UntilUnixMs = max(image.GetUntilUnixMs(), group.Images[at].GetUntilUnixMs()+1) // The id has to change.
 		}
@@ -204,11 +201,8 @@ func (q ImageQuery) names(image WarmImage) bool {
 }
 
 func (r *routes) stopWarming(ctx context.Context, in *ImageQuery) (shown WarmImage, err error) {
-	if err := r.checkWarmer(ctx, in.Group, in.Repository); err != nil {
-		return shown, err
-	}
 	named := func(i *proto.WarmImage) bool { return in.names(ShowImage(i)) }
-	err = r.edit(ctx, "warm stop", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+	err = r.edit(ctx, in.Group, false, func(group *proto.EdgeGroup) (string, error) {
 		at := slices.IndexFunc(group.Images, named)
 		if at < 0 {
 			return "", unknown("warm_image", "nobody has warmed %s of %s in group %s: if a rule keeps it, remove the rule", in.Reference, in.Repository, in.Group)
@@ -261,29 +255,29 @@ func progressOf(image WarmImage, edges EdgeList) WarmProgress {
 	return p
 }
 
-func (r *routes) setRule(ctx context.Context, in *struct {
-	NamedGroup
-	Body WarmRule
-}) (WarmRule, error) {
-	if err := r.checkWarmer(ctx, in.Group, in.Body.Repositories); err != nil {
-		return WarmRule{}, err
-	}
+// SetWarmRuleInput is the input of SetWarmRule.
+type SetWarmRuleInput struct {
+	Group string `path:"group" maxLength:"64"`
+	Body  WarmRule
+}
+
+func (r *routes) setRule(ctx context.Context, in *SetWarmRuleInput) (WarmRule, error) {
 	rule := in.Body.Record()
-	return showRule(rule), r.edit(ctx, "warm rule add", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+	return showRule(rule), r.edit(ctx, in.Group, false, func(group *proto.EdgeGroup) (string, error) {
 		group.Rules = append(slices.DeleteFunc(group.Rules, hasPatterns(rule.GetRepositories(), rule.GetTags())), rule)
 		return showRule(rule).String(), nil
 	})
 }
 
-func (r *routes) removeRule(ctx context.Context, in *struct {
-	NamedGroup
+// RemoveWarmRuleInput is the input of RemoveWarmRule.
+type RemoveWarmRuleInput struct {
+	Group        string `path:"group" maxLength:"64"`
 	Repositories string `query:"repositories" required:"true" maxLength:"255"`
 	Tags         string `query:"tags" default:"*" maxLength:"255"`
-}) (shown WarmRule, err error) {
-	if err := r.checkWarmer(ctx, in.Group, in.Repositories); err != nil {
-		return shown, err
-	}
-	err = r.edit(ctx, "warm rule remove", in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+}
+
+func (r *routes) removeRule(ctx context.Context, in *RemoveWarmRuleInput) (shown WarmRule, err error) {
+	err = r.edit(ctx, in.Group, false, func(group *proto.EdgeGroup) (string, error) {
 		at := slices.IndexFunc(group.Rules, hasPatterns(in.Repositories, in.Tags))
 		if at < 0 {
 			return "", unknown("warm_rule", "group %s has no rule for %s:%s: give both patterns as 'atoll warm list' shows them, the second with --tags", in.Group, in.Repositories, in.Tags)

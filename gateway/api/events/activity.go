@@ -56,7 +56,8 @@ type Target struct {
 // activityAtOnce is how many changes are read at a time.
 const activityAtOnce = 250
 
-type activityQuery struct {
+// ListActivityInput is the input of ListActivity.
+type ListActivityInput struct {
 	api.Page
 	Project    string   `query:"project" maxLength:"255" doc:"Only of this project, and in its repositories."`
 	Repository string   `query:"repository" maxLength:"255" doc:"Only in this repository."`
@@ -65,9 +66,12 @@ type activityQuery struct {
 	Kind       []string `query:"kind,explode" enum:"pushed,attached,deleted,expired,restored,checked,dropped,configured" doc:"Only of this kind. There can be several."`
 }
 
+// Validate checks the names.
+func (in *ListActivityInput) Validate() error { return checkNames(in.Repository, in.Tag) }
+
 // trail returns the question for the changes. It has one name only, by which the state finds changes without a search, so that an
 // answer knows how many it has looked at.
-func (q *activityQuery) trail() metadata.TrailQuery {
+func (q *ListActivityInput) trail() metadata.TrailQuery {
 	switch {
 	case q.Repository != "":
 		return metadata.TrailQuery{Repository: q.Repository, Tag: q.Tag, Limit: activityAtOnce}
@@ -78,19 +82,13 @@ func (q *activityQuery) trail() metadata.TrailQuery {
 }
 
 // wants checks the other names.
-func (q *activityQuery) wants(change metadata.RecordedChange) bool {
+func (q *ListActivityInput) wants(change metadata.RecordedChange) bool {
 	return (q.Account == "" || change.GetAccount() == accountOf(q.Account)) &&
 		(q.Project == "" || change.GetProject() == q.Project || policy.ProjectName(change.GetRepository()) == q.Project)
 }
 
-func (e *Events) listActivity(ctx context.Context, in *activityQuery) (list api.List[Activity], err error) {
+func (e *Events) listActivity(ctx context.Context, in *ListActivityInput) (list api.List[Activity], err error) {
 	query := in.trail()
-	if err := e.checkNames(ctx, in.Repository, in.Tag); err != nil {
-		return list, err
-	}
-	if err := e.checkProject(ctx, in.Project); err != nil {
-		return list, err
-	}
 	if query.Before, err = e.placeOfPage(in.After); err != nil {
 		return list, err
 	}

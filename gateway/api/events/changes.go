@@ -6,23 +6,25 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // maxLooks is how many changes one answer looks at. Who may read few of many repositories gets a page with what is among
 // them, and goes on from there.
 const maxLooks = 10_000
 
-func (e *Events) listChanges(ctx context.Context, in *struct {
+// ListChangesInput is the input of ListChanges.
+type ListChangesInput struct {
 	api.Page
 	Repository string `query:"repository" maxLength:"255" doc:"Only changes in this repository."`
 	Tag        string `query:"tag" maxLength:"128" doc:"Only changes of this tag, in the repository."`
 	Account    string `query:"account" maxLength:"512" doc:"Only changes by this account, as in user:ann."`
 	WithActions
-}) (*api.Answer[api.List[Event]], error) {
-	if err := e.checkNames(ctx, in.Repository, in.Tag); err != nil {
-		return nil, err
-	}
+}
+
+// Validate checks the names.
+func (in *ListChangesInput) Validate() error { return checkNames(in.Repository, in.Tag) }
+
+func (e *Events) listChanges(ctx context.Context, in *ListChangesInput) (*api.List[Event], error) {
 	before, err := e.placeOfPage(in.After)
 	if err != nil {
 		return nil, err
@@ -41,7 +43,7 @@ func (e *Events) listChanges(ctx context.Context, in *struct {
 			}
 			if len(list.Items) == in.Limit {
 				list.Next = formatCursor(e.store.ClusterID(), before)
-				return &api.Answer[api.List[Event]]{Body: list}, nil
+				return &list, nil
 			}
 			list.Items, before = append(list.Items, e.eventOf(change)), change.Place
 		}
@@ -51,27 +53,27 @@ func (e *Events) listChanges(ctx context.Context, in *struct {
 			break
 		}
 	}
-	return &api.Answer[api.List[Event]]{Body: list}, nil
+	return &list, nil
 }
 
 // placeOfPage returns the place before which a page begins; the zero place for the first one.
 func (e *Events) placeOfPage(after string) (metadata.ChangePlace, error) {
 	place, own, _ := parseCursor(e.store.ClusterID(), after)
 	if after != "" && !own {
-		return place, invalid("after must be the value of next from the previous page: begin again without it")
+		return place, api.Invalid("after must be the value of next from the previous page: begin again without it")
 	}
 	return place, nil
 }
 
-// checkNames fails unless the caller may read what the names say; both may be empty.
-func (e *Events) checkNames(ctx context.Context, repository, tag string) error {
+// checkNames fails for invalid names. Both may be empty.
+func checkNames(repository, tag string) error {
 	switch {
 	case repository == "" && tag == "":
 		return nil
 	case !reference.ValidRepository(repository):
-		return invalid("this needs the name of a repository, which has lower-case letters, digits, '.', '_', '-' and '/'")
+		return api.Invalid("this needs the name of a repository, which has lower-case letters, digits, '.', '_', '-' and '/'")
 	case tag != "" && !reference.ValidTag(tag):
-		return invalid("this is no tag")
+		return api.Invalid("this is no tag")
 	}
-	return e.api.CheckRights(ctx, repository, policy.Pull)
+	return nil
 }

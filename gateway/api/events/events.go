@@ -3,13 +3,13 @@ package events
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -69,27 +69,36 @@ type Events struct {
 	end    context.CancelFunc
 }
 
+// The routes about events.
+var (
+	ListChanges = api.Op[ListChangesInput, api.List[Event]]{ID: "listChanges", Method: "GET", Path: "/changes", Needs: api.NeedsRights,
+		On: api.May(policy.Pull, "repository"),
+		Summary: "What has changed, the newest first, in repositories that you may pull from. A page may have fewer entries than its limit, or " +
+			"none, and yet a next one."}
+	ReadEvents = api.Op[ReadEventsInput, Event]{ID: "readEvents", Method: "GET", Path: "/events", Needs: api.NeedsRights,
+		On: api.PullOrFiltered("repository"),
+		Summary: "All events in repositories that you may pull from, the oldest first, as JSON lines, or as server-sent events if you accept " +
+			"text/event-stream. A line with only a cursor gives your position in the feed. A line with a status says why the response " +
+			"ends."}
+	ListLog = api.Op[ListLogInput, api.List[LogEntry]]{ID: "listLog", Method: "GET", Path: "/log", Needs: api.NeedsRights,
+		On: api.May(policy.Pull, "repository").And(api.Require("project", knowsProject)),
+		Summary: "What people, retention and collection have changed, the newest first: in repositories that you may pull from, in projects " +
+			"that you own, and in the cluster if you operate it. A page may be short, and yet have a next one."}
+	ListActivity = api.Op[ListActivityInput, api.List[Activity]]{ID: "listActivity", Method: "GET", Path: "/activity",
+		Needs: api.NeedsRights, On: api.May(policy.Pull, "repository").And(api.Require("project", knowsProject)),
+		Summary: "The log as people would tell it, the newest first: one entry for a push or a deletion, with what you can undo of it. A page " +
+			"may be short, and yet have a next one."}
+)
+
 // Register adds the routes to the API.
 func Register(a *api.API, store *metadata.Store) *Events {
 	e := &Events{api: a, store: store, beat: beat}
 	e.ending, e.end = context.WithCancel(context.Background())
-	api.Add(a, api.Route{
-		ID: "listChanges", Method: http.MethodGet, Path: "/changes", Needs: api.NeedsRights,
-		Summary: "What has changed, the newest first, in repositories that you may pull from. A page may have fewer entries than its limit, or none, and yet a next one.",
-	}, e.listChanges)
-	api.Add(a, api.Route{
-		ID: "readEvents", Method: http.MethodGet, Path: "/events", Needs: api.NeedsRights,
-		Summary: "All events in repositories that you may pull from, the oldest first, as JSON lines, or as server-sent events if you accept text/event-stream. " +
-			"A line with only a cursor gives your position in the feed. A line with a status says why the response ends.",
-	}, e.readFeed)
-	api.AddAnswer(a, api.Route{
-		ID: "listLog", Method: http.MethodGet, Path: "/log", Needs: api.NeedsRights,
-		Summary: "What people, retention and collection have changed, the newest first: in repositories that you may pull from, in projects that you own, and in the cluster if you operate it. A page may be short, and yet have a next one.",
-	}, e.listLog)
-	api.AddAnswer(a, api.Route{
-		ID: "listActivity", Method: http.MethodGet, Path: "/activity", Needs: api.NeedsRights,
-		Summary: "The log as people would tell it, the newest first: one entry for a push or a deletion, with what you can undo of it. A page may be short, and yet have a next one.",
-	}, e.listActivity)
+	g := api.Group{API: a, Store: store}
+	ListChanges.HandlePointer(g, e.listChanges)
+	api.HandleResponse(g, ReadEvents, e.readFeed)
+	ListLog.Handle(g, e.listLog)
+	ListActivity.Handle(g, e.listActivity)
 	return e
 }
 
@@ -117,8 +126,4 @@ func causeName(cause proto.ChangeCause) string {
 		return ""
 	}
 	return strings.ToLower(strings.TrimPrefix(cause.String(), "CHANGE_CAUSE_"))
-}
-
-func invalid(message string) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: message}
 }

@@ -16,8 +16,8 @@ import (
 // fromNow is the cursor of who wants nothing that is over.
 const fromNow = "now"
 
-// feedRequest says which events somebody wants.
-type feedRequest struct {
+// ReadEventsInput says which events somebody wants.
+type ReadEventsInput struct {
 	After string `query:"after" doc:"The cursor of the last event that you have, or now. Without it, the feed begins with the oldest stored event."`
 	// LastEventID is what browsers send when they come back.
 	LastEventID string `header:"Last-Event-ID" doc:"Counts instead of after."`
@@ -26,16 +26,11 @@ type feedRequest struct {
 	Follow bool `query:"follow" doc:"Keep sending new events as they happen."`
 }
 
-func (e *Events) readFeed(ctx context.Context, in *feedRequest) (*huma.StreamResponse, error) {
+func (e *Events) readFeed(ctx context.Context, in *ReadEventsInput) (*huma.StreamResponse, error) {
 	r := &reader{Events: e, actions: in.WithActions, follow: in.Follow}
 	var err error
 	if r.repositories, err = policy.ParseRepositories(in.Repository); err != nil {
-		return nil, invalid(err.Error())
-	}
-	if only := r.repositories.Only(); only != "" {
-		if err := e.checkNames(ctx, only, ""); err != nil {
-			return nil, err
-		}
+		return nil, api.Invalid("%v", err)
 	}
 	leave, err := e.places.enter(ctx)
 	if err != nil {
@@ -68,7 +63,7 @@ func (e *Events) begin(ctx context.Context, cursor string) (at metadata.ChangePl
 	default:
 		place, own, ok := parseCursor(e.store.ClusterID(), cursor)
 		if !ok {
-			return at, invalid("after is not a cursor: give the cursor of an event, or now")
+			return at, api.Invalid("after is not a cursor: give the cursor of an event, or now")
 		}
 		if !own {
 			return at, e.explain(metadata.ErrChangesDropped)

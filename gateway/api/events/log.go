@@ -24,24 +24,24 @@ type LogEntry struct {
 	Details  string `json:"details,omitempty" doc:"What has changed in a policy, a project or an account, a line each, for people."`
 }
 
-func (e *Events) listLog(ctx context.Context, in *struct {
+// ListLogInput is the input of ListLog.
+type ListLogInput struct {
 	api.Page
 	Repository string    `query:"repository" maxLength:"255" doc:"Only changes in this repository."`
 	Project    string    `query:"project" maxLength:"255" doc:"Only changes of this project, and in its repositories."`
 	Account    string    `query:"account" maxLength:"512" doc:"Only changes by this account, as in robot:ci. A name alone is a user's."`
 	Since      time.Time `query:"since" doc:"Only changes from this time on."`
-}) (list api.List[LogEntry], err error) {
-	if err := e.checkNames(ctx, in.Repository, ""); err != nil {
-		return list, err
-	}
+}
+
+// Validate checks the names.
+func (in *ListLogInput) Validate() error { return checkNames(in.Repository, "") }
+
+func (e *Events) listLog(ctx context.Context, in *ListLogInput) (list api.List[LogEntry], err error) {
 	query := metadata.TrailQuery{Repository: in.Repository, Project: in.Project, Account: accountOf(in.Account), Since: in.Since, Limit: in.Limit + 1}
 	if query.Before, err = e.placeOfPage(in.After); err != nil {
 		return list, err
 	}
 	list.Items = []LogEntry{}
-	if err := e.checkProject(ctx, in.Project); err != nil {
-		return list, err
-	}
 	sees := e.api.ChangeFilter(ctx)
 	for looked := 0; looked < maxLooks; looked += query.Limit {
 		changes, err := e.store.Trail(ctx, query)
@@ -65,19 +65,16 @@ func (e *Events) listLog(ctx context.Context, in *struct {
 	return list, nil
 }
 
-// checkProject fails unless the caller knows of a project with this name, which may be empty. Operators can ask about one that is gone.
-func (e *Events) checkProject(ctx context.Context, name string) error {
-	if name == "" {
-		return nil
-	}
+// knowsProject fails unless the caller knows of a project with this name. Operators can ask about one that is gone.
+func knowsProject(ctx context.Context, g api.Group, name string) error {
 	if err := policy.CheckProjectName(name); err != nil {
-		return invalid(err.Error())
+		return api.Invalid("%v", err)
 	}
-	if err := e.store.CatchUpForNames(ctx); err != nil {
+	if err := g.Store.CatchUpForNames(ctx); err != nil {
 		return err
 	}
-	rules := e.store.LocalPolicy()
-	if p := rules.Project(name); e.api.Operates(ctx) || p != nil && (e.api.Open() || rules.Known(api.CallerOf(ctx).Subject)(p)) {
+	rules := g.Store.LocalPolicy()
+	if p := rules.Project(name); g.API.Operates(ctx) || p != nil && (g.API.Open() || rules.Known(api.CallerOf(ctx).Subject)(p)) {
 		return nil
 	}
 	return &api.Error{Status: http.StatusNotFound, Code: "project_unknown", Message: "there is no project " + name + " in which you have a permission: see the list of projects"}

@@ -29,35 +29,44 @@ type Keeper interface {
 }
 
 // Trail records who has changed what.
-type Trail interface {
-	// CheckAudit fails while changes can't be recorded.
-	CheckAudit() error
-	RecordChange(ctx context.Context, event, object, change string, err error)
-}
+type Trail api.Trail
 
 type routes struct {
 	api    *api.API
 	store  *metadata.Store
 	keeper Keeper
-	trail  Trail
 }
+
+// The routes about gates.
+var (
+	ListGates = api.Op[api.None, GateList]{ID: "listGates", Method: "GET", Path: "/gates", Needs: api.NeedsRights, On: api.Filtered(""),
+		Summary: "The gates of repositories that you may pull from, and the bans and exceptions that are in force there."}
+	ReportGates = api.Op[ReportGatesInput, GateReport]{ID: "reportGates", Method: "GET", Path: "/gates/report", Needs: api.NeedsRights,
+		On: api.Filtered("repositories"),
+		Summary: "The images that gates refuse or would refuse, and the accounts that have read images before their admission. A page may be " +
+			"short, and yet have a next one."}
+	CheckImageGates = api.Op[CheckImageGatesInput, GateVerdict]{ID: "checkImageGates", Method: "GET", Path: "/image/gates",
+		Needs: api.NeedsRights, On: api.May(policy.Pull, "repository"), Summary: "Whether an image is admitted, and why not."}
+	AddBan = api.Op[api.Body[NewRuling], RulingAnswer]{ID: "addBan", Method: "POST", Path: "/gates/bans", Needs: api.NeedsAdmin,
+		On: api.InHandler("repositories"), Audit: "gate ban",
+		Summary: "Refuse a digest at once, with or without a gate. For operators, and for owners within their project."}
+	AddException = api.Op[api.Body[NewRuling], RulingAnswer]{ID: "addException", Method: "POST", Path: "/gates/exceptions",
+		Needs: api.NeedsAdmin, On: api.InHandler("repositories"), Audit: "gate exception",
+		Summary: "Let images pass for a time. An owner's exception lifts only the gates of their project."}
+	RevokeRuling = api.Op[RevokeRulingInput, Ruling]{ID: "revokeRuling", Method: "DELETE", Path: "/gates/rulings/{id}",
+		Needs: api.NeedsAdmin, On: api.InHandler("id"), Audit: "gate revoke", Summary: "End a ban or an exception."}
+)
 
 // Register adds the routes to the API.
 func Register(a *api.API, store *metadata.Store, keeper Keeper, trail Trail) {
-	r := &routes{a, store, keeper, trail}
-	route := func(id, method, path string, needs api.Need, summary string) api.Route {
-		return api.Route{ID: id, Method: method, Path: path, Needs: needs, Summary: summary}
-	}
-	api.AddAnswer(a, route("listGates", http.MethodGet, "/gates", api.NeedsRights,
-		"The gates of repositories that you may pull from, and the bans and exceptions that are in force there."), r.list)
-	api.AddAnswer(a, route("reportGates", http.MethodGet, "/gates/report", api.NeedsRights,
-		"The images that gates refuse or would refuse, and the accounts that have read images before their admission. A page may be short, and yet have a next one."), r.report)
-	api.AddAnswer(a, route("checkImageGates", http.MethodGet, "/image/gates", api.NeedsRights, "Whether an image is admitted, and why not."), r.check)
-	api.AddAnswer(a, route("addBan", http.MethodPost, "/gates/bans", api.NeedsAdmin,
-		"Refuse a digest at once, with or without a gate. For operators, and for owners within their project."), r.adder(true))
-	api.AddAnswer(a, route("addException", http.MethodPost, "/gates/exceptions", api.NeedsAdmin,
-		"Let images pass for a time. An owner's exception lifts only the gates of their project."), r.adder(false))
-	api.AddAnswer(a, route("revokeRuling", http.MethodDelete, "/gates/rulings/{id}", api.NeedsAdmin, "End a ban or an exception."), r.revoke)
+	r := &routes{a, store, keeper}
+	g := api.Group{API: a, Trail: trail}
+	ListGates.HandlePointer(g, r.list)
+	ReportGates.HandlePointer(g, r.report)
+	CheckImageGates.HandlePointer(g, r.check)
+	AddBan.HandlePointer(g, r.adder(true))
+	AddException.HandlePointer(g, r.adder(false))
+	RevokeRuling.HandlePointer(g, r.revoke)
 }
 
 // GateList has the gates, bans and exceptions that the caller may know.
@@ -168,13 +177,16 @@ func (r *routes) owns(ctx context.Context, project string) bool {
 	return project != "" && !r.api.Open() && r.store.LocalPolicy().Owns(api.CallerOf(ctx).Subject, project)
 }
 
-func (r *routes) report(ctx context.Context, in *struct {
+// ReportGatesInput is the input of ReportGates.
+type ReportGatesInput struct {
 	api.Page
 	Repositories string `query:"repositories" maxLength:"255" default:"**" doc:"A repository, or a pattern such as prod/**."`
-}) (*GateReport, error) {
+}
+
+func (r *routes) report(ctx context.Context, in *ReportGatesInput) (*GateReport, error) {
 	scope, err := policy.ParseRepositories(in.Repositories)
 	if err != nil {
-		return nil, invalid("%v", err)
+		return nil, api.Invalid("%v", err)
 	}
 	names, err := r.store.RepositoryNames(ctx)
 	if err != nil {
@@ -184,11 +196,22 @@ func (r *routes) report(ctx context.Context, in *struct {
 	return r.keeper.Report(ctx, names, in.After, in.Limit)
 }
 
-func (r *routes) check(ctx context.Context, in *struct {
+// CheckImageGatesInput is the input of CheckImageGates.
+type CheckImageGatesInput struct {
 	Repository string `query:"repository" required:"true"`
 	Reference  string `query:"reference" required:"true" doc:"A tag or a digest."`
 	Wait       bool   `query:"wait" doc:"Wait for the verdict as a pull does, and fetch what it needs from an upstream."`
-}) (*GateVerdict, error) {
+}
+
+// Validate fails unless the request names an image.
+func (in CheckImageGatesInput) Validate() error {
+	if !reference.ValidRepository(in.Repository) || !reference.ValidTag(in.Reference) && reference.CheckDigest(in.Reference) != nil {
+		return api.Invalid("that names no image: give a repository like team/app, and a tag or digest")
+	}
+	return nil
+}
+
+func (r *routes) check(ctx context.Context, in *CheckImageGatesInput) (*GateVerdict, error) {
 	manifest, err := r.find(ctx, in.Repository, in.Reference)
 	if err != nil {
 		return nil, err
@@ -196,19 +219,11 @@ func (r *routes) check(ctx context.Context, in *struct {
 	return r.keeper.Check(ctx, in.Repository, manifest, in.Wait)
 }
 
-// find returns a manifest that the caller has the right to pull.
+// find returns a manifest by its tag or digest.
 func (r *routes) find(ctx context.Context, repository, name string) (*proto.Manifest, error) {
 	lookUp := r.store.ManifestByTag
 	if reference.CheckDigest(name) == nil {
 		lookUp = r.store.Manifest
-	} else if !reference.ValidTag(name) {
-		repository = ""
-	}
-	if !reference.ValidRepository(repository) {
-		return nil, invalid("that names no image: give a repository like team/app, and a tag or digest")
-	}
-	if err := r.api.CheckRights(ctx, repository, policy.Pull); err != nil {
-		return nil, err
 	}
 	manifest, err := lookUp(ctx, repository, name)
 	if refused := api.ErrorOf(err); refused != nil && refused.Status == http.StatusNotFound {
@@ -216,10 +231,6 @@ func (r *routes) find(ctx context.Context, repository, name string) (*proto.Mani
 		return nil, refused
 	}
 	return manifest, err
-}
-
-func invalid(format string, args ...any) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: fmt.Sprintf(format, args...)}
 }
 
 // CodeWouldStop is the code of the error for a change of gates that would stop images in use, and is not confirmed.

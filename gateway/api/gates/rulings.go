@@ -91,7 +91,7 @@ func kindOf(ruling *proto.Ruling) string {
 
 func (r *routes) adder(ban bool) func(context.Context, *struct{ Body NewRuling }) (*RulingAnswer, error) {
 	return func(ctx context.Context, in *struct{ Body NewRuling }) (*RulingAnswer, error) {
-		if err := cmp.Or(r.trail.CheckAudit(), r.store.CatchUp(ctx)); err != nil {
+		if err := r.store.CatchUp(ctx); err != nil {
 			return nil, err
 		}
 		ruling, warnings, err := r.draft(ctx, ban, in.Body)
@@ -99,7 +99,7 @@ func (r *routes) adder(ban bool) func(context.Context, *struct{ Body NewRuling }
 			return nil, err
 		}
 		err = r.store.PutRuling(ctx, ruling)
-		r.trail.RecordChange(ctx, "gate "+kindOf(ruling), ruling.GetId(), gate.Describe(ruling), err)
+		api.Record(ctx, ruling.GetId(), gate.Describe(ruling), err)
 		if err != nil {
 			return nil, err
 		}
@@ -113,9 +113,9 @@ func (r *routes) draft(ctx context.Context, ban bool, in NewRuling) (ruling *pro
 	ruling = &proto.Ruling{Id: strings.ToLower(rand.Text()[:idLetters]), Ban: ban, Vulnerability: in.Vulnerability, Reason: in.Reason}
 	switch {
 	case !ban && in.TTLSeconds > int64(maxException.Seconds()):
-		return nil, nil, invalid("an exception lasts a year at most: give a shorter time, or change the gate")
+		return nil, nil, api.Invalid("an exception lasts a year at most: give a shorter time, or change the gate")
 	case in.TTLSeconds > int64(maxBan.Seconds()):
-		return nil, nil, invalid("that time is too long: leave it out for a ban without an end")
+		return nil, nil, api.Invalid("that time is too long: leave it out for a ban without an end")
 	case in.TTLSeconds > 0:
 		ruling.UntilUnixMs = time.Now().UnixMilli() + 1000*in.TTLSeconds
 	}
@@ -147,7 +147,7 @@ func (r *routes) place(ctx context.Context, ruling *proto.Ruling, scope, reposit
 	case ruling.GetBan() && operates:
 		scope = "**"
 	case repository == "":
-		return invalid("say what it is about: name an image with its repository, or give a pattern of repositories")
+		return api.Invalid("say what it is about: name an image with its repository, or give a pattern of repositories")
 	case ruling.GetBan():
 		scope = policy.ProjectName(repository) + "/**"
 	default:
@@ -171,7 +171,7 @@ func (r *routes) resolve(ctx context.Context, image string, ruling *proto.Ruling
 	named := reference.Reference{Digest: image}
 	if reference.CheckDigest(image) != nil {
 		if named, err = reference.ParseReference(image); err != nil || named.Tag+named.Digest == "" {
-			return "", false, invalid("%.100q names no image: write REPOSITORY:TAG, REPOSITORY@DIGEST, or a whole digest", image)
+			return "", false, api.Invalid("%.100q names no image: write REPOSITORY:TAG, REPOSITORY@DIGEST, or a whole digest", image)
 		}
 	}
 	ruling.Digest = named.Digest
@@ -182,8 +182,11 @@ func (r *routes) resolve(ctx context.Context, image string, ruling *proto.Ruling
 			return "", false, err
 		}
 		if at = matches[0].Repository; matches[0].Manifest != named.Digest {
-			return "", false, invalid("%s is a layer or a config, and gates judge manifests: name the images that have it, such as %s@%s", named.Digest, at, matches[0].Manifest)
+			return "", false, api.Invalid("%s is a layer or a config, and gates judge manifests: name the images that have it, such as %s@%s", named.Digest, at, matches[0].Manifest)
 		}
+	}
+	if err := r.api.CheckRepository(ctx, at, policy.Pull); err != nil {
+		return "", false, err
 	}
 	manifest, err := r.find(ctx, at, cmp.Or(named.Digest, named.Tag))
 	if refused := api.ErrorOf(err); refused != nil && refused.Status == http.StatusNotFound && named.Digest != "" {
@@ -213,10 +216,13 @@ func (r *routes) addParts(ctx context.Context, repository string, index *proto.M
 	return nil
 }
 
-func (r *routes) revoke(ctx context.Context, in *struct {
+// RevokeRulingInput is the input of RevokeRuling.
+type RevokeRulingInput struct {
 	ID string `path:"id" maxLength:"64"`
-}) (*Ruling, error) {
-	if err := cmp.Or(r.trail.CheckAudit(), r.store.CatchUp(ctx)); err != nil {
+}
+
+func (r *routes) revoke(ctx context.Context, in *RevokeRulingInput) (*Ruling, error) {
+	if err := r.store.CatchUp(ctx); err != nil {
 		return nil, err
 	}
 	ruling := r.store.LocalRulings().Find(in.ID)
@@ -225,6 +231,6 @@ func (r *routes) revoke(ctx context.Context, in *struct {
 			Message: "there is no ban or exception " + in.ID + " that you may end: see the list of gates; those of operators are ended by operators"}
 	}
 	err := r.store.DeleteRuling(ctx, in.ID)
-	r.trail.RecordChange(ctx, "gate revoke", in.ID, kindOf(ruling)+" of "+gate.Describe(ruling), err)
+	api.Record(ctx, in.ID, kindOf(ruling)+" of "+gate.Describe(ruling), err)
 	return rulingOf(ruling), err
 }

@@ -12,15 +12,10 @@ import (
 )
 
 // Trail records who has changed what.
-type Trail interface {
-	// CheckAudit fails while changes can't be recorded.
-	CheckAudit() error
-	RecordChange(ctx context.Context, event, object, change string, err error)
-}
+type Trail api.Trail
 
 type routes struct {
 	*mirror.Mirrors
-	trail Trail
 }
 
 // Named has a request name a mirror.
@@ -28,21 +23,47 @@ type Named struct {
 	Name string `path:"name" maxLength:"64"`
 }
 
+// The routes about mirrors.
+var (
+	ListMirrors = api.Op[api.Page, api.List[Mirror]]{ID: "listMirrors", Method: "GET", Path: "/mirrors", Needs: api.NeedsOperate,
+		Summary: "All mirrors, by name."}
+	AddMirror = api.Op[api.Body[NewMirror], Mirror]{ID: "addMirror", Method: "POST", Path: "/mirrors", Needs: api.NeedsOperate,
+		On: api.Unrestricted("repositories"), Audit: "mirror add", Summary: "Add a mirror, which runs at once."}
+	GetMirror = api.Op[Named, Mirror]{ID: "getMirror", Method: "GET", Path: "/mirrors/{name}", Needs: api.NeedsOperate,
+		Summary: "A mirror, with its current and its last run."}
+	ChangeMirror = api.Op[ChangeMirrorInput, Mirror]{ID: "changeMirror", Method: "PATCH", Path: "/mirrors/{name}", Needs: api.NeedsOperate,
+		On: api.Unrestricted("repositories"), Audit: "mirror change", Summary: "Change the given settings of a mirror, and run it."}
+	RemoveMirror = api.Op[Named, api.None]{ID: "removeMirror", Method: "DELETE", Path: "/mirrors/{name}", Needs: api.NeedsOperate,
+		Audit: "mirror remove", Summary: "Remove a mirror. What it has copied stays."}
+	RunMirror = api.Op[RunMirrorInput, Mirror]{ID: "runMirror", Method: "POST", Path: "/mirrors/{name}/run", Needs: api.NeedsOperate,
+		Audit: "mirror run", Summary: "Start a run now. It has ended once last.revision reaches the answer's revision."}
+	CheckMirror = api.Op[Named, diagnosis.Diagnosis]{ID: "checkMirror", Method: "POST", Path: "/mirrors/{name}/check",
+		Needs: api.NeedsOperate, Audit: api.NoAudit, Summary: "Try each step at the other registry, and copy nothing."}
+	PauseMirror = api.Op[Named, Mirror]{ID: "pauseMirror", Method: "POST", Path: "/mirrors/{name}/pause", Needs: api.NeedsOperate,
+		Audit: "mirror pause", Summary: "Copy and delete nothing for now."}
+	ResumeMirror = api.Op[Named, Mirror]{ID: "resumeMirror", Method: "POST", Path: "/mirrors/{name}/resume", Needs: api.NeedsOperate,
+		Audit: "mirror resume", Summary: "End a pause."}
+)
+
+// ChangeMirrorInput is the input of ChangeMirror.
+type ChangeMirrorInput = struct {
+	Named
+	Body MirrorSettings
+}
+
 // Register adds the routes to the API.
 func Register(a *api.API, mirrors *mirror.Mirrors, trail Trail) {
-	r := &routes{mirrors, trail}
-	route := func(id, method, path, summary string) api.Route {
-		return api.Route{ID: id, Method: method, Path: "/mirrors" + path, Summary: summary, Needs: api.NeedsOperate}
-	}
-	api.AddAnswer(a, route("listMirrors", http.MethodGet, "", "All mirrors, by name."), r.list)
-	api.AddAnswer(a, route("addMirror", http.MethodPost, "", "Add a mirror, which runs at once."), r.add)
-	api.AddAnswer(a, route("getMirror", http.MethodGet, "/{name}", "A mirror, with its current and its last run."), r.show)
-	api.AddAnswer(a, route("changeMirror", http.MethodPatch, "/{name}", "Change the given settings of a mirror, and run it."), r.change)
-	api.AddAnswer(a, route("removeMirror", http.MethodDelete, "/{name}", "Remove a mirror. What it has copied stays."), r.remove)
-	api.AddAnswer(a, route("runMirror", http.MethodPost, "/{name}/run", "Start a run now. It has ended once last.revision reaches the answer's revision."), r.run)
-	api.AddAnswer(a, route("checkMirror", http.MethodPost, "/{name}/check", "Try each step at the other registry, and copy nothing."), r.check)
-	api.AddAnswer(a, route("pauseMirror", http.MethodPost, "/{name}/pause", "Copy and delete nothing for now."), r.setPaused("pause", true))
-	api.AddAnswer(a, route("resumeMirror", http.MethodPost, "/{name}/resume", "End a pause."), r.setPaused("resume", false))
+	r := &routes{mirrors}
+	g := api.Group{API: a, Trail: trail}
+	ListMirrors.Handle(g, r.list)
+	AddMirror.HandlePointer(g, r.add)
+	GetMirror.HandlePointer(g, r.show)
+	ChangeMirror.HandlePointer(g, r.change)
+	RemoveMirror.Handle(g, r.remove)
+	RunMirror.HandlePointer(g, r.run)
+	CheckMirror.HandlePointer(g, r.check)
+	PauseMirror.HandlePointer(g, r.setPaused("pause", true))
+	ResumeMirror.HandlePointer(g, r.setPaused("resume", false))
 }
 
 // find returns a copy of a mirror, without the confirmation of its revision.
@@ -60,11 +81,8 @@ func (r *routes) find(ctx context.Context, name string) (*proto.Mirror, error) {
 
 // put saves a mirror, and records who did.
 func (r *routes) put(ctx context.Context, verb string, m *proto.Mirror, change string) (*Mirror, error) {
-	if err := r.trail.CheckAudit(); err != nil {
-		return nil, err
-	}
 	err := r.Store.PutMirror(ctx, &proto.PutMirror{Mirror: m})
-	r.trail.RecordChange(ctx, "mirror "+verb, m.GetName(), change, err)
+	api.RecordAs(ctx, "mirror "+verb, m.GetName(), change, err)
 	if err != nil {
 		return nil, err
 	}
@@ -82,10 +100,13 @@ func (r *routes) setPaused(verb string, paused bool) func(context.Context, *Name
 	}
 }
 
-func (r *routes) run(ctx context.Context, in *struct {
-	Named
+// RunMirrorInput is the input of RunMirror.
+type RunMirrorInput struct {
+	Name    string `path:"name" maxLength:"64"`
 	Confirm string `query:"confirm" doc:"The id of the hold that this run may pass."`
-}) (*Mirror, error) {
+}
+
+func (r *routes) run(ctx context.Context, in *RunMirrorInput) (*Mirror, error) {
 	m, err := r.find(ctx, in.Name)
 	if err != nil {
 		return nil, err
@@ -122,11 +143,8 @@ func (r *routes) check(ctx context.Context, in *Named) (*diagnosis.Diagnosis, er
 func (r *routes) remove(ctx context.Context, in *Named) (struct{}, error) {
 	m, err := r.find(ctx, in.Name)
 	if err == nil {
-		err = r.trail.CheckAudit()
-	}
-	if err == nil {
 		err = r.Store.DeleteMirror(ctx, m)
-		r.trail.RecordChange(ctx, "mirror remove", in.Name, "", err)
+		api.Record(ctx, in.Name, "", err)
 	}
 	return struct{}{}, err
 }

@@ -158,24 +158,12 @@ func (r *routes) show(ctx context.Context, in *Named) (*Mirror, error) {
 	return mirrorOf(m, progress), err
 }
 
-func (r *routes) list(ctx context.Context, in *api.Page) (*api.List[Mirror], error) {
+func (r *routes) list(ctx context.Context, in *api.Page) (api.List[Mirror], error) {
 	if err := r.Store.CatchUp(ctx); err != nil {
-		return nil, err
+		return api.List[Mirror]{}, err
 	}
-	list := &api.List[Mirror]{Items: []Mirror{}}
-	for _, m := range r.Store.LocalMirrors() {
-		if m.GetName() <= in.After {
-			continue
-		}
-		if len(list.Items) == in.Limit {
-			list.Next = list.Items[in.Limit-1].Name
-			break
-		}
+	return api.PageOf(*in, r.Store.LocalMirrors(), (*proto.Mirror).GetName, func(m *proto.Mirror) (Mirror, error) {
 		progress, err := r.Store.MirrorProgress(m)
-		if err != nil {
-			return nil, err
-		}
-		list.Items = append(list.Items, *mirrorOf(m, progress))
-	}
-	return list, nil
+		return *mirrorOf(m, progress), err
+	})
 }

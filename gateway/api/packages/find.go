@@ -37,13 +37,16 @@ type Match struct {
 	Omitted  int       `json:"omitted,omitempty" doc:"How many more of its packages match."`
 }
 
-func (r *routes) find(ctx context.Context, in *struct {
+// FindPackageInput is the input of FindPackage.
+type FindPackageInput struct {
 	api.Page
 	Package string `query:"package" required:"true" maxLength:"512" doc:"NAME or NAME@VERSION. The version may be a beginning, like 3.0." example:"openssl@3.0.1"`
-}) (*Matches, error) {
+}
+
+func (r *routes) find(ctx context.Context, in *FindPackageInput) (*Matches, error) {
 	name, version := splitPackage(strings.TrimSpace(in.Package))
 	if name == "" {
-		return nil, invalid("name a package, like openssl or openssl@3.0.1")
+		return nil, api.Invalid("name a package, like openssl or openssl@3.0.1")
 	}
 	return r.source.Find(ctx, Search{Name: name, Version: version, May: r.api.RepositoryFilter(ctx), After: in.After, Limit: in.Limit})
 }

@@ -2,6 +2,7 @@ package packages
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -26,41 +27,44 @@ type Source interface {
 }
 
 // Trail records who has changed what.
-type Trail interface {
-	// CheckAudit fails while changes can't be recorded.
-	CheckAudit() error
-	RecordChange(ctx context.Context, event, object, change string, err error)
-}
+type Trail api.Trail
 
 type routes struct {
 	api    *api.API
 	source Source
 	store  *metadata.Store
-	trail  Trail
 	// release is this program's, for SBOMs.
 	release string
 }
 
+// The routes about packages.
+var (
+	GetPackages = api.Op[OfPlatform, Listing]{ID: "getPackages", Method: "GET", Path: "/image/packages", Needs: api.NeedsRights,
+		On: api.May(policy.Pull, "repository"), Summary: "The packages of an image, for one platform, and which of its layers were examined."}
+	GetSBOM = api.Op[GetSBOMInput, json.RawMessage]{ID: "getSBOM", Method: "GET", Path: "/image/sbom", Needs: api.NeedsRights,
+		On: api.May(policy.Pull, "repository"), Summary: "The packages of an image, for one platform, as SPDX 2.3 or CycloneDX 1.6."}
+	FindPackage = api.Op[FindPackageInput, Matches]{ID: "findPackage", Method: "GET", Path: "/find/package", Needs: api.NeedsRights,
+		On: api.Filtered(""),
+		Summary: "Images that have a package, among all that you may pull, the last pulled first. A page may be short, and yet have a next " +
+			"one."}
+	GetInventory = api.Op[api.None, Status]{ID: "getInventory", Method: "GET", Path: "/inventory", Needs: api.NeedsOperate,
+		Summary: "How many layers have been read for their packages."}
+	ListUnexaminedLayers = api.Op[api.Page, api.List[UnexaminedLayer]]{ID: "listUnexaminedLayers", Method: "GET",
+		Path: "/inventory/unexamined", Needs: api.NeedsOperate, Summary: "Layers that were given up, the oldest first."}
+	RetryLayers = api.Op[api.Body[Retry], Retried]{ID: "retryLayers", Method: "POST", Path: "/inventory/retry", Needs: api.NeedsOperate,
+		Audit: "inventory retry", Summary: "Have some layers read anew, or all that were given up."}
+)
+
 // Register adds the routes to the API. SBOMs name the release as their tool's version.
 func Register(a *api.API, source Source, store *metadata.Store, trail Trail, release string) {
-	r := &routes{a, source, store, trail, release}
-	byRights := func(id, path, summary string) api.Route {
-		return api.Route{ID: id, Method: http.MethodGet, Path: path, Summary: summary, Needs: api.NeedsRights}
-	}
-	api.AddAnswer(a, byRights("getPackages", "/image/packages", "The packages of an image, for one platform, and which of its layers were examined."), r.list)
-	api.Add(a, byRights("getSBOM", "/image/sbom", "The packages of an image, for one platform, as SPDX 2.3 or CycloneDX 1.6."), r.sbom)
-	api.AddAnswer(a, byRights("findPackage", "/find/package",
-		"Images that have a package, among all that you may pull, the last pulled first. A page may be short, and yet have a next one."), r.find)
-	forOperators := func(id, method, path, summary string) api.Route {
-		return api.Route{ID: id, Method: method, Path: "/inventory" + path, Summary: summary, Needs: api.NeedsOperate}
-	}
-	api.AddAnswer(a, forOperators("getInventory", http.MethodGet, "", "How many layers have been read for their packages."), r.status)
-	api.AddAnswer(a, forOperators("listUnexaminedLayers", http.MethodGet, "/unexamined", "Layers that were given up, the oldest first."), r.unexamined)
-	api.AddAnswer(a, forOperators("retryLayers", http.MethodPost, "/retry", "Have some layers read anew, or all that were given up."), r.retry)
-}
-
-func invalid(message string) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: message}
+	r := &routes{a, source, store, release}
+	g := api.Group{API: a, Trail: trail}
+	GetPackages.HandlePointer(g, r.list)
+	api.HandleResponse(g, GetSBOM, r.sbom)
+	FindPackage.HandlePointer(g, r.find)
+	GetInventory.HandlePointer(g, r.status)
+	ListUnexaminedLayers.HandlePointer(g, r.unexamined)
+	RetryLayers.HandlePointer(g, r.retry)
 }
 
 // OfPlatform names one platform of an image.
@@ -78,14 +82,8 @@ type Listing struct {
 }
 
 func (r *routes) list(ctx context.Context, in *OfPlatform) (*Listing, error) {
-	if !reference.ValidRepository(in.Repository) {
-		return nil, invalid("this is not a repository name: names have lower-case letters, digits, '.', '_', '-' and '/'")
-	}
-	if err := r.api.CheckRights(ctx, in.Repository, policy.Pull); err != nil {
-		return nil, err
-	}
 	if !reference.ValidTag(in.Reference) && reference.CheckDigest(in.Reference) != nil {
-		return nil, invalid("the reference is neither a tag nor a digest")
+		return nil, api.Invalid("the reference is neither a tag nor a digest")
 	}
 	platforms, err := r.source.Platforms(ctx, in.Repository, in.Reference)
 	if err != nil {

@@ -25,10 +25,13 @@ type sbomAnswer struct {
 	Body        []byte
 }
 
-func (r *routes) sbom(ctx context.Context, in *struct {
+// GetSBOMInput is the input of GetSBOM.
+type GetSBOMInput struct {
 	OfPlatform
 	Format string `query:"format" required:"true" enum:"spdx,cyclonedx"`
-}) (*sbomAnswer, error) {
+}
+
+func (r *routes) sbom(ctx context.Context, in *GetSBOMInput) (*sbomAnswer, error) {
 	listing, err := r.list(ctx, &in.OfPlatform)
 	if err != nil {
 		return nil, err

@@ -57,7 +57,7 @@ func (r *routes) status(ctx context.Context, _ *struct{}) (*Status, error) {
 	}, err
 }
 
-func (r *routes) unexamined(ctx context.Context, in *struct{ api.Page }) (*api.List[UnexaminedLayer], error) {
+func (r *routes) unexamined(ctx context.Context, in *api.Page) (*api.List[UnexaminedLayer], error) {
 	var after *metadata.QueuedLayer
 	if in.After != "" {
 		ms, digest, _ := strings.Cut(in.After, ",")
@@ -103,7 +103,7 @@ func (r *routes) retry(ctx context.Context, in *struct{ Body Retry }) (done *Ret
 	} else {
 		done.Layers, err = r.retryAll(ctx)
 	}
-	r.trail.RecordChange(ctx, "inventory retry", object, "", err)
+	api.Record(ctx, object, "", err)
 	return done, err
 }
 
@@ -116,7 +116,7 @@ func (r *routes) checkRetry(ctx context.Context, digests []string) error {
 	}
 	for _, digest := range digests {
 		if reference.CheckDigest(digest) != nil {
-			return invalid(fmt.Sprintf("%.80q is not the whole digest of a layer", digest))
+			return api.Invalid("%.80q is not the whole digest of a layer", digest)
 		}
 		if state, _, err := r.store.LocalLayer(digest); err != nil {
 			return err
@@ -124,7 +124,7 @@ func (r *routes) checkRetry(ctx context.Context, digests []string) error {
 			return &api.Error{Status: http.StatusNotFound, Code: "layer_unknown", Message: digest + " is no layer that the cluster reads: the packages of an image name its layers"}
 		}
 	}
-	return r.trail.CheckAudit()
+	return nil
 }
 
 // retryAll retries as many layers as are given up now. Some may be given up again before it is done.

@@ -67,15 +67,16 @@ func (h AccessHolder) Why() string {
 	return strings.Join(parts, "; ")
 }
 
-type accessQuestion struct {
+// GetAccessInput is the input of GetAccess.
+type GetAccessInput struct {
 	Repository string `query:"repository" required:"true" maxLength:"1024" doc:"A repository, an image, the name of a project, or PROJECT/**."`
 	api.Page
 }
 
-func (r *routes) access(ctx context.Context, in *accessQuestion) (*Access, error) {
+func (r *routes) access(ctx context.Context, in *GetAccessInput) (*Access, error) {
 	asked, err := parseScope(in.Repository)
 	if err != nil {
-		return nil, invalid(err)
+		return nil, api.Invalid("%v", err)
 	}
 	if err := r.Store.CatchUpForNames(ctx); err != nil {
 		return nil, err

@@ -4,7 +4,6 @@ package permissions
 
 import (
 	"fmt"
-	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -15,15 +14,23 @@ type routes struct {
 	api *api.API
 }
 
+// The routes about permissions.
+var (
+	GetAccess = api.Op[GetAccessInput, Access]{ID: "getAccess", Method: "GET", Path: "/access", Needs: api.NeedsAdmin,
+		On: api.InHandler("repository"), Summary: "Who may do what in a repository or a project that you administer, and why."}
+	GetOwnPermissions = api.Op[api.None, OwnPermissions]{ID: "getOwnPermissions", Method: "GET", Path: "/me/permissions",
+		Needs: api.NeedsLogin, Summary: "Who you are, your projects, and the rules that apply to you."}
+	ListGroups = api.Op[api.Page, api.List[Group]]{ID: "listGroups", Method: "GET", Path: "/groups", Needs: api.NeedsOperate,
+		Summary: "The groups that somebody is in, or that the policy or a project names, by name."}
+)
+
 // Register adds the routes to the API.
 func Register(a *api.API, people People) {
 	r := &routes{people, a}
-	route := func(needs api.Need, id, path, summary string) api.Route {
-		return api.Route{ID: id, Method: http.MethodGet, Path: path, Summary: summary, Needs: needs}
-	}
-	api.AddAnswer(a, route(api.NeedsAdmin, "getAccess", "/access", "Who may do what in a repository or a project that you administer, and why."), r.access)
-	api.AddAnswer(a, route(api.NeedsLogin, "getOwnPermissions", "/me/permissions", "Who you are, your projects, and the rules that apply to you."), r.whoami)
-	api.AddAnswer(a, route(api.NeedsOperate, "listGroups", "/groups", "The groups that somebody is in, or that the policy or a project names, by name."), r.groups)
+	g := api.Group{API: a}
+	GetAccess.HandlePointer(g, r.access)
+	GetOwnPermissions.HandlePointer(g, r.whoami)
+	ListGroups.Handle(g, r.groups)
 }
 
 // AccessGrant is one reason why somebody has permissions.
@@ -76,8 +83,4 @@ func RolesOf(rules *policy.Compiled, who policy.Subject) []ProjectRole {
 		roles = append(roles, ProjectRole{m.Project.Name, policy.RoleName(m.Role), m.Subject})
 	}
 	return roles
-}
-
-func invalid(err error) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: err.Error()}
 }

@@ -16,15 +16,18 @@ type NewProject struct {
 	StopImages bool `json:"stop_images,omitempty" doc:"Confirms that its gates may stop images that are in use."`
 }
 
-func (r *routes) add(ctx context.Context, in *struct {
+// AddProjectInput is the input of AddProject.
+type AddProjectInput struct {
 	Trial
 	Body NewProject
-}) (*ProjectAnswer, error) {
+}
+
+func (r *routes) add(ctx context.Context, in *AddProjectInput) (*ProjectAnswer, error) {
 	name := in.Body.Name
 	if err := policy.CheckProjectName(name); err != nil {
-		return nil, invalid(err)
+		return nil, api.Invalid("%v", err)
 	}
-	return r.edit(ctx, edit{verb: "add", name: name, dryRun: in.DryRun, stopImages: in.Body.StopImages}, func(rules *policy.Compiled, caller standing, current *proto.Project) (*proto.Project, error) {
+	return r.edit(ctx, edit{name: name, dryRun: in.DryRun, stopImages: in.Body.StopImages}, func(rules *policy.Compiled, caller standing, current *proto.Project) (*proto.Project, error) {
 		switch {
 		case !caller.operates:
 			return r.addOwn(ctx, rules, in.Body, current != nil)
@@ -41,9 +44,9 @@ func (r *routes) addOwn(ctx context.Context, rules *policy.Compiled, wanted NewP
 	who, settings := api.CallerOf(ctx).Subject, r.Store.LocalSettings()
 	switch {
 	case !settings.GetSelfService():
-		return nil, denied("only operators create projects here: ask one, who can also let users do it with the setting projects.self-service")
+		return nil, api.Denied("only operators create projects here: ask one, who can also let users do it with the setting projects.self-service")
 	case who.Kind != policy.User:
-		return nil, denied("only users and operators create projects: log in as a user")
+		return nil, api.Denied("only users and operators create projects: log in as a user")
 	}
 	if err := checkNoHost(wanted.Name); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -77,23 +78,26 @@ func (s ProjectSettings) applyAs(caller standing, p *proto.Project) error {
 	bytes, tags, selfService := p.GetQuotaBytes(), p.GetQuotaTags(), p.GetSelfService()
 	switch err := s.Apply(p); {
 	case err != nil:
-		return invalid(err)
+		return api.Invalid("%v", err)
 	case caller.operates:
 		return nil
 	case p.GetQuotaBytes() != bytes || p.GetQuotaTags() != tags:
-		return denied("only operators set the quota of project %s: ask one", p.GetName())
+		return api.Denied("only operators set the quota of project %s: ask one", p.GetName())
 	case p.GetSelfService() != selfService:
-		return denied("only operators adopt project %s: ask one", p.GetName())
+		return api.Denied("only operators adopt project %s: ask one", p.GetName())
 	}
 	return nil
 }
 
-func (r *routes) change(ctx context.Context, in *struct {
-	Named
+// ChangeProjectInput is the input of ChangeProject.
+type ChangeProjectInput struct {
+	Name string `path:"name" maxLength:"255"`
 	Trial
 	Body ProjectChange
-}) (*ProjectAnswer, error) {
-	e := edit{verb: "change", name: in.Name, dryRun: in.DryRun, withoutOwner: in.Body.WithoutOwner, stopImages: in.Body.StopImages}
+}
+
+func (r *routes) change(ctx context.Context, in *ChangeProjectInput) (*ProjectAnswer, error) {
+	e := edit{name: in.Name, dryRun: in.DryRun, withoutOwner: in.Body.WithoutOwner, stopImages: in.Body.StopImages}
 	return r.edit(ctx, e, func(_ *policy.Compiled, caller standing, p *proto.Project) (*proto.Project, error) {
 		if err := caller.checkOwner(in.Name); err != nil {
 			return nil, err
@@ -113,16 +117,12 @@ func (r *routes) change(ctx context.Context, in *struct {
 
 // edit is a request that creates or changes a project.
 type edit struct {
-	// verb names it in the audit log.
-	verb, name                       string
+	name                             string
 	dryRun, withoutOwner, stopImages bool
 }
 
 // edit stores what decide makes of a project, which is nil if there is none, and records who did.
 func (r *routes) edit(ctx context.Context, e edit, decide func(*policy.Compiled, standing, *proto.Project) (*proto.Project, error)) (*ProjectAnswer, error) {
-	if err := r.Trail.CheckAudit(); err != nil {
-		return nil, err
-	}
 	var before, after *proto.Project
 	var caller standing
 	var stopped []string
@@ -144,7 +144,9 @@ func (r *routes) edit(ctx context.Context, e edit, decide func(*policy.Compiled,
 		changes = policy.DiffProjects(before, after)
 	}
 	if !e.dryRun && (err != nil || len(changes) > 0) {
-		r.Trail.RecordChange(ctx, "project "+e.verb, e.name, strings.Join(changes, "; "), err)
+		api.Record(ctx, e.name, strings.Join(changes, "; "), err)
+	} else {
+		api.SettleAudit(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -181,7 +183,7 @@ func (r *routes) checkGates(ctx context.Context, e edit, before, after *proto.Pr
 }
 
 func errPublicForbidden(name string) error {
-	return denied("an operator has forbidden public projects (projects.public): make %s internal instead", name)
+	return api.Denied("an operator has forbidden public projects (projects.public): make %s internal instead", name)
 }
 
 func hasOwner(p *proto.Project) bool {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -52,9 +53,9 @@ func (c ProjectChange) applyEntries(p *proto.Project) error {
 	case c.EntryChange == EntryChange{}:
 		return nil
 	case c.Rules != nil:
-		return invalid(errors.New("the change has both all rules and single entries: send one of them"))
+		return api.Invalid("%s", errors.New("the change has both all rules and single entries: send one of them"))
 	case c.Revision == 0 && (c.RemoveImmutable != 0 || c.RemoveRetention != 0):
-		return invalid(errors.New("the numbers of entries change: send the revision in which you have read them"))
+		return api.Invalid("%s", errors.New("the numbers of entries change: send the revision in which you have read them"))
 	}
 	add := &proto.Policy{}
 	if e := c.AddImmutable; e != nil {
@@ -63,13 +64,13 @@ func (c ProjectChange) applyEntries(p *proto.Project) error {
 	if e := c.AddRetention; e != nil {
 		rule, err := e.parse(p.GetName())
 		if err != nil {
-			return invalid(err)
+			return api.Invalid("%v", err)
 		}
 		add.Retention = []*proto.RetentionRule{rule}
 	}
 	rules, err := policy.EditProjectRules(p.GetName(), p.GetRules(), policy.RulesEdit{Add: add, RemoveImmutable: c.RemoveImmutable, RemoveRetention: c.RemoveRetention})
 	if err != nil {
-		return invalid(err)
+		return api.Invalid("%v", err)
 	}
 	if p.Rules = rules; len(rules.GetText()) == 0 {
 		p.Rules = nil

@@ -69,7 +69,7 @@ func findMember(p *proto.Project, subject string) (at int, found bool) {
 func putMember(p *proto.Project, given Member) error {
 	member, err := given.parse()
 	if err != nil {
-		return invalid(err)
+		return api.Invalid("%v", err)
 	}
 	if at, found := findMember(p, member.GetSubject()); found {
 		p.Members[at] = member
@@ -77,27 +77,23 @@ func putMember(p *proto.Project, given Member) error {
 		p.Members = slices.Insert(p.Members, at, member)
 	}
 	if err := policy.CheckProject(p); err != nil {
-		return invalid(err)
+		return api.Invalid("%v", err)
 	}
 	return nil
 }
 
-func (r *routes) listMembers(ctx context.Context, in *struct {
-	Named
+// ListMembersInput is the input of ListMembers.
+type ListMembersInput struct {
+	Name string `path:"name" maxLength:"255"`
 	api.Page
-}) (page api.List[Member], err error) {
-	record, caller, err := r.find(ctx, in.Name)
+}
+
+func (r *routes) listMembers(ctx context.Context, in *ListMembersInput) (page api.List[Member], err error) {
+	record, _, err := r.find(ctx, in.Name)
 	if err != nil {
 		return page, err
 	}
-	if !caller.inside {
-		return page, denied("only the members of project %s and operators see who its members are", in.Name)
-	}
-	page.Items = slices.DeleteFunc(membersOf(record), func(m Member) bool { return m.Subject <= in.After })
-	if len(page.Items) > in.Limit {
-		page.Items, page.Next = page.Items[:in.Limit], page.Items[in.Limit-1].Subject
-	}
-	return page, nil
+	return api.PageOf(in.Page, membersOf(record), func(m Member) string { return m.Subject }, func(m Member) (Member, error) { return m, nil })
 }
 
 // OwnerConfirmation has a request confirm that a project may lose its last owner.
@@ -105,12 +101,15 @@ type OwnerConfirmation struct {
 	WithoutOwner bool `query:"without_owner" doc:"Confirms that the project may lose its last owner."`
 }
 
-func (r *routes) putMember(ctx context.Context, in *struct {
-	Named
+// PutMemberInput is the input of PutMember.
+type PutMemberInput struct {
+	Name string `path:"name" maxLength:"255"`
 	OwnerConfirmation
 	Body Member
-}) (*ProjectAnswer, error) {
-	e := edit{verb: "member add", name: in.Name, withoutOwner: in.WithoutOwner}
+}
+
+func (r *routes) putMember(ctx context.Context, in *PutMemberInput) (*ProjectAnswer, error) {
+	e := edit{name: in.Name, withoutOwner: in.WithoutOwner}
 	return r.edit(ctx, e, func(_ *policy.Compiled, caller standing, p *proto.Project) (*proto.Project, error) {
 		if err := caller.checkOwner(in.Name); err != nil {
 			return nil, err
@@ -119,17 +118,20 @@ func (r *routes) putMember(ctx context.Context, in *struct {
 	})
 }
 
-func (r *routes) removeMember(ctx context.Context, in *struct {
-	Named
+// RemoveMemberInput is the input of RemoveMember.
+type RemoveMemberInput struct {
+	Name string `path:"name" maxLength:"255"`
 	OwnerConfirmation
 	Subject string `query:"subject" required:"true" doc:"user:NAME, group:NAME or robot:NAME."`
-}) (*ProjectAnswer, error) {
+}
+
+func (r *routes) removeMember(ctx context.Context, in *RemoveMemberInput) (*ProjectAnswer, error) {
 	subject, err := policy.ParseMember(in.Subject)
 	if err != nil {
-		return nil, invalid(err)
+		return nil, api.Invalid("%v", err)
 	}
 	leaves := subject == api.CallerOf(ctx).Subject.Compared()
-	e := edit{verb: "member remove", name: in.Name, withoutOwner: in.WithoutOwner}
+	e := edit{name: in.Name, withoutOwner: in.WithoutOwner}
 	return r.edit(ctx, e, func(_ *policy.Compiled, caller standing, p *proto.Project) (*proto.Project, error) {
 		if err := caller.checkOwner(in.Name); err != nil && (!leaves || !caller.inside) {
 			return nil, err

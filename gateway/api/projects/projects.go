@@ -14,11 +14,7 @@ import (
 )
 
 // Trail records who has changed what.
-type Trail interface {
-	// CheckAudit fails while changes can't be recorded.
-	CheckAudit() error
-	RecordChange(ctx context.Context, event, object, change string, err error)
-}
+type Trail api.Trail
 
 // Config is what the routes need.
 type Config struct {
@@ -51,21 +47,72 @@ type Trial struct {
 	DryRun bool `query:"dry_run" doc:"Say what would change, and change nothing."`
 }
 
+// The routes about projects.
+var (
+	ListProjects = api.Op[ListProjectsInput, ProjectList]{ID: "listProjects", Method: "GET", Path: "/projects", Needs: api.NeedsRights,
+		On: api.Filtered(""), Summary: "The projects in which you have a permission, by name."}
+	AddProject = api.Op[AddProjectInput, ProjectAnswer]{ID: "addProject", Method: "POST", Path: "/projects", Needs: api.NeedsLogin,
+		On: api.InHandler("name"), Audit: "project add", Summary: "Add a project. Users may if the setting projects.self-service says so."}
+	GetProject = api.Op[Named, Project]{ID: "getProject", Method: "GET", Path: "/projects/{name}", Needs: api.NeedsRights, On: Known("name"),
+		Summary: "A project, as far as you may know it."}
+	ChangeProject = api.Op[ChangeProjectInput, ProjectAnswer]{ID: "changeProject", Method: "PATCH", Path: "/projects/{name}",
+		Needs: api.NeedsAdmin, On: Owner("name"), Audit: "project change",
+		Summary: "Change the given settings of a project, its rules, or all of its members."}
+	RemoveProject = api.Op[RemoveProjectInput, ProjectRemoval]{ID: "removeProject", Method: "DELETE", Path: "/projects/{name}",
+		Needs: api.NeedsAdmin, On: Owner("name"), Audit: "project remove",
+		Summary: "Remove a project with its robots and webhooks. No image is deleted."}
+	ListMembers = api.Op[ListMembersInput, api.List[Member]]{ID: "listMembers", Method: "GET", Path: "/projects/{name}/members",
+		Needs: api.NeedsLogin, On: api.Require("name", insider), Summary: "The members of a project, by subject."}
+	PutMember = api.Op[PutMemberInput, ProjectAnswer]{ID: "putMember", Method: "POST", Path: "/projects/{name}/members",
+		Needs: api.NeedsAdmin, On: Owner("name"), Audit: "project member add", Summary: "Add a member to a project, or give one another role."}
+	RemoveMember = api.Op[RemoveMemberInput, ProjectAnswer]{ID: "removeMember", Method: "DELETE", Path: "/projects/{name}/members",
+		Needs: api.NeedsLogin, On: api.InHandler("name"), Audit: "project member remove",
+		Summary: "Remove a member from a project. Members can remove themselves."}
+)
+
 // Register adds the routes to the API.
 func Register(a *api.API, cfg Config) {
 	r := &routes{cfg, a}
-	route := func(needs api.Need, id, method, path, summary string) api.Route {
-		return api.Route{ID: id, Method: method, Path: "/projects" + path, Summary: summary, Needs: needs}
-	}
-	api.AddAnswer(a, route(api.NeedsRights, "listProjects", http.MethodGet, "", "The projects in which you have a permission, by name."), r.list)
-	api.AddAnswer(a, route(api.NeedsLogin, "addProject", http.MethodPost, "", "Add a project. Users may if the setting projects.self-service says so."), r.add)
-	api.AddAnswer(a, route(api.NeedsRights, "getProject", http.MethodGet, "/{name}", "A project, as far as you may know it."), r.show)
-	api.AddAnswer(a, route(api.NeedsAdmin, "changeProject", http.MethodPatch, "/{name}", "Change the given settings of a project, its rules, or all of its members."), r.change)
-	api.AddAnswer(a, route(api.NeedsAdmin, "removeProject", http.MethodDelete, "/{name}", "Remove a project with its robots and webhooks. No image is deleted."), r.remove)
-	api.AddAnswer(a, route(api.NeedsLogin, "listMembers", http.MethodGet, "/{name}/members", "The members of a project, by subject."), r.listMembers)
-	api.AddAnswer(a, route(api.NeedsAdmin, "putMember", http.MethodPost, "/{name}/members", "Add a member to a project, or give one another role."), r.putMember)
-	api.AddAnswer(a, route(api.NeedsLogin, "removeMember", http.MethodDelete, "/{name}/members", "Remove a member from a project. Members can remove themselves."), r.removeMember)
+	g := api.Group{API: a, Trail: cfg.Trail, Store: cfg.Store}
+	ListProjects.Handle(g, r.list)
+	AddProject.HandlePointer(g, r.add)
+	GetProject.HandlePointer(g, r.show)
+	ChangeProject.HandlePointer(g, r.change)
+	RemoveProject.HandlePointer(g, r.remove)
+	ListMembers.Handle(g, r.listMembers)
+	PutMember.HandlePointer(g, r.putMember)
+	RemoveMember.HandlePointer(g, r.removeMember)
 }
+
+// Known requires that the caller knows of the project that a parameter names. To others it does not exist.
+func Known(parameter string) api.Requirements {
+	return api.Require(parameter, func(ctx context.Context, g api.Group, name string) error {
+		_, _, err := routesOf(g).find(ctx, name)
+		return err
+	})
+}
+
+// insider requires that the caller is a member of the project, or an operator.
+func insider(ctx context.Context, g api.Group, name string) error {
+	_, caller, err := routesOf(g).find(ctx, name)
+	if err == nil && !caller.inside {
+		return api.Denied("only the members of project %s and operators see who its members are", name)
+	}
+	return err
+}
+
+// Owner requires that the caller owns the project that a parameter names, or is an operator. A handler that edits the project's record
+// checks again with the revision that it edits, since the caller may lose the role meanwhile.
+func Owner(parameter string) api.Requirements {
+	check := func(ctx context.Context, g api.Group, name string) error {
+		return g.Store.EditProject(ctx, name, func(rules *policy.Compiled, unchanged *proto.Project) (metadata.ProjectEdit, error) {
+			return metadata.ProjectEdit{Next: unchanged}, routesOf(g).standingIn(ctx, rules, name).checkOwner(name)
+		})
+	}
+	return api.Requirements{{Parameter: parameter, Check: check, RecordsRefusal: true}}
+}
+
+func routesOf(g api.Group) *routes { return &routes{Config{Store: g.Store}, g.API} }
 
 // standing is what the caller is to a project.
 type standing struct {
@@ -104,7 +151,7 @@ func (s standing) checkOwner(name string) error {
 	case !s.knows:
 		return errUnknown(name)
 	case !s.owns:
-		return denied("only the owners of project %s and operators can change it: ask one of them", name)
+		return api.Denied("only the owners of project %s and operators can change it: ask one of them", name)
 	}
 	return nil
 }
@@ -112,14 +159,6 @@ func (s standing) checkOwner(name string) error {
 func errUnknown(name string) error {
 	return &api.Error{Status: http.StatusNotFound, Code: "project_unknown",
 		Message: fmt.Sprintf("there is no project %.80q in which you have a permission: 'atoll project list' shows yours", name)}
-}
-
-func denied(format string, args ...any) error {
-	return &api.Error{Status: http.StatusForbidden, Code: "denied", Message: fmt.Sprintf(format, args...)}
-}
-
-func invalid(err error) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: err.Error()}
 }
 
 func conflict(code, format string, args ...any) error {

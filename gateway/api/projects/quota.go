@@ -1,6 +1,9 @@
 package projects
 
-import "github.com/atollregistry/atoll/metadata/policy"
+import (
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/metadata/policy"
+)
 
 // ParseQuota reads a size like 200GiB for a client. An empty text is no limit.
 func ParseQuota(text string) (uint64, error) {
@@ -9,7 +12,7 @@ func ParseQuota(text string) (uint64, error) {
 	}
 	size, err := policy.ParseBytes(text)
 	if err != nil {
-		return 0, invalid(err)
+		return 0, api.Invalid("%v", err)
 	}
 	return uint64(size), nil
 }

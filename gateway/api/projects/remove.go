@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -22,14 +23,14 @@ type ProjectRemoval struct {
 	Confirmation string   `json:"confirmation,omitempty" doc:"What an operator gives as confirm to accept that."`
 }
 
-func (r *routes) remove(ctx context.Context, in *struct {
-	Named
+// RemoveProjectInput is the input of RemoveProject.
+type RemoveProjectInput struct {
+	Name string `path:"name" maxLength:"255"`
 	Trial
 	Confirm string `query:"confirm" doc:"The confirmation from a dry run or a refusal, for a project that has repositories or history."`
-}) (removal *ProjectRemoval, err error) {
-	if err := r.Trail.CheckAudit(); err != nil {
-		return nil, err
-	}
+}
+
+func (r *routes) remove(ctx context.Context, in *RemoveProjectInput) (removal *ProjectRemoval, err error) {
 	var decidedBy *policy.Compiled
 	err = r.Store.EditProject(ctx, in.Name, func(rules *policy.Compiled, current *proto.Project) (edit metadata.ProjectEdit, err error) {
 		decidedBy = rules
@@ -38,7 +39,7 @@ func (r *routes) remove(ctx context.Context, in *struct {
 			return edit, err
 		}
 		if !caller.operates && !current.GetSelfService() {
-			return edit, denied("project %s is an operator's, and only operators remove it: ask one", in.Name)
+			return edit, api.Denied("project %s is an operator's, and only operators remove it: ask one", in.Name)
 		}
 		switch removal, err = r.planRemoval(rules, current); {
 		case err != nil:
@@ -53,10 +54,12 @@ func (r *routes) remove(ctx context.Context, in *struct {
 		}
 		return metadata.ProjectEdit{LeavesImages: removal.Confirmation != ""}, nil
 	})
-	if !in.DryRun {
-		r.Trail.RecordChange(ctx, "project remove", in.Name, "", err)
+	if in.DryRun {
+		api.SettleAudit(ctx)
+		return removal, err
 	}
-	if !in.DryRun && err == nil {
+	api.Record(ctx, in.Name, "", err)
+	if err == nil {
 		r.recordEndedRoles(ctx, decidedBy, in.Name, removal.Robots)
 	}
 	return removal, err
@@ -68,7 +71,7 @@ func (r *routes) recordEndedRoles(ctx context.Context, before *policy.Compiled, 
 	for _, name := range robots {
 		for _, role := range before.Memberships(policy.Subject{Kind: policy.Robot, Name: name}) {
 			if role.Project.Name != project {
-				r.Trail.RecordChange(ctx, "project member remove", role.Project.Name, role.Subject+", along with the account", nil)
+				api.RecordAs(ctx, "project member remove", role.Project.Name, role.Subject+", along with the account", nil)
 			}
 		}
 	}

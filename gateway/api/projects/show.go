@@ -82,11 +82,14 @@ type ProjectList struct {
 	MayAdd bool `json:"may_add" doc:"You may add a project."`
 }
 
-func (r *routes) list(ctx context.Context, in *struct {
+// ListProjectsInput is the input of ListProjects.
+type ListProjectsInput struct {
 	api.Page
 	Mine   bool   `query:"mine" doc:"Only those in which you are a member."`
 	Search string `query:"search" maxLength:"255" doc:"A part of the name."`
-}) (ProjectList, error) {
+}
+
+func (r *routes) list(ctx context.Context, in *ListProjectsInput) (ProjectList, error) {
 	page := ProjectList{List: api.List[ProjectSummary]{Items: []ProjectSummary{}}}
 	if err := r.Store.CatchUpForNames(ctx); err != nil {
 		return page, err

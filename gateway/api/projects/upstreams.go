@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -15,7 +16,7 @@ const officialImages = "library"
 // spellings of it, such as index.docker.io, and do so whether or not it is an upstream.
 func checkNoHost(name string) error {
 	if strings.Contains(name, ".") || name == "localhost" {
-		return denied("%s looks like the name of a registry, which only operators give to projects: choose one without a dot", name)
+		return api.Denied("%s looks like the name of a registry, which only operators give to projects: choose one without a dot", name)
 	}
 	return nil
 }

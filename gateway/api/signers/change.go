@@ -73,35 +73,36 @@ func (r *routes) add(ctx context.Context, in *struct{ Body NewSigner }) (Signer,
 	if r.store.LocalSigner(in.Body.Name) != nil {
 		return Signer{}, &api.Error{Status: http.StatusConflict, Code: "name_taken", Message: "there is a signer " + in.Body.Name + " already: change it, or choose another name"}
 	}
-	return r.put(ctx, "add", in.Body.Record(in.Body.Name), nil)
+	return r.put(ctx, in.Body.Record(in.Body.Name), nil)
 }
 
-func (r *routes) change(ctx context.Context, in *struct {
-	NamedSigner
+// ChangeSignerInput is the input of ChangeSigner.
+type ChangeSignerInput struct {
+	Name string `path:"name" maxLength:"64"`
 	Body SignerSettings
-}) (Signer, error) {
+}
+
+func (r *routes) change(ctx context.Context, in *ChangeSignerInput) (Signer, error) {
 	old, err := r.find(ctx, in.Name)
 	if err != nil {
 		return Signer{}, err
 	}
-	return r.put(ctx, "change", in.Body.over(old).Record(in.Name), old)
+	return r.put(ctx, in.Body.over(old).Record(in.Name), old)
 }
 
-func (r *routes) put(ctx context.Context, verb string, next, old *proto.Signer) (Signer, error) {
+func (r *routes) put(ctx context.Context, next, old *proto.Signer) (Signer, error) {
 	summary, err := r.describe(next)
 	if err != nil {
-		return Signer{}, invalid(err.Error())
+		return Signer{}, api.Invalid("%v", err)
 	}
 	if next.GetRevision() == old.GetRevision() {
+		api.SettleAudit(ctx)
 		return r.show(ctx, old), nil
 	}
-	if err := r.trail.CheckAudit(); err != nil {
-		return Signer{}, err
-	}
 	err = r.store.PutSigner(ctx, next, old.GetRevision())
-	r.trail.RecordChange(ctx, "signer "+verb, next.GetName(), audited(next, summary), err)
+	api.Record(ctx, next.GetName(), audited(next, summary), err)
 	if errors.Is(err, metadata.ErrInvalid) {
-		err = invalid(strings.TrimPrefix(err.Error(), metadata.ErrInvalid.Error()+": "))
+		err = api.Invalid("%s", strings.TrimPrefix(err.Error(), metadata.ErrInvalid.Error()+": "))
 	}
 	if err == nil {
 		next, err = r.find(ctx, next.GetName()) // with the time of the change
@@ -120,18 +121,11 @@ func audited(record *proto.Signer, summary string) string {
 
 func (r *routes) remove(ctx context.Context, in *NamedSigner) (Signer, error) {
 	old, err := r.find(ctx, in.Name)
-	if err == nil {
-		err = r.trail.CheckAudit()
-	}
 	if err != nil {
 		return Signer{}, err
 	}
 	shown := r.show(ctx, old)
 	err = r.store.DeleteSigner(ctx, old)
-	r.trail.RecordChange(ctx, "signer remove", in.Name, audited(old, shown.Summary), err)
+	api.Record(ctx, in.Name, audited(old, shown.Summary), err)
 	return shown, err
-}
-
-func invalid(message string) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: message}
 }

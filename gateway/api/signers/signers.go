@@ -19,11 +19,7 @@ import (
 )
 
 // Trail records who has changed what.
-type Trail interface {
-	// CheckAudit fails while changes can't be recorded.
-	CheckAudit() error
-	RecordChange(ctx context.Context, event, object, change string, err error)
-}
+type Trail api.Trail
 
 // Describe returns a line about a signer's key, trusted root or CA, or says what is wrong with the signer.
 type Describe func(*proto.Signer) (string, error)
@@ -32,7 +28,6 @@ type routes struct {
 	api      *api.API
 	store    *metadata.Store
 	describe Describe
-	trail    Trail
 }
 
 // The kinds of signers.
@@ -64,35 +59,38 @@ type NamedSigner struct {
 	Name string `path:"name" maxLength:"64"`
 }
 
+// The routes about signers.
+var (
+	ListSigners = api.Op[api.Page, api.List[Signer]]{ID: "listSigners", Method: "GET", Path: "/signers", Needs: api.NeedsLogin,
+		On: api.Filtered(""), Summary: "The signers that count where you may pull, by name."}
+	GetSigner = api.Op[NamedSigner, Signer]{ID: "getSigner", Method: "GET", Path: "/signers/{name}", Needs: api.NeedsLogin,
+		Summary: "One signer, with its key, trusted root or CA."}
+	AddSigner = api.Op[api.Body[NewSigner], Signer]{ID: "addSigner", Method: "POST", Path: "/signers", Needs: api.NeedsOperate,
+		On: api.Unrestricted("repositories"), Audit: "signer add", Summary: "Add a signer. What it has signed earlier counts, too."}
+	ChangeSigner = api.Op[ChangeSignerInput, Signer]{ID: "changeSigner", Method: "PATCH", Path: "/signers/{name}", Needs: api.NeedsOperate,
+		On: api.Unrestricted("repositories"), Audit: "signer change",
+		Summary: "Replace the given parts of a signer. Its signatures are verified anew."}
+	RemoveSigner = api.Op[NamedSigner, Signer]{ID: "removeSigner", Method: "DELETE", Path: "/signers/{name}", Needs: api.NeedsOperate,
+		Audit: "signer remove", Summary: "Remove a signer. Its signatures stop counting at once, also for gates."}
+)
+
 // Register adds the routes to the API.
 func Register(a *api.API, store *metadata.Store, describe Describe, trail Trail) {
-	r := &routes{a, store, describe, trail}
-	route := func(id, method, path string, needs api.Need, summary string) api.Route {
-		return api.Route{ID: id, Method: method, Path: "/signers" + path, Summary: summary, Needs: needs}
-	}
-	api.AddAnswer(a, route("listSigners", http.MethodGet, "", api.NeedsLogin, "The signers that count where you may pull, by name."), r.list)
-	api.AddAnswer(a, route("getSigner", http.MethodGet, "/{name}", api.NeedsLogin, "One signer, with its key, trusted root or CA."), r.get)
-	api.AddAnswer(a, route("addSigner", http.MethodPost, "", api.NeedsOperate, "Add a signer. What it has signed earlier counts, too."), r.add)
-	api.AddAnswer(a, route("changeSigner", http.MethodPatch, "/{name}", api.NeedsOperate, "Replace the given parts of a signer. Its signatures are verified anew."), r.change)
-	api.AddAnswer(a, route("removeSigner", http.MethodDelete, "/{name}", api.NeedsOperate, "Remove a signer. Its signatures stop counting at once, also for gates."), r.remove)
+	r := &routes{a, store, describe}
+	g := api.Group{API: a, Trail: trail}
+	ListSigners.Handle(g, r.list)
+	GetSigner.Handle(g, r.get)
+	AddSigner.Handle(g, r.add)
+	ChangeSigner.Handle(g, r.change)
+	RemoveSigner.Handle(g, r.remove)
 }
 
 func (r *routes) list(ctx context.Context, page *api.Page) (api.List[Signer], error) {
-	list := api.List[Signer]{Items: []Signer{}}
 	if err := r.store.CatchUpForContent(ctx); err != nil {
-		return list, err
+		return api.List[Signer]{}, err
 	}
-	for _, record := range r.store.LocalSigners() {
-		if record.GetName() <= page.After || len(r.repositoriesOf(ctx, record)) == 0 {
-			continue
-		}
-		if len(list.Items) == page.Limit {
-			list.Next = list.Items[page.Limit-1].Name
-			break
-		}
-		list.Items = append(list.Items, r.show(ctx, record))
-	}
-	return list, nil
+	seen := slices.DeleteFunc(slices.Clone(r.store.LocalSigners()), func(s *proto.Signer) bool { return len(r.repositoriesOf(ctx, s)) == 0 })
+	return api.PageOf(*page, seen, (*proto.Signer).GetName, func(s *proto.Signer) (Signer, error) { return r.show(ctx, s), nil })
 }
 
 func (r *routes) get(ctx context.Context, in *NamedSigner) (Signer, error) {

@@ -47,55 +47,53 @@ type routes struct {
 	room  func() Room
 }
 
+// The routes about trends.
+var (
+	GetUsageDays = api.Op[GetUsageDaysInput, Days]{ID: "getUsageDays", Method: "GET", Path: "/usage/days", Needs: api.NeedsRights,
+		On: api.Require("name", pullsAll),
+		Summary: "The size and the pulls of a repository, a project or the cluster on each of the last 90 days. You must be allowed to pull " +
+			"all of it."}
+	GetLargest = api.Op[GetLargestInput, Largest]{ID: "getLargest", Method: "GET", Path: "/usage/largest", Needs: api.NeedsRights,
+		On: api.Filtered("name"), Summary: "The largest repositories and prefixes right below a prefix, of those that you may pull all of."}
+	GetForecast = api.Op[api.None, Forecast]{ID: "getForecast", Method: "GET", Path: "/usage/forecast", Needs: api.NeedsOperate,
+		Summary: "When the disks will be full if the cluster goes on growing as in the last 30 days."}
+)
+
 // Register adds the routes to the API. room says what the disks can still take.
 func Register(a *api.API, store *metadata.Store, room func() Room) {
 	r := routes{a, store, room}
-	api.AddAnswer(a, api.Route{
-		ID: "getUsageDays", Method: http.MethodGet, Path: "/usage/days", Needs: api.NeedsRights,
-		Summary: "The size and the pulls of a repository, a project or the cluster on each of the last 90 days. You must be allowed to pull all of it.",
-	}, r.getDays)
-	api.AddAnswer(a, api.Route{
-		ID: "getLargest", Method: http.MethodGet, Path: "/usage/largest", Needs: api.NeedsRights,
-		Summary: "The largest repositories and prefixes right below a prefix, of those that you may pull all of.",
-	}, r.getLargest)
-	api.AddAnswer(a, api.Route{
-		ID: "getForecast", Method: http.MethodGet, Path: "/usage/forecast", Needs: api.NeedsOperate,
-		Summary: "When the disks will be full if the cluster goes on growing as in the last 30 days.",
-	}, r.getForecast)
+	g := api.Group{API: a}
+	GetUsageDays.Handle(g, r.getDays)
+	GetLargest.Handle(g, r.getLargest)
+	GetForecast.Handle(g, r.getForecast)
 }
 
-type inScope struct {
+// GetUsageDaysInput is the input of GetUsageDays.
+type GetUsageDaysInput struct {
 	Name string `query:"name" default:"**" maxLength:"255" doc:"A repository, a prefix like team/**, or ** for all."`
 }
 
-func invalid(message string) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: message}
-}
-
-func (r routes) getDays(ctx context.Context, in *inScope) (Days, error) {
-	scope, err := policy.ParseScope(in.Name)
-	switch {
+// pullsAll requires the pull permission for all of a scope that has days.
+func pullsAll(ctx context.Context, g api.Group, name string) error {
+	switch scope, err := policy.ParseScope(name); {
 	case err != nil:
-		return Days{}, invalid(err.Error())
+		return api.Invalid("%v", err)
 	case !metadata.HasDays(scope):
-		return Days{}, invalid("days are not recorded for " + in.Name + ": name a repository, a project as team/**, or ** for all")
+		return api.Invalid("days are not recorded for %s: name a repository, a project as team/**, or ** for all", name)
 	case !scope.Tree:
-		err = r.api.CheckRights(ctx, scope.Name, policy.Pull)
-	case !r.api.PullsAll(ctx, in.Name):
-		err = r.denied(ctx, in.Name)
-	}
-	if err != nil {
-		return Days{}, err
-	}
-	days, err := r.days(ctx, scope)
-	return Days{in.Name, days}, err
-}
-
-func (r routes) denied(ctx context.Context, name string) error {
-	if !api.CallerOf(ctx).Presented {
+		return g.API.CheckRights(ctx, scope.Name, policy.Pull)
+	case g.API.PullsAll(ctx, name):
+		return nil
+	case !api.CallerOf(ctx).Presented:
 		return &api.Error{Status: http.StatusUnauthorized, Code: "unauthenticated", Message: "log in first, with a name and a password or secret"}
 	}
-	return &api.Error{Status: http.StatusForbidden, Code: "denied", Message: "you may not pull from all of " + name + ": name a project or a repository that you may pull from"}
+	return api.Denied("you may not pull from all of %s: name a project or a repository that you may pull from", name)
+}
+
+func (r routes) getDays(ctx context.Context, in *GetUsageDaysInput) (Days, error) {
+	scope, _ := policy.ParseScope(in.Name) // pullsAll has refused what is none.
+	days, err := r.days(ctx, scope)
+	return Days{in.Name, days}, err
 }
 
 func (r routes) days(ctx context.Context, scope policy.Scope) (days []Day, err error) {
@@ -109,12 +107,15 @@ func (r routes) days(ctx context.Context, scope policy.Scope) (days []Day, err e
 	return days, err
 }
 
-func (r routes) getLargest(ctx context.Context, in *struct {
+// GetLargestInput is the input of GetLargest.
+type GetLargestInput struct {
 	Name  string `query:"name" default:"**" maxLength:"255" doc:"A prefix like team/**, or ** for all."`
 	Limit int    `query:"limit" minimum:"1" maximum:"100" default:"10" doc:"How many entries the answer has at most."`
-}) (Largest, error) {
+}
+
+func (r routes) getLargest(ctx context.Context, in *GetLargestInput) (Largest, error) {
 	if scope, err := policy.ParseScope(in.Name); err != nil || !scope.Tree {
-		return Largest{}, invalid("this is no prefix: write team/**, or ** for all repositories")
+		return Largest{}, api.Invalid("this is no prefix: write team/**, or ** for all repositories")
 	}
 	rows, complete, err := r.store.LargestBelow(ctx, in.Name, in.Limit, func(name string) bool { return r.api.PullsAll(ctx, name) })
 	largest := Largest{Items: []Share{}, Incomplete: !complete && len(rows) > 0} // Strangers don't learn that a prefix is large.

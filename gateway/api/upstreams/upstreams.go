@@ -17,11 +17,7 @@ import (
 )
 
 // Trail records who has changed what.
-type Trail interface {
-	// CheckAudit fails while changes can't be recorded.
-	CheckAudit() error
-	RecordChange(ctx context.Context, event, object, change string, err error)
-}
+type Trail api.Trail
 
 type routes struct {
 	*upstream.Upstreams
@@ -66,34 +62,45 @@ type RemovedUpstream struct {
 	Repositories int `json:"repositories"`
 }
 
+// The routes about upstreams.
+var (
+	ListUpstreams = api.Op[api.Page, api.List[Upstream]]{ID: "listUpstreams", Method: "GET", Path: "/upstreams", Needs: api.NeedsOperate,
+		Summary: "The upstreams by name, with their limits and last errors."}
+	AddUpstream = api.Op[api.Body[NewUpstream], Upstream]{ID: "addUpstream", Method: "POST", Path: "/upstreams", Needs: api.NeedsOperate,
+		On: api.Unrestricted("repositories"), Audit: "upstream add", OwnAudit: true,
+		Summary: "Add an upstream. It is first asked when a client pulls."}
+	ChangeUpstream = api.Op[ChangeUpstreamInput, Upstream]{ID: "changeUpstream", Method: "PATCH", Path: "/upstreams/{name}",
+		Needs: api.NeedsOperate, On: api.Unrestricted("repositories"), Audit: "upstream change", OwnAudit: true,
+		Summary: "Change the given settings of an upstream. What is cached stays."}
+	CheckUpstream = api.Op[CheckUpstreamInput, diagnosis.Diagnosis]{ID: "checkUpstream", Method: "POST", Path: "/upstreams/{name}/check",
+		Needs: api.NeedsOperate, Audit: api.NoAudit, Summary: "Try each step of a pull at the upstream, and cache nothing."}
+	RemoveUpstream = api.Op[Named, RemovedUpstream]{ID: "removeUpstream", Method: "DELETE", Path: "/upstreams/{name}",
+		Needs: api.NeedsOperate, Audit: "upstream remove", Summary: "Remove an upstream, and delete its repositories."}
+)
+
+// ChangeUpstreamInput is the input of ChangeUpstream.
+type ChangeUpstreamInput = struct {
+	Named
+	Body UpstreamSettings
+}
+
 // Register adds the routes to the API.
 func Register(a *api.API, upstreams *upstream.Upstreams, trail Trail) {
 	r := &routes{upstreams, trail}
-	route := func(id, method, path, summary string) api.Route {
-		return api.Route{ID: id, Method: method, Path: "/upstreams" + path, Summary: summary, Needs: api.NeedsOperate}
-	}
-	api.AddAnswer(a, route("listUpstreams", http.MethodGet, "", "The upstreams by name, with their limits and last errors."), r.list)
-	api.AddAnswer(a, route("addUpstream", http.MethodPost, "", "Add an upstream. It is first asked when a client pulls."), r.add)
-	api.AddAnswer(a, route("changeUpstream", http.MethodPatch, "/{name}", "Change the given settings of an upstream. What is cached stays."), r.change)
-	api.AddAnswer(a, route("checkUpstream", http.MethodPost, "/{name}/check", "Try each step of a pull at the upstream, and cache nothing."), r.check)
-	api.AddAnswer(a, route("removeUpstream", http.MethodDelete, "/{name}", "Remove an upstream, and delete its repositories."), r.remove)
+	g := api.Group{API: a, Trail: trail}
+	ListUpstreams.Handle(g, r.list)
+	AddUpstream.HandlePointer(g, r.add)
+	ChangeUpstream.HandlePointer(g, r.change)
+	CheckUpstream.HandlePointer(g, r.check)
+	RemoveUpstream.Handle(g, r.remove)
 }
 
 func (r *routes) list(ctx context.Context, page *api.Page) (api.List[Upstream], error) {
-	list := api.List[Upstream]{Items: []Upstream{}}
 	if err := r.Store.CatchUpForContent(ctx); err != nil {
-		return list, err
+		return api.List[Upstream]{}, err
 	}
-	for _, report := range r.Reports(ctx) {
-		if len(list.Items) == page.Limit {
-			list.Next = list.Items[page.Limit-1].Name
-			break
-		}
-		if report.GetName() > page.After {
-			list.Items = append(list.Items, r.describe(report))
-		}
-	}
-	return list, nil
+	show := func(report upstream.Report) (Upstream, error) { return r.describe(report), nil }
+	return api.PageOf(*page, r.Reports(ctx), upstream.Report.GetName, show)
 }
 
 func (r *routes) describe(u upstream.Report) Upstream {
@@ -125,10 +132,13 @@ func (r *routes) find(ctx context.Context, name string) (*proto.Upstream, error)
 	return pb.CloneOf(found), nil
 }
 
-func (r *routes) check(ctx context.Context, in *struct {
-	Named
+// CheckUpstreamInput is the input of CheckUpstream.
+type CheckUpstreamInput struct {
+	Name  string `path:"name" maxLength:"64"`
 	Image string `query:"image" required:"true" maxLength:"512" doc:"An image that the upstream has, like library/alpine:3."`
-}) (*diagnosis.Diagnosis, error) {
+}
+
+func (r *routes) check(ctx context.Context, in *CheckUpstreamInput) (*diagnosis.Diagnosis, error) {
 	u, err := r.find(ctx, in.Name)
 	if err != nil {
 		return nil, err
@@ -144,13 +154,10 @@ func (r *routes) check(ctx context.Context, in *struct {
 
 func (r *routes) remove(ctx context.Context, in *Named) (removed RemovedUpstream, err error) {
 	found, err := r.find(ctx, in.Name)
-	if err == nil {
-		err = r.trail.CheckAudit()
-	}
 	if err != nil {
 		return removed, err
 	}
 	removed.Repositories, err = r.Store.RemoveUpstream(ctx, found)
-	r.trail.RecordChange(ctx, "upstream remove", in.Name, fmt.Sprint(removed.Repositories, " repositories"), err)
+	api.Record(ctx, in.Name, fmt.Sprint(removed.Repositories, " repositories"), err)
 	return removed, err
 }

@@ -3,6 +3,7 @@ package webhooks
 import (
 	"context"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -26,14 +27,17 @@ func (r *routes) setPaused(verb string, paused bool) func(context.Context, *Name
 	}
 }
 
-func (r *routes) retry(ctx context.Context, in *struct {
-	Named
-	Discard bool `query:"discard" doc:"Forget the events that were set aside, instead of sending them."`
-}) (*Webhook, error) {
+// RetryWebhookInput is the input of RetryWebhook.
+type RetryWebhookInput struct {
+	Name    string `path:"name" maxLength:"255"`
+	Discard bool   `query:"discard" doc:"Forget the events that were set aside, instead of sending them."`
+}
+
+func (r *routes) retry(ctx context.Context, in *RetryWebhookInput) (*Webhook, error) {
 	if in.Discard {
-		return r.change(ctx, "discard", &in.Named, func(put *proto.PutWebhook) { put.Discard = true })
+		return r.change(ctx, "discard", &Named{in.Name}, func(put *proto.PutWebhook) { put.Discard = true })
 	}
-	return r.change(ctx, "retry", &in.Named, func(put *proto.PutWebhook) { put.Retry = true })
+	return r.change(ctx, "retry", &Named{in.Name}, func(put *proto.PutWebhook) { put.Retry = true })
 }
 
 func (r *routes) remove(ctx context.Context, in *Named) (struct{}, error) {
@@ -47,10 +51,8 @@ func (r *routes) remove(ctx context.Context, in *Named) (struct{}, error) {
 func (r *routes) test(ctx context.Context, in *Named) (d Delivery, err error) {
 	hook, err := r.find(ctx, in.Name)
 	if err == nil {
-		err = r.audited(ctx, "test", in.Name, "", func() error {
-			d = deliveryOf(r.hooks.Test(ctx, hook))
-			return nil
-		})
+		d = deliveryOf(r.hooks.Test(ctx, hook))
+		api.Record(ctx, in.Name, "", nil)
 	}
 	return d, err
 }

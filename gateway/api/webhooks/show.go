@@ -105,10 +105,13 @@ func (r *routes) show(ctx context.Context, in *Named) (*Webhook, error) {
 	return r.describe(hook, refusedShown)
 }
 
-func (r *routes) list(ctx context.Context, in *struct {
+// ListWebhooksInput is the input of ListWebhooks.
+type ListWebhooksInput struct {
 	api.Page
 	Project string `query:"project" maxLength:"255" doc:"Only those that belong to this project."`
-}) (*api.List[Webhook], error) {
+}
+
+func (r *routes) list(ctx context.Context, in *ListWebhooksInput) (*api.List[Webhook], error) {
 	if err := r.store.CatchUp(ctx); err != nil {
 		return nil, err
 	}

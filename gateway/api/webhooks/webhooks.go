@@ -15,17 +15,12 @@ import (
 )
 
 // Trail records who has changed what.
-type Trail interface {
-	// CheckAudit fails while changes can't be recorded.
-	CheckAudit() error
-	RecordChange(ctx context.Context, event, object, change string, err error)
-}
+type Trail api.Trail
 
 type routes struct {
 	api   *api.API
 	store *metadata.Store
 	hooks *webhook.Webhooks
-	trail Trail
 }
 
 // Named has a request name a webhook.
@@ -33,21 +28,49 @@ type Named struct {
 	Name string `path:"name" maxLength:"255"`
 }
 
+// The routes about webhooks.
+var (
+	ListWebhooks = api.Op[ListWebhooksInput, api.List[Webhook]]{ID: "listWebhooks", Method: "GET", Path: "/webhooks", Needs: api.NeedsAdmin,
+		On: api.Filtered("project"), Summary: "The webhooks that you manage, by name."}
+	AddWebhook = api.Op[api.Body[NewWebhook], Webhook]{ID: "addWebhook", Method: "POST", Path: "/webhooks", Needs: api.NeedsAdmin,
+		On: api.InHandler("repositories"), Audit: "webhook add", Summary: "Add a webhook, which gets events from now on."}
+	ChangeWebhook = api.Op[ChangeWebhookInput, Webhook]{ID: "changeWebhook", Method: "PATCH", Path: "/webhooks/{name}",
+		Needs: api.NeedsAdmin, On: api.InHandler("repositories"), Audit: "webhook change",
+		Summary: "Change the given settings of a webhook. What waits for it stays."}
+	GetWebhook = api.Op[Named, Webhook]{ID: "getWebhook", Method: "GET", Path: "/webhooks/{name}", Needs: api.NeedsAdmin,
+		On: api.InHandler("name"), Summary: "A webhook with its last answers, and the events that it has refused."}
+	RemoveWebhook = api.Op[Named, api.None]{ID: "removeWebhook", Method: "DELETE", Path: "/webhooks/{name}", Needs: api.NeedsAdmin,
+		On: api.InHandler("name"), Audit: "webhook remove", Summary: "Remove a webhook and its queued events."}
+	TestWebhook = api.Op[Named, Delivery]{ID: "testWebhook", Method: "POST", Path: "/webhooks/{name}/test", Needs: api.NeedsAdmin,
+		On: api.InHandler("name"), Audit: "webhook test", Summary: "Send one event with the action test, and tell the answer."}
+	RetryWebhook = api.Op[RetryWebhookInput, Webhook]{ID: "retryWebhook", Method: "POST", Path: "/webhooks/{name}/retry",
+		Needs: api.NeedsAdmin, On: api.InHandler("name"), Audit: "webhook retry",
+		Summary: "Try now, beginning with the events that were set aside."}
+	PauseWebhook = api.Op[Named, Webhook]{ID: "pauseWebhook", Method: "POST", Path: "/webhooks/{name}/pause", Needs: api.NeedsAdmin,
+		On: api.InHandler("name"), Audit: "webhook pause", Summary: "Send nothing for now. Events wait."}
+	ResumeWebhook = api.Op[Named, Webhook]{ID: "resumeWebhook", Method: "POST", Path: "/webhooks/{name}/resume", Needs: api.NeedsAdmin,
+		On: api.InHandler("name"), Audit: "webhook resume", Summary: "End a pause."}
+)
+
+// ChangeWebhookInput is the input of ChangeWebhook.
+type ChangeWebhookInput = struct {
+	Named
+	Body WebhookSettings
+}
+
 // Register adds the routes to the API.
 func Register(a *api.API, hooks *webhook.Webhooks, trail Trail) {
-	r := &routes{a, hooks.Store, hooks, trail}
-	route := func(id, method, path, summary string) api.Route {
-		return api.Route{ID: id, Method: method, Path: "/webhooks" + path, Summary: summary, Needs: api.NeedsAdmin}
-	}
-	api.AddAnswer(a, route("listWebhooks", http.MethodGet, "", "The webhooks that you manage, by name."), r.list)
-	api.AddAnswer(a, route("addWebhook", http.MethodPost, "", "Add a webhook, which gets events from now on."), r.add)
-	api.AddAnswer(a, route("changeWebhook", http.MethodPatch, "/{name}", "Change the given settings of a webhook. What waits for it stays."), r.changeSettings)
-	api.AddAnswer(a, route("getWebhook", http.MethodGet, "/{name}", "A webhook with its last answers, and the events that it has refused."), r.show)
-	api.AddAnswer(a, route("removeWebhook", http.MethodDelete, "/{name}", "Remove a webhook and its queued events."), r.remove)
-	api.AddAnswer(a, route("testWebhook", http.MethodPost, "/{name}/test", "Send one event with the action test, and tell the answer."), r.test)
-	api.AddAnswer(a, route("retryWebhook", http.MethodPost, "/{name}/retry", "Try now, beginning with the events that were set aside."), r.retry)
-	api.AddAnswer(a, route("pauseWebhook", http.MethodPost, "/{name}/pause", "Send nothing for now. Events wait."), r.setPaused("pause", true))
-	api.AddAnswer(a, route("resumeWebhook", http.MethodPost, "/{name}/resume", "End a pause."), r.setPaused("resume", false))
+	r := &routes{a, hooks.Store, hooks}
+	g := api.Group{API: a, Trail: trail}
+	ListWebhooks.HandlePointer(g, r.list)
+	AddWebhook.HandlePointer(g, r.add)
+	ChangeWebhook.HandlePointer(g, r.changeSettings)
+	GetWebhook.HandlePointer(g, r.show)
+	RemoveWebhook.Handle(g, r.remove)
+	TestWebhook.Handle(g, r.test)
+	RetryWebhook.HandlePointer(g, r.retry)
+	PauseWebhook.HandlePointer(g, r.setPaused("pause", true))
+	ResumeWebhook.HandlePointer(g, r.setPaused("resume", false))
 }
 
 // manages returns a function that says which webhooks the caller manages by a policy.
@@ -76,10 +99,7 @@ func (r *routes) find(ctx context.Context, name string) (*proto.Webhook, error) 
 
 // audited does something to a webhook, and records that.
 func (r *routes) audited(ctx context.Context, verb, name, change string, do func() error) error {
-	if err := r.trail.CheckAudit(); err != nil {
-		return err
-	}
 	err := do()
-	r.trail.RecordChange(ctx, "webhook "+verb, name, change, err)
+	api.RecordAs(ctx, "webhook "+verb, name, change, err)
 	return err
 }

@@ -66,24 +66,16 @@ func New(cfg Config) *Engine {
 
 // Register adds the routes to the API.
 func (e *Engine) Register(a *api.API) {
-	api.AddAnswer(a, api.Route{
-		ID: "dumpConfiguration", Method: http.MethodGet, Path: "/configuration", Needs: api.NeedsOperate,
-		Summary: "All that is configured in the cluster, as a file without secrets.",
-	}, e.dump)
-	api.AddAnswer(a, api.Route{
-		ID: "applyConfiguration", Method: http.MethodPost, Path: "/configuration", Needs: api.NeedsOperate, MaxBodyBytes: configfile.MaxBytes,
-		Summary: "Make the cluster match files, or tell the difference. If they have mistakes, nothing changes.",
-	}, func(ctx context.Context, in *struct{ Body configfile.ApplyRequest }) (*configfile.ApplyResult, error) {
+	g := api.Group{API: a}
+	configfile.DumpConfiguration.HandlePointer(g, e.dump)
+	configfile.ApplyConfiguration.HandlePointer(g, func(ctx context.Context, in *struct{ Body configfile.ApplyRequest }) (*configfile.ApplyResult, error) {
 		answer, result, err := e.apply(ctx, in.Body)
 		if !in.Body.DryRun {
 			e.Runs.WithLabelValues(result).Inc()
 		}
 		return answer, err
 	})
-	api.AddAnswer(a, api.Route{
-		ID: "getConfigurationSchema", Method: http.MethodGet, Path: "/configuration/schema.json", Needs: api.NeedsNothing,
-		Summary: "The JSON Schema of these files, for editors.",
-	}, func(context.Context, *struct{}) (map[string]any, error) { return configfile.Schema(), nil })
+	configfile.GetConfigurationSchema.Handle(g, func(context.Context, *struct{}) (map[string]any, error) { return configfile.Schema(), nil })
 }
 
 func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (answer *configfile.ApplyResult, result string, err error) {

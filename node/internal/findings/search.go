@@ -122,7 +122,7 @@ func (c cursor) String() string {
 
 func parseCursor(text string) (c cursor, err error) {
 	if _, err := fmt.Sscan(strings.ReplaceAll(text, ",", " "), &c.pulled, &c.pushed, &c.repository, &c.digest); err != nil && text != "" {
-		return c, invalid("after must be the value of next from the previous page: begin again without it")
+		return c, api.Invalid("after must be the value of next from the previous page: begin again without it")
 	}
 	return c, nil
 }

@@ -41,15 +41,31 @@ type Access struct {
 
 // Register adds the routes about all this to the JSON API, but for what everybody has (RegisterOwn).
 func (o *Access) Register(a *api.API) {
+	g := api.Group{API: a, Trail: &o.Trail}
 	o.registerAccounts(a)
-	o.registerDepartures(a)
-	o.registerInvitations(a)
-	o.registerPolicy(a)
-	o.registerLogins(a)
-	o.registerUserCheck(a)
-	o.registerRestore(a)
-}
-
-func add[In, Out any](a *api.API, needs api.Need, id, method, path, summary string, operation func(ctx context.Context, in *In) (Out, error)) {
-	api.AddAnswer(a, api.Route{ID: id, Method: method, Path: path, Summary: summary, Needs: needs}, operation)
+	Depart.HandlePointer(g, func(ctx context.Context, in *api.Body[Departure]) (*Departed, error) {
+		by, err := o.accountsFor(ctx, a, in.Body.Kind)
+		if err != nil {
+			return nil, err
+		}
+		return by.depart(ctx, in.Body)
+	})
+	AcceptInvitation.HandlePointer(g, func(ctx context.Context, in *api.Body[Acceptance]) (*Accepted, error) {
+		return o.accept(ctx, in.Body)
+	})
+	GetPolicy.HandlePointer(g, func(ctx context.Context, _ *api.None) (*Policy, error) { return o.Policy(ctx) })
+	SetPolicy.HandlePointer(g, func(ctx context.Context, in *api.Body[NewPolicy]) (*PolicyChange, error) {
+		return o.SetPolicy(ctx, in.Body)
+	})
+	CheckPolicy.HandlePointer(g, func(ctx context.Context, in *CheckPolicyInput) (*PolicyCheck, error) {
+		return o.CheckPolicy(ctx, in.Subject, in.Repository, in.Groups)
+	})
+	EndLogins.HandlePointer(g, func(ctx context.Context, in *EndLoginsInput) (*LoginsEnded, error) {
+		return o.EndLogins(ctx, in.User)
+	})
+	CheckUser.HandlePointer(g, func(ctx context.Context, in *CheckUserInput) (*UserCheck, error) {
+		return o.CheckUser(ctx, in.User)
+	})
+	GetRestore.Handle(g, func(context.Context, *api.None) (RestoreState, error) { return o.restoreState(), nil })
+	AbandonRestore.Handle(g, o.abandonRestore)
 }

@@ -44,17 +44,6 @@ type Departed struct {
 	Warnings  []string   `json:"warnings,omitempty"`
 }
 
-func (o *Access) registerDepartures(a *api.API) {
-	const summary = "Disable, remove or log out a user or robot, list what it leaves behind, and disable the robots whose secrets it has seen."
-	add(a, api.NeedsAdmin, "depart", http.MethodPost, "/departures", summary, func(ctx context.Context, in *struct{ Body Departure }) (*Departed, error) {
-		by, err := o.accountsFor(ctx, a, in.Body.Kind)
-		if err != nil {
-			return nil, err
-		}
-		return by.depart(ctx, in.Body)
-	})
-}
-
 func (o *Access) depart(ctx context.Context, d Departure) (*Departed, error) {
 	unrecorded := o.checkOriginLevel("the record of who has seen secrets needs")
 	if d.DisableRobots && unrecorded != nil {

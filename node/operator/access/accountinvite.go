@@ -43,13 +43,6 @@ type Accepted struct {
 	Name string `json:"name" doc:"The name to log in with."`
 }
 
-func (o *Access) registerInvitations(a *api.API) {
-	add(a, api.NeedsNothing, "acceptInvitation", http.MethodPost, "/invitations/accept", "Set your password by an invitation, which is then used up.",
-		func(ctx context.Context, in *struct{ Body Acceptance }) (*Accepted, error) {
-			return o.accept(ctx, in.Body)
-		})
-}
-
 func (i Invite) life() time.Duration { return cmp.Or(i.TTL, defaultInvitationLife) }
 
 // invite gives a user an invitation if one is asked for, and puts its link into the answer.

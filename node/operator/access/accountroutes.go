@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
 )
@@ -20,44 +19,36 @@ type Named struct {
 // registerAccounts adds the routes about accounts. Who administers repositories, but does not operate the cluster, has them for the robots
 // of these repositories.
 func (o *Access) registerAccounts(a *api.API) {
-	add(a, api.NeedsAdmin, "listAccounts", http.MethodGet, "/accounts", "All accounts of a kind that you may manage.", func(ctx context.Context, in *OfKind) ([]Account, error) {
+	g := api.Group{API: a, Trail: &o.Trail}
+	ListAccounts.Handle(g, func(ctx context.Context, in *OfKind) ([]Account, error) {
 		by, err := o.accountsFor(ctx, a, in.Kind)
 		if err != nil {
 			return nil, err
 		}
 		return by.Accounts(ctx, in.Kind)
 	})
-	add(a, api.NeedsAdmin, "createAccount", http.MethodPost, "/accounts", "Make an account. A password or secret that atoll makes is shown once.", func(ctx context.Context, in *struct{ Body NewAccount }) (*AccountAnswer, error) {
+	CreateAccount.HandlePointer(g, func(ctx context.Context, in *api.Body[NewAccount]) (*AccountAnswer, error) {
 		by, err := o.accountsFor(ctx, a, in.Body.Kind)
 		if err != nil {
 			return nil, err
 		}
 		return by.CreateAccount(ctx, in.Body)
 	})
-	add(a, api.NeedsAdmin, "getAccount", http.MethodGet, "/accounts/{name}", "One account.", func(ctx context.Context, in *struct {
-		OfKind
-		Named
-	}) (Account, error) {
+	GetAccount.Handle(g, func(ctx context.Context, in *GetAccountInput) (Account, error) {
 		by, err := o.accountsFor(ctx, a, in.Kind)
 		if err != nil {
 			return Account{}, err
 		}
 		return by.Account(ctx, in.Kind, in.Name)
 	})
-	add(a, api.NeedsAdmin, "changeAccount", http.MethodPatch, "/accounts/{name}", "Change an account.", func(ctx context.Context, in *struct {
-		Named
-		Body AccountChange
-	}) (*AccountAnswer, error) {
+	ChangeAccount.HandlePointer(g, func(ctx context.Context, in *ChangeAccountInput) (*AccountAnswer, error) {
 		by, err := o.accountsFor(ctx, a, in.Body.Kind)
 		if err != nil {
 			return nil, err
 		}
 		return by.ChangeAccount(ctx, in.Name, in.Body)
 	})
-	add(a, api.NeedsAdmin, "removeAccount", http.MethodDelete, "/accounts/{name}", "Remove an account, and its roles in projects. Its sessions and tokens are revoked at once.", func(ctx context.Context, in *struct {
-		OfKind
-		Named
-	}) (*AccountAnswer, error) {
+	RemoveAccount.HandlePointer(g, func(ctx context.Context, in *RemoveAccountInput) (*AccountAnswer, error) {
 		by, err := o.accountsFor(ctx, a, in.Kind)
 		if err != nil {
 			return nil, err

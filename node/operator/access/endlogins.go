@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -86,12 +84,4 @@ func (o *Access) spelling(name string) string {
 		}
 	}
 	return name
-}
-
-func (o *Access) registerLogins(a *api.API) {
-	add(a, api.NeedsOperate, "endLogins", http.MethodDelete, "/logins", "End all logins of a user who has no account here.", func(ctx context.Context, in *struct {
-		User string `query:"user" required:"true" doc:"The user's name in the policy, with the prefix."`
-	}) (*LoginsEnded, error) {
-		return o.EndLogins(ctx, in.User)
-	})
 }

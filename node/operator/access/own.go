@@ -65,48 +65,33 @@ type NewSecret struct {
 
 // RegisterOwn adds to the API what everybody may do about themselves.
 func (o *Access) RegisterOwn(a *api.API) {
-	o.registerOwnCheck(a)
-	api.Add(a, api.Route{ID: "getMe", Method: http.MethodGet, Path: "/me", Summary: "Who you are here.", Needs: api.NeedsNothing}, func(ctx context.Context, _ *struct{}) (*api.Answer[Me], error) {
-		return &api.Answer[Me]{Body: me(ctx, a)}, nil
+	g := api.Group{API: a, Trail: &o.Trail}
+	CheckOwnPermissions.HandlePointer(g, func(ctx context.Context, in *CheckOwnPermissionsInput) (*PolicyCheck, error) {
+		return o.checkOwn(ctx, a, in.Repository)
 	})
-	add(a, api.NeedsLogin, "beginSession", http.MethodPost, "/me/sessions", "Begin a session, with a name and a password or secret. It lasts for 12 hours. With another session, it ends no later than that one.", func(ctx context.Context, in *struct {
-		Body struct {
-			Client string `json:"client" maxLength:"200" doc:"A description of the client that begins the session."`
-		}
-	}) (*NewSession, error) {
+	GetMe.Handle(g, func(ctx context.Context, _ *api.None) (Me, error) {
+		return me(ctx, a), nil
+	})
+	BeginSession.HandlePointer(g, func(ctx context.Context, in *api.Body[BeginSessionRequest]) (*NewSession, error) {
 		if a.Open() {
 			return nil, &api.Error{Status: http.StatusConflict, Code: "no_login", Message: "nobody logs in here (auth.enabled is false): everybody may do everything with images"}
 		}
 		return o.beginSession(ctx, in.Body.Client)
 	})
-	add(a, api.NeedsLogin, "listSessions", http.MethodGet, "/me/sessions", "Your sessions, the oldest first.", func(ctx context.Context, _ *struct{}) ([]Session, error) { return o.sessions(ctx) })
-	add(a, api.NeedsLogin, "endSession", http.MethodDelete, "/me/sessions/{id}", "End one of your sessions, on all nodes at once.", func(ctx context.Context, in *struct {
-		ID string `path:"id" doc:"A session's id, or current."`
-	}) (struct{}, error) {
+	ListSessions.Handle(g, func(ctx context.Context, _ *api.None) ([]Session, error) { return o.sessions(ctx) })
+	EndSession.Handle(g, func(ctx context.Context, in *EndSessionInput) (struct{}, error) {
 		return struct{}{}, o.endSession(ctx, in.ID)
 	})
-	add(a, api.NeedsLogin, "changePassword", http.MethodPut, "/me/password", "Change your password. Log in to this request with the present one: a session is not enough.", func(ctx context.Context, in *struct {
-		Body struct {
-			Password Secret `json:"password"`
-		}
-	}) (struct{}, error) {
+	ChangePassword.Handle(g, func(ctx context.Context, in *api.Body[ChangePasswordRequest]) (struct{}, error) {
 		return struct{}{}, o.changeOwnPassword(ctx, in.Body.Password)
 	})
-	add(a, api.NeedsLogin, "listSecrets", http.MethodGet, "/me/secrets", "Your secrets for programs, which can be used in place of your password.", func(ctx context.Context, _ *struct{}) ([]AccountSecret, error) { return o.ownSecrets(ctx) })
-	add(a, api.NeedsLogin, "createSecret", http.MethodPost, "/me/secrets", "Make a secret for a program of yours. It is shown once.", func(ctx context.Context, in *struct {
-		Body struct {
-			Description string        `json:"description" maxLength:"1024" doc:"What it is for."`
-			Days        int           `json:"days" minimum:"1" maximum:"366" doc:"How long it counts."`
-			TTL         time.Duration `json:"ttl,omitempty" minimum:"0" doc:"Ends it sooner than days does, after so many nanoseconds."`
-		}
-	}) (*NewSecret, error) {
+	ListSecrets.Handle(g, func(ctx context.Context, _ *api.None) ([]AccountSecret, error) { return o.ownSecrets(ctx) })
+	CreateSecret.HandlePointer(g, func(ctx context.Context, in *api.Body[CreateSecretRequest]) (*NewSecret, error) {
 		days := time.Duration(in.Body.Days) * 24 * time.Hour
 		return o.createOwnSecret(ctx, in.Body.Description, min(days, cmp.Or(in.Body.TTL, days)))
 	})
-	add(a, api.NeedsLogin, "revokeSecret", http.MethodDelete, "/me/secrets/{id}", "End one of your secrets.", func(ctx context.Context, in *struct {
-		ID string `path:"id"`
-	}) (struct{}, error) {
-		return struct{}{}, o.changeOwn(ctx, "secret revoke", in.ID, func(record *atoll.Account) error { return revokeSecret(record, in.ID) })
+	RevokeSecret.Handle(g, func(ctx context.Context, in *RevokeSecretInput) (struct{}, error) {
+		return struct{}{}, o.changeOwn(ctx, in.ID, func(record *atoll.Account) error { return revokeSecret(record, in.ID) })
 	})
 }
 
@@ -129,9 +114,6 @@ func hasAccount(who login.Identity) bool {
 }
 
 func (o *Access) beginSession(ctx context.Context, client string) (*NewSession, error) {
-	if err := o.CheckAudit(); err != nil {
-		return nil, err
-	}
 	secret, ends, err := o.Recorder.Begin(ctx, o.Store, api.CallerOf(ctx), client, o.Now().Add(sessionLife))
 	if errors.Is(err, login.ErrNoSession) {
 		return nil, &api.Error{Status: http.StatusUnauthorized, Code: "unauthenticated", Message: err.Error()}
@@ -142,7 +124,7 @@ func (o *Access) beginSession(ctx context.Context, client string) (*NewSession, 
 	if err != nil {
 		return nil, err
 	}
-	o.RecordChange(ctx, "session begin", api.CallerOf(ctx).Name(), client, nil)
+	api.Record(ctx, api.CallerOf(ctx).Name(), client, nil)
 	return &NewSession{Secret: Secret(secret), Expires: ends.UTC()}, nil
 }
 
@@ -187,7 +169,7 @@ func (o *Access) changeOwnPassword(ctx context.Context, password Secret) error {
 	if password == "" {
 		return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: "the new password is empty"}
 	}
-	return o.changeOwn(ctx, "password", "another password", func(record *atoll.Account) error {
+	return o.changeOwn(ctx, "another password", func(record *atoll.Account) error {
 		_, err := setPassword(record, password)
 		return err
 	})
@@ -206,7 +188,7 @@ func (o *Access) createOwnSecret(ctx context.Context, description string, ttl ti
 		return nil, &api.Error{Status: http.StatusForbidden, Code: "password_needed", Message: "log in with your password to make a secret: it would outlast what you have logged in with"}
 	}
 	made = &NewSecret{}
-	err = o.changeOwn(ctx, "secret create", description, func(record *atoll.Account) (err error) {
+	err = o.changeOwn(ctx, description, func(record *atoll.Account) (err error) {
 		made.Secret, err = appendSecret(record, time.Now(), ttl, description)
 		made.Account = accountOf(record, time.Now())
 		return err
@@ -215,13 +197,10 @@ func (o *Access) createOwnSecret(ctx context.Context, description string, ttl ti
 }
 
 // changeOwn changes the account of who asks, and writes that down.
-func (o *Access) changeOwn(ctx context.Context, event, change string, edit func(*atoll.Account) error) error {
+func (o *Access) changeOwn(ctx context.Context, change string, edit func(*atoll.Account) error) error {
 	who := api.CallerOf(ctx)
 	if !hasAccount(who) {
 		return &api.Error{Status: http.StatusConflict, Code: "no_account", Message: who.Name() + " has no user account here: change it where you log in"}
-	}
-	if err := o.CheckAudit(); err != nil {
-		return err
 	}
 	_, err := o.Store.ChangeAccount(ctx, who.Subject.Name, edit)
 	if errors.Is(err, metadata.ErrAccountUnknown) {
@@ -229,6 +208,6 @@ func (o *Access) changeOwn(ctx context.Context, event, change string, edit func(
 	} else if err != nil {
 		err = explainAccess(err)
 	}
-	o.RecordChange(ctx, "user "+event, who.Subject.Name, change, err)
+	api.Record(ctx, who.Subject.Name, change, err)
 	return err
 }

@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
@@ -240,18 +238,4 @@ func (o *Access) CheckPolicy(ctx context.Context, subject, image string, groups 
 		check.Warnings = append(check.Warnings, "the permission bypass-gates also lets it read the images that gates and bans refuse there")
 	}
 	return check, nil
-}
-
-func (o *Access) registerPolicy(a *api.API) {
-	add(a, api.NeedsOperate, "getPolicy", http.MethodGet, "/policy", "Who may do what.", func(ctx context.Context, _ *struct{}) (*Policy, error) { return o.Policy(ctx) })
-	add(a, api.NeedsOperate, "setPolicy", http.MethodPut, "/policy", "Change who may do what, or tell what would change.", func(ctx context.Context, in *struct{ Body NewPolicy }) (*PolicyChange, error) {
-		return o.SetPolicy(ctx, in.Body)
-	})
-	add(a, api.NeedsOperate, "checkPolicy", http.MethodGet, "/policy/check", "What somebody may do with an image, and why.", func(ctx context.Context, in *struct {
-		Subject    string   `query:"subject" required:"true" doc:"Who: user:NAME, robot:NAME, group:NAME or anonymous."`
-		Repository string   `query:"repository" required:"true" doc:"A repository or an image."`
-		Groups     []string `query:"group,explode" doc:"Groups besides those of the account."`
-	}) (*PolicyCheck, error) {
-		return o.CheckPolicy(ctx, in.Subject, in.Repository, in.Groups)
-	})
 }

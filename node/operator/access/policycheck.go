@@ -87,11 +87,3 @@ func (o *Access) checkOwn(ctx context.Context, a *api.API, image string) (*Polic
 	}
 	return check, nil
 }
-
-func (o *Access) registerOwnCheck(a *api.API) {
-	add(a, api.NeedsLogin, "checkOwnPermissions", http.MethodGet, "/me/check", "What you may do with an image, and why.", func(ctx context.Context, in *struct {
-		Repository string `query:"repository" required:"true" maxLength:"1024" doc:"A repository or an image."`
-	}) (*PolicyCheck, error) {
-		return o.checkOwn(ctx, a, in.Repository)
-	})
-}

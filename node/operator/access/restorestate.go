@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -57,16 +56,7 @@ func (o *Access) RestoreProblem() string {
 }
 
 func (o *Access) abandonRestore(ctx context.Context, _ *struct{}) (RestoreState, error) {
-	if err := o.CheckAudit(); err != nil {
-		return RestoreState{}, err
-	}
 	err := o.Store.AbandonRestore(ctx)
-	o.RecordChange(ctx, "restore abandon", "cluster", "", err)
+	api.Record(ctx, "cluster", "", err)
 	return o.restoreState(), err
-}
-
-func (o *Access) registerRestore(a *api.API) {
-	add(a, api.NeedsOperate, "getRestore", http.MethodGet, "/restore", "The last restore of a backup into the cluster.",
-		func(context.Context, *struct{}) (RestoreState, error) { return o.restoreState(), nil })
-	add(a, api.NeedsOperate, "abandonRestore", http.MethodPost, "/restore/abandon", "End an unfinished restore, and keep what it has restored.", o.abandonRestore)
 }

@@ -102,17 +102,13 @@ func (t *team) checkProject(rules *policy.Compiled, robot *atoll.Account) error 
 	case !rules.Owns(t.who, robot.Project):
 		return errNotOwned(robot.Project)
 	case policy.ProjectOfRobot(name) != robot.Project:
-		return denied(fmt.Sprintf("a robot of project %s needs a name like %[1]s+ci", robot.Project))
+		return api.Denied("a robot of project %s needs a name like %[1]s+ci", robot.Project)
 	}
 	return nil
 }
 
 func errNotOwned(project string) error {
-	return denied(fmt.Sprintf("you own no project %.80q: name the robot PROJECT+NAME, with one of yours", project))
-}
-
-func denied(message string) error {
-	return &api.Error{Status: http.StatusForbidden, Code: "denied", Message: message}
+	return api.Denied("you own no project %.80q: name the robot PROJECT+NAME, with one of yours", project)
 }
 
 // ChangeAccount changes a robot that the caller manages, so that they still do.
@@ -145,13 +141,13 @@ func (t *team) DeleteAccount(ctx context.Context, name string) error {
 func checkTeamRobot(manager *policy.Manager, before, after *atoll.Account) error {
 	switch beyond := manager.Beyond(policy.CompileOwn(after.Rules)); {
 	case !slices.Equal(before.GetGroups(), after.Groups):
-		return denied("only operators change the groups of robots: say what it may do in which repositories")
+		return api.Denied("only operators change the groups of robots: say what it may do in which repositories")
 	case after.Project != "": // policy.CheckProjectOwn limits its rules.
 	case len(after.Rules) == 0:
-		return denied("say what the robot may do in which repositories: only operators manage robots without permissions of their own")
+		return api.Denied("say what the robot may do in which repositories: only operators manage robots without permissions of their own")
 	case beyond != "":
-		return denied(fmt.Sprintf("you can't grant permissions in %s: that requires the admin permission for all repositories that it matches, "+
-			"or a robot of a project that you own, with a name like PROJECT+ci", beyond))
+		return api.Denied("you can't grant permissions in %s: that requires the admin permission for all repositories that it matches, "+
+			"or a robot of a project that you own, with a name like PROJECT+ci", beyond)
 	}
 	return nil
 }

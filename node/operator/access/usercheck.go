@@ -172,12 +172,3 @@ func (c *UserCheck) remark(text string) {
 		c.Warnings = append(c.Warnings, "refusals tell this user: "+text)
 	}
 }
-
-func (o *Access) registerUserCheck(a *api.API) {
-	const summary = "What an account, the directory or the last login says of a person, and which rules apply."
-	add(a, api.NeedsOperate, "checkUser", http.MethodGet, "/users/check", summary, func(ctx context.Context, in *struct {
-		User string `query:"user" required:"true" doc:"The name, with or without the prefix of an issuer or the directory."`
-	}) (*UserCheck, error) {
-		return o.CheckUser(ctx, in.User)
-	})
-}

@@ -1,0 +1,17 @@
+package api
+
+import "context"
+
+// Add adds a route whose handler checks permissions on repositories and writes the audit log itself.
+//
+// Deprecated: declare an Op, and use HandleResponse.
+func Add[In, Out any](a *API, route Route, handle func(ctx context.Context, in *In) (*Out, error)) {
+	add(a, route, handle)
+}
+
+// AddAnswer is Add for a route whose answer has a body and nothing else.
+//
+// Deprecated: declare an Op, and use Op.Handle.
+func AddAnswer[In, Out any](a *API, route Route, handle func(ctx context.Context, in *In) (Out, error)) {
+	addAnswer(a, route, handle)
+}
