@@ -13,11 +13,11 @@ type List[T any] struct {
 	Next string `json:"next,omitempty" doc:"What to give as after to get the next page. Absent on the last page."`
 }
 
-// Paging returns the page itself, so that a client can turn the pages of any input that embeds it.
-func (p *Page) Paging() *Page { return p }
+// Lister is a List, or an answer that embeds one.
+type Lister[T any] interface{ Entries() []T }
 
-// Entries returns the fields of the list, so that a client can read any answer that embeds it.
-func (l List[T]) Entries() (items []T, next string) { return l.Items, l.Next }
+// Entries implements Lister.
+func (l List[T]) Entries() []T { return l.Items }
 
 // PageOf returns a page of records that are sorted by name, each as show describes it.
 func PageOf[R, T any](page Page, records []R, name func(R) string, show func(R) (T, error)) (List[T], error) {

@@ -14,8 +14,9 @@ import (
 
 // Request is a call of a route as it is sent.
 type Request struct {
-	// Path comes after Prefix, and includes the query.
+	// Path comes after Prefix.
 	Method, Path string
+	Query        url.Values
 	Header       http.Header
 	// Body is sent as JSON; nil for none.
 	Body any
@@ -24,20 +25,18 @@ type Request struct {
 // Request encodes a call. It leaves out parameters with the zero value, so they get the server's default.
 func (op Op[In, Out]) Request(in In) Request {
 	all := parametersOf(&in)
-	request := Request{Method: op.Method, Path: all.fill(op.Path), Header: http.Header{}}
-	query := url.Values{}
+	request := Request{Method: op.Method, Path: all.fill(op.Path), Query: url.Values{}, Header: http.Header{}}
 	for _, p := range all {
 		switch {
 		case p.place == "body":
 			request.Body = p.value.Interface()
 		case p.isZero():
 		case p.place == "query":
-			query[p.name] = p.texts()
+			request.Query[p.name] = p.texts()
 		case p.place == "header":
 			request.Header.Set(p.name, p.value.String())
 		}
 	}
-	request.Path = strings.TrimSuffix(request.Path+"?"+query.Encode(), "?")
 	return request
 }
 
@@ -47,12 +46,19 @@ type Sender func(ctx context.Context, method, path string, body, into any) error
 // Call calls the route. The answer is never nil, and it is empty after a refusal.
 func (op Op[In, Out]) Call(ctx context.Context, send Sender, in In) (*Out, error) {
 	out := new(Out)
-	request := op.Request(in)
-	if len(request.Header) > 0 { // A precondition must not get lost.
-		return out, fmt.Errorf("call %s: this client can't send headers", op.ID)
-	}
-	return out, send(ctx, request.Method, request.Path, request.Body, out)
+	return out, op.Request(in).Send(ctx, send, out)
 }
+
+// Send sends the request, and decodes the answer into into.
+func (r Request) Send(ctx context.Context, send Sender, into any) error {
+	if len(r.Header) > 0 { // A precondition must not get lost.
+		return fmt.Errorf("%s %s: this client can't send headers", r.Method, r.Path)
+	}
+	return send(ctx, r.Method, r.Target(), r.Body, into)
+}
+
+// Target returns the path with the query.
+func (r Request) Target() string { return strings.TrimSuffix(r.Path+"?"+r.Query.Encode(), "?") }
 
 // parameter is a field of a route's input. Its place is path, query, header, body, or json for a field at the top of the body.
 type parameter struct {

@@ -6,10 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator"
@@ -55,11 +56,9 @@ func (r *restore) checkProjectsAt(ctx context.Context, level uint32) error {
 	}
 	var warnings []string
 	for after, more := "", true; more; {
-		var page struct {
-			Items []ownProject
-			Next  string
-		}
-		if err := r.get(ctx, "/projects?limit=1000&after="+url.QueryEscape(after), &page); err != nil {
+		var page projects.ProjectList
+		in := projects.ListProjectsInput{Page: api.Page{Limit: 1000, After: after}}
+		if err := r.get(ctx, projects.ListProjects.Request(in).Target(), &page); err != nil {
 			return err
 		}
 		for _, listed := range page.Items {
@@ -92,7 +91,7 @@ func (r *restore) checkProject(ctx context.Context, name string) (warning string
 		}
 	}
 	var own ownProject
-	if err := r.get(ctx, "/projects/"+name, &own); err != nil {
+	if err := r.get(ctx, projects.GetProject.Request(projects.Named{Name: name}).Target(), &own); err != nil {
 		return "", err
 	}
 	warning, objection := own.compare(theirs)
@@ -144,7 +143,7 @@ func (own ownProject) compare(theirs *atoll.Project) (warning, objection string)
 
 // get asks the API.
 func (r *restore) get(ctx context.Context, path string, answer any) error {
-	response, body, err := r.do(ctx, http.MethodGet, "/api/v1"+path, nil, nil)
+	response, body, err := r.do(ctx, http.MethodGet, api.Prefix+path, nil, nil)
 	if err == nil && (response.StatusCode != http.StatusOK || json.Unmarshal(body, answer) != nil) {
 		err = fmt.Errorf("get %s: the node answered %s: %.200s", path, response.Status, body)
 	}

@@ -38,7 +38,7 @@ func (o *Operations) Register(a *api.API) {
 	})
 	GetRepairOp.HandlePointer(g, func(context.Context, *api.None) (*Repair, error) { return o.Repair() })
 	ChangeRepairOp.HandlePointer(g, func(ctx context.Context, in *ChangeRepairInput) (*Repair, error) {
-		change, err := decodeRepairChange(given("bytes-per-second", in.BytesPerSecond, "concurrency", in.Concurrency, "rebalance-paused", in.RebalancePaused, "reencode", in.Reencode))
+		change, err := decodeRepairChange(ChangeRepairOp.Request(*in).Query)
 		if err != nil {
 			return nil, err
 		}
@@ -54,7 +54,7 @@ func (o *Operations) Register(a *api.API) {
 	})
 	ListJoinTokensOp.Handle(g, func(ctx context.Context, _ *api.None) ([]JoinTokenInfo, error) { return o.JoinTokens(ctx) })
 	CreateJoinTokenOp.HandlePointer(g, func(ctx context.Context, in *CreateJoinTokenInput) (*JoinToken, error) {
-		request, err := decodeJoinTokenRequest(given("ttl", in.TTL, "uses", in.Uses, "member", in.Member, "description", in.Description))
+		request, err := decodeJoinTokenRequest(in)
 		if err != nil {
 			return nil, err
 		}
@@ -115,15 +115,4 @@ type Quickly struct {
 // AboutNode has a request name a node. huma fills what is embedded only if it is exported.
 type AboutNode struct {
 	Node string `query:"node" required:"true" doc:"The node's name."`
-}
-
-// given makes a query of the parameters that a request has, as name and value in turn.
-func given(pairs ...string) map[string][]string {
-	query := map[string][]string{}
-	for i := 0; i+1 < len(pairs); i += 2 {
-		if pairs[i+1] != "" {
-			query[pairs[i]] = []string{pairs[i+1]}
-		}
-	}
-	return query
 }

@@ -3,8 +3,6 @@ package operator
 import (
 	"context"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -105,5 +103,5 @@ func (o *Operations) continueWithout(ctx context.Context, without []string) (*Co
 
 // Continue lets the nodes that were rolled back elect a leader without the named voters.
 func Continue(ctx context.Context, where string, without []string) (*Continuation, error) {
-	return ask[Continuation](ctx, where, question{method: http.MethodPost, path: "/continue", query: url.Values{"without": {strings.Join(without, ",")}}})
+	return ask(ctx, where, socket.WorkTimeout, ContinueOp, ContinueInput{Without: without})
 }

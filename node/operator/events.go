@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
-	"strconv"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -60,13 +58,9 @@ func ReadEvents(ctx context.Context, where string, query *EventQuery, tell func(
 }
 
 func openEvents(ctx context.Context, where string, query *EventQuery) (io.ReadCloser, error) {
-	parameters := url.Values{"action": query.Actions, "follow": {strconv.FormatBool(query.Follow)}}
-	for name, value := range map[string]string{"after": query.After, "repository": query.Repository} {
-		if value != "" {
-			parameters.Set(name, value)
-		}
-	}
-	path := "/events?" + parameters.Encode()
+	in := events.ReadEventsInput{After: query.After, Repository: query.Repository, Follow: query.Follow}
+	in.Action = query.Actions
+	path := events.ReadEvents.Request(in).Target()
 	if remote.IsServer(where) {
 		return remote.Open(ctx, where, path)
 	}

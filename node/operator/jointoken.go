@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strconv"
 	"time"
@@ -54,20 +53,15 @@ type JoinTokenRequest struct {
 	Description string
 }
 
-// encode returns the request as a query.
-func (r JoinTokenRequest) encode() url.Values {
-	return url.Values{"ttl": {r.TTL.String()}, "uses": {strconv.Itoa(r.Uses)}, "member": {r.Member}, "description": {r.Description}}
-}
-
 // decodeJoinTokenRequest is the reverse of encode. Error: socket.Malformed.
-func decodeJoinTokenRequest(query url.Values) (JoinTokenRequest, error) {
-	request := JoinTokenRequest{Member: query.Get("member"), Description: query.Get("description")}
+func decodeJoinTokenRequest(in *CreateJoinTokenInput) (JoinTokenRequest, error) {
+	request := JoinTokenRequest{Member: in.Member, Description: in.Description}
 	var err error
-	if request.TTL, err = time.ParseDuration(query.Get("ttl")); err != nil {
-		return request, socket.Malformed(fmt.Sprintf("ttl: %q is not a time like 24h", query.Get("ttl")))
+	if request.TTL, err = time.ParseDuration(in.TTL); err != nil {
+		return request, socket.Malformed(fmt.Sprintf("ttl: %q is not a time like 24h", in.TTL))
 	}
-	if request.Uses, err = strconv.Atoi(query.Get("uses")); err != nil {
-		return request, socket.Malformed(fmt.Sprintf("uses: %q is not a whole number", query.Get("uses")))
+	if request.Uses, err = strconv.Atoi(in.Uses); err != nil {
+		return request, socket.Malformed(fmt.Sprintf("uses: %q is not a whole number", in.Uses))
 	}
 	return request, nil
 }

@@ -61,19 +61,18 @@ type RepairChange struct {
 	Reencode        *bool
 }
 
-// encode returns the change as a query.
-func (c RepairChange) encode() url.Values {
-	query := url.Values{}
-	set := func(key string, given bool, value func() any) {
-		if given {
-			query.Set(key, fmt.Sprint(value()))
-		}
+func (c RepairChange) input() ChangeRepairInput {
+	return ChangeRepairInput{
+		BytesPerSecond: textOrEmpty(c.BytesPerSecond), Concurrency: textOrEmpty(c.Concurrency),
+		RebalancePaused: textOrEmpty(c.RebalancePaused), Reencode: textOrEmpty(c.Reencode),
 	}
-	set("bytes-per-second", c.BytesPerSecond != nil, func() any { return *c.BytesPerSecond })
-	set("concurrency", c.Concurrency != nil, func() any { return *c.Concurrency })
-	set("rebalance-paused", c.RebalancePaused != nil, func() any { return *c.RebalancePaused })
-	set("reencode", c.Reencode != nil, func() any { return *c.Reencode })
-	return query
+}
+
+func textOrEmpty[T any](value *T) string {
+	if value == nil {
+		return ""
+	}
+	return fmt.Sprint(*value)
 }
 
 // decodeRepairChange is the reverse of encode. Error: socket.Malformed.
@@ -123,7 +122,9 @@ func (c RepairChange) apply(settings *atoll.Settings) {
 
 // ChangeRepair changes the repair settings and returns the new status. Concurrent changes of other settings are kept.
 func (o *Operations) ChangeRepair(ctx context.Context, change RepairChange) (repair *Repair, err error) {
-	defer func() { o.RecordChange(ctx, "repair change", "cluster", change.encode().Encode(), err) }()
+	defer func() {
+		o.RecordChange(ctx, "repair change", "cluster", ChangeRepairOp.Request(change.input()).Query.Encode(), err)
+	}()
 	err = o.Store.ChangeSettings(ctx, change.apply)
 	if errors.Is(err, metadata.ErrInvalid) {
 		return nil, socket.Refusal(err.Error())

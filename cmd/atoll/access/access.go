@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -13,13 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 )
 
 // NewAccessCommand returns the command 'atoll access'.
 func NewAccessCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use:   "access REPOSITORY",
 		Short: "Show who may do what in a repository or a project, and why",
 		Long: `List what the policy and the project grant, the users and robots that this gives
@@ -30,23 +28,21 @@ for the owners of the project, and for those with the admin permission there.`,
   atoll access payments --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			access, err := fetchAccess(cmd.Context(), data, args[0])
+			access, err := fetchAccess(cmd.Context(), cli.Data(cmd), args[0])
 			if err != nil {
 				return err
 			}
 			return cli.Print(cmd, access, func(w io.Writer) error { return printAccess(w, access) })
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 // fetchAccess returns the answer with the holders of all pages.
 func fetchAccess(ctx context.Context, data, repository string) (*permissions.Access, error) {
-	query := url.Values{"repository": {repository}, "limit": {"1000"}}
+	query := permissions.GetAccessInput{Repository: repository, Page: api.Page{Limit: 1000}}
 	holders := []permissions.AccessHolder{}
 	for {
-		page, err := cli.Call[permissions.Access](ctx, data, http.MethodGet, "/access", query)
+		page, err := cli.Do(ctx, data, permissions.GetAccess, query)
 		if err != nil {
 			return nil, err
 		}
@@ -55,7 +51,7 @@ func fetchAccess(ctx context.Context, data, repository string) (*permissions.Acc
 			page.Holders = holders
 			return page, nil
 		}
-		query.Set("after", page.Next)
+		query.After = page.Next
 	}
 }
 

@@ -122,28 +122,20 @@ func secretsOf(a node.Account) string {
 
 // newAccountListCommand returns the list command for a kind of accounts.
 func newAccountListCommand(kind string) *cobra.Command {
-	var data string
-	var asJSON bool
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use:   "list",
 		Short: "List all " + kind + "s",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			accounts, err := cli.Ask(data, func(folder string) ([]node.Account, error) {
+			accounts, err := cli.Ask(cli.Data(cmd), func(folder string) ([]node.Account, error) {
 				return node.FetchAccounts(cmd.Context(), folder, kind)
 			})
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), accounts)
-			}
-			return printAccounts(cmd.OutOrStdout(), kind, accounts)
+			return cli.Print(cmd, accounts, func(w io.Writer) error { return printAccounts(w, kind, accounts) })
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	})
 }
 
 // newAccountEnableCommand returns the enable command for a kind of accounts.

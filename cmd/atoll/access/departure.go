@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
@@ -35,7 +35,6 @@ name apply to the new account.`,
 
 // asDeparture completes a command that takes away somebody's access.
 func asDeparture(kind, action string, cmd *cobra.Command) *cobra.Command {
-	var data string
 	d := access.Departure{Kind: kind, Action: action}
 	cmd.Use, cmd.Args = action+" NAME", cobra.ExactArgs(1)
 	cmd.Long += `
@@ -45,7 +44,7 @@ seen, their webhooks, and its roles in projects. --disable-robots disables those
 too. You can repeat that after an interruption, and when the ` + kind + ` is gone.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d.Name = args[0]
-		done, err := depart(cmd.Context(), data, d)
+		done, err := depart(cmd.Context(), cli.Data(cmd), d)
 		if err != nil {
 			return err
 		}
@@ -53,16 +52,15 @@ too. You can repeat that after an interruption, and when the ` + kind + ` is gon
 		noteMadeOnNode(cmd, done.Leftovers)
 		return err
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&d.DisableRobots, "disable-robots", false, "also disable the robots whose secrets it has seen")
 	cmd.Flags().BoolVar(&d.DryRun, "dry-run", false, "change nothing, and list what would stay behind")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 // depart asks by the routes that every release has, unless a flag needs the newer one.
 func depart(ctx context.Context, data string, d access.Departure) (*access.Departed, error) {
 	if d.DisableRobots || d.DryRun {
-		return cli.Send[access.Departed](ctx, data, http.MethodPost, "/departures", nil, d)
+		return cli.Do(ctx, data, access.Depart, api.WithBody(d))
 	}
 	if d.Action == access.DepartLogout {
 		ended, err := cli.Ask(data, func(folder string) (*node.LoginsEnded, error) { return node.EndLogins(ctx, folder, d.Name) })

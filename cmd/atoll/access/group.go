@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 )
 
@@ -18,9 +19,7 @@ accounts into groups. Other groups come from an issuer or a directory.`, newGrou
 }
 
 func newGroupListCommand() *cobra.Command {
-	var data string
-	var asJSON bool
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use:   "list",
 		Short: "List the groups, with their size and their use",
 		Long: `List the groups of accounts and of recorded logins, and those that the policy and projects
@@ -28,13 +27,10 @@ name. A group that nobody is in, or that nothing uses, is pointed out as a likel
 		Example: "  atoll group list",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			list := cli.List[permissions.Group]{Path: "/groups", Columns: []string{"GROUP", "MEMBERS", "RULES", "PROJECTS", "WARNING"}, Row: groupRow}
-			return list.Print(cmd, data, asJSON)
+			columns := []string{"GROUP", "MEMBERS", "RULES", "PROJECTS", "WARNING"}
+			return cli.PrintList(cmd, permissions.ListGroups, api.Page{}, columns, groupRow)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	})
 }
 
 // maxShownUses bounds the rules and the projects in a row. JSON has all.

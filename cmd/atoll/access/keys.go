@@ -15,8 +15,7 @@ func NewKeysCommand() *cobra.Command {
 }
 
 func newKeysRotateCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use:   "rotate",
 		Short: "Replace all keys now, which revokes all tokens",
 		Long: `Replace all keys that sign tokens and redirects, after a node's data folder or a backup's
@@ -25,13 +24,11 @@ clients that store a token, such as docker, must log in again. Passwords and rob
 secrets stay valid. With registry.tls.acme, a new registry certificate is ordered, too.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			rotated, err := cli.Ask(data, func(folder string) (*node.KeysRotated, error) { return node.RotateKeys(cmd.Context(), folder) })
+			rotated, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.KeysRotated, error) { return node.RotateKeys(cmd.Context(), folder) })
 			if err != nil {
 				return err
 			}
 			return cli.Printf(cmd, rotated, "replaced all keys and revoked all tokens; new ones are signed with key %d\n", rotated.TokenKey)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }

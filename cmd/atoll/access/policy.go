@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // NewPolicyCommand returns the command 'atoll policy'.
@@ -59,8 +58,7 @@ func newPolicyShowCommand() *cobra.Command {
 const maxPolicyInput = 512 << 10
 
 func newPolicySetCommand() *cobra.Command {
-	var data string
-	var dryRun, stopImages, asJSON bool
+	var dryRun, stopImages bool
 	var revision uint64
 	cmd := &cobra.Command{
 		Use:   "set FILE",
@@ -79,24 +77,19 @@ standard input. The new policy takes effect with the next request, on every node
 			if cmd.Flags().Changed("revision") {
 				next.Revision = &revision
 			}
-			change, err := cli.Ask(data, func(folder string) (*node.PolicyChange, error) {
+			change, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.PolicyChange, error) {
 				return node.SetPolicy(cmd.Context(), folder, next)
 			})
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), change)
-			}
-			return printPolicyChange(cmd.OutOrStdout(), change, dryRun)
+			return cli.Print(cmd, change, func(w io.Writer) error { return printPolicyChange(w, change, dryRun) })
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check the policy and show its changes, but don't replace the current one")
 	cmd.Flags().BoolVar(&stopImages, "stop-images", false, "confirm that gates may stop images that are in use")
 	cmd.Flags().Uint64Var(&revision, "revision", 0, "fail unless the current policy has this revision (see 'atoll policy show --json')")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 // printPolicyChange prints a change as text.
@@ -124,9 +117,7 @@ func printPolicyChange(w io.Writer, change *node.PolicyChange, dryRun bool) erro
 }
 
 func newPolicyCheckCommand() *cobra.Command {
-	var data string
 	var groups []string
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "check [SUBJECT] REPOSITORY",
 		Short: "Show what you, an account or a group may do in a repository, and why",
@@ -139,26 +130,21 @@ users of an external login, add groups with --group.`,
   atoll policy check team/app`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			check, err := checkPolicy(cmd.Context(), data, args, groups)
+			check, err := checkPolicy(cmd.Context(), cli.Data(cmd), args, groups)
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), check)
-			}
-			return printPolicyCheck(cmd.OutOrStdout(), check)
+			return cli.Print(cmd, check, func(w io.Writer) error { return printPolicyCheck(w, check) })
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringSliceVar(&groups, "group", nil, "another group of the subject; repeatable")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 // checkPolicy asks about a subject and a repository, or about the caller and a repository.
 func checkPolicy(ctx context.Context, data string, args, groups []string) (*node.PolicyCheck, error) {
 	checkOwn := func() (*node.PolicyCheck, error) {
-		return cli.Call[node.PolicyCheck](ctx, data, http.MethodGet, "/me/check", url.Values{"repository": {args[len(args)-1]}})
+		return cli.Do(ctx, data, access.CheckOwnPermissions, access.CheckOwnPermissionsInput{Repository: args[len(args)-1]})
 	}
 	if len(args) == 1 {
 		switch kind, _, _ := strings.Cut(args[0], ":"); {

@@ -28,12 +28,11 @@ permissions are limited to those repositories.`,
 }
 
 func newRobotAddCommand() *cobra.Command {
-	var data, description string
+	var description string
 	var groups []string
 	var own ownRights
 	var secret secretFile
 	var ttl input.Lifetime
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "add NAME",
 		Aliases: []string{"create"},
@@ -41,7 +40,7 @@ func newRobotAddCommand() *cobra.Command {
 		Example: "  atoll robot add ci --group builders --ttl 90d\n  atoll robot add web-ci --push team-a/web --pull 'team-a/*'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			answer, err := cli.Ask(data, func(folder string) (*node.AccountAnswer, error) {
+			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
 				return node.CreateAccount(cmd.Context(), folder, node.NewAccount{
 					Name: args[0], Kind: node.KindRobot, Groups: groups, Description: description, TTL: time.Duration(ttl), Rules: own.rules(), Secret: secret.Secret,
 				})
@@ -49,7 +48,7 @@ func newRobotAddCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if asJSON {
+			if cli.WantsJSON(cmd) {
 				return cli.PrintJSON(cmd.OutOrStdout(), answer)
 			}
 			done := "was added, " + inGroups(answer.Account.Groups)
@@ -59,14 +58,12 @@ func newRobotAddCommand() *cobra.Command {
 			return printAnswer(cmd, done+newestUntil(answer, ", with a secret valid until "), answer)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringSliceVar(&groups, "group", nil, "group of the robot; repeatable")
 	own.addFlags(cmd.Flags())
 	secret.addFlag(cmd)
 	cmd.Flags().StringVar(&description, "description", "", "note for 'atoll robot list'")
 	cmd.Flags().Var(&ttl, "ttl", "lifetime of the secret, like 90d or 12h; 0 for unlimited")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 // newestUntil returns words and the time at which the newest secret expires, or nothing if it does not.
@@ -94,11 +91,9 @@ func olderSecrets(robot node.Account) string {
 }
 
 func newRobotRotateCommand() *cobra.Command {
-	var data string
 	var ttl input.Lifetime
 	var secret secretFile
 	keep := input.Lifetime(24 * time.Hour)
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "rotate NAME",
 		Short: "Give a robot a new secret, and let the old one expire",
@@ -112,24 +107,22 @@ on every node.`,
 				counts := time.Duration(ttl)
 				rotation.TTL = &counts
 			}
-			answer, err := cli.Ask(data, func(folder string) (*node.AccountAnswer, error) {
+			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
 				return node.ChangeAccount(cmd.Context(), folder, args[0], node.AccountChange{Kind: node.KindRobot, Rotate: rotation})
 			})
 			if err != nil {
 				return err
 			}
-			if asJSON {
+			if cli.WantsJSON(cmd) {
 				return cli.PrintJSON(cmd.OutOrStdout(), answer)
 			}
 			return printAnswer(cmd, "has a new secret"+newestUntil(answer, ", valid until ")+"; "+olderSecrets(answer.Account), answer)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	secret.addFlag(cmd)
 	cmd.Flags().Var(&keep, "keep", "how long older secrets stay valid")
 	cmd.Flags().Var(&ttl, "ttl", "lifetime of the new secret, 0 for unlimited; without this flag, that of the newest one")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 func newRobotRevokeCommand() *cobra.Command {

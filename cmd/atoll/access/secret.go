@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"text/tabwriter"
 	"time"
 
@@ -13,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
@@ -22,7 +21,7 @@ var errNotLoggedIn = errors.New("this is about your own account: run 'atoll logi
 // NewSecretCommand returns the command 'atoll secret'.
 func NewSecretCommand() *cobra.Command {
 	var data string
-	commands := []*cobra.Command{newSecretAddCommand(&data), newSecretListCommand(&data), newSecretRevokeCommand(&data)}
+	commands := []*cobra.Command{newSecretAddCommand(), newSecretListCommand(), newSecretRevokeCommand()}
 	for _, cmd := range commands {
 		cmd.PreRunE = func(*cobra.Command, []string) error {
 			_, err := ownRegistry(data)
@@ -50,7 +49,7 @@ const (
 	defaultSecretDays = 90
 )
 
-func newSecretAddCommand(data *string) *cobra.Command {
+func newSecretAddCommand() *cobra.Command {
 	var description string
 	var days int
 	ttl := input.Lifetime(defaultSecretDays * day)
@@ -61,18 +60,19 @@ func newSecretAddCommand(data *string) *cobra.Command {
 			if err := cli.NotBoth(cmd, "ttl", "days"); err != nil {
 				return err
 			}
-			wanted := map[string]any{"description": description}
+			wanted := access.CreateSecretRequest{Description: description}
 			switch lifetime := time.Duration(ttl); {
 			case !cmd.Flags().Changed("ttl"):
-				wanted["days"] = days
+				wanted.Days = days
 			case lifetime == 0 || lifetime > 366*day:
 				return errors.New("every personal secret expires: give --ttl a duration of at most 366d")
 			case lifetime%day == 0: // Nodes of earlier releases know only days.
-				wanted["days"] = int(lifetime / day)
+				wanted.Days = int(lifetime / day)
 			default:
-				wanted["days"], wanted["ttl"] = int(lifetime/day)+1, lifetime
+				wanted.Days = int(lifetime/day) + 1
+				wanted.TTL = lifetime
 			}
-			made, err := cli.Send[access.NewSecret](cmd.Context(), *data, http.MethodPost, "/me/secrets", nil, wanted)
+			made, err := cli.Run(cmd, access.CreateSecret, api.WithBody(wanted))
 			if err != nil {
 				return err
 			}
@@ -85,11 +85,11 @@ func newSecretAddCommand(data *string) *cobra.Command {
 	return cli.WithJSON(cmd)
 }
 
-func newSecretListCommand(data *string) *cobra.Command {
+func newSecretListCommand() *cobra.Command {
 	return cli.WithJSON(&cobra.Command{
 		Use: "list", Short: "List your personal secrets", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			secrets, err := cli.Call[[]access.AccountSecret](cmd.Context(), *data, http.MethodGet, "/me/secrets", nil)
+			secrets, err := cli.Run(cmd, access.ListSecrets, api.None{})
 			if err != nil {
 				return err
 			}
@@ -109,12 +109,12 @@ func newSecretListCommand(data *string) *cobra.Command {
 	})
 }
 
-func newSecretRevokeCommand(data *string) *cobra.Command {
+func newSecretRevokeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke ID", Short: "Revoke one of your personal secrets", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := operator.SecretID(args[0])
-			if _, err := cli.Call[struct{}](cmd.Context(), *data, http.MethodDelete, "/me/secrets/"+url.PathEscape(id), nil); err != nil {
+			if _, err := cli.Run(cmd, access.RevokeSecret, access.RevokeSecretInput{ID: id}); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "revoked secret %s\n", id)

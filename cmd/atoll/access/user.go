@@ -25,9 +25,9 @@ func NewUserCommand() *cobra.Command {
 }
 
 func newUserAddCommand() *cobra.Command {
-	var data, description string
+	var description string
 	var groups []string
-	var passwordStdin, invite, asJSON bool
+	var passwordStdin, invite bool
 	ttl := defaultInvitationTTL
 	cmd := &cobra.Command{
 		Use:     "add NAME",
@@ -54,31 +54,28 @@ a link instead, by which the user sets the password. It works once.`,
 			if made.Password, err = readPassword(cmd.InOrStdin(), passwordStdin); err != nil {
 				return err
 			}
-			answer, err := cli.Ask(data, func(folder string) (*node.AccountAnswer, error) {
+			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
 				return node.CreateAccount(cmd.Context(), folder, made)
 			})
 			if err != nil {
 				return err
 			}
-			if asJSON {
+			if cli.WantsJSON(cmd) {
 				return cli.PrintJSON(cmd.OutOrStdout(), answer)
 			}
 			return printAnswer(cmd, "was added, "+inGroups(answer.Account.Groups), answer)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringSliceVar(&groups, "group", nil, "group of the user; repeatable")
 	cmd.Flags().StringVar(&description, "description", "", "note for 'atoll user list'")
 	cmd.Flags().BoolVar(&invite, "invite", false, "print a one-time link by which the user sets the password")
 	cmd.Flags().Var(&ttl, "ttl", invitationTTLHelp)
 	cmd.Flags().BoolVar(&passwordStdin, "password-stdin", false, "read the password from standard input")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 func newUserPasswordCommand() *cobra.Command {
-	var data string
-	var passwordStdin, asJSON bool
+	var passwordStdin bool
 	cmd := &cobra.Command{
 		Use:   "passwd NAME",
 		Short: "Change a user's password",
@@ -90,22 +87,20 @@ func newUserPasswordCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			answer, err := cli.Ask(data, func(folder string) (*node.AccountAnswer, error) {
+			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
 				return node.ChangeAccount(cmd.Context(), folder, args[0], node.AccountChange{Kind: node.KindUser, Password: &password})
 			})
 			if err != nil {
 				return err
 			}
-			if asJSON {
+			if cli.WantsJSON(cmd) {
 				return cli.PrintJSON(cmd.OutOrStdout(), answer)
 			}
 			return printAnswer(cmd, "has a new password, and its tokens are revoked", answer)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&passwordStdin, "password-stdin", false, "read the password from standard input")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 // maxPasswordInput bounds what is read. The node checks the password's length.

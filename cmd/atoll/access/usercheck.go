@@ -3,8 +3,6 @@ package access
 import (
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -13,12 +11,12 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // newUserCheckCommand returns the command 'atoll user check'.
 func newUserCheckCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use:   "check NAME",
 		Short: "Show a user's groups and projects, and the rules that apply",
 		Long: `Show a person's name in the policy, the groups, and the rules that apply. The directory is
@@ -29,15 +27,9 @@ accounts come first, then the password file, the directory and the issuers.`,
   atoll user check sso:ann`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			check, err := cli.Call[node.UserCheck](cmd.Context(), data, http.MethodGet, "/users/check", url.Values{"user": {args[0]}})
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, check, func(w io.Writer) error { return printUserCheck(w, check) })
+			return cli.Show(cmd, access.CheckUser, access.CheckUserInput{User: args[0]}, printUserCheck)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 // printUserCheck prints the rules last, since there may be thousands of groups.

@@ -19,9 +19,8 @@ const (
 )
 
 func newUserInviteCommand() *cobra.Command {
-	var data string
 	ttl := defaultInvitationTTL
-	var revoke, asJSON bool
+	var revoke bool
 	cmd := &cobra.Command{
 		Use:   "invite NAME",
 		Short: "Print a one-time link by which a user sets a new password",
@@ -38,24 +37,22 @@ logins and personal secrets.`,
 				}
 				done = "is invited"
 			}
-			answer, err := cli.Ask(data, func(folder string) (*node.AccountAnswer, error) {
+			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
 				return node.ChangeAccount(cmd.Context(), folder, args[0], change)
 			})
 			if err != nil {
 				return err
 			}
-			if asJSON {
+			if cli.WantsJSON(cmd) {
 				return cli.PrintJSON(cmd.OutOrStdout(), answer)
 			}
 			return printAnswer(cmd, done, answer)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().Var(&ttl, "ttl", invitationTTLHelp)
 	cmd.Flags().BoolVar(&revoke, "revoke", false, "revoke the user's link, and make no new one")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.MarkFlagsMutuallyExclusive("ttl", "revoke")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 // inviteFor refuses --ttl 0, which for a robot's secret means for ever.

@@ -3,20 +3,19 @@ package access
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 )
 
 // NewWhoamiCommand returns the command 'atoll whoami'.
 func NewWhoamiCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use:   "whoami",
 		Short: "Show who you are, your projects, and the rules that apply to you",
 		Long: `Show your name as rules have it, how you have logged in, your groups, your roles in
@@ -25,15 +24,9 @@ all this gives you in one repository.`,
 		Example: "  atoll whoami",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			own, err := cli.Call[permissions.OwnPermissions](cmd.Context(), data, http.MethodGet, "/me/permissions", nil)
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, own, func(w io.Writer) error { return printWhoami(w, own) })
+			return cli.Show(cmd, permissions.GetOwnPermissions, api.None{}, printWhoami)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 func printWhoami(w io.Writer, own *permissions.OwnPermissions) error {

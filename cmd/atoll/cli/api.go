@@ -3,9 +3,13 @@ package cli
 import (
 	"context"
 	"errors"
+	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
+
+	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator/remote"
@@ -15,22 +19,40 @@ import (
 // listPage is how many entries of a list are asked for at a time.
 const listPage = 1000
 
-// Call asks the API of a registry, or of the first node of a folder that runs, and decodes the answer. path comes after
-// api.Prefix. What the API refuses is an *api.Error.
-func Call[T any](ctx context.Context, data, method, path string, query url.Values) (*T, error) {
-	return Send[T](ctx, data, method, path, query, nil)
+// ForCluster gives a command the flags --data, --server and --json, which Run, Show and PrintList read.
+func ForCluster(cmd *cobra.Command) *cobra.Command {
+	AddDataFlag(cmd.Flags(), new(string))
+	return WithJSON(cmd)
 }
 
-// Send is Call with a body, which is sent as JSON.
-func Send[T any](ctx context.Context, data, method, path string, query url.Values, body any) (*T, error) {
+// Data returns the folder or the registry that the flags of AddDataFlag name, on a command or on a parent.
+func Data(cmd *cobra.Command) string { return cmd.Flag("data").Value.String() }
+
+// Run calls a route of the cluster that a command's flags name.
+func Run[In, Out any](cmd *cobra.Command, op api.Op[In, Out], in In) (*Out, error) {
+	return Do(cmd.Context(), Data(cmd), op, in)
+}
+
+// Show is Run, and prints the answer by tell, or as JSON.
+func Show[In, Out any](cmd *cobra.Command, op api.Op[In, Out], in In, tell func(io.Writer, *Out) error) error {
+	answer, err := Run(cmd, op, in)
+	if err != nil {
+		return err
+	}
+	return Print(cmd, answer, func(w io.Writer) error { return tell(w, answer) })
+}
+
+// Do calls a route of a registry, or of the first node of a folder that runs. What the API refuses is an *api.Error.
+func Do[In, Out any](ctx context.Context, data string, op api.Op[In, Out], in In) (*Out, error) {
+	return send[Out](ctx, data, op.Request(in))
+}
+
+func send[T any](ctx context.Context, data string, request api.Request) (*T, error) {
 	ctx, cancel := context.WithTimeout(ctx, socket.WorkTimeout)
 	defer cancel()
-	if len(query) > 0 {
-		path += "?" + query.Encode()
-	}
 	answer, err := Ask(data, func(where string) (*T, error) {
 		answer := new(T)
-		return answer, remote.SendAPI(ctx, where, method, path, body, answer)
+		return answer, request.Send(ctx, remote.Sender(where), answer)
 	})
 	var refused *api.Error
 	if errors.As(err, &refused) && refused.Status < http.StatusInternalServerError && refused.Status != http.StatusUnauthorized {
@@ -39,20 +61,33 @@ func Send[T any](ctx context.Context, data, method, path string, query url.Value
 	return answer, err
 }
 
-// EachPage visits a list of the API, page by page.
-func EachPage[T any](ctx context.Context, data, path string, query url.Values, visit func(items []T) error) error {
-	asked := url.Values{"limit": {strconv.Itoa(listPage)}}
-	for name, values := range query {
-		asked[name] = values
-	}
+// Pages visits the list that a route answers with, page by page.
+func Pages[In, T any, Out api.Lister[T]](ctx context.Context, data string, op api.Op[In, Out], in In, visit func(items []T) error) error {
+	request := op.Request(in)
+	return eachPage(ctx, data, request.Path, request.Query, visit)
+}
+
+// All returns the entries of all pages. The slice is never nil.
+func All[In, T any, Out api.Lister[T]](ctx context.Context, data string, op api.Op[In, Out], in In) ([]T, error) {
+	all := []T{}
+	err := Pages(ctx, data, op, in, func(page []T) error {
+		all = append(all, page...)
+		return nil
+	})
+	return all, err
+}
+
+func eachPage[T any](ctx context.Context, data, path string, query url.Values, visit func(items []T) error) error {
+	request := api.Request{Method: http.MethodGet, Path: path, Query: url.Values{"limit": {strconv.Itoa(listPage)}}}
+	maps.Copy(request.Query, query)
 	for {
-		page, err := Call[api.List[T]](ctx, data, http.MethodGet, path, asked)
+		page, err := send[api.List[T]](ctx, data, request)
 		if err != nil {
 			return err
 		}
 		if err := visit(page.Items); err != nil || page.Next == "" {
 			return err
 		}
-		asked.Set("after", page.Next)
+		request.Query.Set("after", page.Next)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/gateway/api"
 )
 
 // List is a list of the API, as a command prints it.
@@ -21,12 +23,18 @@ type List[T any] struct {
 	Row     func(T) []string
 }
 
+// PrintList prints all pages of a route's list, from the cluster that a command's flags name.
+func PrintList[In, T any, Out api.Lister[T]](cmd *cobra.Command, op api.Op[In, Out], in In, columns []string, row func(T) []string) error {
+	request := op.Request(in)
+	return List[T]{request.Path, request.Query, columns, row}.Print(cmd, Data(cmd), WantsJSON(cmd))
+}
+
 // Print prints the list as a table, or as JSON. It holds one page at a time, and aligns each by itself.
 func (l List[T]) Print(cmd *cobra.Command, data string, asJSON bool) error {
 	w := cmd.OutOrStdout()
 	if asJSON {
 		list := jsonList{w: w}
-		err := EachPage(cmd.Context(), data, l.Path, l.Query, func(items []T) error {
+		err := eachPage(cmd.Context(), data, l.Path, l.Query, func(items []T) error {
 			for _, item := range items {
 				if err := list.add(item); err != nil {
 					return err
@@ -41,7 +49,7 @@ func (l List[T]) Print(cmd *cobra.Command, data string, asJSON bool) error {
 	}
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, strings.Join(l.Columns, "\t"))
-	return EachPage(cmd.Context(), data, l.Path, l.Query, func(items []T) error {
+	return eachPage(cmd.Context(), data, l.Path, l.Query, func(items []T) error {
 		for _, item := range items {
 			fmt.Fprintln(table, Row(l.Row(item)...))
 		}

@@ -61,10 +61,16 @@ func WithJSON(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
+// WantsJSON reports whether the flag --json is set.
+func WantsJSON(cmd *cobra.Command) bool {
+	asJSON, _ := cmd.Flags().GetBool("json") // false without the flag
+	return asJSON
+}
+
 // Print has tell write for people. With --json its words are dropped, and the answer is printed as it is afterwards. Either way,
 // tell's error is the command's.
 func Print(cmd *cobra.Command, answer any, tell func(w io.Writer) error) error {
-	if asJSON, _ := cmd.Flags().GetBool("json"); !asJSON { // false without the flag
+	if !WantsJSON(cmd) {
 		return tell(cmd.OutOrStdout())
 	}
 	return errors.Join(tell(io.Discard), PrintJSON(cmd.OutOrStdout(), answer))

@@ -32,8 +32,7 @@ they trust each other.`,
 }
 
 func newAuthorityStatusCommand(data *string) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
+	return cli.WithJSON(&cobra.Command{
 		Use:   "status",
 		Short: "Show the CA, the nodes' certificates and the progress of a replacement",
 		Args:  cobra.NoArgs,
@@ -42,14 +41,9 @@ func newAuthorityStatusCommand(data *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), status)
-			}
-			return printAuthority(cmd.OutOrStdout(), status)
+			return cli.Print(cmd, status, func(w io.Writer) error { return printAuthority(w, status) })
 		},
-	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	})
 }
 
 func fetchAuthority(ctx context.Context, data string) (*node.AuthorityStatus, error) {

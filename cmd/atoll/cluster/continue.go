@@ -14,7 +14,6 @@ import (
 
 // NewContinueCommand returns the command 'atoll continue'.
 func NewContinueCommand() *cobra.Command {
-	var data string
 	var without []string
 	cmd := &cobra.Command{
 		Use:   "continue --without NODE",
@@ -30,7 +29,7 @@ Run it on the machine of a voter that is running. Then remove the missing node w
 			if len(without) == 0 {
 				return errors.New("name the voters that are gone for good with --without: 'atoll status' shows which don't answer")
 			}
-			done, err := cli.Ask(data, func(folder string) (*operator.Continuation, error) {
+			done, err := cli.Ask(cli.Data(cmd), func(folder string) (*operator.Continuation, error) {
 				return operator.Continue(cmd.Context(), folder, without)
 			})
 			if err != nil {
@@ -45,7 +44,6 @@ Run it on the machine of a voter that is running. Then remove the missing node w
 			})
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringSliceVar(&without, "without", nil, "names of the voters that are gone for good")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }

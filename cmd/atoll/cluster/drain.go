@@ -23,7 +23,6 @@ const (
 
 // NewDrainCommand returns the command 'atoll drain'.
 func NewDrainCommand() *cobra.Command {
-	var data string
 	var wait, cancel bool
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
@@ -40,19 +39,18 @@ cluster would no longer survive the loss of a zone.`,
 				return err
 			}
 			if cancel {
-				return cancelDrain(cmd, data, args[0])
+				return cancelDrain(cmd, cli.Data(cmd), args[0])
 			}
-			d, err := cli.Ask(data, func(folder string) (*node.Drain, error) { return node.StartDrain(cmd.Context(), folder, args[0]) })
+			d, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.Drain, error) { return node.StartDrain(cmd.Context(), folder, args[0]) })
 			if err != nil {
 				return err
 			}
-			return cli.Print(cmd, d, func(w io.Writer) error { return followDrain(cmd.Context(), w, data, d, wait) })
+			return cli.Print(cmd, d, func(w io.Writer) error { return followDrain(cmd.Context(), w, cli.Data(cmd), d, wait) })
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the node is empty, and print progress")
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "cancel the drain, so that the node takes shards again")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 func followDrain(ctx context.Context, w io.Writer, data string, d *node.Drain, wait bool) error {

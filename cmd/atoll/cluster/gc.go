@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"text/tabwriter"
 	"time"
 
@@ -19,8 +17,7 @@ import (
 
 // NewCollectCommand returns the command 'atoll gc'.
 func NewCollectCommand() *cobra.Command {
-	var data string
-	var asJSON, dryRun, skipGrace bool
+	var dryRun, skipGrace bool
 	spare := input.Lifetime(time.Hour)
 	cmd := &cobra.Command{
 		Use:   "gc",
@@ -37,39 +34,31 @@ restored: delete them with --forever.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if skipGrace {
-				return collectNow(cmd, data, url.Values{"spare": {spare.String()}, "dry-run": {fmt.Sprint(dryRun)}}, asJSON)
+				return collectNow(cmd, operator.CollectNowInput{Spare: spare.String(), DryRun: dryRun})
 			}
 			if cmd.Flags().Changed("spare") {
 				return errors.New("--spare needs --skip-grace")
 			}
-			collection, err := cli.Ask(data, func(folder string) (*node.Collection, error) {
+			collection, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.Collection, error) {
 				return node.Collect(cmd.Context(), folder, dryRun)
 			})
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), collection)
-			}
-			return printCollection(cmd.OutOrStdout(), collection)
+			return cli.Print(cmd, collection, func(w io.Writer) error { return printCollection(w, collection) })
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "delete nothing")
 	cmd.Flags().BoolVar(&skipGrace, "skip-grace", false, "free the space now, without waiting for collect.grace")
 	cmd.Flags().Var(&spare, "spare", "with --skip-grace, spare what a push has touched within this `TIME`; pushes that take longer fail")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 // collectNow collects without grace, and says what that has freed.
-func collectNow(cmd *cobra.Command, data string, query url.Values, asJSON bool) error {
-	freed, err := cli.Call[operator.Freed](cmd.Context(), data, http.MethodPost, "/collect/now", query)
+func collectNow(cmd *cobra.Command, query operator.CollectNowInput) error {
+	freed, err := cli.Run(cmd, operator.CollectNowOp, query)
 	if err != nil {
 		return err
-	}
-	if asJSON {
-		return cli.PrintJSON(cmd.OutOrStdout(), freed)
 	}
 	size := fmt.Sprintf("%s (%d bytes)", input.FormatBytes(freed.FreedBytes), freed.FreedBytes)
 	said := fmt.Sprintf("freed %s in %s, %s on disks with parity\n", size, cli.Count(freed.Blobs, "blob"), input.FormatBytes(freed.ShardBytes))
@@ -82,8 +71,7 @@ func collectNow(cmd *cobra.Command, data string, query url.Values, asJSON bool) 
 	if freed.HistoryBytes > 0 {
 		said += historyHint(freed.HistoryBytes)
 	}
-	_, err = io.WriteString(cmd.OutOrStdout(), said)
-	return err
+	return cli.Printf(cmd, freed, "%s", said)
 }
 
 func historyHint(bytes uint64) string {

@@ -4,23 +4,22 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"text/tabwriter"
-
-	"github.com/atollregistry/atoll/node/operator/remote"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // showLinks is 'atoll status --links'.
 func showLinks(cmd *cobra.Command, data string, asJSON, check bool) error {
-	links, err := cli.Ask(data, func(where string) (links []operator.Link, err error) {
-		err = remote.AskAPI(cmd.Context(), where, http.MethodPost, "/links", &links)
-		return links, err
+	links, err := cli.Ask(data, func(where string) ([]operator.Link, error) {
+		links, err := operator.MeasureLinksOp.Call(cmd.Context(), remote.Sender(where), api.None{})
+		return *links, err
 	})
 	if err != nil && check {
 		return fmt.Errorf("%w: %w", ErrUnanswered, err)

@@ -14,7 +14,6 @@ import (
 
 // NewRemoveCommand returns the command 'atoll remove'.
 func NewRemoveCommand() *cobra.Command {
-	var data string
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
@@ -25,7 +24,7 @@ is removed that still has the only copy of some data, or writes that wait for
 'atoll rescue'.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			removal, err := cli.Ask(data, func(folder string) (*node.Removal, error) {
+			removal, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.Removal, error) {
 				return node.Remove(cmd.Context(), folder, args[0], force)
 			})
 			if err != nil {
@@ -34,9 +33,8 @@ is removed that still has the only copy of some data, or writes that wait for
 			return cli.Print(cmd, removal, func(w io.Writer) error { return printRemoval(w, removal) })
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&force, "force", false, "don't wait for a drain, and give up data that only this node has")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 // printRemoval prints a removal as text. A refusal is an error.

@@ -18,9 +18,8 @@ import (
 
 // NewRepairCommand returns the command 'atoll repair'.
 func NewRepairCommand() *cobra.Command {
-	var data, rate string
+	var rate string
 	var concurrency uint32
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "repair",
 		Short: "Show the progress of repair, or limit its speed",
@@ -42,26 +41,20 @@ until they are changed again.`,
 			if cmd.Flags().Changed("concurrency") {
 				change.Concurrency = &concurrency
 			}
-			repair, err := changeRepair(cmd.Context(), data, change)
+			repair, err := changeRepair(cmd.Context(), cli.Data(cmd), change)
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), repair)
-			}
-			return printRepair(cmd.OutOrStdout(), repair)
+			return cli.Print(cmd, repair, func(w io.Writer) error { return printRepair(w, repair) })
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringVar(&rate, "rate", "", "`BYTES` per second that each node may write, like 64MiB; 0 for no limit")
 	cmd.Flags().Uint32Var(&concurrency, "concurrency", 0, "extents that each node repairs at once")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 // NewRebalanceCommand returns the command 'atoll rebalance'.
 func NewRebalanceCommand() *cobra.Command {
-	var data string
 	var pause, resume, reencode bool
 	cmd := &cobra.Command{
 		Use:   "rebalance",
@@ -83,22 +76,21 @@ cluster grew from three nodes to six. --reencode=false stops that.`,
 			if cmd.Flags().Changed("reencode") {
 				change.Reencode = &reencode
 			}
-			repair, err := changeRepair(cmd.Context(), data, change)
+			repair, err := changeRepair(cmd.Context(), cli.Data(cmd), change)
 			if err != nil {
 				return err
 			}
-			status, err := fetchStatus(cmd.Context(), data)
+			status, err := fetchStatus(cmd.Context(), cli.Data(cmd))
 			if err != nil {
 				return err
 			}
 			return cli.Print(cmd, repair, func(w io.Writer) error { return printBalance(w, repair, status) })
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&pause, "pause", false, "stop moving shards between nodes")
 	cmd.Flags().BoolVar(&resume, "resume", false, "move shards again")
 	cmd.Flags().BoolVar(&reencode, "reencode", false, "rewrite data that would get a better layout today")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 // changeRepair makes the change, if any, and returns the state of repair.

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node"
 	backups "github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/operator/access"
@@ -56,8 +56,7 @@ since a restore would bring back deleted images.`,
 }
 
 func newAbandonCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use:   "abandon",
 		Short: "End an unfinished restore, and keep what it has restored",
 		Long: `Tell the cluster that an interrupted or incomplete restore will not be continued. Garbage
@@ -65,15 +64,13 @@ collection then resumes and deletes the layers of images that were only partly r
 Missing repositories are looked up at the default upstream, if there is one.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			state, err := cli.Call[access.RestoreState](cmd.Context(), data, http.MethodPost, "/restore/abandon", nil)
+			state, err := cli.Run(cmd, access.AbandonRestore, api.None{})
 			if err != nil {
 				return err
 			}
 			return cli.Printf(cmd, state, "abandoned the restore of cluster %s at log index %d; what it has restored stays\n", state.Cluster, state.LogIndex)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 func printRestore(w io.Writer, summary *node.RestoreSummary) error {

@@ -3,10 +3,9 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -26,7 +25,7 @@ func NewRetentionCommand() *cobra.Command {
 	var data string
 	pause := func(use, short, paused string) *cobra.Command {
 		return &cobra.Command{Use: use, Short: short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
-			return changeSetting(cmd, data, "retention.paused", paused)
+			return changeSetting(cmd, "retention.paused", paused)
 		}}
 	}
 	cmd := cli.NewGroup("retention", "Show and apply the retention rules, which delete old tags and images",
@@ -50,31 +49,29 @@ type Plan struct {
 
 func newPlanCommand(data *string) *cobra.Command {
 	var entries uint32
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "plan [REPOSITORY]",
 		Short: "Show what would be deleted, by which rule, and what that frees",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			plan, err := fetchPlan(cmd.Context(), *data, url.Values{"repository": args, "entries": {fmt.Sprint(entries)}})
+			if entries == 0 {
+				return errors.New("--entries must be at least 1")
+			}
+			plan, err := fetchPlan(cmd.Context(), *data, space.PlanRetentionInput{Repository: cmp.Or(args...), Entries: int(entries)})
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), plan)
-			}
-			return printPlan(cmd.OutOrStdout(), plan)
+			return cli.Print(cmd, plan, func(w io.Writer) error { return printPlan(w, plan) })
 		},
 	}
 	cmd.Flags().Uint32Var(&entries, "entries", 1000, "list at most `N` tags and images of each repository")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.WithJSON(cmd)
 }
 
-func fetchPlan(ctx context.Context, data string, query url.Values) (*Plan, error) {
+func fetchPlan(ctx context.Context, data string, query space.PlanRetentionInput) (*Plan, error) {
 	plan := &Plan{Repositories: []space.RepositoryPlan{}}
 	for {
-		page, err := cli.Call[space.RetentionPlan](ctx, data, http.MethodGet, "/retention/plan", query)
+		page, err := cli.Do(ctx, data, space.PlanRetention, query)
 		if err != nil {
 			return nil, err
 		}
@@ -84,7 +81,7 @@ func fetchPlan(ctx context.Context, data string, query url.Values) (*Plan, error
 		if plan.Paused, plan.Repositories = page.Paused, append(plan.Repositories, page.Items...); page.Next == "" {
 			return plan, nil
 		}
-		query.Set("after", page.Next)
+		query.After = page.Next
 	}
 }
 
@@ -139,7 +136,7 @@ func whyItGoes(e space.PlanEntry) string {
 }
 
 func newRunCommand(data *string) *cobra.Command {
-	var forever, asJSON bool
+	var forever bool
 	cmd := &cobra.Command{
 		Use:   "run [REPOSITORY]",
 		Short: "Delete what the plan shows, now",
@@ -154,7 +151,7 @@ for retention.history, and use space until then, unless --forever is given. On a
 					return err
 				}
 			}
-			task, err := cli.Call[operator.Task](cmd.Context(), *data, http.MethodPost, "/retention/run", url.Values{"repository": args, "forever": {fmt.Sprint(forever)}})
+			task, err := cli.Run(cmd, operator.RunRetentionOp, operator.RunRetentionInput{Repository: cmp.Or(args...), Forever: forever})
 			if err != nil {
 				return err
 			}
@@ -164,11 +161,11 @@ for retention.history, and use space until then, unless --forever is given. On a
 				return err
 			case task.State != operator.TaskDone:
 				return fmt.Errorf("%s, then: %s", deletedBy(task), cmp.Or(task.Error, "somebody ended task "+task.ID))
-			case asJSON:
+			case cli.WantsJSON(cmd):
 				return cli.PrintJSON(cmd.OutOrStdout(), task)
 			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), deletedBy(task))
-			if all, err := cli.Call[contents.Usage](cmd.Context(), *data, http.MethodGet, "/usage", nil); err == nil && all.HistoryBytes > 0 {
+			if all, err := cli.Run(cmd, contents.GetUsage, contents.InScope{}); err == nil && all.HistoryBytes > 0 {
 				fmt.Fprint(cmd.OutOrStdout(), historyHint(all.HistoryBytes))
 			}
 			return err
@@ -176,13 +173,12 @@ for retention.history, and use space until then, unless --forever is given. On a
 	}
 	cmd.Flags().BoolVar(&forever, "forever", false, "keep none of it in history, and free its space at once, with other garbage")
 	cli.AddYesFlag(cmd)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.WithJSON(cmd)
 }
 
 // showBeforeForever shows what the rules let go, and leaves time for Ctrl-C.
 func showBeforeForever(cmd *cobra.Command, data string, args []string) error {
-	plan, err := fetchPlan(cmd.Context(), data, url.Values{"repository": args, "entries": {"10"}})
+	plan, err := fetchPlan(cmd.Context(), data, space.PlanRetentionInput{Repository: cmp.Or(args...), Entries: 10})
 	if err != nil || plan.Paused || plan.Tags+plan.Images == 0 {
 		return err
 	}

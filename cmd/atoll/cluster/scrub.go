@@ -21,8 +21,7 @@ const scrubPoll = time.Second
 
 // NewScrubCommand returns the command 'atoll scrub'.
 func NewScrubCommand() *cobra.Command {
-	var data string
-	var now, asJSON bool
+	var now bool
 	cmd := &cobra.Command{
 		Use:   "scrub",
 		Short: "Check all stored shards for corruption",
@@ -33,11 +32,11 @@ With --now, all nodes start at once, each limited by scrub.bytes-per-second, and
 command waits for them. It fails if they found damage, or if a node did not answer.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			scrubs, err := scrub(cmd.Context(), data, now)
+			scrubs, err := scrub(cmd.Context(), cli.Data(cmd), now)
 			if err != nil {
 				return err
 			}
-			if asJSON {
+			if cli.WantsJSON(cmd) {
 				err = cli.PrintJSON(cmd.OutOrStdout(), scrubs)
 			} else {
 				err = printScrubs(cmd.OutOrStdout(), scrubs)
@@ -48,10 +47,8 @@ command waits for them. It fails if they found damage, or if a node did not answ
 			return err
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&now, "now", false, "have all nodes check all their shards now, and wait for them")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 // scrub returns the nodes' progress. With now it starts them and waits until they have finished.

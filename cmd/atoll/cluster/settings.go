@@ -2,64 +2,60 @@ package cluster
 
 import (
 	"fmt"
-	"net/http"
-	"net/url"
+	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/space"
 )
 
 // NewSettingsCommand returns the command 'atoll settings'.
 func NewSettingsCommand() *cobra.Command {
 	var data string
-	var asJSON bool
 	list := &cobra.Command{
 		Use: "list", Short: "List the settings that are in force", SuggestFor: []string{"show", "get"}, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cli.List[space.Setting]{
-				Path: "/settings", Columns: []string{"SETTING", "VALUE", "FROM", "WHAT"},
-				Row: func(s space.Setting) []string {
-					from := "node"
-					switch {
-					case s.Set:
-						from = "cluster"
-					case s.Name == "redundancy": // Nodes have no such setting, and "node" is one of its values.
-						from = "default"
-					}
-					return []string{s.Name, cli.Dash(s.Value), from, s.About}
-				},
-			}.Print(cmd, data, asJSON)
+			columns := []string{"SETTING", "VALUE", "FROM", "WHAT"}
+			return cli.PrintList(cmd, operator.ListSettingsOp, api.None{}, columns, func(s space.Setting) []string {
+				from := "node"
+				switch {
+				case s.Set:
+					from = "cluster"
+				case s.Name == "redundancy": // Nodes have no such setting, and "node" is one of its values.
+					from = "default"
+				}
+				return []string{s.Name, cli.Dash(s.Value), from, s.About}
+			})
 		},
 	}
-	list.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd := cli.NewGroup("settings", "Show and change the cluster's settings of collection, retention, usage and redundancy",
 		`These settings apply to all nodes at once. Until a setting is set here, each node uses the
 value from its own configuration.`,
-		list,
+		cli.WithJSON(list),
 		&cobra.Command{
 			Use: "set SETTING VALUE", Short: "Change a setting", Args: cobra.ExactArgs(2),
 			Example: "  atoll settings set retention.history 14d\n  atoll settings set redundancy zone",
-			RunE:    func(cmd *cobra.Command, args []string) error { return changeSetting(cmd, data, args[0], args[1]) },
+			RunE:    func(cmd *cobra.Command, args []string) error { return changeSetting(cmd, args[0], args[1]) },
 		},
 		&cobra.Command{
 			Use: "unset SETTING", Short: "Unset a cluster setting, so that each node's own configuration applies again", Args: cobra.ExactArgs(1),
-			RunE: func(cmd *cobra.Command, args []string) error { return changeSetting(cmd, data, args[0], "") },
+			RunE: func(cmd *cobra.Command, args []string) error { return changeSetting(cmd, args[0], "") },
 		})
 	cli.AddDataFlag(cmd.PersistentFlags(), &data)
 	return cmd
 }
 
 // changeSetting sets a setting, or unsets it by an empty value, and says what is in force.
-func changeSetting(cmd *cobra.Command, data, name, value string) error {
-	method := http.MethodPut
+func changeSetting(cmd *cobra.Command, name, value string) error {
+	tell := func(w io.Writer, now *space.Setting) error {
+		_, err := fmt.Fprintf(w, "%s is now %s\n", now.Name, cli.Dash(now.Value))
+		return err
+	}
 	if value == "" {
-		method = http.MethodDelete
+		return cli.Show(cmd, operator.UnsetSettingOp, operator.OfSetting{Name: name}, tell)
 	}
-	now, err := cli.Call[space.Setting](cmd.Context(), data, method, "/settings/"+url.PathEscape(name), url.Values{"value": {value}})
-	if err == nil {
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is now %s\n", now.Name, cli.Dash(now.Value))
-	}
-	return err
+	return cli.Show(cmd, operator.SetSettingOp, operator.SetSettingInput{Name: name, Value: value}, tell)
 }

@@ -24,8 +24,7 @@ import (
 
 // NewStatusCommand returns the command 'atoll status'.
 func NewStatusCommand() *cobra.Command {
-	var data string
-	var asJSON, check, links bool
+	var check, links bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's health, nodes and blobs",
@@ -41,16 +40,16 @@ round trip, large packets and throughput. That takes about a second for each nod
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if links {
-				return showLinks(cmd, data, asJSON, check)
+				return showLinks(cmd, cli.Data(cmd), cli.WantsJSON(cmd), check)
 			}
-			status, err := fetchStatus(cmd.Context(), data)
+			status, err := fetchStatus(cmd.Context(), cli.Data(cmd))
 			if err != nil && check {
 				return fmt.Errorf("%w: %w", ErrUnanswered, err)
 			}
 			if err != nil {
 				return err
 			}
-			if asJSON {
+			if cli.WantsJSON(cmd) {
 				err = cli.PrintJSON(cmd.OutOrStdout(), status)
 			} else {
 				err = printStatus(cmd.OutOrStdout(), status)
@@ -61,11 +60,9 @@ round trip, large packets and throughput. That takes about a second for each nod
 			return checkStatus(status)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.Flags().BoolVar(&check, "check", false, "report the cluster's health by exit status")
 	cmd.Flags().BoolVar(&links, "links", false, "measure the network between the nodes")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 var (

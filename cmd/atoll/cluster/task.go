@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strconv"
 	"text/tabwriter"
 	"time"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -25,28 +24,23 @@ func NewTaskCommand() *cobra.Command {
 		`A task is a long job that one node runs, such as 'atoll verify --wait=false'. Any node can
 show its progress. A task ends if its node stops. That node keeps the task's results
 for a week.`,
-		newTaskListCommand(&data), newTaskShowCommand(&data), newTaskEndCommand(&data))
+		newTaskListCommand(), newTaskShowCommand(&data), newTaskEndCommand(&data))
 	cli.AddDataFlag(cmd.PersistentFlags(), &data)
 	return cmd
 }
 
-func newTaskListCommand(data *string) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
+func newTaskListCommand() *cobra.Command {
+	return cli.WithJSON(&cobra.Command{
 		Use:   "list",
 		Short: "List tasks, the newest first",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cli.List[operator.Task]{
-				Path: "/tasks", Columns: []string{"TASK", "WHAT", "STATE", "STARTED", "BY", "BYTES", "FAULTS"},
-				Row: func(t operator.Task) []string {
-					return []string{t.ID, t.Kind, t.State, t.Started.Local().Format(time.DateTime), cli.Dash(t.By), input.FormatBytes(t.Bytes), strconv.FormatUint(t.Faults, 10)}
-				},
-			}.Print(cmd, *data, asJSON)
+			columns := []string{"TASK", "WHAT", "STATE", "STARTED", "BY", "BYTES", "FAULTS"}
+			return cli.PrintList(cmd, operator.ListTasksOp, api.Page{}, columns, func(t operator.Task) []string {
+				return []string{t.ID, t.Kind, t.State, t.Started.Local().Format(time.DateTime), cli.Dash(t.By), input.FormatBytes(t.Bytes), strconv.FormatUint(t.Faults, 10)}
+			})
 		},
-	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	})
 }
 
 // ShownTask is a task with what it has found.
@@ -56,8 +50,7 @@ type ShownTask struct {
 }
 
 func newTaskShowCommand(data *string) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
+	return cli.WithJSON(&cobra.Command{
 		Use:   "show TASK",
 		Short: "Show a task's progress, and what it has found",
 		Args:  cobra.ExactArgs(1),
@@ -71,14 +64,9 @@ func newTaskShowCommand(data *string) *cobra.Command {
 				return err
 			}
 			shown := ShownTask{*task, found}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), shown)
-			}
-			return printTask(cmd.OutOrStdout(), shown)
+			return cli.Print(cmd, shown, func(w io.Writer) error { return printTask(w, shown) })
 		},
-	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	})
 }
 
 func printTask(w io.Writer, t ShownTask) error {
@@ -134,23 +122,16 @@ func newTaskEndCommand(data *string) *cobra.Command {
 	}
 }
 
-func taskPath(id string) string { return "/tasks/" + url.PathEscape(id) }
-
 func fetchTask(ctx context.Context, data, id string) (*operator.Task, error) {
-	return cli.Call[operator.Task](ctx, data, http.MethodGet, taskPath(id), nil)
+	return cli.Do(ctx, data, operator.GetTaskOp, operator.OfTask{ID: id})
 }
 
 func endTask(ctx context.Context, data, id string) error {
-	_, err := cli.Call[struct{}](ctx, data, http.MethodDelete, taskPath(id), nil)
+	_, err := cli.Do(ctx, data, operator.EndTaskOp, operator.OfTask{ID: id})
 	return err
 }
 
 // fetchFaults returns what a task has found and kept, but for the first ones. Its node bounds them.
 func fetchFaults(ctx context.Context, data, id string, after int) (faults []node.VerifyFault, err error) {
-	faults = []node.VerifyFault{}
-	err = cli.EachPage(ctx, data, taskPath(id)+"/faults", url.Values{"after": {strconv.Itoa(after)}}, func(page []node.VerifyFault) error {
-		faults = append(faults, page...)
-		return nil
-	})
-	return faults, err
+	return cli.All(ctx, data, operator.ListTaskFaultsOp, operator.ListTaskFaultsInput{ID: id, Page: api.Page{After: strconv.Itoa(after)}})
 }

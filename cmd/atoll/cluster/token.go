@@ -56,8 +56,7 @@ token-file or token.`,
 }
 
 func newTokenListCommand(data *string) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
+	return cli.WithJSON(&cobra.Command{
 		Use:   "list",
 		Short: "List join tokens without their secrets",
 		Long:  `List join tokens, newest first, without their secrets. Those that have ended are shown for another week.`,
@@ -67,7 +66,7 @@ func newTokenListCommand(data *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if asJSON {
+			if cli.WantsJSON(cmd) {
 				return cli.PrintJSON(cmd.OutOrStdout(), tokens)
 			}
 			table := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
@@ -77,9 +76,7 @@ func newTokenListCommand(data *string) *cobra.Command {
 			}
 			return table.Flush()
 		},
-	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	})
 }
 
 func newTokenRevokeCommand(data *string) *cobra.Command {

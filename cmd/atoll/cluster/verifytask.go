@@ -3,9 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"net/http"
-	"net/url"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +12,7 @@ import (
 )
 
 func startVerify(ctx context.Context, data string, bytesPerSecond uint64) (*operator.Task, error) {
-	return cli.Call[operator.Task](ctx, data, http.MethodPost, "/tasks/verify", url.Values{"rate": {strconv.FormatUint(bytesPerSecond, 10)}})
+	return cli.Do(ctx, data, operator.VerifyOp, operator.VerifyInput{Rate: bytesPerSecond})
 }
 
 // beginVerify starts a verification that nobody waits for.

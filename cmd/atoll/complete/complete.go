@@ -31,9 +31,9 @@ func sources() map[string]source {
 	return map[string]source{
 		"NODE": nodes, "REPOSITORY": repositories, "IMAGE": images, "TASK": tasks, "SUBJECT": subjects, "URL": registries, "PREFIX": repositories, "SETTING": settings,
 		"token ID": joinTokens, "user NAME": accounts("user"), "robot NAME": accounts("robot"), "robot SECRET-ID": secrets,
-		"--server": registries, "--member": nodes, "mirror NAME": mirrors, "webhook NAME": webhooks, "upstream NAME": upstreams, "signer NAME": signers,
+		"--server": registries, "--member": nodes, "mirror NAME": mirrorNames, "webhook NAME": webhookNames, "upstream NAME": upstreamNames, "signer NAME": signerNames,
 		"--repository": repositories, "--repositories": repositories, "--pull": repositories, "--push": repositories,
-		"PROJECT": projects, "project NAME": projects, "--project": projects, "--role": fixed("reader", "developer", "maintainer", "owner"),
+		"PROJECT": projectNames, "project NAME": projectNames, "--project": projectNames, "--role": fixed("reader", "developer", "maintainer", "owner"),
 		"--visibility": fixed("private", "internal", "public"),
 	}
 }

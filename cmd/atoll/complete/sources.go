@@ -2,18 +2,21 @@ package complete
 
 import (
 	"context"
-	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/api/mirrors"
+	"github.com/atollregistry/atoll/gateway/api/projects"
+	"github.com/atollregistry/atoll/gateway/api/signers"
+	"github.com/atollregistry/atoll/gateway/api/upstreams"
+	"github.com/atollregistry/atoll/gateway/api/webhooks"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/space"
 )
 
 // maxNames is how many names a source asks for, where there may be any number.
@@ -76,50 +79,31 @@ func joinTokens(ctx context.Context, q question) (ids []string, err error) {
 	return ids, err
 }
 
-func tasks(ctx context.Context, q question) (ids []string, err error) {
-	list, err := cli.Call[api.List[operator.Task]](ctx, q.data, http.MethodGet, "/tasks", nil)
-	if err != nil {
-		return nil, err
+// namesIn completes with the names of all entries in a list of the API.
+func namesIn[In, T any, Out api.Lister[T]](list api.Op[In, Out], name func(T) string) source {
+	return func(ctx context.Context, q question) (names []string, err error) {
+		var unfiltered In
+		entries, err := cli.All(ctx, q.data, list, unfiltered)
+		for _, entry := range entries {
+			names = append(names, name(entry))
+		}
+		return names, err
 	}
-	for _, task := range list.Items {
-		ids = append(ids, task.ID)
-	}
-	return ids, nil
 }
 
-func webhooks(ctx context.Context, q question) (names []string, err error) {
-	err = cli.EachPage(ctx, q.data, "/webhooks", nil, func(hooks []struct{ Name string }) error {
-		for _, hook := range hooks {
-			names = append(names, hook.Name)
-		}
-		return nil
-	})
-	return names, err
-}
-
-func mirrors(ctx context.Context, q question) (names []string, err error) {
-	err = cli.EachPage(ctx, q.data, "/mirrors", nil, func(page []struct{ Name string }) error {
-		for _, mirror := range page {
-			names = append(names, mirror.Name)
-		}
-		return nil
-	})
-	return names, err
-}
-
-func signers(ctx context.Context, q question) (names []string, err error) {
-	err = cli.EachPage(ctx, q.data, "/signers", nil, func(page []struct{ Name string }) error {
-		for _, signer := range page {
-			names = append(names, signer.Name)
-		}
-		return nil
-	})
-	return names, err
-}
+var (
+	webhookNames  = namesIn(webhooks.ListWebhooks, func(w webhooks.Webhook) string { return w.Name })
+	mirrorNames   = namesIn(mirrors.ListMirrors, func(m mirrors.Mirror) string { return m.Name })
+	signerNames   = namesIn(signers.ListSigners, func(s signers.Signer) string { return s.Name })
+	upstreamNames = namesIn(upstreams.ListUpstreams, func(u upstreams.Upstream) string { return u.Name })
+	settings      = namesIn(operator.ListSettingsOp, func(s space.Setting) string { return s.Name })
+	tasks         = namesIn(operator.ListTasksOp, func(t operator.Task) string { return t.ID })
+)
 
 func repositories(ctx context.Context, q question) (names []string, err error) {
 	host, typed := cli.CutHost(q.data, q.typed)
-	list, err := cli.Call[api.List[contents.Repository]](ctx, q.data, http.MethodGet, "/repositories", url.Values{"search": {typed}, "limit": {strconv.Itoa(maxNames)}})
+	in := contents.ListRepositoriesInput{Search: typed, Page: api.Page{Limit: maxNames}}
+	list, err := cli.Do(ctx, q.data, contents.ListRepositories, in)
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +123,7 @@ func images(ctx context.Context, q question) (names []string, err error) {
 		}
 		return names, err
 	}
-	found, err := cli.Call[contents.Found](ctx, q.data, http.MethodGet, "/search", url.Values{"text": {typed}, "limit": {strconv.Itoa(maxNames)}})
+	found, err := cli.Do(ctx, q.data, contents.Search, contents.SearchInput{Text: typed, Limit: maxNames})
 	if err != nil {
 		return nil, err
 	}
@@ -151,33 +135,13 @@ func images(ctx context.Context, q question) (names []string, err error) {
 
 func registries(context.Context, question) ([]string, error) { return remote.Servers(), nil }
 
-func settings(ctx context.Context, q question) (names []string, err error) {
-	err = cli.EachPage(ctx, q.data, "/settings", nil, func(page []struct{ Name string }) error {
-		for _, setting := range page {
-			names = append(names, setting.Name)
-		}
-		return nil
-	})
-	return names, err
-}
-
-func upstreams(ctx context.Context, q question) (names []string, err error) {
-	err = cli.EachPage(ctx, q.data, "/upstreams", nil, func(page []struct{ Name string }) error {
-		for _, upstream := range page {
-			names = append(names, upstream.Name)
-		}
-		return nil
-	})
-	return names, err
-}
-
-// projects returns a page of names, from where those begin that can match.
-func projects(ctx context.Context, q question) (names []string, err error) {
-	query := url.Values{"limit": {strconv.Itoa(maxNames)}}
+// projectNames returns a page of names, from where those begin that can match.
+func projectNames(ctx context.Context, q question) (names []string, err error) {
+	query := projects.ListProjectsInput{Page: api.Page{Limit: maxNames}}
 	if last := len(q.typed) - 1; last >= 0 && q.typed[last] > ' ' {
-		query.Set("after", q.typed[:last]+string(rune(q.typed[last]-1))+"~") // The tilde follows all characters of names.
+		query.After = q.typed[:last] + string(rune(q.typed[last]-1)) + "~" // The tilde follows all characters of names.
 	}
-	list, err := cli.Call[api.List[struct{ Name string }]](ctx, q.data, http.MethodGet, "/projects", query)
+	list, err := cli.Do(ctx, q.data, projects.ListProjects, query)
 	if err != nil {
 		return nil, err
 	}

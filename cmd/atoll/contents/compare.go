@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 	"text/tabwriter"
 
@@ -16,8 +15,7 @@ import (
 )
 
 func newImageCompareCommand(data *string) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
+	return cli.WithJSON(&cobra.Command{
 		Use:   "compare IMAGE IMAGE",
 		Short: "Show how two images differ: layers, config and packages",
 		Long: `Show how the second image differs from the first, platform by platform: which layers,
@@ -35,19 +33,14 @@ values of the config and packages were added, removed or changed.`,
 			}
 			fromName, fromNamed := nameOf(from)
 			toName, toNamed := nameOf(to)
-			d, err := cli.Call[contents.Difference](cmd.Context(), *data, http.MethodGet, "/difference",
-				query("repository", to.Repository, "to", toNamed, "from-repository", from.Repository, "from", fromNamed))
+			in := contents.CompareImagesInput{Repository: to.Repository, To: toNamed, FromRepository: from.Repository, From: fromNamed}
+			d, err := cli.Run(cmd, contents.CompareImages, in)
 			if err != nil {
 				return fmt.Errorf("compare %s with %s: %w", fromName, toName, err)
 			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), d)
-			}
-			return printDifference(cmd.OutOrStdout(), fromName, toName, d)
+			return cli.Print(cmd, d, func(w io.Writer) error { return printDifference(w, fromName, toName, d) })
 		},
-	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	})
 }
 
 // printDifference prints how two images differ as text.

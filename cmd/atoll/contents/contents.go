@@ -3,7 +3,6 @@ package contents
 
 import (
 	"cmp"
-	"net/url"
 	"strings"
 	"time"
 
@@ -29,17 +28,6 @@ func nameOf(ref reference.Reference) (name, named string) {
 	}
 	named = cmp.Or(ref.Tag, latest)
 	return ref.Repository + ":" + named, named
-}
-
-// query makes a query of names and values in turn, without empty ones.
-func query(pairs ...string) url.Values {
-	values := url.Values{}
-	for i := 0; i+1 < len(pairs); i += 2 {
-		if pairs[i+1] != "" {
-			values.Set(pairs[i], pairs[i+1])
-		}
-	}
-	return values
 }
 
 // date writes a time for people.

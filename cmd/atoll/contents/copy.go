@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,8 +17,7 @@ import (
 
 // NewCopyCommand returns the command 'atoll copy'.
 func NewCopyCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "copy IMAGE REPOSITORY[:TAG]", SuggestFor: []string{"cp", "promote", "retag"},
 		Short: "Give an image another name, with its signatures",
 		Long: `Copy an image inside the cluster, with its platforms, signatures and all else that is
@@ -28,11 +26,11 @@ the copy gets the source's tag. You need permission to pull the source and push 
 		Example: "  atoll copy dev/app:1 prod/app:1",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			from, err := resolve(cmd.Context(), data, args[0], parseInside)
+			from, err := resolve(cmd.Context(), cli.Data(cmd), args[0], parseInside)
 			if err != nil {
 				return err
 			}
-			to, err := parseInside(data, args[1])
+			to, err := parseInside(cli.Data(cmd), args[1])
 			if err != nil {
 				return err
 			}
@@ -40,16 +38,15 @@ the copy gets the source's tag. You need permission to pull the source and push 
 				return errors.New("a copy has the digest of its image: name it REPOSITORY or REPOSITORY:TAG")
 			}
 			name, named := nameOf(from)
-			asked := query("repository", from.Repository, "reference", named, "to", to.Repository, "tag", cmp.Or(to.Tag, from.Tag))
-			copied, err := cli.Call[copies.Copied](cmd.Context(), data, http.MethodPost, "/image/copy", asked)
+			image := copies.OfImage{Repository: from.Repository, Reference: named}
+			asked := copies.CopyImageInput{OfImage: image, To: to.Repository, Tag: cmp.Or(to.Tag, from.Tag)}
+			copied, err := cli.Run(cmd, copies.CopyImage, asked)
 			if err != nil {
 				return err
 			}
 			return cli.Print(cmd, copied, func(w io.Writer) error { return printCopied(w, name, copied) })
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 // parseInside is imagename.Parse that drops no unknown host: other tools copy between registries with the same words.

@@ -150,16 +150,17 @@ func (d *deleter) expand(arg string) (found []reference.Reference, err error) {
 }
 
 // exists fails for what is not there; with --forever, unless history has it.
-func (d *deleter) exists(ref reference.Reference) error {
-	route, named := "/image", cmp.Or(ref.Digest, ref.Tag)
-	if named == "" {
-		route = "/repository"
+func (d *deleter) exists(ref reference.Reference) (err error) {
+	if named := cmp.Or(ref.Digest, ref.Tag); named != "" {
+		_, err = cli.Run(d.cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: named})
+	} else {
+		_, err = cli.Run(d.cmd, contents.GetRepository, contents.InRepository{Repository: ref.Repository})
 	}
-	_, err := cli.Call[struct{}](d.cmd.Context(), *d.data, http.MethodGet, route, query("repository", ref.Repository, "reference", named))
 	if !d.forever || statusOf(err) != http.StatusNotFound {
 		return err
 	}
-	unlisted := cli.EachPage(d.cmd.Context(), *d.data, "/images/deleted", query("repository", ref.Repository), func(page []contents.UntaggedImage) error {
+	in := contents.ListImagesInput{Repository: ref.Repository}
+	unlisted := cli.Pages(d.cmd.Context(), *d.data, contents.ListDeletedImages, in, func(page []contents.UntaggedImage) error {
 		if slices.ContainsFunc(page, func(m contents.UntaggedImage) bool { return ref.Digest == "" || m.Digest == ref.Digest }) {
 			err = nil
 		}
@@ -186,7 +187,8 @@ func (d *deleter) repositories(pattern string) (names []string, err error) {
 		}
 		return names, err
 	}
-	err = cli.EachPage(d.cmd.Context(), *d.data, "/repositories", query("search", strings.TrimSuffix(literal(pattern), "/")), func(page []contents.Repository) error {
+	in := contents.ListRepositoriesInput{Search: strings.TrimSuffix(literal(pattern), "/")}
+	err = cli.Pages(d.cmd.Context(), *d.data, contents.ListRepositories, in, func(page []contents.Repository) error {
 		for _, repository := range page {
 			if among.Has(repository.Name) {
 				names = append(names, repository.Name)
@@ -198,7 +200,8 @@ func (d *deleter) repositories(pattern string) (names []string, err error) {
 }
 
 func (d *deleter) appendTags(found []reference.Reference, repository, pattern string) ([]reference.Reference, error) {
-	err := cli.EachPage(d.cmd.Context(), *d.data, "/tags", query("repository", repository, "prefix", literal(pattern)), func(page []contents.Tag) error {
+	in := contents.ListTagsInput{Repository: repository, Prefix: literal(pattern)}
+	err := cli.Pages(d.cmd.Context(), *d.data, contents.ListTags, in, func(page []contents.Tag) error {
 		for _, tag := range page {
 			switch matches, err := path.Match(pattern, tag.Name); {
 			case err != nil:
@@ -230,35 +233,33 @@ func (d *deleter) announce(all ...reference.Reference) error {
 	}
 	lines := make([]string, len(all))
 	for i, ref := range all {
-		_, _, lines[i] = d.describe(ref)
+		_, lines[i] = d.describe(ref)
 	}
 	return cli.CountDown(d.cmd, lines)
 }
 
 // describe returns the route that deletes something, its name, and what it is in words.
-func (d *deleter) describe(ref reference.Reference) (route, name, what string) {
+func (d *deleter) describe(ref reference.Reference) (name, what string) {
 	name, _ = nameOf(ref)
 	switch {
 	case d.history:
-		return "/history", ref.Repository, "the history of " + ref.Repository
+		return ref.Repository, "the history of " + ref.Repository
 	case ref.Digest != "":
-		return "/image", name, "image " + name + " and all its tags"
+		return name, "image " + name + " and all its tags"
 	case ref.Tag == "":
-		return "/repository", ref.Repository, "repository " + ref.Repository
+		return ref.Repository, "repository " + ref.Repository
 	}
-	return "/tag", name, "tag " + name
+	return name, "tag " + name
 }
 
 // delete deletes an image, a tag or a repository, and says so.
 func (d *deleter) delete(ref reference.Reference) error {
-	route, name, what := d.describe(ref)
+	name, what := d.describe(ref)
 	did := "would delete"
 	if ref.Digest != "" {
 		ref.Tag = ""
 	}
-	asked := query("repository", ref.Repository, "tag", ref.Tag, "digest", ref.Digest)
 	if d.forever {
-		asked.Set("forever", "true")
 		what += " forever"
 	}
 	if d.dryRun {
@@ -266,7 +267,7 @@ func (d *deleter) delete(ref reference.Reference) error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	} else {
-		if _, err := cli.Call[struct{}](d.cmd.Context(), *d.data, http.MethodDelete, route, asked); err != nil {
+		if err := d.send(ref); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		did = "deleted"
@@ -275,9 +276,26 @@ func (d *deleter) delete(ref reference.Reference) error {
 	return err
 }
 
+// send asks the API for the deletion that describe names.
+func (d *deleter) send(ref reference.Reference) (err error) {
+	forGood := contents.ForGood{Forever: d.forever}
+	switch {
+	case d.history:
+		_, err = cli.Run(d.cmd, contents.DeleteHistory, contents.InRepository{Repository: ref.Repository})
+	case ref.Digest != "":
+		in := contents.DeleteImageInput{Repository: ref.Repository, Digest: ref.Digest, ForGood: forGood}
+		_, err = cli.Run(d.cmd, contents.DeleteImage, in)
+	case ref.Tag == "":
+		_, err = cli.Run(d.cmd, contents.DeleteRepository, contents.DeleteRepositoryInput{Repository: ref.Repository, ForGood: forGood})
+	default:
+		_, err = cli.Run(d.cmd, contents.DeleteTag, contents.DeleteTagInput{Repository: ref.Repository, Tag: ref.Tag, ForGood: forGood})
+	}
+	return err
+}
+
 // foresee returns the refusal that a deletion would get for lack of a right, or for an immutable tag.
 func (d *deleter) foresee(ref reference.Reference) error {
-	about, err := cli.Call[contents.RepositoryDetails](d.cmd.Context(), *d.data, http.MethodGet, "/repository", query("repository", ref.Repository))
+	about, err := cli.Run(d.cmd, contents.GetRepository, contents.InRepository{Repository: ref.Repository})
 	whole, needs := ref.Tag == "" && ref.Digest == "", "delete"
 	if whole {
 		needs = "admin"
@@ -292,7 +310,8 @@ func (d *deleter) foresee(ref reference.Reference) error {
 	case d.history:
 		return nil
 	}
-	return cli.EachPage(d.cmd.Context(), *d.data, "/tags", query("repository", ref.Repository, "prefix", ref.Tag), func(page []contents.Tag) error {
+	in := contents.ListTagsInput{Repository: ref.Repository, Prefix: ref.Tag}
+	return cli.Pages(d.cmd.Context(), *d.data, contents.ListTags, in, func(page []contents.Tag) error {
 		for _, tag := range page {
 			if tag.Immutable && (whole || tag.Name == ref.Tag || tag.Digest == ref.Digest) {
 				return &api.Error{Status: http.StatusConflict, Message: "this would be refused: tag " + tag.Name + " is immutable"}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -39,7 +38,7 @@ then shows what its image says: that of the tag latest, or else the newest.`,
 			if err != nil {
 				return err
 			}
-			r, err := cli.Send[contents.RepositoryDetails](cmd.Context(), *data, http.MethodPatch, "/repository", query("repository", ref.Repository), change)
+			r, err := cli.Run(cmd, contents.DescribeRepository, contents.DescribeRepositoryInput{Repository: ref.Repository, Body: change})
 			if err != nil {
 				return fmt.Errorf("%s: %w", ref.Repository, err)
 			}
@@ -67,8 +66,8 @@ func descriptionChange(cmd *cobra.Command, description []string, readmeFile stri
 }
 
 // printReadme prints a repository's README without what could play tricks on a terminal.
-func printReadme(cmd *cobra.Command, data, repository string, asJSON bool) error {
-	readme, err := cli.Call[contents.Readme](cmd.Context(), data, http.MethodGet, "/repository/readme", query("repository", repository))
+func printReadme(cmd *cobra.Command, repository string, asJSON bool) error {
+	readme, err := cli.Run(cmd, contents.GetReadme, contents.InRepository{Repository: repository})
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", repository, err)

@@ -58,7 +58,8 @@ func completeDigest(ctx context.Context, data, short string, repositories ...str
 
 // digestsFrom returns enough of a repository's digests with a prefix to tell whether there are several.
 func digestsFrom(ctx context.Context, data, repository, prefix string) (digests []string, err error) {
-	live, err := cli.Call[contents.Found](ctx, data, http.MethodGet, "/search", query("text", "localhost/"+repository+"@"+prefix)) // A search drops one host.
+	in := contents.SearchInput{Text: "localhost/" + repository + "@" + prefix}
+	live, err := cli.Do(ctx, data, contents.Search, in) // A search drops one host.
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +68,8 @@ func digestsFrom(ctx context.Context, data, repository, prefix string) (digests 
 			digests = append(digests, image.Digest)
 		}
 	}
-	deleted, err := cli.Call[api.List[contents.UntaggedImage]](ctx, data, http.MethodGet, "/images/deleted", query("repository", repository, "after", prefix, "limit", "2"))
+	request := contents.ListImagesInput{Repository: repository, Page: api.Page{After: prefix, Limit: 2}}
+	deleted, err := cli.Do(ctx, data, contents.ListDeletedImages, request)
 	if statusOf(err) == http.StatusConflict { // Level 1 has no history.
 		return digests, nil
 	}

@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 )
 
@@ -21,7 +20,7 @@ const maxMatchesPage = 1000
 
 // NewFindCommand returns the command 'atoll find'.
 func NewFindCommand() *cobra.Command {
-	var data, wanted, vulnerability string
+	var wanted, vulnerability string
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "find",
@@ -42,20 +41,19 @@ The last line says how many images were not examined. They may have it, too.`,
 				return errors.New("say what to find: either --package NAME[@VERSION] or --vulnerability ID")
 			}
 			if vulnerability != "" {
-				return findVulnerability(cmd, data, vulnerability, limit)
+				return findVulnerability(cmd, vulnerability, limit)
 			}
-			found, err := findPackage(cmd.Context(), data, wanted, limit)
+			found, err := findPackage(cmd.Context(), cli.Data(cmd), wanted, limit)
 			if err != nil {
 				return err
 			}
 			return cli.Print(cmd, found, func(w io.Writer) error { return printMatches(w, wanted, found) })
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringVar(&wanted, "package", "", "the package, as `NAME[@VERSION]`")
 	cmd.Flags().StringVar(&vulnerability, "vulnerability", "", "the vulnerability with this `ID`")
 	cmd.Flags().IntVar(&limit, "limit", 100, "show at most this many images; 0 for all")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 // findPackage gathers pages until there are enough images.
@@ -66,7 +64,8 @@ func findPackage(ctx context.Context, data, wanted string, limit int) (*packages
 		if limit > 0 {
 			size = min(size, limit-len(all.Items))
 		}
-		page, err := cli.Call[packages.Matches](ctx, data, http.MethodGet, "/find/package", query("package", wanted, "limit", strconv.Itoa(size), "after", all.Next))
+		in := packages.FindPackageInput{Package: wanted, Page: api.Page{Limit: size, After: all.Next}}
+		page, err := cli.Do(ctx, data, packages.FindPackage, in)
 		if err != nil {
 			return nil, err
 		}

@@ -29,8 +29,7 @@ func parseTag(data, text string) (reference.Reference, error) {
 }
 
 func newTagHistoryCommand(data *string) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
+	return cli.WithJSON(&cobra.Command{
 		Use:     "history IMAGE",
 		Short:   "Show what a tag has pointed at, the newest change first",
 		Example: "  atoll tag history team/app:latest",
@@ -40,33 +39,30 @@ func newTagHistoryCommand(data *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := checkKnownTag(cmd, *data, ref); err != nil {
+			if err := checkKnownTag(cmd, ref); err != nil {
 				return err
 			}
-			return cli.List[contents.TagChange]{
-				Path: "/tag/history", Query: query("repository", ref.Repository, "tag", ref.Tag),
-				Columns: []string{"TIME", "ACTION", "BY", "DIGEST", "PREVIOUS"},
-				Row: func(c contents.TagChange) []string {
-					previous := cli.Dash(shortDigest(c.Previous))
-					if c.Previous != "" && !c.Restorable {
-						previous += " (gone)"
-					}
-					return []string{date(&c.Time), c.Action, cli.Dash(person(c.Account)), cli.Dash(shortDigest(c.Digest)), previous}
-				},
-			}.Print(cmd, *data, asJSON)
+			columns := []string{"TIME", "ACTION", "BY", "DIGEST", "PREVIOUS"}
+			in := contents.GetTagHistoryInput{Repository: ref.Repository, Tag: ref.Tag}
+			return cli.PrintList(cmd, contents.GetTagHistory, in, columns, func(c contents.TagChange) []string {
+				previous := cli.Dash(shortDigest(c.Previous))
+				if c.Previous != "" && !c.Restorable {
+					previous += " (gone)"
+				}
+				return []string{date(&c.Time), c.Action, cli.Dash(person(c.Account)), cli.Dash(shortDigest(c.Digest)), previous}
+			})
 		},
-	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	})
 }
 
 // checkKnownTag fails for a tag that neither exists nor has a history.
-func checkKnownTag(cmd *cobra.Command, data string, ref reference.Reference) error {
-	last, err := cli.Call[api.List[contents.TagChange]](cmd.Context(), data, http.MethodGet, "/tag/history", query("repository", ref.Repository, "tag", ref.Tag, "limit", "1"))
+func checkKnownTag(cmd *cobra.Command, ref reference.Reference) error {
+	in := contents.GetTagHistoryInput{Repository: ref.Repository, Tag: ref.Tag, Page: api.Page{Limit: 1}}
+	last, err := cli.Run(cmd, contents.GetTagHistory, in)
 	if err != nil || len(last.Items) > 0 {
 		return err
 	}
-	_, err = cli.Call[struct{}](cmd.Context(), data, http.MethodGet, "/image", query("repository", ref.Repository, "reference", ref.Tag))
+	_, err = cli.Run(cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: ref.Tag})
 	if statusOf(err) == http.StatusNotFound {
 		return fmt.Errorf("there is no tag %s:%s, and no history of it: 'atoll search' finds names", ref.Repository, ref.Tag)
 	}
@@ -97,7 +93,8 @@ change like any other, so a second one undoes the first.`,
 			if !at.IsZero() && at.Nanosecond() == 0 { // A time copied from the history includes that change.
 				at.Time = at.Add(time.Second - time.Millisecond)
 			}
-			back, err := cli.Call[contents.Restored](cmd.Context(), *data, http.MethodPost, "/tag/restore", query("repository", ref.Repository, "tag", ref.Tag, "digest", digest, "at", at.String()))
+			in := contents.RestoreTagInput{Repository: ref.Repository, Tag: ref.Tag, Digest: digest, At: at.Time}
+			back, err := cli.Run(cmd, contents.RestoreTag, in)
 			if err != nil {
 				return fmt.Errorf("%s:%s: %w", ref.Repository, ref.Tag, err)
 			}
@@ -114,7 +111,8 @@ change like any other, so a second one undoes the first.`,
 // digestInHistory completes the beginning of a digest that a tag has named.
 func digestInHistory(cmd *cobra.Command, data string, ref reference.Reference, begin string) (string, error) {
 	var found []string
-	err := cli.EachPage(cmd.Context(), data, "/tag/history", query("repository", ref.Repository, "tag", ref.Tag), func(changes []contents.TagChange) error {
+	in := contents.GetTagHistoryInput{Repository: ref.Repository, Tag: ref.Tag}
+	err := cli.Pages(cmd.Context(), data, contents.GetTagHistory, in, func(changes []contents.TagChange) error {
 		for _, change := range changes {
 			for _, digest := range []string{change.Digest, change.Previous} {
 				_, sum, _ := strings.Cut(digest, ":")
@@ -145,7 +143,8 @@ func newImageRestoreCommand(data *string) *cobra.Command {
 				return cmp.Or(err, fmt.Errorf("%s is not REPOSITORY@DIGEST: 'atoll image list --deleted' shows digests, and 'atoll tag restore' takes tags", args[0]))
 			}
 			name, _ := nameOf(ref)
-			if _, err := cli.Call[contents.Restored](cmd.Context(), *data, http.MethodPost, "/image/restore", query("repository", ref.Repository, "digest", ref.Digest)); err != nil {
+			in := contents.RestoreImageInput{Repository: ref.Repository, Digest: ref.Digest}
+			if _, err := cli.Run(cmd, contents.RestoreImage, in); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "restored image %s\n", name)
@@ -166,7 +165,7 @@ pushed since stay as they are. This requires the push permission.`,
 			if err != nil || ref.Tag != "" || ref.Digest != "" {
 				return cmp.Or(err, fmt.Errorf("%s is an image: restore it with 'atoll tag restore', or name only the repository", args[0]))
 			}
-			back, err := cli.Call[contents.RestoredRepository](cmd.Context(), *data, http.MethodPost, "/repository/restore", query("repository", ref.Repository))
+			back, err := cli.Run(cmd, contents.RestoreRepository, contents.InRepository{Repository: ref.Repository})
 			if err != nil {
 				return fmt.Errorf("%s: %w", ref.Repository, err)
 			}

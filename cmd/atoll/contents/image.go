@@ -2,7 +2,7 @@ package contents
 
 import (
 	"fmt"
-	"net/http"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,7 +31,8 @@ func fetchImage(cmd *cobra.Command, data, text, wantedPackage string) (*contents
 		return nil, "", err
 	}
 	name, named := nameOf(ref)
-	image, err := cli.Call[contents.Image](cmd.Context(), data, http.MethodGet, "/image", query("repository", ref.Repository, "reference", named, "package", wantedPackage))
+	in := contents.GetImageInput{Repository: ref.Repository, Reference: named, Package: wantedPackage}
+	image, err := cli.Run(cmd, contents.GetImage, in)
 	if err != nil {
 		return nil, name, fmt.Errorf("%s: %s", name, strings.TrimPrefix(err.Error(), named+": "))
 	}
@@ -39,7 +40,6 @@ func fetchImage(cmd *cobra.Command, data, text, wantedPackage string) (*contents
 }
 
 func newImageShowCommand(data *string) *cobra.Command {
-	var asJSON bool
 	var wantedPackage string
 	cmd := &cobra.Command{
 		Use:   "show IMAGE",
@@ -57,15 +57,11 @@ say. With --json, that includes the README and a chart's values.`,
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), image)
-			}
-			return printImage(cmd.OutOrStdout(), name, image)
+			return cli.Print(cmd, image, func(w io.Writer) error { return printImage(w, name, image) })
 		},
 	}
 	cmd.Flags().StringVar(&wantedPackage, "package", "", "of an SBOM, list only the packages whose name or package URL has this `TEXT`")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.WithJSON(cmd)
 }
 
 func newImageDeleteCommand(data *string) *cobra.Command {
@@ -85,7 +81,7 @@ An image with an immutable tag can't be deleted, nor one that an index lists.`,
 			case ref.Tag == "" && ref.Digest == "":
 				return fmt.Errorf("%s is a repository: name an image by its tag or digest, or delete all with 'atoll repository delete'", args[0])
 			case ref.Digest == "":
-				image, err := cli.Call[contents.Image](cmd.Context(), *data, http.MethodGet, "/image", query("repository", ref.Repository, "reference", ref.Tag))
+				image, err := cli.Run(cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: ref.Tag})
 				if err != nil {
 					return fmt.Errorf("%s: %w", args[0], err)
 				}

@@ -12,7 +12,7 @@ import (
 )
 
 func newImageListCommand(data *string) *cobra.Command {
-	var untagged, deleted, asJSON bool
+	var untagged, deleted bool
 	cmd := &cobra.Command{
 		Use:     "list REPOSITORY",
 		Short:   "List tagged, untagged or deleted images, and how much they are pulled",
@@ -23,14 +23,16 @@ func newImageListCommand(data *string) *cobra.Command {
 			if err := cmp.Or(err, cli.NotBoth(cmd, "untagged", "deleted")); err != nil {
 				return err
 			}
-			switch {
+			switch in := (contents.ListImagesInput{Repository: ref.Repository}); {
 			case untagged:
-				err = imagesWithoutTag(ref.Repository, "/images/untagged", "DIGEST", "SIZE", "PUSHED", "UNTAGGED", "PULLS", "LAST PULL").Print(cmd, *data, asJSON)
+				columns := []string{"DIGEST", "SIZE", "PUSHED", "UNTAGGED", "PULLS", "LAST PULL"}
+				err = cli.PrintList(cmd, contents.ListUntaggedImages, in, columns, untaggedRow)
 			case deleted:
-				err = imagesWithoutTag(ref.Repository, "/images/deleted", "DIGEST", "SIZE", "PUSHED", "DELETED").Print(cmd, *data, asJSON)
+				err = cli.PrintList(cmd, contents.ListDeletedImages, in, []string{"DIGEST", "SIZE", "PUSHED", "DELETED"}, deletedRow)
 			default:
-				err = taggedImages(ref.Repository).Print(cmd, *data, asJSON)
-				if err == nil && !asJSON {
+				columns := []string{"DIGEST", "SIZE", "PUSHED", "TAG", "PULLS", "LAST PULL"}
+				err = cli.PrintList(cmd, contents.ListTags, contents.ListTagsInput{Repository: ref.Repository}, columns, taggedRow)
+				if err == nil && !cli.WantsJSON(cmd) {
 					fmt.Fprintln(cmd.ErrOrStderr(), "--untagged and --deleted list images without a tag")
 				}
 			}
@@ -42,24 +44,17 @@ func newImageListCommand(data *string) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&untagged, "untagged", false, "list images that no tag names, without platforms and signatures of others")
 	cmd.Flags().BoolVar(&deleted, "deleted", false, "list deleted images that can be restored")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.WithJSON(cmd)
 }
 
-func taggedImages(repository string) cli.List[contents.Tag] {
-	return cli.List[contents.Tag]{
-		Path: "/tags", Query: query("repository", repository), Columns: []string{"DIGEST", "SIZE", "PUSHED", "TAG", "PULLS", "LAST PULL"},
-		Row: func(t contents.Tag) []string {
-			return []string{t.Digest, input.FormatBytes(t.Bytes), date(t.Pushed), t.Name, fmt.Sprint(t.Pulls), date(t.Pulled)}
-		},
-	}
+func taggedRow(t contents.Tag) []string {
+	return []string{t.Digest, input.FormatBytes(t.Bytes), date(t.Pushed), t.Name, fmt.Sprint(t.Pulls), date(t.Pulled)}
 }
 
-func imagesWithoutTag(repository, path string, columns ...string) cli.List[contents.UntaggedImage] {
-	return cli.List[contents.UntaggedImage]{
-		Path: path, Query: query("repository", repository), Columns: columns,
-		Row: func(m contents.UntaggedImage) []string {
-			return []string{m.Digest, input.FormatBytes(m.Bytes), date(m.Pushed), date(m.Since), fmt.Sprint(m.Pulls), date(m.Pulled)}[:len(columns)]
-		},
-	}
+func deletedRow(m contents.UntaggedImage) []string {
+	return []string{m.Digest, input.FormatBytes(m.Bytes), date(m.Pushed), date(m.Since)}
+}
+
+func untaggedRow(m contents.UntaggedImage) []string {
+	return append(deletedRow(m), fmt.Sprint(m.Pulls), date(m.Pulled))
 }

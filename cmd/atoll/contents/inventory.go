@@ -3,13 +3,13 @@ package contents
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 )
 
@@ -18,7 +18,7 @@ func NewInventoryCommand() *cobra.Command {
 	var data string
 	cmd := cli.NewGroup("inventory", "See which layers have been read for their packages",
 		`While the setting inventory is true, the nodes read each layer once, and list its packages.`,
-		newInventoryStatusCommand(&data), newInventoryRetryCommand(&data))
+		newInventoryStatusCommand(&data), newInventoryRetryCommand())
 	cli.AddDataFlag(cmd.PersistentFlags(), &data)
 	return cmd
 }
@@ -37,14 +37,11 @@ func newInventoryStatusCommand(data *string) *cobra.Command {
 		Example: "  atoll inventory status",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			status := inventoryStatus{Unexamined: []packages.UnexaminedLayer{}}
-			if status.Status, err = cli.Call[packages.Status](cmd.Context(), *data, http.MethodGet, "/inventory", nil); err != nil {
+			var status inventoryStatus
+			if status.Status, err = cli.Run(cmd, packages.GetInventory, api.None{}); err != nil {
 				return err
 			}
-			err = cli.EachPage(cmd.Context(), *data, "/inventory/unexamined", query(), func(layers []packages.UnexaminedLayer) error {
-				status.Unexamined = append(status.Unexamined, layers...)
-				return nil
-			})
+			status.Unexamined, err = cli.All(cmd.Context(), *data, packages.ListUnexaminedLayers, api.Page{})
 			if err != nil {
 				return err
 			}
@@ -72,7 +69,7 @@ func (s inventoryStatus) print(w io.Writer) error {
 	return table.Flush()
 }
 
-func newInventoryRetryCommand(data *string) *cobra.Command {
+func newInventoryRetryCommand() *cobra.Command {
 	return cli.WithJSON(&cobra.Command{
 		Use:   "retry [LAYER...]",
 		Short: "Have layers read anew",
@@ -81,7 +78,7 @@ those read anew, even if they are examined. Their packages are unknown until the
 		Example: "  atoll inventory retry",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			done, err := cli.Send[packages.Retried](cmd.Context(), *data, http.MethodPost, "/inventory/retry", nil, packages.Retry{Layers: args})
+			done, err := cli.Run(cmd, packages.RetryLayers, api.WithBody(packages.Retry{Layers: args}))
 			if err != nil {
 				return err
 			}

@@ -2,11 +2,8 @@ package contents
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -45,12 +42,12 @@ SPDX 2.3 or CycloneDX 1.6 in JSON.`,
 				return err
 			}
 			name, named := nameOf(ref)
-			listing, err := awaitPackages(cmd, *data, query("repository", ref.Repository, "reference", named, "platform", platform), wait)
+			listing, err := awaitPackages(cmd, packages.OfPlatform{Repository: ref.Repository, Reference: named, Platform: platform}, wait)
 			switch {
 			case err != nil:
 				return fmt.Errorf("list the packages of %s: %w", name, err)
 			case sbom != "":
-				return writeSBOM(cmd, *data, listing, sbom)
+				return writeSBOM(cmd, listing, sbom)
 			}
 			return cli.Print(cmd, listing, func(w io.Writer) error { return printPackages(w, name, listing) })
 		},
@@ -62,9 +59,9 @@ SPDX 2.3 or CycloneDX 1.6 in JSON.`,
 }
 
 // awaitPackages asks for an image's packages until no layer waits, or the time is over.
-func awaitPackages(cmd *cobra.Command, data string, image url.Values, wait time.Duration) (*packages.Listing, error) {
+func awaitPackages(cmd *cobra.Command, image packages.OfPlatform, wait time.Duration) (*packages.Listing, error) {
 	for end := time.Now().Add(wait); ; {
-		listing, err := cli.Call[packages.Listing](cmd.Context(), data, http.MethodGet, "/image/packages", image)
+		listing, err := cli.Run(cmd, packages.GetPackages, image)
 		if err != nil || !time.Now().Before(end) || !slices.ContainsFunc(listing.Layers, func(l packages.Layer) bool { return l.State == packages.Waiting }) {
 			return listing, err
 		}
@@ -74,8 +71,9 @@ func awaitPackages(cmd *cobra.Command, data string, image url.Values, wait time.
 	}
 }
 
-func writeSBOM(cmd *cobra.Command, data string, listing *packages.Listing, format string) error {
-	document, err := cli.Call[json.RawMessage](cmd.Context(), data, http.MethodGet, "/image/sbom", query("repository", listing.Repository, "reference", listing.Digest, "format", format))
+func writeSBOM(cmd *cobra.Command, listing *packages.Listing, format string) error {
+	in := packages.GetSBOMInput{OfPlatform: packages.OfPlatform{Repository: listing.Repository, Reference: listing.Digest}, Format: format}
+	document, err := cli.Run(cmd, packages.GetSBOM, in)
 	if err != nil {
 		return fmt.Errorf("write the SBOM of %s@%s: %w", listing.Repository, listing.Digest, err)
 	}

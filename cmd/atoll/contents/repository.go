@@ -2,7 +2,6 @@ package contents
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,7 +19,7 @@ import (
 func NewRepositoryCommand() *cobra.Command {
 	var data string
 	cmd := cli.NewGroup("repository", "List, show, describe, delete and restore repositories", "",
-		newRepositoryListCommand(&data), newRepositoryShowCommand(&data), newRepositoryDescribeCommand(&data),
+		newRepositoryListCommand(), newRepositoryShowCommand(&data), newRepositoryDescribeCommand(&data),
 		newRepositoryDeleteCommand(&data), newRepositoryRestoreCommand(&data))
 	cli.AddDataFlag(cmd.PersistentFlags(), &data)
 	return cmd
@@ -30,17 +29,16 @@ func NewRepositoryCommand() *cobra.Command {
 type choice struct {
 	flag, usage string
 	words       []string
-	value       string
+	value       *string
 }
 
-func newRepositoryListCommand(data *string) *cobra.Command {
-	var search, text, project string
-	var asJSON bool
+func newRepositoryListCommand() *cobra.Command {
+	in := contents.ListRepositoriesInput{Order: "name"}
 	choices := []*choice{
-		{"order", "`ORDER` of the repositories: name, newest (the last push first), size or pulls (the highest first)", []string{"name", "newest", "size", "pulls"}, "name"},
+		{"order", "`ORDER` of the repositories: name, newest (the last push first), size or pulls (the highest first)", []string{"name", "newest", "size", "pulls"}, &in.Order},
 		{"kind", "list only those of this `KIND`: image, chart, model, sbom, files, signature or attestation",
-			[]string{"image", "chart", "model", "sbom", "files", "signature", "attestation"}, ""},
-		{"visibility", "list only those with this `VISIBILITY`: public, internal or private", []string{"public", "internal", "private"}, ""},
+			[]string{"image", "chart", "model", "sbom", "files", "signature", "attestation"}, &in.Kind},
+		{"visibility", "list only those with this `VISIBILITY`: public, internal or private", []string{"public", "internal", "private"}, &in.Visibility},
 	}
 	cmd := &cobra.Command{
 		Use:     "list",
@@ -48,34 +46,28 @@ func newRepositoryListCommand(data *string) *cobra.Command {
 		Example: "  atoll repository list --project shop --order size\n  atoll repository list --kind chart --text postgres",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			pairs := []string{"search", search, "text", text, "project", project}
 			for _, c := range choices {
-				if c.value != "" && !slices.Contains(c.words, c.value) {
-					return fmt.Errorf("--%s: %q is not one of %s", c.flag, c.value, strings.Join(c.words, ", "))
+				if *c.value != "" && !slices.Contains(c.words, *c.value) {
+					return fmt.Errorf("--%s: %q is not one of %s", c.flag, *c.value, strings.Join(c.words, ", "))
 				}
-				pairs = append(pairs, c.flag, c.value)
 			}
-			return cli.List[contents.Repository]{
-				Path: "/repositories", Query: query(pairs...),
-				Columns: []string{"REPOSITORY", "TAGS", "LAST PUSH", "KIND", "VISIBILITY", "SIZE", "PULLS", "DESCRIPTION"},
-				Row: func(r contents.Repository) []string {
-					return []string{
-						r.Name, tagCount(r), date(r.Pushed), cli.Dash(r.Kind), cli.Dash(r.Visibility), input.FormatBytes(r.Bytes),
-						strconv.FormatUint(r.Pulls, 10), cli.Dash(clip(r.Description)),
-					}
-				},
-			}.Print(cmd, *data, asJSON)
+			columns := []string{"REPOSITORY", "TAGS", "LAST PUSH", "KIND", "VISIBILITY", "SIZE", "PULLS", "DESCRIPTION"}
+			return cli.PrintList(cmd, contents.ListRepositories, in, columns, func(r contents.Repository) []string {
+				return []string{
+					r.Name, tagCount(r), date(r.Pushed), cli.Dash(r.Kind), cli.Dash(r.Visibility), input.FormatBytes(r.Bytes),
+					strconv.FormatUint(r.Pulls, 10), cli.Dash(clip(r.Description)),
+				}
+			})
 		},
 	}
-	cmd.Flags().StringVar(&search, "search", "", "list only those with this `TEXT` in their name")
-	cmd.Flags().StringVar(&text, "text", "", "list only those with this `TEXT` in their name or description")
-	cmd.Flags().StringVar(&project, "project", "", "list only those of this `PROJECT`")
+	cmd.Flags().StringVar(&in.Search, "search", "", "list only those with this `TEXT` in their name")
+	cmd.Flags().StringVar(&in.Text, "text", "", "list only those with this `TEXT` in their name or description")
+	cmd.Flags().StringVar(&in.Project, "project", "", "list only those of this `PROJECT`")
 	for _, c := range choices {
-		cmd.Flags().StringVar(&c.value, c.flag, c.value, c.usage)
+		cmd.Flags().StringVar(c.value, c.flag, *c.value, c.usage)
 		_ = cmd.RegisterFlagCompletionFunc(c.flag, cobra.FixedCompletions(c.words, cobra.ShellCompDirectiveNoFileComp)) // fails for an unknown flag
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.WithJSON(cmd)
 }
 
 // tagCount writes how many tags a repository has; the API counts only so far.
@@ -88,7 +80,7 @@ func tagCount(r contents.Repository) string {
 }
 
 func newRepositoryShowCommand(data *string) *cobra.Command {
-	var asJSON, readme bool
+	var readme bool
 	cmd := &cobra.Command{
 		Use:   "show REPOSITORY",
 		Short: "Show a repository, and what you may do there",
@@ -99,13 +91,13 @@ func newRepositoryShowCommand(data *string) *cobra.Command {
 				return err
 			}
 			if readme {
-				return printReadme(cmd, *data, ref.Repository, asJSON)
+				return printReadme(cmd, ref.Repository, cli.WantsJSON(cmd))
 			}
-			r, err := cli.Call[contents.RepositoryDetails](cmd.Context(), *data, http.MethodGet, "/repository", query("repository", ref.Repository))
+			r, err := cli.Run(cmd, contents.GetRepository, contents.InRepository{Repository: ref.Repository})
 			if err != nil {
 				return fmt.Errorf("%s: %w", ref.Repository, err)
 			}
-			if asJSON {
+			if cli.WantsJSON(cmd) {
 				return cli.PrintJSON(cmd.OutOrStdout(), r)
 			}
 			table := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
@@ -117,8 +109,7 @@ func newRepositoryShowCommand(data *string) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&readme, "readme", false, "print only its README")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.WithJSON(cmd)
 }
 
 func newRepositoryDeleteCommand(data *string) *cobra.Command {

@@ -3,8 +3,6 @@ package contents
 import (
 	"fmt"
 	"io"
-	"net/http"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -17,9 +15,7 @@ const maxFound = 100
 
 // NewSearchCommand returns the command 'atoll search'.
 func NewSearchCommand() *cobra.Command {
-	var data string
-	var asJSON bool
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use:   "search TEXT",
 		Short: "Find images by name, tag, id or digest",
 		Long: `Find repositories with TEXT in their name or description, tags with TEXT in their name, and
@@ -29,19 +25,9 @@ PROJECT:TEXT to find a part of a tag.`,
 		Example: "  atoll search web\n  atoll search 4bcff63911fc",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			found, err := cli.Call[contents.Found](cmd.Context(), data, http.MethodGet, "/search", query("text", args[0], "limit", strconv.Itoa(maxFound)))
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), found)
-			}
-			return printFound(cmd.OutOrStdout(), found)
+			return cli.Show(cmd, contents.Search, contents.SearchInput{Text: args[0], Limit: maxFound}, printFound)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	})
 }
 
 // printFound prints what was found, in the form that other commands take.

@@ -22,7 +22,6 @@ func NewTagCommand() *cobra.Command {
 
 func newTagListCommand(data *string) *cobra.Command {
 	var order, prefix, contains string
-	var asJSON bool
 	orders := []string{"name", "newest", "version"}
 	cmd := &cobra.Command{
 		Use:     "list REPOSITORY",
@@ -37,16 +36,14 @@ func newTagListCommand(data *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			err = cli.List[contents.Tag]{
-				Path: "/tags", Query: query("repository", ref.Repository, "order", order, "prefix", prefix, "contains", contains),
-				Columns: []string{"TAG", "PUSHED", "BY", "SIZE", "PLATFORMS", "DIGEST", "SIGNATURE"},
-				Row: func(t contents.Tag) []string {
-					return []string{
-						t.Name, date(t.Pushed), cli.Dash(pushers(t.By, t.Origin)), input.FormatBytes(t.Bytes), cli.Dash(strings.Join(t.Platforms, ", ")), shortDigest(t.Digest),
-						cli.Dash(signedBy(t.Verification)),
-					}
-				},
-			}.Print(cmd, *data, asJSON)
+			columns := []string{"TAG", "PUSHED", "BY", "SIZE", "PLATFORMS", "DIGEST", "SIGNATURE"}
+			in := contents.ListTagsInput{Repository: ref.Repository, Order: order, Prefix: prefix, Contains: contains}
+			err = cli.PrintList(cmd, contents.ListTags, in, columns, func(t contents.Tag) []string {
+				return []string{
+					t.Name, date(t.Pushed), cli.Dash(pushers(t.By, t.Origin)), input.FormatBytes(t.Bytes), cli.Dash(strings.Join(t.Platforms, ", ")), shortDigest(t.Digest),
+					cli.Dash(signedBy(t.Verification)),
+				}
+			})
 			if err != nil {
 				return fmt.Errorf("%s: %w", ref.Repository, err)
 			}
@@ -57,8 +54,7 @@ func newTagListCommand(data *string) *cobra.Command {
 	_ = cmd.RegisterFlagCompletionFunc("order", cobra.FixedCompletions(orders, cobra.ShellCompDirectiveNoFileComp)) // fails for an unknown flag
 	cmd.Flags().StringVar(&contains, "contains", "", "list only tags with this `TEXT` in their name")
 	cmd.Flags().StringVar(&prefix, "prefix", "", "list only tags that begin with this `TEXT`, in the order of names")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.WithJSON(cmd)
 }
 
 func newTagDeleteCommand(data *string) *cobra.Command {

@@ -20,9 +20,9 @@ import (
 
 // NewUsageCommand returns the command 'atoll usage'.
 func NewUsageCommand() *cobra.Command {
-	var data, order string
+	var order string
 	var depth uint32
-	var asJSON, days bool
+	var days bool
 	cmd := &cobra.Command{
 		Use:   "usage [PREFIX]",
 		Short: "Show what repositories hold, and how much they are used",
@@ -40,11 +40,11 @@ of the last 90 days. For the cluster, operators also see when the disks will be 
 			if !known {
 				return fmt.Errorf("--sort: %q is not one of %s", order, usageOrders)
 			}
-			_, prefix := cli.CutHost(data, strings.Join(args, ""))
+			_, prefix := cli.CutHost(cli.Data(cmd), strings.Join(args, ""))
 			if days {
-				return showDays(cmd, data, prefix, asJSON)
+				return showDays(cmd, cli.Data(cmd), prefix, cli.WantsJSON(cmd))
 			}
-			rows, err := fetchUsage(cmd.Context(), data, strings.TrimSuffix(strings.TrimSuffix(prefix, "**"), "/"), int(depth))
+			rows, err := fetchUsage(cmd.Context(), cli.Data(cmd), strings.TrimSuffix(strings.TrimSuffix(prefix, "**"), "/"), int(depth))
 			if err != nil {
 				return err
 			}
@@ -53,18 +53,13 @@ of the last 90 days. For the cluster, operators also see when the disks will be 
 			}
 			// The first row is the total. Rows with equal numbers stay in the order of their names.
 			slices.SortStableFunc(rows[1:], func(a, b contents.Usage) int { return cmp.Compare(measure(b), measure(a)) })
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), rows)
-			}
-			return printUsage(cmd.OutOrStdout(), rows)
+			return cli.Print(cmd, rows, func(w io.Writer) error { return printUsage(w, rows) })
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().Uint32Var(&depth, "depth", 0, "go only `N` parts of the name below the prefix (default: all)")
 	cmd.Flags().StringVar(&order, "sort", "name", "sort by a `COLUMN`, the largest or latest first: "+usageOrders)
 	cmd.Flags().BoolVar(&days, "days", false, "show one name on each of the last 90 days")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 const usageOrders = "name, size, own, history, images, tags, pushes, pulls, pushed or pulled"
@@ -97,7 +92,7 @@ func fetchUsage(ctx context.Context, data, prefix string, depth int) ([]contents
 		return nil, fmt.Errorf("%s is a pattern: name a repository, or a prefix like team", prefix)
 	}
 	tree := strings.TrimPrefix(prefix+"/**", "/")
-	top, err := cli.Call[contents.Usage](ctx, data, http.MethodGet, "/usage", query("name", tree))
+	top, err := cli.Do(ctx, data, contents.GetUsage, contents.InScope{Name: tree})
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +100,7 @@ func fetchUsage(ctx context.Context, data, prefix string, depth int) ([]contents
 	if err != nil || prefix == "" {
 		return rows, err
 	}
-	own, err := cli.Call[contents.Usage](ctx, data, http.MethodGet, "/usage", query("name", prefix))
+	own, err := cli.Do(ctx, data, contents.GetUsage, contents.InScope{Name: prefix})
 	switch alone := len(rows) == 1 && top.Quota == nil; {
 	case err != nil && (alone || statusOf(err) >= http.StatusInternalServerError):
 		return nil, err
@@ -119,7 +114,7 @@ func fetchUsage(ctx context.Context, data, prefix string, depth int) ([]contents
 
 // appendBelow appends what is below a prefix, to a depth; 0 for all.
 func appendBelow(ctx context.Context, data string, rows []contents.Usage, prefix string, depth int) ([]contents.Usage, error) {
-	err := cli.EachPage(ctx, data, "/usage/below", query("name", prefix), func(page []contents.Usage) (err error) {
+	err := cli.Pages(ctx, data, contents.ListUsage, contents.ListUsageInput{Name: prefix}, func(page []contents.Usage) (err error) {
 		for _, row := range page {
 			if rows = append(rows, row); row.IsPrefix() && depth != 1 && err == nil {
 				rows, err = appendBelow(ctx, data, rows, row.Name, depth-1)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/trends"
 )
 
@@ -44,9 +45,9 @@ func fetchDays(ctx context.Context, data, prefix string) (shown usageDays, err e
 	if mayBeProject {
 		name = strings.TrimPrefix(prefix+"/**", "/")
 	}
-	days, err := cli.Call[trends.Days](ctx, data, http.MethodGet, "/usage/days", query("name", name))
+	days, err := cli.Do(ctx, data, trends.GetUsageDays, trends.GetUsageDaysInput{Name: name})
 	if err != nil && statusOf(err) == http.StatusForbidden && mayBeProject && prefix != "" {
-		days, err = cli.Call[trends.Days](ctx, data, http.MethodGet, "/usage/days", query("name", prefix))
+		days, err = cli.Do(ctx, data, trends.GetUsageDays, trends.GetUsageDaysInput{Name: prefix})
 	}
 	if err != nil {
 		return shown, err
@@ -57,7 +58,7 @@ func fetchDays(ctx context.Context, data, prefix string) (shown usageDays, err e
 		}
 		return shown, err
 	}
-	shown.Forecast, err = cli.Call[trends.Forecast](ctx, data, http.MethodGet, "/usage/forecast", nil)
+	shown.Forecast, err = cli.Do(ctx, data, trends.GetForecast, api.None{})
 	if err != nil && slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden}, statusOf(err)) {
 		return usageDays{Days: *days}, nil
 	}

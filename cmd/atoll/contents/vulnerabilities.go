@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -33,8 +32,8 @@ advisories are loaded. Findings alone don't make it fail.`,
 				return err
 			}
 			name, named := nameOf(ref)
-			image, err := cli.Call[vulnerabilities.Image](cmd.Context(), *data, http.MethodGet, "/image/vulnerabilities",
-				query("repository", ref.Repository, "reference", named, "platform", platform))
+			in := vulnerabilities.GetVulnerabilitiesInput{Repository: ref.Repository, Reference: named, Platform: platform}
+			image, err := cli.Run(cmd, vulnerabilities.GetVulnerabilities, in)
 			if err != nil {
 				return fmt.Errorf("%s: %s", name, strings.TrimPrefix(err.Error(), named+": "))
 			}

@@ -21,6 +21,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/linux"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/debug"
+	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
@@ -46,7 +47,9 @@ type part struct {
 // clusterParts are what a registry or a node tells about the cluster.
 func clusterParts(name, where string) (parts []part) {
 	for _, asked := range [][2]string{
-		{"status", "/status?quick=true"}, {"repair", "/repair"}, {"scrub", "/scrub"}, {"upgrade", "/upgrade"}, {"tasks", "/tasks"}, {"cluster-settings", "/settings"},
+		{"status", operator.GetStatusOp.Request(operator.Quickly{Quick: true}).Target()}, {"repair", operator.GetRepairOp.Path},
+		{"scrub", operator.GetScrubOp.Path}, {"upgrade", operator.GetUpgradeOp.Path},
+		{"tasks", operator.ListTasksOp.Path}, {"cluster-settings", operator.ListSettingsOp.Path},
 	} {
 		parts = append(parts, part{name: name + "/" + asked[0] + ".json", get: func(ctx context.Context, w io.Writer) error {
 			var answer json.RawMessage

@@ -134,8 +134,8 @@ func (d *cluster) makeEdgeToken(ctx context.Context) error {
 	if input.Exists(file) {
 		return nil
 	}
-	made, err := cli.Send[edges.EdgeToken](ctx, d.plan.dir, http.MethodPost, "/edge-groups/"+edgeGroup+"/tokens", nil,
-		edges.NewEdgeToken{Seconds: int64(edgeTokenLife.Seconds())})
+	in := edges.CreateEdgeTokenInput{Group: edgeGroup, Body: edges.NewEdgeToken{Seconds: int64(edgeTokenLife.Seconds())}}
+	made, err := cli.Do(ctx, d.plan.dir, edges.CreateEdgeToken, in)
 	if err != nil {
 		return err
 	}

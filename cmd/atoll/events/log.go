@@ -2,7 +2,6 @@ package events
 
 import (
 	"cmp"
-	"net/url"
 	"strings"
 	"time"
 
@@ -15,9 +14,8 @@ import (
 
 // NewLogCommand returns the command 'atoll log'.
 func NewLogCommand() *cobra.Command {
-	var data, repository, project, account string
+	var repository, project, account string
 	var since input.Moment
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "log",
 		Short: "Show what people, retention and garbage collection have changed",
@@ -27,19 +25,16 @@ policy. Every node has the same log, for retention.trail (90 days).`,
 		Example: "  atoll log --repository team/app --since 7d\n  atoll log --account robot:ci --json\n  atoll log --project payments",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cli.List[events.LogEntry]{
-				Path: "/log", Query: url.Values{"repository": {repository}, "project": {project}, "account": {account}, "since": {since.String()}},
-				Columns: []string{"TIME", "BY", "ACTION", "WHAT", "DETAILS"}, Row: logRow,
-			}.Print(cmd, data, asJSON)
+			columns := []string{"TIME", "BY", "ACTION", "WHAT", "DETAILS"}
+			in := events.ListLogInput{Repository: repository, Project: project, Account: account, Since: since.Time}
+			return cli.PrintList(cmd, events.ListLog, in, columns, logRow)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringVar(&repository, "repository", "", "only changes in this `REPOSITORY`")
 	cmd.Flags().StringVar(&project, "project", "", "only changes of this `PROJECT`, and in its repositories")
 	cmd.Flags().StringVar(&account, "account", "", "only changes by this `ACCOUNT`, like ann, robot:ci or operator")
 	cmd.Flags().Var(&since, "since", "only changes since this `TIME`, or since so long ago")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 func logRow(e events.LogEntry) []string {

@@ -3,13 +3,11 @@ package events
 import (
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 )
 
@@ -20,58 +18,45 @@ least once, whichever node or endpoint fails. Managing a webhook requires the ad
 permission in all its repositories. One named PROJECT+NAME belongs to that project, whose
 owners manage it.`,
 		newAddCommand(), newChangeCommand(), newListCommand(),
-		webhookCommand[webhooks.Webhook]{verb: "show", short: "Show a webhook's queued events and its last responses", method: http.MethodGet, print: printWebhook}.build(),
-		webhookCommand[webhooks.Delivery]{
-			verb: "test", short: "Send a webhook one test event", method: http.MethodPost, path: "/test", print: printTest,
-		}.build(),
+		newRequest("show", "Show a webhook's queued events and its last responses", webhooks.GetWebhook, printWebhook),
+		newRequest("test", "Send a webhook one test event", webhooks.TestWebhook, printTest),
 		newRetryCommand(),
-		webhookCommand[webhooks.Webhook]{verb: "pause", short: "Pause a webhook; its events are queued", method: http.MethodPost, path: "/pause", print: say("paused")}.build(),
-		webhookCommand[webhooks.Webhook]{verb: "resume", short: "Resume a paused webhook, and send its queued events", method: http.MethodPost, path: "/resume", print: say("resumed")}.build(),
-		webhookCommand[struct{}]{verb: "remove", short: "Remove a webhook and its queued events", method: http.MethodDelete, print: printRemoved}.build(),
+		newRequest("pause", "Pause a webhook; its events are queued", webhooks.PauseWebhook, say("paused")),
+		newRequest("resume", "Resume a paused webhook, and send its queued events", webhooks.ResumeWebhook, say("resumed")),
+		newRequest("remove", "Remove a webhook and its queued events", webhooks.RemoveWebhook, printRemoved),
 	)
 }
 
-// webhookCommand is a command that makes one request about a webhook.
-type webhookCommand[T any] struct {
-	verb, short  string
-	method, path string
-	query        url.Values
-	print        func(w io.Writer, name string, answer *T) error
-}
-
-func (c webhookCommand[T]) build() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
-		Use: c.verb + " NAME", Short: c.short, Example: "  atoll webhook " + c.verb + " deploy", Args: cobra.ExactArgs(1),
+// newRequest returns a command that calls a route about one webhook, and tells the answer.
+func newRequest[T any](verb, short string, op api.Op[webhooks.Named, T], tell func(w io.Writer, name string, answer *T) error) *cobra.Command {
+	return cli.ForCluster(&cobra.Command{
+		Use: verb + " NAME", Short: short, Example: "  atoll webhook " + verb + " deploy", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			answer, err := cli.Call[T](cmd.Context(), data, c.method, "/webhooks/"+url.PathEscape(args[0])+c.path, c.query)
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, answer, func(w io.Writer) error { return c.print(w, args[0], answer) })
+			return cli.Show(cmd, op, webhooks.Named{Name: args[0]}, func(w io.Writer, answer *T) error { return tell(w, args[0], answer) })
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 func newRetryCommand() *cobra.Command {
-	query := url.Values{}
-	cmd := webhookCommand[webhooks.Webhook]{
-		verb: "retry", short: "Try a webhook now, beginning with the events that it has refused", method: http.MethodPost, path: "/retry", query: query,
-		print: func(w io.Writer, name string, hook *webhooks.Webhook) error {
-			switch {
-			case query.Get("discard") == "true":
-				return say("has forgotten the events that it refused")(w, name, hook)
-			case hook.State == "paused":
-				return say("is tried once you resume it")(w, name, hook)
-			}
-			return say("is tried now")(w, name, hook)
+	var in webhooks.RetryWebhookInput
+	cmd := &cobra.Command{
+		Use: "retry NAME", Short: "Try a webhook now, beginning with the events that it has refused",
+		Example: "  atoll webhook retry deploy", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			in.Name = args[0]
+			return cli.Show(cmd, webhooks.RetryWebhook, in, func(w io.Writer, hook *webhooks.Webhook) error {
+				switch {
+				case in.Discard:
+					return say("has forgotten the events that it refused")(w, in.Name, hook)
+				case hook.State == "paused":
+					return say("is tried once you resume it")(w, in.Name, hook)
+				}
+				return say("is tried now")(w, in.Name, hook)
+			})
 		},
-	}.build()
-	discard := cmd.Flags().Bool("discard", false, "forget the refused events instead of sending them")
-	cmd.PreRun = func(*cobra.Command, []string) { query.Set("discard", strconv.FormatBool(*discard)) }
-	return cmd
+	}
+	cmd.Flags().BoolVar(&in.Discard, "discard", false, "forget the refused events instead of sending them")
+	return cli.ForCluster(cmd)
 }
 
 func say(what string) func(io.Writer, string, *webhooks.Webhook) error {

@@ -2,13 +2,12 @@ package events
 
 import (
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
@@ -33,7 +32,7 @@ project, and gets events from its repositories only.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.URL = args[1]
-			return f.send(cmd, http.MethodPost, "/webhooks", webhooks.NewWebhook{Name: args[0], WebhookSettings: f.WebhookSettings})
+			return save(cmd, webhooks.AddWebhook, api.WithBody(webhooks.NewWebhook{Name: args[0], WebhookSettings: f.WebhookSettings}))
 		},
 	})
 }
@@ -45,15 +44,15 @@ func newChangeCommand() *cobra.Command {
 		Example: "  atoll webhook change deploy --secret-file new.secret",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return f.send(cmd, http.MethodPatch, "/webhooks/"+url.PathEscape(args[0]), f.WebhookSettings)
+			return save(cmd, webhooks.ChangeWebhook, webhooks.ChangeWebhookInput{Named: webhooks.Named{Name: args[0]}, Body: f.WebhookSettings})
 		},
 	})
 	cmd.Flags().StringVar(&f.URL, "url", "", "send to this `URL`; headers have to be given again")
 	return cmd
 }
 
-func (f *settingFlags) send(cmd *cobra.Command, method, path string, body any) error {
-	hook, err := cli.Send[webhooks.Webhook](cmd.Context(), f.data, method, path, nil, body)
+func save[In any](cmd *cobra.Command, op api.Op[In, webhooks.Webhook], in In) error {
+	hook, err := cli.Run(cmd, op, in)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net/url"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -16,28 +15,19 @@ import (
 )
 
 func newListCommand() *cobra.Command {
-	var data, project string
-	var asJSON bool
-	list := cli.List[webhooks.Webhook]{
-		Path:    "/webhooks",
-		Columns: []string{"NAME", "STATE", "WAITING", "SET ASIDE", "DELIVERED", "REPOSITORIES", "ENDPOINT", "BY"},
-		Row: func(w webhooks.Webhook) []string {
-			return []string{w.Name, w.State, waiting(w), fmt.Sprint(w.SetAside), fmt.Sprint(w.Delivered), strings.Join(w.Repositories, ","), w.Endpoint, cli.Dash(w.Account)}
-		},
-	}
+	var project string
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the webhooks that you manage", Example: "  atoll webhook list", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if project != "" {
-				list.Query = url.Values{"project": {project}}
-			}
-			return list.Print(cmd, data, asJSON)
+			columns := []string{"NAME", "STATE", "WAITING", "SET ASIDE", "DELIVERED", "REPOSITORIES", "ENDPOINT", "BY"}
+			in := webhooks.ListWebhooksInput{Project: project}
+			return cli.PrintList(cmd, webhooks.ListWebhooks, in, columns, func(w webhooks.Webhook) []string {
+				return []string{w.Name, w.State, waiting(w), fmt.Sprint(w.SetAside), fmt.Sprint(w.Delivered), strings.Join(w.Repositories, ","), w.Endpoint, cli.Dash(w.Account)}
+			})
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringVar(&project, "project", "", "only those that belong to this `PROJECT`")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 func waiting(hook webhooks.Webhook) string {

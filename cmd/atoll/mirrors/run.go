@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,7 +23,7 @@ const (
 )
 
 func newRunCommand() *cobra.Command {
-	var data, confirm string
+	var confirm string
 	var wait bool
 	cmd := &cobra.Command{
 		Use: "run NAME", SuggestFor: []string{"sync", "confirm"}, Short: "Run a mirror now, and wait for it",
@@ -32,33 +31,32 @@ func newRunCommand() *cobra.Command {
 The run goes on if you stop waiting.`,
 		Example: "  atoll mirror run west", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			m, err := cli.Call[mirrors.Mirror](cmd.Context(), data, http.MethodPost, pathOf(args[0])+"/run", url.Values{"confirm": {confirm}})
+			m, err := cli.Run(cmd, mirrors.RunMirror, mirrors.RunMirrorInput{Name: args[0], Confirm: confirm})
 			if err != nil {
 				return err
 			}
 			if !wait {
 				return cli.Printf(cmd, m, "mirror %s runs: 'atoll mirror show %[1]s' tells how far it is\n", m.Name)
 			}
-			if m, err = awaitRun(cmd, data, m); err != nil {
+			if m, err = awaitRun(cmd, m); err != nil {
 				return err
 			}
 			return cli.Print(cmd, m, func(w io.Writer) error { return printOutcome(w, m) })
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringVar(&confirm, "confirm", "", "do what the mirror has held back; 'atoll mirror show' has the `ID`")
 	cmd.Flags().BoolVar(&wait, "wait", true, "wait until the run has ended")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 // awaitRun returns the mirror once a run of its revision has ended, and tells its progress until then.
-func awaitRun(cmd *cobra.Command, data string, asked *mirrors.Mirror) (*mirrors.Mirror, error) {
+func awaitRun(cmd *cobra.Command, asked *mirrors.Mirror) (*mirrors.Mirror, error) {
 	polls := loop.Backoff{First: firstPoll, Max: maxPoll}
 	for told, failed, pause := "", 0, firstPoll; ; pause = polls.Next(pause) {
 		if loop.Sleep(cmd.Context(), pause) != nil {
 			return nil, fmt.Errorf("mirror %s runs on: %w", asked.Name, cmd.Context().Err())
 		}
-		m, err := cli.Call[mirrors.Mirror](cmd.Context(), data, http.MethodGet, pathOf(asked.Name), nil)
+		m, err := cli.Run(cmd, mirrors.GetMirror, mirrors.Named{Name: asked.Name})
 		if err != nil {
 			if refused, ok := errors.AsType[*api.Error](err); ok && refused.Status < http.StatusInternalServerError || failed == patience {
 				return nil, err

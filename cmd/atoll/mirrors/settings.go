@@ -3,12 +3,12 @@ package mirrors
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
@@ -33,7 +33,7 @@ the source is a different cluster than before.`,
 			if f.From+f.To == "" || len(f.Repositories) == 0 {
 				return errors.New("say what to copy: give --from URL or --to URL, and --repositories, like 'team/**' or '**' for all")
 			}
-			return f.send(cmd, http.MethodPost, "/mirrors", mirrors.NewMirror{Name: args[0], MirrorSettings: f.MirrorSettings})
+			return save(cmd, mirrors.AddMirror, api.WithBody(mirrors.NewMirror{Name: args[0], MirrorSettings: f.MirrorSettings}))
 		},
 	})
 	cmd.Flag("tags").Usage += " (default all)"
@@ -48,13 +48,13 @@ func newChangeCommand() *cobra.Command {
 		Example: "  atoll mirror change west --password-file new.secret --delete=false",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return f.send(cmd, http.MethodPatch, pathOf(args[0]), f.MirrorSettings)
+			return save(cmd, mirrors.ChangeMirror, mirrors.ChangeMirrorInput{Named: mirrors.Named{Name: args[0]}, Body: f.MirrorSettings})
 		},
 	})
 }
 
-func (f *settingFlags) send(cmd *cobra.Command, method, path string, body any) error {
-	m, err := cli.Send[mirrors.Mirror](cmd.Context(), f.data, method, path, nil, body)
+func save[In any](cmd *cobra.Command, op api.Op[In, mirrors.Mirror], in In) error {
+	m, err := cli.Run(cmd, op, in)
 	if err != nil {
 		return err
 	}

@@ -10,26 +10,20 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 )
 
 func newListCommand() *cobra.Command {
-	var data string
-	var asJSON bool
-	list := cli.List[mirrors.Mirror]{
-		Path:    "/mirrors",
-		Columns: []string{"NAME", "STATE", "COMPLETE AS OF", "REGISTRY", "REPOSITORIES", "TAGS"},
-		Row: func(m mirrors.Mirror) []string {
-			return []string{m.Name, m.State, cli.Dash(date(m.Complete)), m.Other(), strings.Join(m.Repositories, ","), strings.Join(m.Tags, ",")}
-		},
-	}
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "list", Short: "List the mirrors", Example: "  atoll mirror list", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return list.Print(cmd, data, asJSON) },
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			columns := []string{"NAME", "STATE", "COMPLETE AS OF", "REGISTRY", "REPOSITORIES", "TAGS"}
+			return cli.PrintList(cmd, mirrors.ListMirrors, api.Page{}, columns, func(m mirrors.Mirror) []string {
+				return []string{m.Name, m.State, cli.Dash(date(m.Complete)), m.Other(), strings.Join(m.Repositories, ","), strings.Join(m.Tags, ",")}
+			})
+		},
+	})
 }
 
 // date is empty for the zero time.

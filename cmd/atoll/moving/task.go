@@ -3,12 +3,11 @@ package moving
 import (
 	"errors"
 	"fmt"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/transfers"
 )
@@ -27,10 +26,10 @@ func (f *importFlags) startTask(cmd *cobra.Command, from string) error {
 	if err != nil {
 		return err
 	}
-	task, err := cli.Send[operator.Task](cmd.Context(), f.data, http.MethodPost, "/tasks/import", nil, transfers.Import{
+	task, err := cli.Run(cmd, transfers.StartImport, api.WithBody(transfers.Import{
 		From: from, User: login.User, Password: login.Password, CA: login.CA, Repositories: f.repositories, Prefix: f.prefix, Overwrite: f.options.Overwrite,
 		Platforms: f.options.Platforms,
-	})
+	}))
 	if err != nil {
 		return err
 	}

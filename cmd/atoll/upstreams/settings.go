@@ -3,13 +3,12 @@ package upstreams
 import (
 	"cmp"
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
@@ -32,7 +31,7 @@ can read: --repositories narrows that. Tags are checked every hour, and docker.i
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.URL = args[1]
-			return f.send(cmd, http.MethodPost, "/upstreams", upstreams.NewUpstream{Name: args[0], UpstreamSettings: f.UpstreamSettings})
+			return save(cmd, upstreams.AddUpstream, api.WithBody(upstreams.NewUpstream{Name: args[0], UpstreamSettings: f.UpstreamSettings}))
 		},
 	})
 }
@@ -47,7 +46,7 @@ func newChangeCommand() *cobra.Command {
 			if err := cmp.Or(cli.NotBoth(cmd, "no-login", "user"), cli.NotBoth(cmd, "no-ca", "ca")); err != nil {
 				return err
 			}
-			return f.send(cmd, http.MethodPatch, "/upstreams/"+url.PathEscape(args[0]), f.UpstreamSettings)
+			return save(cmd, upstreams.ChangeUpstream, upstreams.ChangeUpstreamInput{Named: upstreams.Named{Name: args[0]}, Body: f.UpstreamSettings})
 		},
 	})
 	cmd.Flags().StringVar(&f.URL, "url", "", "fetch from this `URL`; a password has to be given again")
@@ -56,8 +55,8 @@ func newChangeCommand() *cobra.Command {
 	return cmd
 }
 
-func (f *settingFlags) send(cmd *cobra.Command, method, path string, body any) error {
-	u, err := cli.Send[upstreams.Upstream](cmd.Context(), f.data, method, path, nil, body)
+func save[In any](cmd *cobra.Command, op api.Op[In, upstreams.Upstream], in In) error {
+	u, err := cli.Run(cmd, op, in)
 	if err != nil {
 		return err
 	}

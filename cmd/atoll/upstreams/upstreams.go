@@ -3,9 +3,6 @@ package upstreams
 
 import (
 	"fmt"
-	"io"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -13,8 +10,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
-	"github.com/atollregistry/atoll/gateway/diagnosis"
 )
 
 // NewCommand returns the command 'atoll upstream'.
@@ -26,18 +23,13 @@ upstream is down.`,
 }
 
 func newListCommand() *cobra.Command {
-	var data string
-	var asJSON bool
-	list := cli.List[upstreams.Upstream]{
-		Path: "/upstreams", Columns: []string{"NAME", "URL", "USER", "DEFAULT", "REPOSITORIES", "TTL", "CACHED", "STATE", "PULLS LEFT", "LAST ERROR"}, Row: row,
-	}
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "list", Short: "List the upstreams with their limits and last errors", Example: "  atoll upstream list", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return list.Print(cmd, data, asJSON) },
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			columns := []string{"NAME", "URL", "USER", "DEFAULT", "REPOSITORIES", "TTL", "CACHED", "STATE", "PULLS LEFT", "LAST ERROR"}
+			return cli.PrintList(cmd, upstreams.ListUpstreams, api.Page{}, columns, row)
+		},
+	})
 }
 
 func row(u upstreams.Upstream) []string {
@@ -55,41 +47,30 @@ func row(u upstreams.Upstream) []string {
 }
 
 func newCheckCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "check NAME IMAGE", Short: "Try each step of a pull at an upstream, and say which one fails",
 		Long: `Try each step of a pull at an upstream: DNS, connection, TLS, login, manifest, blob and
 referrers. The node that answers this command tries them, and caches nothing. The exit
 status is 1 if a step fails.`,
 		Example: "  atoll upstream check docker.io library/alpine:3", Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path := "/upstreams/" + url.PathEscape(args[0]) + "/check"
-			found, err := cli.Call[diagnosis.Diagnosis](cmd.Context(), data, http.MethodPost, path, url.Values{"image": {args[1]}})
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, found, func(w io.Writer) error { return cli.PrintDiagnosis(w, found) })
+			return cli.Show(cmd, upstreams.CheckUpstream, upstreams.CheckUpstreamInput{Name: args[0], Image: args[1]}, cli.PrintDiagnosis)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 func newRemoveCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "remove NAME", Short: "Remove an upstream, and delete what is cached of it",
 		Long: `Remove an upstream, and delete what is cached of it. History keeps whole images, as
 after 'atoll repository delete'. For a new URL or login, use 'atoll upstream change'.`,
 		Example: "  atoll upstream remove docker.io", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			removed, err := cli.Call[upstreams.RemovedUpstream](cmd.Context(), data, http.MethodDelete, "/upstreams/"+url.PathEscape(args[0]), nil)
+			removed, err := cli.Run(cmd, upstreams.RemoveUpstream, upstreams.Named{Name: args[0]})
 			if err != nil {
 				return err
 			}
 			return cli.Printf(cmd, removed, "upstream %s removed; cached repositories deleted: %d\n", args[0], removed.Repositories)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }

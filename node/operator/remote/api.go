@@ -30,3 +30,10 @@ func SendAPI(ctx context.Context, where, method, path string, body, into any) er
 	}
 	return node.Call(ctx, method, api.Prefix+path, body, into)
 }
+
+// Sender returns SendAPI for one registry or node.
+func Sender(where string) api.Sender {
+	return func(ctx context.Context, method, path string, body, into any) error {
+		return SendAPI(ctx, where, method, path, body, into)
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/client"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
@@ -46,10 +47,9 @@ func Ask(ctx context.Context, server, method, path string, body, into any) error
 
 // Begin logs in with a name and a password or secret. client is what the session is for, for people.
 func Begin(ctx context.Context, server, ca, name, password, client string) (Login, error) {
-	login := Login{User: name, CA: ca}
-	err := clientFor(server, ca, basic(name, password)).Call(ctx, http.MethodPost, "/me/sessions", map[string]string{"client": client}, &login)
-	login.User = name
-	return login, err
+	in := api.WithBody(access.BeginSessionRequest{Client: client})
+	begun, err := access.BeginSession.Call(ctx, clientFor(server, ca, basic(name, password)).Call, in)
+	return Login{User: name, CA: ca, Secret: string(begun.Secret), Expires: begun.Expires}, err
 }
 
 // ChangePassword changes that of whoever has logged in to a registry. Error: ErrNoLogin.
@@ -58,8 +58,9 @@ func ChangePassword(ctx context.Context, server, current, next string) error {
 	if err != nil {
 		return err
 	}
-	return clientFor(server, login.CA, basic(login.User, current)).
-		Call(ctx, http.MethodPut, "/me/password", map[string]string{"password": next}, &struct{}{})
+	in := api.WithBody(access.ChangePasswordRequest{Password: access.Secret(next)})
+	_, err = access.ChangePassword.Call(ctx, clientFor(server, login.CA, basic(login.User, current)).Call, in)
+	return err
 }
 
 func basic(name, password string) string {
@@ -68,7 +69,8 @@ func basic(name, password string) string {
 
 // End ends the session of the login at a registry, there.
 func End(ctx context.Context, server string) error {
-	return Ask(ctx, server, http.MethodDelete, "/me/sessions/current", nil, &struct{}{})
+	_, err := access.EndSession.Call(ctx, Sender(server), access.EndSessionInput{ID: "current"})
+	return err
 }
 
 // Open asks for something that is read bit by bit. Errors: those of Ask.

@@ -4,7 +4,6 @@ package advisories
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"strconv"
 	"text/tabwriter"
 	"time"
@@ -13,10 +12,9 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 )
-
-const path = "/advisories"
 
 // NewCommand returns the command 'atoll advisories'.
 func NewCommand() *cobra.Command {
@@ -25,20 +23,16 @@ func NewCommand() *cobra.Command {
 		`atoll finds vulnerabilities by comparing the packages of images with a feed of advisories,
 which it compiles from the bulk export of OSV. It ships with none, and fetches none unless you
 tell it to. To refresh the feed on a schedule, set advisories.source with 'atoll settings set'.`,
-		newLoadCommand(&data), newStatusCommand(&data), newUnloadCommand(&data))
+		newLoadCommand(&data), newStatusCommand(), newUnloadCommand())
 	cli.AddDataFlag(cmd.PersistentFlags(), &data)
 	return cmd
 }
 
-func newStatusCommand(data *string) *cobra.Command {
+func newStatusCommand() *cobra.Command {
 	return cli.WithJSON(&cobra.Command{
 		Use: "status", Short: "Show how old the advisories are, what they cover, and how they are refreshed", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			status, err := cli.Call[vulnerabilities.Status](cmd.Context(), *data, http.MethodGet, path, nil)
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, status, func(w io.Writer) error { return printStatus(w, status) })
+			return cli.Show(cmd, vulnerabilities.GetAdvisories, api.None{}, printStatus)
 		},
 	})
 }
@@ -91,14 +85,14 @@ func age(d time.Duration) string {
 	return cli.Count(int(d.Hours()/24), "day")
 }
 
-func newUnloadCommand(data *string) *cobra.Command {
+func newUnloadCommand() *cobra.Command {
 	return cli.WithJSON(&cobra.Command{
 		Use: "unload", Short: "Do without advisories",
 		Long: `Do without advisories. Vulnerabilities are then unknown, so gates that ask about them admit
 no further images. The feed stays in atoll/advisories until you delete it.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			done, err := cli.Call[struct{}](cmd.Context(), *data, http.MethodDelete, path, nil)
+			done, err := cli.Run(cmd, vulnerabilities.UnloadAdvisories, api.None{})
 			if err != nil {
 				return err
 			}

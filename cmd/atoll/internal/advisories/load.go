@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/advisory"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -59,7 +58,7 @@ A feed is refused if it is older than the active one, or has lost half of an eco
 
 func load(ctx context.Context, data string, asked vulnerabilities.Load) (*vulnerabilities.Status, error) {
 	// Who may not load is told so before anything is compiled or pushed.
-	if _, err := cli.Call[vulnerabilities.Status](ctx, data, http.MethodGet, path, nil); err != nil {
+	if _, err := cli.Do(ctx, data, vulnerabilities.GetAdvisories, api.None{}); err != nil {
 		return nil, err
 	}
 	switch _, err := os.Stat(asked.Source); {
@@ -74,14 +73,14 @@ func load(ctx context.Context, data string, asked vulnerabilities.Load) (*vulner
 	case !strings.Contains(asked.Source, "://"):
 		_, asked.Source = cli.CutHost(data, asked.Source)
 	}
-	task, err := cli.Send[operator.Task](ctx, data, http.MethodPost, path, nil, asked)
+	task, err := cli.Do(ctx, data, operator.LoadAdvisoriesOp, api.WithBody(asked))
 	if err != nil {
 		return nil, err
 	}
 	if err := watch(ctx, data, task); err != nil {
 		return nil, err
 	}
-	return cli.Call[vulnerabilities.Status](ctx, data, http.MethodGet, path, nil)
+	return cli.Do(ctx, data, vulnerabilities.GetAdvisories, api.None{})
 }
 
 // compile pushes the feed of the archives at a path, and returns its digest.
@@ -114,7 +113,7 @@ func watch(ctx context.Context, data string, task *operator.Task) error {
 		pause = watchPauses.Next(pause)
 		err := loop.Sleep(ctx, pause)
 		if err == nil {
-			task, err = cli.Call[operator.Task](ctx, data, http.MethodGet, "/tasks/"+url.PathEscape(id), nil)
+			task, err = cli.Do(ctx, data, operator.GetTaskOp, operator.OfTask{ID: id})
 		}
 		if err != nil {
 			return fmt.Errorf("%w\nthe load may go on: see 'atoll task show %s'", err, id)

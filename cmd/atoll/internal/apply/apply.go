@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,29 +17,25 @@ import (
 )
 
 const (
-	path = "/configuration"
 	// runTimeout bounds one request. Each password takes 50 ms to compare, and as long to set.
 	runTimeout = 30 * time.Minute
 )
 
 // NewDumpCommand returns the command 'atoll dump'.
 func NewDumpCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "dump", Short: "Print all that is configured in the cluster, without secrets", Args: cobra.NoArgs,
 		Long: `Print the settings, the policy, and all projects, users, robots, signers, webhooks, upstreams,
 mirrors and groups of edges, as a file for 'atoll apply'. It has no images and no secrets, so it is no backup.`,
 		Example: "  atoll dump > cluster.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			dump, err := cli.Call[configfile.ConfigDump](cmd.Context(), data, http.MethodGet, path, nil)
+			dump, err := cli.Run(cmd, configfile.DumpConfiguration, api.None{})
 			if err != nil {
 				return err
 			}
 			return cli.Printf(cmd, dump, "%s", dump.Text)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 type options struct {
@@ -120,8 +115,7 @@ func (o *options) send(ctx context.Context, request configfile.ApplyRequest) (*c
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	result, err := cli.Ask(o.data, func(where string) (*configfile.ApplyResult, error) {
-		result := &configfile.ApplyResult{}
-		return result, remote.SendAPI(ctx, where, http.MethodPost, path, request, result)
+		return configfile.ApplyConfiguration.Call(ctx, remote.Sender(where), api.WithBody(request))
 	})
 	refused, said := errors.AsType[*api.Error](err)
 	switch {

@@ -86,7 +86,8 @@ func Fill(ctx context.Context, cluster Cluster) (publicKey []byte, err error) {
 		do   func(context.Context) error
 	}{
 		{"add the signer", func(ctx context.Context) error {
-			return f.operate(ctx, http.MethodPost, "/signers", signers.NewSigner{Name: "release", SignerSettings: signers.SignerSettings{Key: string(publicKey)}}, nil)
+			signer := signers.NewSigner{Name: "release", SignerSettings: signers.SignerSettings{Key: string(publicKey)}}
+			return signers.AddSigner.Request(api.WithBody(signer)).Send(ctx, f.operate, nil)
 		}},
 		{"create projects and accounts", f.configure},
 		{"push models and files", f.pushArtifacts},
@@ -110,7 +111,7 @@ func (f *filler) operate(ctx context.Context, method, path string, body, into an
 }
 
 // ask asks the API as a user or robot, so that the activity names them.
-func (f *filler) ask(ctx context.Context, who, method, path string, body, into any) error {
+func (f *filler) ask(ctx context.Context, who string, request api.Request) error {
 	scheme := "https://"
 	if f.PlainHTTP {
 		scheme = "http://"
@@ -122,9 +123,9 @@ func (f *filler) ask(ctx context.Context, who, method, path string, body, into a
 			return f.Client.Do(r)
 		},
 		Explain: func(failure client.Failure) error {
-			return fmt.Errorf("%s %s: %s: %s", method, path, failure.Status, failure.Text)
+			return fmt.Errorf("%s %s: %s: %s", request.Method, request.Target(), failure.Status, failure.Text)
 		},
-	}.Call(ctx, method, path, body, into)
+	}.Call(ctx, request.Method, request.Target(), request.Body, nil)
 }
 
 func (f *filler) secretOf(who string) string {
@@ -137,7 +138,8 @@ func (f *filler) secretOf(who string) string {
 // apply has the cluster match a file of 'atoll apply', whose references the values are for.
 func (f *filler) apply(ctx context.Context, name string, values map[string]string) error {
 	file := configfile.ConfigSource{Name: name, Text: string(text(name)), Values: values}
-	return f.operate(ctx, http.MethodPost, "/configuration", configfile.ApplyRequest{Files: []configfile.ConfigSource{file}}, nil)
+	in := api.WithBody(configfile.ApplyRequest{Files: []configfile.ConfigSource{file}})
+	return configfile.ApplyConfiguration.Request(in).Send(ctx, f.operate, nil)
 }
 
 func (f *filler) configure(ctx context.Context) error {
@@ -153,7 +155,8 @@ func (f *filler) configure(ctx context.Context) error {
 func (f *filler) describe(ctx context.Context) error {
 	for _, readme := range []struct{ who, repository, file string }{{"ann", "platform/alpine", "alpine.md"}, {"ben", "shop/web", "web.md"}} {
 		change := contents.DescriptionChange{Readme: new(string(text(readme.file)))}
-		if err := f.ask(ctx, readme.who, http.MethodPatch, "/repository?repository="+readme.repository, change, nil); err != nil {
+		in := contents.DescribeRepositoryInput{Repository: readme.repository, Body: change}
+		if err := f.ask(ctx, readme.who, contents.DescribeRepository.Request(in)); err != nil {
 			return err
 		}
 	}
@@ -185,5 +188,5 @@ func (f *filler) pull(ctx context.Context) error {
 
 // deleteTag leaves something to restore.
 func (f *filler) deleteTag(ctx context.Context) error {
-	return f.ask(ctx, "ben", http.MethodDelete, "/tag?repository=shop/web&tag=new-checkout", nil, nil)
+	return f.ask(ctx, "ben", contents.DeleteTag.Request(contents.DeleteTagInput{Repository: "shop/web", Tag: "new-checkout"}))
 }

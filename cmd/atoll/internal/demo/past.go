@@ -7,14 +7,12 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/trends"
 	"github.com/atollregistry/atoll/node/operator/access"
@@ -66,14 +64,14 @@ func pastOf(repository string, today time.Time) (days past) {
 
 // importPast gives everything 90 days of sizes and pulls, in the way in which the restore of a backup brings them.
 func (f *filler) importPast(ctx context.Context) error {
-	var repositories api.List[contents.Repository]
-	if err := f.operate(ctx, http.MethodGet, "/repositories", nil, &repositories); err != nil {
+	repositories, err := contents.ListRepositories.Call(ctx, f.operate, contents.ListRepositoriesInput{})
+	if err != nil {
 		return err
 	}
 	// The sums weigh each repository by its size. Their own sizes are smaller, since layers are shared.
 	sums, weights := map[string]*past{}, map[string]float64{}
 	for _, repository := range repositories.Items {
-		usage, err := f.usage(ctx, repository.Name)
+		usage, err := contents.GetUsage.Call(ctx, f.operate, contents.InScope{Name: repository.Name})
 		if err != nil {
 			return err
 		}
@@ -96,11 +94,6 @@ func (f *filler) importPast(ctx context.Context) error {
 	return nil
 }
 
-func (f *filler) usage(ctx context.Context, scope string) (usage contents.Usage, err error) {
-	err = f.operate(ctx, http.MethodGet, "/usage?name="+url.QueryEscape(scope), nil, &usage)
-	return usage, err
-}
-
 // pullsOfImages divides the pulls of a repository among its images, in the proportions of today's.
 func (f *filler) pullsOfImages(repository string, total uint64) (records []*proto.ImportedRecord) {
 	for name, times := range pulls {
@@ -116,7 +109,7 @@ func (f *filler) pullsOfImages(repository string, total uint64) (records []*prot
 
 // importDays takes days whose shares are parts of a whole.
 func (f *filler) importDays(ctx context.Context, scope string, days *past, whole float64) error {
-	usage, err := f.usage(ctx, scope)
+	usage, err := contents.GetUsage.Call(ctx, f.operate, contents.InScope{Name: scope})
 	if err != nil {
 		return err
 	}

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/edges"
 )
 
@@ -43,11 +42,11 @@ func (t *target) withGroup(cmd *cobra.Command) *cobra.Command {
 }
 
 // ask sends a request for a path below that of the group.
-func ask[T any](cmd *cobra.Command, t target, method, path string, query url.Values, body any) (*T, error) {
+func ask[In, Out any](cmd *cobra.Command, t target, op api.Op[In, Out], in In) (*Out, error) {
 	if t.group == "" {
 		return nil, errors.New("the group of edges is missing: name it with --group")
 	}
-	return cli.Send[T](cmd.Context(), t.data, method, "/edge-groups/"+url.PathEscape(t.group)+path, query, body)
+	return cli.Run(cmd, op, in)
 }
 
 // printTable prints rows for people, or the answer with --json.
@@ -75,8 +74,8 @@ func newListCommand() *cobra.Command {
 		Example: "  atoll edge list --group gpu",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all := []edges.Edge{}
-			for query := (url.Values{"group": {t.group}, "limit": {"1000"}}); ; {
-				page, err := cli.Call[edges.EdgeList](cmd.Context(), t.data, http.MethodGet, "/edges", query)
+			for query := (edges.ListEdgesInput{Group: t.group, Page: api.Page{Limit: 1000}}); ; {
+				page, err := cli.Run(cmd, edges.ListEdges, query)
 				if err != nil {
 					return err
 				}
@@ -84,7 +83,7 @@ func newListCommand() *cobra.Command {
 				if all = append(all, page.Items...); page.Next == "" {
 					break
 				}
-				query.Set("after", page.Next)
+				query.After = page.Next
 			}
 			rows := [][]string{{"GROUP", "NAME", "ZONE", "STATE", "BLOBS", "HOLDS", "SERVED", "FROM CLUSTER", "FROM NEIGHBOURS", "WARM"}}
 			for _, e := range all {
@@ -114,8 +113,8 @@ with a token that is made later. Whoever has a token can still enrol under anoth
 add --revoke-tokens if the host is not to be trusted. An edge that is only switched off needs no removal.`,
 		Example: "  atoll edge remove host17 --group gpu --revoke-tokens",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			query := url.Values{"revoke_tokens": {strconv.FormatBool(revoke)}, "force": {strconv.FormatBool(force)}}
-			removed, err := ask[edges.RemovedEdge](cmd, t, http.MethodDelete, "/edges/"+url.PathEscape(args[0]), query, nil)
+			in := edges.RemoveEdgeInput{Group: t.group, Name: args[0], RevokeTokens: revoke, Force: force}
+			removed, err := ask(cmd, t, edges.RemoveEdge, in)
 			switch {
 			case err != nil:
 				return err

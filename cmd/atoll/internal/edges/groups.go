@@ -2,7 +2,6 @@ package edges
 
 import (
 	"fmt"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/edges"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
@@ -21,15 +21,14 @@ func newGroupCommand() *cobra.Command {
 		newGroupListCommand(), newGroupSetCommand(), newGroupRemoveCommand())
 }
 
-var groupList = cli.List[edges.EdgeGroup]{
-	Path: "/edge-groups", Columns: []string{"NAME", "OPEN", "OFFLINE", "WARMERS", "RULES", "TOKENS"},
-	Row: func(g edges.EdgeGroup) []string {
-		offline := "-"
-		if g.OfflineSeconds > 0 {
-			offline = policy.FormatAge(g.Offline())
-		}
-		return []string{g.Name, cli.Dash(strings.Join(g.Open, ",")), offline, cli.Dash(strings.Join(g.Warmers, ",")), strconv.Itoa(len(g.Rules)), strconv.Itoa(len(g.Tokens))}
-	},
+var groupColumns = []string{"NAME", "OPEN", "OFFLINE", "WARMERS", "RULES", "TOKENS"}
+
+func groupRow(g edges.EdgeGroup) []string {
+	offline := "-"
+	if g.OfflineSeconds > 0 {
+		offline = policy.FormatAge(g.Offline())
+	}
+	return []string{g.Name, cli.Dash(strings.Join(g.Open, ",")), offline, cli.Dash(strings.Join(g.Warmers, ",")), strconv.Itoa(len(g.Rules)), strconv.Itoa(len(g.Tokens))}
 }
 
 func newGroupListCommand() *cobra.Command {
@@ -37,8 +36,7 @@ func newGroupListCommand() *cobra.Command {
 	return t.addTo(&cobra.Command{
 		Use: "list", Short: "List the groups of edges", Example: "  atoll edge group list", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			asJSON, _ := cmd.Flags().GetBool("json") // addTo has added it.
-			return groupList.Print(cmd, t.data, asJSON)
+			return cli.PrintList(cmd, edges.ListEdgeGroups, api.Page{}, groupColumns, groupRow)
 		},
 	})
 }
@@ -64,7 +62,7 @@ A pattern reaches into a private project only if it begins with the project's na
 			if cmd.Flags().Changed("offline") {
 				settings.OfflineSeconds = new(int64(offline.Seconds()))
 			}
-			group, err := ask[edges.EdgeGroup](cmd, target{t.data, args[0]}, http.MethodPatch, "", nil, settings)
+			group, err := ask(cmd, target{t.data, args[0]}, edges.SetEdgeGroup, edges.SetEdgeGroupInput{Group: args[0], Body: settings})
 			if err != nil {
 				return err
 			}
@@ -74,7 +72,7 @@ A pattern reaches into a private project only if it begins with the project's na
 			if len(group.Tokens) == 0 {
 				fmt.Fprintf(cmd.ErrOrStderr(), "warning: group %s is new or has no valid token: check its name, or run 'atoll edge token --group %[1]s'\n", group.Name)
 			}
-			return printTable(cmd, group, [][]string{groupList.Columns, groupList.Row(*group)})
+			return printTable(cmd, group, [][]string{groupColumns, groupRow(*group)})
 		},
 	}
 	cmd.Flags().StringSliceVar(&open, "open", nil, "`patterns` of the repositories that need no login at its edges")
@@ -96,7 +94,7 @@ func newGroupRemoveCommand() *cobra.Command {
 	return t.addTo(&cobra.Command{
 		Use: "remove GROUP", Short: "Remove a group, whose edges and tokens stop working at once", Example: "  atoll edge group remove gpu", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			group, err := ask[edges.EdgeGroup](cmd, target{t.data, args[0]}, http.MethodDelete, "", nil, nil)
+			group, err := ask(cmd, target{t.data, args[0]}, edges.RemoveEdgeGroup, edges.NamedGroup{Group: args[0]})
 			if err != nil {
 				return err
 			}

@@ -3,8 +3,6 @@ package edges
 import (
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 
@@ -29,7 +27,8 @@ and goes on after it has expired. Whoever has it can fetch what the group opens 
 			if life < time.Second {
 				return errors.New("--ttl is too short: every token expires, so give a time like 12h or 365d")
 			}
-			token, err := ask[edges.EdgeToken](cmd, t, http.MethodPost, "/tokens", nil, edges.NewEdgeToken{Seconds: int64(life.Seconds())})
+			in := edges.CreateEdgeTokenInput{Group: t.group, Body: edges.NewEdgeToken{Seconds: int64(life.Seconds())}}
+			token, err := ask(cmd, t, edges.CreateEdgeToken, in)
 			if err != nil {
 				return err
 			}
@@ -46,7 +45,7 @@ func newTokensCommand() *cobra.Command {
 	return t.withGroup(&cobra.Command{
 		Use: "tokens --group GROUP", Short: "List the valid tokens of a group", Example: "  atoll edge tokens --group gpu", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			group, err := ask[edges.EdgeGroup](cmd, t, http.MethodGet, "", nil, nil)
+			group, err := ask(cmd, t, edges.GetEdgeGroup, edges.NamedGroup{Group: t.group})
 			if err != nil {
 				return err
 			}
@@ -66,10 +65,11 @@ func newRevokeCommand() *cobra.Command {
 		Use: "revoke ID --group GROUP", Short: "Revoke a token, so that no more edges enrol with it", Args: cobra.ExactArgs(1),
 		Example: "  atoll edge revoke 3 --group gpu --remove-edges",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := strconv.ParseUint(args[0], 10, 64); err != nil { // It may be the secret itself.
+			id, err := strconv.ParseUint(args[0], 10, 64)
+			if err != nil { // It may be the secret itself.
 				return errors.New("the id of a token is a number: 'atoll edge tokens' lists them")
 			}
-			group, err := ask[edges.EdgeGroup](cmd, t, http.MethodDelete, "/tokens/"+args[0], url.Values{"remove_edges": {strconv.FormatBool(remove)}}, nil)
+			group, err := ask(cmd, t, edges.RevokeEdgeToken, edges.RevokeEdgeTokenInput{Group: t.group, ID: id, RemoveEdges: remove})
 			if err != nil {
 				return err
 			}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -59,11 +58,11 @@ func await(cmd *cobra.Command, t target, image *edges.WarmImage, timeout time.Du
 func follow(cmd *cobra.Command, t target, image *edges.WarmImage, deadline time.Time) (last *edges.WarmProgress, counted bool, err error) {
 	bar := newBar(cmd.ErrOrStderr())
 	defer bar.clear()
-	query := url.Values{"repository": {image.Repository}, "reference": {image.Digest}}
+	query := edges.ImageQuery{NamedGroup: edges.NamedGroup{Group: t.group}, Repository: image.Repository, Reference: image.Digest}
 	// When a node dies, its edges are missing from the count until they have reported to another.
 	most, whole := 0, time.Now()
 	for poll := 1; ; poll++ {
-		p, err := ask[edges.WarmProgress](cmd, t, http.MethodGet, "/progress", query, nil)
+		p, err := ask(cmd, t, edges.GetWarmProgress, query)
 		if refused, ok := errors.AsType[*api.Error](err); ok && refused.Status < http.StatusInternalServerError {
 			return nil, false, err
 		}

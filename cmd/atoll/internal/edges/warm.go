@@ -3,8 +3,6 @@ package edges
 import (
 	"cmp"
 	"errors"
-	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,7 +32,7 @@ or are away, and then fails itself. It requires operate, or being one of the gro
 			if wanted.Seconds = int64(keep.Seconds()); wanted.Seconds < 1 {
 				return errors.New("--keep is too short: give a time like 12h or 7d")
 			}
-			image, err := ask[edges.WarmImage](cmd, t, http.MethodPost, "/warm", nil, wanted)
+			image, err := ask(cmd, t, edges.Warm, edges.WarmInput{Group: t.group, Body: wanted})
 			if err != nil {
 				return err
 			}
@@ -62,7 +60,7 @@ func newWarmListCommand() *cobra.Command {
 	return t.withGroup(&cobra.Command{
 		Use: "list --group GROUP", Short: "List the images that a group keeps warm, and its rules", Example: "  atoll warm list --group gpu", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			kept, err := ask[edges.WarmSet](cmd, t, http.MethodGet, "/warm", nil, nil)
+			kept, err := ask(cmd, t, edges.ListWarm, edges.NamedGroup{Group: t.group})
 			if err != nil {
 				return err
 			}
@@ -91,7 +89,8 @@ func newStopCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			image, err := ask[edges.WarmImage](cmd, t, http.MethodDelete, "/warm", url.Values{"repository": {named.Repository}, "reference": {named.Reference}}, nil)
+			in := edges.ImageQuery{NamedGroup: edges.NamedGroup{Group: t.group}, Repository: named.Repository, Reference: named.Reference}
+			image, err := ask(cmd, t, edges.StopWarming, in)
 			if err != nil {
 				return err
 			}
@@ -108,7 +107,7 @@ func newRuleAddCommand() *cobra.Command {
 		Example: "  atoll warm rule add 'team/**' --tags 'v*' --newest 2 --group gpu",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			rule.Repositories = args[0]
-			added, err := ask[edges.WarmRule](cmd, t, http.MethodPut, "/rules", nil, rule)
+			added, err := ask(cmd, t, edges.SetWarmRule, edges.SetWarmRuleInput{Group: t.group, Body: rule})
 			if err != nil {
 				return err
 			}
@@ -127,7 +126,7 @@ func newRuleRemoveCommand() *cobra.Command {
 		Use: "remove PATTERN --group GROUP", Short: "Remove a rule", Args: cobra.ExactArgs(1),
 		Example: "  atoll warm rule remove 'team/**' --tags 'v*' --group gpu",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			removed, err := ask[edges.WarmRule](cmd, t, http.MethodDelete, "/rules", url.Values{"repositories": {args[0]}, "tags": {tags}}, nil)
+			removed, err := ask(cmd, t, edges.RemoveWarmRule, edges.RemoveWarmRuleInput{Group: t.group, Repositories: args[0], Tags: tags})
 			if err != nil {
 				return err
 			}

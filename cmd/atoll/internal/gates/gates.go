@@ -5,8 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/reference"
 )
@@ -33,19 +32,12 @@ pulled from some repositories. Gates are written in the policy, or in a project'
 }
 
 func newListCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "list", Short: "List the gates, and the bans and exceptions that are in force", Example: "  atoll gate list", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			list, err := cli.Call[gates.GateList](cmd.Context(), data, http.MethodGet, "/gates", nil)
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, list, func(w io.Writer) error { return printList(w, list) })
+			return cli.Show(cmd, gates.ListGates, api.None{}, printList)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 func printList(w io.Writer, list *gates.GateList) error {
@@ -85,20 +77,19 @@ func date(t *time.Time) string {
 }
 
 func newCheckCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "check IMAGE", SuggestFor: []string{"why", "show", "explain"}, Short: "Say whether an image is admitted, and why not",
 		Long: `Ask each gate of the image's repository, and wait for the verdict as a pull does. The command
 fails if the image is refused, or would be if the gates enforced, so a pipeline can end with it.`,
 		Example: "  atoll gate check prod/app:1.4", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, name := cli.CutHost(data, args[0])
+			_, name := cli.CutHost(cli.Data(cmd), args[0])
 			image, err := reference.ParseReference(name)
 			if err != nil {
 				return err
 			}
-			query := url.Values{"repository": {image.Repository}, "reference": {cmp.Or(image.Digest, image.Tag, "latest")}, "wait": {"true"}}
-			verdict, err := cli.Call[gates.GateVerdict](cmd.Context(), data, http.MethodGet, "/image/gates", query)
+			in := gates.CheckImageGatesInput{Repository: image.Repository, Reference: cmp.Or(image.Digest, image.Tag, "latest"), Wait: true}
+			verdict, err := cli.Run(cmd, gates.CheckImageGates, in)
 			if err != nil {
 				return err
 			}
@@ -107,9 +98,7 @@ fails if the image is refused, or would be if the gates enforced, so a pipeline 
 			}
 			return fmt.Errorf("%s is not admitted", name)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 func printVerdict(w io.Writer, v *gates.GateVerdict) error {
@@ -138,8 +127,7 @@ func printVerdict(w io.Writer, v *gates.GateVerdict) error {
 }
 
 func newReportCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "report [REPOSITORIES]", Short: "List the images that gates refuse, or would refuse",
 		Long: `Judge all images in gated repositories that you may pull from, or in those that match a
 pattern. The report also names the accounts that have read an image while it was refused: its
@@ -147,8 +135,8 @@ first pusher, or a holder of the permission bypass-gates.`,
 		Example: "  atoll gate report\n  atoll gate report 'prod/**' --json", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			all := &gates.GateReport{Images: []gates.RefusedImage{}, Exemptions: []gates.Exemption{}}
-			for query := (url.Values{"repositories": args, "limit": {"1000"}}); ; {
-				page, err := cli.Call[gates.GateReport](cmd.Context(), data, http.MethodGet, "/gates/report", query)
+			for query := (gates.ReportGatesInput{Repositories: cmp.Or(args...), Page: api.Page{Limit: 1000}}); ; {
+				page, err := cli.Run(cmd, gates.ReportGates, query)
 				if err != nil {
 					return err
 				}
@@ -156,14 +144,13 @@ first pusher, or a holder of the permission bypass-gates.`,
 				for _, exemption := range page.Exemptions {
 					all.AddExemption(exemption)
 				}
-				if query.Set("after", page.Next); page.Next == "" {
+				query.After = page.Next
+				if page.Next == "" {
 					return cli.Print(cmd, all, func(w io.Writer) error { return printReport(w, all) })
 				}
 			}
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 func printReport(w io.Writer, report *gates.GateReport) error {

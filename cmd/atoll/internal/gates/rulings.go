@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 )
 
@@ -30,12 +29,12 @@ func (f *rulingFlags) add(cmd *cobra.Command, ttlUsage string) *cobra.Command {
 }
 
 // send adds a ruling of a kind, "ban" or "exception".
-func (f *rulingFlags) send(cmd *cobra.Command, kind string, ruling gates.NewRuling) error {
+func (f *rulingFlags) send(cmd *cobra.Command, kind string, op api.Op[api.Body[gates.NewRuling], gates.RulingAnswer], ruling gates.NewRuling) error {
 	if f.reason == "" {
 		return errors.New("say why, with --reason")
 	}
 	ruling.Reason, ruling.TTLSeconds = f.reason, int64(math.Ceil(time.Duration(f.ttl).Seconds()))
-	answer, err := cli.Send[gates.RulingAnswer](cmd.Context(), f.data, http.MethodPost, "/gates/"+kind+"s", nil, ruling)
+	answer, err := cli.Run(cmd, op, api.WithBody(ruling))
 	if err != nil {
 		return err
 	}
@@ -59,7 +58,7 @@ Machines that have the image already keep it.`,
 		Example: `  atoll gate ban prod/app:1.4 --reason "has the key of the signing service"`, Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			_, image := cli.CutHost(flags.data, args[0])
-			return flags.send(cmd, "ban", gates.NewRuling{Image: image, Repositories: repositories})
+			return flags.send(cmd, "ban", gates.AddBan, gates.NewRuling{Image: image, Repositories: repositories})
 		},
 	}
 	cmd.Flags().StringVar(&repositories, "repositories", "", "ban it only in the repositories that match this `PATTERN`")
@@ -84,7 +83,7 @@ a project's owner lifts only the project's own gates.`,
 			_, scope := cli.CutHost(flags.data, args[0])
 			ruling := gates.ExceptionFor(scope)
 			ruling.Vulnerability = vulnerability
-			return flags.send(cmd, "exception", ruling)
+			return flags.send(cmd, "exception", gates.AddException, ruling)
 		},
 	}
 	cmd.Flags().StringVar(&vulnerability, "vulnerability", "", "overlook only the vulnerability with this `ID` or alias")
@@ -92,19 +91,16 @@ a project's owner lifts only the project's own gates.`,
 }
 
 func newRevokeCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "revoke ID", SuggestFor: []string{"unban", "remove", "lift"}, Short: "End a ban or an exception", Example: "  atoll gate revoke k3vq7tzm", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ruling, err := cli.Call[gates.Ruling](cmd.Context(), data, http.MethodDelete, "/gates/rulings/"+url.PathEscape(args[0]), nil)
+			ruling, err := cli.Run(cmd, gates.RevokeRuling, gates.RevokeRulingInput{ID: args[0]})
 			if err != nil {
 				return err
 			}
 			return cli.Printf(cmd, ruling, "ended %s, which was for %s\n", ruling.ID, cli.OneLine(scopeOf(ruling)))
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 func scopeOf(r *gates.Ruling) string {

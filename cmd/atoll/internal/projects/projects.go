@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -24,8 +22,6 @@ operator creates it. Its owners then manage its members, visibility and rules, i
 ('atoll robot add payments+ci') and its webhooks ('atoll webhook add payments+chat').`,
 		newAddCommand(), newListCommand(), newShowCommand(), newChangeCommand(), newMemberCommand(), newRulesCommand(), newRemoveCommand())
 }
-
-func pathOf(name string) string { return "/projects/" + url.PathEscape(name) }
 
 // settingFlags are the flags that 'add' and 'change' share.
 type settingFlags struct {
@@ -65,7 +61,6 @@ func (f *settingFlags) settings(flags *pflag.FlagSet) (s projects.ProjectSetting
 }
 
 func newAddCommand() *cobra.Command {
-	var data string
 	var given settingFlags
 	var owners []string
 	cmd := &cobra.Command{
@@ -82,21 +77,20 @@ projects with unused names if the setting projects.self-service is true.`,
 			for _, owner := range owners {
 				*settings.Members = append(*settings.Members, projects.Member{Subject: owner, Role: "owner"})
 			}
-			answer, err := cli.Send[projects.ProjectAnswer](cmd.Context(), data, http.MethodPost, "/projects", nil, projects.NewProject{Name: args[0], ProjectSettings: settings})
+			in := projects.AddProjectInput{Body: projects.NewProject{Name: args[0], ProjectSettings: settings}}
+			answer, err := cli.Run(cmd, projects.AddProject, in)
 			if err != nil {
 				return err
 			}
 			return printAnswer(cmd, "added", answer, true)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringArrayVar(&owners, "owner", nil, "`SUBJECT` that manages the project, like user:lea or group:leads; repeatable")
 	given.add(cmd.Flags())
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 func newChangeCommand() *cobra.Command {
-	var data string
 	var given settingFlags
 	var adopt bool
 	cmd := &cobra.Command{
@@ -113,28 +107,28 @@ func newChangeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			answer, err := cli.Send[projects.ProjectAnswer](cmd.Context(), data, http.MethodPatch, pathOf(args[0]), nil, projects.ProjectChange{ProjectSettings: settings})
+			in := projects.ChangeProjectInput{Name: args[0], Body: projects.ProjectChange{ProjectSettings: settings}}
+			answer, err := cli.Run(cmd, projects.ChangeProject, in)
 			if err != nil {
 				return err
 			}
 			return printAnswer(cmd, "changed", answer, settings.Visibility != nil)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	given.add(cmd.Flags())
 	cmd.Flags().BoolVar(&adopt, "adopt", false, "as an operator, confirm the name of a project that a user has created")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 func newRemoveCommand() *cobra.Command {
-	var data, confirm string
+	var confirm string
 	cmd := &cobra.Command{
 		Use: "remove NAME", Short: "Remove a project with its robots and webhooks; no image is deleted",
 		Long: `Remove a project with its robots and webhooks. While it has repositories or history, the
 command says who could then pull them, and an operator has to confirm that.`,
 		Example: "  atoll project remove payments", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			removal, err := cli.Call[projects.ProjectRemoval](cmd.Context(), data, http.MethodDelete, pathOf(args[0]), url.Values{"confirm": {confirm}})
+			removal, err := cli.Run(cmd, projects.RemoveProject, projects.RemoveProjectInput{Name: args[0], Confirm: confirm})
 			if err != nil {
 				return err
 			}
@@ -144,7 +138,6 @@ command says who could then pull them, and an operator has to confirm that.`,
 			})
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringVar(&confirm, "confirm", "", "`CODE` from the refusal, to accept who can pull the images that stay")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }

@@ -3,9 +3,6 @@ package projects
 import (
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,7 +13,6 @@ import (
 )
 
 func newRulesCommand() *cobra.Command {
-	var data string
 	var dryRun, stopImages bool
 	cmd := &cobra.Command{
 		Use: "rules PROJECT [FILE]", Short: "Print or replace a project's immutable tags, retention rules and gates",
@@ -32,7 +28,7 @@ is for the whole project:
 		Example: "  atoll project rules payments > rules.yaml\n  atoll project rules payments rules.yaml", Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
-				return printRules(cmd, data, args[0])
+				return printRules(cmd, args[0])
 			}
 			text, err := cli.ReadText(cmd.InOrStdin(), "rules", args[1], 4*policy.MaxProjectRulesBytes)
 			if err != nil {
@@ -45,7 +41,8 @@ is for the whole project:
 				return fmt.Errorf("%s: %w", args[1], err)
 			}
 			change := projects.ProjectChange{ProjectSettings: projects.ProjectSettings{Rules: &text}, StopImages: stopImages}
-			answer, err := cli.Send[projects.ProjectAnswer](cmd.Context(), data, http.MethodPatch, pathOf(args[0]), url.Values{"dry_run": {strconv.FormatBool(dryRun)}}, change)
+			in := projects.ChangeProjectInput{Name: args[0], Trial: projects.Trial{DryRun: dryRun}, Body: change}
+			answer, err := cli.Run(cmd, projects.ChangeProject, in)
 			switch {
 			case err != nil:
 				return err
@@ -55,17 +52,16 @@ is for the whole project:
 			return printAnswer(cmd, "changed", answer, false)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would change, and change nothing")
 	cmd.Flags().BoolVar(&stopImages, "stop-images", false, "confirm that gates may stop images that are in use")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 // noRules is what a project without rules prints, as a start for its file.
 const noRules = "immutable: []\nretention: []\n"
 
-func printRules(cmd *cobra.Command, data, name string) error {
-	p, err := cli.Call[projects.Project](cmd.Context(), data, http.MethodGet, pathOf(name), nil)
+func printRules(cmd *cobra.Command, name string) error {
+	p, err := cli.Run(cmd, projects.GetProject, projects.Named{Name: name})
 	if err != nil {
 		return err
 	}

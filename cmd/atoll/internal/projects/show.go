@@ -3,10 +3,7 @@ package projects
 import (
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -20,25 +17,19 @@ import (
 )
 
 func newListCommand() *cobra.Command {
-	var data string
-	var mine, asJSON bool
+	var mine bool
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the projects in which you have a permission", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			list := cli.List[projects.ProjectSummary]{
-				Path: "/projects", Query: url.Values{"mine": {strconv.FormatBool(mine)}},
-				Columns: []string{"NAME", "VISIBILITY", "YOUR ROLE", "SIZE", "DESCRIPTION"},
-				Row: func(p projects.ProjectSummary) []string {
-					return []string{p.Name, p.Visibility, cli.Dash(p.Role), cli.Dash(describeSize(p.Usage)), p.Description}
-				},
-			}
-			return list.Print(cmd, data, asJSON)
+			columns := []string{"NAME", "VISIBILITY", "YOUR ROLE", "SIZE", "DESCRIPTION"}
+			in := projects.ListProjectsInput{Mine: mine}
+			return cli.PrintList(cmd, projects.ListProjects, in, columns, func(p projects.ProjectSummary) []string {
+				return []string{p.Name, p.Visibility, cli.Dash(p.Role), cli.Dash(describeSize(p.Usage)), p.Description}
+			})
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().BoolVar(&mine, "mine", false, "only those in which you are a member")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	return cli.ForCluster(cmd)
 }
 
 func describeSize(u *projects.ProjectUsage) string {
@@ -52,26 +43,23 @@ func describeSize(u *projects.ProjectUsage) string {
 }
 
 func newShowCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "show NAME", Short: "Show a project's usage, members and rules, and which rules of the policy reach into it",
 		Example: "  atoll project show payments", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := cli.Call[projects.Project](cmd.Context(), data, http.MethodGet, pathOf(args[0]), nil)
+			p, err := cli.Run(cmd, projects.GetProject, projects.Named{Name: args[0]})
 			if err != nil {
 				return err
 			}
 			shown := ShownProject{Project: p}
 			// A node of an earlier release lacks the route, and the project is worth showing without the totals.
-			totals, err := cli.Call[vulnerabilities.Totals](cmd.Context(), data, http.MethodGet, "/vulnerabilities/totals", url.Values{"project": {p.Name}})
+			totals, err := cli.Run(cmd, vulnerabilities.GetVulnerabilityTotals, vulnerabilities.GetVulnerabilityTotalsInput{Project: p.Name})
 			if err == nil && totals.Coverage.Feed != nil {
 				shown.Vulnerabilities = totals
 			}
 			return cli.Print(cmd, shown, func(w io.Writer) error { return printProject(w, shown) })
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 // ShownProject has the totals of vulnerabilities if the cluster has advisories.

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
@@ -37,7 +37,7 @@ signatures; or --ca and --identity for notation. What it has signed earlier coun
   atoll signer add vendor --ca ca.crt --identity 'C=US, ST=WA, O=Example' --repositories 'vendor/**'`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return f.send(cmd, http.MethodPost, "/signers", signers.NewSigner{Name: args[0], SignerSettings: f.SignerSettings})
+			return save(cmd, signers.AddSigner, api.WithBody(signers.NewSigner{Name: args[0], SignerSettings: f.SignerSettings}))
 		},
 	})
 }
@@ -53,7 +53,7 @@ key stop counting at once. To move to a new key step by step, add it as a second
 			if f.Key+f.Root+f.CA+f.Issuer+f.Identity == "" && len(f.Repositories) == 0 {
 				return errors.New("say what to change, with --key, --root, --ca, --issuer, --identity or --repositories")
 			}
-			return f.send(cmd, http.MethodPatch, pathOf(args[0]), f.SignerSettings)
+			return save(cmd, signers.ChangeSigner, signers.ChangeSignerInput{Name: args[0], Body: f.SignerSettings})
 		},
 	})
 }
@@ -116,8 +116,8 @@ func readFile(stdin io.Reader, flag, path string) (string, error) {
 	return text, nil
 }
 
-func (f *settingFlags) send(cmd *cobra.Command, method, path string, body any) error {
-	signer, err := cli.Send[signers.Signer](cmd.Context(), f.data, method, path, nil, body)
+func save[In any](cmd *cobra.Command, op api.Op[In, signers.Signer], in In) error {
+	signer, err := cli.Run(cmd, op, in)
 	if err != nil {
 		return err
 	}

@@ -5,8 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/signers"
 )
 
@@ -26,40 +25,25 @@ manage signers, and users see those that count where they may pull.`,
 		newAddCommand(), newListCommand(), newShowCommand(), newChangeCommand(), newRemoveCommand())
 }
 
-func pathOf(name string) string { return "/signers/" + url.PathEscape(name) }
-
 func newListCommand() *cobra.Command {
-	var data string
-	var asJSON bool
-	list := cli.List[signers.Signer]{
-		Path: "/signers", Columns: []string{"NAME", "KIND", "REPOSITORIES", "WHO"},
-		Row: func(s signers.Signer) []string {
-			return []string{s.Name, s.Kind, strings.Join(s.Repositories, ","), cmp.Or(s.Problem, s.Identity, s.Summary)}
-		},
-	}
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "list", Short: "List the signers", Example: "  atoll signer list", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return list.Print(cmd, data, asJSON) },
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			columns := []string{"NAME", "KIND", "REPOSITORIES", "WHO"}
+			return cli.PrintList(cmd, signers.ListSigners, api.Page{}, columns, func(s signers.Signer) []string {
+				return []string{s.Name, s.Kind, strings.Join(s.Repositories, ","), cmp.Or(s.Problem, s.Identity, s.Summary)}
+			})
+		},
+	})
 }
 
 func newShowCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "show NAME", Short: "Show a signer; with --json also its key, trusted root or CA", Example: "  atoll signer show release", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			signer, err := cli.Call[signers.Signer](cmd.Context(), data, http.MethodGet, pathOf(args[0]), nil)
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, signer, func(w io.Writer) error { return printSigner(w, signer) })
+			return cli.Show(cmd, signers.GetSigner, signers.NamedSigner{Name: args[0]}, printSigner)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
 
 func printSigner(w io.Writer, s *signers.Signer) error {
@@ -78,20 +62,17 @@ func printSigner(w io.Writer, s *signers.Signer) error {
 }
 
 func newRemoveCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "remove NAME", Short: "Remove a signer, whose signatures stop counting at once",
 		Long: `Remove a signer. Its signatures stop counting at once, so gates no longer serve the images that
 they have admitted for them. No image or signature is deleted.`,
 		Example: "  atoll signer remove release", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			signer, err := cli.Call[signers.Signer](cmd.Context(), data, http.MethodDelete, pathOf(args[0]), nil)
+			signer, err := cli.Run(cmd, signers.RemoveSigner, signers.NamedSigner{Name: args[0]})
 			if err != nil {
 				return err
 			}
 			return cli.Printf(cmd, signer, "signer %s removed: its signatures no longer count\n", signer.Name)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cli.WithJSON(cmd)
+	})
 }
