@@ -46,39 +46,32 @@ type checkView struct {
 	}
 }
 
-func (p *Pages) addAccess() {
-	p.addAccounts("accounts", "user")
-	p.addAccounts("robots", "robot")
-	p.mux.HandleFunc("GET "+Prefix+"policy", func(w http.ResponseWriter, r *http.Request) {
-		var current struct {
-			Text     string `json:"text"`
-			Revision uint64 `json:"revision"`
+func (p *Pages) showPolicy(w http.ResponseWriter, r *http.Request) {
+	var current struct {
+		Text     string `json:"text"`
+		Revision uint64 `json:"revision"`
+	}
+	err := p.ask(r, http.MethodGet, "/policy", nil, &current)
+	p.showUnless(w, r, err, "policy", view{Title: "Policy", Section: "access", Page: policyView{Text: current.Text, Revision: current.Revision}}, nil)
+}
+
+func (p *Pages) showCheck(w http.ResponseWriter, r *http.Request) {
+	shown := checkView{Subject: r.URL.Query().Get("subject"), Image: r.URL.Query().Get("image")}
+	var fault error
+	switch {
+	case shown.Subject == "":
+	case shown.Image == "" && (shown.Subject == "anonymous" || strings.HasPrefix(shown.Subject, "robot:") || strings.HasPrefix(shown.Subject, "group:")):
+		fault = refusedForm("Name a repository: only users can be checked without one.")
+	case shown.Image == "":
+		fault = p.ask(r, http.MethodGet, query("/users/check", "user", shown.Subject), nil, &shown.User)
+	default:
+		subject := shown.Subject
+		if !strings.Contains(subject, ":") && subject != "anonymous" {
+			subject = "user:" + subject
 		}
-		if err := p.ask(r, http.MethodGet, "/policy", nil, &current); err != nil {
-			p.fail(w, r, err)
-			return
-		}
-		p.show(w, r, http.StatusOK, "policy", view{Title: "Policy", Section: "access", Page: policyView{Text: current.Text, Revision: current.Revision}})
-	})
-	p.mux.HandleFunc("POST "+Prefix+"policy", p.changePolicy)
-	p.mux.HandleFunc("GET "+Prefix+"check", func(w http.ResponseWriter, r *http.Request) {
-		shown := checkView{Subject: r.URL.Query().Get("subject"), Image: r.URL.Query().Get("image")}
-		var fault error
-		switch {
-		case shown.Subject == "":
-		case shown.Image == "" && (shown.Subject == "anonymous" || strings.HasPrefix(shown.Subject, "robot:") || strings.HasPrefix(shown.Subject, "group:")):
-			fault = refusedForm("Name a repository: only users can be checked without one.")
-		case shown.Image == "":
-			fault = p.ask(r, http.MethodGet, query("/users/check", "user", shown.Subject), nil, &shown.User)
-		default:
-			subject := shown.Subject
-			if !strings.Contains(subject, ":") && subject != "anonymous" {
-				subject = "user:" + subject
-			}
-			fault = p.ask(r, http.MethodGet, query("/policy/check", "subject", subject, "repository", shown.Image), nil, &shown.Answer)
-		}
-		p.showAfter(w, r, "check", view{Title: "Check access", Section: "access", Page: shown}, fault)
-	})
+		fault = p.ask(r, http.MethodGet, query("/policy/check", "subject", subject, "repository", shown.Image), nil, &shown.Answer)
+	}
+	p.showAfter(w, r, "check", view{Title: "Check access", Section: "access", Page: shown}, fault)
 }
 
 // changePolicy shows what a text would change, and puts it in force when that was seen.

@@ -48,6 +48,13 @@ func (a account) Permissions() string {
 }
 
 // rule gives a robot rights besides those by the policy.
+type changedAccount struct {
+	Account  account  `json:"account"`
+	Secret   string   `json:"secret"`
+	Link     string   `json:"link"`
+	Warnings []string `json:"warnings"`
+}
+
 type rule struct {
 	Repositories []string `json:"repositories"`
 	Rights       []string `json:"rights"`
@@ -66,14 +73,8 @@ type accountsPage struct {
 	page, kind string
 }
 
-func (p *Pages) addAccounts(page, kind string) {
-	a := accountsPage{p, page, kind}
-	p.mux.HandleFunc("GET "+Prefix+page, func(w http.ResponseWriter, r *http.Request) { a.showAccounts(w, r, accountsView{}, nil) })
-	p.mux.HandleFunc("POST "+Prefix+page, a.change)
-}
-
 // change does what a form of the page asks for.
-func (a accountsPage) change(w http.ResponseWriter, r *http.Request) {
+func (a accountsPage) change(w http.ResponseWriter, r *http.Request) error {
 	name := r.PostFormValue("name")
 	change := map[string]any{"kind": a.kind}
 	switch r.PostFormValue("do") {
@@ -85,12 +86,12 @@ func (a accountsPage) change(w http.ResponseWriter, r *http.Request) {
 			made["invite"] = struct{}{}
 		}
 		a.changeAccount(w, r, http.MethodPost, "/accounts", made)
-		return
+		return nil
 	case "remove", "disable":
 		d := departure{Kind: a.kind, Name: name, Action: r.PostFormValue("do")}
 		d.DryRun = r.PostFormValue("ask") != "" && !a.leavesNothing(r, d)
 		a.depart(w, r, d)
-		return
+		return nil
 	case "invite":
 		change["invite"] = struct{}{}
 	case "uninvite":
@@ -107,32 +108,28 @@ func (a accountsPage) change(w http.ResponseWriter, r *http.Request) {
 		change["rotate"] = map[string]any{"keep": hours(r.PostFormValue("keep"))}
 	default:
 		if change["revoke"] = r.PostFormValue("revoke"); change["revoke"] == "" {
-			a.showAccounts(w, r, accountsView{}, errForm)
-			return
+			return errForm
 		}
 	}
 	a.changeAccount(w, r, http.MethodPatch, "/accounts/"+pathPart(name), change)
+	return nil
 }
 
 // changeAccount changes an account, and shows what was made to log in with.
 func (a accountsPage) changeAccount(w http.ResponseWriter, r *http.Request, method, path string, change map[string]any) {
-	var changed struct {
-		Account  account  `json:"account"`
-		Secret   string   `json:"secret"`
-		Link     string   `json:"link"`
-		Warnings []string `json:"warnings"`
-	}
+	var changed changedAccount
 	err := a.ask(r, method, path, change, &changed)
-	a.showAccounts(w, r, accountsView{Made: changed.Secret, Link: changed.Link, Name: changed.Account.Name, Warnings: changed.Warnings}, err)
+	a.showAccountsWith(w, r, accountsView{Made: changed.Secret, Link: changed.Link, Name: changed.Account.Name, Warnings: changed.Warnings}, err)
 }
 
-func (a accountsPage) showAccounts(w http.ResponseWriter, r *http.Request, shown accountsView, fault error) {
-	if err := a.ask(r, http.MethodGet, query("/accounts", "kind", a.kind), nil, &shown.Accounts); err != nil {
-		a.fail(w, r, err)
-		return
-	}
+func (a accountsPage) showAccounts(w http.ResponseWriter, r *http.Request, fault error) {
+	a.showAccountsWith(w, r, accountsView{}, fault)
+}
+
+func (a accountsPage) showAccountsWith(w http.ResponseWriter, r *http.Request, shown accountsView, fault error) {
+	err := a.ask(r, http.MethodGet, query("/accounts", "kind", a.kind), nil, &shown.Accounts)
 	title := map[string]string{"user": "Users", "robot": "Robots"}[a.kind]
-	a.showAfter(w, r, a.page, view{Title: title, Section: "access", Page: shown}, fault)
+	a.showUnless(w, r, err, a.page, view{Title: title, Section: "access", Page: shown}, fault)
 }
 
 // rulesOf are the rights that a form gives a robot: in each row a right, and repositories. Rows without repositories give none.
@@ -166,9 +163,7 @@ func pathPart(name string) string {
 	return url.PathEscape(name)
 }
 
-// addLogins adds the form of the page of users that is about those without an account.
-func (p *Pages) addLogins() {
-	p.mux.HandleFunc("POST "+Prefix+"logins", func(w http.ResponseWriter, r *http.Request) {
-		p.depart(w, r, departure{Kind: "user", Name: r.PostFormValue("user"), Action: "logout"})
-	})
+// endLogins takes the form of the page of users that is about those without an account.
+func (p *Pages) endLogins(w http.ResponseWriter, r *http.Request) {
+	p.depart(w, r, departure{Kind: "user", Name: r.PostFormValue("user"), Action: "logout"})
 }

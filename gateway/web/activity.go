@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/events"
 )
 
@@ -36,8 +37,11 @@ func (f activityFilter) Address(page, after string) string {
 }
 
 // question is what the API is asked.
-func (f activityFilter) question(limit, after string) string {
-	return query("/activity", "project", f.Project, "repository", f.Repository, "tag", f.Tag, "account", f.Person, "kind", f.Kind, "limit", limit, "after", after)
+func (f activityFilter) question(limit int, after string) events.ListActivityInput {
+	return events.ListActivityInput{
+		Project: f.Project, Repository: f.Repository, Tag: f.Tag, Account: f.Person, Kind: strings.Fields(f.Kind),
+		Page: api.Page{Limit: limit, After: after},
+	}
 }
 
 type activityView struct {
@@ -50,15 +54,6 @@ type activityView struct {
 // Kinds are the choices of the filter.
 func (activityView) Kinds() []activityKind { return activityKinds }
 
-func (p *Pages) addActivity() {
-	p.mux.HandleFunc("GET "+Prefix+"activity", func(w http.ResponseWriter, r *http.Request) { p.showActivity(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"activity", p.undo)
-	p.mux.HandleFunc("GET "+Prefix+"activity.csv", p.sendActivity)
-	p.mux.HandleFunc("GET "+Prefix+"history", leadToActivity)
-	p.mux.HandleFunc("GET "+Prefix+"log", leadToActivity)
-	p.mux.HandleFunc("GET "+Prefix+"history.csv", p.sendActivity) // Scripts may not follow a redirect.
-}
-
 // leadToActivity answers at the addresses of the pages that the activity view has replaced.
 func leadToActivity(w http.ResponseWriter, r *http.Request) {
 	redirect(w, activityFilterOf(r.URL.Query()).Address("activity", ""))
@@ -67,7 +62,7 @@ func leadToActivity(w http.ResponseWriter, r *http.Request) {
 func (p *Pages) showActivity(w http.ResponseWriter, r *http.Request, fault error) {
 	shown := activityView{activityFilter: activityFilterOf(r.URL.Query()), After: r.URL.Query().Get("after")}
 	var list api.List[events.Activity]
-	err := p.ask(r, http.MethodGet, shown.question(pageLength, shown.After), nil, &list)
+	err := call(p, r, events.ListActivity, shown.question(pageLength, shown.After), &list)
 	for i, a := range list.Items {
 		shown.Lines = append(shown.Lines, activityLine{Activity: a, ID: fmt.Sprint("undo-", i), ofTag: shown.Tag != ""})
 	}
@@ -76,12 +71,12 @@ func (p *Pages) showActivity(w http.ResponseWriter, r *http.Request, fault error
 }
 
 // undo restores a repository, or some of its tags and images. A tag is restored only if it is as the page has shown it.
-func (p *Pages) undo(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) undo(w http.ResponseWriter, r *http.Request) error {
 	repository := r.PostFormValue("repository")
 	steps := r.PostForm["step"]
 	var err error
 	if r.PostFormValue("do") == "repository" {
-		err = p.ask(r, http.MethodPost, query("/repository/restore", "repository", repository), nil, nil)
+		err = call(p, r, contents.RestoreRepository, contents.InRepository{Repository: repository}, nil)
 	} else if len(steps) == 0 || len(steps) > events.MaxTargets {
 		err = errForm
 	}
@@ -90,11 +85,7 @@ func (p *Pages) undo(w http.ResponseWriter, r *http.Request) {
 			err = &api.Error{Status: statusOf(err), Message: fmt.Sprintf("only %d of %d came back: %v", i, len(steps), err)}
 		}
 	}
-	if err != nil {
-		p.showActivity(w, r, err)
-		return
-	}
-	back(w, activityFilterOf(r.URL.Query()).Address("activity", ""), "restore")
+	return backUnless(w, err, activityFilterOf(r.URL.Query()).Address("activity", ""), "restore")
 }
 
 // undoStep takes a step as the template writes it: a tag, the digest to restore, and what the tag points at, with commas between.
@@ -105,13 +96,13 @@ func (p *Pages) undoStep(r *http.Request, repository, step string) error {
 	}
 	tag, digest, seen := parts[0], parts[1], parts[2]
 	if tag == "" {
-		return p.ask(r, http.MethodPost, query("/image/restore", "repository", repository, "digest", digest), nil, nil)
+		return call(p, r, contents.RestoreImage, contents.RestoreImageInput{Repository: repository, Digest: digest}, nil)
 	}
-	header, ifMissing := http.Header{}, "true"
+	in := contents.RestoreTagInput{Repository: repository, Tag: tag, Digest: digest, IfMissing: seen == ""}
 	if seen != "" {
-		header, ifMissing = http.Header{"If-Match": {`"` + seen + `"`}}, ""
+		in.IfMatch = `"` + seen + `"`
 	}
-	err := ask(p.api, r, http.MethodPost, query("/tag/restore", "repository", repository, "tag", tag, "digest", digest, "if-missing", ifMissing), header, nil, nil)
+	err := call(p, r, contents.RestoreTag, in, nil)
 	if err != nil && statusOf(err) == http.StatusPreconditionFailed {
 		return &api.Error{Status: http.StatusConflict, Message: "the tag " + tag + " has changed meanwhile, and was left as it is: look at what has happened since"}
 	}
@@ -125,7 +116,7 @@ type recent struct {
 }
 
 // recentShown is how many lines that is.
-const recentShown = "6"
+const recentShown = 6
 
 // recentOf returns the latest pushes, deletions and restores of a scope, as far as the reader may see them; nil for none.
 func (p *Pages) recentOf(r *http.Request, scope string) *recent {
@@ -134,11 +125,9 @@ func (p *Pages) recentOf(r *http.Request, scope string) *recent {
 		filter = activityFilter{Project: strings.TrimSuffix(project, "/")}
 	}
 	question := filter.question(recentShown, "")
-	for _, kind := range []string{events.KindPushed, events.KindDeleted, events.KindExpired, events.KindRestored} {
-		question += "&kind=" + kind
-	}
+	question.Kind = []string{events.KindPushed, events.KindDeleted, events.KindExpired, events.KindRestored}
 	var list api.List[events.Activity]
-	if err := p.ask(r, http.MethodGet, question, nil, &list); err != nil || len(list.Items) == 0 {
+	if err := call(p, r, events.ListActivity, question, &list); err != nil || len(list.Items) == 0 {
 		return nil
 	}
 	shown := &recent{Address: filter.Address("activity", "")}

@@ -13,7 +13,7 @@ import (
 
 const (
 	// rowsAtOnce is how many entries a download asks for at a time, and pagesInFile how often it does. Who wants more asks the API.
-	rowsAtOnce  = "1000"
+	rowsAtOnce  = 1000
 	pagesInFile = 20
 )
 
@@ -24,7 +24,7 @@ func (p *Pages) sendActivity(w http.ResponseWriter, r *http.Request) {
 	filter, after, rows := activityFilterOf(r.URL.Query()), "", [][]string{activityColumns}
 	for range pagesInFile {
 		var list api.List[events.Activity]
-		if err := p.ask(r, http.MethodGet, filter.question(rowsAtOnce, after), nil, &list); err != nil {
+		if err := call(p, r, events.ListActivity, filter.question(rowsAtOnce, after), &list); err != nil {
 			p.fail(w, r, err)
 			return
 		}

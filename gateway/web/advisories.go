@@ -13,12 +13,6 @@ import (
 // maxShownFindings bounds the rows of a page. The filter reaches the others.
 const maxShownFindings = 500
 
-func (p *Pages) addAdvisories() {
-	p.mux.HandleFunc("GET "+Prefix+"vulnerabilities", p.showVulnerabilities)
-	p.mux.HandleFunc("GET "+Prefix+"advisories", func(w http.ResponseWriter, r *http.Request) { p.showAdvisories(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"advisories", p.controlAdvisories)
-}
-
 type vulnerabilitiesPage struct {
 	Repository, Reference string
 	// Platforms are all of the image, and Report is that of the chosen one.
@@ -39,7 +33,8 @@ func (p *Pages) showVulnerabilities(w http.ResponseWriter, r *http.Request) {
 		Filter: strings.TrimSpace(asked.Get("filter")), Fixable: asked.Get("fixable") != "",
 	}
 	var image vulnerabilities.Image
-	if err := p.ask(r, http.MethodGet, query("/image/vulnerabilities", "repository", page.Repository, "reference", page.Reference), nil, &image); err != nil {
+	in := vulnerabilities.GetVulnerabilitiesInput{Repository: page.Repository, Reference: page.Reference}
+	if err := call(p, r, vulnerabilities.GetVulnerabilities, in, &image); err != nil {
 		p.fail(w, r, err)
 		return
 	}
@@ -63,8 +58,11 @@ func (p *Pages) findVulnerability(r *http.Request, shown *findView) error {
 	if shown.Vulnerability = strings.TrimSpace(r.URL.Query().Get("vulnerability")); shown.Vulnerability == "" {
 		return nil
 	}
-	path := query("/find/vulnerability", "id", shown.Vulnerability, "limit", matchesPerPage, "after", r.URL.Query().Get("after"))
-	err := p.ask(r, http.MethodGet, path, nil, &shown.Affected)
+	in := vulnerabilities.FindVulnerabilityInput{
+		ID: shown.Vulnerability, Page: api.Page{Limit: matchesPerPage, After: r.URL.Query().Get("after")},
+	}
+	affected, err := fetch(p, r, vulnerabilities.FindVulnerability, in)
+	shown.Affected = affected
 	if err == nil && shown.Affected.Next != "" {
 		shown.Next = query("find", "vulnerability", shown.Vulnerability, "after", shown.Affected.Next)
 	}
@@ -74,7 +72,8 @@ func (p *Pages) findVulnerability(r *http.Request, shown *findView) error {
 // projectTotals returns the vulnerabilities of a project for its page; nil without advisories or images, or if the cluster can't tell now.
 func (p *Pages) projectTotals(r *http.Request, name string) *vulnerabilities.Totals {
 	var totals vulnerabilities.Totals
-	if err := p.ask(r, http.MethodGet, query("/vulnerabilities/totals", "project", name), nil, &totals); err != nil {
+	in := vulnerabilities.GetVulnerabilityTotalsInput{Project: name}
+	if err := call(p, r, vulnerabilities.GetVulnerabilityTotals, in, &totals); err != nil {
 		return nil
 	}
 	if c := totals.Coverage; c.Compared+c.Waiting+c.NotExamined == 0 {
@@ -95,7 +94,7 @@ type advisoriesLoad struct{ Kind, State, Error string }
 func (p *Pages) showAdvisories(w http.ResponseWriter, r *http.Request, fault error) {
 	var page advisoriesPage
 	var tasks api.List[advisoriesLoad]
-	err := cmp.Or(p.ask(r, http.MethodGet, "/tasks", nil, &tasks), p.ask(r, http.MethodGet, "/advisories", nil, &page.Status))
+	err := cmp.Or(p.ask(r, http.MethodGet, "/tasks", nil, &tasks), call(p, r, vulnerabilities.GetAdvisories, api.None{}, &page.Status))
 	if i := slices.IndexFunc(tasks.Items, func(t advisoriesLoad) bool { return t.Kind == "advisories" }); i >= 0 && tasks.Items[i].State != "done" {
 		page.Load = &tasks.Items[i]
 	}
@@ -103,30 +102,19 @@ func (p *Pages) showAdvisories(w http.ResponseWriter, r *http.Request, fault err
 	p.showUnless(w, r, err, "advisories", view{Title: "Advisories", Section: "security", Live: live, Page: page}, fault)
 }
 
-func (p *Pages) controlAdvisories(w http.ResponseWriter, r *http.Request) {
-	set := func(name, field string) error {
-		if formText(r, field) == "" {
-			return p.ask(r, http.MethodDelete, "/settings/"+name, nil, nil)
-		}
-		return p.ask(r, http.MethodPut, query("/settings/"+name, "value", formText(r, field)), nil, nil)
-	}
-	var err error
+func (p *Pages) controlAdvisories(w http.ResponseWriter, r *http.Request) error {
+	var err error = errForm
 	do := r.PostFormValue("do")
 	switch do {
 	case "load":
-		err = p.ask(r, http.MethodPost, "/advisories", vulnerabilities.Load{Source: formText(r, "source"), Force: formText(r, "force") != ""}, nil)
+		in := vulnerabilities.Load{Source: formText(r, "source"), Force: formText(r, "force") != ""}
+		err = p.ask(r, http.MethodPost, "/advisories", in, nil)
 	case "schedule":
-		if err = set("advisories.every", "every"); err == nil {
-			err = set("advisories.source", "source")
+		if err = p.setSetting(r, "advisories.every", formText(r, "every")); err == nil {
+			err = p.setSetting(r, "advisories.source", formText(r, "source"))
 		}
 	case "unload":
-		err = p.ask(r, http.MethodDelete, "/advisories", nil, nil)
-	default:
-		err = errForm
+		err = call(p, r, vulnerabilities.UnloadAdvisories, api.None{}, nil)
 	}
-	if err != nil {
-		p.showAdvisories(w, r, err)
-		return
-	}
-	back(w, "advisories", "advisories-"+do)
+	return backUnless(w, err, "advisories", "advisories-"+do)
 }

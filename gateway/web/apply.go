@@ -22,22 +22,20 @@ type applyView struct {
 	Result *configfile.ApplyResult
 }
 
-func (p *Pages) addApply() {
-	p.mux.HandleFunc("GET "+Prefix+"apply", func(w http.ResponseWriter, r *http.Request) {
-		unread := p.ask(r, http.MethodGet, "/policy", nil, nil) // The form is for those who may read this.
-		p.showUnless(w, r, unread, "apply", view{Title: "Dump and apply", Section: "cluster", Page: applyView{}}, nil)
-	})
-	p.mux.HandleFunc("POST "+Prefix+"apply", p.applyText)
-	p.mux.HandleFunc("GET "+Prefix+"dump", func(w http.ResponseWriter, r *http.Request) {
-		var dump configfile.ConfigDump
-		if err := ask(p.api, r, http.MethodGet, "/configuration", nil, nil, &dump); err != nil { // A large one takes longer than a page waits.
-			p.fail(w, r, err)
-			return
-		}
-		w.Header().Set("Content-Type", "application/yaml")
-		w.Header().Set("Content-Disposition", `attachment; filename="cluster.yaml"`)
-		_, _ = io.WriteString(w, dump.Text) // A broken connection is the only way that this fails.
-	})
+func (p *Pages) showApply(w http.ResponseWriter, r *http.Request) {
+	unread := p.ask(r, http.MethodGet, "/policy", nil, nil) // The form is for those who may read this.
+	p.showUnless(w, r, unread, "apply", view{Title: "Dump and apply", Section: "cluster", Page: applyView{}}, nil)
+}
+
+func (p *Pages) sendDump(w http.ResponseWriter, r *http.Request) {
+	var dump configfile.ConfigDump
+	if err := ask(p.api, r, http.MethodGet, configfile.DumpConfiguration.Path, nil, nil, &dump); err != nil { // A large one takes longer than a page waits.
+		p.fail(w, r, err)
+		return
+	}
+	w.Header().Set("Content-Type", "application/yaml")
+	w.Header().Set("Content-Disposition", `attachment; filename="cluster.yaml"`)
+	_, _ = io.WriteString(w, dump.Text) // A broken connection is the only way that this fails.
 }
 
 // applyText shows what a text would change, and makes these changes once they were seen.
@@ -51,7 +49,8 @@ func (p *Pages) applyText(w http.ResponseWriter, r *http.Request) {
 	request := configfile.ApplyRequest{Files: []configfile.ConfigSource{{Name: pastedFile, Text: shown.Text}}, Prune: shown.Prune, Plan: r.PostFormValue("plan")}
 	request.DryRun = r.PostFormValue("do") != "apply" || request.Plan == ""
 	request.StopImages = r.PostFormValue("stop-images") != ""
-	fault := p.ask(r, http.MethodPost, "/configuration", request, &shown.Result)
+	result, fault := fetch(p, r, configfile.ApplyConfiguration, api.WithBody(request))
+	shown.Result = result
 	if refused, ok := errors.AsType[*api.Error](fault); ok && refused.Code == configfile.CodeMistakes {
 		lines := strings.Split(refused.Message, "\n")
 		for _, line := range lines[:len(lines)-1] { // The last says that nothing was changed.

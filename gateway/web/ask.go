@@ -15,14 +15,32 @@ import (
 // patience is how long a page waits for each of its answers. Without a majority of the nodes, people learn of that rather than wait.
 const patience = 3 * time.Second
 
-// ask puts a request to the API for whoever asks for the page. body is sent as JSON; nil for none. Error: *api.Error.
+// call calls a route for whoever asks for the page, and decodes the answer into into, which may be nil. Error: *api.Error.
+func call[In, Out any](p *Pages, r *http.Request, op api.Op[In, Out], in In, into *Out) error {
+	return p.request(r, op.Request(in), cmp.Or(into, new(Out)))
+}
+
+// fetch is call for an answer that is nil after an error.
+func fetch[In, Out any](p *Pages, r *http.Request, op api.Op[In, Out], in In) (*Out, error) {
+	answer := new(Out)
+	if err := call(p, r, op, in, answer); err != nil {
+		return nil, err
+	}
+	return answer, nil
+}
+
+// ask is call by a path, for the routes that packages of the node declare. The gateway can't import those.
 func (p *Pages) ask(r *http.Request, method, path string, body, into any) error {
-	if method == http.MethodGet {
+	return p.request(r, api.Request{Method: method, Path: path, Body: body}, into)
+}
+
+func (p *Pages) request(r *http.Request, request api.Request, into any) error {
+	if request.Method == http.MethodGet {
 		ctx, cancel := context.WithTimeout(r.Context(), patience)
 		defer cancel()
 		r = r.WithContext(ctx)
 	}
-	return ask(p.api, r, method, path, nil, body, into)
+	return ask(p.api, r, request.Method, request.Target(), request.Header, request.Body, into)
 }
 
 // ask puts a request to a handler in place of another one, whose client and context it keeps.

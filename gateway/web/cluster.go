@@ -45,35 +45,27 @@ type clusterView struct {
 	}
 }
 
-func (p *Pages) addCluster() {
-	p.mux.HandleFunc("GET "+Prefix+"cluster", func(w http.ResponseWriter, r *http.Request) { p.showCluster(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"cluster", func(w http.ResponseWriter, r *http.Request) {
-		name, what := r.PostFormValue("node"), r.PostFormValue("do")
-		path := map[string]string{
-			"drain": query("/drain", "node", name), "undrain": query("/drain", "node", name, "cancel", "true"),
-			"remove": query("/remove", "node", name), "scrub": "/scrub", "abandon": "/restore/abandon",
-		}[what]
-		if path == "" {
-			p.showCluster(w, r, errForm)
-			return
-		}
-		var removal struct {
-			Refusal string `json:"refusal"`
-		}
-		into := any(&removal)
-		if what != "remove" {
-			into = nil
-		}
-		err := p.ask(r, http.MethodPost, path, nil, into)
-		if err == nil && removal.Refusal != "" {
-			err = refusedForm(removal.Refusal)
-		}
-		if err != nil {
-			p.showCluster(w, r, err)
-			return
-		}
-		back(w, "cluster", what)
-	})
+func (p *Pages) controlCluster(w http.ResponseWriter, r *http.Request) error {
+	name, what := r.PostFormValue("node"), r.PostFormValue("do")
+	path := map[string]string{
+		"drain": query("/drain", "node", name), "undrain": query("/drain", "node", name, "cancel", "true"),
+		"remove": query("/remove", "node", name), "scrub": "/scrub", "abandon": "/restore/abandon",
+	}[what]
+	if path == "" {
+		return errForm
+	}
+	var removal struct {
+		Refusal string `json:"refusal"`
+	}
+	into := any(&removal)
+	if what != "remove" {
+		into = nil
+	}
+	err := p.ask(r, http.MethodPost, path, nil, into)
+	if err == nil && removal.Refusal != "" {
+		err = refusedForm(removal.Refusal)
+	}
+	return backUnless(w, err, "cluster", what)
 }
 
 func (p *Pages) showCluster(w http.ResponseWriter, r *http.Request, fault error) {

@@ -66,15 +66,11 @@ func (d departure) Verb() string {
 	return map[string]string{"disable": "Disable", "remove": "Remove", "logout": "End all logins of"}[d.Action]
 }
 
-func (p *Pages) addDeparture() {
-	handle := func(w http.ResponseWriter, r *http.Request) {
-		p.depart(w, r, departure{
-			Kind: r.FormValue("kind"), Name: cmp.Or(r.FormValue("name"), r.FormValue("user")), Action: r.FormValue("do"),
-			DisableRobots: r.PostFormValue("robots") != "", DryRun: r.Method != http.MethodPost,
-		})
-	}
-	p.mux.HandleFunc("GET "+Prefix+"departure", handle)
-	p.mux.HandleFunc("POST "+Prefix+"departure", handle)
+func (p *Pages) serveDeparture(w http.ResponseWriter, r *http.Request) {
+	p.depart(w, r, departure{
+		Kind: r.FormValue("kind"), Name: cmp.Or(r.FormValue("name"), r.FormValue("user")), Action: r.FormValue("do"),
+		DisableRobots: r.PostFormValue("robots") != "", DryRun: r.Method != http.MethodPost,
+	})
 }
 
 // leavesNothing reports whether a dry run has nothing to tell, so that there is nothing to confirm.
@@ -93,7 +89,7 @@ func (p *Pages) depart(w http.ResponseWriter, r *http.Request, d departure) {
 		if d.Kind == "robot" {
 			list.kind = d.Kind
 		}
-		list.showAccounts(w, r, accountsView{}, err)
+		list.showAccountsWith(w, r, accountsView{}, err)
 	case d.DryRun:
 		p.show(w, r, http.StatusOK, "departure", view{Title: d.Verb() + " " + d.Name + "?", Section: "access", Page: shown})
 	default:

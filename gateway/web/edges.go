@@ -13,11 +13,6 @@ import (
 
 const daySeconds = 24 * 60 * 60
 
-func (p *Pages) addEdges() {
-	p.mux.HandleFunc("GET "+Prefix+"edges", func(w http.ResponseWriter, r *http.Request) { p.showEdges(w, r, r.URL.Query().Get("group"), "", nil) })
-	p.mux.HandleFunc("POST "+Prefix+"edges", p.changeEdges)
-}
-
 // edgesView has all groups, or one of them with what it keeps warm. Both come with a page of their edges.
 type edgesView struct {
 	Groups api.List[edges.EdgeGroup]
@@ -33,38 +28,39 @@ func (edgesView) Days(seconds int64) string {
 	return strconv.FormatFloat(float64(seconds)/daySeconds, 'g', 4, 64)
 }
 
-func (p *Pages) showEdges(w http.ResponseWriter, r *http.Request, group, made string, fault error) {
-	page, title := edgesView{Made: made, Registry: api.ClientOf(r.Context()).Registry()}, "Edges"
-	get := func(path string, into any) error { return p.ask(r, http.MethodGet, path, nil, into) }
-	err := get(query("/edges", "group", group, "after", r.URL.Query().Get("after")), &page.Edges)
-	if path := "/edge-groups/" + pathPart(group); err == nil && group != "" {
-		title, err = "Edges of "+group, cmp.Or(get(path, &page.Group), get(path+"/warm", &page.Warm))
-	} else if err == nil {
-		err = get("/edge-groups?limit=1000", &page.Groups) // A page has as many as a cluster can.
-	}
-	if err != nil {
-		p.fail(w, r, err)
-		return
-	}
-	p.showAfter(w, r, "edges", view{Title: title, Section: "cluster", Page: page}, fault)
+func (p *Pages) showEdges(w http.ResponseWriter, r *http.Request, fault error) {
+	p.showEdgesWith(w, r, r.URL.Query().Get("group"), "", fault)
 }
 
-func (p *Pages) changeEdges(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) showEdgesWith(w http.ResponseWriter, r *http.Request, group, made string, fault error) {
+	page, title := edgesView{Made: made, Registry: api.ClientOf(r.Context()).Registry()}, "Edges"
+	err := call(p, r, edges.ListEdges, edges.ListEdgesInput{Group: group, Page: api.Page{After: r.URL.Query().Get("after")}}, &page.Edges)
+	if named := (edges.NamedGroup{Group: group}); err == nil && group != "" {
+		title = "Edges of " + group
+		err = cmp.Or(call(p, r, edges.GetEdgeGroup, named, &page.Group), call(p, r, edges.ListWarm, named, &page.Warm))
+	} else if err == nil {
+		err = call(p, r, edges.ListEdgeGroups, api.Page{Limit: 1000}, &page.Groups) // A page has as many as a cluster can.
+	}
+	p.showUnless(w, r, err, "edges", view{Title: title, Section: "cluster", Page: page}, fault)
+}
+
+func (p *Pages) changeEdges(w http.ResponseWriter, r *http.Request) error {
 	group, do := formText(r, "group"), r.PostFormValue("do")
 	var made edges.EdgeToken
-	switch err := p.sendEdgeForm(r, do, "/edge-groups/"+pathPart(group), &made); {
+	switch err := p.sendEdgeForm(r, do, group, &made); {
 	case err != nil:
-		p.showEdges(w, r, r.URL.Query().Get("group"), "", err)
+		return err
 	case do == "token":
-		p.showEdges(w, r, group, made.Token, nil)
+		p.showEdgesWith(w, r, group, made.Token, nil)
 	case do == "remove-group":
 		back(w, "edges", "edges-"+do)
 	default:
 		back(w, query("edges", "group", group), "edges-"+do)
 	}
+	return nil
 }
 
-func (p *Pages) sendEdgeForm(r *http.Request, do, path string, made *edges.EdgeToken) error {
+func (p *Pages) sendEdgeForm(r *http.Request, do, group string, made *edges.EdgeToken) error {
 	text := func(field string) string { return formText(r, field) }
 	number, err := strconv.ParseFloat(cmp.Or(text("number"), "0"), 64)
 	if err != nil {
@@ -73,27 +69,42 @@ func (p *Pages) sendEdgeForm(r *http.Request, do, path string, made *edges.EdgeT
 	seconds := int64(number * daySeconds)
 	switch do {
 	case "token":
-		return p.ask(r, http.MethodPost, path+"/tokens", edges.NewEdgeToken{Seconds: seconds}, made)
+		return call(p, r, edges.CreateEdgeToken, edges.CreateEdgeTokenInput{Group: group, Body: edges.NewEdgeToken{Seconds: seconds}}, made)
 	case "revoke":
-		return p.ask(r, http.MethodDelete, path+"/tokens/"+pathPart(text("id")), nil, nil)
+		id, _ := strconv.ParseUint(text("id"), 10, 64) // The API refuses 0.
+		return call(p, r, edges.RevokeEdgeToken, edges.RevokeEdgeTokenInput{Group: group, ID: id}, nil)
 	case "save":
-		return p.ask(r, http.MethodPatch, path, edges.EdgeGroupSettings{Open: new(formWords(r, "open")), OfflineSeconds: &seconds, Warmers: new(formWords(r, "warmers"))}, nil)
+		in := edges.SetEdgeGroupInput{
+			Group: group,
+			Body:  edges.EdgeGroupSettings{Open: new(formWords(r, "open")), OfflineSeconds: &seconds, Warmers: new(formWords(r, "warmers"))},
+		}
+		return call(p, r, edges.SetEdgeGroup, in, nil)
 	case "remove-group":
-		return p.ask(r, http.MethodDelete, path, nil, nil)
+		return call(p, r, edges.RemoveEdgeGroup, edges.NamedGroup{Group: group}, nil)
 	case "remove":
-		return p.ask(r, http.MethodDelete, query(path+"/edges/"+pathPart(text("name")), "revoke_tokens", text("revoke")), nil, nil)
+		in := edges.RemoveEdgeInput{Group: group, Name: text("name"), RevokeTokens: text("revoke") == "true"}
+		return call(p, r, edges.RemoveEdge, in, nil)
 	case "warm": // No host is guessed, since the names of cached repositories begin with one.
 		image, err := reference.ParseReference("https://registry/" + strings.TrimPrefix(text("image"), api.ClientOf(r.Context()).Host+"/"))
 		if err != nil {
 			return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: err.Error()}
 		}
-		return p.ask(r, http.MethodPost, path+"/warm", edges.NewWarmImage{Repository: image.Repository, Reference: cmp.Or(image.Digest, image.Tag, "latest"), Seconds: seconds}, nil)
+		in := edges.WarmInput{
+			Group: group,
+			Body:  edges.NewWarmImage{Repository: image.Repository, Reference: cmp.Or(image.Digest, image.Tag, "latest"), Seconds: seconds},
+		}
+		return call(p, r, edges.Warm, in, nil)
 	case "stop":
-		return p.ask(r, http.MethodDelete, query(path+"/warm", "repository", text("repository"), "reference", text("reference")), nil, nil)
+		in := edges.ImageQuery{NamedGroup: edges.NamedGroup{Group: group}, Repository: text("repository"), Reference: text("reference")}
+		return call(p, r, edges.StopWarming, in, nil)
 	case "rule":
-		return p.ask(r, http.MethodPut, path+"/rules", edges.WarmRule{Repositories: text("repositories"), Tags: text("tags"), Newest: uint32(number)}, nil)
+		in := edges.SetWarmRuleInput{
+			Group: group, Body: edges.WarmRule{Repositories: text("repositories"), Tags: text("tags"), Newest: uint32(number)},
+		}
+		return call(p, r, edges.SetWarmRule, in, nil)
 	case "remove-rule":
-		return p.ask(r, http.MethodDelete, query(path+"/rules", "repositories", text("repositories"), "tags", text("tags")), nil, nil)
+		in := edges.RemoveWarmRuleInput{Group: group, Repositories: text("repositories"), Tags: text("tags")}
+		return call(p, r, edges.RemoveWarmRule, in, nil)
 	}
 	return errForm
 }

@@ -26,26 +26,17 @@ type collection struct {
 	Counted *time.Time `json:"counted"`
 }
 
-func (p *Pages) addGarbage() {
-	p.mux.HandleFunc("GET "+Prefix+"garbage", func(w http.ResponseWriter, r *http.Request) { p.showGarbage(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"garbage", func(w http.ResponseWriter, r *http.Request) {
-		path := "/collect"
-		if r.PostFormValue("do") == "now" {
-			path += "/now"
-		}
-		if err := p.ask(r, http.MethodPost, path, nil, nil); err != nil {
-			p.showGarbage(w, r, err)
-			return
-		}
-		back(w, "garbage", "collect")
-	})
+func (p *Pages) collectGarbage(w http.ResponseWriter, r *http.Request) error {
+	path := "/collect"
+	if r.PostFormValue("do") == "now" {
+		path += "/now"
+	}
+	err := p.ask(r, http.MethodPost, path, nil, nil)
+	return backUnless(w, err, "garbage", "collect")
 }
 
 func (p *Pages) showGarbage(w http.ResponseWriter, r *http.Request, fault error) {
 	var found collection
-	if err := p.ask(r, http.MethodPost, "/collect?dry-run=true&quick=true", nil, &found); err != nil {
-		p.fail(w, r, err)
-		return
-	}
-	p.showAfter(w, r, "garbage", view{Title: "Garbage", Section: "cluster", Page: found}, fault)
+	err := p.ask(r, http.MethodPost, "/collect?dry-run=true&quick=true", nil, &found)
+	p.showUnless(w, r, err, "garbage", view{Title: "Garbage", Section: "cluster", Page: found}, fault)
 }

@@ -5,11 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 )
 
 // reportPage is how many refused images the page lists at a time.
-const reportPage = "50"
+const reportPage = 50
 
 type gatesView struct {
 	gates.GateList
@@ -25,17 +26,13 @@ type gatesView struct {
 // Rulings has the bans, and then the exceptions.
 func (v gatesView) Rulings() []gates.Ruling { return slices.Concat(v.Bans, v.Exceptions) }
 
-func (p *Pages) addGates() {
-	p.mux.HandleFunc("GET "+Prefix+"gates", func(w http.ResponseWriter, r *http.Request) { p.showGates(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"gates", p.changeRulings)
-}
-
 func (p *Pages) showGates(w http.ResponseWriter, r *http.Request, fault error) {
 	asked := r.URL.Query()
 	shown := gatesView{Repositories: asked.Get("repositories"), Image: asked.Get("image")}
-	err := p.ask(r, http.MethodGet, "/gates", nil, &shown.GateList)
+	err := call(p, r, gates.ListGates, api.None{}, &shown.GateList)
 	if err == nil && len(shown.Gates) > 0 {
-		shown.Unreported = p.ask(r, http.MethodGet, query("/gates/report", "repositories", shown.Repositories, "after", asked.Get("after"), "limit", reportPage), nil, &shown.Report)
+		in := gates.ReportGatesInput{Repositories: shown.Repositories, Page: api.Page{After: asked.Get("after"), Limit: reportPage}}
+		shown.Unreported = call(p, r, gates.ReportGates, in, &shown.Report)
 	}
 	if shown.Report.Next != "" {
 		shown.Next = query("gates", "repositories", shown.Repositories, "after", shown.Report.Next) + "#report"
@@ -43,34 +40,32 @@ func (p *Pages) showGates(w http.ResponseWriter, r *http.Request, fault error) {
 	p.showUnless(w, r, err, "gates", view{Title: "Gates", Section: "security", Page: shown}, fault)
 }
 
-func (p *Pages) changeRulings(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) changeRulings(w http.ResponseWriter, r *http.Request) error {
 	do := r.PostFormValue("do")
 	days, err := number(r, "days", 16)
-	ruling, path := gates.NewRuling{Image: formText(r, "image")}, "/gates/bans"
+	ruling := gates.NewRuling{Image: formText(r, "image")}
 	if do == "except" {
-		ruling, path = gates.ExceptionFor(formText(r, "image")), "/gates/exceptions"
+		ruling = gates.ExceptionFor(formText(r, "image"))
 	}
 	ruling.Reason, ruling.Vulnerability, ruling.TTLSeconds = formText(r, "reason"), formText(r, "vulnerability"), int64(days)*int64(24*time.Hour/time.Second)
 	switch {
 	case err != nil:
-	case do == "ban", do == "except":
-		err = p.ask(r, http.MethodPost, path, ruling, nil)
+	case do == "ban":
+		err = call(p, r, gates.AddBan, api.WithBody(ruling), nil)
+	case do == "except":
+		err = call(p, r, gates.AddException, api.WithBody(ruling), nil)
 	case do == "revoke":
-		err = p.ask(r, http.MethodDelete, "/gates/rulings/"+pathPart(r.PostFormValue("id")), nil, nil)
+		err = call(p, r, gates.RevokeRuling, gates.RevokeRulingInput{ID: r.PostFormValue("id")}, nil)
 	default:
 		err = errForm
 	}
-	if err != nil {
-		p.showGates(w, r, err)
-		return
-	}
-	back(w, "gates", "gate-"+do)
+	return backUnless(w, err, "gates", "gate-"+do)
 }
 
 // gateVerdict returns what gates make of an image, for the template of that name; nil if there is nothing to say, or no answer.
 func (p *Pages) gateVerdict(r *http.Request, repository, digest string) *gates.GateVerdict {
 	var verdict gates.GateVerdict
-	if err := p.ask(r, http.MethodGet, query("/image/gates", "repository", repository, "reference", digest), nil, &verdict); err != nil {
+	if err := call(p, r, gates.CheckImageGates, gates.CheckImageGatesInput{Repository: repository, Reference: digest}, &verdict); err != nil {
 		return nil
 	}
 	if verdict.State == gates.StateUngated || verdict.State == gates.StateExempt {

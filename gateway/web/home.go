@@ -5,10 +5,10 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 )
@@ -81,7 +81,7 @@ func (p *Pages) showHome(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *Pages) readSearch(r *http.Request, text string, into *homeView) error {
-	if err := p.ask(r, http.MethodGet, query("/search", "text", text, "tags-only", "true"), nil, &into.Found); err != nil {
+	if err := call(p, r, contents.Search, contents.SearchInput{Text: text, TagsOnly: true}, &into.Found); err != nil {
 		return err
 	}
 	into.Table = repositoryTable{repositoryFilter: repositoryFilter{Text: into.Found.Text, Order: byPulls}, Plain: true}
@@ -121,12 +121,11 @@ func (p *Pages) readOverview(r *http.Request, who me, into *homeView) error {
 // readCards reads the first of the reader's projects, and puts those in front that were pushed to last.
 func (p *Pages) readCards(r *http.Request, who me, into *homeView) (err error) {
 	var list projects.ProjectList
-	limit := strconv.Itoa(cardsShown)
 	if who.Name != "" {
-		err = p.ask(r, http.MethodGet, query("/projects", "mine", "true", "limit", limit), nil, &list)
+		err = call(p, r, projects.ListProjects, projects.ListProjectsInput{Mine: true, Page: api.Page{Limit: cardsShown}}, &list)
 	}
 	if into.Own = len(list.Items) > 0; err == nil && !into.Own {
-		err = p.ask(r, http.MethodGet, query("/projects", "limit", limit), nil, &list)
+		err = call(p, r, projects.ListProjects, projects.ListProjectsInput{Page: api.Page{Limit: cardsShown}}, &list)
 	}
 	for i := 0; i < len(list.Items) && err == nil; i++ {
 		latest := repositoryTable{repositoryFilter: repositoryFilter{Project: list.Items[i].Name, Order: byTime}}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/api/copies"
 )
 
 type compareView struct {
@@ -15,32 +16,32 @@ type compareView struct {
 	Difference           *contents.Difference
 }
 
-func (p *Pages) addImage() {
-	p.mux.HandleFunc("GET "+Prefix+"image", func(w http.ResponseWriter, r *http.Request) { p.showImage(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"image", func(w http.ResponseWriter, r *http.Request) {
-		repository := r.URL.Query().Get("repository")
-		if err := p.ask(r, http.MethodDelete, query("/image", "repository", repository, "digest", r.PostFormValue("digest"), "forever", r.PostFormValue("forever")), nil, nil); err != nil {
-			p.showImage(w, r, err)
-			return
-		}
-		back(w, query("repository", "name", repository), "image")
-	})
-	p.mux.HandleFunc("POST "+Prefix+"copy", p.copyImage)
-	p.mux.HandleFunc("GET "+Prefix+"compare", func(w http.ResponseWriter, r *http.Request) {
-		asked := r.URL.Query()
-		shown := compareView{Repository: asked.Get("repository"), From: asked.Get("from"), To: asked.Get("to")}
-		var fault error
-		if shown.From != "" && shown.To != "" {
-			fault = p.ask(r, http.MethodGet, query("/difference", "repository", shown.Repository, "from", shown.From, "to", shown.To), nil, &shown.Difference)
-		}
-		p.showAfter(w, r, "compare", view{Title: "Compare images", Section: "home", Page: shown}, fault)
-	})
+func (p *Pages) deleteImage(w http.ResponseWriter, r *http.Request) error {
+	repository := r.URL.Query().Get("repository")
+	in := contents.DeleteImageInput{
+		Repository: repository, Digest: r.PostFormValue("digest"),
+		ForGood: contents.ForGood{Forever: r.PostFormValue("forever") == "true"},
+	}
+	err := call(p, r, contents.DeleteImage, in, nil)
+	return backUnless(w, err, query("repository", "name", repository), "image")
+}
+
+func (p *Pages) showComparison(w http.ResponseWriter, r *http.Request) {
+	asked := r.URL.Query()
+	shown := compareView{Repository: asked.Get("repository"), From: asked.Get("from"), To: asked.Get("to")}
+	var fault error
+	if shown.From != "" && shown.To != "" {
+		in := contents.CompareImagesInput{Repository: shown.Repository, From: shown.From, To: shown.To}
+		shown.Difference, fault = fetch(p, r, contents.CompareImages, in)
+	}
+	p.showAfter(w, r, "compare", view{Title: "Compare images", Section: "home", Page: shown}, fault)
 }
 
 // copyImage copies the image that the page has shown, even if its tag has moved since.
 func (p *Pages) copyImage(w http.ResponseWriter, r *http.Request) {
 	digest, to, tag := formText(r, "image"), formText(r, "target"), formText(r, "tag")
-	if err := p.ask(r, http.MethodPost, query("/image/copy", "repository", r.URL.Query().Get("repository"), "reference", digest, "to", to, "tag", tag), nil, nil); err != nil {
+	in := copies.CopyImageInput{OfImage: copies.OfImage{Repository: r.URL.Query().Get("repository"), Reference: digest}, To: to, Tag: tag}
+	if err := call(p, r, copies.CopyImage, in, nil); err != nil {
 		p.showImage(w, r, err)
 		return
 	}
@@ -48,7 +49,7 @@ func (p *Pages) copyImage(w http.ResponseWriter, r *http.Request) {
 }
 
 // othersOffered is how many tags are offered for a comparison.
-const othersOffered = "20"
+const othersOffered = 20
 
 func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
 	asked := r.URL.Query()
@@ -56,23 +57,22 @@ func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
 	shown := imageView{Repository: repository, Reference: asked.Get("reference"), Package: asked.Get("package"), platform: asked.Get("platform"), endpoint: endpointOf(r)}
 	var about contents.RepositoryDetails
 	var others api.List[contents.Tag]
-	err := p.ask(r, http.MethodGet, query("/image", "repository", repository, "reference", shown.Reference, "package", shown.Package), nil, &shown.Image)
-	for _, question := range []struct {
-		path string
-		into any
-	}{
-		{query("/referrers", "repository", repository, "reference", shown.Image.Digest, "limit", pageLength, "statements", "true"), &shown.Referrers},
-		{query("/repository", "repository", repository), &about},
-		{query("/tags", "repository", repository, "order", byTime, "limit", othersOffered), &others},
-	} {
-		if err == nil {
-			err = p.ask(r, http.MethodGet, question.path, nil, question.into)
+	in := contents.GetImageInput{Repository: repository, Reference: shown.Reference, Package: shown.Package}
+	err := call(p, r, contents.GetImage, in, &shown.Image)
+	if err == nil {
+		request := contents.ListReferrersInput{
+			Repository: repository, Reference: shown.Image.Digest, Page: api.Page{Limit: pageLength}, Statements: true,
 		}
-		if isNotYet(err) {
-			err = nil // nothing is offered
-		}
+		err = call(p, r, contents.ListReferrers, request, &shown.Referrers)
 	}
-	if err != nil {
+	if err == nil || isNotYet(err) {
+		err = call(p, r, contents.GetRepository, contents.InRepository{Repository: repository}, &about)
+	}
+	if err == nil || isNotYet(err) {
+		request := contents.ListTagsInput{Repository: repository, Order: byTime, Page: api.Page{Limit: othersOffered}}
+		err = call(p, r, contents.ListTags, request, &others)
+	}
+	if err != nil && !isNotYet(err) { // What the cluster lacks until its upgrade is not offered.
 		p.fail(w, r, err)
 		return
 	}

@@ -5,20 +5,14 @@ import (
 	"slices"
 )
 
-func (p *Pages) addImport() {
-	p.mux.HandleFunc("GET "+Prefix+"import", func(w http.ResponseWriter, r *http.Request) { p.showImport(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"import", func(w http.ResponseWriter, r *http.Request) {
-		asked := map[string]any{
-			"from": formText(r, "url"), "user": formText(r, "user"), "password": r.PostFormValue("password"), "ca": formText(r, "ca"),
-			"platforms":    formWords(r, "platforms"),
-			"repositories": formWords(r, "repositories"), "prefix": formText(r, "prefix"), "overwrite": formText(r, "overwrite") != "",
-		}
-		if err := p.ask(r, http.MethodPost, "/tasks/import", asked, nil); err != nil {
-			p.showImport(w, r, err)
-			return
-		}
-		back(w, "tasks", "import")
-	})
+func (p *Pages) startImport(w http.ResponseWriter, r *http.Request) error {
+	asked := map[string]any{
+		"from": formText(r, "url"), "user": formText(r, "user"), "password": r.PostFormValue("password"), "ca": formText(r, "ca"),
+		"platforms":    formWords(r, "platforms"),
+		"repositories": formWords(r, "repositories"), "prefix": formText(r, "prefix"), "overwrite": formText(r, "overwrite") != "",
+	}
+	err := p.ask(r, http.MethodPost, "/tasks/import", asked, nil)
+	return backUnless(w, err, "tasks", "import")
 }
 
 func (p *Pages) showImport(w http.ResponseWriter, r *http.Request, fault error) {

@@ -9,28 +9,22 @@ import (
 // The code of an invitation is in its link's fragment, which no server gets. The script copies it into the form, and without scripts
 // people paste the link there.
 
-func (p *Pages) addInvitation() {
-	p.mux.HandleFunc("GET "+Prefix+"invitation", func(w http.ResponseWriter, r *http.Request) { p.showInvitation(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"invitation", p.acceptInvitation)
-}
-
 func (p *Pages) showInvitation(w http.ResponseWriter, r *http.Request, fault error) {
 	p.showAfter(w, r, "invitation", view{Title: "Set your password"}, fault)
 }
 
-func (p *Pages) acceptInvitation(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) acceptInvitation(w http.ResponseWriter, r *http.Request) error {
 	password := r.PostFormValue("password")
 	if password != r.PostFormValue("again") {
-		p.showInvitation(w, r, &api.Error{Status: http.StatusBadRequest, Message: "The two passwords differ. Type them again."})
-		return
+		return &api.Error{Status: http.StatusBadRequest, Message: "The two passwords differ. Type them again."}
 	}
 	var accepted struct {
 		Name string `json:"name"`
 	}
 	sent := map[string]string{"invitation": r.PostFormValue("invitation"), "password": password}
 	if err := p.ask(r, http.MethodPost, "/invitations/accept", sent, &accepted); err != nil {
-		p.showInvitation(w, r, err)
-		return
+		return err
 	}
 	p.show(w, r, http.StatusOK, "login", view{Title: "Log in", Done: "Your password is set. Log in with it.", Page: loginForm{Name: accepted.Name}})
+	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -18,11 +17,6 @@ type issuerOffer struct{ Name, Address string }
 
 // LogInBy offers the login page's visitors to log in at issuers.
 func (p *Pages) LogInBy(browsers *login.Browsers) { p.browsers = browsers }
-
-func (p *Pages) addIssuers() {
-	p.mux.HandleFunc("GET "+Prefix+"sso", p.goToIssuer)
-	p.mux.HandleFunc("GET "+Prefix+Callback, p.comeBack)
-}
 
 // offers are the issuers where somebody can log in to see a page. If the registry has a public address, they begin there: issuers send
 // people back to that one, where they need the cookie that the beginning has set.
@@ -59,10 +53,7 @@ func (p *Pages) comeBack(w http.ResponseWriter, r *http.Request) {
 		ended.Secure = isSecure(r)
 		http.SetCookie(w, ended)
 	}
-	var begun struct {
-		Secret  string    `json:"secret"`
-		Expires time.Time `json:"expires"`
-	}
+	var begun credential
 	if err == nil {
 		as := r.WithContext(api.WithCaller(r.Context(), who, api.ClientOf(r.Context())))
 		err = p.ask(as, http.MethodPost, "/me/sessions", map[string]string{"client": browser(r.UserAgent())}, &begun)

@@ -25,29 +25,6 @@ func toUsers(who me) bool     { return who.Name != "" || who.Open || who.Operate
 func toAdmins(who me) bool    { return who.Operates || who.Administers }
 func toOperators(who me) bool { return who.Operates }
 
-var menuSections = []menuSection{
-	{"home", "Home", []tab{{"./", "Home", toEverybody}}},
-	{"projects", "Projects", []tab{{"projects", "Projects", toEverybody}}},
-	{"activity", "Activity", []tab{{"activity", "Activity", toUsers}, {"webhooks", "Webhooks", toAdmins}}},
-	{"storage", "Storage", []tab{{"usage", "Usage", toUsers}, {"retention", "Retention", toUsers}}},
-	{"security", "Security", []tab{
-		{"find", "Find packages", toEverybody},
-		{"signers", "Signers", toUsers},
-		{"gates", "Gates", toUsers},
-		{"advisories", "Advisories", toOperators},
-		{"inventory", "Inventory", toOperators},
-	}},
-	{"cluster", "Cluster", []tab{
-		{"cluster", "Nodes", toOperators}, {"edges", "Edges", toOperators}, {"upgrade", "Upgrade", toOperators}, {"garbage", "Garbage", toOperators}, {"tokens", "Join tokens", toOperators},
-		{"tasks", "Tasks", toOperators}, {"settings", "Settings", toOperators}, {"apply", "Dump and apply", toOperators},
-	}},
-	{"access", "Access", []tab{
-		{"accounts", "Users", toOperators}, {"robots", "Robots", toAdmins}, {"groups", "Groups", toOperators}, {"policy", "Policy", toOperators},
-		{"check", "Check access", toOperators},
-	}},
-	{"registries", "Registries", []tab{{"upstreams", "Upstreams", toOperators}, {"mirrors", "Mirrors", toOperators}, {"import", "Import", toOperators}}},
-}
-
 // linksFor returns the tabs that the reader of a page is shown.
 func (s menuSection) linksFor(v view) (links []menuLink) {
 	for _, t := range s.tabs {

@@ -8,16 +8,9 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 )
 
-func (p *Pages) addMirrors() {
-	p.mux.HandleFunc("GET "+Prefix+"mirrors", func(w http.ResponseWriter, r *http.Request) { p.showMirrors(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"mirrors", p.createMirror)
-	p.mux.HandleFunc("GET "+Prefix+"mirror", func(w http.ResponseWriter, r *http.Request) { p.showMirror(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"mirror", p.controlMirror)
-}
-
 func (p *Pages) showMirrors(w http.ResponseWriter, r *http.Request, fault error) {
 	var list api.List[mirrors.Mirror]
-	err := p.ask(r, http.MethodGet, "/mirrors", nil, &list) // A page has more than a cluster can.
+	err := call(p, r, mirrors.ListMirrors, api.Page{}, &list) // A page has more than a cluster can.
 	p.showUnless(w, r, err, "mirrors", view{Title: "Mirrors", Section: "registries", Page: list.Items}, fault)
 }
 
@@ -38,46 +31,41 @@ func mirrorSettings(r *http.Request) mirrors.MirrorSettings {
 	}
 }
 
-func (p *Pages) createMirror(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) createMirror(w http.ResponseWriter, r *http.Request) error {
 	m := mirrors.NewMirror{Name: formText(r, "name"), MirrorSettings: mirrorSettings(r)}
 	m.From, m.Prefix = formText(r, "url"), new(formText(r, "prefix"))
 	if formText(r, "direction") == "to" {
 		m.From, m.To = "", m.From
 	}
-	if err := p.ask(r, http.MethodPost, "/mirrors", m, nil); err != nil {
-		p.showMirrors(w, r, err)
-		return
-	}
-	back(w, query("mirror", "name", m.Name), "mirror-save")
+	err := call(p, r, mirrors.AddMirror, api.WithBody(m), nil)
+	return backUnless(w, err, query("mirror", "name", m.Name), "mirror-save")
 }
 
 func (p *Pages) showMirror(w http.ResponseWriter, r *http.Request, fault error) {
 	var m mirrors.Mirror
-	err := p.ask(r, http.MethodGet, "/mirrors/"+pathPart(r.URL.Query().Get("name")), nil, &m)
+	err := call(p, r, mirrors.GetMirror, mirrors.Named{Name: r.URL.Query().Get("name")}, &m)
 	p.showUnless(w, r, err, "mirror", view{Title: "Mirror " + m.Name, Section: "registries", Live: true, Page: m}, fault)
 }
 
-func (p *Pages) controlMirror(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) controlMirror(w http.ResponseWriter, r *http.Request) error {
 	name, do := r.URL.Query().Get("name"), r.PostFormValue("do")
-	path, next := "/mirrors/"+pathPart(name), query("mirror", "name", name)
-	var err error
+	named := mirrors.Named{Name: name}
+	next := query("mirror", "name", name)
+	var err error = errForm
 	switch do {
-	case "pause", "resume", "run":
-		err = p.ask(r, http.MethodPost, query(path+"/"+do, "confirm", r.PostFormValue("confirm")), nil, nil)
+	case "pause":
+		err = call(p, r, mirrors.PauseMirror, named, nil)
+	case "resume":
+		err = call(p, r, mirrors.ResumeMirror, named, nil)
+	case "run":
+		err = call(p, r, mirrors.RunMirror, mirrors.RunMirrorInput{Name: name, Confirm: r.PostFormValue("confirm")}, nil)
 	case "check":
-		if err = p.showDiagnosis(w, r, "mirror "+name, path+"/check", next); err == nil {
-			return
-		}
+		return p.showDiagnosis(w, r, "mirror "+name, mirrors.CheckMirror.Request(named), next)
 	case "save":
-		err = p.ask(r, http.MethodPatch, path, mirrorSettings(r), nil)
+		err = call(p, r, mirrors.ChangeMirror, mirrors.ChangeMirrorInput{Named: named, Body: mirrorSettings(r)}, nil)
 	case "remove":
-		next, err = "mirrors", p.ask(r, http.MethodDelete, path, nil, nil)
-	default:
-		err = errForm
+		next = "mirrors"
+		err = call(p, r, mirrors.RemoveMirror, named, nil)
 	}
-	if err != nil {
-		p.showMirror(w, r, err)
-		return
-	}
-	back(w, next, "mirror-"+do)
+	return backUnless(w, err, next, "mirror-"+do)
 }

@@ -4,17 +4,17 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/events"
 )
 
 // eventsOf is where a page hears of changes in a repository, or in all, from now on. Ask before the page is made, so that it misses none.
 // It is empty while nobody writes changes down.
 func (p *Pages) eventsOf(r *http.Request, repository string) string {
-	var now struct {
-		Cursor string `json:"cursor"`
-	}
-	if err := p.ask(r, http.MethodGet, "/events?after=now", nil, &now); err != nil {
+	var now events.Event
+	if err := call(p, r, events.ReadEvents, events.ReadEventsInput{After: "now"}, &now); err != nil {
 		return ""
 	}
-	return ".." + api.Prefix + query("/events", "follow", "true", "after", now.Cursor, "repository", repository,
-		"action", "repository_deleted", "action", "tag_deleted", "action", "tag_moved")
+	in := events.ReadEventsInput{Follow: true, After: now.Cursor, Repository: repository}
+	in.Action = []string{"repository_deleted", "tag_deleted", "tag_moved"}
+	return ".." + api.Prefix + events.ReadEvents.Request(in).Target()
 }

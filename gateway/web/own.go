@@ -2,7 +2,6 @@ package web
 
 import (
 	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 )
@@ -33,53 +32,36 @@ type ownView struct {
 	May  ownPermissions
 }
 
-func (p *Pages) addOwn() {
-	p.mux.HandleFunc("GET "+Prefix+"me", func(w http.ResponseWriter, r *http.Request) { p.showOwn(w, r, "", nil) })
-	p.mux.HandleFunc("POST "+Prefix+"me", p.changeOwn)
-}
-
 // changeOwn does what a form of the page asks for.
-func (p *Pages) changeOwn(w http.ResponseWriter, r *http.Request) {
-	var err error
-	switch r.PostFormValue("do") {
+func (p *Pages) changeOwn(w http.ResponseWriter, r *http.Request) error {
+	switch id := pathPart(r.PostFormValue("id")); r.PostFormValue("do") {
 	case "password":
 		var who me
-		if err = p.ask(r, http.MethodGet, "/me", nil, &who); err != nil {
-			break
+		if err := p.ask(r, http.MethodGet, "/me", nil, &who); err != nil {
+			return err
 		}
-		// The API wants the present password itself.
-		err = ask(p.registry, r, http.MethodPut, "/me/password", basic(who.Name, r.PostFormValue("present")), map[string]string{"password": r.PostFormValue("password")}, nil)
-		if err == nil { // All sessions have ended with the old one.
-			back(w, "login", "password")
-			return
-		}
+		present := basic(who.Name, r.PostFormValue("present")) // The API wants the present password itself.
+		err := ask(p.registry, r, http.MethodPut, "/me/password", present, map[string]string{"password": r.PostFormValue("password")}, nil)
+		return backUnless(w, err, "login", "password") // All sessions have ended with the old one.
 	case "create-secret":
-		var made struct {
-			Secret string `json:"secret"`
-		}
+		var made credential
 		days, _ := strconv.Atoi(r.PostFormValue("days")) // the API refuses what is none
-		err = p.ask(r, http.MethodPost, "/me/secrets", map[string]any{"description": r.PostFormValue("description"), "days": days}, &made)
-		if err == nil {
-			p.showOwn(w, r, made.Secret, nil)
-			return
-		}
+		err := p.ask(r, http.MethodPost, "/me/secrets", map[string]any{"description": r.PostFormValue("description"), "days": days}, &made)
+		p.showOwnWith(w, r, made.Secret, err)
+		return nil
 	case "revoke-secret":
-		if err = p.ask(r, http.MethodDelete, "/me/secrets/"+url.PathEscape(r.PostFormValue("id")), nil, nil); err == nil {
-			back(w, "me", "secret")
-			return
-		}
+		return backUnless(w, p.ask(r, http.MethodDelete, "/me/secrets/"+id, nil, nil), "me", "secret")
 	case "end-session":
-		if err = p.ask(r, http.MethodDelete, "/me/sessions/"+url.PathEscape(r.PostFormValue("id")), nil, nil); err == nil {
-			back(w, "me", "session")
-			return
-		}
-	default:
-		err = errForm
+		return backUnless(w, p.ask(r, http.MethodDelete, "/me/sessions/"+id, nil, nil), "me", "session")
 	}
-	p.showOwn(w, r, "", err)
+	return errForm
 }
 
-func (p *Pages) showOwn(w http.ResponseWriter, r *http.Request, made string, fault error) {
+func (p *Pages) showOwn(w http.ResponseWriter, r *http.Request, fault error) {
+	p.showOwnWith(w, r, "", fault)
+}
+
+func (p *Pages) showOwnWith(w http.ResponseWriter, r *http.Request, made string, fault error) {
 	own := ownView{Made: made}
 	for path, into := range map[string]any{"/me/sessions": &own.Sessions, "/me/secrets": &own.Secrets, "/me/permissions": &own.May.OwnPermissions} {
 		if err := p.ask(r, http.MethodGet, path, nil, into); err != nil {

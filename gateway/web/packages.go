@@ -14,20 +14,12 @@ import (
 const (
 	// packagesPerPage and matchesPerPage bound the rows of a page.
 	packagesPerPage = 200
-	matchesPerPage  = "50"
+	matchesPerPage  = 50
 )
 
-func (p *Pages) addPackages() {
-	p.mux.HandleFunc("GET "+Prefix+"packages", p.showPackages)
-	p.mux.HandleFunc("GET "+Prefix+"find", p.showFind)
-	p.mux.HandleFunc("GET "+Prefix+"inventory", func(w http.ResponseWriter, r *http.Request) { p.showInventory(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"inventory", func(w http.ResponseWriter, r *http.Request) {
-		if err := p.ask(r, http.MethodPost, "/inventory/retry", packages.Retry{Layers: formWords(r, "layer")}, nil); err != nil {
-			p.showInventory(w, r, err)
-			return
-		}
-		back(w, "inventory", "inventory-retry")
-	})
+func (p *Pages) retryLayers(w http.ResponseWriter, r *http.Request) error {
+	err := call(p, r, packages.RetryLayers, api.WithBody(packages.Retry{Layers: formWords(r, "layer")}), nil)
+	return backUnless(w, err, "inventory", "inventory-retry")
 }
 
 type packagesView struct {
@@ -61,7 +53,8 @@ func (p *Pages) showPackages(w http.ResponseWriter, r *http.Request) {
 	asked := r.URL.Query()
 	shown := packagesView{Repository: asked.Get("repository"), Reference: asked.Get("reference"), Text: strings.TrimSpace(asked.Get("text")), Type: asked.Get("type")}
 	image := []string{"repository", shown.Repository, "reference", shown.Reference, "platform", asked.Get("platform")}
-	if err := p.ask(r, http.MethodGet, query("/image/packages", image...), nil, &shown.Listing); err != nil {
+	in := packages.OfPlatform{Repository: shown.Repository, Reference: shown.Reference, Platform: asked.Get("platform")}
+	if err := call(p, r, packages.GetPackages, in, &shown.Listing); err != nil {
 		p.fail(w, r, err)
 		return
 	}
@@ -102,7 +95,8 @@ func (p *Pages) showFind(w http.ResponseWriter, r *http.Request) {
 	shown := findView{Package: strings.TrimSpace(r.URL.Query().Get("package"))}
 	var fault error
 	if shown.Package != "" {
-		fault = p.ask(r, http.MethodGet, query("/find/package", "package", shown.Package, "limit", matchesPerPage, "after", r.URL.Query().Get("after")), nil, &shown.Matches)
+		in := packages.FindPackageInput{Package: shown.Package, Page: api.Page{Limit: matchesPerPage, After: r.URL.Query().Get("after")}}
+		shown.Matches, fault = fetch(p, r, packages.FindPackage, in)
 	}
 	if shown.Matches != nil && shown.Matches.Next != "" {
 		shown.Next = query("find", "package", shown.Package, "after", shown.Matches.Next)
@@ -120,9 +114,9 @@ type inventoryView struct {
 
 func (p *Pages) showInventory(w http.ResponseWriter, r *http.Request, fault error) {
 	var shown inventoryView
-	err := p.ask(r, http.MethodGet, "/inventory", nil, &shown.Status)
+	err := call(p, r, packages.GetInventory, api.None{}, &shown.Status)
 	if err == nil {
-		err = p.ask(r, http.MethodGet, query("/inventory/unexamined", "after", r.URL.Query().Get("after")), nil, &shown.Unexamined)
+		err = call(p, r, packages.ListUnexaminedLayers, api.Page{After: r.URL.Query().Get("after")}, &shown.Unexamined)
 	}
 	p.showUnless(w, r, err, "inventory", view{Title: "Inventory", Section: "security", Live: shown.On && shown.Waiting+shown.Reading > 0, Page: shown}, fault)
 }

@@ -37,13 +37,10 @@ type policyCheck struct {
 	} `json:"grants"`
 }
 
-func (p *Pages) addPermissions() {
-	p.mux.HandleFunc("GET "+Prefix+"access-to", p.showAccess)
-	p.mux.HandleFunc("GET "+Prefix+"groups", func(w http.ResponseWriter, r *http.Request) {
-		var groups api.List[permissions.Group]
-		err := p.ask(r, http.MethodGet, query("/groups", "after", r.URL.Query().Get("after")), nil, &groups)
-		p.showUnless(w, r, err, "groups", view{Title: "Groups", Section: "access", Page: groups}, nil)
-	})
+func (p *Pages) showGroups(w http.ResponseWriter, r *http.Request) {
+	var groups api.List[permissions.Group]
+	err := call(p, r, permissions.ListGroups, api.Page{After: r.URL.Query().Get("after")}, &groups)
+	p.showUnless(w, r, err, "groups", view{Title: "Groups", Section: "access", Page: groups}, nil)
 }
 
 func (p *Pages) showAccess(w http.ResponseWriter, r *http.Request) {
@@ -51,7 +48,8 @@ func (p *Pages) showAccess(w http.ResponseWriter, r *http.Request) {
 	v := view{Title: "Who has access", Section: "home"}
 	var fault error
 	if shown.Asked != "" {
-		fault = p.ask(r, http.MethodGet, query("/access", "repository", shown.Asked, "after", r.URL.Query().Get("after")), nil, &shown.Access)
+		in := permissions.GetAccessInput{Repository: shown.Asked, Page: api.Page{After: r.URL.Query().Get("after")}}
+		shown.Access, fault = fetch(p, r, permissions.GetAccess, in)
 	}
 	if shown.Access != nil {
 		v.Title += " to " + shown.Access.Repositories

@@ -102,13 +102,17 @@ func (p *Pages) finish(w http.ResponseWriter, r *http.Request, name string, resu
 	case result.gone:
 		back(w, "projects", result.done)
 	case len(result.Warnings) > 0 || result.Secret != "" || result.Removal != nil:
-		p.showProject(w, r, name, result, nil)
+		p.showProjectWith(w, r, name, result, nil)
 	default:
 		back(w, query("project", "name", name, "tab", projectTabOf(r)), result.done)
 	}
 }
 
-func (p *Pages) showProject(w http.ResponseWriter, r *http.Request, name string, result outcome, fault error) {
+func (p *Pages) showProject(w http.ResponseWriter, r *http.Request, fault error) {
+	p.showProjectWith(w, r, r.URL.Query().Get("name"), outcome{}, fault)
+}
+
+func (p *Pages) showProjectWith(w http.ResponseWriter, r *http.Request, name string, result outcome, fault error) {
 	if r.Method == http.MethodGet {
 		result.done = r.URL.Query().Get("done")
 	}
@@ -116,7 +120,7 @@ func (p *Pages) showProject(w http.ResponseWriter, r *http.Request, name string,
 	shown := projectView{outcome: result, Host: plainHost(r), Refusal: codeOf(fault)}
 	err := p.ask(r, http.MethodGet, "/me", nil, &v.Me)
 	if err == nil {
-		err = p.ask(r, http.MethodGet, "/projects/"+pathPart(name), nil, &shown.Project)
+		err = call(p, r, projects.GetProject, projects.Named{Name: name}, &shown.Project)
 	}
 	// A visitor who has not logged in may be a member. They are asked to, whether or not there is such a project.
 	visitor := v.Me.Name == "" && !v.Me.Open && !v.Me.Operates

@@ -17,52 +17,57 @@ import (
 type projectForm struct {
 	*Pages
 	r *http.Request
-	// do is the form's button, and path the project's in the API.
-	project, do, path string
+	// do is the form's button.
+	project, do string
 }
 
-func (p *Pages) changeProject(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) changeProject(w http.ResponseWriter, r *http.Request) error {
 	name := r.URL.Query().Get("name")
-	result, err := projectForm{p, r, name, r.PostFormValue("do"), "/projects/" + pathPart(name)}.run()
+	result, err := projectForm{p, r, name, r.PostFormValue("do")}.run()
 	if err != nil {
-		p.showProject(w, r, name, outcome{}, err)
-		return
+		return err
 	}
 	p.finish(w, r, name, result)
+	return nil
 }
 
 func (f projectForm) run() (outcome, error) {
-	confirmed := field(f.r, "without-owner")
+	confirmed := projects.OwnerConfirmation{WithoutOwner: formText(f.r, "without-owner") == "true"}
+	member := projects.Member{Subject: formText(f.r, "who"), Role: formText(f.r, "role")}
 	switch f.do {
 	case "member-add":
-		return f.edit(http.MethodPost, query("/members", "without_owner", confirmed), projects.Member{Subject: subjectOf(f.r), Role: field(f.r, "role")})
+		member.Subject = subjectOf(f.r)
+		fallthrough
 	case "member-role":
-		return f.edit(http.MethodPost, query("/members", "without_owner", confirmed), projects.Member{Subject: field(f.r, "who"), Role: field(f.r, "role")})
+		return editProject(f, projects.PutMember, projects.PutMemberInput{Name: f.project, OwnerConfirmation: confirmed, Body: member})
 	case "member-remove", "member-leave":
-		return f.edit(http.MethodDelete, query("/members", "subject", field(f.r, "who"), "without_owner", confirmed), nil)
+		in := projects.RemoveMemberInput{Name: f.project, OwnerConfirmation: confirmed, Subject: member.Subject}
+		return editProject(f, projects.RemoveMember, in)
 	case "project-save", "rules-save", "immutable-add", "retention-add", "rule-remove":
 		change, err := f.change()
 		if err != nil {
 			return outcome{}, err
 		}
-		return f.edit(http.MethodPatch, "", change)
+		return editProject(f, projects.ChangeProject, projects.ChangeProjectInput{Name: f.project, Body: change})
 	case "robot-add", "robot-secret", "robot-disable", "robot-enable", "robot-remove":
 		return f.changeRobot()
 	case "save": // as in the template "webhookSettings"
 		return outcome{done: "webhook-save"}, f.addWebhook()
 	case "project-ask":
 		asked := outcome{Removal: &projects.ProjectRemoval{}}
-		return asked, f.ask(f.r, http.MethodDelete, f.path+"?dry_run=true", nil, asked.Removal)
+		in := projects.RemoveProjectInput{Name: f.project, Trial: projects.Trial{DryRun: true}}
+		return asked, call(f.Pages, f.r, projects.RemoveProject, in, asked.Removal)
 	case "project-remove":
-		return outcome{done: f.do, gone: true}, f.ask(f.r, http.MethodDelete, query(f.path, "confirm", field(f.r, "confirm")), nil, nil)
+		in := projects.RemoveProjectInput{Name: f.project, Confirm: formText(f.r, "confirm")}
+		return outcome{done: f.do, gone: true}, call(f.Pages, f.r, projects.RemoveProject, in, nil)
 	}
 	return outcome{}, errForm
 }
 
-// edit asks a route that answers with the project.
-func (f projectForm) edit(method, path string, body any) (outcome, error) {
-	var changed projects.ProjectAnswer
-	if err := f.ask(f.r, method, f.path+path, body, &changed); err != nil {
+// editProject asks a route that answers with the project.
+func editProject[In any](f projectForm, op api.Op[In, projects.ProjectAnswer], in In) (outcome, error) {
+	changed, err := fetch(f.Pages, f.r, op, in)
+	if err != nil {
 		return outcome{}, err
 	}
 	// Who has given up their last permission gets the name alone.
@@ -79,9 +84,9 @@ func (f projectForm) change() (c projects.ProjectChange, err error) {
 		c.ProjectSettings, err = projectSettings(f.r)
 	case "rules-save":
 		c.Rules = new(strings.ReplaceAll(f.r.PostFormValue("text"), "\r\n", "\n"))
-		c.StopImages = field(f.r, "stop-images") != ""
+		c.StopImages = formText(f.r, "stop-images") != ""
 	case "immutable-add":
-		c.AddImmutable = &projects.ImmutableEntry{Repositories: words(field(f.r, "repositories")), Tags: tagPatterns(field(f.r, "tags"))}
+		c.AddImmutable = &projects.ImmutableEntry{Repositories: words(formText(f.r, "repositories")), Tags: tagPatterns(formText(f.r, "tags"))}
 	case "retention-add":
 		c.AddRetention, err = retentionEntry(f.r)
 	case "rule-remove":
@@ -102,7 +107,7 @@ func retentionEntry(r *http.Request) (*projects.RetentionEntry, error) {
 		return fmt.Sprintf("%dd", n)
 	}
 	e := &projects.RetentionEntry{
-		Repositories: words(field(r, "repositories")), Newest: uint32(newest), Tags: tagPatterns(field(r, "tags")),
+		Repositories: words(formText(r, "repositories")), Newest: uint32(newest), Tags: tagPatterns(formText(r, "tags")),
 		PushedWithin: days("pushed"), PulledWithin: days("pulled"), UntaggedAfter: days("untagged"),
 	}
 	if err == nil && !e.KeepsTags() && e.UntaggedAfter == "" {
@@ -113,12 +118,12 @@ func retentionEntry(r *http.Request) (*projects.RetentionEntry, error) {
 
 // number reads a field that has a whole number of so many bits, or is empty for 0.
 func number(r *http.Request, name string, bits int) (uint64, error) {
-	n, err := strconv.ParseUint(cmp.Or(field(r, name), "0"), 10, bits)
+	n, err := strconv.ParseUint(cmp.Or(formText(r, name), "0"), 10, bits)
 	switch {
 	case errors.Is(err, strconv.ErrRange):
-		return 0, &api.Error{Status: http.StatusBadRequest, Message: fmt.Sprintf("%.40q is too large: write a smaller number", field(r, name))}
+		return 0, &api.Error{Status: http.StatusBadRequest, Message: fmt.Sprintf("%.40q is too large: write a smaller number", formText(r, name))}
 	case err != nil:
-		return 0, &api.Error{Status: http.StatusBadRequest, Message: fmt.Sprintf("%.40q is not a count: write a whole number, like 10", field(r, name))}
+		return 0, &api.Error{Status: http.StatusBadRequest, Message: fmt.Sprintf("%.40q is not a count: write a whole number, like 10", formText(r, name))}
 	}
 	return n, nil
 }
@@ -143,35 +148,31 @@ func tagPatterns(text string) []string {
 
 // ownName returns the name of a new robot or webhook: PROJECT+NAME, whether or not the first part was typed.
 func (f projectForm) ownName() string {
-	return f.project + "+" + strings.TrimPrefix(field(f.r, "name"), f.project+"+")
+	return f.project + "+" + strings.TrimPrefix(formText(f.r, "name"), f.project+"+")
 }
 
 // rightsOfRoles are the permissions by which a robot does what a member with a role does.
 var rightsOfRoles = map[string][]string{"reader": {"pull"}, "developer": {"push"}, "maintainer": {"push", "delete"}, "owner": {"admin"}}
 
 func (f projectForm) changeRobot() (outcome, error) {
-	method, path, body := http.MethodPatch, "/accounts/"+pathPart(field(f.r, "robot")), map[string]any{"kind": "robot"}
+	method, path, body := http.MethodPatch, "/accounts/"+pathPart(formText(f.r, "robot")), map[string]any{"kind": "robot"}
 	switch f.do {
 	case "robot-add":
-		rules := []rule{{[]string{f.project + "/**"}, rightsOfRoles[field(f.r, "role")]}}
-		if field(f.r, "shared") != "" { // Outside its project, this gives a robot only what every user may pull.
+		rules := []rule{{[]string{f.project + "/**"}, rightsOfRoles[formText(f.r, "role")]}}
+		if formText(f.r, "shared") != "" { // Outside its project, this gives a robot only what every user may pull.
 			rules = append(rules, rule{[]string{"**"}, []string{"pull"}})
 		}
 		method, path = http.MethodPost, "/accounts"
 		body["name"], body["project"], body["rules"] = f.ownName(), f.project, rules
-		body["description"], body["ttl"] = field(f.r, "description"), hours(field(f.r, "ttl"))
+		body["description"], body["ttl"] = formText(f.r, "description"), hours(formText(f.r, "ttl"))
 	case "robot-secret":
-		body["rotate"] = map[string]any{"keep": hours(field(f.r, "keep"))}
+		body["rotate"] = map[string]any{"keep": hours(formText(f.r, "keep"))}
 	case "robot-disable", "robot-enable":
 		body["disabled"] = f.do == "robot-disable"
 	case "robot-remove":
 		return outcome{done: f.do}, f.ask(f.r, http.MethodDelete, path+"?kind=robot", nil, nil)
 	}
-	var changed struct {
-		Account  account  `json:"account"`
-		Secret   string   `json:"secret"`
-		Warnings []string `json:"warnings"`
-	}
+	var changed changedAccount
 	err := f.ask(f.r, method, path, body, &changed)
 	return outcome{done: f.do, Secret: changed.Secret, Robot: changed.Account.Name, Warnings: changed.Warnings}, err
 }
@@ -181,5 +182,5 @@ func (f projectForm) addWebhook() error {
 	if err != nil {
 		return err
 	}
-	return f.ask(f.r, http.MethodPost, "/webhooks", webhooks.NewWebhook{Name: f.ownName(), WebhookSettings: settings}, nil)
+	return call(f.Pages, f.r, webhooks.AddWebhook, api.WithBody(webhooks.NewWebhook{Name: f.ownName(), WebhookSettings: settings}), nil)
 }

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/webhooks"
 	"github.com/atollregistry/atoll/gateway/web/wording"
 )
 
@@ -65,7 +67,7 @@ func (p *Pages) readProjectTab(r *http.Request, who me, shown *projectView) {
 		err = p.ask(r, http.MethodGet, "/accounts?kind=robot", nil, &shown.Robots)
 		shown.Robots = slices.DeleteFunc(shown.Robots, func(robot account) bool { return robot.Project != shown.Name })
 	case "webhooks": // The limit is more than a project can have.
-		err = p.ask(r, http.MethodGet, query("/webhooks", "project", shown.Name, "limit", "1000"), nil, &shown.Webhooks)
+		err = call(p, r, webhooks.ListWebhooks, webhooks.ListWebhooksInput{Project: shown.Name, Page: api.Page{Limit: 1000}}, &shown.Webhooks)
 	case "usage":
 		shown.Trends, shown.Shares = p.trendsOf(r, scope), p.sharesOf(r, scope)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -104,8 +103,11 @@ func filterOf(asked url.Values) repositoryFilter {
 // readRepositories fills a table. A cluster that was just upgraded lists them by name.
 func (p *Pages) readRepositories(r *http.Request, t *repositoryTable, after string, limit int) error {
 	read := func() error {
-		return p.ask(r, http.MethodGet, query("/repositories", "text", t.Text, "kind", t.Kind, "visibility", t.Visibility, "project", t.Project,
-			"order", t.Order, "limit", strconv.Itoa(limit), "after", after), nil, &t.List)
+		in := contents.ListRepositoriesInput{
+			Text: t.Text, Kind: t.Kind, Visibility: t.Visibility, Project: t.Project, Order: t.Order,
+			Page: api.Page{Limit: limit, After: after},
+		}
+		return call(p, r, contents.ListRepositories, in, &t.List)
 	}
 	err := read()
 	if isNotYet(err) && t.Kind == "" {
@@ -125,7 +127,7 @@ func (p *Pages) repositoriesOf(r *http.Request, project string) repositoryTable 
 	table.Project = project
 	err := p.readRepositories(r, &table, r.URL.Query().Get("after"), repositoriesShown)
 	if err == nil && table.Text != "" && !table.Later {
-		err = p.ask(r, http.MethodGet, query("/search", "text", table.Text, "project", project, "tags-only", "true"), nil, &table.Found)
+		err = call(p, r, contents.Search, contents.SearchInput{Text: table.Text, Project: project, TagsOnly: true}, &table.Found)
 	}
 	if err != nil {
 		table.Fault = wording.Sentence(err.Error())

@@ -12,7 +12,7 @@ import (
 )
 
 // pageLength is how many entries of a list a page shows.
-const pageLength = "50"
+const pageLength = 50
 
 type repositoryView struct {
 	Repository contents.RepositoryDetails
@@ -37,12 +37,6 @@ func (v repositoryView) OwnReadme() string {
 	return v.Readme.Text
 }
 
-func (p *Pages) addRepository() {
-	p.mux.HandleFunc("GET "+Prefix+"repositories", p.showRepositories)
-	p.mux.HandleFunc("GET "+Prefix+"repository", func(w http.ResponseWriter, r *http.Request) { p.showRepository(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"repository", p.changeRepository)
-}
-
 func (p *Pages) showRepository(w http.ResponseWriter, r *http.Request, fault error) {
 	name := r.URL.Query().Get("name")
 	v := view{Title: name, Section: "home"}
@@ -50,7 +44,7 @@ func (p *Pages) showRepository(w http.ResponseWriter, r *http.Request, fault err
 	if shown.Tags.IsFirst() && fault == nil { // News must not replace a form that has failed.
 		v.Events = p.eventsOf(r, name)
 	}
-	err := p.ask(r, http.MethodGet, query("/repository", "repository", name), nil, &shown.Repository)
+	err := call(p, r, contents.GetRepository, contents.InRepository{Repository: name}, &shown.Repository)
 	if codeOf(err) == "repository_unknown" && p.showDeleted(w, r, name) {
 		return
 	}
@@ -75,7 +69,7 @@ func (p *Pages) readReadme(r *http.Request, shown *repositoryView) error {
 	if !shown.Tags.IsFirst() && r.Method == http.MethodGet {
 		return nil
 	}
-	err := p.ask(r, http.MethodGet, query("/repository/readme", "repository", shown.Repository.Name), nil, &shown.Readme)
+	err := call(p, r, contents.GetReadme, contents.InRepository{Repository: shown.Repository.Name}, &shown.Readme)
 	if statusOf(err) == http.StatusServiceUnavailable || codeOf(err) == "manifest_unknown" {
 		shown.Readme.Problem, shown.Readme.Tag = wording.Sentence("the README can't be read now: "+err.Error()), shown.Repository.MainTag
 		shown.Unread = true
@@ -91,7 +85,8 @@ func (p *Pages) pullOf(r *http.Request, shown repositoryView) string {
 	isMain := func(tag contents.Tag) bool { return tag.Name == main }
 	if main != "" && !slices.ContainsFunc(tags.Items, isMain) {
 		tags = api.List[contents.Tag]{}
-		_ = p.ask(r, http.MethodGet, query("/tags", "repository", name, "prefix", main, "limit", "1"), nil, &tags) // Each row has its commands, too.
+		in := contents.ListTagsInput{Repository: name, Prefix: main, Page: api.Page{Limit: 1}}
+		_ = call(p, r, contents.ListTags, in, &tags) // Each row has its commands, too.
 	}
 	if i := slices.IndexFunc(tags.Items, isMain); i >= 0 {
 		if commands := endpointOf(r).pullCommands(name, tags.Items[i]); len(commands) > 0 {
@@ -104,7 +99,8 @@ func (p *Pages) pullOf(r *http.Request, shown repositoryView) string {
 // showDeleted offers to restore a repository that is gone, and reports false if history has nothing of it.
 func (p *Pages) showDeleted(w http.ResponseWriter, r *http.Request, name string) bool {
 	var kept api.List[contents.UntaggedImage]
-	if err := p.ask(r, http.MethodGet, query("/images/deleted", "repository", name, "limit", "1"), nil, &kept); err != nil || len(kept.Items) == 0 {
+	in := contents.ListImagesInput{Repository: name, Page: api.Page{Limit: 1}}
+	if err := call(p, r, contents.ListDeletedImages, in, &kept); err != nil || len(kept.Items) == 0 {
 		return false
 	}
 	p.show(w, r, http.StatusNotFound, "repository-deleted", view{Title: name, Section: "home"})
@@ -117,26 +113,24 @@ func isNotYet(err error) bool {
 	return errors.As(err, &refused) && (refused.Code == "not_upgraded" || refused.Code == "tags_unsorted" || refused.Code == "repositories_unsorted")
 }
 
-func (p *Pages) changeRepository(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) changeRepository(w http.ResponseWriter, r *http.Request) error {
 	name, forever := r.URL.Query().Get("name"), r.PostFormValue("forever")
 	next, did := query("repository", "name", name), "tag"
 	var err error = errForm
 	switch tag, do := r.PostFormValue("tag"), r.PostFormValue("do"); {
 	case tag != "":
-		err = p.ask(r, http.MethodDelete, query("/tag", "repository", name, "tag", tag, "forever", forever), nil, nil)
+		in := contents.DeleteTagInput{Repository: name, Tag: tag, ForGood: contents.ForGood{Forever: forever == "true"}}
+		err = call(p, r, contents.DeleteTag, in, nil)
 	case do == "describe":
-		change := contents.DescriptionChange{Description: new(field(r, "description"))}
+		change := contents.DescriptionChange{Description: new(formText(r, "description"))}
 		if r.PostForm.Has("readme") {
 			change.Readme = new(strings.ReplaceAll(r.PostFormValue("readme"), "\r\n", "\n")) // as browsers end lines
 		}
-		did, err = "describe", p.ask(r, http.MethodPatch, query("/repository", "repository", name), change, nil)
+		did, err = "describe", call(p, r, contents.DescribeRepository, contents.DescribeRepositoryInput{Repository: name, Body: change}, nil)
 	case do == "delete":
 		next, did = "./", "repository"
-		err = p.ask(r, http.MethodDelete, query("/repository", "repository", name, "forever", forever), nil, nil)
+		in := contents.DeleteRepositoryInput{Repository: name, ForGood: contents.ForGood{Forever: forever == "true"}}
+		err = call(p, r, contents.DeleteRepository, in, nil)
 	}
-	if err != nil {
-		p.showRepository(w, r, err)
-		return
-	}
-	back(w, next, did)
+	return backUnless(w, err, next, did)
 }

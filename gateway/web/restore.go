@@ -17,45 +17,41 @@ type restoreView struct {
 	Gone, MayPush, MayEmpty bool
 }
 
-func (p *Pages) addRestore() {
-	p.mux.HandleFunc("GET "+Prefix+"restore", func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Get("tag") != "" {
-			leadToActivity(w, r)
-			return
-		}
-		p.showRestore(w, r, nil)
-	})
-	p.mux.HandleFunc("POST "+Prefix+"restore", func(w http.ResponseWriter, r *http.Request) {
-		repository, tag, digest := r.URL.Query().Get("repository"), r.URL.Query().Get("tag"), r.PostFormValue("digest")
-		path, next := "/image/restore", query("image", "repository", repository, "reference", cmp.Or(tag, digest))
-		method, did := http.MethodPost, "restore"
-		switch {
-		case r.PostFormValue("do") == "empty":
-			method, did, path, next = http.MethodDelete, "history", "/history", query("restore", "repository", repository, "deleted", "true")
-		case tag != "":
-			path = "/tag/restore"
-		case digest == "":
-			path, next = "/repository/restore", query("repository", "name", repository)
-		}
-		if err := p.ask(r, method, query(path, "repository", repository, "tag", tag, "digest", digest), nil, nil); err != nil {
-			p.showRestore(w, r, err)
-			return
-		}
-		back(w, next, did)
-	})
+func (p *Pages) restore(w http.ResponseWriter, r *http.Request) error {
+	repository, tag, digest := r.URL.Query().Get("repository"), r.URL.Query().Get("tag"), r.PostFormValue("digest")
+	whole := contents.InRepository{Repository: repository}
+	image := query("image", "repository", repository, "reference", cmp.Or(tag, digest))
+	switch {
+	case r.PostFormValue("do") == "empty":
+		err := call(p, r, contents.DeleteHistory, whole, nil)
+		return backUnless(w, err, query("restore", "repository", repository, "deleted", "true"), "history")
+	case tag != "":
+		err := call(p, r, contents.RestoreTag, contents.RestoreTagInput{Repository: repository, Tag: tag, Digest: digest}, nil)
+		return backUnless(w, err, image, "restore")
+	case digest != "":
+		err := call(p, r, contents.RestoreImage, contents.RestoreImageInput{Repository: repository, Digest: digest}, nil)
+		return backUnless(w, err, image, "restore")
+	}
+	return backUnless(w, call(p, r, contents.RestoreRepository, whole, nil), query("repository", "name", repository), "restore")
 }
 
 func (p *Pages) showRestore(w http.ResponseWriter, r *http.Request, fault error) {
 	asked := r.URL.Query()
+	if fault == nil && asked.Get("tag") != "" {
+		leadToActivity(w, r)
+		return
+	}
 	shown := restoreView{Repository: asked.Get("repository")}
 	var about repositoryView
-	shown.Gone = statusOf(p.ask(r, http.MethodGet, query("/repository", "repository", shown.Repository), nil, &about.Repository)) == http.StatusNotFound
+	whole := contents.InRepository{Repository: shown.Repository}
+	shown.Gone = statusOf(call(p, r, contents.GetRepository, whole, &about.Repository)) == http.StatusNotFound
 	shown.Deleted, shown.MayPush = shown.Gone || asked.Has("deleted"), shown.Gone || about.May("push")
 	shown.MayEmpty = shown.Gone || about.May("admin")
-	title, path := "Untagged images", "/images/untagged"
+	title, list := "Untagged images", contents.ListUntaggedImages
 	if shown.Deleted {
-		title, path = "Deleted images", "/images/deleted"
+		title, list = "Deleted images", contents.ListDeletedImages
 	}
-	err := p.ask(r, http.MethodGet, query(path, "repository", shown.Repository, "limit", pageLength, "after", asked.Get("after")), nil, &shown.Images)
+	in := contents.ListImagesInput{Repository: shown.Repository, Page: api.Page{Limit: pageLength, After: asked.Get("after")}}
+	err := call(p, r, list, in, &shown.Images)
 	p.showUnless(w, r, err, "restore", view{Title: title, Section: "home", Page: shown}, fault)
 }

@@ -2,6 +2,7 @@ package web
 
 import (
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -44,33 +45,27 @@ type setting struct {
 // plansShown is how many repositories a page of the plan has.
 const plansShown = "10"
 
-func (p *Pages) addRetention() {
-	p.mux.HandleFunc("GET "+Prefix+"retention", func(w http.ResponseWriter, r *http.Request) { p.showRetention(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"retention", func(w http.ResponseWriter, r *http.Request) {
-		if err := p.ask(r, http.MethodPost, query("/retention/run", "repository", r.URL.Query().Get("repository"), "forever", r.PostFormValue("forever")), nil, nil); err != nil {
-			p.showRetention(w, r, err)
-			return
-		}
-		back(w, "tasks", "retention")
-	})
-	p.mux.HandleFunc("GET "+Prefix+"settings", func(w http.ResponseWriter, r *http.Request) { p.showSettings(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"settings", func(w http.ResponseWriter, r *http.Request) {
-		method, value := http.MethodPut, r.PostFormValue("value")
-		if value == "" {
-			method = http.MethodDelete
-		}
-		if err := p.ask(r, method, query("/settings/"+pathPart(r.PostFormValue("do")), "value", value), nil, nil); err != nil {
-			p.showSettings(w, r, err)
-			return
-		}
-		back(w, "settings", "setting")
-	})
+func (p *Pages) runRetention(w http.ResponseWriter, r *http.Request) error {
+	err := p.ask(r, http.MethodPost, query("/retention/run", "repository", r.URL.Query().Get("repository"), "forever", r.PostFormValue("forever")), nil, nil)
+	return backUnless(w, err, "tasks", "retention")
+}
+
+func (p *Pages) changeSetting(w http.ResponseWriter, r *http.Request) error {
+	return backUnless(w, p.setSetting(r, r.PostFormValue("do"), r.PostFormValue("value")), "settings", "setting")
+}
+
+// setSetting changes a setting of the cluster, or unsets it if the value is empty.
+func (p *Pages) setSetting(r *http.Request, name, value string) error {
+	if value == "" {
+		return p.ask(r, http.MethodDelete, "/settings/"+pathPart(name), nil, nil)
+	}
+	return p.ask(r, http.MethodPut, query("/settings/"+pathPart(name), "value", value), nil, nil)
 }
 
 func (p *Pages) showRetention(w http.ResponseWriter, r *http.Request, fault error) {
 	shown := retentionView{Repository: r.URL.Query().Get("repository")}
 	// A plan reads whole repositories, which may take longer than a page's patience.
-	err := ask(p.api, r, http.MethodGet, query("/retention/plan", "repository", shown.Repository, "limit", plansShown, "entries", pageLength, "after", r.URL.Query().Get("after")), nil, nil, &shown)
+	err := ask(p.api, r, http.MethodGet, query("/retention/plan", "repository", shown.Repository, "limit", plansShown, "entries", strconv.Itoa(pageLength), "after", r.URL.Query().Get("after")), nil, nil, &shown)
 	p.showUnless(w, r, err, "retention", view{Title: "Retention", Section: "storage", Page: shown}, fault)
 }
 

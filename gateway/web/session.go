@@ -39,21 +39,14 @@ func (p *Pages) showLogin(w http.ResponseWriter, r *http.Request, status int, fo
 	p.show(w, r, status, "login", view{Title: "Log in", Fault: fault, Page: form})
 }
 
-func (p *Pages) addSession() {
-	p.mux.HandleFunc("GET "+Prefix+"login", func(w http.ResponseWriter, r *http.Request) {
-		p.showLogin(w, r, http.StatusOK, loginForm{Back: r.URL.Query().Get("back")}, "")
-	})
-	p.mux.HandleFunc("POST "+Prefix+"login", p.logIn)
-	p.mux.HandleFunc("POST "+Prefix+"logout", p.logOut)
+func (p *Pages) offerLogin(w http.ResponseWriter, r *http.Request) {
+	p.showLogin(w, r, http.StatusOK, loginForm{Back: r.URL.Query().Get("back")}, "")
 }
 
 // logIn begins a session for who knows the password.
 func (p *Pages) logIn(w http.ResponseWriter, r *http.Request) {
 	form := loginForm{Back: r.PostFormValue("back"), Name: r.PostFormValue("name")}
-	var begun struct {
-		Secret  string    `json:"secret"`
-		Expires time.Time `json:"expires"`
-	}
+	var begun credential
 	err := ask(p.registry, r, http.MethodPost, "/me/sessions", basic(form.Name, r.PostFormValue("password")), map[string]string{"client": browser(r.UserAgent())}, &begun)
 	if err != nil {
 		p.showLogin(w, r, statusOf(err), form, err.Error())
@@ -132,4 +125,10 @@ func browser(agent string) string {
 		}
 	}
 	return name + system
+}
+
+// credential is a session or a secret that was just made.
+type credential struct {
+	Secret  string    `json:"secret"`
+	Expires time.Time `json:"expires"`
 }

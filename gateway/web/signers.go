@@ -7,11 +7,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/signers"
 )
 
-func (p *Pages) addSigners() {
-	p.mux.HandleFunc("GET "+Prefix+"signers", func(w http.ResponseWriter, r *http.Request) { p.showSigners(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"signers", p.changeSigners)
-}
-
 // signerForm is a dialog that adds or changes a signer, with its fields as they are saved, or as they were typed if that has failed.
 type signerForm struct {
 	signers.NewSigner
@@ -25,7 +20,7 @@ func (p *Pages) showSigners(w http.ResponseWriter, r *http.Request, fault error)
 		api.List[signers.Signer]
 		Forms []signerForm
 	}
-	if err := p.ask(r, http.MethodGet, "/signers", nil, &page.List); err != nil { // A page has as many as a cluster can.
+	if err := call(p, r, signers.ListSigners, api.Page{}, &page.List); err != nil { // A page has as many as a cluster can.
 		p.fail(w, r, err)
 		return
 	}
@@ -55,22 +50,15 @@ func typedSigner(r *http.Request) signers.NewSigner {
 	return typed
 }
 
-func (p *Pages) changeSigners(w http.ResponseWriter, r *http.Request) {
-	typed, done := typedSigner(r), "signer-save"
-	var err error
-	switch path := "/signers/" + pathPart(typed.Name); r.PostFormValue("do") {
+func (p *Pages) changeSigners(w http.ResponseWriter, r *http.Request) error {
+	switch typed := typedSigner(r); r.PostFormValue("do") {
 	case "add":
-		err = p.ask(r, http.MethodPost, "/signers", typed, nil)
+		return backUnless(w, call(p, r, signers.AddSigner, api.WithBody(typed), nil), "signers", "signer-save")
 	case "save":
-		err = p.ask(r, http.MethodPatch, path, typed.SignerSettings, nil)
+		in := signers.ChangeSignerInput{Name: typed.Name, Body: typed.SignerSettings}
+		return backUnless(w, call(p, r, signers.ChangeSigner, in, nil), "signers", "signer-save")
 	case "remove":
-		done, err = "signer-remove", p.ask(r, http.MethodDelete, path, nil, nil)
-	default:
-		err = errForm
+		return backUnless(w, call(p, r, signers.RemoveSigner, signers.NamedSigner{Name: typed.Name}, nil), "signers", "signer-remove")
 	}
-	if err != nil {
-		p.showSigners(w, r, err)
-		return
-	}
-	back(w, "signers", done)
+	return errForm
 }

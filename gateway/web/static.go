@@ -41,18 +41,15 @@ func contentOf(folder string) (all []byte) {
 // fileAddress is where pages find a file. A browser keeps what it has from there.
 func fileAddress(name string) string { return "static/" + name + "?version=" + staticVersion }
 
-func (p *Pages) addStatic() {
-	served := http.StripPrefix(Prefix, http.FileServerFS(embedded))
-	p.mux.HandleFunc("GET "+Prefix+"static/", func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Cache-Control", "max-age=31536000, immutable")
-		if r.URL.Query().Get("version") != staticVersion { // a page of a node that runs another release
-			w.Header().Set("Cache-Control", "no-cache")
-		}
-		w.Header().Set("Etag", `"`+staticVersion+`"`)
-		if r.URL.Path == Prefix+"static/style.css" {
-			http.ServeContent(w, r, "style.css", time.Time{}, bytes.NewReader(styleSheet))
-			return
-		}
-		served.ServeHTTP(w, r)
-	})
+func serveStatic(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Cache-Control", "max-age=31536000, immutable")
+	if r.URL.Query().Get("version") != staticVersion { // a page of a node that runs another release
+		w.Header().Set("Cache-Control", "no-cache")
+	}
+	w.Header().Set("Etag", `"`+staticVersion+`"`)
+	if r.URL.Path == Prefix+"static/style.css" {
+		http.ServeContent(w, r, "style.css", time.Time{}, bytes.NewReader(styleSheet))
+		return
+	}
+	http.StripPrefix(Prefix, http.FileServerFS(embedded)).ServeHTTP(w, r)
 }

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -83,8 +82,11 @@ func (p *Pages) readTags(r *http.Request, t *tagTable, few bool) error {
 		limit = tagsBeforeReadme
 	}
 	read := func(order, after string) error {
-		return p.ask(r, http.MethodGet, query("/tags", "repository", t.Repository, "order", order, "prefix", t.Prefix, "contains", t.Contains,
-			"unattached", "true", "limit", strconv.Itoa(limit), "after", after), nil, &t.List)
+		in := contents.ListTagsInput{
+			Repository: t.Repository, Order: order, Prefix: t.Prefix, Contains: t.Contains, Unattached: true,
+			Page: api.Page{Limit: limit, After: after},
+		}
+		return call(p, r, contents.ListTags, in, &t.List)
 	}
 	err := read(t.Order, t.after)
 	if isNotYet(err) {

@@ -3,6 +3,8 @@ package web
 import (
 	"net/http"
 	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
 )
 
 type task struct {
@@ -36,40 +38,21 @@ type tasksView struct {
 	More  bool
 }
 
-func (p *Pages) addTasks() {
-	p.mux.HandleFunc("GET "+Prefix+"tasks", func(w http.ResponseWriter, r *http.Request) { p.showTasks(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"tasks", func(w http.ResponseWriter, r *http.Request) {
-		method, path, what := http.MethodPost, "/tasks/verify", "verify"
-		if id := r.PostFormValue("end"); id != "" {
-			method, path, what = http.MethodDelete, "/tasks/"+pathPart(id), "task"
-		}
-		if err := p.ask(r, method, path, nil, nil); err != nil {
-			p.showTasks(w, r, err)
-			return
-		}
-		back(w, "tasks", what)
-	})
+func (p *Pages) controlTasks(w http.ResponseWriter, r *http.Request) error {
+	if id := r.PostFormValue("end"); id != "" {
+		return backUnless(w, p.ask(r, http.MethodDelete, "/tasks/"+pathPart(id), nil, nil), "tasks", "task")
+	}
+	return backUnless(w, p.ask(r, http.MethodPost, "/tasks/verify", nil, nil), "tasks", "verify")
 }
 
 func (p *Pages) showTasks(w http.ResponseWriter, r *http.Request, fault error) {
-	var list struct {
-		Items []task `json:"items"`
+	var list api.List[task]
+	var faults api.List[taskFault]
+	of := r.URL.Query().Get("of")
+	err := p.ask(r, http.MethodGet, "/tasks", nil, &list)
+	if err == nil && of != "" {
+		err = p.ask(r, http.MethodGet, "/tasks/"+pathPart(of)+"/faults", nil, &faults)
 	}
-	if err := p.ask(r, http.MethodGet, "/tasks", nil, &list); err != nil {
-		p.fail(w, r, err)
-		return
-	}
-	shown := tasksView{Tasks: list.Items, Of: r.URL.Query().Get("of")}
-	if shown.Of != "" {
-		var faults struct {
-			Items []taskFault `json:"items"`
-			Next  string      `json:"next"`
-		}
-		if err := p.ask(r, http.MethodGet, "/tasks/"+pathPart(shown.Of)+"/faults", nil, &faults); err != nil {
-			p.fail(w, r, err)
-			return
-		}
-		shown.Found, shown.More = faults.Items, faults.Next != ""
-	}
-	p.showAfter(w, r, "tasks", view{Title: "Tasks", Section: "cluster", Live: true, Page: shown}, fault)
+	shown := tasksView{Tasks: list.Items, Of: of, Found: faults.Items, More: faults.Next != ""}
+	p.showUnless(w, r, err, "tasks", view{Title: "Tasks", Section: "cluster", Live: true, Page: shown}, fault)
 }

@@ -12,26 +12,22 @@ type codeView struct {
 	Ends time.Time
 }
 
-func (p *Pages) addTerminal() {
-	p.mux.HandleFunc("GET "+Prefix+"code", func(w http.ResponseWriter, r *http.Request) {
-		if err := p.ask(r, http.MethodGet, "/me/sessions", nil, nil); err != nil { // for who has logged in
-			p.fail(w, r, err)
-			return
-		}
-		p.showCode(w, r, codeView{})
-	})
-	p.mux.HandleFunc("POST "+Prefix+"code", func(w http.ResponseWriter, r *http.Request) {
-		var begun struct {
-			Secret  string    `json:"secret"`
-			Expires time.Time `json:"expires"`
-		}
-		err := p.ask(r, http.MethodPost, "/me/sessions", map[string]string{"client": "a terminal, from " + browser(r.UserAgent())}, &begun)
-		if err != nil {
-			p.fail(w, r, err)
-			return
-		}
-		p.showCode(w, r, codeView{begun.Secret, begun.Expires})
-	})
+func (p *Pages) offerCode(w http.ResponseWriter, r *http.Request) {
+	if err := p.ask(r, http.MethodGet, "/me/sessions", nil, nil); err != nil { // for who has logged in
+		p.fail(w, r, err)
+		return
+	}
+	p.showCode(w, r, codeView{})
+}
+
+func (p *Pages) makeCode(w http.ResponseWriter, r *http.Request) {
+	var begun credential
+	err := p.ask(r, http.MethodPost, "/me/sessions", map[string]string{"client": "a terminal, from " + browser(r.UserAgent())}, &begun)
+	if err != nil {
+		p.fail(w, r, err)
+		return
+	}
+	p.showCode(w, r, codeView{begun.Secret, begun.Expires})
 }
 
 func (p *Pages) showCode(w http.ResponseWriter, r *http.Request, shown codeView) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	trendsapi "github.com/atollregistry/atoll/gateway/api/trends"
 	"github.com/atollregistry/atoll/gateway/web/internal/plot"
 )
@@ -40,7 +41,7 @@ func (p *Pages) trendsOf(r *http.Request, scope string) *trends {
 // readTrends returns nil for a scope that has had nothing.
 func (p *Pages) readTrends(r *http.Request, scope string) (*trends, error) {
 	var answer trendsapi.Days
-	if err := p.ask(r, http.MethodGet, query("/usage/days", "name", scope), nil, &answer); err != nil {
+	if err := call(p, r, trendsapi.GetUsageDays, trendsapi.GetUsageDaysInput{Name: scope}, &answer); err != nil {
 		return nil, err
 	}
 	var shown trends
@@ -76,11 +77,12 @@ type shareBar struct {
 }
 
 // sharesShown is how many bars there are.
-const sharesShown = "6"
+const sharesShown = 6
 
 func (p *Pages) sharesOf(r *http.Request, scope string) *shares {
 	var largest trendsapi.Largest
-	if err := p.ask(r, http.MethodGet, query("/usage/largest", "name", scope, "limit", sharesShown), nil, &largest); err != nil || len(largest.Items) == 0 {
+	in := trendsapi.GetLargestInput{Name: scope, Limit: sharesShown}
+	if err := call(p, r, trendsapi.GetLargest, in, &largest); err != nil || len(largest.Items) == 0 {
 		return nil
 	}
 	shown, most := &shares{Incomplete: largest.Incomplete}, largest.Items[0].Bytes
@@ -99,7 +101,7 @@ const soonDays = 30
 
 func (p *Pages) forecastOf(r *http.Request) *forecast {
 	var shown forecast
-	if err := p.ask(r, http.MethodGet, "/usage/forecast", nil, &shown); err != nil {
+	if err := call(p, r, trendsapi.GetForecast, api.None{}, &shown.Forecast); err != nil {
 		return nil
 	}
 	return &shown

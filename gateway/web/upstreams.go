@@ -7,11 +7,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
 )
 
-func (p *Pages) addUpstreams() {
-	p.mux.HandleFunc("GET "+Prefix+"upstreams", func(w http.ResponseWriter, r *http.Request) { p.showUpstreams(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"upstreams", p.changeUpstreams)
-}
-
 // upstreamForm has the fields of an upstream's form: as they are saved, or as they were typed if that has failed.
 type upstreamForm struct {
 	upstreams.Upstream
@@ -19,7 +14,11 @@ type upstreamForm struct {
 	Failed bool
 }
 
-func (p *Pages) showUpstreams(w http.ResponseWriter, r *http.Request, fault error, warnings ...string) {
+func (p *Pages) showUpstreams(w http.ResponseWriter, r *http.Request, fault error) {
+	p.showUpstreamsWith(w, r, fault)
+}
+
+func (p *Pages) showUpstreamsWith(w http.ResponseWriter, r *http.Request, fault error, warnings ...string) {
 	var page struct {
 		api.List[upstreams.Upstream]
 		Forms    []upstreamForm
@@ -27,7 +26,7 @@ func (p *Pages) showUpstreams(w http.ResponseWriter, r *http.Request, fault erro
 		Warnings []string
 	}
 	page.Warnings = warnings
-	if err := p.ask(r, http.MethodGet, "/upstreams", nil, &page.List); err != nil { // A page has more than a cluster can.
+	if err := call(p, r, upstreams.ListUpstreams, api.Page{}, &page.List); err != nil { // A page has more than a cluster can.
 		p.fail(w, r, err)
 		return
 	}
@@ -56,27 +55,25 @@ func typedUpstream(r *http.Request) upstreams.NewUpstream {
 	}}
 }
 
-func (p *Pages) changeUpstreams(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) changeUpstreams(w http.ResponseWriter, r *http.Request) error {
 	typed, done := typedUpstream(r), "upstream-save"
 	var saved upstreams.Upstream
-	var err error
-	switch path := "/upstreams/" + pathPart(typed.Name); r.PostFormValue("do") {
+	var err error = errForm
+	switch r.PostFormValue("do") {
 	case "add":
-		err = p.ask(r, http.MethodPost, "/upstreams", typed, &saved)
+		err = call(p, r, upstreams.AddUpstream, api.WithBody(typed), &saved)
 	case "check":
-		if err = p.showDiagnosis(w, r, "upstream "+typed.Name, query(path+"/check", "image", formText(r, "image")), "upstreams"); err == nil {
-			return
-		}
+		check := upstreams.CheckUpstream.Request(upstreams.CheckUpstreamInput{Name: typed.Name, Image: formText(r, "image")})
+		return p.showDiagnosis(w, r, "upstream "+typed.Name, check, "upstreams")
 	case "save":
-		err = p.ask(r, http.MethodPatch, path, typed.UpstreamSettings, &saved)
+		in := upstreams.ChangeUpstreamInput{Named: upstreams.Named{Name: typed.Name}, Body: typed.UpstreamSettings}
+		err = call(p, r, upstreams.ChangeUpstream, in, &saved)
 	case "remove":
-		done, err = "upstream-remove", p.ask(r, http.MethodDelete, path, nil, nil)
-	default:
-		err = errForm
+		done, err = "upstream-remove", call(p, r, upstreams.RemoveUpstream, upstreams.Named{Name: typed.Name}, nil)
 	}
-	if err != nil || len(saved.Warnings) > 0 {
-		p.showUpstreams(w, r, err, saved.Warnings...)
-		return
+	if len(saved.Warnings) > 0 {
+		p.showUpstreamsWith(w, r, err, saved.Warnings...)
+		return nil
 	}
-	back(w, "upstreams", done)
+	return backUnless(w, err, "upstreams", done)
 }

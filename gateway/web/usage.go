@@ -32,10 +32,11 @@ func (v usageView) Above() (prefixes []string) {
 func (p *Pages) showUsage(w http.ResponseWriter, r *http.Request) {
 	var shown usageView
 	v, after := view{Title: "Usage", Section: "storage"}, r.URL.Query().Get("after")
-	err := p.ask(r, http.MethodGet, query("/usage", "name", r.URL.Query().Get("name")), nil, &shown.Top)
+	err := call(p, r, contents.GetUsage, contents.InScope{Name: r.URL.Query().Get("name")}, &shown.Top)
 	name := shown.Top.Name
 	if err == nil && shown.Top.IsPrefix() {
-		err = p.ask(r, http.MethodGet, query("/usage/below", "name", name, "limit", pageLength, "after", after), nil, &shown.Below)
+		in := contents.ListUsageInput{Name: name, Page: api.Page{Limit: pageLength, After: after}}
+		err = call(p, r, contents.ListUsage, in, &shown.Below)
 	}
 	if name != "**" {
 		v.Title = "Usage of " + name

@@ -33,7 +33,8 @@ const contentPolicy = "default-src 'none'; style-src 'self'; script-src 'self'; 
 
 // Pages answers below Prefix.
 type Pages struct {
-	mux *routes
+	mux      *http.ServeMux
+	patterns []string
 	// api answers for who asks for a page; registry finds out anew who asks.
 	api, registry http.Handler
 	// browsers lets people log in at issuers; nil for nobody.
@@ -43,40 +44,8 @@ type Pages struct {
 
 // New returns the pages of an API.
 func New(api http.Handler) *Pages {
-	p := &Pages{mux: &routes{}, api: api, templates: pageTemplates()}
-	p.addStatic()
-	p.mux.HandleFunc("GET "+Prefix+"{$}", p.showHome)
-	p.addRepository()
-	p.addProjects()
-	p.addImage()
-	p.addPackages()
-	p.addActivity()
-	p.addRestore()
-	p.addRetention()
-	p.mux.HandleFunc("GET "+Prefix+"usage", p.showUsage)
-	p.addSession()
-	p.addIssuers()
-	p.addTerminal()
-	p.addOwn()
-	p.addCluster()
-	p.addUpgrade()
-	p.addGarbage()
-	p.addJoinTokens()
-	p.addAccess()
-	p.addPermissions()
-	p.addGates()
-	p.addSigners()
-	p.addEdges()
-	p.addTasks()
-	p.addLogins()
-	p.addDeparture()
-	p.addInvitation()
-	p.addAdvisories()
-	p.addMirrors()
-	p.addImport()
-	p.addWebhooks()
-	p.addUpstreams()
-	p.addApply()
+	p := &Pages{mux: http.NewServeMux(), api: api, templates: pageTemplates()}
+	p.addPages()
 	return p
 }
 
@@ -240,35 +209,6 @@ func (p *Pages) fail(w http.ResponseWriter, r *http.Request, err error) {
 	p.show(w, r, status, "fault", view{Title: title, Fault: wording.Sentence(err.Error())})
 }
 
-// done are the sentences after a form, by what the address says: no text from there gets into a page.
-var done = map[string]string{
-	"drain": "Drain started: the node's shards move to other nodes.", "undrain": "Drain cancelled.", "remove": "Node removed.",
-	"abandon": "The restore is abandoned. What it has restored stays.",
-	"scrub":   "Scrub started on all nodes.", "collect": "Garbage collected.", "removed": "Account removed.",
-	"policy": "Policy applied on all nodes.", "password": "Password changed. Log in with the new one.",
-	"secret": "Secret revoked.", "session": "Session ended.", "token": "Join token revoked.",
-	"mirror-save": "Mirror saved.", "mirror-remove": "Mirror removed.", "mirror-pause": "Mirror paused.", "mirror-resume": "Mirror resumed.", "mirror-run": "Run started.",
-	"gate-ban": "Image banned on all nodes.", "gate-except": "Exception added.", "gate-revoke": "Revoked.",
-	"project-add": "Project created.", "project-save": "Settings saved.", "project-remove": "Project removed.",
-	"member-add": "Member added.", "member-role": "Role changed.", "member-remove": "Member removed.", "member-leave": "You have left the project.",
-	"robot-add": "Robot added.", "robot-secret": "Secret created.", "robot-disable": "Robot disabled.", "robot-enable": "Robot enabled.", "robot-remove": "Robot removed.",
-	"immutable-add": "Rule added.", "retention-add": "Rule added.", "rule-remove": "Rule removed.", "rules-save": "Rules saved.",
-	"edges-save": "Group saved.", "edges-remove-group": "Group removed.", "edges-remove": "Edge removed.", "edges-revoke": "Token revoked.",
-	"edges-warm": "The edges fetch the image.", "edges-stop": "The image is no longer kept warm.", "edges-rule": "Rule added.", "edges-remove-rule": "Rule removed.",
-	"signer-save": "Signer saved.", "signer-remove": "Signer removed.",
-	"inventory-retry": "The layers will be read anew.",
-	"advisories-load": "Load started. It shows here once the feed is active.", "advisories-unload": "Advisories unloaded.", "advisories-schedule": "Schedule saved.",
-	"import": "Import started.", "copy": "Image copied.",
-	"webhook-save": "Webhook saved.", "webhook-remove": "Webhook removed.", "webhook-pause": "Webhook paused: its events wait.", "webhook-resume": "Webhook resumed.",
-	"webhook-test": "The endpoint took the test event.", "webhook-retry": "Retry started.", "webhook-discard": "Refused events discarded.",
-	"upstream-save": "Upstream saved.", "upstream-remove": "Upstream removed.",
-	"restore": "Restored.", "history": "History emptied.", "retention": "Retention started.", "setting": "Setting saved on all nodes.",
-	"verify": "Verification started.", "task": "Task ended.",
-	"hold": "Upgrade held: the cluster stays at its level.", "resume": "Upgrade resumed.", "finish": "The next level has begun.",
-	"describe": "Description saved.", "tag": "Tag deleted.", "image": "Image deleted.", "repository": "Repository deleted.",
-	"logins": "All logins of this user have ended.", "disabled": "Account disabled.",
-}
-
 // back returns from a form to a page, which then says what was done.
 func back(w http.ResponseWriter, page, what string) {
 	separator := "?"
@@ -278,23 +218,39 @@ func back(w http.ResponseWriter, page, what string) {
 	redirect(w, page+separator+"done="+what)
 }
 
+// backUnless is back, unless the form has failed. It returns that error.
+func backUnless(w http.ResponseWriter, fault error, page, what string) error {
+	if fault == nil {
+		back(w, page, what)
+	}
+	return fault
+}
+
 // redirect goes on to a page. Its address stays relative, unlike with http.Redirect: a proxy may serve us below a path of its own.
 func redirect(w http.ResponseWriter, page string) {
 	w.Header().Set("Location", page)
 	w.WriteHeader(http.StatusSeeOther)
 }
 
-// routes finds the handler of a page, and knows all pages.
-type routes struct {
-	http.ServeMux
-	patterns []string
+// handle adds a handler for one method of a page.
+func (p *Pages) handle(method, name string, handler http.HandlerFunc) {
+	pattern := method + " " + Prefix + name
+	p.patterns = append(p.patterns, pattern)
+	p.mux.Handle(pattern, handler)
 }
 
-// HandleFunc adds a page, by a pattern of http.ServeMux.
-func (r *routes) HandleFunc(pattern string, handler func(http.ResponseWriter, *http.Request)) {
-	r.patterns = append(r.patterns, pattern)
-	r.ServeMux.HandleFunc(pattern, handler)
+// showFunc shows a page, with the error of one of its forms or nil.
+type showFunc func(w http.ResponseWriter, r *http.Request, fault error)
+
+// withForms adds a page and its forms. If submit fails, it has written nothing, and the page is shown again with the error.
+func (p *Pages) withForms(name string, show showFunc, submit func(http.ResponseWriter, *http.Request) error) {
+	p.handle(http.MethodGet, name, func(w http.ResponseWriter, r *http.Request) { show(w, r, nil) })
+	p.handle(http.MethodPost, name, func(w http.ResponseWriter, r *http.Request) {
+		if err := submit(w, r); err != nil {
+			show(w, r, err)
+		}
+	})
 }
 
 // Routes lists the patterns of all pages and their forms, such as "GET /ui/me".
-func (p *Pages) Routes() []string { return p.mux.patterns }
+func (p *Pages) Routes() []string { return p.patterns }

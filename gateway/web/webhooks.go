@@ -8,20 +8,10 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 )
 
-func (p *Pages) addWebhooks() {
-	p.mux.HandleFunc("GET "+Prefix+"webhooks", func(w http.ResponseWriter, r *http.Request) { p.showWebhooks(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"webhooks", p.createWebhook)
-	p.mux.HandleFunc("GET "+Prefix+"webhook", func(w http.ResponseWriter, r *http.Request) { p.showWebhook(w, r, nil) })
-	p.mux.HandleFunc("POST "+Prefix+"webhook", p.controlWebhook)
-}
-
 func (p *Pages) showWebhooks(w http.ResponseWriter, r *http.Request, fault error) {
 	var list api.List[webhooks.Webhook]
-	if err := p.ask(r, http.MethodGet, query("/webhooks", "limit", "200", "after", r.URL.Query().Get("after")), nil, &list); err != nil {
-		p.fail(w, r, err)
-		return
-	}
-	p.showAfter(w, r, "webhooks", view{Title: "Webhooks", Section: "activity", Page: list}, fault)
+	err := call(p, r, webhooks.ListWebhooks, webhooks.ListWebhooksInput{Page: api.Page{Limit: 200, After: r.URL.Query().Get("after")}}, &list)
+	p.showUnless(w, r, err, "webhooks", view{Title: "Webhooks", Section: "activity", Page: list}, fault)
 }
 
 // webhookSettings reads the fields of the template of that name.
@@ -33,55 +23,44 @@ func webhookSettings(r *http.Request) (s webhooks.WebhookSettings, err error) {
 	return s, err
 }
 
-func (p *Pages) createWebhook(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) createWebhook(w http.ResponseWriter, r *http.Request) error {
 	hook := webhooks.NewWebhook{Name: strings.TrimSpace(r.PostFormValue("name"))}
 	var err error
 	if hook.WebhookSettings, err = webhookSettings(r); err == nil {
-		err = p.ask(r, http.MethodPost, "/webhooks", hook, nil)
+		err = call(p, r, webhooks.AddWebhook, api.WithBody(hook), nil)
 	}
-	if err != nil {
-		p.showWebhooks(w, r, err)
-		return
-	}
-	back(w, query("webhook", "name", hook.Name), "webhook-save")
+	return backUnless(w, err, query("webhook", "name", hook.Name), "webhook-save")
 }
 
 func (p *Pages) showWebhook(w http.ResponseWriter, r *http.Request, fault error) {
 	var hook webhooks.Webhook
-	if err := p.ask(r, http.MethodGet, "/webhooks/"+pathPart(r.URL.Query().Get("name")), nil, &hook); err != nil {
-		p.fail(w, r, err)
-		return
-	}
-	p.showAfter(w, r, "webhook", view{Title: "Webhook " + hook.Name, Section: "activity", Live: true, Page: hook}, fault)
+	err := call(p, r, webhooks.GetWebhook, webhooks.Named{Name: r.URL.Query().Get("name")}, &hook)
+	p.showUnless(w, r, err, "webhook", view{Title: "Webhook " + hook.Name, Section: "activity", Live: true, Page: hook}, fault)
 }
 
-func (p *Pages) controlWebhook(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) controlWebhook(w http.ResponseWriter, r *http.Request) error {
 	name, do := r.URL.Query().Get("name"), r.PostFormValue("do")
-	path, next := "/webhooks/"+pathPart(name), query("webhook", "name", name)
-	var err error
+	next := query("webhook", "name", name)
+	var err error = errForm
 	switch do {
-	case "pause", "resume", "retry":
-		err = p.ask(r, http.MethodPost, path+"/"+do, nil, nil)
+	case "pause":
+		err = call(p, r, webhooks.PauseWebhook, webhooks.Named{Name: name}, nil)
+	case "resume":
+		err = call(p, r, webhooks.ResumeWebhook, webhooks.Named{Name: name}, nil)
 	case "save":
 		var settings webhooks.WebhookSettings
 		if settings, err = webhookSettings(r); err == nil {
-			err = p.ask(r, http.MethodPatch, path, settings, nil)
+			err = call(p, r, webhooks.ChangeWebhook, webhooks.ChangeWebhookInput{Named: webhooks.Named{Name: name}, Body: settings}, nil)
 		}
-	case "discard":
-		err = p.ask(r, http.MethodPost, path+"/retry?discard=true", nil, nil)
+	case "retry", "discard":
+		err = call(p, r, webhooks.RetryWebhook, webhooks.RetryWebhookInput{Name: name, Discard: do == "discard"}, nil)
 	case "remove":
-		next, err = "webhooks", p.ask(r, http.MethodDelete, path, nil, nil)
+		next, err = "webhooks", call(p, r, webhooks.RemoveWebhook, webhooks.Named{Name: name}, nil)
 	case "test":
 		var d webhooks.Delivery
-		if err = p.ask(r, http.MethodPost, path+"/test", nil, &d); d.Error != "" {
+		if err = call(p, r, webhooks.TestWebhook, webhooks.Named{Name: name}, &d); d.Error != "" {
 			err = &api.Error{Status: http.StatusFailedDependency, Message: "the endpoint did not take the test event: " + d.Error}
 		}
-	default:
-		err = errForm
 	}
-	if err != nil {
-		p.showWebhook(w, r, err)
-		return
-	}
-	back(w, next, "webhook-"+do)
+	return backUnless(w, err, next, "webhook-"+do)
 }
