@@ -3,6 +3,7 @@ package contents
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -139,6 +140,9 @@ func (c *Contents) restore(ctx context.Context, wanted metadata.TagRestore, tags
 		what.Digest, err = c.store.RestoreTag(ctx, wanted)
 		return err
 	})
+	if wanted.Digest == "" {
+		err = c.hidePast(ctx, err, wanted.Repository, wanted.Tag)
+	}
 	return Restored{what.Digest}, err
 }
 
@@ -150,7 +154,25 @@ func (c *Contents) restoreRepository(ctx context.Context, in *InRepository) (Res
 		back, err = c.store.RestoreRepository(ctx, in.Repository)
 		return err
 	})
-	return RestoredRepository{Tags: back.Tags, Images: back.Images, Skipped: back.Skipped}, err
+	return RestoredRepository{Tags: back.Tags, Images: back.Images, Skipped: back.Skipped}, c.hidePast(ctx, err, in.Repository, "")
+}
+
+// pastLooks is how many of the latest changes hidePast looks at.
+const pastLooks = 1000
+
+// hidePast words the refusal of a restore as if there were no history, if the caller may not see all of it. tag may be empty.
+func (c *Contents) hidePast(ctx context.Context, refused error, repository, tag string) error {
+	if !errors.Is(refused, metadata.ErrNotInHistory) {
+		return refused
+	}
+	changes, err := c.store.Trail(ctx, metadata.TrailQuery{Repository: repository, Tag: tag, Limit: pastLooks})
+	switch hidden := slices.DeleteFunc(changes, c.api.ChangeFilter(ctx)); {
+	case len(hidden) == 0:
+		return cmp.Or(err, refused)
+	case tag == "":
+		return fmt.Errorf("%w: no deletion of repository %q is on record", metadata.ErrNotInHistory, repository)
+	}
+	return fmt.Errorf("%w: no earlier image of %s:%s is on record", metadata.ErrNotInHistory, repository, tag)
 }
 
 // bringBack runs a restore where a push would be allowed.
