@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"context"
-	"errors"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -78,11 +77,7 @@ func (s *Store) LocalSettings() *proto.Settings { return s.machine.settings.Load
 // ChangeSettings applies edit to the cluster's settings, again if somebody else changes them at the same time. Errors: ErrPrecondition
 // if that goes on, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) ChangeSettings(ctx context.Context, edit func(*proto.Settings)) error {
-	for round := 1; ; round++ {
-		if err := s.changeSettings(ctx, edit); !errors.Is(err, ErrPrecondition) || round == changeRounds {
-			return err
-		}
-	}
+	return retryOn(ErrPrecondition, changeRounds, func() error { return s.changeSettings(ctx, edit) })
 }
 
 func (s *Store) changeSettings(ctx context.Context, edit func(*proto.Settings)) error {

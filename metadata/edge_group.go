@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
-	"errors"
 	"regexp"
 	"slices"
 	"time"
@@ -171,8 +170,8 @@ func NewEdgeGroup(name string) *proto.EdgeGroup {
 
 // EditEdgeGroup changes a group, or makes it: then edit gets one with revision 0. What has expired is dropped first. edit may run
 // several times. Errors: those of edit, and of PutEdgeGroup.
-func (s *Store) EditEdgeGroup(ctx context.Context, name string, edit func(*proto.EdgeGroup) error) (err error) {
-	for range edgeEditAttempts {
+func (s *Store) EditEdgeGroup(ctx context.Context, name string, edit func(*proto.EdgeGroup) error) error {
+	return retryOn(ErrChanged, edgeEditAttempts, func() error {
 		if err := s.CatchUp(ctx); err != nil {
 			return err
 		}
@@ -186,11 +185,8 @@ func (s *Store) EditEdgeGroup(ctx context.Context, name string, edit func(*proto
 		if err := edit(next); err != nil || pb.Equal(old, next) {
 			return err
 		}
-		if err = s.PutEdgeGroup(ctx, next); !errors.Is(err, ErrChanged) {
-			break
-		}
-	}
-	return err
+		return s.PutEdgeGroup(ctx, next)
+	})
 }
 
 // PutEdgeGroup replaces the group that has the record's revision, or adds it if that is 0. Errors: ErrChanged, ErrInvalid,

@@ -46,11 +46,7 @@ const projectRounds = 50
 // none. It is asked again if either has changed before its decision is in force. Errors: those of decide, ErrChanged, ErrInvalid,
 // ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) EditProject(ctx context.Context, name string, decide func(rules *policy.Compiled, current *proto.Project) (ProjectEdit, error)) error {
-	for round := 1; ; round++ {
-		if err := s.editProject(ctx, name, decide); !errors.Is(err, ErrChanged) || round == projectRounds {
-			return err
-		}
-	}
+	return retryOn(ErrChanged, projectRounds, func() error { return s.editProject(ctx, name, decide) })
 }
 
 func (s *Store) editProject(ctx context.Context, name string, decide func(*policy.Compiled, *proto.Project) (ProjectEdit, error)) error {
