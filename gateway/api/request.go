@@ -117,6 +117,11 @@ func (all parameters) fill(path string) string {
 
 func (p parameter) isZero() bool { return !p.value.IsValid() || p.value.IsZero() }
 
+// isOmitted reports whether it is an optional parameter of the query that has no value.
+func (p parameter) isOmitted() bool {
+	return p.place == "query" && p.isZero() && p.tag.Get("required") != "true" && p.tag.Get("default") == ""
+}
+
 // texts returns the values of a parameter in a query.
 func (p parameter) texts() []string {
 	switch value := p.value.Interface().(type) {

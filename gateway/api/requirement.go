@@ -75,7 +75,7 @@ func (rs Requirements) check(ctx context.Context, g Group, in any, audited bool)
 	all := parametersOf(in)
 	for _, r := range rs {
 		p := all.find(r.Parameter)
-		if r.Check == nil || p.place == "query" && p.isZero() && p.tag.Get("required") != "true" {
+		if r.Check == nil || p.isOmitted() {
 			continue
 		}
 		if err := r.Check(ctx, g, p.value.String()); err != nil {

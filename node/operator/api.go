@@ -10,7 +10,7 @@ import (
 	"github.com/atollregistry/atoll/node/verify"
 )
 
-// Register adds the operations to the JSON API, which is the only place that declares them. The socket also serves some of them by
+// Register adds the operations to the JSON API, as routes.go declares them. The socket also serves some of them by
 // their old paths (oldpaths.go), and has a few routes of its own (handler.go).
 func (o *Operations) Register(a *api.API) {
 	g := api.Group{API: a, Trail: &o.Trail}

@@ -125,7 +125,7 @@ func FetchAccount(ctx context.Context, where, kind, name string) (access.Account
 	if !metadata.IsAccountName(name) {
 		return access.Account{}, access.NoAccount(kind, name)
 	}
-	in := access.GetAccountInput{Named: access.Named{Name: name}, Kind: kind}
+	in := access.OfAccount{Named: access.Named{Name: name}, Kind: kind}
 	account, err := ask(ctx, where, socket.WorkTimeout, access.GetAccount, in)
 	return *account, err
 }
@@ -148,7 +148,7 @@ func RemoveAccount(ctx context.Context, where, kind, name string) (*access.Accou
 	if !metadata.IsAccountName(name) {
 		return nil, access.NoAccount(kind, name)
 	}
-	return ask(ctx, where, socket.WorkTimeout, access.RemoveAccount, access.RemoveAccountInput{Named: access.Named{Name: name}, Kind: kind})
+	return ask(ctx, where, socket.WorkTimeout, access.RemoveAccount, access.OfAccount{Named: access.Named{Name: name}, Kind: kind})
 }
 
 // FetchPolicy returns the policy.

@@ -42,13 +42,23 @@ type Access struct {
 // Register adds the routes about all this to the JSON API, but for what everybody has (RegisterOwn).
 func (o *Access) Register(a *api.API) {
 	g := api.Group{API: a, Trail: &o.Trail}
-	o.registerAccounts(a)
+	ListAccounts.Handle(g, func(ctx context.Context, in *OfKind) ([]Account, error) {
+		return o.accountsFor(ctx, a).Accounts(ctx, in.Kind)
+	})
+	CreateAccount.HandlePointer(g, func(ctx context.Context, in *api.Body[NewAccount]) (*AccountAnswer, error) {
+		return o.accountsFor(ctx, a).CreateAccount(ctx, in.Body)
+	})
+	GetAccount.Handle(g, func(ctx context.Context, in *OfAccount) (Account, error) {
+		return o.accountsFor(ctx, a).Account(ctx, in.Kind, in.Name)
+	})
+	ChangeAccount.HandlePointer(g, func(ctx context.Context, in *ChangeAccountInput) (*AccountAnswer, error) {
+		return o.accountsFor(ctx, a).ChangeAccount(ctx, in.Name, in.Body)
+	})
+	RemoveAccount.HandlePointer(g, func(ctx context.Context, in *OfAccount) (*AccountAnswer, error) {
+		return o.accountsFor(ctx, a).RemoveAccount(ctx, in.Kind, in.Name)
+	})
 	Depart.HandlePointer(g, func(ctx context.Context, in *api.Body[Departure]) (*Departed, error) {
-		by, err := o.accountsFor(ctx, a, in.Body.Kind)
-		if err != nil {
-			return nil, err
-		}
-		return by.depart(ctx, in.Body)
+		return o.accountsFor(ctx, a).depart(ctx, in.Body)
 	})
 	AcceptInvitation.HandlePointer(g, func(ctx context.Context, in *api.Body[Acceptance]) (*Accepted, error) {
 		return o.accept(ctx, in.Body)

@@ -9,21 +9,21 @@ import (
 // The routes about accounts, logins and the policy. In an audit event, KIND is user or robot, and ACTION is change, remove or logout.
 var (
 	Depart = api.Op[api.Body[Departure], Departed]{ID: "depart", Method: "POST", Path: "/departures", Needs: api.NeedsAdmin,
-		Audit: "KIND ACTION", OwnAudit: true,
+		On: managesKind, Audit: "KIND ACTION", OwnAudit: true,
 		Summary: "Disable, remove or log out a user or robot, list what it leaves behind, and disable the robots whose secrets it has seen."}
 	AcceptInvitation = api.Op[api.Body[Acceptance], Accepted]{ID: "acceptInvitation", Method: "POST", Path: "/invitations/accept",
 		Needs: api.NeedsNothing, Audit: "user password", OwnAudit: true, Summary: "Set your password by an invitation, which is then used up."}
 	ListAccounts = api.Op[OfKind, []Account]{ID: "listAccounts", Method: "GET", Path: "/accounts", Needs: api.NeedsAdmin,
-		Summary: "All accounts of a kind that you may manage."}
+		On: managesKind, Summary: "All accounts of a kind that you may manage."}
 	CreateAccount = api.Op[api.Body[NewAccount], AccountAnswer]{ID: "createAccount", Method: "POST", Path: "/accounts",
-		Needs: api.NeedsAdmin, On: api.InHandler("project"), Audit: "KIND add", OwnAudit: true,
+		Needs: api.NeedsAdmin, On: managesKind.And(api.InHandler("project")), Audit: "KIND add", OwnAudit: true,
 		Summary: "Make an account. A password or secret that atoll makes is shown once."}
-	GetAccount = api.Op[GetAccountInput, Account]{ID: "getAccount", Method: "GET", Path: "/accounts/{name}", Needs: api.NeedsAdmin,
-		Summary: "One account."}
+	GetAccount = api.Op[OfAccount, Account]{ID: "getAccount", Method: "GET", Path: "/accounts/{name}", Needs: api.NeedsAdmin,
+		On: managesKind, Summary: "One account."}
 	ChangeAccount = api.Op[ChangeAccountInput, AccountAnswer]{ID: "changeAccount", Method: "PATCH", Path: "/accounts/{name}",
-		Needs: api.NeedsAdmin, Audit: "KIND change", OwnAudit: true, Summary: "Change an account."}
-	RemoveAccount = api.Op[RemoveAccountInput, AccountAnswer]{ID: "removeAccount", Method: "DELETE", Path: "/accounts/{name}",
-		Needs: api.NeedsAdmin, Audit: "KIND remove", OwnAudit: true,
+		Needs: api.NeedsAdmin, On: managesKind, Audit: "KIND change", OwnAudit: true, Summary: "Change an account."}
+	RemoveAccount = api.Op[OfAccount, AccountAnswer]{ID: "removeAccount", Method: "DELETE", Path: "/accounts/{name}",
+		Needs: api.NeedsAdmin, On: managesKind, Audit: "KIND remove", OwnAudit: true,
 		Summary: "Remove an account, and its roles in projects. Its sessions and tokens are revoked at once."}
 	EndLogins = api.Op[EndLoginsInput, LoginsEnded]{ID: "endLogins", Method: "DELETE", Path: "/logins", Needs: api.NeedsOperate,
 		Audit: "user logout", OwnAudit: true, Summary: "End all logins of a user who has no account here."}
@@ -62,8 +62,8 @@ var (
 		Summary: "What an account, the directory or the last login says of a person, and which rules apply."}
 )
 
-// GetAccountInput is the input of GetAccount.
-type GetAccountInput struct {
+// OfAccount is the input of GetAccount and RemoveAccount.
+type OfAccount struct {
 	Kind string `query:"kind" enum:"user,robot" default:"user" doc:"Users are people, robots are programs."`
 	Named
 }
@@ -72,12 +72,6 @@ type GetAccountInput struct {
 type ChangeAccountInput struct {
 	Named
 	Body AccountChange
-}
-
-// RemoveAccountInput is the input of RemoveAccount.
-type RemoveAccountInput struct {
-	Kind string `query:"kind" enum:"user,robot" default:"user" doc:"Users are people, robots are programs."`
-	Named
 }
 
 // EndLoginsInput is the input of EndLogins.
@@ -127,4 +121,14 @@ type CheckOwnPermissionsInput struct {
 // CheckUserInput is the input of CheckUser.
 type CheckUserInput struct {
 	User string `query:"user" required:"true" doc:"The name, with or without the prefix of an issuer or the directory."`
+}
+
+// OfKind has a request say which accounts it is about.
+type OfKind struct {
+	Kind string `query:"kind" enum:"user,robot" default:"user" doc:"Users are people, robots are programs."`
+}
+
+// Named has a request name an account.
+type Named struct {
+	Name string `path:"name" doc:"The account's name."`
 }

@@ -3,7 +3,6 @@ package access
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 
 	pb "google.golang.org/protobuf/proto"
@@ -34,18 +33,22 @@ func (o *Access) accounts() accountRecords {
 	return o.Store
 }
 
-// accountsFor returns the operations as far as the caller may use them for accounts of a kind.
-func (o *Access) accountsFor(ctx context.Context, a *api.API, kind string) (*Access, error) {
-	if a.Operates(ctx) {
-		return o, nil
+// managesKind requires the operate permission for all accounts but robots.
+var managesKind = api.Require("kind", func(ctx context.Context, g api.Group, kind string) error {
+	if kind == KindRobot || g.API.Operates(ctx) {
+		return nil
 	}
-	who := api.CallerOf(ctx)
-	if kind != KindRobot {
-		return nil, &api.Error{Status: http.StatusForbidden, Code: "denied", Message: who.Name() + " may manage robots only: managing other accounts requires the operate permission"}
+	return api.Denied("%s may manage robots only: managing other accounts requires the operate permission", api.CallerOf(ctx).Name())
+})
+
+// accountsFor returns an Access that reaches only the accounts which the caller manages.
+func (o *Access) accountsFor(ctx context.Context, a *api.API) *Access {
+	if a.Operates(ctx) {
+		return o
 	}
 	limited := *o
-	limited.team = &team{o, who.Subject}
-	return &limited, nil
+	limited.team = &team{o, api.CallerOf(ctx).Subject}
+	return &limited
 }
 
 // team is somebody who administers repositories, but does not operate the cluster. Of all accounts they have the robots that they manage by
