@@ -47,7 +47,7 @@ func (a account) Permissions() string {
 	return strings.Join(parts, "; ")
 }
 
-// rule gives a robot rights besides those by the policy.
+// changedAccount is the answer to a change. Its secret and its link are shown once.
 type changedAccount struct {
 	Account  account  `json:"account"`
 	Secret   string   `json:"secret"`
@@ -55,6 +55,7 @@ type changedAccount struct {
 	Warnings []string `json:"warnings"`
 }
 
+// rule gives a robot rights besides those by the policy.
 type rule struct {
 	Repositories []string `json:"repositories"`
 	Rights       []string `json:"rights"`

@@ -19,6 +19,9 @@ import (
 // printAnswer reports a change of an account. A new password, secret or link is printed alone to standard output, so that it
 // can be piped, and everything else to standard error.
 func printAnswer(cmd *cobra.Command, done string, answer *node.AccountAnswer) error {
+	if cli.WantsJSON(cmd) {
+		return cli.PrintJSON(cmd.OutOrStdout(), answer)
+	}
 	words := cmd.OutOrStdout()
 	if answer.Secret != "" || answer.Link != "" {
 		words = cmd.ErrOrStderr()
@@ -127,9 +130,7 @@ func newAccountListCommand(kind string) *cobra.Command {
 		Short: "List all " + kind + "s",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			accounts, err := cli.Ask(cli.Data(cmd), func(folder string) ([]node.Account, error) {
-				return node.FetchAccounts(cmd.Context(), folder, kind)
-			})
+			accounts, err := cli.AskWith(cmd, node.FetchAccounts, kind)
 			if err != nil {
 				return err
 			}
@@ -140,28 +141,22 @@ func newAccountListCommand(kind string) *cobra.Command {
 
 // newAccountEnableCommand returns the enable command for a kind of accounts.
 func newAccountEnableCommand(kind string) *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.WithData(&cobra.Command{
 		Use:   "enable NAME",
 		Short: "Let a disabled " + kind + " log in again",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			answer, err := cli.Ask(data, func(folder string) (*node.AccountAnswer, error) {
-				return node.ChangeAccount(cmd.Context(), folder, args[0], node.AccountChange{Kind: kind, Disabled: new(false)})
-			})
+			answer, err := changeAccount(cmd, args[0], node.AccountChange{Kind: kind, Disabled: new(false)})
 			if err != nil {
 				return err
 			}
 			return printAnswer(cmd, "can log in again", answer)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cmd
+	})
 }
 
 // newAccountGroupsCommand returns the groups command for a kind of accounts.
 func newAccountGroupsCommand(kind string) *cobra.Command {
-	var data string
 	var added, removed []string
 	cmd := &cobra.Command{
 		Use:   "groups NAME",
@@ -172,7 +167,7 @@ take effect with the next request.`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			change := node.AccountChange{Kind: kind, AddGroups: added, RemoveGroups: removed}
-			answer, err := cli.Ask(data, func(folder string) (*node.AccountAnswer, error) {
+			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
 				if len(added)+len(removed) > 0 {
 					return node.ChangeAccount(cmd.Context(), folder, args[0], change)
 				}
@@ -185,8 +180,13 @@ take effect with the next request.`,
 			return printAnswer(cmd, "is "+inGroups(answer.Account.Groups), answer)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	cmd.Flags().StringSliceVar(&added, "add", nil, "add the account to this group; repeatable")
 	cmd.Flags().StringSliceVar(&removed, "remove", nil, "remove the account from this group; repeatable")
-	return cmd
+	return cli.WithData(cmd)
+}
+
+func changeAccount(cmd *cobra.Command, name string, change node.AccountChange) (*node.AccountAnswer, error) {
+	return cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
+		return node.ChangeAccount(cmd.Context(), folder, name, change)
+	})
 }

@@ -18,14 +18,13 @@ const maxPasswordsBytes = 4 << 10
 
 // NewPasswdCommand returns the command 'atoll passwd'.
 func NewPasswdCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.WithData(&cobra.Command{
 		Use: "passwd", Short: "Change your own password", Args: cobra.NoArgs,
 		Long: `Change your password at the registry that you have logged in to. That ends your sessions
 and personal secrets. Without a terminal, standard input has two lines: the current
 password and the new one.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			server, err := ownRegistry(data)
+			server, err := ownRegistry(cli.Data(cmd))
 			if err != nil {
 				return err
 			}
@@ -43,9 +42,7 @@ password and the new one.`,
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "password changed: log in again with 'atoll login %s'\n", server)
 			return err
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cmd
+	})
 }
 
 func pipedPasswords(cmd *cobra.Command) (current, next string, err error) {

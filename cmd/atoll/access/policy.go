@@ -28,30 +28,23 @@ are immutable, and which gates images must pass. docs/access.md describes its fo
 }
 
 func newPolicyShowCommand() *cobra.Command {
-	var data string
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:        "show",
 		SuggestFor: []string{"get"},
 		Short:      "Print the policy",
 		Args:       cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			current, err := cli.Ask(data, func(folder string) (*node.Policy, error) {
+			current, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.Policy, error) {
 				return node.FetchPolicy(cmd.Context(), folder)
 			})
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), current)
-			}
-			_, err = io.WriteString(cmd.OutOrStdout(), current.Text)
-			return err
+			return cli.Printf(cmd, current, "%s", current.Text)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON, with the revision")
-	return cmd
+	cmd.Flags().Bool("json", false, "print JSON, with the revision")
+	return cli.WithData(cmd)
 }
 
 // maxPolicyInput bounds what is read. The node checks the policy's length.
@@ -77,9 +70,7 @@ standard input. The new policy takes effect with the next request, on every node
 			if cmd.Flags().Changed("revision") {
 				next.Revision = &revision
 			}
-			change, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.PolicyChange, error) {
-				return node.SetPolicy(cmd.Context(), folder, next)
-			})
+			change, err := cli.AskWith(cmd, node.SetPolicy, next)
 			if err != nil {
 				return err
 			}

@@ -40,16 +40,11 @@ func newRobotAddCommand() *cobra.Command {
 		Example: "  atoll robot add ci --group builders --ttl 90d\n  atoll robot add web-ci --push team-a/web --pull 'team-a/*'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
-				return node.CreateAccount(cmd.Context(), folder, node.NewAccount{
-					Name: args[0], Kind: node.KindRobot, Groups: groups, Description: description, TTL: time.Duration(ttl), Rules: own.rules(), Secret: secret.Secret,
-				})
+			answer, err := cli.AskWith(cmd, node.CreateAccount, node.NewAccount{
+				Name: args[0], Kind: node.KindRobot, Groups: groups, Description: description, TTL: time.Duration(ttl), Rules: own.rules(), Secret: secret.Secret,
 			})
 			if err != nil {
 				return err
-			}
-			if cli.WantsJSON(cmd) {
-				return cli.PrintJSON(cmd.OutOrStdout(), answer)
 			}
 			done := "was added, " + inGroups(answer.Account.Groups)
 			if len(answer.Account.Rules) > 0 {
@@ -107,14 +102,9 @@ on every node.`,
 				counts := time.Duration(ttl)
 				rotation.TTL = &counts
 			}
-			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
-				return node.ChangeAccount(cmd.Context(), folder, args[0], node.AccountChange{Kind: node.KindRobot, Rotate: rotation})
-			})
+			answer, err := changeAccount(cmd, args[0], node.AccountChange{Kind: node.KindRobot, Rotate: rotation})
 			if err != nil {
 				return err
-			}
-			if cli.WantsJSON(cmd) {
-				return cli.PrintJSON(cmd.OutOrStdout(), answer)
 			}
 			return printAnswer(cmd, "has a new secret"+newestUntil(answer, ", valid until ")+"; "+olderSecrets(answer.Account), answer)
 		},
@@ -126,8 +116,7 @@ on every node.`,
 }
 
 func newRobotRevokeCommand() *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
+	return cli.WithData(&cobra.Command{
 		Use:   "revoke NAME SECRET-ID",
 		Short: "Revoke a robot's secret at once",
 		Long: `Revoke a secret and its tokens at once, on every node. 'atoll robot list' shows the
@@ -137,15 +126,11 @@ The secret itself is accepted, too, but other users of this machine could read i
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := operator.SecretID(args[1])
-			answer, err := cli.Ask(data, func(folder string) (*node.AccountAnswer, error) {
-				return node.ChangeAccount(cmd.Context(), folder, args[0], node.AccountChange{Kind: node.KindRobot, Revoke: id})
-			})
+			answer, err := changeAccount(cmd, args[0], node.AccountChange{Kind: node.KindRobot, Revoke: id})
 			if err != nil {
 				return err
 			}
 			return printAnswer(cmd, "no longer has the secret "+id, answer)
 		},
-	}
-	cli.AddDataFlag(cmd.Flags(), &data)
-	return cmd
+	})
 }

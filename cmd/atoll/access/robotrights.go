@@ -43,7 +43,6 @@ func ownRightsOf(a node.Account) string {
 }
 
 func newRobotRightsCommand() *cobra.Command {
-	var data string
 	var given ownRights
 	cmd := &cobra.Command{
 		Use:   "rights NAME",
@@ -57,16 +56,13 @@ with the admin permission for all of these repositories can change them and mana
 			if len(rules) == 0 {
 				return errors.New("say what the robot may do, with --pull, --push, --delete or --admin: 'atoll robot list' shows its permissions")
 			}
-			answer, err := cli.Ask(data, func(folder string) (*node.AccountAnswer, error) {
-				return node.ChangeAccount(cmd.Context(), folder, args[0], node.AccountChange{Kind: node.KindRobot, Rules: &rules})
-			})
+			answer, err := changeAccount(cmd, args[0], node.AccountChange{Kind: node.KindRobot, Rules: &rules})
 			if err != nil {
 				return err
 			}
 			return printAnswer(cmd, "may "+ownRightsOf(answer.Account), answer)
 		},
 	}
-	cli.AddDataFlag(cmd.Flags(), &data)
 	given.addFlags(cmd.Flags())
-	return cmd
+	return cli.WithData(cmd)
 }

@@ -20,19 +20,16 @@ var errNotLoggedIn = errors.New("this is about your own account: run 'atoll logi
 
 // NewSecretCommand returns the command 'atoll secret'.
 func NewSecretCommand() *cobra.Command {
-	var data string
 	commands := []*cobra.Command{newSecretAddCommand(), newSecretListCommand(), newSecretRevokeCommand()}
 	for _, cmd := range commands {
 		cmd.PreRunE = func(*cobra.Command, []string) error {
-			_, err := ownRegistry(data)
+			_, err := ownRegistry(cli.Data(cmd))
 			return err
 		}
 	}
-	cmd := cli.NewGroup("secret", "Create, list and revoke your personal access tokens",
+	return cli.WithData(cli.NewGroup("secret", "Create, list and revoke your personal access tokens",
 		`A personal secret replaces your password in a program, such as 'docker login'. It has
-your permissions. It is valid until it expires, you revoke it, or your password changes.`, commands...)
-	cli.AddDataFlag(cmd.PersistentFlags(), &data)
-	return cmd
+your permissions. It is valid until it expires, you revoke it, or your password changes.`, commands...))
 }
 
 // ownRegistry returns the registry that is asked. On a node's socket nobody has an account.

@@ -54,14 +54,9 @@ a link instead, by which the user sets the password. It works once.`,
 			if made.Password, err = readPassword(cmd.InOrStdin(), passwordStdin); err != nil {
 				return err
 			}
-			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
-				return node.CreateAccount(cmd.Context(), folder, made)
-			})
+			answer, err := cli.AskWith(cmd, node.CreateAccount, made)
 			if err != nil {
 				return err
-			}
-			if cli.WantsJSON(cmd) {
-				return cli.PrintJSON(cmd.OutOrStdout(), answer)
 			}
 			return printAnswer(cmd, "was added, "+inGroups(answer.Account.Groups), answer)
 		},
@@ -87,14 +82,9 @@ func newUserPasswordCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
-				return node.ChangeAccount(cmd.Context(), folder, args[0], node.AccountChange{Kind: node.KindUser, Password: &password})
-			})
+			answer, err := changeAccount(cmd, args[0], node.AccountChange{Kind: node.KindUser, Password: &password})
 			if err != nil {
 				return err
-			}
-			if cli.WantsJSON(cmd) {
-				return cli.PrintJSON(cmd.OutOrStdout(), answer)
 			}
 			return printAnswer(cmd, "has a new password, and its tokens are revoked", answer)
 		},

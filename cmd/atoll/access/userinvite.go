@@ -37,14 +37,9 @@ logins and personal secrets.`,
 				}
 				done = "is invited"
 			}
-			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
-				return node.ChangeAccount(cmd.Context(), folder, args[0], change)
-			})
+			answer, err := changeAccount(cmd, args[0], change)
 			if err != nil {
 				return err
-			}
-			if cli.WantsJSON(cmd) {
-				return cli.PrintJSON(cmd.OutOrStdout(), answer)
 			}
 			return printAnswer(cmd, done, answer)
 		},

@@ -20,9 +20,16 @@ import (
 const listPage = 1000
 
 // ForCluster gives a command the flags --data, --server and --json, which Run, Show and PrintList read.
-func ForCluster(cmd *cobra.Command) *cobra.Command {
-	AddDataFlag(cmd.Flags(), new(string))
-	return WithJSON(cmd)
+func ForCluster(cmd *cobra.Command) *cobra.Command { return WithJSON(WithData(cmd)) }
+
+// WithData gives a command the flags --data and --server. A group of NewGroup passes them on to its commands.
+func WithData(cmd *cobra.Command) *cobra.Command {
+	flags := cmd.Flags()
+	if cmd.Annotations[groupsOthers] != "" {
+		flags = cmd.PersistentFlags()
+	}
+	AddDataFlag(flags, new(string))
+	return cmd
 }
 
 // Data returns the folder or the registry that the flags of AddDataFlag name, on a command or on a parent.
@@ -31,6 +38,11 @@ func Data(cmd *cobra.Command) string { return cmd.Flag("data").Value.String() }
 // Run calls a route of the cluster that a command's flags name.
 func Run[In, Out any](cmd *cobra.Command, op api.Op[In, Out], in In) (*Out, error) {
 	return Do(cmd.Context(), Data(cmd), op, in)
+}
+
+// AskWith is Run for a function of the operator's client, which also reaches nodes of the first release.
+func AskWith[In, Out any](cmd *cobra.Command, ask func(ctx context.Context, where string, in In) (Out, error), in In) (Out, error) {
+	return Ask(Data(cmd), func(where string) (Out, error) { return ask(cmd.Context(), where, in) })
 }
 
 // Show is Run, and prints the answer by tell, or as JSON.

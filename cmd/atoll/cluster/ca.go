@@ -21,23 +21,20 @@ const rotatePoll = time.Second
 
 // NewAuthorityCommand returns the command 'atoll ca'.
 func NewAuthorityCommand() *cobra.Command {
-	var data string
-	cmd := cli.NewGroup("ca", "Show or replace the cluster's certificate authority",
+	return cli.WithData(cli.NewGroup("ca", "Show or replace the cluster's certificate authority",
 		`Show or replace the certificate authority that signs the nodes' certificates, by which
 they trust each other.`,
-		newAuthorityStatusCommand(&data), newAuthorityRotateCommand(&data),
-	)
-	cli.AddDataFlag(cmd.PersistentFlags(), &data)
-	return cmd
+		newAuthorityStatusCommand(), newAuthorityRotateCommand(),
+	))
 }
 
-func newAuthorityStatusCommand(data *string) *cobra.Command {
+func newAuthorityStatusCommand() *cobra.Command {
 	return cli.WithJSON(&cobra.Command{
 		Use:   "status",
 		Short: "Show the CA, the nodes' certificates and the progress of a replacement",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			status, err := fetchAuthority(cmd.Context(), *data)
+			status, err := fetchAuthority(cmd.Context(), cli.Data(cmd))
 			if err != nil {
 				return err
 			}
@@ -50,7 +47,7 @@ func fetchAuthority(ctx context.Context, data string) (*node.AuthorityStatus, er
 	return cli.Ask(data, func(folder string) (*node.AuthorityStatus, error) { return node.FetchAuthority(ctx, folder) })
 }
 
-func newAuthorityRotateCommand(data *string) *cobra.Command {
+func newAuthorityRotateCommand() *cobra.Command {
 	var wait bool
 	cmd := &cobra.Command{
 		Use:   "rotate",
@@ -62,7 +59,7 @@ as down. A node that stays down needs a new join token to come back with its dat
 join tokens become invalid.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			status, err := cli.Ask(*data, func(folder string) (*node.AuthorityStatus, error) { return node.RotateAuthority(cmd.Context(), folder) })
+			status, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AuthorityStatus, error) { return node.RotateAuthority(cmd.Context(), folder) })
 			if err != nil {
 				return err
 			}
@@ -71,7 +68,7 @@ join tokens become invalid.`,
 				if !wait {
 					return nil
 				}
-				return waitAuthority(cmd.Context(), w, *data, status)
+				return waitAuthority(cmd.Context(), w, cli.Data(cmd), status)
 			})
 		},
 	}

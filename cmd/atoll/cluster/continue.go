@@ -29,9 +29,7 @@ Run it on the machine of a voter that is running. Then remove the missing node w
 			if len(without) == 0 {
 				return errors.New("name the voters that are gone for good with --without: 'atoll status' shows which don't answer")
 			}
-			done, err := cli.Ask(cli.Data(cmd), func(folder string) (*operator.Continuation, error) {
-				return operator.Continue(cmd.Context(), folder, without)
-			})
+			done, err := cli.AskWith(cmd, operator.Continue, without)
 			if err != nil {
 				return err
 			}

@@ -41,7 +41,7 @@ cluster would no longer survive the loss of a zone.`,
 			if cancel {
 				return cancelDrain(cmd, cli.Data(cmd), args[0])
 			}
-			d, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.Drain, error) { return node.StartDrain(cmd.Context(), folder, args[0]) })
+			d, err := cli.AskWith(cmd, node.StartDrain, args[0])
 			if err != nil {
 				return err
 			}

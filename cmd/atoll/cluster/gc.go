@@ -39,9 +39,7 @@ restored: delete them with --forever.`,
 			if cmd.Flags().Changed("spare") {
 				return errors.New("--spare needs --skip-grace")
 			}
-			collection, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.Collection, error) {
-				return node.Collect(cmd.Context(), folder, dryRun)
-			})
+			collection, err := cli.AskWith(cmd, node.Collect, dryRun)
 			if err != nil {
 				return err
 			}

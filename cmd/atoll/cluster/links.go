@@ -16,8 +16,8 @@ import (
 )
 
 // showLinks is 'atoll status --links'.
-func showLinks(cmd *cobra.Command, data string, asJSON, check bool) error {
-	links, err := cli.Ask(data, func(where string) ([]operator.Link, error) {
+func showLinks(cmd *cobra.Command, check bool) error {
+	links, err := cli.Ask(cli.Data(cmd), func(where string) ([]operator.Link, error) {
 		links, err := operator.MeasureLinksOp.Call(cmd.Context(), remote.Sender(where), api.None{})
 		return *links, err
 	})
@@ -27,11 +27,7 @@ func showLinks(cmd *cobra.Command, data string, asJSON, check bool) error {
 	if err != nil {
 		return err
 	}
-	if asJSON {
-		err = cli.PrintJSON(cmd.OutOrStdout(), links)
-	} else {
-		err = printLinks(cmd.OutOrStdout(), links)
-	}
+	err = cli.Print(cmd, links, func(w io.Writer) error { return printLinks(w, links) })
 	if err == nil && check && slices.ContainsFunc(links, func(link operator.Link) bool { return link.Error != "" || link.Slow }) {
 		return errors.New("some links are slow, don't work, or could not be measured: see docs/network.md")
 	}

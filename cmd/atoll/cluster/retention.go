@@ -22,20 +22,17 @@ import (
 
 // NewRetentionCommand returns the command 'atoll retention'.
 func NewRetentionCommand() *cobra.Command {
-	var data string
 	pause := func(use, short, paused string) *cobra.Command {
 		return &cobra.Command{Use: use, Short: short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
 			return changeSetting(cmd, "retention.paused", paused)
 		}}
 	}
-	cmd := cli.NewGroup("retention", "Show and apply the retention rules, which delete old tags and images",
+	return cli.WithData(cli.NewGroup("retention", "Show and apply the retention rules, which delete old tags and images",
 		`Retention rules are part of the policy, or of a project. The cluster deletes a tag or image
 automatically once the plan has listed it for retention.notice (one day). REPOSITORY can be
 a project, or a pattern like 'ci/**'.`,
-		newPlanCommand(&data), newRunCommand(&data),
-		pause("pause", "Pause retention, so that its rules delete nothing", "true"), pause("resume", "Resume retention; deletions start after a new notice period", "false"))
-	cli.AddDataFlag(cmd.PersistentFlags(), &data)
-	return cmd
+		newPlanCommand(), newRunCommand(),
+		pause("pause", "Pause retention, so that its rules delete nothing", "true"), pause("resume", "Resume retention; deletions start after a new notice period", "false")))
 }
 
 // Plan is all pages of what the rules let go.
@@ -47,7 +44,7 @@ type Plan struct {
 	Repositories []space.RepositoryPlan `json:"repositories"`
 }
 
-func newPlanCommand(data *string) *cobra.Command {
+func newPlanCommand() *cobra.Command {
 	var entries uint32
 	cmd := &cobra.Command{
 		Use:   "plan [REPOSITORY]",
@@ -57,7 +54,7 @@ func newPlanCommand(data *string) *cobra.Command {
 			if entries == 0 {
 				return errors.New("--entries must be at least 1")
 			}
-			plan, err := fetchPlan(cmd.Context(), *data, space.PlanRetentionInput{Repository: cmp.Or(args...), Entries: int(entries)})
+			plan, err := fetchPlan(cmd.Context(), cli.Data(cmd), space.PlanRetentionInput{Repository: cmp.Or(args...), Entries: int(entries)})
 			if err != nil {
 				return err
 			}
@@ -135,7 +132,7 @@ func whyItGoes(e space.PlanEntry) string {
 	}[e.Doubt]
 }
 
-func newRunCommand(data *string) *cobra.Command {
+func newRunCommand() *cobra.Command {
 	var forever bool
 	cmd := &cobra.Command{
 		Use:   "run [REPOSITORY]",
@@ -147,7 +144,7 @@ for retention.history, and use space until then, unless --forever is given. On a
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if forever && cli.Watched(cmd) {
-				if err := showBeforeForever(cmd, *data, args); err != nil {
+				if err := showBeforeForever(cmd, cli.Data(cmd), args); err != nil {
 					return err
 				}
 			}
@@ -155,7 +152,7 @@ for retention.history, and use space until then, unless --forever is given. On a
 			if err != nil {
 				return err
 			}
-			err = watchTask(cmd.Context(), *data, task.ID, func(now *operator.Task, _ []node.VerifyFault) error { task = now; return nil })
+			err = watchTask(cmd.Context(), cli.Data(cmd), task.ID, func(now *operator.Task, _ []node.VerifyFault) error { task = now; return nil })
 			switch {
 			case err != nil:
 				return err

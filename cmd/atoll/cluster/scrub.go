@@ -36,11 +36,7 @@ command waits for them. It fails if they found damage, or if a node did not answ
 			if err != nil {
 				return err
 			}
-			if cli.WantsJSON(cmd) {
-				err = cli.PrintJSON(cmd.OutOrStdout(), scrubs)
-			} else {
-				err = printScrubs(cmd.OutOrStdout(), scrubs)
-			}
+			err = cli.Print(cmd, scrubs, func(w io.Writer) error { return printScrubs(w, scrubs) })
 			if now {
 				err = errors.Join(err, verdictOf(scrubs))
 			}

@@ -14,7 +14,6 @@ import (
 
 // NewSettingsCommand returns the command 'atoll settings'.
 func NewSettingsCommand() *cobra.Command {
-	var data string
 	list := &cobra.Command{
 		Use: "list", Short: "List the settings that are in force", SuggestFor: []string{"show", "get"}, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -31,7 +30,7 @@ func NewSettingsCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd := cli.NewGroup("settings", "Show and change the cluster's settings of collection, retention, usage and redundancy",
+	return cli.WithData(cli.NewGroup("settings", "Show and change the cluster's settings of collection, retention, usage and redundancy",
 		`These settings apply to all nodes at once. Until a setting is set here, each node uses the
 value from its own configuration.`,
 		cli.WithJSON(list),
@@ -43,9 +42,7 @@ value from its own configuration.`,
 		&cobra.Command{
 			Use: "unset SETTING", Short: "Unset a cluster setting, so that each node's own configuration applies again", Args: cobra.ExactArgs(1),
 			RunE: func(cmd *cobra.Command, args []string) error { return changeSetting(cmd, args[0], "") },
-		})
-	cli.AddDataFlag(cmd.PersistentFlags(), &data)
-	return cmd
+		}))
 }
 
 // changeSetting sets a setting, or unsets it by an empty value, and says what is in force.

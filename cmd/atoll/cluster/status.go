@@ -40,7 +40,7 @@ round trip, large packets and throughput. That takes about a second for each nod
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if links {
-				return showLinks(cmd, cli.Data(cmd), cli.WantsJSON(cmd), check)
+				return showLinks(cmd, check)
 			}
 			status, err := fetchStatus(cmd.Context(), cli.Data(cmd))
 			if err != nil && check {
@@ -49,11 +49,7 @@ round trip, large packets and throughput. That takes about a second for each nod
 			if err != nil {
 				return err
 			}
-			if cli.WantsJSON(cmd) {
-				err = cli.PrintJSON(cmd.OutOrStdout(), status)
-			} else {
-				err = printStatus(cmd.OutOrStdout(), status)
-			}
+			err = cli.Print(cmd, status, func(w io.Writer) error { return printStatus(w, status) })
 			if err != nil || !check {
 				return err
 			}

@@ -19,14 +19,11 @@ import (
 
 // NewTaskCommand returns the command 'atoll task'.
 func NewTaskCommand() *cobra.Command {
-	var data string
-	cmd := cli.NewGroup("task", "Show and end background tasks",
+	return cli.WithData(cli.NewGroup("task", "Show and end background tasks",
 		`A task is a long job that one node runs, such as 'atoll verify --wait=false'. Any node can
 show its progress. A task ends if its node stops. That node keeps the task's results
 for a week.`,
-		newTaskListCommand(), newTaskShowCommand(&data), newTaskEndCommand(&data))
-	cli.AddDataFlag(cmd.PersistentFlags(), &data)
-	return cmd
+		newTaskListCommand(), newTaskShowCommand(), newTaskEndCommand()))
 }
 
 func newTaskListCommand() *cobra.Command {
@@ -49,17 +46,17 @@ type ShownTask struct {
 	Found []node.VerifyFault `json:"found"`
 }
 
-func newTaskShowCommand(data *string) *cobra.Command {
+func newTaskShowCommand() *cobra.Command {
 	return cli.WithJSON(&cobra.Command{
 		Use:   "show TASK",
 		Short: "Show a task's progress, and what it has found",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			task, err := fetchTask(cmd.Context(), *data, args[0])
+			task, err := fetchTask(cmd.Context(), cli.Data(cmd), args[0])
 			if err != nil {
 				return err
 			}
-			found, err := fetchFaults(cmd.Context(), *data, args[0], 0)
+			found, err := fetchFaults(cmd.Context(), cli.Data(cmd), args[0], 0)
 			if err != nil {
 				return err
 			}
@@ -106,14 +103,14 @@ func printFinding(w io.Writer, fault *node.VerifyFault) {
 	fmt.Fprintln(w, cli.OneLine(fault.Kind+" "+repositoriesOf(fault)+": "+fault.Error))
 }
 
-func newTaskEndCommand(data *string) *cobra.Command {
+func newTaskEndCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:        "end TASK",
 		SuggestFor: []string{"stop", "cancel", "kill"},
 		Short:      "End a task",
 		Args:       cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := endTask(cmd.Context(), *data, args[0]); err != nil {
+			if err := endTask(cmd.Context(), cli.Data(cmd), args[0]); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "ended task %s\n", args[0])

@@ -16,17 +16,14 @@ import (
 
 // NewTokenCommand returns the command 'atoll token'.
 func NewTokenCommand() *cobra.Command {
-	var data string
-	cmd := cli.NewGroup("token", "Create, list and revoke join tokens, which admit new nodes",
+	return cli.WithData(cli.NewGroup("token", "Create, list and revoke join tokens, which admit new nodes",
 		`A join token admits nodes that have no certificate yet. It is limited in time and in
 the number of nodes. A new node sends the token's secret only to nodes of this cluster.`,
-		newTokenCreateCommand(&data), newTokenListCommand(&data), newTokenRevokeCommand(&data),
-	)
-	cli.AddDataFlag(cmd.PersistentFlags(), &data)
-	return cmd
+		newTokenCreateCommand(), newTokenListCommand(), newTokenRevokeCommand(),
+	))
 }
 
-func newTokenCreateCommand(data *string) *cobra.Command {
+func newTokenCreateCommand() *cobra.Command {
 	var request node.JoinTokenRequest
 	cmd := &cobra.Command{
 		Use:   "create",
@@ -38,9 +35,7 @@ token-file or token.`,
   atoll serve --name n4 --join n1:5100 --token-file n4.token`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			token, err := cli.Ask(*data, func(folder string) (*node.JoinToken, error) {
-				return node.CreateJoinToken(cmd.Context(), folder, request)
-			})
+			token, err := cli.AskWith(cmd, node.CreateJoinToken, request)
 			if err != nil {
 				return err
 			}
@@ -55,14 +50,14 @@ token-file or token.`,
 	return cli.WithJSON(cmd)
 }
 
-func newTokenListCommand(data *string) *cobra.Command {
+func newTokenListCommand() *cobra.Command {
 	return cli.WithJSON(&cobra.Command{
 		Use:   "list",
 		Short: "List join tokens without their secrets",
 		Long:  `List join tokens, newest first, without their secrets. Those that have ended are shown for another week.`,
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			tokens, err := cli.Ask(*data, func(folder string) ([]node.JoinTokenInfo, error) { return node.ListJoinTokens(cmd.Context(), folder) })
+			tokens, err := cli.Ask(cli.Data(cmd), func(folder string) ([]node.JoinTokenInfo, error) { return node.ListJoinTokens(cmd.Context(), folder) })
 			if err != nil {
 				return err
 			}
@@ -79,14 +74,14 @@ func newTokenListCommand(data *string) *cobra.Command {
 	})
 }
 
-func newTokenRevokeCommand(data *string) *cobra.Command {
+func newTokenRevokeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke ID",
 		Short: "Revoke a join token; nodes that it admitted stay",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := operator.JoinTokenID(args[0])
-			_, err := cli.Ask(*data, func(folder string) (struct{}, error) {
+			_, err := cli.Ask(cli.Data(cmd), func(folder string) (struct{}, error) {
 				return struct{}{}, node.RevokeJoinToken(cmd.Context(), folder, id)
 			})
 			if err == nil {

@@ -19,8 +19,6 @@ import (
 
 // NewUpgradeCommand returns the command 'atoll upgrade'.
 func NewUpgradeCommand() *cobra.Command {
-	var data string
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "upgrade",
 		Short: "Show the nodes' releases, and control an upgrade",
@@ -32,11 +30,11 @@ run for 24 hours. Until then you can go back to the previous release; afterwards
 release refuses the data.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return printUpgrade(cmd, data, asJSON, operator.FetchUpgrade)
+			return printUpgrade(cmd, operator.FetchUpgrade)
 		},
 	}
-	cli.AddDataFlag(cmd.PersistentFlags(), &data)
-	cmd.PersistentFlags().BoolVar(&asJSON, "json", false, "print JSON")
+	cli.AddDataFlag(cmd.PersistentFlags(), new(string))
+	cmd.PersistentFlags().Bool("json", false, "print JSON")
 	for _, sub := range []struct {
 		use, short string
 		do         func(ctx context.Context, where string) (*operator.Upgrade, error)
@@ -47,23 +45,20 @@ release refuses the data.`,
 	} {
 		cmd.AddCommand(&cobra.Command{
 			Use: sub.use, Short: sub.short, Args: cobra.NoArgs,
-			RunE: func(cmd *cobra.Command, _ []string) error { return printUpgrade(cmd, data, asJSON, sub.do) },
+			RunE: func(cmd *cobra.Command, _ []string) error { return printUpgrade(cmd, sub.do) },
 		})
 	}
-	cmd.AddCommand(newStopCheckCommand(&data, &asJSON))
+	cmd.AddCommand(newStopCheckCommand())
 	return cmd
 }
 
 // printUpgrade sends a request about an upgrade and prints its state.
-func printUpgrade(cmd *cobra.Command, data string, asJSON bool, do func(context.Context, string) (*operator.Upgrade, error)) error {
-	upgrade, err := cli.Ask(data, func(folder string) (*operator.Upgrade, error) { return do(cmd.Context(), folder) })
+func printUpgrade(cmd *cobra.Command, do func(context.Context, string) (*operator.Upgrade, error)) error {
+	upgrade, err := cli.Ask(cli.Data(cmd), func(folder string) (*operator.Upgrade, error) { return do(cmd.Context(), folder) })
 	if err != nil {
 		return err
 	}
-	if asJSON {
-		return cli.PrintJSON(cmd.OutOrStdout(), upgrade)
-	}
-	return writeUpgrade(cmd.OutOrStdout(), upgrade)
+	return cli.Print(cmd, upgrade, func(w io.Writer) error { return writeUpgrade(w, upgrade) })
 }
 
 // writeUpgrade prints the state of an upgrade as text.
@@ -97,7 +92,7 @@ func writeUpgrade(w io.Writer, u *operator.Upgrade) error {
 	return table.Flush()
 }
 
-func newStopCheckCommand(data *string, asJSON *bool) *cobra.Command {
+func newStopCheckCommand() *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "check [NODE]",
@@ -113,11 +108,11 @@ Without NODE, the command checks the node in --data.`,
 		Example: "  atoll upgrade check n2",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			check, err := awaitStop(cmd, *data, args, wait)
+			check, err := awaitStop(cmd, cli.Data(cmd), args, wait)
 			if err != nil {
 				return err
 			}
-			if *asJSON {
+			if cli.WantsJSON(cmd) {
 				err = cli.PrintJSON(cmd.OutOrStdout(), check)
 			} else if check.Ready {
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "node %s can be stopped now\n", check.Node)

@@ -33,7 +33,7 @@ With --wait=false, a node does it as a task: 'atoll task show' tells what it has
 			}
 			bytesPerSecond := uint64(limit.(int64))
 			if !wait {
-				return beginVerify(cmd, data, bytesPerSecond, asJSON)
+				return beginVerify(cmd, data, bytesPerSecond)
 			}
 			return verify(cmd.Context(), cmd.OutOrStdout(), data, bytesPerSecond, asJSON)
 		},

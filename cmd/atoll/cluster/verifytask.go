@@ -16,16 +16,12 @@ func startVerify(ctx context.Context, data string, bytesPerSecond uint64) (*oper
 }
 
 // beginVerify starts a verification that nobody waits for.
-func beginVerify(cmd *cobra.Command, data string, bytesPerSecond uint64, asJSON bool) error {
+func beginVerify(cmd *cobra.Command, data string, bytesPerSecond uint64) error {
 	task, err := startVerify(cmd.Context(), data, bytesPerSecond)
 	if err != nil {
 		return err
 	}
-	if asJSON {
-		return cli.PrintJSON(cmd.OutOrStdout(), task)
-	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "node %s reads all blobs and manifests: 'atoll task show %s' tells how far it is\n", task.Node, task.ID)
-	return err
+	return cli.Printf(cmd, task, "node %s reads all blobs and manifests: 'atoll task show %s' tells how far it is\n", task.Node, task.ID)
 }
 
 // verifyByTask has a registry read everything, and tells what a node's socket would tell.

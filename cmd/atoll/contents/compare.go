@@ -14,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/contents"
 )
 
-func newImageCompareCommand(data *string) *cobra.Command {
+func newImageCompareCommand() *cobra.Command {
 	return cli.WithJSON(&cobra.Command{
 		Use:   "compare IMAGE IMAGE",
 		Short: "Show how two images differ: layers, config and packages",
@@ -23,11 +23,11 @@ values of the config and packages were added, removed or changed.`,
 		Example: "  atoll image compare team/app:1.1 team/app:1.2",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			from, err := parse(*data, args[0])
+			from, err := parse(cli.Data(cmd), args[0])
 			if err != nil {
 				return err
 			}
-			to, err := parse(*data, args[1])
+			to, err := parse(cli.Data(cmd), args[1])
 			if err != nil {
 				return err
 			}

@@ -30,7 +30,6 @@ const (
 // deleter deletes tags, images and repositories for a command.
 type deleter struct {
 	cmd             *cobra.Command
-	data            *string
 	forever, dryRun bool
 	// history leaves repositories as they are, and deletes what their history keeps.
 	history bool
@@ -46,7 +45,7 @@ func (d *deleter) forCommand(cmd *cobra.Command) *cobra.Command {
 
 // NewDeleteCommand returns the command 'atoll delete'.
 func NewDeleteCommand() *cobra.Command {
-	d := &deleter{data: new(string)}
+	d := &deleter{}
 	cmd := d.forCommand(&cobra.Command{
 		Use:   "delete IMAGE...",
 		Short: "Delete repositories, tags or images, also by patterns",
@@ -68,10 +67,9 @@ down ten seconds, unless you give --yes. It never waits for input.
 		Args:       cobra.MinimumNArgs(1),
 		RunE:       func(_ *cobra.Command, args []string) error { return d.deleteAll(args) },
 	})
-	cli.AddDataFlag(cmd.Flags(), d.data)
 	cmd.Flags().BoolVar(&d.dryRun, "dry-run", false, "show what would be deleted")
 	cmd.Flags().BoolVar(&d.history, "history", false, "delete only what history keeps of these repositories, for good")
-	return cmd
+	return cli.WithData(cmd)
 }
 
 // deleteAll deletes nothing before it has understood all arguments. It goes on after what the registry refuses.
@@ -118,13 +116,13 @@ func statusOf(err error) int {
 // expand returns what an argument names.
 func (d *deleter) expand(arg string) (found []reference.Reference, err error) {
 	if !strings.ContainsAny(arg, wildcards) {
-		ref, err := resolve(d.cmd.Context(), *d.data, arg, imagename.Parse)
+		ref, err := resolve(d.cmd.Context(), cli.Data(d.cmd), arg, imagename.Parse)
 		if err == nil && d.dryRun && (!d.forever || ref.Tag == "") {
 			err = d.exists(ref)
 		}
 		return []reference.Reference{ref}, err
 	}
-	_, arg = cli.CutHost(*d.data, arg)
+	_, arg = cli.CutHost(cli.Data(d.cmd), arg)
 	arg, digest, byDigest := strings.Cut(arg, "@")
 	pattern, tags, byTag := strings.Cut(arg, ":")
 	short := shortForm.MatchString(digest)
@@ -133,7 +131,7 @@ func (d *deleter) expand(arg string) (found []reference.Reference, err error) {
 	}
 	names, err := d.repositories(pattern)
 	if err == nil && short {
-		digest, err = completeDigest(d.cmd.Context(), *d.data, digest, names...)
+		digest, err = completeDigest(d.cmd.Context(), cli.Data(d.cmd), digest, names...)
 	}
 	for i := 0; i < len(names) && err == nil; i++ {
 		ref := reference.Reference{Repository: names[i], Digest: digest}
@@ -160,7 +158,7 @@ func (d *deleter) exists(ref reference.Reference) (err error) {
 		return err
 	}
 	in := contents.ListImagesInput{Repository: ref.Repository}
-	unlisted := cli.Pages(d.cmd.Context(), *d.data, contents.ListDeletedImages, in, func(page []contents.UntaggedImage) error {
+	unlisted := cli.Pages(d.cmd.Context(), cli.Data(d.cmd), contents.ListDeletedImages, in, func(page []contents.UntaggedImage) error {
 		if slices.ContainsFunc(page, func(m contents.UntaggedImage) bool { return ref.Digest == "" || m.Digest == ref.Digest }) {
 			err = nil
 		}
@@ -179,7 +177,7 @@ func (d *deleter) repositories(pattern string) (names []string, err error) {
 	}
 	if d.forever { // Usage also has the repositories that only history keeps.
 		above, _ := path.Split(literal(pattern))
-		rows, err := fetchUsage(d.cmd.Context(), *d.data, strings.TrimSuffix(above, "/"), 0)
+		rows, err := fetchUsage(d.cmd.Context(), cli.Data(d.cmd), strings.TrimSuffix(above, "/"), 0)
 		for _, row := range rows {
 			if !row.IsPrefix() && among.Has(row.Name) {
 				names = append(names, row.Name)
@@ -188,7 +186,7 @@ func (d *deleter) repositories(pattern string) (names []string, err error) {
 		return names, err
 	}
 	in := contents.ListRepositoriesInput{Search: strings.TrimSuffix(literal(pattern), "/")}
-	err = cli.Pages(d.cmd.Context(), *d.data, contents.ListRepositories, in, func(page []contents.Repository) error {
+	err = cli.Pages(d.cmd.Context(), cli.Data(d.cmd), contents.ListRepositories, in, func(page []contents.Repository) error {
 		for _, repository := range page {
 			if among.Has(repository.Name) {
 				names = append(names, repository.Name)
@@ -201,7 +199,7 @@ func (d *deleter) repositories(pattern string) (names []string, err error) {
 
 func (d *deleter) appendTags(found []reference.Reference, repository, pattern string) ([]reference.Reference, error) {
 	in := contents.ListTagsInput{Repository: repository, Prefix: literal(pattern)}
-	err := cli.Pages(d.cmd.Context(), *d.data, contents.ListTags, in, func(page []contents.Tag) error {
+	err := cli.Pages(d.cmd.Context(), cli.Data(d.cmd), contents.ListTags, in, func(page []contents.Tag) error {
 		for _, tag := range page {
 			switch matches, err := path.Match(pattern, tag.Name); {
 			case err != nil:
@@ -311,7 +309,7 @@ func (d *deleter) foresee(ref reference.Reference) error {
 		return nil
 	}
 	in := contents.ListTagsInput{Repository: ref.Repository, Prefix: ref.Tag}
-	return cli.Pages(d.cmd.Context(), *d.data, contents.ListTags, in, func(page []contents.Tag) error {
+	return cli.Pages(d.cmd.Context(), cli.Data(d.cmd), contents.ListTags, in, func(page []contents.Tag) error {
 		for _, tag := range page {
 			if tag.Immutable && (whole || tag.Name == ref.Tag || tag.Digest == ref.Digest) {
 				return &api.Error{Status: http.StatusConflict, Message: "this would be refused: tag " + tag.Name + " is immutable"}

@@ -16,7 +16,7 @@ import (
 // maxReadmeFileBytes is more than the cluster takes, so that it refuses a long README instead of getting its beginning.
 const maxReadmeFileBytes = 160 << 10
 
-func newRepositoryDescribeCommand(data *string) *cobra.Command {
+func newRepositoryDescribeCommand() *cobra.Command {
 	var readmeFile string
 	cmd := &cobra.Command{
 		Use:   "describe REPOSITORY [DESCRIPTION]",
@@ -27,7 +27,7 @@ then shows what its image says: that of the tag latest, or else the newest.`,
 		Example: "  atoll repository describe shop/api 'Catalogue, cart and orders' --readme README.md",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := imagename.Parse(*data, args[0])
+			ref, err := imagename.Parse(cli.Data(cmd), args[0])
 			if err != nil {
 				return err
 			}

@@ -28,14 +28,14 @@ func parseTag(data, text string) (reference.Reference, error) {
 	return ref, err
 }
 
-func newTagHistoryCommand(data *string) *cobra.Command {
+func newTagHistoryCommand() *cobra.Command {
 	return cli.WithJSON(&cobra.Command{
 		Use:     "history IMAGE",
 		Short:   "Show what a tag has pointed at, the newest change first",
 		Example: "  atoll tag history team/app:latest",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := parseTag(*data, args[0])
+			ref, err := parseTag(cli.Data(cmd), args[0])
 			if err != nil {
 				return err
 			}
@@ -69,7 +69,7 @@ func checkKnownTag(cmd *cobra.Command, ref reference.Reference) error {
 	return err
 }
 
-func newTagRestoreCommand(data *string) *cobra.Command {
+func newTagRestoreCommand() *cobra.Command {
 	var digest string
 	var at input.Moment
 	cmd := &cobra.Command{
@@ -81,12 +81,12 @@ change like any other, so a second one undoes the first.`,
 		Example: "  atoll tag restore team/app:latest\n  atoll tag restore team/app:latest --at '2026-03-01 14:30'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := parseTag(*data, args[0])
+			ref, err := parseTag(cli.Data(cmd), args[0])
 			if err := cmp.Or(err, cli.NotBoth(cmd, "digest", "at"), cli.NotBoth(cmd, "digest", "previous"), cli.NotBoth(cmd, "at", "previous")); err != nil {
 				return err
 			}
 			if cmd.Flags().Changed("digest") && reference.CheckDigest(digest) != nil {
-				if digest, err = digestInHistory(cmd, *data, ref, digest); err != nil {
+				if digest, err = digestInHistory(cmd, cli.Data(cmd), ref, digest); err != nil {
 					return fmt.Errorf("--digest: %w", err)
 				}
 			}
@@ -132,13 +132,13 @@ func digestInHistory(cmd *cobra.Command, data string, ref reference.Reference, b
 	return found[0], nil
 }
 
-func newImageRestoreCommand(data *string) *cobra.Command {
+func newImageRestoreCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "restore IMAGE",
 		Short: "Bring back a deleted image by its digest, without a tag",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := resolve(cmd.Context(), *data, args[0], imagename.Parse)
+			ref, err := resolve(cmd.Context(), cli.Data(cmd), args[0], imagename.Parse)
 			if err != nil || ref.Digest == "" {
 				return cmp.Or(err, fmt.Errorf("%s is not REPOSITORY@DIGEST: 'atoll image list --deleted' shows digests, and 'atoll tag restore' takes tags", args[0]))
 			}
@@ -153,7 +153,7 @@ func newImageRestoreCommand(data *string) *cobra.Command {
 	}
 }
 
-func newRepositoryRestoreCommand(data *string) *cobra.Command {
+func newRepositoryRestoreCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "restore REPOSITORY",
 		Short: "Bring back a deleted repository",
@@ -161,7 +161,7 @@ func newRepositoryRestoreCommand(data *string) *cobra.Command {
 pushed since stay as they are. This requires the push permission.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := imagename.Parse(*data, args[0])
+			ref, err := imagename.Parse(cli.Data(cmd), args[0])
 			if err != nil || ref.Tag != "" || ref.Digest != "" {
 				return cmp.Or(err, fmt.Errorf("%s is an image: restore it with 'atoll tag restore', or name only the repository", args[0]))
 			}

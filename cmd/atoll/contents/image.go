@@ -14,14 +14,11 @@ import (
 
 // NewImageCommand returns the command 'atoll image'.
 func NewImageCommand() *cobra.Command {
-	var data string
-	cmd := cli.NewGroup("image", "List, show, compare, delete and restore images",
+	return cli.WithData(cli.NewGroup("image", "List, show, compare, delete and restore images",
 		`IMAGE is REPOSITORY, REPOSITORY:TAG or REPOSITORY@DIGEST, with or without the registry's
 host. Without a tag or digest it is the tag latest.`,
-		newImageListCommand(&data), newImageShowCommand(&data), newImagePackagesCommand(&data), newImageVulnerabilitiesCommand(&data),
-		newImageCompareCommand(&data), newImageDeleteCommand(&data), newImageRestoreCommand(&data))
-	cli.AddDataFlag(cmd.PersistentFlags(), &data)
-	return cmd
+		newImageListCommand(), newImageShowCommand(), newImagePackagesCommand(), newImageVulnerabilitiesCommand(),
+		newImageCompareCommand(), newImageDeleteCommand(), newImageRestoreCommand()))
 }
 
 // fetchImage returns an image, and how people call it.
@@ -39,7 +36,7 @@ func fetchImage(cmd *cobra.Command, data, text, wantedPackage string) (*contents
 	return image, name, nil
 }
 
-func newImageShowCommand(data *string) *cobra.Command {
+func newImageShowCommand() *cobra.Command {
 	var wantedPackage string
 	cmd := &cobra.Command{
 		Use:   "show IMAGE",
@@ -53,7 +50,7 @@ say. With --json, that includes the README and a chart's values.`,
   atoll image show team/sboms:1.2 --package openssl`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			image, name, err := fetchImage(cmd, *data, args[0], wantedPackage)
+			image, name, err := fetchImage(cmd, cli.Data(cmd), args[0], wantedPackage)
 			if err != nil {
 				return err
 			}
@@ -64,8 +61,8 @@ say. With --json, that includes the README and a chart's values.`,
 	return cli.WithJSON(cmd)
 }
 
-func newImageDeleteCommand(data *string) *cobra.Command {
-	d := &deleter{data: data}
+func newImageDeleteCommand() *cobra.Command {
+	d := &deleter{}
 	return d.forCommand(&cobra.Command{
 		Use:   "delete IMAGE",
 		Short: "Delete an image with all tags that point at it",
@@ -74,7 +71,7 @@ An image with an immutable tag can't be deleted, nor one that an index lists.`,
 		Example: "  atoll image delete team/app:1.2",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := resolve(cmd.Context(), *data, args[0], imagename.Parse)
+			ref, err := resolve(cmd.Context(), cli.Data(cmd), args[0], imagename.Parse)
 			switch {
 			case err != nil:
 				return err

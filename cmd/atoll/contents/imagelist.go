@@ -11,7 +11,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/contents"
 )
 
-func newImageListCommand(data *string) *cobra.Command {
+func newImageListCommand() *cobra.Command {
 	var untagged, deleted bool
 	cmd := &cobra.Command{
 		Use:     "list REPOSITORY",
@@ -19,7 +19,7 @@ func newImageListCommand(data *string) *cobra.Command {
 		Example: "  atoll image list team/app --untagged",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := parse(*data, args[0])
+			ref, err := parse(cli.Data(cmd), args[0])
 			if err := cmp.Or(err, cli.NotBoth(cmd, "untagged", "deleted")); err != nil {
 				return err
 			}

@@ -15,12 +15,9 @@ import (
 
 // NewInventoryCommand returns the command 'atoll inventory'.
 func NewInventoryCommand() *cobra.Command {
-	var data string
-	cmd := cli.NewGroup("inventory", "See which layers have been read for their packages",
+	return cli.WithData(cli.NewGroup("inventory", "See which layers have been read for their packages",
 		`While the setting inventory is true, the nodes read each layer once, and list its packages.`,
-		newInventoryStatusCommand(&data), newInventoryRetryCommand())
-	cli.AddDataFlag(cmd.PersistentFlags(), &data)
-	return cmd
+		newInventoryStatusCommand(), newInventoryRetryCommand()))
 }
 
 // inventoryStatus is the answer of 'atoll inventory status'.
@@ -29,7 +26,7 @@ type inventoryStatus struct {
 	Unexamined []packages.UnexaminedLayer `json:"unexamined"`
 }
 
-func newInventoryStatusCommand(data *string) *cobra.Command {
+func newInventoryStatusCommand() *cobra.Command {
 	return cli.WithJSON(&cobra.Command{
 		Use:     "status",
 		Short:   "Count the layers, and list those that are not examined",
@@ -41,7 +38,7 @@ func newInventoryStatusCommand(data *string) *cobra.Command {
 			if status.Status, err = cli.Run(cmd, packages.GetInventory, api.None{}); err != nil {
 				return err
 			}
-			status.Unexamined, err = cli.All(cmd.Context(), *data, packages.ListUnexaminedLayers, api.Page{})
+			status.Unexamined, err = cli.All(cmd.Context(), cli.Data(cmd), packages.ListUnexaminedLayers, api.Page{})
 			if err != nil {
 				return err
 			}

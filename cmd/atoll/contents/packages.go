@@ -19,7 +19,7 @@ import (
 // waitingPause is the time between two questions about an image that waits to be read.
 const waitingPause = 250 * time.Millisecond
 
-func newImagePackagesCommand(data *string) *cobra.Command {
+func newImagePackagesCommand() *cobra.Command {
 	var platform, sbom string
 	var wait time.Duration
 	cmd := &cobra.Command{
@@ -37,7 +37,7 @@ SPDX 2.3 or CycloneDX 1.6 in JSON.`,
 			if cmd.Flags().Changed("sbom") && sbom != "spdx" && sbom != "cyclonedx" {
 				return fmt.Errorf("--sbom: %q is not spdx or cyclonedx", sbom)
 			}
-			ref, err := resolve(cmd.Context(), *data, args[0], parse)
+			ref, err := resolve(cmd.Context(), cli.Data(cmd), args[0], parse)
 			if err != nil {
 				return err
 			}

@@ -17,12 +17,9 @@ import (
 
 // NewRepositoryCommand returns the command 'atoll repository'.
 func NewRepositoryCommand() *cobra.Command {
-	var data string
-	cmd := cli.NewGroup("repository", "List, show, describe, delete and restore repositories", "",
-		newRepositoryListCommand(), newRepositoryShowCommand(&data), newRepositoryDescribeCommand(&data),
-		newRepositoryDeleteCommand(&data), newRepositoryRestoreCommand(&data))
-	cli.AddDataFlag(cmd.PersistentFlags(), &data)
-	return cmd
+	return cli.WithData(cli.NewGroup("repository", "List, show, describe, delete and restore repositories", "",
+		newRepositoryListCommand(), newRepositoryShowCommand(), newRepositoryDescribeCommand(),
+		newRepositoryDeleteCommand(), newRepositoryRestoreCommand()))
 }
 
 // choice is a flag that takes one of some words.
@@ -79,14 +76,14 @@ func tagCount(r contents.Repository) string {
 	return count
 }
 
-func newRepositoryShowCommand(data *string) *cobra.Command {
+func newRepositoryShowCommand() *cobra.Command {
 	var readme bool
 	cmd := &cobra.Command{
 		Use:   "show REPOSITORY",
 		Short: "Show a repository, and what you may do there",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := parse(*data, args[0])
+			ref, err := parse(cli.Data(cmd), args[0])
 			if err != nil {
 				return err
 			}
@@ -112,8 +109,8 @@ func newRepositoryShowCommand(data *string) *cobra.Command {
 	return cli.WithJSON(cmd)
 }
 
-func newRepositoryDeleteCommand(data *string) *cobra.Command {
-	d := &deleter{data: data}
+func newRepositoryDeleteCommand() *cobra.Command {
+	d := &deleter{}
 	return d.forCommand(&cobra.Command{
 		Use:   "delete REPOSITORY",
 		Short: "Delete a repository with all its images",
@@ -121,7 +118,7 @@ func newRepositoryDeleteCommand(data *string) *cobra.Command {
 refused while a tag is immutable.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			ref, err := imagename.Parse(*data, args[0])
+			ref, err := imagename.Parse(cli.Data(cmd), args[0])
 			if err != nil {
 				return err
 			}

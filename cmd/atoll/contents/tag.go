@@ -14,13 +14,11 @@ import (
 
 // NewTagCommand returns the command 'atoll tag'.
 func NewTagCommand() *cobra.Command {
-	var data string
-	cmd := cli.NewGroup("tag", "List, delete and restore tags", "", newTagListCommand(&data), newTagDeleteCommand(&data), newTagHistoryCommand(&data), newTagRestoreCommand(&data))
-	cli.AddDataFlag(cmd.PersistentFlags(), &data)
-	return cmd
+	return cli.WithData(cli.NewGroup("tag", "List, delete and restore tags", "",
+		newTagListCommand(), newTagDeleteCommand(), newTagHistoryCommand(), newTagRestoreCommand()))
 }
 
-func newTagListCommand(data *string) *cobra.Command {
+func newTagListCommand() *cobra.Command {
 	var order, prefix, contains string
 	orders := []string{"name", "newest", "version"}
 	cmd := &cobra.Command{
@@ -32,7 +30,7 @@ func newTagListCommand(data *string) *cobra.Command {
 			if !slices.Contains(orders, order) {
 				return fmt.Errorf("--order: %q is not one of %s", order, strings.Join(orders, ", "))
 			}
-			ref, err := parse(*data, args[0])
+			ref, err := parse(cli.Data(cmd), args[0])
 			if err != nil {
 				return err
 			}
@@ -57,8 +55,8 @@ func newTagListCommand(data *string) *cobra.Command {
 	return cli.WithJSON(cmd)
 }
 
-func newTagDeleteCommand(data *string) *cobra.Command {
-	d := &deleter{data: data}
+func newTagDeleteCommand() *cobra.Command {
+	d := &deleter{}
 	return d.forCommand(&cobra.Command{
 		Use:   "delete IMAGE",
 		Short: "Delete a tag, but not its image",
@@ -68,7 +66,7 @@ unless something else needs them.`,
 		Example: "  atoll tag delete team/app:1.2",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			ref, err := parseTag(*data, args[0])
+			ref, err := parseTag(cli.Data(cmd), args[0])
 			if err != nil {
 				return err
 			}

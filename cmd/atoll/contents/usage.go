@@ -42,7 +42,7 @@ of the last 90 days. For the cluster, operators also see when the disks will be 
 			}
 			_, prefix := cli.CutHost(cli.Data(cmd), strings.Join(args, ""))
 			if days {
-				return showDays(cmd, cli.Data(cmd), prefix, cli.WantsJSON(cmd))
+				return showDays(cmd, prefix)
 			}
 			rows, err := fetchUsage(cmd.Context(), cli.Data(cmd), strings.TrimSuffix(strings.TrimSuffix(prefix, "**"), "/"), int(depth))
 			if err != nil {

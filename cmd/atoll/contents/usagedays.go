@@ -25,18 +25,15 @@ type usageDays struct {
 }
 
 // showDays runs 'atoll usage --days'.
-func showDays(cmd *cobra.Command, data, prefix string, asJSON bool) error {
+func showDays(cmd *cobra.Command, prefix string) error {
 	if cmd.Flags().Changed("depth") || cmd.Flags().Changed("sort") {
 		return errors.New("--days shows one name by date: leave out --depth and --sort")
 	}
-	shown, err := fetchDays(cmd.Context(), data, strings.TrimSuffix(prefix, "/"))
+	shown, err := fetchDays(cmd.Context(), cli.Data(cmd), strings.TrimSuffix(prefix, "/"))
 	if err != nil {
 		return err
 	}
-	if asJSON {
-		return cli.PrintJSON(cmd.OutOrStdout(), shown)
-	}
-	return printDays(cmd.OutOrStdout(), shown)
+	return cli.Print(cmd, shown, func(w io.Writer) error { return printDays(w, shown) })
 }
 
 // fetchDays takes a name without a slash for a project, unless the caller may pull only the repository of that name.

@@ -14,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 )
 
-func newImageVulnerabilitiesCommand(data *string) *cobra.Command {
+func newImageVulnerabilitiesCommand() *cobra.Command {
 	var platform string
 	cmd := &cobra.Command{
 		Use: "vulnerabilities IMAGE", Short: "List the known vulnerabilities of an image's packages",
@@ -27,7 +27,7 @@ advisories are loaded. Findings alone don't make it fail.`,
   atoll image vulnerabilities team/app:1.2 --platform linux/arm64 --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := resolve(cmd.Context(), *data, args[0], parse)
+			ref, err := resolve(cmd.Context(), cli.Data(cmd), args[0], parse)
 			if err != nil {
 				return err
 			}

@@ -15,8 +15,8 @@ import (
 // settingFlags are the flags of 'atoll webhook add' and 'change'.
 type settingFlags struct {
 	webhooks.WebhookSettings
-	headers                  []string
-	data, secretFile, caFile string
+	headers            []string
+	secretFile, caFile string
 }
 
 func newAddCommand() *cobra.Command {
@@ -62,14 +62,13 @@ func save[In any](cmd *cobra.Command, op api.Op[In, webhooks.Webhook], in In) er
 func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	cmd.PreRunE = f.complete
 	flags := cmd.Flags()
-	cli.AddDataFlag(flags, &f.data)
 	flags.StringSliceVar(&f.Repositories, "repositories", nil, "only these repositories, or `PATTERNS` like team/**")
 	flags.StringSliceVar(&f.Actions, "actions", nil, "`ACTIONS` to send, of push, tag (pushes with a tag), delete, mount, pull, vulnerability")
 	flags.StringVar(&f.Format, "format", "", "`FORMAT` of events: docker or cloudevents")
 	flags.StringArrayVar(&f.headers, "header", nil, "send the header `NAME=VALUE`; can be repeated")
 	flags.StringVar(&f.secretFile, "secret-file", "", "sign requests with the secret in `FILE`")
 	flags.StringVar(&f.caFile, "ca", "", "trust the CA in `FILE` for the endpoint's certificate")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 // complete reads the headers and files.

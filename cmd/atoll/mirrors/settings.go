@@ -16,7 +16,7 @@ import (
 // settingFlags are the flags of 'atoll mirror add' and 'change'.
 type settingFlags struct {
 	mirrors.MirrorSettings
-	data, passwordFile, caFile string
+	passwordFile, caFile string
 }
 
 func newAddCommand() *cobra.Command {
@@ -64,7 +64,6 @@ func save[In any](cmd *cobra.Command, op api.Op[In, mirrors.Mirror], in In) erro
 func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	cmd.PreRunE = f.complete
 	flags := cmd.Flags()
-	cli.AddDataFlag(flags, &f.data)
 	flags.StringVar(&f.From, "from", "", "copy from the registry at `URL`")
 	flags.StringVar(&f.To, "to", "", "copy to the registry at `URL`")
 	cmd.MarkFlagsMutuallyExclusive("from", "to")
@@ -80,7 +79,7 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringVar(&f.Every, "every", "", "`TIME` between runs, like 30m or 1d")
 	f.Delete = flags.Bool("delete", false, "delete tags that match and that the source lacks")
 	f.OnChange = flags.Bool("on-change", false, "also copy each push at once; the source must be atoll")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 // given returns nil for a flag that is not on the command line.

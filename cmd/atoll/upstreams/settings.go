@@ -16,8 +16,8 @@ import (
 // settingFlags are the flags of 'atoll upstream add' and 'change'.
 type settingFlags struct {
 	upstreams.UpstreamSettings
-	isDefault                  bool
-	data, passwordFile, caFile string
+	isDefault            bool
+	passwordFile, caFile string
 }
 
 func newAddCommand() *cobra.Command {
@@ -73,7 +73,6 @@ func save[In any](cmd *cobra.Command, op api.Op[In, upstreams.Upstream], in In) 
 func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	cmd.PreRunE = f.complete
 	flags := cmd.Flags()
-	cli.AddDataFlag(flags, &f.data)
 	flags.StringVar(&f.User, "user", "", "log in at the upstream as `USER`")
 	flags.StringVar(&f.passwordFile, "password-file", "", "log in with the password or token in `FILE`")
 	flags.StringVar(&f.NodePasswordFile, "node-password-file", "", "log in with the password in the file `NAME` in each node's password-folder, which is read at each login")
@@ -82,7 +81,7 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringVar(&f.TTL, "ttl", "", "serve a tag for this `TIME` without a check, like 10m or 1d")
 	flags.StringSliceVar(&f.Repositories, "repositories", nil, "fetch only these names of the upstream, or `PATTERNS` like library/*")
 	flags.BoolVar(&f.isDefault, "default", false, "make this the default upstream, used for names that no repository here has, as docker's registry-mirrors requires")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 // complete reads the files.

@@ -68,7 +68,7 @@ func New(cfg Config) *Engine {
 func (e *Engine) Register(a *api.API) {
 	g := api.Group{API: a}
 	configfile.DumpConfiguration.HandlePointer(g, e.dump)
-	configfile.ApplyConfiguration.HandlePointer(g, func(ctx context.Context, in *struct{ Body configfile.ApplyRequest }) (*configfile.ApplyResult, error) {
+	configfile.ApplyConfiguration.HandlePointer(g, func(ctx context.Context, in *api.Body[configfile.ApplyRequest]) (*configfile.ApplyResult, error) {
 		answer, result, err := e.apply(ctx, in.Body)
 		if !in.Body.DryRun {
 			e.Runs.WithLabelValues(result).Inc()

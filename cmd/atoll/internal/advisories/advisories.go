@@ -18,14 +18,11 @@ import (
 
 // NewCommand returns the command 'atoll advisories'.
 func NewCommand() *cobra.Command {
-	var data string
-	cmd := cli.NewGroup("advisories", "Load the advisories that images are compared with",
+	return cli.WithData(cli.NewGroup("advisories", "Load the advisories that images are compared with",
 		`atoll finds vulnerabilities by comparing the packages of images with a feed of advisories,
 which it compiles from the bulk export of OSV. It ships with none, and fetches none unless you
 tell it to. To refresh the feed on a schedule, set advisories.source with 'atoll settings set'.`,
-		newLoadCommand(&data), newStatusCommand(), newUnloadCommand())
-	cli.AddDataFlag(cmd.PersistentFlags(), &data)
-	return cmd
+		newLoadCommand(), newStatusCommand(), newUnloadCommand()))
 }
 
 func newStatusCommand() *cobra.Command {

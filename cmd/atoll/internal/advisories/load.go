@@ -24,7 +24,7 @@ import (
 // watchPauses are those between two questions about the task.
 var watchPauses = loop.Backoff{First: 20 * time.Millisecond, Max: 2 * time.Second}
 
-func newLoadCommand(data *string) *cobra.Command {
+func newLoadCommand() *cobra.Command {
 	var asked vulnerabilities.Load
 	cmd := &cobra.Command{
 		Use: "load [FOLDER|URL|IMAGE]", Short: "Make a feed of advisories the active one",
@@ -44,7 +44,7 @@ A feed is refused if it is older than the active one, or has lost half of an eco
 			if len(args) > 0 {
 				asked.Source = args[0]
 			}
-			status, err := load(cmd.Context(), *data, asked)
+			status, err := load(cmd.Context(), cli.Data(cmd), asked)
 			if err != nil {
 				return err
 			}

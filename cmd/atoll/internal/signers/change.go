@@ -23,7 +23,6 @@ const maxFileBytes = 256 << 10
 // settingFlags are the flags of 'atoll signer add' and 'change'. Key, Root and CA name files until complete has read them.
 type settingFlags struct {
 	signers.SignerSettings
-	data string
 }
 
 func newAddCommand() *cobra.Command {
@@ -61,14 +60,13 @@ key stop counting at once. To move to a new key step by step, add it as a second
 func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	cmd.PreRunE = f.complete
 	flags := cmd.Flags()
-	cli.AddDataFlag(flags, &f.data)
 	flags.StringVar(&f.Key, "key", "", "`FILE` with a public key: ECDSA, RSA or Ed25519")
 	flags.StringVar(&f.Root, "root", "", "`FILE` with Sigstore's trusted root, for keyless signatures")
 	flags.StringVar(&f.CA, "ca", "", "`FILE` with the certificates of root CAs, for notation")
 	flags.StringVar(&f.Issuer, "issuer", "", "with --root, the `URL` of the OIDC issuer that certificates must name")
 	flags.StringVar(&f.Identity, "identity", "", "with --root, a `PATTERN` for the whole name in certificates, where * is any text; with --ca, their subject")
 	flags.StringSliceVar(&f.Repositories, "repositories", nil, "let its signatures count only in these repositories, or `PATTERNS` like team/**; ** for all")
-	return cli.WithJSON(cmd)
+	return cli.ForCluster(cmd)
 }
 
 // complete reads the files.
