@@ -117,7 +117,7 @@ func newRepositoryDeleteCommand() *cobra.Command {
 		Long: `Delete a repository with all its images and tags. This requires the admin permission there. It is
 refused while a tag is immutable.`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			ref, err := imagename.Parse(cli.Data(cmd), args[0])
 			if err != nil {
 				return err

@@ -65,7 +65,7 @@ immutable tag can't be deleted. With --forever, its current and earlier images a
 unless something else needs them.`,
 		Example: "  atoll tag delete team/app:1.2",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			ref, err := parseTag(cli.Data(cmd), args[0])
 			if err != nil {
 				return err
