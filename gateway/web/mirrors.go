@@ -24,7 +24,7 @@ func formWords(r *http.Request, field string) []string {
 // mirrorSettings reads the fields that a new mirror and a change have in common.
 func mirrorSettings(r *http.Request) mirrors.MirrorSettings {
 	return mirrors.MirrorSettings{
-		User: new(formText(r, "user")), Password: r.PostFormValue("password"), CA: formText(r, "ca"),
+		User: new(formText(r, "user")), Password: r.PostFormValue("password"), CA: formText(r, "ca"), NoCA: formText(r, "no-ca") != "",
 		NodePasswordFile: formText(r, "node-password-file"), Platforms: formWords(r, "platforms"),
 		Repositories: formWords(r, "repositories"), Tags: formWords(r, "tags"), Every: formText(r, "every"),
 		Delete: new(formText(r, "delete") != ""), OnChange: new(formText(r, "on-change") != ""),

@@ -19,6 +19,7 @@ func webhookSettings(r *http.Request) (s webhooks.WebhookSettings, err error) {
 	text := func(field string) string { return strings.TrimSpace(r.PostFormValue(field)) }
 	words := func(field string) []string { return strings.Fields(strings.ReplaceAll(text(field), ",", " ")) }
 	s = webhooks.WebhookSettings{URL: text("url"), Repositories: words("repositories"), Actions: words("actions"), Format: text("format"), Secret: text("secret"), CA: text("ca")}
+	s.NoCA = text("no-ca") != ""
 	s.Headers, err = webhooks.ParseHeaders(strings.Split(text("headers"), "\n"))
 	return s, err
 }

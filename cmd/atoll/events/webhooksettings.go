@@ -48,6 +48,8 @@ func newChangeCommand() *cobra.Command {
 		},
 	})
 	cmd.Flags().StringVar(&f.URL, "url", "", "send to this `URL`; headers have to be given again")
+	cmd.Flags().BoolVar(&f.NoCA, "no-ca", false, "forget the CA that was given with --ca")
+	cmd.MarkFlagsMutuallyExclusive("ca", "no-ca")
 	return cmd
 }
 

@@ -43,7 +43,7 @@ the source is a different cluster than before.`,
 
 func newChangeCommand() *cobra.Command {
 	var f settingFlags
-	return f.addTo(&cobra.Command{
+	cmd := f.addTo(&cobra.Command{
 		Use: "change NAME", Short: "Change some settings of a mirror, and run it",
 		Example: "  atoll mirror change west --password-file new.secret --delete=false",
 		Args:    cobra.ExactArgs(1),
@@ -51,6 +51,9 @@ func newChangeCommand() *cobra.Command {
 			return save(cmd, mirrors.ChangeMirror, mirrors.ChangeMirrorInput{Named: mirrors.Named{Name: args[0]}, Body: f.MirrorSettings})
 		},
 	})
+	cmd.Flags().BoolVar(&f.NoCA, "no-ca", false, "forget the CA that was given with --ca")
+	cmd.MarkFlagsMutuallyExclusive("ca", "no-ca")
+	return cmd
 }
 
 func save[In any](cmd *cobra.Command, op api.Op[In, mirrors.Mirror], in In) error {

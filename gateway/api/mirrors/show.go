@@ -19,6 +19,7 @@ type Mirror struct {
 	From         string   `json:"from,omitempty"`
 	To           string   `json:"to,omitempty"`
 	User         string   `json:"user,omitempty"`
+	OwnCA        bool     `json:"own_ca,omitempty" doc:"It was given a CA."`
 	Repositories []string `json:"repositories"`
 	Tags         []string `json:"tags"`
 	Prefix       string   `json:"prefix,omitempty"`
@@ -119,7 +120,7 @@ func runOf(r *proto.MirrorRun) *MirrorRun {
 
 func mirrorOf(m *proto.Mirror, p *proto.MirrorProgress) *Mirror {
 	shown := &Mirror{
-		Name: m.Name, Revision: m.Revision, From: m.Url, User: m.User, Repositories: m.Repositories, Tags: m.Tags, Prefix: m.Prefix,
+		Name: m.Name, Revision: m.Revision, From: m.Url, User: m.User, OwnCA: m.Ca != "", Repositories: m.Repositories, Tags: m.Tags, Prefix: m.Prefix,
 		Every: policy.FormatAge(mirror.Every(m)), Delete: m.Deletes, OnChange: m.OnChange, NodePasswordFile: m.PasswordFile, Platforms: m.Platforms,
 		State: "paused", Last: runOf(p.GetLast()), Complete: timeOf(p.GetCompleteUnixMs()),
 		CopiedTags: p.GetTags(), CopiedBytes: p.GetBytes(), DeletedTags: p.GetDeleted(),

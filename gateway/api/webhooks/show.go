@@ -24,6 +24,7 @@ type Webhook struct {
 	Format        string     `json:"format"`
 	Headers       []string   `json:"headers,omitempty" doc:"Their names."`
 	Signed        bool       `json:"signed"`
+	OwnCA         bool       `json:"own_ca,omitempty" doc:"It was given a CA."`
 	Account       string     `json:"account,omitempty" doc:"Who has set its URL."`
 	State         string     `json:"state" doc:"active, failing, refusing (while events are set aside) or paused."`
 	FailingSince  time.Time  `json:"failing_since,omitzero"`
@@ -78,7 +79,7 @@ func (r *routes) describe(hook *proto.Webhook, refused int) (*Webhook, error) {
 		Name: hook.GetName(), Project: hook.GetProject(), Endpoint: webhook.Endpoint(hook), Repositories: hook.GetRepositories(), Actions: hook.GetActions(), Format: hook.GetFormat(),
 		Headers: slices.Sorted(maps.Keys(hook.GetHeaders())), Signed: hook.GetSecret() != "", Account: hook.GetAccount(), State: "active",
 		Waiting: report.Waiting, WaitingAtMost: report.AtMost, Oldest: report.Oldest, SetAside: report.SetAside,
-		Delivered: report.GetDelivered(), Failed: report.GetFailed(), Dropped: report.GetDropped(),
+		Delivered: report.GetDelivered(), Failed: report.GetFailed(), Dropped: report.GetDropped(), OwnCA: hook.GetCa() != "",
 	}
 	switch since := report.GetFailingSinceUnixMs(); {
 	case hook.GetPaused():
