@@ -46,7 +46,7 @@ var (
 )
 
 // ChangeMirrorInput is the input of ChangeMirror.
-type ChangeMirrorInput = struct {
+type ChangeMirrorInput struct {
 	Named
 	Body MirrorSettings
 }

@@ -82,10 +82,7 @@ func (r *routes) add(ctx context.Context, in *struct{ Body NewMirror }) (*Mirror
 	return r.putWith(ctx, "add", &proto.Mirror{Name: in.Body.Name}, in.Body.MirrorSettings)
 }
 
-func (r *routes) change(ctx context.Context, in *struct {
-	Named
-	Body MirrorSettings
-}) (*Mirror, error) {
+func (r *routes) change(ctx context.Context, in *ChangeMirrorInput) (*Mirror, error) {
 	m, err := r.find(ctx, in.Name)
 	if err != nil {
 		return nil, err

@@ -53,9 +53,9 @@ func (c ProjectChange) applyEntries(p *proto.Project) error {
 	case c.EntryChange == EntryChange{}:
 		return nil
 	case c.Rules != nil:
-		return api.Invalid("%s", errors.New("the change has both all rules and single entries: send one of them"))
+		return api.Invalid("the change has both all rules and single entries: send one of them")
 	case c.Revision == 0 && (c.RemoveImmutable != 0 || c.RemoveRetention != 0):
-		return api.Invalid("%s", errors.New("the numbers of entries change: send the revision in which you have read them"))
+		return api.Invalid("the numbers of entries change: send the revision in which you have read them")
 	}
 	add := &proto.Policy{}
 	if e := c.AddImmutable; e != nil {

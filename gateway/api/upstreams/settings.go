@@ -59,32 +59,26 @@ func (r *routes) add(ctx context.Context, in *struct{ Body NewUpstream }) (*Upst
 		return nil, &api.Error{Status: http.StatusConflict, Code: "name_taken", Message: "there is an upstream " + name + " already: change it, or choose another name"}
 	}
 	added := &proto.Upstream{Name: name, TtlMs: DefaultTTL.Milliseconds(), Default: name == upstream.Hub && !r.Names().HasDefault()}
-	return r.put(ctx, "add", added, in.Body.UpstreamSettings)
+	return r.put(ctx, added, in.Body.UpstreamSettings)
 }
 
-func (r *routes) change(ctx context.Context, in *struct {
-	Named
-	Body UpstreamSettings
-}) (*Upstream, error) {
+func (r *routes) change(ctx context.Context, in *ChangeUpstreamInput) (*Upstream, error) {
 	found, err := r.find(ctx, in.Name)
 	if err != nil {
 		return nil, err
 	}
-	return r.put(ctx, "change", found, in.Body)
+	return r.put(ctx, found, in.Body)
 }
 
-func (r *routes) put(ctx context.Context, verb string, u *proto.Upstream, settings UpstreamSettings) (*Upstream, error) {
+func (r *routes) put(ctx context.Context, u *proto.Upstream, settings UpstreamSettings) (*Upstream, error) {
 	if err := cmp.Or(settings.Merge(u), upstream.Check(u, r.Guard), r.Passwords.Check(settings.NodePasswordFile)); err != nil {
-		return nil, invalid(err.Error())
-	}
-	if err := r.trail.CheckAudit(); err != nil {
-		return nil, err
+		return nil, api.Invalid("%v", err)
 	}
 	former := r.Names().Default()
 	err := r.Store.PutUpstream(ctx, u)
-	r.trail.RecordChange(ctx, "upstream "+verb, u.GetName(), fmt.Sprintf("%s from %s as %s", strings.Join(u.GetRepositories(), ", "), u.GetUrl(), cmp.Or(u.GetUser(), "anonymous")), err)
+	api.Record(ctx, u.GetName(), fmt.Sprintf("%s from %s as %s", strings.Join(u.GetRepositories(), ", "), u.GetUrl(), cmp.Or(u.GetUser(), "anonymous")), err)
 	if errors.Is(err, metadata.ErrInvalid) {
-		err = invalid(strings.TrimPrefix(err.Error(), metadata.ErrInvalid.Error()+": "))
+		err = api.Invalid("%s", strings.TrimPrefix(err.Error(), metadata.ErrInvalid.Error()+": "))
 	}
 	shown := r.describe(upstream.Report{Upstream: u})
 	if err == nil && u.GetDefault() && (former.GetName() != u.GetName() || former.GetUrl() != u.GetUrl()) {
@@ -115,8 +109,4 @@ func (r *routes) uncheckedProjects(name string) []string {
 	}
 	return []string{fmt.Sprintf("these projects of users have images: %s. The next pull or push of each repository asks %s whether it has that name too, "+
 		"and is refused if it has, or does not answer. 'atoll project change NAME --adopt' lets a project keep its names", strings.Join(affected, ", "), name)}
-}
-
-func invalid(message string) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: message}
 }

@@ -21,7 +21,6 @@ type Trail api.Trail
 
 type routes struct {
 	*upstream.Upstreams
-	trail Trail
 }
 
 // Named has a request name an upstream.
@@ -67,10 +66,10 @@ var (
 	ListUpstreams = api.Op[api.Page, api.List[Upstream]]{ID: "listUpstreams", Method: "GET", Path: "/upstreams", Needs: api.NeedsOperate,
 		Summary: "The upstreams by name, with their limits and last errors."}
 	AddUpstream = api.Op[api.Body[NewUpstream], Upstream]{ID: "addUpstream", Method: "POST", Path: "/upstreams", Needs: api.NeedsOperate,
-		On: api.Unrestricted("repositories"), Audit: "upstream add", OwnAudit: true,
+		On: api.Unrestricted("repositories"), Audit: "upstream add",
 		Summary: "Add an upstream. It is first asked when a client pulls."}
 	ChangeUpstream = api.Op[ChangeUpstreamInput, Upstream]{ID: "changeUpstream", Method: "PATCH", Path: "/upstreams/{name}",
-		Needs: api.NeedsOperate, On: api.Unrestricted("repositories"), Audit: "upstream change", OwnAudit: true,
+		Needs: api.NeedsOperate, On: api.Unrestricted("repositories"), Audit: "upstream change",
 		Summary: "Change the given settings of an upstream. What is cached stays."}
 	CheckUpstream = api.Op[CheckUpstreamInput, diagnosis.Diagnosis]{ID: "checkUpstream", Method: "POST", Path: "/upstreams/{name}/check",
 		Needs: api.NeedsOperate, Audit: api.NoAudit, Summary: "Try each step of a pull at the upstream, and cache nothing."}
@@ -79,14 +78,14 @@ var (
 )
 
 // ChangeUpstreamInput is the input of ChangeUpstream.
-type ChangeUpstreamInput = struct {
+type ChangeUpstreamInput struct {
 	Named
 	Body UpstreamSettings
 }
 
 // Register adds the routes to the API.
 func Register(a *api.API, upstreams *upstream.Upstreams, trail Trail) {
-	r := &routes{upstreams, trail}
+	r := &routes{upstreams}
 	g := api.Group{API: a, Trail: trail}
 	ListUpstreams.Handle(g, r.list)
 	AddUpstream.HandlePointer(g, r.add)
@@ -147,7 +146,7 @@ func (r *routes) check(ctx context.Context, in *CheckUpstreamInput) (*diagnosis.
 	defer cancel()
 	found, err := r.Diagnose(ctx, u, in.Image)
 	if err != nil {
-		return nil, invalid(err.Error())
+		return nil, api.Invalid("%v", err)
 	}
 	return found, nil
 }

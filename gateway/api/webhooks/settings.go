@@ -44,19 +44,15 @@ func ParseHeaders(lines []string) (map[string]string, error) {
 		}
 		at := strings.IndexAny(line, "=:")
 		if at < 0 {
-			return nil, invalid("a header has no value: write NAME=VALUE")
+			return nil, api.Invalid("a header has no value: write NAME=VALUE")
 		}
 		name := http.CanonicalHeaderKey(strings.TrimSpace(line[:at]))
 		if _, twice := headers[name]; twice {
-			return nil, invalid("a header is given twice: join its values with a comma")
+			return nil, api.Invalid("a header is given twice: join its values with a comma")
 		}
 		headers[name] = strings.TrimSpace(line[at+1:])
 	}
 	return headers, nil
-}
-
-func invalid(message string) error {
-	return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: message}
 }
 
 // Merge sets what is given in a record, and the defaults of what it still lacks. The API and apply both call it.
@@ -72,7 +68,7 @@ func (s WebhookSettings) Merge(hook *proto.Webhook) error {
 	if len(s.Headers) > 0 {
 		hook.Headers = s.Headers
 	} else if len(hook.GetHeaders()) > 0 && hook.GetUrl() != oldURL {
-		return invalid("its headers are secret, and not sent to another URL: give them again with it")
+		return api.Invalid("its headers are secret, and not sent to another URL: give them again with it")
 	}
 	return nil
 }
@@ -135,10 +131,7 @@ func (r *routes) checkManager(ctx context.Context, hook *proto.Webhook) (project
 	return 0, &api.Error{Status: http.StatusForbidden, Code: "denied", Message: message}
 }
 
-func (r *routes) changeSettings(ctx context.Context, in *struct {
-	Named
-	Body WebhookSettings
-}) (*Webhook, error) {
+func (r *routes) changeSettings(ctx context.Context, in *ChangeWebhookInput) (*Webhook, error) {
 	hook, err := r.find(ctx, in.Name)
 	if err != nil {
 		return nil, err
@@ -152,7 +145,7 @@ func (r *routes) put(ctx context.Context, verb string, hook *proto.Webhook, sett
 		return nil, err
 	}
 	if err := webhook.Check(hook, r.hooks.Guard); err != nil {
-		return nil, invalid(err.Error())
+		return nil, api.Invalid("%v", err)
 	}
 	projectRevision, err := r.checkManager(ctx, hook)
 	if err != nil {

@@ -53,7 +53,7 @@ var (
 )
 
 // ChangeWebhookInput is the input of ChangeWebhook.
-type ChangeWebhookInput = struct {
+type ChangeWebhookInput struct {
 	Named
 	Body WebhookSettings
 }
