@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// BenchmarkPropose measures commits of three nodes on one machine.
+// BenchmarkPropose measures commits of three nodes on one machine, with a network in memory.
 func BenchmarkPropose(b *testing.B) {
 	for _, proposers := range []int{1, 16, 64} {
 		b.Run(fmt.Sprintf("proposers=%d", proposers), func(b *testing.B) {

@@ -3,9 +3,7 @@ package consensus
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,34 +19,19 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/node/ramdisk"
 )
 
 func TestMain(m *testing.M) {
-	if flag.Parse(); !needtest.All() { // These tests wait for elections most of the time.
-		if err := flag.Set("test.parallel", "4"); err != nil {
-			panic(err)
-		}
-		flag.Parse() // again, so that -parallel counts if it is given
-	}
 	ramdisk.Use()
 	os.Exit(m.Run())
-}
-
-// parallelIfShort is for tests that need a steady leader. Beside the long tests, a busy machine would depose it.
-func parallelIfShort(t *testing.T) {
-	t.Helper()
-	if !needtest.All() {
-		t.Parallel()
-	}
 }
 
 // testTimeout is how long a test waits for anything.
 const testTimeout = time.Minute
 
-// cluster is some replicas in this process, on real disks and TCP.
+// cluster is some replicas in this process, on real disks and a network in memory.
 type cluster struct {
 	t       testing.TB
 	dir     string
@@ -81,7 +64,7 @@ type testNode struct {
 }
 
 func newCluster(t testing.TB, configure func(cfg *Config)) *cluster {
-	c := &cluster{t: t, dir: t.TempDir(), network: newTestNetwork(), nodes: make(map[string]*testNode), configure: configure}
+	c := &cluster{t: t, dir: t.TempDir(), network: newTestNetwork(t), nodes: make(map[string]*testNode), configure: configure}
 	t.Cleanup(func() {
 		for _, node := range c.nodes {
 			node.kill()
@@ -98,8 +81,7 @@ func testLogger(id string) zerolog.Logger {
 	return zerolog.New(zerolog.ConsoleWriter{Out: os.Stderr, TimeFormat: "05.000"}).With().Timestamp().Str("node", id).Logger()
 }
 
-// config is quick enough for tests, and patient enough for two busy cores under
-// the race detector.
+// config has shorter timeouts than the default.
 func (c *cluster) config(id string) Config {
 	cfg := DefaultConfig()
 	cfg.NodeID, cfg.Dir, cfg.Logger = id, filepath.Join(c.dir, id, "raft"), testLogger(id)
@@ -114,15 +96,6 @@ func (c *cluster) config(id string) Config {
 	return cfg
 }
 
-// addresses counts the calls of ownAddress.
-var addresses atomic.Uint32
-
-// ownAddress returns any port of a loopback address for one node alone, so that no other test gets its port while it is down.
-func ownAddress() string {
-	n := addresses.Add(1)
-	return fmt.Sprintf("127.200.%d.%d:0", n/250%250, 1+n%250)
-}
-
 // open starts a node on what its folder holds.
 func (c *cluster) open(id string) (*testNode, error) {
 	n := &testNode{id: id}
@@ -135,28 +108,25 @@ func (c *cluster) open(id string) (*testNode, error) {
 		c.wrapMachine(machine)
 	}
 	old := c.nodes[id]
-	listen := ownAddress()
+	listen := newAddress
 	if old != nil {
 		listen = old.address
 	}
-	var listener net.Listener
-	waittest.For(c.t, testTimeout, "listen on "+listen, func() bool {
-		listener, err = net.Listen("tcp", listen)
-		return err == nil
-	})
-	services, err := net.Listen("tcp", ownAddress())
+	host := c.network.Host(id)
+	listener, err := host.Listen(listen)
 	if err != nil {
 		return nil, err
 	}
 	n.address = listener.Addr().String()
-	c.network.mu.Lock()
-	c.network.nodes[n.address] = testAddress{id: id, grpc: services.Addr().String()}
-	c.network.mu.Unlock()
+	services, err := host.Listen(grpcAddress(n.address))
+	if err != nil {
+		return nil, err
+	}
 	cfg := c.config(id)
 	if n.group = cfg.GroupID; n.group == nil {
 		n.group = func() string { return "" }
 	}
-	n.network = &endpoint{id: id, group: n.group, network: c.network, listener: listener, conns: make(map[string]*grpc.ClientConn)}
+	n.network = &endpoint{group: n.group, host: host, listener: listener, conns: make(map[string]*grpc.ClientConn)}
 	cfg.Address, cfg.Fatal = n.address, n.fatal
 	if n.Replica, err = Open(cfg, machine, n.network); err != nil {
 		n.network.close()
@@ -164,6 +134,7 @@ func (c *cluster) open(id string) (*testNode, error) {
 		return nil, errors.Join(err, machine.Close())
 	}
 	n.server = grpc.NewServer(grpc.UnaryInterceptor(func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+		time.Sleep(time.Duration(c.callDelay.Load()))
 		if !n.serving.TryRLock() {
 			return nil, status.Error(codes.Unavailable, "the node is killed")
 		}
@@ -171,7 +142,6 @@ func (c *cluster) open(id string) (*testNode, error) {
 		if own, callers := n.group(), metadata.ValueFromIncomingContext(ctx, "group"); !slices.Equal(callers, []string{own}) {
 			return nil, status.Errorf(codes.PermissionDenied, "the caller is of group %q, this node of %q", callers, own)
 		}
-		time.Sleep(time.Duration(c.callDelay.Load()))
 		return next(ctx, request)
 	}))
 	n.Register(n.server)
@@ -220,12 +190,19 @@ func (n *testNode) kill() {
 	n.network.close()
 	n.localReads.close()
 	n.leaderReads.close()
-	n.serving.Lock()
+	n.stopServing()
 	n.guard.history.close()
 	n.guard.commits.close()
 	n.storage.disk.Close()
 	n.machine.Close()
 	n.stop = nil
+}
+
+// stopServing waits for the calls that are under way, and refuses later ones. A wait in Lock would stop the clock.
+func (n *testNode) stopServing() {
+	for !n.serving.TryLock() {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // form starts n nodes as one cluster and waits until all that may vote do.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
@@ -14,8 +15,9 @@ import (
 func taciturn(cfg *Config) { cfg.CommitTimeout = 2 * testTimeout }
 
 // A read on a follower does not wait for the leader to tell what is committed: the answer to the read says it.
-func TestReadsBringCommitIndex(t *testing.T) {
-	parallelIfShort(t)
+func TestReadsBringCommitIndex(t *testing.T) { nettest.Run(t, testReadsBringCommitIndex) }
+
+func testReadsBringCommitIndex(t *testing.T) {
 	for _, voters := range []int{3, 5} {
 		c := form(t, voters, taciturn)
 		for i, node := range c.followers() {
@@ -35,7 +37,9 @@ func TestReadsBringCommitIndex(t *testing.T) {
 }
 
 // A notice is kept until its entry has arrived, and dropped if it is of another term or leader.
-func TestNoticeWaitsForItsEntry(t *testing.T) {
+func TestNoticeWaitsForItsEntry(t *testing.T) { nettest.Run(t, testNoticeWaitsForItsEntry) }
+
+func testNoticeWaitsForItsEntry(t *testing.T) {
 	c := form(t, 3, taciturn)
 	leader, node := c.leader(), c.followers()[0]
 	c.propose(leader, "add x")
@@ -70,7 +74,9 @@ func (n *commitNotices) index() uint64 {
 }
 
 // Raft refuses a notice of an entry that is not in its log, or has another term there.
-func TestRaftChecksNotices(t *testing.T) {
+func TestRaftChecksNotices(t *testing.T) { nettest.Run(t, testRaftChecksNotices) }
+
+func testRaftChecksNotices(t *testing.T) {
 	c := form(t, 3, taciturn)
 	first := c.leader()
 	c.propose(first, "add x")

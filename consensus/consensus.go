@@ -207,7 +207,7 @@ func (r *Replica) start(sm StateMachine) error {
 	r.watchElections()
 	return r.life.arm(func() {
 		r.raft.Shutdown()
-		_ = r.streams.Close()
+		_ = transport.Close() // It closes the streams too.
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
 // close ends a node in order, as a process does that was told to stop.
@@ -36,8 +36,9 @@ func (n *testNode) close(t *testing.T) {
 	n.stop = nil
 }
 
-func TestOneNode(t *testing.T) {
-	t.Parallel()
+func TestOneNode(t *testing.T) { nettest.Run(t, testOneNode) }
+
+func testOneNode(t *testing.T) {
 	c := newCluster(t, nil)
 	node := c.start("n1")
 	if node.HasState() {
@@ -77,8 +78,9 @@ func TestOneNode(t *testing.T) {
 }
 
 // A leader that is told to stop hands over first, so that nobody notices.
-func TestCloseHandsOver(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
+func TestCloseHandsOver(t *testing.T) { nettest.Run(t, testCloseHandsOver) }
+
+func testCloseHandsOver(t *testing.T) {
 	c := form(t, 3, func(cfg *Config) { // No election would come in time.
 		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLease = 2*testTimeout, 2*testTimeout, 2*testTimeout
 		cfg.NetworkTimeout, cfg.ConfirmTimeout, cfg.ProposeTimeout = testTimeout, testTimeout, testTimeout
@@ -93,8 +95,9 @@ func TestCloseHandsOver(t *testing.T) {
 	}
 }
 
-func TestAllKilledAtOnce(t *testing.T) {
-	t.Parallel()
+func TestAllKilledAtOnce(t *testing.T) { nettest.Run(t, testAllKilledAtOnce) }
+
+func testAllKilledAtOnce(t *testing.T) {
 	c := form(t, 3, nil)
 	for range 10 {
 		c.propose(c.leader(), "add x")
@@ -165,7 +168,7 @@ func TestOpenRefuses(t *testing.T) {
 			}
 		}, nil, "raft.db"},
 	} {
-		t.Run(test.name, func(t *testing.T) {
+		nettest.Subtest(t, test.name, func(t *testing.T) {
 			c := form(t, 1, eager)
 			node := c.nodes["n1"]
 			for range 40 {
@@ -182,7 +185,9 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-func TestOpenRefusesALockedLog(t *testing.T) {
+func TestOpenRefusesALockedLog(t *testing.T) { nettest.Run(t, testOpenRefusesALockedLog) }
+
+func testOpenRefusesALockedLog(t *testing.T) {
 	c := form(t, 1, nil)
 	if _, err := openLog(c.nodes["n1"].cfg.Dir); err == nil || !strings.Contains(err.Error(), "another process") {
 		t.Fatalf("err %v", err)
@@ -191,8 +196,9 @@ func TestOpenRefusesALockedLog(t *testing.T) {
 
 // A log that was put back from a copy gives out log indexes a second time. The
 // state machine would skip those commands; the node stops instead.
-func TestRolledBackLogIsFound(t *testing.T) {
-	t.Parallel()
+func TestRolledBackLogIsFound(t *testing.T) { nettest.Run(t, testRolledBackLogIsFound) }
+
+func testRolledBackLogIsFound(t *testing.T) {
 	c := form(t, 1, nil)
 	dir := filepath.Join(c.dir, "n1", "raft")
 	node := c.nodes["n1"]
@@ -231,8 +237,9 @@ func TestRolledBackLogIsFound(t *testing.T) {
 
 // One flipped bit in the newer root of the log's file makes bbolt go back to the
 // older one, without a word.
-func TestLostRootIsFound(t *testing.T) {
-	t.Parallel()
+func TestLostRootIsFound(t *testing.T) { nettest.Run(t, testLostRootIsFound) }
+
+func testLostRootIsFound(t *testing.T) {
 	c := form(t, 1, nil)
 	node := c.nodes["n1"]
 	for range 10 {
@@ -312,8 +319,9 @@ func TestRaftLogger(t *testing.T) {
 }
 
 // The library offers the term of the last entry only in its stats. This fails if it renames their keys.
-func TestStatsNameTheLastEntry(t *testing.T) {
-	t.Parallel()
+func TestStatsNameTheLastEntry(t *testing.T) { nettest.Run(t, testStatsNameTheLastEntry) }
+
+func testStatsNameTheLastEntry(t *testing.T) {
 	c := form(t, 1, nil)
 	leader := c.leader()
 	c.propose(leader, "add x")

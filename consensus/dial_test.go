@@ -6,18 +6,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // move starts a node, which must have been killed, at another address.
 func (c *cluster) move(id string) *testNode {
 	c.t.Helper()
-	c.nodes[id].address = ownAddress()
+	c.nodes[id].address = newAddress
 	return c.start(id)
 }
 
 // A node that died just before it was to lead holds nobody up, and does not take over when it is back.
-func TestHandoverToADeadNode(t *testing.T) {
+func TestHandoverToADeadNode(t *testing.T) { nettest.Run(t, testHandoverToADeadNode) }
+
+func testHandoverToADeadNode(t *testing.T) {
 	c := form(t, 3, nil)
 	leader := c.leader()
 	heir := c.followers()[0]
@@ -43,7 +46,9 @@ func TestHandoverToADeadNode(t *testing.T) {
 }
 
 // What the leader began to connect to before a node moved goes on where the node is.
-func TestEntriesFollowANodeThatMoves(t *testing.T) {
+func TestEntriesFollowANodeThatMoves(t *testing.T) { nettest.Run(t, testEntriesFollowANodeThatMoves) }
+
+func testEntriesFollowANodeThatMoves(t *testing.T) {
 	c := form(t, 3, nil)
 	moving := c.followers()[0].id
 	c.nodes[moving].kill()
@@ -61,8 +66,9 @@ func TestEntriesFollowANodeThatMoves(t *testing.T) {
 
 // All nodes come back elsewhere: they find each other by what else is known of them, and then the
 // configuration has their new addresses.
-func TestAllNodesMove(t *testing.T) {
-	t.Parallel()
+func TestAllNodesMove(t *testing.T) { nettest.Run(t, testAllNodesMove) }
+
+func testAllNodesMove(t *testing.T) {
 	var known sync.Map // address by id
 	c := form(t, 3, func(cfg *Config) {
 		cfg.Whereabouts = func(id, address string) []string {

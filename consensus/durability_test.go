@@ -9,13 +9,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // An entry counts only when it is on the disks of a majority, and followers get it only when it is on the leader's.
 func TestNothingIsCommittedBeforeItIsDurable(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct{ nodes, slow int }{"alone": {1, 0}, "slow leader": {2, 0}, "slow follower": {2, 1}} {
-		t.Run(name, func(t *testing.T) {
+		nettest.Subtest(t, name, func(t *testing.T) {
 			logs := map[string]*faultyLog{"n1": {}, "n2": {}}
 			c := form(t, test.nodes, func(cfg *Config) { faulty(cfg.NodeID, logs[cfg.NodeID])(cfg); cfg.LogWriteTimeout = time.Minute })
 			leader := c.leader()
@@ -47,6 +49,10 @@ func TestNothingIsCommittedBeforeItIsDurable(t *testing.T) {
 
 // While Raft's main loop is busy, only heartbeats that change nothing are handled beside it.
 func TestHeartbeatOfANewLeaderWaitsInLine(t *testing.T) {
+	nettest.Run(t, testHeartbeatOfANewLeaderWaitsInLine)
+}
+
+func testHeartbeatOfANewLeaderWaitsInLine(t *testing.T) {
 	log := &faultyLog{}
 	c := form(t, 1, func(cfg *Config) { faulty("n1", log)(cfg); cfg.LogWriteTimeout = time.Minute })
 	leader, other, hang := c.leader(), c.start("n2"), make(chan struct{})

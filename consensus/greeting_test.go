@@ -9,15 +9,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // A voter whose disk is gone answers at its old address under a new id. Its vote
 // would make a leader of a node that lacks what the lost one acknowledged.
-func TestWipedVoterHasNoVote(t *testing.T) {
-	t.Parallel()
-	needtest.Slow(t, "waits for several elections in vain")
+func TestWipedVoterHasNoVote(t *testing.T) { nettest.Run(t, testWipedVoterHasNoVote) }
+
+func testWipedVoterHasNoVote(t *testing.T) {
 	c := form(t, 3, nil)
 	leader := c.leader()
 	lagging, wiped := c.followers()[0], c.followers()[1]
@@ -62,17 +62,19 @@ func TestWipedVoterHasNoVote(t *testing.T) {
 }
 
 // Whoever says nothing, or rubbish, holds up nobody and gets nothing.
-func TestGreetings(t *testing.T) {
+func TestGreetings(t *testing.T) { nettest.Run(t, testGreetings) }
+
+func testGreetings(t *testing.T) {
 	c := form(t, 1, nil)
 	n := c.leader()
 	for _, sent := range []string{"", "\x00", "\x02n2", "\xffshort", "\x00\x00\x00\x00"} {
-		conn, err := net.Dial("tcp", n.address)
+		conn, err := n.network.Dial(n.address, testTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}
 		// The node may have heard enough and hung up before all is sent.
 		_, _ = conn.Write([]byte(sent))
-		_ = conn.(*net.TCPConn).CloseWrite()
+		_ = conn.(interface{ CloseWrite() error }).CloseWrite()
 		if err := conn.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
 			t.Fatal(err)
 		}
@@ -110,7 +112,9 @@ func TestUnknownOutcomeStaysUnknown(t *testing.T) {
 	}
 }
 
-func TestEmptyLogOfAMember(t *testing.T) {
+func TestEmptyLogOfAMember(t *testing.T) { nettest.Run(t, testEmptyLogOfAMember) }
+
+func testEmptyLogOfAMember(t *testing.T) {
 	c := newCluster(t, func(cfg *Config) { cfg.MustHaveState = true })
 	if _, err := c.open("n1"); !errors.Is(err, ErrLogLost) {
 		t.Errorf("error is %v", err)
@@ -118,7 +122,9 @@ func TestEmptyLogOfAMember(t *testing.T) {
 }
 
 // Who says that he is a node must be that node, on both ends of a connection.
-func TestImpostorsAreRefused(t *testing.T) {
+func TestImpostorsAreRefused(t *testing.T) { nettest.Run(t, testImpostorsAreRefused) }
+
+func testImpostorsAreRefused(t *testing.T) {
 	errImposed := errors.New("imposed")
 	c := form(t, 1, func(cfg *Config) {
 		cfg.Holds = func(_ net.Conn, id string) error {
@@ -130,7 +136,7 @@ func TestImpostorsAreRefused(t *testing.T) {
 	})
 	n := c.leader()
 	for caller, want := range map[string]error{"liar": errImpostor, "n2": nil} {
-		conn, err := net.Dial("tcp", n.address)
+		conn, err := n.network.Dial(n.address, testTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}

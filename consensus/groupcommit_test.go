@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
 // slowLog answers for an entry when the test says so.
@@ -249,8 +251,9 @@ func (s *slowAppends) StoreLogs(logs []*raft.Log) error {
 }
 
 // This fails if the library no longer appends together what it is handed one by one.
-func TestGroupsShareWrites(t *testing.T) {
-	t.Parallel()
+func TestGroupsShareWrites(t *testing.T) { nettest.Run(t, testGroupsShareWrites) }
+
+func testGroupsShareWrites(t *testing.T) {
 	log := &slowAppends{}
 	c := form(t, 1, func(cfg *Config) { cfg.wrapLog = func(d diskLog) diskLog { log.diskLog = d; return log } })
 	leader := c.leader()

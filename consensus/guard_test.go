@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -104,7 +105,10 @@ func restoredPair(t *testing.T, configure func(*Config)) *cluster {
 }
 
 func TestRestoredNodeVotesOnlyWhenItHasCaughtUp(t *testing.T) {
-	t.Parallel()
+	nettest.Run(t, testRestoredNodeVotesOnlyWhenItHasCaughtUp)
+}
+
+func testRestoredNodeVotesOnlyWhenItHasCaughtUp(t *testing.T) {
 	var caughtUp atomic.Int32
 	c := restoredPair(t, func(cfg *Config) { cfg.CaughtUp = func() { caughtUp.Add(1) } })
 	c.nodes["n3"].mustStayLeaderless(t)
@@ -121,7 +125,10 @@ func TestRestoredNodeVotesOnlyWhenItHasCaughtUp(t *testing.T) {
 }
 
 func TestContinueWithoutAVoterThatIsGone(t *testing.T) {
-	t.Parallel()
+	nettest.Run(t, testContinueWithoutAVoterThatIsGone)
+}
+
+func testContinueWithoutAVoterThatIsGone(t *testing.T) {
 	c := restoredPair(t, nil)
 	if err := c.nodes["n3"].ContinueWithout(c.ctx(), []string{"n2"}); !errors.Is(err, ErrNoQuorum) {
 		t.Fatalf("without a node that answers, while another is silent: %v", err)
@@ -145,7 +152,7 @@ func TestMostCompleteLogWinsWhenAllAnswer(t *testing.T) {
 		"two of three":  {3, []string{"n1", "n3"}},
 		"three of five": {5, []string{"n1", "n2", "n4"}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		nettest.Subtest(t, name, func(t *testing.T) {
 			c := form(t, test.nodes, nil)
 			var restores []func()
 			for _, id := range test.restored {
@@ -165,7 +172,10 @@ func TestMostCompleteLogWinsWhenAllAnswer(t *testing.T) {
 
 // Each copy knows more of the earlier ones than they do. The last one has the most.
 func TestAllNodesRestoredToDifferentTimes(t *testing.T) {
-	t.Parallel()
+	nettest.Run(t, testAllNodesRestoredToDifferentTimes)
+}
+
+func testAllNodesRestoredToDifferentTimes(t *testing.T) {
 	c := form(t, 3, nil)
 	var restores []func()
 	for _, id := range c.ids() {
@@ -183,8 +193,9 @@ func TestAllNodesRestoredToDifferentTimes(t *testing.T) {
 }
 
 // n1 has the highest term, from failed elections, and the shortest log. The others were restored, and have gone on unnoticed.
-func TestBestLogWinsFromALowerTerm(t *testing.T) {
-	t.Parallel()
+func TestBestLogWinsFromALowerTerm(t *testing.T) { nettest.Run(t, testBestLogWinsFromALowerTerm) }
+
+func testBestLogWinsFromALowerTerm(t *testing.T) {
 	c := form(t, 3, nil)
 	c.write("known to all")
 	c.nodes["n2"].kill()
@@ -209,8 +220,9 @@ func TestBestLogWinsFromALowerTerm(t *testing.T) {
 	c.awaitSound("acknowledged")
 }
 
-func TestCrashesAreNoRollbacks(t *testing.T) {
-	t.Parallel()
+func TestCrashesAreNoRollbacks(t *testing.T) { nettest.Run(t, testCrashesAreNoRollbacks) }
+
+func testCrashesAreNoRollbacks(t *testing.T) {
 	c := form(t, 3, nil)
 	random := rand.New(rand.NewPCG(1, 2))
 	for round := range 6 {
@@ -279,7 +291,7 @@ func TestNodeWithLostWritesStopsAndKeepsThem(t *testing.T) {
 		"both have used the same term":    {1, 20},
 		"the lost history has more terms": {4, 1},
 	} {
-		t.Run(name, func(t *testing.T) {
+		nettest.Subtest(t, name, func(t *testing.T) {
 			c := form(t, 3, func(cfg *Config) {
 				if test.writes > 50 {
 					cfg.SnapshotInterval, cfg.SnapshotThreshold, cfg.TrailingLogs = 20*time.Millisecond, 10, 5
@@ -315,7 +327,10 @@ func TestNodeWithLostWritesStopsAndKeepsThem(t *testing.T) {
 
 // A machine that is reset to a snapshot with its memory runs the same process, which then has less than it has reported.
 func TestProcessThatHasForgottenRestarts(t *testing.T) {
-	t.Parallel()
+	nettest.Run(t, testProcessThatHasForgottenRestarts)
+}
+
+func testProcessThatHasForgottenRestarts(t *testing.T) {
 	c := form(t, 3, nil)
 	c.write("acknowledged")
 	node := c.followers()[0]
@@ -336,8 +351,9 @@ func TestProcessThatHasForgottenRestarts(t *testing.T) {
 }
 
 // Only a leader that was reset within its term sends another entry with the same term and log index.
-func TestFollowerRefusesAFork(t *testing.T) {
-	t.Parallel()
+func TestFollowerRefusesAFork(t *testing.T) { nettest.Run(t, testFollowerRefusesAFork) }
+
+func testFollowerRefusesAFork(t *testing.T) {
 	c := form(t, 3, nil)
 	c.write("first")
 	node := c.followers()[0]
@@ -361,8 +377,9 @@ func TestFollowerRefusesAFork(t *testing.T) {
 	}
 }
 
-func TestDamagedHistoryIsReplaced(t *testing.T) {
-	t.Parallel()
+func TestDamagedHistoryIsReplaced(t *testing.T) { nettest.Run(t, testDamagedHistoryIsReplaced) }
+
+func testDamagedHistoryIsReplaced(t *testing.T) {
 	c := form(t, 3, nil)
 	c.write("acknowledged")
 	c.nodes["n2"].kill()
@@ -374,8 +391,9 @@ func TestDamagedHistoryIsReplaced(t *testing.T) {
 }
 
 // While a node of an earlier release may be a member, nothing is asked of it, and no file is added.
-func TestGuardWaitsForAllMembers(t *testing.T) {
-	t.Parallel()
+func TestGuardWaitsForAllMembers(t *testing.T) { nettest.Run(t, testGuardWaitsForAllMembers) }
+
+func testGuardWaitsForAllMembers(t *testing.T) {
 	var on atomic.Bool
 	c := form(t, 3, func(cfg *Config) { cfg.GuardRollbacks = on.Load })
 	c.insist(c.leader(), "before")

@@ -4,13 +4,14 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 func TestImpairedLeaderResigns(t *testing.T) {
 	t.Parallel()
 	for name, canCall := range map[string]bool{"by a transfer": true, "by falling silent": false} {
-		t.Run(name, func(t *testing.T) {
+		nettest.Subtest(t, name, func(t *testing.T) {
 			var impaired atomic.Value
 			c := form(t, 3, func(cfg *Config) { cfg.Impaired = func(id string) bool { return impaired.Load() == id } })
 			first := c.leader()
@@ -23,7 +24,10 @@ func TestImpairedLeaderResigns(t *testing.T) {
 }
 
 func TestImpairedNodesAreBetterThanNoLeader(t *testing.T) {
-	t.Parallel()
+	nettest.Run(t, testImpairedNodesAreBetterThanNoLeader)
+}
+
+func testImpairedNodesAreBetterThanNoLeader(t *testing.T) {
 	var impaired atomic.Bool
 	c := form(t, 3, func(cfg *Config) { cfg.Impaired = func(string) bool { return impaired.Load() } })
 	first := c.leader()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -31,6 +32,10 @@ func TestIsLagging(t *testing.T) {
 
 // A node whose log ends just where the leader's begins gets the state, also while another one is away.
 func TestNodeJustBehindTheLogGetsTheState(t *testing.T) {
+	nettest.Run(t, testNodeJustBehindTheLogGetsTheState)
+}
+
+func testNodeJustBehindTheLogGetsTheState(t *testing.T) {
 	c := form(t, 3, func(cfg *Config) { cfg.MaxVoters = 1 })
 	leader := c.nodes["n1"]
 	for range 10 {
@@ -56,7 +61,10 @@ func TestNodeJustBehindTheLogGetsTheState(t *testing.T) {
 // The leader gives up on a snapshot that the follower then installs after all. The follower no longer looks as if it needed one, but the
 // library sends it nothing else. A node that is away must not keep it waiting.
 func TestSnapshotIsRepeatedAfterALateInstall(t *testing.T) {
-	t.Parallel()
+	nettest.Run(t, testSnapshotIsRepeatedAfterALateInstall)
+}
+
+func testSnapshotIsRepeatedAfterALateInstall(t *testing.T) {
 	c := form(t, 3, eager)
 	c.followers()[0].kill()
 	leader := c.leader()

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
@@ -358,8 +358,9 @@ func faulty(id string, f *faultyLog) func(cfg *Config) {
 }
 
 // Heartbeats alone would keep a leader with a hung disk in office for ever.
-func TestHungDiskUnderTheLeader(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
+func TestHungDiskUnderTheLeader(t *testing.T) { nettest.Run(t, testHungDiskUnderTheLeader) }
+
+func testHungDiskUnderTheLeader(t *testing.T) {
 	log := &faultyLog{}
 	c := form(t, 3, faulty("n1", log))
 	leader, follower := c.leader(), c.nodes["n2"]
@@ -378,7 +379,9 @@ func TestHungDiskUnderTheLeader(t *testing.T) {
 	c.agree()
 }
 
-func TestFailedDiskUnderAFollower(t *testing.T) {
+func TestFailedDiskUnderAFollower(t *testing.T) { nettest.Run(t, testFailedDiskUnderAFollower) }
+
+func testFailedDiskUnderAFollower(t *testing.T) {
 	log := &faultyLog{}
 	c := form(t, 3, faulty("n3", log))
 	eio := errors.New("input/output error")
@@ -393,6 +396,7 @@ func TestFailedDiskUnderAFollower(t *testing.T) {
 }
 
 // An error of the state machine is never an answer to a command.
+// Raft never answers the command's future, so a goroutine remains, which virtual time does not allow.
 func TestFailedApply(t *testing.T) {
 	c := form(t, 1, nil)
 	node := c.nodes["n1"]
@@ -405,7 +409,9 @@ func TestFailedApply(t *testing.T) {
 	}
 }
 
-func TestDamagedLogIsFoundAtStart(t *testing.T) {
+func TestDamagedLogIsFoundAtStart(t *testing.T) { nettest.Run(t, testDamagedLogIsFoundAtStart) }
+
+func testDamagedLogIsFoundAtStart(t *testing.T) {
 	c := form(t, 1, nil)
 	for range 5 {
 		c.propose(c.nodes["n1"], "add x")

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	autopilot "github.com/hashicorp/raft-autopilot"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
@@ -27,7 +28,9 @@ func (c *cluster) votersAre(what string, ids ...string) {
 	})
 }
 
-func TestVotersAreCappedAndReplaced(t *testing.T) {
+func TestVotersAreCappedAndReplaced(t *testing.T) { nettest.Run(t, testVotersAreCappedAndReplaced) }
+
+func testVotersAreCappedAndReplaced(t *testing.T) {
 	c := form(t, 3, func(cfg *Config) {
 		cfg.MaxVoters, cfg.ReplaceVoterAfter = 3, 500*time.Millisecond
 	})
@@ -56,8 +59,9 @@ func TestVotersAreCappedAndReplaced(t *testing.T) {
 	c.agree()
 }
 
-func TestAddAndRemoveNodes(t *testing.T) {
-	t.Parallel()
+func TestAddAndRemoveNodes(t *testing.T) { nettest.Run(t, testAddAndRemoveNodes) }
+
+func testAddAndRemoveNodes(t *testing.T) {
 	c := form(t, 3, nil)
 	leader := c.leader()
 	follower := c.followers()[0]
@@ -90,8 +94,9 @@ func TestAddAndRemoveNodes(t *testing.T) {
 
 // Autopilot decides on what it saw a moment ago, and must not undo what happened
 // since.
-func TestAutopilotCantUndo(t *testing.T) {
-	parallelIfShort(t)
+func TestAutopilotCantUndo(t *testing.T) { nettest.Run(t, testAutopilotCantUndo) }
+
+func testAutopilotCantUndo(t *testing.T) {
 	c := form(t, 3, nil)
 	leader, follower := c.leader(), c.followers()[0]
 	guard := guardedRaft{leader.Replica}
@@ -163,7 +168,9 @@ func TestPromoter(t *testing.T) {
 	}
 }
 
-func TestTransferLeadership(t *testing.T) {
+func TestTransferLeadership(t *testing.T) { nettest.Run(t, testTransferLeadership) }
+
+func testTransferLeadership(t *testing.T) {
 	c := form(t, 3, nil)
 	old := c.leader()
 	dead := c.followers()[0]
@@ -200,7 +207,9 @@ func TestHandoverStuck(t *testing.T) {
 	}
 }
 
-func TestWhileLeader(t *testing.T) {
+func TestWhileLeader(t *testing.T) { nettest.Run(t, testWhileLeader) }
+
+func testWhileLeader(t *testing.T) {
 	c := form(t, 3, nil)
 	type event struct {
 		id   string

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
@@ -103,9 +103,8 @@ func copyFolder(t *testing.T, from, to string) {
 // is as good as one without a crash.
 func TestCrashWhileRecovering(t *testing.T) {
 	t.Parallel()
-	needtest.Slow(t, "recovers at each step anew")
 	for name, base := range map[string]func(*Config){"whole log": nil, "cut log": eager} {
-		t.Run(name, func(t *testing.T) {
+		nettest.Subtest(t, name, func(t *testing.T) {
 			c := form(t, 3, base)
 			for range 40 {
 				c.insist(c.leader(), "add x")
@@ -152,7 +151,7 @@ func (c *cluster) leadsAlone(id string) {
 func TestOfflineStatus(t *testing.T) {
 	t.Parallel()
 	for name, base := range map[string]func(*Config){"whole log": nil, "cut log": eager} {
-		t.Run(name, func(t *testing.T) {
+		nettest.Subtest(t, name, func(t *testing.T) {
 			c := form(t, 3, base)
 			for range 40 {
 				c.insist(c.leader(), "add x")
@@ -180,8 +179,9 @@ func TestOfflineStatus(t *testing.T) {
 
 // Nodes of the group as it was reach nobody in the recovered one, and are not counted
 // there; one that gives up its log and takes the group's new id is a member again.
-func TestFormerGroupIsKeptOut(t *testing.T) {
-	t.Parallel()
+func TestFormerGroupIsKeptOut(t *testing.T) { nettest.Run(t, testFormerGroupIsKeptOut) }
+
+func testFormerGroupIsKeptOut(t *testing.T) {
 	g := &groups{of: map[string]string{"n1": "old", "n2": "old", "n3": "old"}}
 	c := form(t, 3, g.configure(eager))
 	for range 40 {

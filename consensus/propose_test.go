@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 
-func TestProposeFromEveryNode(t *testing.T) {
-	parallelIfShort(t)
+func TestProposeFromEveryNode(t *testing.T) { nettest.Run(t, testProposeFromEveryNode) }
+
+func testProposeFromEveryNode(t *testing.T) {
 	c := form(t, 3, nil)
 	for i, id := range c.ids() {
 		result, index, err := c.nodes[id].Propose(c.ctx(), []byte("add x"))
@@ -33,7 +34,9 @@ func TestProposeFromEveryNode(t *testing.T) {
 	c.agree()
 }
 
-func TestConcurrentProposers(t *testing.T) {
+func TestConcurrentProposers(t *testing.T) { nettest.Run(t, testConcurrentProposers) }
+
+func testConcurrentProposers(t *testing.T) {
 	c := form(t, 3, nil)
 	const proposers, each = 64, 10
 	var running sync.WaitGroup
@@ -59,7 +62,10 @@ func TestConcurrentProposers(t *testing.T) {
 }
 
 func TestProposeRefusesWhatCantBeACommand(t *testing.T) {
-	parallelIfShort(t)
+	nettest.Run(t, testProposeRefusesWhatCantBeACommand)
+}
+
+func testProposeRefusesWhatCantBeACommand(t *testing.T) {
 	c := form(t, 1, nil)
 	for _, command := range [][]byte{nil, make([]byte, maxCommandBytes+1)} {
 		if _, _, err := c.nodes["n1"].Propose(c.ctx(), command); !errors.Is(err, ErrCommandRefused) {
@@ -70,8 +76,9 @@ func TestProposeRefusesWhatCantBeACommand(t *testing.T) {
 
 // What the state machine does not know does not get into the log, whoever proposes it:
 // it would end every node.
-func TestForwardedCommandsAreChecked(t *testing.T) {
-	parallelIfShort(t)
+func TestForwardedCommandsAreChecked(t *testing.T) { nettest.Run(t, testForwardedCommandsAreChecked) }
+
+func testForwardedCommandsAreChecked(t *testing.T) {
 	c := form(t, 3, nil)
 	for _, node := range append(c.followers(), c.leader()) {
 		if _, _, err := node.Propose(c.ctx(), []byte(noCommand)); !errors.Is(err, ErrCommandRefused) {
@@ -92,8 +99,9 @@ func TestForwardedCommandsAreChecked(t *testing.T) {
 
 // No acknowledged command may be lost, and each that was proposed once is applied
 // at most once, while leaders die one after the other.
-func TestLeaderKilledUnderLoad(t *testing.T) {
-	t.Parallel()
+func TestLeaderKilledUnderLoad(t *testing.T) { nettest.Run(t, testLeaderKilledUnderLoad) }
+
+func testLeaderKilledUnderLoad(t *testing.T) {
 	c := form(t, 3, nil)
 	type proposer struct{ acknowledged, unknown int }
 	const proposers = 2*maxAppendEntries + 22 // more than one group
@@ -148,8 +156,9 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 }
 
 // A leader that is dead and known to be so was definitely not asked.
-func TestProposeWaitsForALeader(t *testing.T) {
-	parallelIfShort(t)
+func TestProposeWaitsForALeader(t *testing.T) { nettest.Run(t, testProposeWaitsForALeader) }
+
+func testProposeWaitsForALeader(t *testing.T) {
 	c := form(t, 3, nil)
 	leader, follower := c.leader(), c.followers()[0]
 	leader.kill()
@@ -161,8 +170,9 @@ func TestProposeWaitsForALeader(t *testing.T) {
 	c.agree()
 }
 
-func TestProposeWithoutQuorum(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
+func TestProposeWithoutQuorum(t *testing.T) { nettest.Run(t, testProposeWithoutQuorum) }
+
+func testProposeWithoutQuorum(t *testing.T) {
 	c := form(t, 3, func(cfg *Config) { cfg.ProposeTimeout, cfg.ReadTimeout = time.Second, time.Second })
 	followers := c.followers()
 	last := c.leader()
@@ -190,7 +200,10 @@ func TestProposeWithoutQuorum(t *testing.T) {
 
 // What the cut-off leader took has an unknown outcome, and it says so.
 func TestOutcomeUnknownOnACutOffLeader(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
+	nettest.Run(t, testOutcomeUnknownOnACutOffLeader)
+}
+
+func testOutcomeUnknownOnACutOffLeader(t *testing.T) {
 	c := form(t, 3, nil)
 	leader := c.leader()
 	c.network.partition(c.ids(), without(c.ids(), leader.id))
@@ -208,6 +221,10 @@ func TestOutcomeUnknownOnACutOffLeader(t *testing.T) {
 // A follower that was waiting for a leader now cut off gives up as soon as there
 // is another, not at its deadline.
 func TestForwardedProposalEndsWithTheLeader(t *testing.T) {
+	nettest.Run(t, testForwardedProposalEndsWithTheLeader)
+}
+
+func testForwardedProposalEndsWithTheLeader(t *testing.T) {
 	c := form(t, 3, func(cfg *Config) { cfg.ProposeTimeout = testTimeout })
 	leader, follower := c.leader(), c.followers()[0]
 	c.propose(follower, "add warm") // the connection stands

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
@@ -26,8 +26,9 @@ func patient(cfg *Config) {
 
 // The ex-leader has all non-voters on its side, which the library's own check
 // would count.
-func TestStaleLeaderServesNoReads(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
+func TestStaleLeaderServesNoReads(t *testing.T) { nettest.Run(t, testStaleLeaderServesNoReads) }
+
+func testStaleLeaderServesNoReads(t *testing.T) {
 	c := form(t, 3, patient)
 	stale := c.nodes["n3"]
 	if err := c.leader().raft.LeadershipTransferToServer("n3", raft.ServerAddress(stale.address)).Error(); err != nil {
@@ -70,7 +71,10 @@ func TestStaleLeaderServesNoReads(t *testing.T) {
 
 // A voter that answers under another id, or from another term, does not confirm.
 func TestConfirmNeedsAMajorityOfTheTerm(t *testing.T) {
-	parallelIfShort(t)
+	nettest.Run(t, testConfirmNeedsAMajorityOfTheTerm)
+}
+
+func testConfirmNeedsAMajorityOfTheTerm(t *testing.T) {
 	c := form(t, 3, nil)
 	leader := c.leader()
 	term := leader.raft.CurrentTerm()
@@ -96,8 +100,9 @@ func TestConfirmNeedsAMajorityOfTheTerm(t *testing.T) {
 }
 
 // A voter that asks confirms the term that it was in, where that makes a majority, and nobody else does.
-func TestWitnessedIndex(t *testing.T) {
-	parallelIfShort(t)
+func TestWitnessedIndex(t *testing.T) { nettest.Run(t, testWitnessedIndex) }
+
+func testWitnessedIndex(t *testing.T) {
 	c := form(t, 3, nil)
 	leader, follower := c.leader(), c.followers()[0]
 	c.propose(leader, "add x")
@@ -125,7 +130,9 @@ func TestWitnessedIndex(t *testing.T) {
 }
 
 // The leader asks no more voters than it needs, and others soon if those don't answer.
-func TestConfirmAsksAnother(t *testing.T) {
+func TestConfirmAsksAnother(t *testing.T) { nettest.Run(t, testConfirmAsksAnother) }
+
+func testConfirmAsksAnother(t *testing.T) {
 	c := form(t, 3, func(cfg *Config) { // A read ends before it would ask again, and the leader stays.
 		cfg.ConfirmTimeout = testTimeout
 		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLease = testTimeout, testTimeout, testTimeout
@@ -143,8 +150,9 @@ func TestConfirmAsksAnother(t *testing.T) {
 	}
 }
 
-func TestReadsGoOnThroughAnElection(t *testing.T) {
-	parallelIfShort(t)
+func TestReadsGoOnThroughAnElection(t *testing.T) { nettest.Run(t, testReadsGoOnThroughAnElection) }
+
+func testReadsGoOnThroughAnElection(t *testing.T) {
 	c := form(t, 3, nil)
 	survivor := c.followers()[0]
 	leader := c.leader()
@@ -232,8 +240,9 @@ func TestProgress(t *testing.T) {
 }
 
 // A leader that is about to open its term answers then, and sends no reader away.
-func TestReadsWaitForTheTermToOpen(t *testing.T) {
-	parallelIfShort(t)
+func TestReadsWaitForTheTermToOpen(t *testing.T) { nettest.Run(t, testReadsWaitForTheTermToOpen) }
+
+func testReadsWaitForTheTermToOpen(t *testing.T) {
 	c := form(t, 2, func(cfg *Config) {
 		cfg.MaxVoters, cfg.ConfirmTimeout = 1, testTimeout
 		cfg.HeartbeatTimeout, cfg.ElectionTimeout = testTimeout, testTimeout // so that the follower keeps its leader

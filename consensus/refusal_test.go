@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
@@ -29,8 +30,7 @@ func TestRefusalsDoNotLengthenTheLibrarysPause(t *testing.T) {
 		"rolled back": func(g *guard) { g.markRolledBack(0) },
 		"unchecked":   (*guard).forgetCheck,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		nettest.Subtest(t, name, func(t *testing.T) {
 			var failed failedAppends
 			c := form(t, 2, func(cfg *Config) { // Nothing deposes the only voter.
 				cfg.MaxVoters, cfg.NetworkTimeout, cfg.Logger = 1, testTimeout, zerolog.New(&failed)
@@ -39,7 +39,7 @@ func TestRefusalsDoNotLengthenTheLibrarysPause(t *testing.T) {
 			c.propose(leader, "add x")
 			c.agree()
 
-			follower.serving.Lock() // Neither a clearance nor a verdict reaches it.
+			follower.stopServing() // Neither a clearance nor a verdict reaches it.
 			admit := sync.OnceFunc(follower.serving.Unlock)
 			defer admit()
 			before := failed.Load()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -39,14 +40,18 @@ func TestElectionTurn(t *testing.T) {
 }
 
 // The founder of a cluster leads without waiting for a timeout. This fails if a shorter timeout no longer wakes the library's follower.
-func TestShorterTimeoutWakesAFollower(t *testing.T) {
-	t.Parallel()
+func TestShorterTimeoutWakesAFollower(t *testing.T) { nettest.Run(t, testShorterTimeoutWakesAFollower) }
+
+func testShorterTimeoutWakesAFollower(t *testing.T) {
 	form(t, 1, func(cfg *Config) { cfg.HeartbeatTimeout, cfg.ElectionTimeout = time.Hour, time.Hour }).leader()
 }
 
 // A busy machine may delay any one election, and the library's own timers may be early by chance. So three of several must be on time.
 func TestElectionBeginsAfterOneTimeout(t *testing.T) {
-	t.Parallel()
+	nettest.Run(t, testElectionBeginsAfterOneTimeout)
+}
+
+func testElectionBeginsAfterOneTimeout(t *testing.T) {
 	const timeout, onTime = 2 * time.Second, 2600 * time.Millisecond
 	c := form(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout, cfg.ElectionTimeout = timeout, timeout })
 	var took []time.Duration
@@ -71,7 +76,10 @@ func TestElectionBeginsAfterOneTimeout(t *testing.T) {
 
 // A node that was to take over, and lost to another one which then died, must not refuse all pre-votes for ever.
 func TestCandidateForgetsASilentLeader(t *testing.T) {
-	t.Parallel()
+	nettest.Run(t, testCandidateForgetsASilentLeader)
+}
+
+func testCandidateForgetsASilentLeader(t *testing.T) {
 	c := form(t, 2, nil)
 	dead, heir := c.leader(), c.followers()[0]
 	dead.kill()

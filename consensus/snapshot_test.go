@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
@@ -48,8 +48,9 @@ func (c *cluster) leaveBehind(id string) {
 	}
 }
 
-func TestSnapshotCostsNothing(t *testing.T) {
-	parallelIfShort(t)
+func TestSnapshotCostsNothing(t *testing.T) { nettest.Run(t, testSnapshotCostsNothing) }
+
+func testSnapshotCostsNothing(t *testing.T) {
 	c := form(t, 1, eager)
 	node := c.nodes["n1"]
 	for range 50 {
@@ -74,8 +75,9 @@ func TestSnapshotCostsNothing(t *testing.T) {
 	}
 }
 
-func TestLaggingFollowerGetsTheState(t *testing.T) {
-	t.Parallel()
+func TestLaggingFollowerGetsTheState(t *testing.T) { nettest.Run(t, testLaggingFollowerGetsTheState) }
+
+func testLaggingFollowerGetsTheState(t *testing.T) {
 	c := form(t, 3, eager)
 	lagging := without(c.ids(), c.leader().id)[0]
 	c.leaveBehind(lagging)
@@ -96,7 +98,9 @@ func TestLaggingFollowerGetsTheState(t *testing.T) {
 
 // TestLaggingFollowerUnderLoad has the leader cut its log while the state is on
 // its way.
-func TestLaggingFollowerUnderLoad(t *testing.T) {
+func TestLaggingFollowerUnderLoad(t *testing.T) { nettest.Run(t, testLaggingFollowerUnderLoad) }
+
+func testLaggingFollowerUnderLoad(t *testing.T) {
 	c := form(t, 3, eager)
 	leader := c.leader()
 	lagging := without(c.ids(), leader.id)[0]
@@ -121,7 +125,7 @@ func TestLaggingFollowerUnderLoad(t *testing.T) {
 
 // A crash after each step of an installation, as the disk would be found.
 func TestCrashWhileInstalling(t *testing.T) {
-	needtest.Slow(t, "installs at each step anew")
+	t.Parallel()
 	var r *record // the leader's
 	restore := func(t *testing.T, c *cluster, id string) {
 		leader := c.leader()
@@ -178,10 +182,10 @@ func TestCrashWhileInstalling(t *testing.T) {
 			}
 		}},
 	}
-	c := form(t, 3, eager)
-	lagging := without(c.ids(), c.leader().id)[0]
 	for _, step := range steps {
-		t.Run(step.name, func(t *testing.T) {
+		nettest.Subtest(t, step.name, func(t *testing.T) {
+			c := form(t, 3, eager)
+			lagging := without(c.ids(), c.leader().id)[0]
 			c.leaveBehind(lagging)
 			step.crash(t, c, lagging)
 			node := c.start(lagging)
@@ -195,8 +199,9 @@ func TestCrashWhileInstalling(t *testing.T) {
 }
 
 // A state machine that can't restore keeps the old state, and gets another try.
-func TestFailedRestoreIsTriedAgain(t *testing.T) {
-	t.Parallel()
+func TestFailedRestoreIsTriedAgain(t *testing.T) { nettest.Run(t, testFailedRestoreIsTriedAgain) }
+
+func testFailedRestoreIsTriedAgain(t *testing.T) {
 	c := form(t, 3, eager)
 	lagging := without(c.ids(), c.leader().id)[0]
 	c.leaveBehind(lagging)
@@ -226,8 +231,9 @@ func TestFailedRestoreIsTriedAgain(t *testing.T) {
 
 // The tail of a cut-off leader goes beyond the snapshot that it then gets. The
 // library would fetch that snapshot again and again.
-func TestDivergedLogGivesWay(t *testing.T) {
-	t.Parallel()
+func TestDivergedLogGivesWay(t *testing.T) { nettest.Run(t, testDivergedLogGivesWay) }
+
+func testDivergedLogGivesWay(t *testing.T) {
 	c := form(t, 3, func(cfg *Config) {
 		eager(cfg)
 		if cfg.NodeID == "n3" {
@@ -393,7 +399,9 @@ func TestNeedlessSnapshot(t *testing.T) {
 
 // What the library makes of each answer: after a success it drops the log and goes on from where the
 // snapshot ends. So nothing that this node has acknowledged may be behind that, and it has to start again.
-func TestLateSnapshotTakesNothingBack(t *testing.T) {
+func TestLateSnapshotTakesNothingBack(t *testing.T) { nettest.Run(t, testLateSnapshotTakesNothingBack) }
+
+func testLateSnapshotTakesNothingBack(t *testing.T) {
 	c := newCluster(t, func(cfg *Config) { cfg.TrailingLogs = 5 })
 	node := c.start("n1") // The test is its leader.
 	ask := func(command any, data string) (any, error) {

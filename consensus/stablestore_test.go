@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
 // slowVotes counts the writes of terms and votes, and lets each take a time.
@@ -55,7 +57,9 @@ func TestVoteTakesTwoTransactions(t *testing.T) {
 }
 
 // The store knows the library's keys by name. This fails if the library changes them.
-func TestLibraryUsesTheKnownKeys(t *testing.T) {
+func TestLibraryUsesTheKnownKeys(t *testing.T) { nettest.Run(t, testLibraryUsesTheKnownKeys) }
+
+func testLibraryUsesTheKnownKeys(t *testing.T) {
 	log := &slowVotes{}
 	leader := form(t, 1, func(cfg *Config) { cfg.wrapLog = log.wrap }).leader()
 	term, _ := leader.storage.stable.GetUint64([]byte(termKey))
@@ -71,8 +75,9 @@ func TestLibraryUsesTheKnownKeys(t *testing.T) {
 }
 
 // Nodes may swap addresses, and the library tells candidates apart only by those.
-func TestOneVoteInATerm(t *testing.T) {
-	t.Parallel()
+func TestOneVoteInATerm(t *testing.T) { nettest.Run(t, testOneVoteInATerm) }
+
+func testOneVoteInATerm(t *testing.T) {
 	c := form(t, 3, nil)
 	voter, candidates := c.followers()[0], c.others(c.followers()[0])
 	for _, id := range candidates {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
@@ -56,8 +57,9 @@ func TestSyncTimesIgnoreOneStall(t *testing.T) {
 }
 
 // Each vote takes longer than the longest election timeout that is configured, and the disks turn slow without a warning.
-func TestElectionOnSlowDisks(t *testing.T) {
-	t.Parallel()
+func TestElectionOnSlowDisks(t *testing.T) { nettest.Run(t, testElectionOnSlowDisks) }
+
+func testElectionOnSlowDisks(t *testing.T) {
 	logs := map[string]*slowVotes{"n1": {}, "n2": {}, "n3": {}}
 	c := form(t, 3, func(cfg *Config) { cfg.wrapLog = logs[cfg.NodeID].wrap })
 	c.propose(c.leader(), "add x")
@@ -74,8 +76,9 @@ func TestElectionOnSlowDisks(t *testing.T) {
 }
 
 // Each pre-vote is answered after the longest election timeout that is configured.
-func TestElectionOnSlowLinks(t *testing.T) {
-	t.Parallel()
+func TestElectionOnSlowLinks(t *testing.T) { nettest.Run(t, testElectionOnSlowLinks) }
+
+func testElectionOnSlowLinks(t *testing.T) {
 	c := form(t, 3, func(cfg *Config) { cfg.ConfirmTimeout = 5 * time.Second })
 	c.propose(c.leader(), "add x")
 	c.agree()

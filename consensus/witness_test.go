@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
@@ -19,7 +20,10 @@ func formInPlaces(t *testing.T, n int) (*cluster, func(map[string]Place)) {
 }
 
 func TestLeaderGivesItsVoteToAWitnessOfItsZone(t *testing.T) {
-	parallelIfShort(t)
+	nettest.Run(t, testLeaderGivesItsVoteToAWitnessOfItsZone)
+}
+
+func testLeaderGivesItsVoteToAWitnessOfItsZone(t *testing.T) {
 	c, place := formInPlaces(t, 4)
 	old, others := c.leader(), c.followers()
 	place(map[string]Place{
@@ -32,8 +36,9 @@ func TestLeaderGivesItsVoteToAWitnessOfItsZone(t *testing.T) {
 	c.insist(others[1], "add x")
 }
 
-func TestWitnessIsTheLastHeir(t *testing.T) {
-	parallelIfShort(t)
+func TestWitnessIsTheLastHeir(t *testing.T) { nettest.Run(t, testWitnessIsTheLastHeir) }
+
+func testWitnessIsTheLastHeir(t *testing.T) {
 	c, place := formInPlaces(t, 3)
 	for _, id := range c.ids() {
 		place(map[string]Place{id: {Witness: true}})
@@ -46,8 +51,9 @@ func TestWitnessIsTheLastHeir(t *testing.T) {
 }
 
 // The witness has a write that the only other node lacks, so nobody else can be elected.
-func TestElectedWitnessHandsOver(t *testing.T) {
-	parallelIfShort(t)
+func TestElectedWitnessHandsOver(t *testing.T) { nettest.Run(t, testElectedWitnessHandsOver) }
+
+func testElectedWitnessHandsOver(t *testing.T) {
 	c, place := formInPlaces(t, 3)
 	leader, witness, behind := c.leader(), c.followers()[0], c.followers()[1]
 	place(map[string]Place{witness.id: {Witness: true}})
