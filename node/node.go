@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/transport"
 	"github.com/atollregistry/atoll/node/upgrade"
@@ -28,6 +29,8 @@ type Node struct {
 	cfg  settings.Config
 	log  zerolog.Logger
 	dial transport.Dialer
+	// listenTCP opens a port, and listenOperator the operator's socket of a data folder.
+	listenTCP, listenOperator listenFunc
 
 	// fatal receives the error after which the node must not go on.
 	fatal chan error
@@ -58,6 +61,15 @@ type Option func(*Node)
 // WithDialer replaces how the node opens connections to other nodes.
 func WithDialer(dial transport.Dialer) Option { return func(n *Node) { n.dial = dial } }
 
+// WithNetwork puts the node's ports, its operator's socket and its connections to other nodes on a network in memory.
+func WithNetwork(network socket.Network) Option {
+	return func(n *Node) {
+		n.dial = network.Dial
+		n.listenTCP = network.Listen
+		n.listenOperator = func(dir string) (net.Listener, error) { return socket.ListenOn(network, dir) }
+	}
+}
+
 // WithBlobstore changes the configuration of the blob store.
 func WithBlobstore(tune func(*blobstore.Config)) Option { return func(n *Node) { n.tune = tune } }
 
@@ -76,6 +88,7 @@ func New(cfg settings.Config, log zerolog.Logger, options ...Option) (*Node, err
 		log:   log.With().Str("node", cfg.Name).Logger(),
 		dial:  (&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}).DialContext,
 		fatal: make(chan error, 1), lifetime: identity.IssuedLifetime, configFault: &operator.ConfigFault{},
+		listenTCP: settings.ListenTCP, listenOperator: socket.Listen,
 	}
 	for _, option := range options {
 		option(n)
@@ -118,7 +131,7 @@ func (n *Node) serve(ctx context.Context) error {
 		return err
 	}
 	n.opened.Store(p)
-	return errors.Join(p.run(ctx), p.close())
+	return errors.Join(p.run(ctx, n.listenOperator), p.close())
 }
 
 // Metadata returns the state of a running node, for tests; nil before it is open.

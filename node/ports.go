@@ -8,16 +8,16 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-
-	"github.com/atollregistry/atoll/node/settings"
 )
 
 // listeners are opened after the data folder is locked, so that a second process of the same
 // node reports the lock and not the ports, and before anything in the folder is opened.
 type listeners struct{ registry, cluster, operations net.Listener }
 
+type listenFunc func(address string) (net.Listener, error)
+
 // listen opens the node's three ports. A witness has no registry port.
-func (p *parts) listen() error {
+func (p *parts) listen(listenTCP listenFunc) error {
 	for _, l := range []struct {
 		key, address string
 		listener     *net.Listener
@@ -29,7 +29,7 @@ func (p *parts) listen() error {
 		if p.cfg.Witness && l.listener == &p.listeners.registry {
 			continue
 		}
-		listener, err := settings.ListenTCP(l.address)
+		listener, err := listenTCP(l.address)
 		if err != nil {
 			return fmt.Errorf("%s: %w", l.key, err)
 		}

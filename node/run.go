@@ -23,7 +23,7 @@ const headerTimeout = 10 * time.Second
 
 // run serves until ctx ends or a part fails, then stops in order: clients first, then what they
 // need.
-func (p *parts) run(ctx context.Context) error {
+func (p *parts) run(ctx context.Context, listenOperator listenFunc) error {
 	// The parts outlive ctx, so that running transfers can finish.
 	ctx, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
@@ -32,7 +32,7 @@ func (p *parts) run(ctx context.Context) error {
 	group, work := errgroup.WithContext(work)
 
 	operations := newOperationsServer(p.ready, p.metrics)
-	listener, err := socket.Listen(p.folder.Path)
+	listener, err := listenOperator(p.folder.Path)
 	if err != nil {
 		return fmt.Errorf("open operator's socket: %w", err)
 	}

@@ -17,6 +17,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/lineage"
@@ -269,7 +270,9 @@ func (m *Service) admit(ctx context.Context, request *atoll.JoinRequest) error {
 		}
 		return err
 	}
-	m.Joining.Lock()
+	if err := loop.Lock(ctx, m.Joining); err != nil {
+		return fmt.Errorf("admit node %s: %w", joining.Name, err)
+	}
 	defer m.Joining.Unlock()
 	if level := m.Store.Level(); !slices.Contains(upgrade.LevelsOf(request.Levels), level) {
 		return fmt.Errorf("%w: the release of node %s does not know level %d, which this cluster uses: start the node with release %s",

@@ -3,7 +3,6 @@ package nodetest
 import (
 	"bytes"
 	"crypto/sha256"
-	"crypto/tls"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -75,10 +74,7 @@ func (m *Member) Do(method, path string, body io.Reader, header http.Header) (*h
 	for key, values := range header {
 		request.Header[key] = values
 	}
-	client := http.Client{Timeout: requestTimeout, Transport: &http.Transport{
-		DisableKeepAlives: true,
-		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true}, // Tests of TLS look at more than this.
-	}}
+	client := http.Client{Timeout: requestTimeout, Transport: m.transport()}
 	defer m.noteIfSlow(request, time.Now())
 	response, err := client.Do(request)
 	if err != nil {
@@ -242,8 +238,8 @@ func (m *Member) Read(acked Acked) error {
 	return nil
 }
 
-func getOK(target string) error {
-	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+func (m *Member) getOK(target string) error {
+	client := http.Client{Timeout: 5 * time.Second, Transport: m.transport()}
 	response, err := client.Get(target)
 	if err != nil {
 		return err

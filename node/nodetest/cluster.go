@@ -1,6 +1,8 @@
 // Package nodetest runs whole clusters in one process for tests: real nodes with
 // real disks, TLS and ports on loopback, whose links can be cut and whose shards
 // can be damaged. Every test ends with the same closing checks (Check).
+//
+// A cluster that is started inside nettest.Run runs in virtual time, on the network of that test.
 package nodetest
 
 import (
@@ -22,6 +24,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/node"
 )
@@ -172,6 +175,9 @@ func (c *Cluster) serving() []*Member {
 func (c *Cluster) configure(first, n int, configure []func(*node.Config)) (members []*Member) {
 	t := c.t
 	t.Helper()
+	if network := nettest.Of(t); network != nil {
+		network.SetDefaultSpeed(lan)
+	}
 	dir := t.TempDir()
 	names := make([]string, n)
 	for i := range names {
@@ -216,7 +222,7 @@ func freeAddresses(t testing.TB, host string, n int) []string {
 	t.Helper()
 	addresses := make([]string, n)
 	for i := range addresses {
-		listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+		listener, err := clientNetwork(t).Listen(net.JoinHostPort(host, "0"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -242,7 +248,8 @@ func (c *Cluster) stopAll() {
 // Start runs the node on its data folder, which may be empty.
 func (m *Member) Start() {
 	m.cluster.t.Helper()
-	options := append([]node.Option{node.WithDialer(m.cluster.links.dialer(m.Config.Cluster.Address)), node.WithBlobstore(m.tune)}, m.Options...)
+	options := append(m.networkOptions(), node.WithBlobstore(m.tune))
+	options = append(options, m.Options...)
 	n, err := node.New(m.Config, m.logger(), options...)
 	if err != nil {
 		m.cluster.t.Fatal(err)
@@ -351,7 +358,7 @@ func (m *Member) WaitReady() {
 			return fmt.Errorf("it ended: %w", m.wait())
 		default:
 		}
-		return getOK("http://" + m.Config.Operations.Listen + "/readyz")
+		return m.getOK("http://" + m.Config.Operations.Listen + "/readyz")
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -212,7 +213,7 @@ func TestHolderDiesDuringPull(t *testing.T) {
 	}
 	for i := range c.Members {
 		victim, via := c.Members[i], c.Members[(i+1)%3]
-		response, err := http.Get(via.URL() + "/v2/a/blobs/" + digest)
+		response, err := via.httpGet(via.URL() + "/v2/a/blobs/" + digest)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -396,8 +397,9 @@ func wantEnd(t *testing.T, m *Member, words ...string) {
 }
 
 // Without a quorum requests wait for one, and then go on as if nothing had been.
-func TestRequestsWaitForAnElection(t *testing.T) {
-	needtest.Slow(t, "waits for three elections")
+func TestRequestsWaitForAnElection(t *testing.T) { nettest.Run(t, testRequestsWaitForAnElection) }
+
+func testRequestsWaitForAnElection(t *testing.T) {
 	c := Start(t, 3)
 	push(t, c, "a", "v1", 1, c.Members...)
 	for range 3 {

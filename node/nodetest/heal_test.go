@@ -5,12 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"slices"
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/needtest"
@@ -25,7 +26,8 @@ type load struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
-	mu      sync.RWMutex // held for reading during each request
+	// busy guards allowed. Each client holds one unit during its requests, where a mutex would stop virtual time.
+	busy    *semaphore.Weighted
 	allowed []*Member
 	done    int
 }
@@ -40,7 +42,8 @@ const (
 
 func (c *Cluster) startLoad() *load {
 	ctx, stop := context.WithCancel(context.Background())
-	l := &load{cluster: c, stop: stop, allowed: slices.Clone(c.Members)}
+	l := &load{cluster: c, stop: stop, busy: semaphore.NewWeighted(loaders), allowed: slices.Clone(c.Members)}
+	c.t.Cleanup(func() { l.end() })
 	for i := range loaders {
 		l.running.Go(func() {
 			random := rand.New(rand.NewPCG(uint64(i), 0))
@@ -58,8 +61,8 @@ func (c *Cluster) startLoad() *load {
 
 // once pushes a small image and reads something that was pushed before.
 func (l *load) once(client, n int, random *rand.Rand) {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
+	_ = l.busy.Acquire(context.Background(), 1) // never fails
+	defer l.busy.Release(1)
 	on := l.allowed[random.IntN(len(l.allowed))]
 	size := 1 + random.IntN(400<<10)
 	layers := [][]byte{Bytes(uint64(client<<20+n), size)}
@@ -90,8 +93,8 @@ func (c *Cluster) forgetTags() {
 // without keeps clients off some members, as a balancer does with nodes that are
 // not ready, and waits for requests under way.
 func (l *load) without(members ...*Member) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	_ = l.busy.Acquire(context.Background(), loaders) // never fails
+	defer l.busy.Release(loaders)
 	l.allowed = slices.DeleteFunc(slices.Clone(l.cluster.Members), func(m *Member) bool { return slices.Contains(members, m) })
 }
 
@@ -340,7 +343,7 @@ func TestWipedNodeTakesNoShardsInItsOldName(t *testing.T) {
 	victim.Wipe()
 	victim.Start()
 	c.Eventually(FormTimeout, "its port is open", func() error {
-		conn, err := net.Dial("tcp", victim.Config.Cluster.Listen)
+		conn, err := c.dial(victim.Config.Cluster.Listen)
 		if err != nil {
 			return err
 		}

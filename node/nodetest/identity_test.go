@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,6 +26,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -79,10 +81,21 @@ func (f thief) config(protocol string) *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, Certificates: []tls.Certificate{f.certificate}, NextProtos: []string{protocol}}
 }
 
+// dial leaves the handshake to the first write.
+func (f thief) dial(on *Member, protocol string) (net.Conn, error) {
+	conn, err := on.cluster.dial(on.Config.Cluster.Address)
+	if err != nil {
+		return nil, err
+	}
+	return tls.Client(conn, f.config(protocol)), nil
+}
+
 // call calls all that they may be after.
 func (f thief) call(on *Member, as string) (shards, propose, renew error, heartbeat *atoll.HeartbeatResponse, heartbeatErr error) {
 	f.t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+on.Config.Cluster.Address, grpc.WithTransportCredentials(credentials.NewTLS(f.config("h2"))))
+	conn, err := grpc.NewClient("passthrough:///"+on.Config.Cluster.Address,
+		grpc.WithContextDialer(func(_ context.Context, address string) (net.Conn, error) { return on.cluster.dial(address) }),
+		grpc.WithTransportCredentials(credentials.NewTLS(f.config("h2"))))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -99,7 +112,7 @@ func (f thief) call(on *Member, as string) (shards, propose, renew error, heartb
 
 // shards tells whether they get to read shards.
 func (f thief) shards(on *Member) error {
-	conn, err := tls.Dial("tcp", on.Config.Cluster.Address, f.config("atoll-shards/1"))
+	conn, err := f.dial(on, "atoll-shards/1")
 	if err != nil {
 		return err
 	}
@@ -129,7 +142,7 @@ func (f thief) shards(on *Member) error {
 
 // raft tells whether they get to speak Raft.
 func (f thief) raft(on *Member) error {
-	conn, err := tls.Dial("tcp", on.Config.Cluster.Address, f.config("atoll-raft/2"))
+	conn, err := f.dial(on, "atoll-raft/2")
 	if err != nil {
 		return err
 	}
@@ -271,9 +284,9 @@ func (m *Member) certificates() (map[string]time.Time, error) {
 
 // Certificates of some seconds are renewed again and again, and no client sees it. They must
 // last for as long as a node takes to join on a busy machine.
-func TestRenewalUnderLoad(t *testing.T) {
-	needtest.Slow(t, "waits for certificates to expire")
-	t.Parallel()
+func TestRenewalUnderLoad(t *testing.T) { nettest.Run(t, testRenewalUnderLoad) }
+
+func testRenewalUnderLoad(t *testing.T) {
 	const lifetime = 15 * time.Second
 	c := StartWithTokens(t, 3, func(m *Member) { m.Options = []node.Option{node.WithCertificateLifetime(lifetime)} })
 	push(t, c, "app", "v1", 1, c.Members...)

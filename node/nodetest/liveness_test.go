@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -30,9 +30,9 @@ func (m *Member) wantLiveness(name string, want atoll.Liveness) error {
 
 // A node that dies is unreachable, then down, at its time even though another
 // node leads by then; when it comes back, it is a member as before.
-func TestDeadNodeIsDown(t *testing.T) {
-	needtest.Slow(t, "waits until a node counts as lost")
-	t.Parallel()
+func TestDeadNodeIsDown(t *testing.T) { nettest.Run(t, testDeadNodeIsDown) }
+
+func testDeadNodeIsDown(t *testing.T) {
 	const downAfter = 20 * time.Second
 	c := Start(t, 3, func(cfg *node.Config) { cfg.DownAfter = downAfter })
 	push(t, c, "app", "v1", 1, c.Members...)

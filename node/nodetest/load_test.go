@@ -60,7 +60,7 @@ func TestPastTheLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	pull, err := http.Get(m.URL() + "/v2/a/blobs/" + digest)
+	pull, err := m.httpGet(m.URL() + "/v2/a/blobs/" + digest)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestPastTheLimits(t *testing.T) {
 
 // wantMetric says whether the node's metrics have this line.
 func (m *Member) wantMetric(line string) error {
-	response, err := http.Get("http://" + m.Config.Operations.Listen + "/metrics")
+	response, err := m.httpGet("http://" + m.Config.Operations.Listen + "/metrics")
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node"
@@ -178,7 +179,7 @@ func TestEverybodyIsLetInAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, m := range c.Members {
-			response, err := http.Get(m.URL() + "/v2/team/app/manifests/v1")
+			response, err := m.httpGet(m.URL() + "/v2/team/app/manifests/v1")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -192,9 +193,9 @@ func TestEverybodyIsLetInAtOnce(t *testing.T) {
 
 // TestLoginWithoutQuorum has one node alone: what is known by digest is read on, and
 // nothing else is.
-func TestLoginWithoutQuorum(t *testing.T) {
-	needtest.Slow(t, "waits for a quorum in vain")
-	t.Parallel()
+func TestLoginWithoutQuorum(t *testing.T) { nettest.Run(t, testLoginWithoutQuorum) }
+
+func testLoginWithoutQuorum(t *testing.T) {
 	c := loggedIn(t, 3)
 	layer := Bytes(1, 1<<10)
 	if _, err := c.PushImage("team/app", "v1", [][]byte{layer}, c.Members...); err != nil {

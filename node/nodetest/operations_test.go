@@ -25,7 +25,7 @@ func TestMetricsNameNobody(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	response, err := http.Get("http://" + m.Config.Operations.Listen + "/metrics")
+	response, err := m.httpGet("http://" + m.Config.Operations.Listen + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}

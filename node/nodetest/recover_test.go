@@ -11,21 +11,23 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/recovery"
 )
 
 // openRecovery opens the data folder of a stopped member.
 func (m *Member) openRecovery(rejoin bool) *node.Recovery {
 	m.cluster.t.Helper()
-	recovery, err := node.OpenRecovery(m.Config, rejoin, zerolog.Nop())
+	opened, err := recovery.OpenWithDialer(m.Config, rejoin, zerolog.Nop(), clientNetwork(m.cluster.t).Dial)
 	if err != nil {
 		m.cluster.t.Fatalf("open recovery of %s: %v", m.Config.Name, err)
 	}
-	return recovery
+	return opened
 }
 
 func (m *Member) closeRecovery(recovery *node.Recovery) {
@@ -172,7 +174,7 @@ func (m *Member) readsMeanwhile(tag Acked, happens func()) {
 			case <-over:
 				reads <- n
 				return
-			default:
+			case <-time.After(10 * time.Millisecond):
 			}
 			if _, _, err := m.expect(http.StatusOK, "HEAD", "/v2/"+tag.Repository+"/manifests/"+tag.Tag, nil); err != nil {
 				m.cluster.t.Errorf("read meanwhile: %v", err)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -18,7 +17,7 @@ import (
 // pull gets a blob as a client that follows redirects does. It returns which
 // member served it, by its address.
 func (m *Member) pull(repository, digest string) (content []byte, served string, err error) {
-	response, err := http.Get(m.URL() + "/v2/" + repository + "/blobs/" + digest)
+	response, err := m.httpGet(m.URL() + "/v2/" + repository + "/blobs/" + digest)
 	if err != nil {
 		return nil, "", err
 	}
@@ -109,7 +108,7 @@ func (c *Cluster) stopUnnoticed(m *Member, digest string, content []byte) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	held, err := http.Get(m.URL() + "/v2/app/blobs/" + large + "?redirect=0")
+	held, err := m.httpGet(m.URL() + "/v2/app/blobs/" + large + "?redirect=0")
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -140,7 +139,7 @@ func (c *Cluster) stopUnnoticed(m *Member, digest string, content []byte) {
 		close(stopped)
 	}()
 	c.Eventually(FormTimeout, "the port is closed", func() error {
-		conn, err := net.Dial("tcp", m.Config.Registry.Listen)
+		conn, err := m.cluster.dial(m.Config.Registry.Listen)
 		if err != nil {
 			return nil
 		}

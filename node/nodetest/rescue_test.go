@@ -98,7 +98,7 @@ func (m *Member) rescue(discard bool) (report string, err error) {
 			m.cluster.t.Error("a rescue that takes a minute would purge the lost layers from the cache")
 		}
 	})
-	n, err := node.New(m.Config, m.logger(), keepsCache, node.WithDialer(m.cluster.links.dialer(m.Config.Cluster.Address)))
+	n, err := node.New(m.Config, m.logger(), append(m.networkOptions(), keepsCache)...)
 	if err != nil {
 		return "", err
 	}

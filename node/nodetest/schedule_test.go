@@ -131,7 +131,7 @@ func TestSchedule(t *testing.T) {
 
 	run("full", func(n *nights) {
 		if err := unix.Mount("tmpfs", n.cfg.To, "tmpfs", 0, "size=4m"); err != nil {
-			skip(n.T, "mount: "+err.Error())
+			needtest.Missing(n.T, "mount: "+err.Error())
 		}
 		defer func() { n.must(unix.Unmount(n.cfg.To, unix.MNT_DETACH)) }()
 		n.cfg.Keep = 2

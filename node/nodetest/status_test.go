@@ -35,7 +35,7 @@ func (m *Member) waitSurvives(text string) *node.Status {
 func (m *Member) wantSamples(samples ...string) {
 	t := m.cluster.t
 	t.Helper()
-	response, err := http.Get("http://" + m.Config.Operations.Listen + "/metrics")
+	response, err := m.httpGet("http://" + m.Config.Operations.Listen + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ func TestStopServesWhoStillComes(t *testing.T) {
 	const timeout = 40 * time.Second
 	c := Start(t, 3, func(cfg *node.Config) { cfg.ShutdownTimeout = timeout })
 	m := c.Leader()
-	client := &http.Transport{}
+	client := &http.Transport{DialContext: clientNetwork(t).Dial}
 	defer client.CloseIdleConnections()
 	if reused, closes, err := m.begin(client); err != nil || reused || closes {
 		t.Fatalf("before the stop: %v, on a connection of before: %t, the last answer on it: %t", err, reused, closes)
@@ -47,7 +47,7 @@ func TestStopServesWhoStillComes(t *testing.T) {
 		if c.Leader() == m {
 			return errors.New("it still leads")
 		}
-		if err := getOK("http://" + m.Config.Operations.Listen + "/readyz"); err == nil || !strings.Contains(err.Error(), "shutting down") {
+		if err := m.getOK("http://" + m.Config.Operations.Listen + "/readyz"); err == nil || !strings.Contains(err.Error(), "shutting down") {
 			return fmt.Errorf("/readyz says %w", err)
 		}
 		return nil

@@ -119,10 +119,19 @@ func TestUpstreams(t *testing.T) {
 	c := Start(t, 1, func(cfg *node.Config) { cfg.Capacity = 8 << 20 })
 	c.setPolicy(`{rules: [], immutable: [{repositories: ["**"], tags: ["v*"]}], quotas: [{repositories: ["quota/**"], bytes: 100}],
 		retention: [{repositories: ["retention/**"], keep: {newest: 1}}]}`)
-	for name, test := range map[string]func(*testing.T, cachedRegistry){
-		"parts": cachesParts, "tags": followsTags, "lies": servesNoLies, "quota": passesOn, "retention": letsGo, "docker.io": knowsShortNames, "limit": obeysLimits,
+	for _, part := range []struct {
+		name string
+		test func(*testing.T, cachedRegistry)
+	}{
+		{"parts", cachesParts},
+		{"tags", followsTags},
+		{"lies", servesNoLies},
+		{"quota", passesOn},
+		{"retention", letsGo},
+		{"docker.io", knowsShortNames},
+		{"limit", obeysLimits},
 	} {
-		t.Run(name, func(t *testing.T) { test(t, c.Members[0].addUpstream(t, name, "0", registrytest.Options{})) })
+		t.Run(part.name, func(t *testing.T) { part.test(t, c.Members[0].addUpstream(t, part.name, "0", registrytest.Options{})) })
 	}
 	c.Eventually(FormTimeout, "no spool is left", func() error {
 		return os.Remove(filepath.Join(c.Members[0].Config.Home(), "arriving"))

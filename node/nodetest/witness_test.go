@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -55,11 +54,11 @@ func TestEitherRoomMayBeLost(t *testing.T) {
 	c := Start(t, 5, placed("aabbw"))
 	a, b, witness := c.Members[:2], c.Members[2:4], c.Members[4]
 	witness.protectZones()
-	if conn, err := net.Dial("tcp", witness.Config.Registry.Listen); err == nil {
+	if conn, err := c.dial(witness.Config.Registry.Listen); err == nil {
 		conn.Close()
 		t.Error("the witness has a registry port")
 	}
-	if getOK("http://"+witness.Config.Operations.Listen+"/readyz/read") == nil {
+	if witness.getOK("http://"+witness.Config.Operations.Listen+"/readyz/read") == nil {
 		t.Error("the witness offers to serve pulls")
 	}
 	c.WaitWhole()

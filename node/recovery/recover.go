@@ -49,13 +49,19 @@ type Recovery struct {
 // OpenRecovery opens the data folder of a stopped node, for Recover or, with rejoin, for
 // Rejoin, which works without a readable log and state.
 func OpenRecovery(cfg settings.Config, rejoin bool, log zerolog.Logger) (r *Recovery, err error) {
+	dialer := &net.Dialer{Timeout: transport.IdentifyTimeout}
+	return OpenWithDialer(cfg, rejoin, log, dialer.DialContext)
+}
+
+// OpenWithDialer is OpenRecovery with another way to connect to the other nodes, for tests.
+func OpenWithDialer(cfg settings.Config, rejoin bool, log zerolog.Logger, dial transport.Dialer) (r *Recovery, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
 	if _, err := os.Stat(filepath.Join(cfg.Home(), datafolder.IdentityFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("data folder %s has no %s, so there is nothing to recover: name the data folder of a node of the cluster", cfg.Home(), datafolder.IdentityFile)
 	}
-	r = &Recovery{cfg: cfg}
+	r = &Recovery{cfg: cfg, dial: dial}
 	if r.folder, err = datafolder.Open(cfg.Home(), cfg.Name); err != nil {
 		return nil, err
 	}
@@ -63,8 +69,6 @@ func OpenRecovery(cfg settings.Config, rejoin bool, log zerolog.Logger) (r *Reco
 	if err != nil {
 		return nil, errors.Join(err, r.folder.Close())
 	}
-	dialer := &net.Dialer{Timeout: transport.IdentifyTimeout}
-	r.dial = dialer.DialContext
 	r.pool = transport.NewPool(own, r.dial, func() string { return "" }, func(string) identity.Certified { return identity.Certified{} })
 	if begun := r.folder.Identity.Recovering; begun != nil && begun.Rejoin { // log and state may already be moved
 		r.fault = r.folder.CheckRecovered()

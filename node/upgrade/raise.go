@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/peers"
@@ -48,7 +49,10 @@ func (u *Tracker) Finish(ctx context.Context) error {
 // raise begins the next level, if there is one. It first asks all members again whether they know it: one that went back to
 // the previous release meanwhile could not go on at the new level.
 func (u *Tracker) raise(ctx context.Context) error {
-	u.Joining.Lock() // an older release that joined now could not run at the next level
+	// An older release that joined now could not run at the next level.
+	if err := loop.Lock(ctx, &u.Joining); err != nil {
+		return err
+	}
 	defer u.Joining.Unlock()
 	nodes, asked := u.Store.LocalNodes(), time.Now()
 	u.Peers.AskAll(ctx)

@@ -32,6 +32,10 @@ func socketPath(dir string) (path string, release func(), err error) {
 
 // Dial connects to the node with this data folder.
 func Dial(ctx context.Context, dir string) (net.Conn, error) {
+	if found, ok := standIns.Load(dir); ok {
+		s := found.(*standIn)
+		return s.network.Dial(ctx, "tcp", s.Addr().String())
+	}
 	path, release, err := socketPath(dir)
 	if err != nil {
 		return nil, err
