@@ -19,6 +19,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/upkeep/upkeeptest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/node/ramdisk"
 )
@@ -75,8 +76,8 @@ func hardStop(links *LinkServer) {
 	links.Shutdown(ctx)
 }
 
-// testCluster is a cluster of stores in this process, with real folders and real
-// connections between them.
+// testCluster is a cluster of stores in this process, with real folders. Its
+// connections are real too, unless the test runs in virtual time.
 type testCluster struct {
 	t     testing.TB
 	nodes []*testNode
@@ -187,11 +188,11 @@ func (n *testNode) start() {
 	}
 	store.nodeWait, store.memoryWait = 200*time.Millisecond, waitLimit
 	n.spoil(store.disks.All[0])
-	listener, err := net.Listen("tcp", cmp.Or(n.address, "127.0.0.1:0"))
+	listener, err := nettest.SocketsOf(t, n.id).Listen(cmp.Or(n.address, "127.0.0.1:0"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	calls, err := net.Listen("tcp", cmp.Or(n.calls, "127.0.0.1:0"))
+	calls, err := nettest.SocketsOf(t, n.id).Listen(cmp.Or(n.calls, "127.0.0.1:0"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -280,7 +281,7 @@ func (n *testNode) Conn(nodeID string) (grpc.ClientConnInterface, error) {
 
 // dial connects to the node, as others do.
 func (n *testNode) dial(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := nettest.SocketsOf(n.cluster.t, "others").Dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"testing/iotest"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -227,6 +228,10 @@ func TestInlineTouchesNoDisk(t *testing.T) {
 
 // TestInlineIsNoWayAroundAFullCluster: what would be refused as a shard is refused.
 func TestInlineIsNoWayAroundAFullCluster(t *testing.T) {
+	nettest.Run(t, testInlineIsNoWayAroundAFullCluster)
+}
+
+func testInlineIsNoWayAroundAFullCluster(t *testing.T) {
 	c := startCluster(t, 3, inlineConfig)
 	push := func(size int) error {
 		_, _, err := c.nodes[0].appendAll(Progress{UploadID: "u"}, bytes.NewReader(randomBytes(size, 1)))

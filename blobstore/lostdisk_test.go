@@ -8,17 +8,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
 // TestLostDiskIsRepaired: the shards of a disk that fails are rebuilt, while its node
 // lives on; no reader notices.
 func TestLostDiskIsRepaired(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
+	t.Parallel()
 	for _, nodes := range []int{1, 3, 5} {
-		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
-			t.Parallel()
+		nettest.Subtest(t, fmt.Sprint(nodes), func(t *testing.T) {
 			c := startCluster(t, nodes, func(cfg *Config) {
 				cfg.MoreDirs = []string{filepath.Join(t.TempDir(), "shards"), filepath.Join(t.TempDir(), "shards")}
 				// Long enough for the sound disks of a busy machine.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -122,6 +122,7 @@ func TestReadOnlyNeededCells(t *testing.T) {
 
 // TestReadHolderFails has a holder of data fail in the middle of a read.
 func TestReadHolderFails(t *testing.T) {
+	t.Parallel()
 	faults := map[string]func(n *testNode){
 		"killed":  func(n *testNode) { n.cut() },
 		"stalled": func(n *testNode) { n.freeze() },
@@ -134,14 +135,14 @@ func TestReadHolderFails(t *testing.T) {
 		},
 	}
 	for _, nodes := range []int{3, 6} {
-		c := startCluster(t, nodes, func(cfg *Config) {
-			cfg.MaxExtentBytes = 1 << 20
-			cfg.BufferBytes = 96 << 10 // Groups of some stripes.
-			cfg.StallTimeout, cfg.HedgeDelay = testStall, testHedge
-		})
 		for name, fault := range faults {
 			for _, at := range []int{0, 1, 9000, 150_000} {
-				t.Run(fmt.Sprintf("%d/%s/%d", nodes, name, at), func(t *testing.T) {
+				nettest.Subtest(t, fmt.Sprintf("%d/%s/%d", nodes, name, at), func(t *testing.T) {
+					c := startCluster(t, nodes, func(cfg *Config) {
+						cfg.MaxExtentBytes = 1 << 20
+						cfg.BufferBytes = 96 << 10 // Groups of some stripes.
+						cfg.StallTimeout, cfg.HedgeDelay = testStall, testHedge
+					})
 					b := c.nodes[0].push(300_000, 1)
 					victim := c.others(c.nodes[0])[0]
 					defer victim.heal()
@@ -174,8 +175,9 @@ func TestReadHolderFails(t *testing.T) {
 }
 
 // TestReadTwoDeadHolders has m = 2, with one dead before and one in the middle.
-func TestReadTwoDeadHolders(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
+func TestReadTwoDeadHolders(t *testing.T) { nettest.Run(t, testReadTwoDeadHolders) }
+
+func testReadTwoDeadHolders(t *testing.T) {
 	c := startCluster(t, 5, nil)
 	b := c.nodes[0].push(250_000, 1)
 	c.nodes[1].cut()
@@ -201,8 +203,9 @@ func TestReadTwoDeadHolders(t *testing.T) {
 
 // A holder that was started again a moment ago may not be connected yet. If there
 // is no other, the read waits for it, and not for ever.
-func TestReadWaitsForReconnection(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
+func TestReadWaitsForReconnection(t *testing.T) { nettest.Run(t, testReadWaitsForReconnection) }
+
+func testReadWaitsForReconnection(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	b := c.nodes[0].push(250_000, 1)
 	c.nodes[1].kill()
@@ -246,7 +249,9 @@ func TestReadDegradedExtent(t *testing.T) {
 }
 
 // TestReadOwnDiskHangs has the disk of the node that reads hang.
-func TestReadOwnDiskHangs(t *testing.T) {
+func TestReadOwnDiskHangs(t *testing.T) { nettest.Run(t, testReadOwnDiskHangs) }
+
+func testReadOwnDiskHangs(t *testing.T) {
 	c := startCluster(t, 3, func(cfg *Config) { cfg.MaxShardReads, cfg.HedgeDelay = 2, testHedge })
 	b := c.nodes[0].push(60_000, 1)
 	n := c.nodes[0]

@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -252,7 +253,9 @@ func TestRebuildDoesNotWaitForTheDead(t *testing.T) {
 
 // TestRepairLeavesAHungDisk: what hangs in a disk is given up after a while, and the
 // disk gets no more of it.
-func TestRepairLeavesAHungDisk(t *testing.T) {
+func TestRepairLeavesAHungDisk(t *testing.T) { nettest.Run(t, testRepairLeavesAHungDisk) }
+
+func testRepairLeavesAHungDisk(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	e := c.nodes[0].push(50_000, 1).extents[0]
 	c.remove(e, 0)
@@ -352,7 +355,9 @@ func TestSweepSparesWhatRepairReuses(t *testing.T) {
 
 // TestReencodeWaitsForASlowNode: storing an extent again is not given up because one
 // holder is later than the others.
-func TestReencodeWaitsForASlowNode(t *testing.T) {
+func TestReencodeWaitsForASlowNode(t *testing.T) { nettest.Run(t, testReencodeWaitsForASlowNode) }
+
+func testReencodeWaitsForASlowNode(t *testing.T) {
 	c := startCluster(t, 5, func(cfg *Config) { cfg.LateDelay = testHedge })
 	e := c.nodes[0].push(90_000, 1).extents[0]
 	c.nodes[3].kill() // Four are left, which 2+2 needs all.

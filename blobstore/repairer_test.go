@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -214,7 +215,9 @@ func TestRepairGoesOnUnderTheNextLeader(t *testing.T) {
 
 // TestLeadershipEndsUnderAHungDisk: the leader's own disk hangs in the middle of its
 // repair, and its duties end all the same.
-func TestLeadershipEndsUnderAHungDisk(t *testing.T) {
+func TestLeadershipEndsUnderAHungDisk(t *testing.T) { nettest.Run(t, testLeadershipEndsUnderAHungDisk) }
+
+func testLeadershipEndsUnderAHungDisk(t *testing.T) {
 	c := startCluster(t, 3, func(cfg *Config) { cfg.StallTimeout = time.Hour })
 	e := c.nodes[0].push(50_000, 1).extents[0]
 	c.remove(e, 0)

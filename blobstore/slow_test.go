@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
 func withLargeCells(cfg *Config) {
@@ -25,6 +27,10 @@ func (c *testCluster) sentBytes() (sent int64) {
 
 // Each message takes longer than the timeouts, and all holders are slow alike.
 func TestSlowHoldersAreNeitherGivenUpNorHedged(t *testing.T) {
+	nettest.Run(t, testSlowHoldersAreNeitherGivenUpNorHedged)
+}
+
+func testSlowHoldersAreNeitherGivenUpNorHedged(t *testing.T) {
 	c := startCluster(t, 3, func(cfg *Config) {
 		withLargeCells(cfg)
 		cfg.StallTimeout = 1500 * time.Millisecond
@@ -48,7 +54,9 @@ func TestSlowHoldersAreNeitherGivenUpNorHedged(t *testing.T) {
 	}
 }
 
-func TestOneSlowHolderIsHedged(t *testing.T) {
+func TestOneSlowHolderIsHedged(t *testing.T) { nettest.Run(t, testOneSlowHolderIsHedged) }
+
+func testOneSlowHolderIsHedged(t *testing.T) {
 	c := startCluster(t, 3, withLargeCells)
 	b := c.nodes[0].push(2<<20, 1)
 	slow := c.holderOf(b.extents[0], 1)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -140,14 +141,14 @@ func TestAppendRecord(t *testing.T) {
 
 // TestAppendHolderFails has a holder fail in every way, at different points.
 func TestAppendHolderFails(t *testing.T) {
+	t.Parallel()
 	faults := map[string]func(n *testNode){
 		"killed":  func(n *testNode) { n.cut() },
 		"stalled": func(n *testNode) { n.freeze() },
 		"full":    func(n *testNode) { n.setFull(true) },
 	}
 	for _, nodes := range []int{3, 5} {
-		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
-			t.Parallel() // Most of it is waiting for what has stalled.
+		nettest.Subtest(t, fmt.Sprint(nodes), func(t *testing.T) {
 			c := startCluster(t, nodes, func(cfg *Config) { cfg.StallTimeout, cfg.HedgeDelay, cfg.LateDelay = testStall, testHedge, testHedge })
 			for name, fault := range faults {
 				for _, at := range []int{0, 9000, 60_000, 240_000, 250_000} {
@@ -206,6 +207,10 @@ func TestAppendOwnDiskFull(t *testing.T) {
 // TestAppendFullNodeIsNotAskedAgain has a write wait for the node that is away,
 // rather than try one without room again and again.
 func TestAppendFullNodeIsNotAskedAgain(t *testing.T) {
+	nettest.Run(t, testAppendFullNodeIsNotAskedAgain)
+}
+
+func testAppendFullNodeIsNotAskedAgain(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	writer, full, away := c.nodes[0], c.nodes[1], c.nodes[2]
 	writer.store.nodeWait = waitLimit
@@ -250,7 +255,9 @@ func TestAppendSurvivesNextFailure(t *testing.T) {
 
 // TestAppendWaitsForAnFsync: an extent is not acknowledged short of a shard because the
 // disk of one node takes a little longer than those of the others.
-func TestAppendWaitsForAnFsync(t *testing.T) {
+func TestAppendWaitsForAnFsync(t *testing.T) { nettest.Run(t, testAppendWaitsForAnFsync) }
+
+func testAppendWaitsForAnFsync(t *testing.T) {
 	c := startCluster(t, 5, func(cfg *Config) {
 		defaults := DefaultConfig()
 		cfg.HedgeDelay, cfg.LateDelay = defaults.HedgeDelay, defaults.LateDelay
@@ -271,7 +278,9 @@ func TestAppendWaitsForAnFsync(t *testing.T) {
 }
 
 // TestAppendOwnDiskHangs has the disk of the node that takes the bytes hang.
-func TestAppendOwnDiskHangs(t *testing.T) {
+func TestAppendOwnDiskHangs(t *testing.T) { nettest.Run(t, testAppendOwnDiskHangs) }
+
+func testAppendOwnDiskHangs(t *testing.T) {
 	c := startCluster(t, 3, func(cfg *Config) { cfg.StallTimeout, cfg.HedgeDelay, cfg.LateDelay = testStall, testHedge, testHedge })
 	content := randomBytes(250_000, 1)
 	var release func()

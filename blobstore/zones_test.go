@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -62,8 +63,8 @@ func (n *testNode) pushAnd(midway func()) *blob {
 
 // Five shards of 4+2 survive the loss of a node, but not that of a zone. So such an extent must not be acknowledged.
 func TestWriteWithoutAHolderSurvivesAZone(t *testing.T) {
-	t.Run("dead", func(t *testing.T) {
-		t.Parallel()
+	t.Parallel()
+	nettest.Subtest(t, "dead", func(t *testing.T) {
 		c := startZones(t, "aaabbcc", nil)
 		b := c.nodes[0].pushAnd(c.nodes[3].cut)
 		if why := c.exposed(b); why != "" {
@@ -71,8 +72,7 @@ func TestWriteWithoutAHolderSurvivesAZone(t *testing.T) {
 		}
 		c.nodes[5].checkPull(b)
 	})
-	t.Run("late", func(t *testing.T) {
-		t.Parallel()
+	nettest.Subtest(t, "late", func(t *testing.T) {
 		c := startZones(t, "aaabbcc", func(cfg *Config) { cfg.LateDelay, cfg.StallTimeout = testHedge, 3*testStall })
 		defer c.nodes[3].hang()()
 		if why := c.exposed(c.nodes[0].push(20_000, 1)); why != "" {

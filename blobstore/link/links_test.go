@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -161,8 +161,9 @@ func TestStoppedWriter(t *testing.T) {
 }
 
 // TestPatientWriter: one that says now and then that it is there keeps its place.
-func TestPatientWriter(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
+func TestPatientWriter(t *testing.T) { nettest.Run(t, testPatientWriter) }
+
+func testPatientWriter(t *testing.T) {
 	s := startTestServer(t, testConfig(filepath.Dir(disktest.NewDir(t))))
 	s.server.writerTimeout = 4 * time.Second
 	links := s.connect(t)

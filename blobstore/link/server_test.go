@@ -23,6 +23,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -62,7 +63,7 @@ func startTestServer(t testing.TB, cfg disk.Config) *testServer {
 // serve answers on the address that the server had before, until end is called.
 func (s *testServer) serve(t testing.TB) (end func()) {
 	t.Helper()
-	listener, err := net.Listen("tcp", s.address)
+	listener, err := nettest.SocketsOf(t, "server").Listen(s.address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,6 +94,7 @@ func hardStop(links *LinkServer) {
 
 // soloCluster is one node that is elsewhere.
 type soloCluster struct {
+	t                  testing.TB
 	address, clusterID string
 	dials              *int
 }
@@ -103,13 +105,13 @@ func (s soloCluster) Dial(ctx context.Context, _ string) (net.Conn, error) {
 	if s.dials != nil {
 		*s.dials++
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", s.address)
+	return nettest.SocketsOf(s.t, "client").Dial(ctx, "tcp", s.address)
 }
 
 // connect returns links to the server.
 func (s *testServer) connect(t testing.TB) *Links {
 	t.Helper()
-	l := NewLinks(soloCluster{address: s.address})
+	l := NewLinks(soloCluster{t: t, address: s.address})
 	t.Cleanup(l.Close)
 	return l
 }
@@ -252,7 +254,7 @@ func TestServerRefusesShards(t *testing.T) {
 			})
 		})
 	}
-	foreign := NewLinks(soloCluster{address: s.address, clusterID: "another"})
+	foreign := NewLinks(soloCluster{t: t, address: s.address, clusterID: "another"})
 	defer foreign.Close()
 	if _, err := send(t, foreign, testServerID, shard.Header, all...); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("somebody who may not: %v", err)
@@ -443,7 +445,7 @@ func TestLinksAreKept(t *testing.T) {
 	shard := disktest.NewShard(1, 16, 40)
 	dials := 0
 	end := s.serveAgain(t)
-	links := NewLinks(soloCluster{address: s.address, dials: &dials})
+	links := NewLinks(soloCluster{t: t, address: s.address, dials: &dials})
 	defer links.Close()
 	read := func(want int) {
 		t.Helper()

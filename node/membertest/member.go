@@ -2,12 +2,12 @@ package membertest
 
 import (
 	"errors"
-	"net"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/identity"
@@ -78,7 +78,9 @@ func (m *Member) open(name string, o *identity.KeyringOpener) (*datafolder.Folde
 			m.t.Error(err)
 		}
 	})
-	o.Folder, o.Dial, o.Log = folder, (&net.Dialer{}).DialContext, zerolog.Nop()
+	o.Folder = folder
+	o.Dial = nettest.SocketsOf(m.t, name).Dial
+	o.Log = zerolog.Nop()
 	if o.Token == nil {
 		o.Token = func() (*identity.Token, error) { return nil, nil }
 	}

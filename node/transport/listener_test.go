@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/membertest"
 )
@@ -37,11 +38,12 @@ func testIdentities(t *testing.T, cluster string, names ...string) map[string]*i
 
 func startListener(t *testing.T, own *identity.TLS, changes ...func(*Listener)) *Listener {
 	t.Helper()
-	tcp, err := net.Listen("tcp", "127.0.0.1:0")
+	sockets := nettest.SocketsOf(t, "node")
+	tcp, err := sockets.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := NewListener(tcp, own, (&net.Dialer{}).DialContext, zerolog.Nop())
+	l := NewListener(tcp, own, sockets.Dial, zerolog.Nop())
 	for _, change := range changes {
 		change(l)
 	}
@@ -198,7 +200,7 @@ func TestSilentStrangerBlocksNobody(t *testing.T) {
 	needtest.Slow(t, "waits for time-outs of real length")
 	identities := testIdentities(t, "", "n1", "n2")
 	server := startListener(t, identities["n1"])
-	silent, err := net.Dial("tcp", server.tcp.Addr().String())
+	silent, err := nettest.SocketsOf(t, "stranger").Dial(t.Context(), "tcp", server.tcp.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -263,8 +265,12 @@ func TestSilentStrangersKeepNobodyFromEnrolling(t *testing.T) {
 	m := startMember(t)
 	var silent []*tls.Conn
 	for range 3 * maxEnrollments {
-		conn, err := tls.Dial("tcp", m.Address, &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, NextProtos: []string{identity.ProtocolEnroll}})
-		if err == nil {
+		tcp, err := nettest.SocketsOf(t, "stranger").Dial(t.Context(), "tcp", m.Address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn := tls.Client(tcp, &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, NextProtos: []string{identity.ProtocolEnroll}})
+		if conn.Handshake() == nil {
 			silent = append(silent, conn)
 		}
 	}
