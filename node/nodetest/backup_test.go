@@ -19,8 +19,10 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
 // pushAllKinds pushes what a backup must bring back: images that share layers, over
@@ -52,9 +54,10 @@ func (c *Cluster) putManifest(t testing.TB, repository, reference, mediaType, co
 
 // A backup is made while clients push, made again for what is new, and restored into
 // clusters of other sizes.
-func TestBackupAndRestore(t *testing.T) {
+func TestBackupAndRestore(t *testing.T) { nettest.Run(t, testBackupAndRestore) }
+
+func testBackupAndRestore(t *testing.T) {
 	needtest.Slow(t, "starts three clusters")
-	t.Parallel()
 	c, to := Start(t, 3), filepath.Join(t.TempDir(), "backup")
 	pushAllKinds(t, c, 1)
 	// Tags that must not move are no obstacle to bringing them back.
@@ -110,8 +113,9 @@ func TestBackupAndRestore(t *testing.T) {
 }
 
 // What has rotted in a backup is named, and all else restored.
-func TestRestoreOfARottenBackup(t *testing.T) {
-	t.Parallel()
+func TestRestoreOfARottenBackup(t *testing.T) { nettest.Run(t, testRestoreOfARottenBackup) }
+
+func testRestoreOfARottenBackup(t *testing.T) {
 	c, to := Start(t, 1), t.TempDir()
 	push(t, c, "a", "v1", 1, c.Members...)
 	push(t, c, "b", "v1", 2, c.Members...)
@@ -146,8 +150,9 @@ func TestRestoreOfARottenBackup(t *testing.T) {
 }
 
 // A backup that was cut off is not taken for one.
-func TestBackupThatWasCutOff(t *testing.T) {
-	t.Parallel()
+func TestBackupThatWasCutOff(t *testing.T) { nettest.Run(t, testBackupThatWasCutOff) }
+
+func testBackupThatWasCutOff(t *testing.T) {
 	c, to := Start(t, 1), t.TempDir()
 	push(t, c, "a", "v1", 1, c.Members...)
 	file := filepath.Join(to, "metadata.atoll")
@@ -177,8 +182,15 @@ func TestBackupThatWasCutOff(t *testing.T) {
 // operator speaks to a node's socket.
 func (m *Member) operator() *http.Transport {
 	return &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(m.Config.Home(), node.AdminSocket))
+		return socket.Dial(ctx, m.Config.Home())
 	}}
+}
+
+func listenAsOperatorSocket(t *testing.T, folder string) (net.Listener, error) {
+	if nettest.Of(t) == nil {
+		return socket.Listen(folder)
+	}
+	return socket.ListenOn(clientNetwork(t), folder)
 }
 
 // interposed returns a folder with a socket like a node's, which calls before ahead
@@ -194,7 +206,7 @@ func interposed(t *testing.T, m *Member, before func(path string)) (folder strin
 		before(r.URL.Path)
 		proxy.ServeHTTP(w, r)
 	}))
-	listener, err := net.Listen("unix", filepath.Join(folder, node.AdminSocket))
+	listener, err := listenAsOperatorSocket(t, folder)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,6 +222,46 @@ func interposed(t *testing.T, m *Member, before func(path string)) (folder strin
 func TestBackupWhileARepositoryDropsABlob(t *testing.T) {
 	needtest.Slow(t, "TestRestoreOfARottenBackup makes a backup, too")
 	t.Parallel()
+	c := Start(t, 3)
+	m, shared := c.Members[0], Bytes(1, 50_000)
+	image, err := c.PushImage("a/tmp", "v1", [][]byte{shared}, c.Members...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.PushImage("z/prod", "v1", [][]byte{shared}, c.Members...); err != nil {
+		t.Fatal(err)
+	}
+	large := fmt.Sprintf(`{"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[],"annotations":{"a":%q}}`, strings.Repeat("x", 200<<10))
+	for _, repository := range []string{"a/tmp", "z/prod"} {
+		c.putManifest(t, repository, "large", "application/vnd.oci.image.index.v1+json", large)
+	}
+	drop := sync.OnceFunc(func() {
+		for _, path := range []string{"manifests/" + image, "manifests/" + Digest([]byte(large)), "blobs/" + Digest(shared)} {
+			if _, _, err := m.expect(http.StatusAccepted, "DELETE", "/v2/a/tmp/"+path, nil); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	folder := interposed(t, m, func(path string) {
+		if path != "/backup" { // The metadata is there by now.
+			drop()
+		}
+	})
+	to := filepath.Join(t.TempDir(), "backup")
+	summary, err := node.Backup(t.Context(), folder, to, true, false)
+	if err != nil || summary.FaultCount+summary.Deleted > 0 {
+		t.Errorf("backup: %+v %v", summary, err)
+	}
+	for _, content := range [][]byte{shared, []byte(large)} {
+		hex := strings.TrimPrefix(Digest(content), "sha256:")
+		if copied, err := os.ReadFile(filepath.Join(to, "blobs", "sha256", hex[:2], hex)); err != nil || !bytes.Equal(copied, content) {
+			t.Errorf("blob %s in the backup: %d bytes, %v", hex, len(copied), err)
+		}
+	}
+}
+
+func testBackupWhileARepositoryDropsABlob(t *testing.T) {
+	needtest.Slow(t, "TestRestoreOfARottenBackup makes a backup, too")
 	c := Start(t, 3)
 	m, shared := c.Members[0], Bytes(1, 50_000)
 	image, err := c.PushImage("a/tmp", "v1", [][]byte{shared}, c.Members...)
@@ -272,7 +324,10 @@ func TestOperatorReadsBlobs(t *testing.T) {
 
 // A backup leaves alone what is beside it, and leaves nothing else there.
 func TestBackupLeavesItsNeighboursAlone(t *testing.T) {
-	t.Parallel()
+	nettest.Run(t, testBackupLeavesItsNeighboursAlone)
+}
+
+func testBackupLeavesItsNeighboursAlone(t *testing.T) {
 	c, to := Start(t, 1), t.TempDir()
 	neighbour := filepath.Join(to, ".work", "thesis.tex")
 	if err := os.Mkdir(filepath.Dir(neighbour), 0o700); err != nil {
@@ -313,9 +368,10 @@ func (c *Cluster) verify(t *testing.T) (bad []string) {
 }
 
 // Verify finds the one blob of which too many shards are gone, and says where it is.
-func TestVerify(t *testing.T) {
+func TestVerify(t *testing.T) { nettest.Run(t, testVerify) }
+
+func testVerify(t *testing.T) {
 	needtest.Slow(t, "TestRestoreOfARottenBackup makes a backup, too")
-	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
 	push(t, c, "a", "v1", 1, c.Members...)
 	if bad := c.verify(t); len(bad) > 0 {

@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 )
 
 // A restored cluster has the times, history and trail of the old one, sends no events for them, and runs no rules.
-func TestBackupBringsHistory(t *testing.T) {
-	t.Parallel()
+func TestBackupBringsHistory(t *testing.T) { nettest.Run(t, testBackupBringsHistory) }
+
+func testBackupBringsHistory(t *testing.T) {
 	c, to, ctx := Start(t, 1), t.TempDir(), t.Context()
 	must := func(_ any, err error) {
 		t.Helper()

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 )
@@ -32,9 +33,10 @@ func folderContent(t *testing.T, dir string) map[string]string {
 }
 
 // A backup never takes the place of another cluster's, nor of what this one had before it was recovered.
-func TestBackupsOfTwoClusters(t *testing.T) {
+func TestBackupsOfTwoClusters(t *testing.T) { nettest.Run(t, testBackupsOfTwoClusters) }
+
+func testBackupsOfTwoClusters(t *testing.T) {
 	needtest.Slow(t, "starts two clusters")
-	t.Parallel()
 	first, second := Start(t, 1), Start(t, 1)
 	home, other := first.Members[0].Config.Home(), second.Members[0].Config.Home()
 	to := t.TempDir()

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -48,9 +49,10 @@ func (m *Member) kept(digest string) (path string) {
 
 // Many clients that pull one blob at once cost a node no more than one read of its shards; after that none,
 // without any other node, and after a restart as well. A rotten copy harms nobody.
-func TestHerd(t *testing.T) {
+func TestHerd(t *testing.T) { nettest.Run(t, testHerd) }
+
+func testHerd(t *testing.T) {
 	needtest.Slow(t, "moves much, and starts its nodes again and again")
-	t.Parallel()
 	c := Start(t, 3, withCache)
 	content := Bytes(1, 4<<20)
 	digest, err := c.PushBlob("app", content, c.Members...)

@@ -6,13 +6,15 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
 // TestSmallChunksAreMerged pushes a blob in so many small chunks, one after the other on different nodes, that their extents are merged on the
 // way. What is pulled is what was pushed, and the checks at the end find every shard where it belongs.
-func TestSmallChunksAreMerged(t *testing.T) {
+func TestSmallChunksAreMerged(t *testing.T) { nettest.Run(t, testSmallChunksAreMerged) }
+
+func testSmallChunksAreMerged(t *testing.T) {
 	needtest.Slow(t, "pushes a thousand chunks")
-	t.Parallel()
 	c := Start(t, 3)
 	const chunks, chunkBytes = 1030, 16 << 10 // The 1024th completes 16 MiB.
 	content := Bytes(1, chunks*chunkBytes)

@@ -44,8 +44,9 @@ func TestEveryStepOnAnotherNode(t *testing.T) {
 }
 
 // Clients that got no reply to a chunk send it again, to another node, since theirs is gone: the whole blob to the first Location, and a later chunk.
-func TestChunksAgainOnOtherNodes(t *testing.T) {
-	t.Parallel()
+func TestChunksAgainOnOtherNodes(t *testing.T) { nettest.Run(t, testChunksAgainOnOtherNodes) }
+
+func testChunksAgainOnOtherNodes(t *testing.T) {
 	c := Start(t, 3)
 	content := Bytes(3, 5<<20)
 	patch := func(m *Member, location string, chunk []byte) string {
@@ -93,9 +94,10 @@ func TestOneNode(t *testing.T) {
 }
 
 // A node that took the PATCH is gone before the PUT.
-func TestPutAfterThePatchNodeDied(t *testing.T) {
+func TestPutAfterThePatchNodeDied(t *testing.T) { nettest.Run(t, testPutAfterThePatchNodeDied) }
+
+func testPutAfterThePatchNodeDied(t *testing.T) {
 	needtest.Slow(t, "TestChunksAgainOnOtherNodes loses a node between two steps, too")
-	t.Parallel()
 	c := Start(t, 3)
 	content := Bytes(1, 9<<20)
 	response, _, err := c.Members[0].expect(http.StatusAccepted, "POST", "/v2/a/blobs/uploads/", nil)
@@ -153,9 +155,10 @@ func (g *turnstile) Read(p []byte) (int, error) {
 
 // Any node but the one that the client talks to dies in the middle of a push:
 // the client notices nothing, in that request nor in the next ones.
-func TestHolderDiesDuringPush(t *testing.T) {
+func TestHolderDiesDuringPush(t *testing.T) { nettest.Run(t, testHolderDiesDuringPush) }
+
+func testHolderDiesDuringPush(t *testing.T) {
 	needtest.Slow(t, "TestTwoOfFiveNodesDie loses a node in the middle of a push, too")
-	t.Parallel()
 	c := Start(t, 3)
 	for i := range 3 {
 		victim, via := c.Members[i], c.Members[(i+1)%3]
@@ -201,9 +204,10 @@ func pushThrough(t *testing.T, c *Cluster, via *Member, content []byte, at func(
 }
 
 // A node dies in the middle of a pull through another one.
-func TestHolderDiesDuringPull(t *testing.T) {
+func TestHolderDiesDuringPull(t *testing.T) { nettest.Run(t, testHolderDiesDuringPull) }
+
+func testHolderDiesDuringPull(t *testing.T) {
 	needtest.Slow(t, "moves much, and loses each node in turn")
-	t.Parallel()
 	c := Start(t, 3)
 	const size, before = 16 << 20, 2 << 20 // What is left is more than sockets hold.
 	content := Bytes(1, size)
@@ -234,9 +238,10 @@ func TestHolderDiesDuringPull(t *testing.T) {
 }
 
 // With two parity shards any two nodes may go, the first one in the middle of a push.
-func TestTwoOfFiveNodesDie(t *testing.T) {
+func TestTwoOfFiveNodesDie(t *testing.T) { nettest.Run(t, testTwoOfFiveNodesDie) }
+
+func testTwoOfFiveNodesDie(t *testing.T) {
 	needtest.Slow(t, "waits for nodes to die and return")
-	t.Parallel()
 	c := Start(t, 5)
 	push(t, c, "a", "v1", 1, c.Members...)
 	pushWhileOneDies(t, c, c.Members[1], c.Members[0], 3)
@@ -258,8 +263,11 @@ func TestTwoOfFiveNodesDie(t *testing.T) {
 // A leader that is cut off must not serve what the others have replaced, and a
 // write on its side must not be acknowledged.
 func TestCutOffLeaderServesNothingStale(t *testing.T) {
+	nettest.Run(t, testCutOffLeaderServesNothingStale)
+}
+
+func testCutOffLeaderServesNothingStale(t *testing.T) {
 	needtest.Slow(t, "waits for time-outs of real length")
-	t.Parallel()
 	c := Start(t, 3)
 	old := push(t, c, "a", "latest", 1, c.Members...)
 	leader := c.Leader()
@@ -299,9 +307,10 @@ func TestCutOffLeaderServesNothingStale(t *testing.T) {
 
 // An operator who prefers an old answer to none gets tags and lists from a node
 // without a quorum, with a warning, and no writes.
-func TestAvailableReads(t *testing.T) {
+func TestAvailableReads(t *testing.T) { nettest.Run(t, testAvailableReads) }
+
+func testAvailableReads(t *testing.T) {
 	needtest.Slow(t, "TestCutOffLeaderServesNothingStale cuts a node off, too")
-	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Reads = node.ReadsAvailable })
 	digest := push(t, c, "a", "v1", 1, c.Members...)
 	alone := c.Members[2]
@@ -333,8 +342,9 @@ func manifestOf(t *testing.T, m *Member, repository, digest string) []byte {
 }
 
 // Rot on one disk is worked around wherever it is.
-func TestFlippedBitsAreNeverServed(t *testing.T) {
-	t.Parallel()
+func TestFlippedBitsAreNeverServed(t *testing.T) { nettest.Run(t, testFlippedBitsAreNeverServed) }
+
+func testFlippedBitsAreNeverServed(t *testing.T) {
 	c := Start(t, 3)
 	push(t, c, "a", "v1", 1, c.Members...)
 	files := c.Members[1].ShardFiles()
@@ -347,8 +357,9 @@ func TestFlippedBitsAreNeverServed(t *testing.T) {
 	c.checkContent()
 }
 
-func TestRefusalsAtStart(t *testing.T) {
-	t.Parallel()
+func TestRefusalsAtStart(t *testing.T) { nettest.Run(t, testRefusalsAtStart) }
+
+func testRefusalsAtStart(t *testing.T) {
 	c := Start(t, 1)
 	push(t, c, "a", "v1", 1, c.Members[0])
 	other := Start(t, 1)
@@ -425,9 +436,10 @@ func testRequestsWaitForAnElection(t *testing.T) {
 
 // The client hangs up in the middle: nothing of it remains after a sweep, and
 // the upload goes on from what was acknowledged.
-func TestClientHangsUp(t *testing.T) {
+func TestClientHangsUp(t *testing.T) { nettest.Run(t, testClientHangsUp) }
+
+func testClientHangsUp(t *testing.T) {
 	needtest.Slow(t, "waits for a broken upload")
-	t.Parallel()
 	c := Start(t, 3)
 	response, _, err := c.Members[0].expect(http.StatusAccepted, "POST", "/v2/a/blobs/uploads/", nil)
 	if err != nil {

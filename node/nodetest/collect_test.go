@@ -6,13 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
 
 // What nothing refers to goes from all disks, at an operator's word through any
 // node or by itself, while what is referred to stays and pushes go on.
-func TestCollection(t *testing.T) {
-	t.Parallel()
+func TestCollection(t *testing.T) { nettest.Run(t, testCollection) }
+
+func testCollection(t *testing.T) {
 	const grace = 5 * time.Second // time enough to push an image here
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Collect = node.CollectConfig{Grace: grace, Interval: time.Hour} }, withoutHistory)
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -32,9 +33,10 @@ func moveElsewhere(t *testing.T, m *Member) {
 }
 
 // Of two processes with one identity, the one that was there keeps its place.
-func TestCopyOfARunningNodeExits(t *testing.T) {
+func TestCopyOfARunningNodeExits(t *testing.T) { nettest.Run(t, testCopyOfARunningNodeExits) }
+
+func testCopyOfARunningNodeExits(t *testing.T) {
 	needtest.Slow(t, "starts a node again and again")
-	t.Parallel()
 	c := Start(t, 3)
 	m := c.Members[2]
 	for _, test := range []struct {
@@ -101,9 +103,10 @@ func awaitKnown(c *Cluster, by, other *Member) {
 }
 
 // A restored node catches up by itself, and gets back the shards that it was given after its snapshot.
-func TestRestoredNodeCatchesUp(t *testing.T) {
+func TestRestoredNodeCatchesUp(t *testing.T) { nettest.Run(t, testRestoredNodeCatchesUp) }
+
+func testRestoredNodeCatchesUp(t *testing.T) {
 	needtest.Slow(t, "waits for repair")
-	t.Parallel()
 	c := Start(t, 3)
 	m, log := c.Members[1], &logBook{}
 	snapshot := copyOf(t, m)
@@ -127,8 +130,11 @@ func TestRestoredNodeCatchesUp(t *testing.T) {
 
 // The snapshot is from before the node moved, so its own records don't show that the others look for it elsewhere.
 func TestRestoredNodeReturnsToItsFormerAddress(t *testing.T) {
+	nettest.Run(t, testRestoredNodeReturnsToItsFormerAddress)
+}
+
+func testRestoredNodeReturnsToItsFormerAddress(t *testing.T) {
 	needtest.Slow(t, "waits for a twin in vain")
-	t.Parallel()
 	c := Start(t, 3)
 	m := c.Members[2]
 	snapshot, before := copyOf(t, m), m.Config
@@ -145,9 +151,10 @@ func TestRestoredNodeReturnsToItsFormerAddress(t *testing.T) {
 }
 
 // n2 is restored, and n1, which alone has the last push, is gone.
-func TestContinueWithoutALostVoter(t *testing.T) {
+func TestContinueWithoutALostVoter(t *testing.T) { nettest.Run(t, testContinueWithoutALostVoter) }
+
+func testContinueWithoutALostVoter(t *testing.T) {
 	needtest.Slow(t, "waits for a leader in vain")
-	t.Parallel()
 	c := Start(t, 3)
 	n1, n2, n3, log := c.Members[0], c.Members[1], c.Members[2], &logBook{}
 	snapshot := copyOf(t, n2)

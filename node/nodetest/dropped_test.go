@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
 
 // What is pushed again, or in vain, leaves nothing on the disks; what was dropped and waits for the sweep is told of.
-func TestPushedAgain(t *testing.T) {
+func TestPushedAgain(t *testing.T) { nettest.Run(t, testPushedAgain) }
+
+func testPushedAgain(t *testing.T) {
 	needtest.Slow(t, "waits for sweeps")
-	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Collect = node.CollectConfig{Grace: time.Second, Interval: time.Hour} })
 	m, layer := c.Members[0], Bytes(1, 3<<20)
 	files := func() (all []string) {

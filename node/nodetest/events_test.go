@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
 // eventLine is what tests look at of the feed.
@@ -27,13 +28,13 @@ type eventLine struct {
 // feedClient opens the feed at an address, with the client's own words for a cursor.
 type feedClient func(ctx context.Context, base, cursor string) (io.ReadCloser, error)
 
-// byGo asks for JSON lines.
-func byGo(ctx context.Context, base, cursor string) (io.ReadCloser, error) {
+// byGo asks for JSON lines, on the member's network.
+func (m *Member) byGo(ctx context.Context, base, cursor string) (io.ReadCloser, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/api/v1/events?follow=true&after="+url.QueryEscape(cursor), nil)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(request)
+	answer, err := (&http.Client{Transport: m.transport()}).Do(request)
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +180,7 @@ func TestFollowEvents(t *testing.T) {
 	defer cancel()
 	got, ended := map[string][]string{}, sync.WaitGroup{}
 	var mu sync.Mutex // guards got
-	for name, open := range map[string]feedClient{"Go": byGo, "curl": byCurl, "curl with server-sent events": byCurlAsBrowsers} {
+	for name, open := range map[string]feedClient{"Go": c.Members[0].byGo, "curl": byCurl, "curl with server-sent events": byCurlAsBrowsers} {
 		ended.Go(func() {
 			read, err := readTags(ctx, open, base, "last")
 			if err != nil {
@@ -248,14 +249,15 @@ func (m *Member) readers(t *testing.T) (readers int) {
 }
 
 // TestEventsOfACutOffNode: a follower there is not left in the belief that nothing happens.
-func TestEventsOfACutOffNode(t *testing.T) {
+func TestEventsOfACutOffNode(t *testing.T) { nettest.Run(t, testEventsOfACutOffNode) }
+
+func testEventsOfACutOffNode(t *testing.T) {
 	needtest.Slow(t, "waits for time-outs of real length")
-	t.Parallel()
 	c := Start(t, 3)
 	m := c.Members[1]
 	ctx, cancel := context.WithTimeout(t.Context(), FormTimeout)
 	defer cancel()
-	feed, err := byGo(ctx, m.URL(), "now")
+	feed, err := m.byGo(ctx, m.URL(), "now")
 	if err != nil {
 		t.Fatal(err)
 	}

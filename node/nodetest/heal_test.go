@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -111,9 +112,10 @@ func quickExpiry(cfg *node.Config) { cfg.Collect.Interval = time.Second }
 // line, while clients push and pull. No request fails, and each time the
 // redundancy is whole again without anybody doing anything. The last one to lose its
 // disk has lost it before.
-func TestWipedNodesRoundTheRing(t *testing.T) {
+func TestWipedNodesRoundTheRing(t *testing.T) { nettest.Run(t, testWipedNodesRoundTheRing) }
+
+func testWipedNodesRoundTheRing(t *testing.T) {
 	needtest.Slow(t, "rebuilds nodes under load")
-	t.Parallel()
 	const rounds = 4
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)
@@ -137,9 +139,10 @@ func TestWipedNodesRoundTheRing(t *testing.T) {
 }
 
 // Of five nodes two lose their disks at once, the one that leads among them.
-func TestTwoOfFiveWiped(t *testing.T) {
+func TestTwoOfFiveWiped(t *testing.T) { nettest.Run(t, testTwoOfFiveWiped) }
+
+func testTwoOfFiveWiped(t *testing.T) {
 	needtest.Slow(t, "rebuilds nodes under load")
-	t.Parallel()
 	c := Start(t, 5, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)
 	l := c.startLoad()
@@ -165,9 +168,10 @@ func TestTwoOfFiveWiped(t *testing.T) {
 // A cluster grows from three nodes to six, whose share of the shards they get, and
 // shrinks to three again, under load. No request fails, and at no time does a
 // blob have fewer shards than it should.
-func TestGrowAndShrink(t *testing.T) {
+func TestGrowAndShrink(t *testing.T) { nettest.Run(t, testGrowAndShrink) }
+
+func testGrowAndShrink(t *testing.T) {
 	needtest.Slow(t, "moves shards under load")
-	t.Parallel()
 	c, spares := StartWithSpares(t, 3, 3, quickExpiry)
 	all := append(slices.Clone(c.Members), spares...)
 	for _, m := range all {
@@ -271,9 +275,10 @@ func lookAtRedundancy(t *testing.T, members []*Member) (extents int) {
 // A node is away for so long that its shards are rebuilt elsewhere, while content is
 // pushed and deleted. It comes back with shards that are nobody's any more, and
 // is a node like all others again.
-func TestStaleNodeReturns(t *testing.T) {
+func TestStaleNodeReturns(t *testing.T) { nettest.Run(t, testStaleNodeReturns) }
+
+func testStaleNodeReturns(t *testing.T) {
 	needtest.Slow(t, "waits until a node counts as lost")
-	t.Parallel()
 	c := Start(t, 4, quickExpiry, withoutHistory, func(cfg *node.Config) { cfg.DownAfter = 15 * time.Second })
 	const images = 3
 	for seed := range uint64(images) {
@@ -330,8 +335,11 @@ func (c *Cluster) forgetRepository(name string) {
 // TestWipedNodeTakesNoShardsInItsOldName: before the others have noticed that a node
 // lost its data, a push that goes to its address is refused there.
 func TestWipedNodeTakesNoShardsInItsOldName(t *testing.T) {
+	nettest.Run(t, testWipedNodeTakesNoShardsInItsOldName)
+}
+
+func testWipedNodeTakesNoShardsInItsOldName(t *testing.T) {
 	needtest.Slow(t, "starts a cluster for one request")
-	t.Parallel()
 	c := Start(t, 3)
 	push(t, c, "a", "v1", 1, c.Members...)
 	victim, via := c.Members[2], c.Members[0]

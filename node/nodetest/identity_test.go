@@ -185,9 +185,10 @@ func (m *Member) wantStartFault(words string) {
 
 // A node comes in by a token, keeps its certificate, needs another token once its disk is
 // gone, and is out when it is removed. Its certificate is good for nobody else.
-func TestClusterWithJoinTokens(t *testing.T) {
+func TestClusterWithJoinTokens(t *testing.T) { nettest.Run(t, testClusterWithJoinTokens) }
+
+func testClusterWithJoinTokens(t *testing.T) {
 	needtest.Slow(t, "waits for time-outs of real length")
-	t.Parallel()
 	c := StartWithTokens(t, 3, nil)
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
 	for i, m := range c.Members {
@@ -326,9 +327,10 @@ func (m *Member) rotated(state string) *node.AuthorityStatus {
 }
 
 // The authority is changed under load, while the leader dies after each step.
-func TestAuthorityRotation(t *testing.T) {
+func TestAuthorityRotation(t *testing.T) { nettest.Run(t, testAuthorityRotation) }
+
+func testAuthorityRotation(t *testing.T) {
 	needtest.Slow(t, "kills leaders under load")
-	t.Parallel()
 	c := StartWithTokens(t, 3, nil)
 	push(t, c, "app", "v1", 1, c.Members...)
 	before := c.Members[0].rotated("settled")
@@ -387,9 +389,10 @@ func TestAuthorityRotation(t *testing.T) {
 
 // A node that was away while the authority was changed says so, and gets back with its
 // data by a token.
-func TestAwayDuringRotation(t *testing.T) {
+func TestAwayDuringRotation(t *testing.T) { nettest.Run(t, testAwayDuringRotation) }
+
+func testAwayDuringRotation(t *testing.T) {
 	needtest.Slow(t, "waits until a node counts as lost")
-	t.Parallel()
 	log := &lines{}
 	c := StartWithTokens(t, 3, func(m *Member) { m.Config.DownAfter = 15 * time.Second })
 	push(t, c, "app", "v1", 1, c.Members...)
@@ -433,9 +436,10 @@ func TestAwayDuringRotation(t *testing.T) {
 
 // After the loss of quorum a node with the cluster's own certificates is recovered, and
 // another one rejoins.
-func TestRecoverWithJoinTokens(t *testing.T) {
+func TestRecoverWithJoinTokens(t *testing.T) { nettest.Run(t, testRecoverWithJoinTokens) }
+
+func testRecoverWithJoinTokens(t *testing.T) {
 	needtest.Slow(t, "loses a whole cluster")
-	t.Parallel()
 	c := StartWithTokens(t, 3, quickExpiryOf)
 	push(t, c, "app", "v1", 1, c.Members...)
 	chosen, second, gone := c.Members[0], c.Members[1], c.Members[2]
@@ -460,9 +464,10 @@ func TestRecoverWithJoinTokens(t *testing.T) {
 
 // The authority was changed after a recovery, and a node that was away the whole time
 // has to get a certificate before it can find out that it must rejoin.
-func TestRejoinAfterRotation(t *testing.T) {
+func TestRejoinAfterRotation(t *testing.T) { nettest.Run(t, testRejoinAfterRotation) }
+
+func testRejoinAfterRotation(t *testing.T) {
 	needtest.Slow(t, "waits until a node counts as lost")
-	t.Parallel()
 	c := StartWithTokens(t, 3, func(m *Member) {
 		quickExpiryOf(m)
 		m.Config.DownAfter = 15 * time.Second
@@ -498,9 +503,10 @@ func quickExpiryOf(m *Member) { quickExpiry(&m.Config) }
 
 // A cluster has one authority: a node whose disk is gone forms no second one while the
 // first is there, whatever it is told.
-func TestBootstrapBesideACluster(t *testing.T) {
+func TestBootstrapBesideACluster(t *testing.T) { nettest.Run(t, testBootstrapBesideACluster) }
+
+func testBootstrapBesideACluster(t *testing.T) {
 	needtest.Slow(t, "starts two clusters")
-	t.Parallel()
 	c := StartWithTokens(t, 2, nil)
 	n1 := c.Members[0]
 	n1.Crash()

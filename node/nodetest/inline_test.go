@@ -9,13 +9,15 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
 // A blob of a few KiB is in the state of all nodes and on no disk as a shard: any of them serves it alone, also one
 // whose own disk was lost, and the blob is still there when the cluster starts again with other bounds.
-func TestTinyBlobsAreInTheState(t *testing.T) {
+func TestTinyBlobsAreInTheState(t *testing.T) { nettest.Run(t, testTinyBlobsAreInTheState) }
+
+func testTinyBlobsAreInTheState(t *testing.T) {
 	needtest.Slow(t, "waits for nodes to die and return")
-	t.Parallel()
 	c := Start(t, 3)
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
 	content := Bytes(1, 10<<10)

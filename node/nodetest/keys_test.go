@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/node"
 )
@@ -20,7 +21,7 @@ func (c *Cluster) signedURL(repository, digest string) (target string) {
 				return err
 			}
 			request.Header.Set("Authorization", basicAuth("root", "password of root"))
-			response, err := http.DefaultTransport.RoundTrip(request)
+			response, err := m.transport().RoundTrip(request)
 			if err != nil {
 				return err
 			}
@@ -37,9 +38,10 @@ func (c *Cluster) signedURL(repository, digest string) (target string) {
 
 // TestKeysAreRotated: what was logged in, and the redirects that were given out, end on every node when the command
 // returns, and everybody can log in again.
-func TestKeysAreRotated(t *testing.T) {
+func TestKeysAreRotated(t *testing.T) { nettest.Run(t, testKeysAreRotated) }
+
+func testKeysAreRotated(t *testing.T) {
 	needtest.Slow(t, "starts three nodes that redirect")
-	t.Parallel()
 	c := loggedIn(t, 3, func(cfg *node.Config) {
 		cfg.Registry.URL, cfg.Registry.Redirect = "http://"+cfg.Registry.Listen, string(gateway.RedirectAlways)
 	})

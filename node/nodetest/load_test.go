@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -49,9 +50,10 @@ func TestManyClientsAtOnce(t *testing.T) {
 }
 
 // Past the limits a node says when to come back, and serves those it has.
-func TestPastTheLimits(t *testing.T) {
+func TestPastTheLimits(t *testing.T) { nettest.Run(t, testPastTheLimits) }
+
+func testPastTheLimits(t *testing.T) {
 	needtest.Slow(t, "moves much")
-	t.Parallel()
 	c := Start(t, 1, func(cfg *node.Config) { cfg.Limits.Uploads, cfg.Limits.Pulls = 1, 1 })
 	m := c.Members[0]
 	content := Bytes(1, 20<<20) // more than socket buffers hold, so that a pull stays open

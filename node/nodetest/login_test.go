@@ -80,8 +80,9 @@ func (m *Member) wantStatus(status int, method, path string, body []byte, header
 
 // TestOneLoginForAllNodes pushes and pulls by a token, each step on another node than
 // the one that has made it, and takes the rights away on yet another one.
-func TestOneLoginForAllNodes(t *testing.T) {
-	t.Parallel()
+func TestOneLoginForAllNodes(t *testing.T) { nettest.Run(t, testOneLoginForAllNodes) }
+
+func testOneLoginForAllNodes(t *testing.T) {
 	c := loggedIn(t, 3)
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
 	c.addUser("alice", "password of alice", "developers")
@@ -123,9 +124,10 @@ func TestOneLoginForAllNodes(t *testing.T) {
 
 // TestRevocationIsLinearizable takes a right away again and again: once that is
 // acknowledged, no node lets the bearer in.
-func TestRevocationIsLinearizable(t *testing.T) {
+func TestRevocationIsLinearizable(t *testing.T) { nettest.Run(t, testRevocationIsLinearizable) }
+
+func testRevocationIsLinearizable(t *testing.T) {
 	needtest.Slow(t, "TestOneLoginForAllNodes logs in, too")
-	t.Parallel()
 	c := loggedIn(t, 3)
 	c.addUser("alice", "password of alice", "developers")
 	if _, err := c.PushImage("team/app", "v1", nil, c.Members...); err != nil {

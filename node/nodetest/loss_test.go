@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -61,9 +62,10 @@ func (m *Member) answers(t *testing.T, status int, method, path string, body []b
 
 // A blob that the records say is lost is not there for a client that asks, or mounts
 // it, before it pushes; and when it pushes, the blob is well again.
-func TestLostBlobIsPushedAgain(t *testing.T) {
+func TestLostBlobIsPushedAgain(t *testing.T) { nettest.Run(t, testLostBlobIsPushedAgain) }
+
+func testLostBlobIsPushedAgain(t *testing.T) {
 	needtest.Slow(t, "waits until a loss is on record")
-	t.Parallel()
 	c := Start(t, 3)
 	m, content := c.Members[2], Bytes(77, 700<<10)
 	digest, err := c.PushBlob("a", content, c.Members...)
@@ -100,9 +102,10 @@ func TestLostBlobIsPushedAgain(t *testing.T) {
 }
 
 // An upload that the records say is lost becomes no blob; the client begins again.
-func TestLostUploadIsNotCommitted(t *testing.T) {
+func TestLostUploadIsNotCommitted(t *testing.T) { nettest.Run(t, testLostUploadIsNotCommitted) }
+
+func testLostUploadIsNotCommitted(t *testing.T) {
 	needtest.Slow(t, "waits until a loss is on record")
-	t.Parallel()
 	c := Start(t, 3)
 	m, content := c.Members[2], Bytes(78, 700<<10)
 	response, _, err := m.expect(http.StatusAccepted, "POST", "/v2/a/blobs/uploads/", nil)
@@ -143,9 +146,10 @@ func TestLostUploadIsNotCommitted(t *testing.T) {
 
 // A gateway that is cut off from half of the nodes is no reason to give up what the
 // others have: known content stays where it is.
-func TestCutOffGatewayReplacesNothing(t *testing.T) {
+func TestCutOffGatewayReplacesNothing(t *testing.T) { nettest.Run(t, testCutOffGatewayReplacesNothing) }
+
+func testCutOffGatewayReplacesNothing(t *testing.T) {
 	needtest.Slow(t, "waits until nodes count as unreachable")
-	t.Parallel()
 	c := Start(t, 4)
 	leader := c.Leader()
 	via := c.Members[slices.IndexFunc(c.Members, func(m *Member) bool { return m != leader })]

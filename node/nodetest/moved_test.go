@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
 // Nodes come back at other addresses. They are known by their ids, and nobody but they have to be told.
-func TestNodesMove(t *testing.T) {
+func TestNodesMove(t *testing.T) { nettest.Run(t, testNodesMove) }
+
+func testNodesMove(t *testing.T) {
 	needtest.Slow(t, "starts its nodes again and again")
-	t.Parallel()
 	c := StartWithTokens(t, 3, nil)
 	recorded := func() error {
 		status, err := c.Members[2].Status()
@@ -41,41 +43,41 @@ func TestNodesMove(t *testing.T) {
 		{"all, in a ring", 3, []int{1, 2, 0}, 3},
 		{"two change places", 2, []int{1, 0}, 3},
 	} {
-		t.Run(test.name, func(t *testing.T) {
-			moving := c.Members[:test.moving]
-			for _, m := range moving {
-				m.Stop()
-			}
-			addresses := freeAddresses(t, clusterHost(), len(moving))
-			for i, from := range test.addresses {
-				addresses[i] = moving[from].Config.Cluster.Address
-			}
-			for i, m := range moving {
-				m.Config.Cluster.Listen, m.Config.Cluster.Address = addresses[i], addresses[i]
-			}
-			var join []string
-			for _, m := range c.Members {
-				join = append(join, m.Config.Cluster.Address)
-			}
-			for _, m := range moving {
-				m.Config.Join, m.Config.Token, m.Config.Bootstrap = join[:test.join], "", false
-				m.Start()
-			}
-			for _, m := range c.Members {
-				m.WaitReady()
-			}
-			c.Eventually(FormTimeout, "the records have the new addresses", recorded)
-			push(t, c, "app", fmt.Sprintf("v%d", i), uint64(i), c.Members...)
-		})
+		t.Log("nodes that move:", test.name)
+		moving := c.Members[:test.moving]
+		for _, m := range moving {
+			m.Stop()
+		}
+		addresses := freeAddresses(t, clusterHost(), len(moving))
+		for i, from := range test.addresses {
+			addresses[i] = moving[from].Config.Cluster.Address
+		}
+		for i, m := range moving {
+			m.Config.Cluster.Listen, m.Config.Cluster.Address = addresses[i], addresses[i]
+		}
+		var join []string
+		for _, m := range c.Members {
+			join = append(join, m.Config.Cluster.Address)
+		}
+		for _, m := range moving {
+			m.Config.Join, m.Config.Token, m.Config.Bootstrap = join[:test.join], "", false
+			m.Start()
+		}
+		for _, m := range c.Members {
+			m.WaitReady()
+		}
+		c.Eventually(FormTimeout, "the records have the new addresses", recorded)
+		push(t, c, "app", fmt.Sprintf("v%d", i), uint64(i), c.Members...)
 	}
 	c.Check()
 }
 
 // A crash takes a node's state back to its last sync. If the node has just moved and now moves back, that state says that
 // all is well, while the others look for it elsewhere.
-func TestNodeMovesBackAfterACrash(t *testing.T) {
+func TestNodeMovesBackAfterACrash(t *testing.T) { nettest.Run(t, testNodeMovesBackAfterACrash) }
+
+func testNodeMovesBackAfterACrash(t *testing.T) {
 	needtest.Slow(t, "starts a node again and again")
-	t.Parallel()
 	c := Start(t, 3)
 	m := c.Members[2]
 	first, state, identity := m.Config.Cluster.Address, filepath.Join(m.Config.Home(), "state"), filepath.Join(m.Config.Home(), "node.json")
@@ -115,9 +117,10 @@ func TestNodeMovesBackAfterACrash(t *testing.T) {
 }
 
 // A node that gives an address at which the others can't reach it is not let in, and both sides say so.
-func TestJoiningFromNowhere(t *testing.T) {
+func TestJoiningFromNowhere(t *testing.T) { nettest.Run(t, testJoiningFromNowhere) }
+
+func testJoiningFromNowhere(t *testing.T) {
 	needtest.Slow(t, "waits for a node in vain")
-	t.Parallel()
 	first := &logBook{}
 	c := StartWithTokens(t, 1, func(m *Member) { m.Log = first })
 	addresses := freeAddresses(t, clusterHost(), 4)

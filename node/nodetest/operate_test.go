@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -38,9 +39,10 @@ func wantError(t *testing.T, err error, words string) {
 
 // The node that leads is emptied under load and taken out of the cluster, at the
 // word of another one.
-func TestDrainAndRemoveTheLeader(t *testing.T) {
+func TestDrainAndRemoveTheLeader(t *testing.T) { nettest.Run(t, testDrainAndRemoveTheLeader) }
+
+func testDrainAndRemoveTheLeader(t *testing.T) {
 	needtest.Slow(t, "moves shards under load")
-	t.Parallel()
 	c := Start(t, 3, quickExpiry)
 	for seed := range 5 {
 		push(t, c, "app", fmt.Sprint("v", seed), uint64(seed), c.Members...)
@@ -95,9 +97,10 @@ func TestDrainAndRemoveTheLeader(t *testing.T) {
 
 // Of three nodes one can be spared. Two of them are to be drained at the same moment,
 // each through another node: one is, the other is refused.
-func TestTwoDrainsAtOnce(t *testing.T) {
+func TestTwoDrainsAtOnce(t *testing.T) { nettest.Run(t, testTwoDrainsAtOnce) }
+
+func testTwoDrainsAtOnce(t *testing.T) {
 	needtest.Slow(t, "starts a cluster for a few requests")
-	t.Parallel()
 	c := Start(t, 3)
 	for round := range 5 {
 		errs := make([]error, 2)
@@ -126,9 +129,10 @@ func TestTwoDrainsAtOnce(t *testing.T) {
 
 // A node that is gone is not removed while that costs data or the quorum, unless
 // the data is given up. When it is back, it is told so.
-func TestRemoveDeadNode(t *testing.T) {
+func TestRemoveDeadNode(t *testing.T) { nettest.Run(t, testRemoveDeadNode) }
+
+func testRemoveDeadNode(t *testing.T) {
 	needtest.Slow(t, "waits until a node counts as unreachable")
-	t.Parallel()
 	c := Start(t, 3, withoutHistory, func(cfg *node.Config) { cfg.Parity, cfg.Collect.Interval = 0, time.Second })
 	digest := push(t, c, "app", "v1", 1, c.Members...)
 	dead, other := c.Members[2], c.Members[1]
@@ -176,9 +180,10 @@ func TestRemoveDeadNode(t *testing.T) {
 }
 
 // A new machine takes the place of a dead one: the same name, another address.
-func TestReplaceOnAnotherAddress(t *testing.T) {
+func TestReplaceOnAnotherAddress(t *testing.T) { nettest.Run(t, testReplaceOnAnotherAddress) }
+
+func testReplaceOnAnotherAddress(t *testing.T) {
 	needtest.Slow(t, "waits until a node counts as unreachable")
-	t.Parallel()
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "app", "v1", 1, c.Members...)
 	dead := c.Members[1]
@@ -205,8 +210,11 @@ func TestReplaceOnAnotherAddress(t *testing.T) {
 // Every node shows how the repair is doing, which only the leader knows, and takes
 // changes of its settings for all.
 func TestRepairIsShownAndChangedAnywhere(t *testing.T) {
+	nettest.Run(t, testRepairIsShownAndChangedAnywhere)
+}
+
+func testRepairIsShownAndChangedAnywhere(t *testing.T) {
 	needtest.Slow(t, "starts a cluster for a few requests")
-	t.Parallel()
 	c := Start(t, 3)
 	for i, m := range c.Members {
 		rate, concurrency, paused := uint64(i+1)<<20, uint32(i+1), i%2 == 0
@@ -233,9 +241,10 @@ func TestRepairIsShownAndChangedAnywhere(t *testing.T) {
 
 // TestEmptyFolderIsNoReplacement: a node on an empty folder does not take its old place
 // while what it had can't be done without, since its disk may only not be mounted.
-func TestEmptyFolderIsNoReplacement(t *testing.T) {
+func TestEmptyFolderIsNoReplacement(t *testing.T) { nettest.Run(t, testEmptyFolderIsNoReplacement) }
+
+func testEmptyFolderIsNoReplacement(t *testing.T) {
 	needtest.Slow(t, "waits until a node counts as unreachable")
-	t.Parallel()
 	c := Start(t, 5, func(cfg *node.Config) { cfg.Parity = 1 })
 	push(t, c, "app", "v1", 1, c.Members...)
 	away, empty := c.Members[3], c.Members[4]

@@ -84,7 +84,7 @@ func TestPages(t *testing.T) {
 	t.Run("nobody", func(t *testing.T) { testNobody(newVisitor(t, browser, base)) })
 	t.Run("developer", func(t *testing.T) { testDeveloper(newVisitor(t, browser, base)) })
 	t.Run("operator", func(t *testing.T) { testOperator(newVisitor(t, browser, base)) })
-	t.Run("tasks", func(t *testing.T) { testTasks(newVisitor(t, browser, base)) })
+	t.Run("tasks", func(t *testing.T) { testTaskPages(newVisitor(t, browser, base)) })
 	t.Run("hostile text", func(t *testing.T) { testHostileText(newVisitor(t, browser, base)) })
 	t.Run("keyboard", func(t *testing.T) { testKeyboard(newVisitor(t, browser, base)) })
 	t.Run("live", func(t *testing.T) { testLive(newVisitor(t, browser, base), c) })

@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/recovery"
 )
@@ -107,9 +108,10 @@ func (m *Member) lost() []string {
 
 // Two of three nodes are gone, one with its disk. The third is recovered, the second
 // rejoins with its shards, and a new one takes the place of the lost one.
-func TestRecoverFromLossOfQuorum(t *testing.T) {
+func TestRecoverFromLossOfQuorum(t *testing.T) { nettest.Run(t, testRecoverFromLossOfQuorum) }
+
+func testRecoverFromLossOfQuorum(t *testing.T) {
 	needtest.Slow(t, "loses a whole cluster")
-	t.Parallel()
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...) // what can't be read takes 3 s each to be given up
 	chosen, second, gone := c.Members[0], c.Members[1], c.Members[2]
@@ -188,9 +190,10 @@ func (m *Member) readsMeanwhile(tag Acked, happens func()) {
 
 // Three of five nodes are gone with their disks, and are given up. What the others can't
 // read is known, and heals by being pushed again.
-func TestRecoverTwoOfFive(t *testing.T) {
+func TestRecoverTwoOfFive(t *testing.T) { nettest.Run(t, testRecoverTwoOfFive) }
+
+func testRecoverTwoOfFive(t *testing.T) {
 	needtest.Slow(t, "loses a whole cluster")
-	t.Parallel()
 	c := Start(t, 5, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)
 	for _, m := range c.Members {
@@ -241,8 +244,11 @@ func TestRecoverTwoOfFive(t *testing.T) {
 
 // A node with another URL waits for a quorum to record it. It ends like any other when its cluster is recovered without it.
 func TestNodeThatWaitsToJoinIsSuperseded(t *testing.T) {
+	nettest.Run(t, testNodeThatWaitsToJoinIsSuperseded)
+}
+
+func testNodeThatWaitsToJoinIsSuperseded(t *testing.T) {
 	needtest.Slow(t, "loses a whole cluster")
-	t.Parallel()
 	c := Start(t, 3)
 	chosen, waiting := c.Members[0], c.Members[1]
 	for _, m := range c.Members {
@@ -264,9 +270,10 @@ func TestNodeThatWaitsToJoinIsSuperseded(t *testing.T) {
 
 // A node is recovered while the others, which it does not reach, have a quorum. As soon as
 // they hear of each other, the cluster as it was ends.
-func TestRecoverTooEarly(t *testing.T) {
+func TestRecoverTooEarly(t *testing.T) { nettest.Run(t, testRecoverTooEarly) }
+
+func testRecoverTooEarly(t *testing.T) {
 	needtest.Slow(t, "loses a whole cluster")
-	t.Parallel()
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)
 	hasty, others := c.Members[0], c.Members[1:]
@@ -300,9 +307,10 @@ func TestRecoverTooEarly(t *testing.T) {
 
 // Two nodes are recovered, each without the other. The one that went on from less, or
 // later, gives way.
-func TestRecoverTwice(t *testing.T) {
+func TestRecoverTwice(t *testing.T) { nettest.Run(t, testRecoverTwice) }
+
+func testRecoverTwice(t *testing.T) {
 	needtest.Slow(t, "loses a whole cluster")
-	t.Parallel()
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)
 	for _, m := range c.Members {
@@ -339,9 +347,10 @@ func TestRecoverTwice(t *testing.T) {
 
 // A crash after any step of a recovery or of a rejoin keeps the node from starting until
 // the same command has completed it.
-func TestCrashWhileRecovering(t *testing.T) {
+func TestCrashWhileRecovering(t *testing.T) { nettest.Run(t, testCrashWhileRecovering) }
+
+func testCrashWhileRecovering(t *testing.T) {
 	needtest.Slow(t, "recovers at each step anew")
-	t.Parallel()
 	c := Start(t, 2, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)
 	chosen, second := c.Members[0], c.Members[1]

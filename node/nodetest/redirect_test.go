@@ -9,8 +9,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -66,7 +68,7 @@ func (c *Cluster) checkSignedURL(digest string, content []byte, home string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	response, err := http.DefaultTransport.RoundTrip(request)
+	response, err := c.Members[i].transport().RoundTrip(request)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -125,7 +127,7 @@ func (c *Cluster) stopUnnoticed(m *Member, digest string, content []byte) {
 				select {
 				case <-closed:
 					left--
-				default:
+				case <-time.After(pollInterval):
 				}
 				if got, by, err := other.pull("app", digest); err != nil || !bytes.Equal(got, content) {
 					c.t.Errorf("pull through %s while %s stops: %d bytes from %s: %v", other.Config.Name, m.Config.Name, len(got), by, err)
@@ -156,9 +158,10 @@ func (c *Cluster) stopUnnoticed(m *Member, digest string, content []byte) {
 
 // A large blob is served by one node, its home, whichever node was asked; if that
 // is not well, by another. No client of another node notices that it stops.
-func TestPullsAreRedirectedToTheHome(t *testing.T) {
+func TestPullsAreRedirectedToTheHome(t *testing.T) { nettest.Run(t, testPullsAreRedirectedToTheHome) }
+
+func testPullsAreRedirectedToTheHome(t *testing.T) {
 	needtest.Slow(t, "moves much, and loses a node")
-	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Registry.URL = "http://" + cfg.Registry.Listen })
 	homes := map[string]bool{}
 	var digest, home string

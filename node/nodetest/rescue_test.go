@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/datafolder"
@@ -150,8 +151,9 @@ func (m *Member) wantTag(repository, tag, digest string) {
 	}
 }
 
-func TestRescue(t *testing.T) {
-	t.Parallel()
+func TestRescue(t *testing.T) { nettest.Run(t, testRescue) }
+
+func testRescue(t *testing.T) {
 	const large, small = 1 << 20, 100
 	c := Start(t, 3)
 	n1, n2 := c.Members[0], c.Members[1]
@@ -241,8 +243,9 @@ func TestRescue(t *testing.T) {
 }
 
 // If the nodes with most shards of a layer were reset, only a cache can have it. The rest is given up.
-func TestRescueWithTooFewShards(t *testing.T) {
-	t.Parallel()
+func TestRescueWithTooFewShards(t *testing.T) { nettest.Run(t, testRescueWithTooFewShards) }
+
+func testRescueWithTooFewShards(t *testing.T) {
 	c := Start(t, 3, func(cfg *node.Config) { cfg.CacheBytes = 64 << 20 })
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
 	var pulled string
@@ -274,8 +277,9 @@ func TestRescueWithTooFewShards(t *testing.T) {
 }
 
 // A witness has no shards and serves no clients, but it can push what it has acknowledged.
-func TestRescueOnAWitness(t *testing.T) {
-	t.Parallel()
+func TestRescueOnAWitness(t *testing.T) { nettest.Run(t, testRescueOnAWitness) }
+
+func testRescueOnAWitness(t *testing.T) {
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Witness = cfg.Name == "n3" })
 	n1, n2, witness := c.Members[0], c.Members[1], c.Members[2]
 	var kept string

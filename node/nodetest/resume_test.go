@@ -8,15 +8,17 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // A restore goes on where it was cut off, and brings nothing back anywhere else.
-func TestResumeOnlyWhatWasCutOff(t *testing.T) {
+func TestResumeOnlyWhatWasCutOff(t *testing.T) { nettest.Run(t, testResumeOnlyWhatWasCutOff) }
+
+func testResumeOnlyWhatWasCutOff(t *testing.T) {
 	needtest.Slow(t, "starts three clusters")
-	t.Parallel()
 	c, to := Start(t, 1), t.TempDir()
 	for i, tag := range []string{"v1", "v2", "v3"} {
 		push(t, c, "a", tag, uint64(i+1), c.Members...)

@@ -7,13 +7,15 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
 // Where the key of a record has rotted, the record is not found, and no checksum of its own tells. A node
 // must notice before it tells anybody that what was pushed is not there.
-func TestRottenKeyIsNoticedAtTheStart(t *testing.T) {
+func TestRottenKeyIsNoticedAtTheStart(t *testing.T) { nettest.Run(t, testRottenKeyIsNoticedAtTheStart) }
+
+func testRottenKeyIsNoticedAtTheStart(t *testing.T) {
 	needtest.Slow(t, "starts its nodes again and again")
-	t.Parallel()
 	c := Start(t, 3)
 	push(t, c, "app", "v1", 1, c.Members[0])
 	victim := c.Members[2]

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -39,9 +40,10 @@ func (c *Cluster) scrubAll() (found uint64) {
 // Of the shards on one node's disk some are rotten, cut off, gone, or in another's
 // place, while clients read. What they get is right, the scrub finds the rest, and
 // all is mended.
-func TestRottenDisk(t *testing.T) {
+func TestRottenDisk(t *testing.T) { nettest.Run(t, testRottenDisk) }
+
+func testRottenDisk(t *testing.T) {
 	needtest.Slow(t, "reads all shards again and again")
-	t.Parallel()
 	c := Start(t, 3)
 	push(t, c, "a/image", "v1", 1, c.Members...)
 	for seed := range uint64(20) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -49,9 +50,10 @@ func (m *Member) wantSamples(samples ...string) {
 }
 
 // What the status says of an outage is compared with what clients get.
-func TestStatusOfAnOutage(t *testing.T) {
+func TestStatusOfAnOutage(t *testing.T) { nettest.Run(t, testStatusOfAnOutage) }
+
+func testStatusOfAnOutage(t *testing.T) {
 	needtest.Slow(t, "waits until nodes are unreachable")
-	t.Parallel()
 	c := Start(t, 3, placed("abc"))
 	n1, others := c.Members[0], c.Members[1:]
 	c.WaitWhole()
@@ -88,9 +90,10 @@ func TestStatusOfAnOutage(t *testing.T) {
 	c.Check()
 }
 
-func TestStatusAndCommandsKnowZones(t *testing.T) {
+func TestStatusAndCommandsKnowZones(t *testing.T) { nettest.Run(t, testStatusAndCommandsKnowZones) }
+
+func testStatusAndCommandsKnowZones(t *testing.T) {
 	needtest.Slow(t, "has five nodes")
-	t.Parallel()
 	c := Start(t, 5, placed("aabbw"))
 	n1, n2, n3, witness := c.Members[0], c.Members[1], c.Members[2], c.Members[4]
 	ctx, home := t.Context(), n3.Config.Home()
@@ -133,9 +136,10 @@ func TestStatusAndCommandsKnowZones(t *testing.T) {
 	}
 }
 
-func TestStatusNamesBrokenLinks(t *testing.T) {
+func TestStatusNamesBrokenLinks(t *testing.T) { nettest.Run(t, testStatusNamesBrokenLinks) }
+
+func testStatusNamesBrokenLinks(t *testing.T) {
 	needtest.Slow(t, "has five nodes, and waits until some are unready")
-	t.Parallel()
 	c := Start(t, 5, placed("aabbw"))
 	witness := c.Members[4]
 	witness.protectZones()

@@ -12,12 +12,15 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
 
 // A node that stops hands leadership over, finishes what is under way, and serves who still comes, whom it tells to go:
 // on connections that were idle, and on new ones. Then it ends.
-func TestStopServesWhoStillComes(t *testing.T) {
+func TestStopServesWhoStillComes(t *testing.T) { nettest.Run(t, testStopServesWhoStillComes) }
+
+func testStopServesWhoStillComes(t *testing.T) {
 	needtest.Slow(t, "waits for time-outs of real length")
 	const timeout = 40 * time.Second
 	c := Start(t, 3, func(cfg *node.Config) { cfg.ShutdownTimeout = timeout })

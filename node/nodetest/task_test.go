@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -30,9 +31,10 @@ func (m *Member) ask(method, path string, into any) (status int, code string) {
 }
 
 // A task runs on the node that was asked, and any other tells of it, and ends it.
-func TestTasks(t *testing.T) {
+func TestTasks(t *testing.T) { nettest.Run(t, testTasks) }
+
+func testTasks(t *testing.T) {
 	needtest.Slow(t, "starts a cluster for a few requests")
-	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
 	if _, err := c.PushBlob("app", Bytes(1, 4<<20), c.Members...); err != nil {
 		t.Fatal(err)
@@ -101,9 +103,10 @@ func TestTasks(t *testing.T) {
 }
 
 // Any node tells whether another one can be stopped, and has it hand over leadership.
-func TestStopCheckOfAnotherNode(t *testing.T) {
+func TestStopCheckOfAnotherNode(t *testing.T) { nettest.Run(t, testStopCheckOfAnotherNode) }
+
+func testStopCheckOfAnotherNode(t *testing.T) {
 	needtest.Slow(t, "starts a cluster for a few requests")
-	t.Parallel()
 	c := Start(t, 3)
 	leader := c.Leader()
 	var others []*Member
@@ -137,8 +140,9 @@ func TestStopCheckOfAnotherNode(t *testing.T) {
 }
 
 // Without logins everybody on this machine operates the cluster, if the node is set so, and no page of another site does.
-func TestEverybodyOperates(t *testing.T) {
-	t.Parallel()
+func TestEverybodyOperates(t *testing.T) { nettest.Run(t, testEverybodyOperates) }
+
+func testEverybodyOperates(t *testing.T) {
 	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
 	m := c.Members[0]
 	for _, test := range []struct {
@@ -190,8 +194,8 @@ func (c *Cluster) verifyByTask() (bad []string) {
 	return bad
 }
 
-// testTasks has a node read everything, and another one show what came of it.
-func testTasks(v *visitor) {
+// testTaskPages has a node read everything, and another one show what came of it.
+func testTaskPages(v *visitor) {
 	v.logIn("root")
 	v.want(200, v.open("tasks"), "No tasks")
 	v.inspect("tasks-none")

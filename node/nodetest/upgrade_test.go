@@ -7,13 +7,16 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
 // TestStopCheck: a node may be stopped while the others are there, and hands leadership over first. From the moment on that another one
 // is gone it may not.
-func TestStopCheck(t *testing.T) {
+func TestStopCheck(t *testing.T) { nettest.Run(t, testStopCheck) }
+
+func testStopCheck(t *testing.T) {
 	needtest.Slow(t, "waits for a change of leaders")
 	c := Start(t, 3)
 	leader := c.Leader()
@@ -41,8 +44,9 @@ func TestStopCheck(t *testing.T) {
 }
 
 // TestUpgradeIsHeld through any node, and shown by all at once.
-func TestUpgradeIsHeld(t *testing.T) {
-	t.Parallel()
+func TestUpgradeIsHeld(t *testing.T) { nettest.Run(t, testUpgradeIsHeld) }
+
+func testUpgradeIsHeld(t *testing.T) {
 	needtest.Slow(t, "starts a cluster for a few requests")
 	c := Start(t, 3)
 	for i, held := range []bool{true, false} {
@@ -69,8 +73,11 @@ func TestUpgradeIsHeld(t *testing.T) {
 // A node that has come back at a new address may not be reachable for all, as long as DNS answers with the old one. The next node
 // must not stop before the remaining ones reach each other.
 func TestStopCheckWaitsForLinksOfOthers(t *testing.T) {
+	nettest.Run(t, testStopCheckWaitsForLinksOfOthers)
+}
+
+func testStopCheckWaitsForLinksOfOthers(t *testing.T) {
 	needtest.Slow(t, "takes a cluster")
-	t.Parallel()
 	c := Start(t, 3)
 	leader := c.Leader() // The others stay ready as long as they reach it.
 	others := slices.DeleteFunc(slices.Clone(c.Members), func(m *Member) bool { return m == leader })

@@ -13,6 +13,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -48,9 +49,10 @@ func refusesToStart(t *testing.T, m *Member, text string) {
 	}
 }
 
-func TestEitherRoomMayBeLost(t *testing.T) {
+func TestEitherRoomMayBeLost(t *testing.T) { nettest.Run(t, testEitherRoomMayBeLost) }
+
+func testEitherRoomMayBeLost(t *testing.T) {
 	needtest.Slow(t, "has five nodes")
-	t.Parallel()
 	c := Start(t, 5, placed("aabbw"))
 	a, b, witness := c.Members[:2], c.Members[2:4], c.Members[4]
 	witness.protectZones()
@@ -105,8 +107,11 @@ func TestEitherRoomMayBeLost(t *testing.T) {
 
 // The first rack has three of five votes when the third one is added. It may fail as soon as that one is ready.
 func TestVotesAreSpreadWhenAThirdZoneIsReady(t *testing.T) {
+	nettest.Run(t, testVotesAreSpreadWhenAThirdZoneIsReady)
+}
+
+func testVotesAreSpreadWhenAThirdZoneIsReady(t *testing.T) {
 	needtest.Slow(t, "has six nodes")
-	t.Parallel()
 	c, spares := StartWithSpares(t, 5, 1, placed("aaabbc"))
 	c.Add(spares...)
 	for _, m := range c.Members[:3] {
@@ -117,9 +122,10 @@ func TestVotesAreSpreadWhenAThirdZoneIsReady(t *testing.T) {
 	})
 }
 
-func TestRolesAreFixed(t *testing.T) {
+func TestRolesAreFixed(t *testing.T) { nettest.Run(t, testRolesAreFixed) }
+
+func testRolesAreFixed(t *testing.T) {
 	needtest.Slow(t, "starts its nodes again and again")
-	t.Parallel()
 	c := Start(t, 3, placed("abw"))
 	holder, witness := c.Members[1], c.Members[2]
 	changed := &atoll.Node{Id: holder.running().ID(), Name: holder.Config.Name, Witness: true}
@@ -149,8 +155,11 @@ func TestRolesAreFixed(t *testing.T) {
 
 // Three voters would let zone a fail, but are worth it only once the shards survive that too.
 func TestFewerVotersOnlyForProtectedZones(t *testing.T) {
+	nettest.Run(t, testFewerVotersOnlyForProtectedZones)
+}
+
+func testFewerVotersOnlyForProtectedZones(t *testing.T) {
 	needtest.Slow(t, "has five nodes")
-	t.Parallel()
 	c := Start(t, 5, placed("aaabc"))
 	votersAre := func(want int) error {
 		status, err := c.Members[4].Status()
@@ -170,9 +179,10 @@ func TestFewerVotersOnlyForProtectedZones(t *testing.T) {
 }
 
 // One room is lost for good, and the witness has a write that the other room lacks. So the cluster is recovered from the witness.
-func TestRecoverFromAWitness(t *testing.T) {
+func TestRecoverFromAWitness(t *testing.T) { nettest.Run(t, testRecoverFromAWitness) }
+
+func testRecoverFromAWitness(t *testing.T) {
 	needtest.Slow(t, "loses a whole cluster")
-	t.Parallel()
 	c := Start(t, 3, placed("abw"))
 	lost, left, witness := c.Members[0], c.Members[1], c.Members[2]
 	if _, err := c.PushImage("team/app", "v1", [][]byte{Bytes(1, 1<<20)}, lost); err != nil {
@@ -207,8 +217,9 @@ func TestRecoverFromAWitness(t *testing.T) {
 	}
 }
 
-func TestWitnessFormsNoCluster(t *testing.T) {
-	t.Parallel()
+func TestWitnessFormsNoCluster(t *testing.T) { nettest.Run(t, testWitnessFormsNoCluster) }
+
+func testWitnessFormsNoCluster(t *testing.T) {
 	c := &Cluster{t: t}
 	c.Members = c.configure(2, 2, []func(*node.Config){placed("wa")})
 	t.Cleanup(c.stopAll)
@@ -235,8 +246,9 @@ func (l foundedAtLevel) Propose(ctx context.Context, encoded []byte) ([]byte, ui
 	return l.Log.Propose(ctx, binary.BigEndian.AppendUint32(encoded, crc32.Checksum(encoded, crc32.MakeTable(crc32.Castagnoli))))
 }
 
-func TestWitnessNeedsLevel3(t *testing.T) {
-	t.Parallel()
+func TestWitnessNeedsLevel3(t *testing.T) { nettest.Run(t, testWitnessNeedsLevel3) }
+
+func testWitnessNeedsLevel3(t *testing.T) {
 	c := &Cluster{t: t}
 	c.Members = c.configure(1, 2, []func(*node.Config){placed("aw")})
 	t.Cleanup(c.stopAll)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/space"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -89,9 +90,10 @@ func (m *Member) readAll() {
 }
 
 // Seven nodes in three racks begin without protection, get it, and lose one rack after the other.
-func TestThreeZones(t *testing.T) {
+func TestThreeZones(t *testing.T) { nettest.Run(t, testThreeZones) }
+
+func testThreeZones(t *testing.T) {
 	needtest.Slow(t, "starts seven nodes")
-	t.Parallel()
 	c := startInZones(t, "aaabbcc")
 	via := c.inZones("c")[0]
 	via.setRedundancy("node")
@@ -121,9 +123,10 @@ func TestThreeZones(t *testing.T) {
 	via.readAll()
 }
 
-func TestDrainWarnsInTwoRooms(t *testing.T) {
+func TestDrainWarnsInTwoRooms(t *testing.T) { nettest.Run(t, testDrainWarnsInTwoRooms) }
+
+func testDrainWarnsInTwoRooms(t *testing.T) {
 	needtest.Slow(t, "starts five nodes")
-	t.Parallel()
 	c := startInZones(t, "aabbw")
 	via, name := c.inZones("a")[0], c.inZones("a")[1].Config.Name
 	ctx, data := t.Context(), via.Config.Home()
@@ -156,9 +159,10 @@ func TestDrainWarnsInTwoRooms(t *testing.T) {
 }
 
 // The larger room takes pushes alone. The smaller one has a single node, which serves pulls and refuses pushes.
-func TestTwoRoomsKeepAllLayers(t *testing.T) {
+func TestTwoRoomsKeepAllLayers(t *testing.T) { nettest.Run(t, testTwoRoomsKeepAllLayers) }
+
+func testTwoRoomsKeepAllLayers(t *testing.T) {
 	needtest.Slow(t, "waits until a push is refused")
-	t.Parallel()
 	c := startInZones(t, "aabw")
 	a, b, witness := c.inZones("a")[0], c.inZones("b")[0], c.inZones("w")[0]
 	push(t, c, "app", "old", 1, a, b)
@@ -181,8 +185,9 @@ func TestTwoRoomsKeepAllLayers(t *testing.T) {
 	}
 }
 
-func TestRedundancyIsSetAndRestored(t *testing.T) {
-	t.Parallel()
+func TestRedundancyIsSetAndRestored(t *testing.T) { nettest.Run(t, testRedundancyIsSetAndRestored) }
+
+func testRedundancyIsSetAndRestored(t *testing.T) {
 	m, to := startInZones(t, "a").Members[0], filepath.Join(t.TempDir(), "backup")
 	if status, code := m.ask("PUT", "/settings/redundancy?value=rack", nil); status != http.StatusBadRequest {
 		t.Errorf("an unknown value: %d %s", status, code)
@@ -206,8 +211,11 @@ func TestRedundancyIsSetAndRestored(t *testing.T) {
 
 // Shards without a record may belong to writes that the cluster has lost, so none is deleted while a node has such writes.
 func TestNoShardIsSweptWhileWritesAreLost(t *testing.T) {
+	nettest.Run(t, testNoShardIsSweptWhileWritesAreLost)
+}
+
+func testNoShardIsSweptWhileWritesAreLost(t *testing.T) {
 	needtest.Slow(t, "waits for sweeps")
-	t.Parallel()
 	var log logBook
 	c := StartWithTokens(t, 3, func(m *Member) {
 		m.Tune = func(cfg *blobstore.Config) { cfg.SweepInterval, cfg.SweepGrace = checkSweepInterval, 0 }
