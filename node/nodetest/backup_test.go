@@ -261,7 +261,6 @@ func TestBackupWhileARepositoryDropsABlob(t *testing.T) {
 }
 
 func testBackupWhileARepositoryDropsABlob(t *testing.T) {
-	needtest.Slow(t, "TestRestoreOfARottenBackup makes a backup, too")
 	c := Start(t, 3)
 	m, shared := c.Members[0], Bytes(1, 50_000)
 	image, err := c.PushImage("a/tmp", "v1", [][]byte{shared}, c.Members...)
@@ -371,7 +370,6 @@ func (c *Cluster) verify(t *testing.T) (bad []string) {
 func TestVerify(t *testing.T) { nettest.Run(t, testVerify) }
 
 func testVerify(t *testing.T) {
-	needtest.Slow(t, "TestRestoreOfARottenBackup makes a backup, too")
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
 	push(t, c, "a", "v1", 1, c.Members...)
 	if bad := c.verify(t); len(bad) > 0 {

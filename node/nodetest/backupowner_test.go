@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
@@ -36,7 +35,6 @@ func folderContent(t *testing.T, dir string) map[string]string {
 func TestBackupsOfTwoClusters(t *testing.T) { nettest.Run(t, testBackupsOfTwoClusters) }
 
 func testBackupsOfTwoClusters(t *testing.T) {
-	needtest.Slow(t, "starts two clusters")
 	first, second := Start(t, 1), Start(t, 1)
 	home, other := first.Members[0].Config.Home(), second.Members[0].Config.Home()
 	to := t.TempDir()

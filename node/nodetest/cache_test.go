@@ -10,7 +10,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
@@ -52,7 +51,6 @@ func (m *Member) kept(digest string) (path string) {
 func TestHerd(t *testing.T) { nettest.Run(t, testHerd) }
 
 func testHerd(t *testing.T) {
-	needtest.Slow(t, "moves much, and starts its nodes again and again")
 	c := Start(t, 3, withCache)
 	content := Bytes(1, 4<<20)
 	digest, err := c.PushBlob("app", content, c.Members...)

@@ -97,7 +97,6 @@ func TestOneNode(t *testing.T) {
 func TestPutAfterThePatchNodeDied(t *testing.T) { nettest.Run(t, testPutAfterThePatchNodeDied) }
 
 func testPutAfterThePatchNodeDied(t *testing.T) {
-	needtest.Slow(t, "TestChunksAgainOnOtherNodes loses a node between two steps, too")
 	c := Start(t, 3)
 	content := Bytes(1, 9<<20)
 	response, _, err := c.Members[0].expect(http.StatusAccepted, "POST", "/v2/a/blobs/uploads/", nil)
@@ -207,7 +206,6 @@ func pushThrough(t *testing.T, c *Cluster, via *Member, content []byte, at func(
 func TestHolderDiesDuringPull(t *testing.T) { nettest.Run(t, testHolderDiesDuringPull) }
 
 func testHolderDiesDuringPull(t *testing.T) {
-	needtest.Slow(t, "moves much, and loses each node in turn")
 	c := Start(t, 3)
 	const size, before = 16 << 20, 2 << 20 // What is left is more than sockets hold.
 	content := Bytes(1, size)
@@ -241,7 +239,7 @@ func testHolderDiesDuringPull(t *testing.T) {
 func TestTwoOfFiveNodesDie(t *testing.T) { nettest.Run(t, testTwoOfFiveNodesDie) }
 
 func testTwoOfFiveNodesDie(t *testing.T) {
-	needtest.Slow(t, "waits for nodes to die and return")
+	needtest.Slow(t, "restarts five nodes")
 	c := Start(t, 5)
 	push(t, c, "a", "v1", 1, c.Members...)
 	pushWhileOneDies(t, c, c.Members[1], c.Members[0], 3)
@@ -267,7 +265,6 @@ func TestCutOffLeaderServesNothingStale(t *testing.T) {
 }
 
 func testCutOffLeaderServesNothingStale(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
 	c := Start(t, 3)
 	old := push(t, c, "a", "latest", 1, c.Members...)
 	leader := c.Leader()
@@ -310,7 +307,6 @@ func testCutOffLeaderServesNothingStale(t *testing.T) {
 func TestAvailableReads(t *testing.T) { nettest.Run(t, testAvailableReads) }
 
 func testAvailableReads(t *testing.T) {
-	needtest.Slow(t, "TestCutOffLeaderServesNothingStale cuts a node off, too")
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Reads = node.ReadsAvailable })
 	digest := push(t, c, "a", "v1", 1, c.Members...)
 	alone := c.Members[2]
@@ -439,7 +435,6 @@ func testRequestsWaitForAnElection(t *testing.T) {
 func TestClientHangsUp(t *testing.T) { nettest.Run(t, testClientHangsUp) }
 
 func testClientHangsUp(t *testing.T) {
-	needtest.Slow(t, "waits for a broken upload")
 	c := Start(t, 3)
 	response, _, err := c.Members[0].expect(http.StatusAccepted, "POST", "/v2/a/blobs/uploads/", nil)
 	if err != nil {

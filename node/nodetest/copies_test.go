@@ -106,7 +106,6 @@ func awaitKnown(c *Cluster, by, other *Member) {
 func TestRestoredNodeCatchesUp(t *testing.T) { nettest.Run(t, testRestoredNodeCatchesUp) }
 
 func testRestoredNodeCatchesUp(t *testing.T) {
-	needtest.Slow(t, "waits for repair")
 	c := Start(t, 3)
 	m, log := c.Members[1], &logBook{}
 	snapshot := copyOf(t, m)
@@ -134,7 +133,6 @@ func TestRestoredNodeReturnsToItsFormerAddress(t *testing.T) {
 }
 
 func testRestoredNodeReturnsToItsFormerAddress(t *testing.T) {
-	needtest.Slow(t, "waits for a twin in vain")
 	c := Start(t, 3)
 	m := c.Members[2]
 	snapshot, before := copyOf(t, m), m.Config
@@ -154,7 +152,6 @@ func testRestoredNodeReturnsToItsFormerAddress(t *testing.T) {
 func TestContinueWithoutALostVoter(t *testing.T) { nettest.Run(t, testContinueWithoutALostVoter) }
 
 func testContinueWithoutALostVoter(t *testing.T) {
-	needtest.Slow(t, "waits for a leader in vain")
 	c := Start(t, 3)
 	n1, n2, n3, log := c.Members[0], c.Members[1], c.Members[2], &logBook{}
 	snapshot := copyOf(t, n2)

@@ -21,7 +21,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/ramdisk"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -34,20 +33,15 @@ const crashChild = "ATOLL_TEST_CRASH_CHILD"
 // crashSweepInterval is the time between two rounds of the sweep in children.
 const crashSweepInterval = time.Second
 
-// sideBySide is how many tests run at once unless -parallel says otherwise: most of the
-// time they wait, for elections and silences, so that the number of cores would be too few.
-// The short tests are light, so that more of them fit.
-const sideBySide, shortSideBySide = "3", "8"
+// sideBySide is how many tests run at once unless -parallel says otherwise. Those on the real clock mostly wait, so two would
+// be too few. Those in virtual time never do, and many of them would starve the others.
+const sideBySide = "3"
 
 func TestMain(m *testing.M) {
 	file := os.Getenv(crashChild)
 	if file == "" {
 		flag.Parse()
-		parallel := sideBySide
-		if !needtest.All() {
-			parallel = shortSideBySide
-		}
-		if err := flag.Set("test.parallel", parallel); err != nil {
+		if err := flag.Set("test.parallel", sideBySide); err != nil {
 			panic(err) // the testing package has had this flag since Go 1.0
 		}
 		flag.Parse() // again, so that -parallel counts if it is given

@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -35,9 +36,10 @@ func killDisk(t *testing.T, mount string) {
 	}
 }
 
-// fillDisks pushes so many blobs that each disk has shards of some.
+// fillDisks pushes so many blobs that each disk has shards of some. It requires virtual time.
 func fillDisks(t *testing.T, c *Cluster, seed uint64) {
 	t.Helper()
+	time.Sleep(3 * time.Second) // After a restart a node gets no shards until the others have had a heartbeat from it.
 	push(t, c, "app", fmt.Sprint("v", seed), seed, c.Members...)
 	for i := range uint64(20) {
 		if _, err := c.PushBlob("app", Bytes(seed+i, 150<<10), c.Members...); err != nil {
@@ -49,9 +51,10 @@ func fillDisks(t *testing.T, c *Cluster, seed uint64) {
 // TestDiskDies: one of a node's disks dies under load. No request fails, its shards
 // are rebuilt while the node lives on, and a new disk in its place is taken into use
 // with the next start.
-func TestDiskDies(t *testing.T) {
-	needtest.Slow(t, "mounts disks, and waits until they count as lost")
-	t.Parallel()
+func TestDiskDies(t *testing.T) { nettest.Run(t, testDiskDies) }
+
+func testDiskDies(t *testing.T) {
+	needtest.Slow(t, "mounts disks")
 	folder := filepath.Join(t.TempDir(), "disk2")
 	c := Start(t, 3, quickExpiry, func(cfg *node.Config) {
 		cfg.Data = append(cfg.Data, filepath.Join(t.TempDir(), "disk2"))
@@ -99,7 +102,7 @@ func TestDiskDies(t *testing.T) {
 	mountDisk(t, folder)
 	n1.Start()
 	n1.WaitReady()
-	c.WaitWhole() // Until the others have heard from n1 again, they give it no shards.
+	c.WaitWhole()
 	fillDisks(t, c, 100)
 	if onDisk, _ = filepath.Glob(filepath.Join(folder, "shards", "??", "*.?")); len(onDisk) < 3 {
 		t.Errorf("the new disk has %d shards", len(onDisk))

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
@@ -16,7 +15,6 @@ import (
 func TestPushedAgain(t *testing.T) { nettest.Run(t, testPushedAgain) }
 
 func testPushedAgain(t *testing.T) {
-	needtest.Slow(t, "waits for sweeps")
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Collect = node.CollectConfig{Grace: time.Second, Interval: time.Hour} })
 	m, layer := c.Members[0], Bytes(1, 3<<20)
 	files := func() (all []string) {

@@ -252,7 +252,6 @@ func (m *Member) readers(t *testing.T) (readers int) {
 func TestEventsOfACutOffNode(t *testing.T) { nettest.Run(t, testEventsOfACutOffNode) }
 
 func testEventsOfACutOffNode(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
 	c := Start(t, 3)
 	m := c.Members[1]
 	ctx, cancel := context.WithTimeout(t.Context(), FormTimeout)

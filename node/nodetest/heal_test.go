@@ -278,7 +278,7 @@ func lookAtRedundancy(t *testing.T, members []*Member) (extents int) {
 func TestStaleNodeReturns(t *testing.T) { nettest.Run(t, testStaleNodeReturns) }
 
 func testStaleNodeReturns(t *testing.T) {
-	needtest.Slow(t, "waits until a node counts as lost")
+	needtest.Slow(t, "rebuilds the shards of a node")
 	c := Start(t, 4, quickExpiry, withoutHistory, func(cfg *node.Config) { cfg.DownAfter = 15 * time.Second })
 	const images = 3
 	for seed := range uint64(images) {
@@ -339,7 +339,6 @@ func TestWipedNodeTakesNoShardsInItsOldName(t *testing.T) {
 }
 
 func testWipedNodeTakesNoShardsInItsOldName(t *testing.T) {
-	needtest.Slow(t, "starts a cluster for one request")
 	c := Start(t, 3)
 	push(t, c, "a", "v1", 1, c.Members...)
 	victim, via := c.Members[2], c.Members[0]

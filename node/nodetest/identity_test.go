@@ -25,7 +25,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -188,7 +187,6 @@ func (m *Member) wantStartFault(words string) {
 func TestClusterWithJoinTokens(t *testing.T) { nettest.Run(t, testClusterWithJoinTokens) }
 
 func testClusterWithJoinTokens(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
 	c := StartWithTokens(t, 3, nil)
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
 	for i, m := range c.Members {
@@ -330,7 +328,6 @@ func (m *Member) rotated(state string) *node.AuthorityStatus {
 func TestAuthorityRotation(t *testing.T) { nettest.Run(t, testAuthorityRotation) }
 
 func testAuthorityRotation(t *testing.T) {
-	needtest.Slow(t, "kills leaders under load")
 	c := StartWithTokens(t, 3, nil)
 	push(t, c, "app", "v1", 1, c.Members...)
 	before := c.Members[0].rotated("settled")
@@ -392,7 +389,6 @@ func testAuthorityRotation(t *testing.T) {
 func TestAwayDuringRotation(t *testing.T) { nettest.Run(t, testAwayDuringRotation) }
 
 func testAwayDuringRotation(t *testing.T) {
-	needtest.Slow(t, "waits until a node counts as lost")
 	log := &lines{}
 	c := StartWithTokens(t, 3, func(m *Member) { m.Config.DownAfter = 15 * time.Second })
 	push(t, c, "app", "v1", 1, c.Members...)
@@ -439,7 +435,6 @@ func testAwayDuringRotation(t *testing.T) {
 func TestRecoverWithJoinTokens(t *testing.T) { nettest.Run(t, testRecoverWithJoinTokens) }
 
 func testRecoverWithJoinTokens(t *testing.T) {
-	needtest.Slow(t, "loses a whole cluster")
 	c := StartWithTokens(t, 3, quickExpiryOf)
 	push(t, c, "app", "v1", 1, c.Members...)
 	chosen, second, gone := c.Members[0], c.Members[1], c.Members[2]
@@ -467,7 +462,6 @@ func testRecoverWithJoinTokens(t *testing.T) {
 func TestRejoinAfterRotation(t *testing.T) { nettest.Run(t, testRejoinAfterRotation) }
 
 func testRejoinAfterRotation(t *testing.T) {
-	needtest.Slow(t, "waits until a node counts as lost")
 	c := StartWithTokens(t, 3, func(m *Member) {
 		quickExpiryOf(m)
 		m.Config.DownAfter = 15 * time.Second
@@ -506,7 +500,6 @@ func quickExpiryOf(m *Member) { quickExpiry(&m.Config) }
 func TestBootstrapBesideACluster(t *testing.T) { nettest.Run(t, testBootstrapBesideACluster) }
 
 func testBootstrapBesideACluster(t *testing.T) {
-	needtest.Slow(t, "starts two clusters")
 	c := StartWithTokens(t, 2, nil)
 	n1 := c.Members[0]
 	n1.Crash()

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
@@ -17,7 +16,6 @@ import (
 func TestTinyBlobsAreInTheState(t *testing.T) { nettest.Run(t, testTinyBlobsAreInTheState) }
 
 func testTinyBlobsAreInTheState(t *testing.T) {
-	needtest.Slow(t, "waits for nodes to die and return")
 	c := Start(t, 3)
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
 	content := Bytes(1, 10<<10)

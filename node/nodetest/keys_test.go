@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/node"
@@ -41,7 +40,6 @@ func (c *Cluster) signedURL(repository, digest string) (target string) {
 func TestKeysAreRotated(t *testing.T) { nettest.Run(t, testKeysAreRotated) }
 
 func testKeysAreRotated(t *testing.T) {
-	needtest.Slow(t, "starts three nodes that redirect")
 	c := loggedIn(t, 3, func(cfg *node.Config) {
 		cfg.Registry.URL, cfg.Registry.Redirect = "http://"+cfg.Registry.Listen, string(gateway.RedirectAlways)
 	})

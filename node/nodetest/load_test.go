@@ -53,7 +53,6 @@ func TestManyClientsAtOnce(t *testing.T) {
 func TestPastTheLimits(t *testing.T) { nettest.Run(t, testPastTheLimits) }
 
 func testPastTheLimits(t *testing.T) {
-	needtest.Slow(t, "moves much")
 	c := Start(t, 1, func(cfg *node.Config) { cfg.Limits.Uploads, cfg.Limits.Pulls = 1, 1 })
 	m := c.Members[0]
 	content := Bytes(1, 20<<20) // more than socket buffers hold, so that a pull stays open

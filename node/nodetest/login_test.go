@@ -127,7 +127,6 @@ func testOneLoginForAllNodes(t *testing.T) {
 func TestRevocationIsLinearizable(t *testing.T) { nettest.Run(t, testRevocationIsLinearizable) }
 
 func testRevocationIsLinearizable(t *testing.T) {
-	needtest.Slow(t, "TestOneLoginForAllNodes logs in, too")
 	c := loggedIn(t, 3)
 	c.addUser("alice", "password of alice", "developers")
 	if _, err := c.PushImage("team/app", "v1", nil, c.Members...); err != nil {

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -65,7 +64,6 @@ func (m *Member) answers(t *testing.T, status int, method, path string, body []b
 func TestLostBlobIsPushedAgain(t *testing.T) { nettest.Run(t, testLostBlobIsPushedAgain) }
 
 func testLostBlobIsPushedAgain(t *testing.T) {
-	needtest.Slow(t, "waits until a loss is on record")
 	c := Start(t, 3)
 	m, content := c.Members[2], Bytes(77, 700<<10)
 	digest, err := c.PushBlob("a", content, c.Members...)
@@ -105,7 +103,6 @@ func testLostBlobIsPushedAgain(t *testing.T) {
 func TestLostUploadIsNotCommitted(t *testing.T) { nettest.Run(t, testLostUploadIsNotCommitted) }
 
 func testLostUploadIsNotCommitted(t *testing.T) {
-	needtest.Slow(t, "waits until a loss is on record")
 	c := Start(t, 3)
 	m, content := c.Members[2], Bytes(78, 700<<10)
 	response, _, err := m.expect(http.StatusAccepted, "POST", "/v2/a/blobs/uploads/", nil)
@@ -149,7 +146,6 @@ func testLostUploadIsNotCommitted(t *testing.T) {
 func TestCutOffGatewayReplacesNothing(t *testing.T) { nettest.Run(t, testCutOffGatewayReplacesNothing) }
 
 func testCutOffGatewayReplacesNothing(t *testing.T) {
-	needtest.Slow(t, "waits until nodes count as unreachable")
 	c := Start(t, 4)
 	leader := c.Leader()
 	via := c.Members[slices.IndexFunc(c.Members, func(m *Member) bool { return m != leader })]

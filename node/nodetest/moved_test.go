@@ -77,7 +77,6 @@ func testNodesMove(t *testing.T) {
 func TestNodeMovesBackAfterACrash(t *testing.T) { nettest.Run(t, testNodeMovesBackAfterACrash) }
 
 func testNodeMovesBackAfterACrash(t *testing.T) {
-	needtest.Slow(t, "starts a node again and again")
 	c := Start(t, 3)
 	m := c.Members[2]
 	first, state, identity := m.Config.Cluster.Address, filepath.Join(m.Config.Home(), "state"), filepath.Join(m.Config.Home(), "node.json")
@@ -120,7 +119,6 @@ func testNodeMovesBackAfterACrash(t *testing.T) {
 func TestJoiningFromNowhere(t *testing.T) { nettest.Run(t, testJoiningFromNowhere) }
 
 func testJoiningFromNowhere(t *testing.T) {
-	needtest.Slow(t, "waits for a node in vain")
 	first := &logBook{}
 	c := StartWithTokens(t, 1, func(m *Member) { m.Log = first })
 	addresses := freeAddresses(t, clusterHost(), 4)

@@ -42,7 +42,6 @@ func wantError(t *testing.T, err error, words string) {
 func TestDrainAndRemoveTheLeader(t *testing.T) { nettest.Run(t, testDrainAndRemoveTheLeader) }
 
 func testDrainAndRemoveTheLeader(t *testing.T) {
-	needtest.Slow(t, "moves shards under load")
 	c := Start(t, 3, quickExpiry)
 	for seed := range 5 {
 		push(t, c, "app", fmt.Sprint("v", seed), uint64(seed), c.Members...)
@@ -100,7 +99,6 @@ func testDrainAndRemoveTheLeader(t *testing.T) {
 func TestTwoDrainsAtOnce(t *testing.T) { nettest.Run(t, testTwoDrainsAtOnce) }
 
 func testTwoDrainsAtOnce(t *testing.T) {
-	needtest.Slow(t, "starts a cluster for a few requests")
 	c := Start(t, 3)
 	for round := range 5 {
 		errs := make([]error, 2)
@@ -132,7 +130,6 @@ func testTwoDrainsAtOnce(t *testing.T) {
 func TestRemoveDeadNode(t *testing.T) { nettest.Run(t, testRemoveDeadNode) }
 
 func testRemoveDeadNode(t *testing.T) {
-	needtest.Slow(t, "waits until a node counts as unreachable")
 	c := Start(t, 3, withoutHistory, func(cfg *node.Config) { cfg.Parity, cfg.Collect.Interval = 0, time.Second })
 	digest := push(t, c, "app", "v1", 1, c.Members...)
 	dead, other := c.Members[2], c.Members[1]
@@ -183,7 +180,6 @@ func testRemoveDeadNode(t *testing.T) {
 func TestReplaceOnAnotherAddress(t *testing.T) { nettest.Run(t, testReplaceOnAnotherAddress) }
 
 func testReplaceOnAnotherAddress(t *testing.T) {
-	needtest.Slow(t, "waits until a node counts as unreachable")
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "app", "v1", 1, c.Members...)
 	dead := c.Members[1]
@@ -214,7 +210,6 @@ func TestRepairIsShownAndChangedAnywhere(t *testing.T) {
 }
 
 func testRepairIsShownAndChangedAnywhere(t *testing.T) {
-	needtest.Slow(t, "starts a cluster for a few requests")
 	c := Start(t, 3)
 	for i, m := range c.Members {
 		rate, concurrency, paused := uint64(i+1)<<20, uint32(i+1), i%2 == 0
@@ -244,7 +239,7 @@ func testRepairIsShownAndChangedAnywhere(t *testing.T) {
 func TestEmptyFolderIsNoReplacement(t *testing.T) { nettest.Run(t, testEmptyFolderIsNoReplacement) }
 
 func testEmptyFolderIsNoReplacement(t *testing.T) {
-	needtest.Slow(t, "waits until a node counts as unreachable")
+	needtest.Slow(t, "runs a cluster until a node counts as unreachable")
 	c := Start(t, 5, func(cfg *node.Config) { cfg.Parity = 1 })
 	push(t, c, "app", "v1", 1, c.Members...)
 	away, empty := c.Members[3], c.Members[4]

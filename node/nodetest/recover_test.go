@@ -111,7 +111,6 @@ func (m *Member) lost() []string {
 func TestRecoverFromLossOfQuorum(t *testing.T) { nettest.Run(t, testRecoverFromLossOfQuorum) }
 
 func testRecoverFromLossOfQuorum(t *testing.T) {
-	needtest.Slow(t, "loses a whole cluster")
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...) // what can't be read takes 3 s each to be given up
 	chosen, second, gone := c.Members[0], c.Members[1], c.Members[2]
@@ -248,7 +247,6 @@ func TestNodeThatWaitsToJoinIsSuperseded(t *testing.T) {
 }
 
 func testNodeThatWaitsToJoinIsSuperseded(t *testing.T) {
-	needtest.Slow(t, "loses a whole cluster")
 	c := Start(t, 3)
 	chosen, waiting := c.Members[0], c.Members[1]
 	for _, m := range c.Members {
@@ -273,7 +271,6 @@ func testNodeThatWaitsToJoinIsSuperseded(t *testing.T) {
 func TestRecoverTooEarly(t *testing.T) { nettest.Run(t, testRecoverTooEarly) }
 
 func testRecoverTooEarly(t *testing.T) {
-	needtest.Slow(t, "loses a whole cluster")
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)
 	hasty, others := c.Members[0], c.Members[1:]
@@ -310,7 +307,6 @@ func testRecoverTooEarly(t *testing.T) {
 func TestRecoverTwice(t *testing.T) { nettest.Run(t, testRecoverTwice) }
 
 func testRecoverTwice(t *testing.T) {
-	needtest.Slow(t, "loses a whole cluster")
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...)
 	for _, m := range c.Members {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
@@ -18,7 +17,6 @@ import (
 func TestResumeOnlyWhatWasCutOff(t *testing.T) { nettest.Run(t, testResumeOnlyWhatWasCutOff) }
 
 func testResumeOnlyWhatWasCutOff(t *testing.T) {
-	needtest.Slow(t, "starts three clusters")
 	c, to := Start(t, 1), t.TempDir()
 	for i, tag := range []string{"v1", "v2", "v3"} {
 		push(t, c, "a", tag, uint64(i+1), c.Members...)

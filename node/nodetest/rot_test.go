@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
@@ -15,7 +14,6 @@ import (
 func TestRottenKeyIsNoticedAtTheStart(t *testing.T) { nettest.Run(t, testRottenKeyIsNoticedAtTheStart) }
 
 func testRottenKeyIsNoticedAtTheStart(t *testing.T) {
-	needtest.Slow(t, "starts its nodes again and again")
 	c := Start(t, 3)
 	push(t, c, "app", "v1", 1, c.Members[0])
 	victim := c.Members[2]

@@ -7,7 +7,6 @@ import (
 	"os"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
@@ -43,7 +42,6 @@ func (c *Cluster) scrubAll() (found uint64) {
 func TestRottenDisk(t *testing.T) { nettest.Run(t, testRottenDisk) }
 
 func testRottenDisk(t *testing.T) {
-	needtest.Slow(t, "reads all shards again and again")
 	c := Start(t, 3)
 	push(t, c, "a/image", "v1", 1, c.Members...)
 	for seed := range uint64(20) {

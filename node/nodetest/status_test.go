@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
@@ -53,7 +52,6 @@ func (m *Member) wantSamples(samples ...string) {
 func TestStatusOfAnOutage(t *testing.T) { nettest.Run(t, testStatusOfAnOutage) }
 
 func testStatusOfAnOutage(t *testing.T) {
-	needtest.Slow(t, "waits until nodes are unreachable")
 	c := Start(t, 3, placed("abc"))
 	n1, others := c.Members[0], c.Members[1:]
 	c.WaitWhole()
@@ -93,7 +91,6 @@ func testStatusOfAnOutage(t *testing.T) {
 func TestStatusAndCommandsKnowZones(t *testing.T) { nettest.Run(t, testStatusAndCommandsKnowZones) }
 
 func testStatusAndCommandsKnowZones(t *testing.T) {
-	needtest.Slow(t, "has five nodes")
 	c := Start(t, 5, placed("aabbw"))
 	n1, n2, n3, witness := c.Members[0], c.Members[1], c.Members[2], c.Members[4]
 	ctx, home := t.Context(), n3.Config.Home()
@@ -139,7 +136,6 @@ func testStatusAndCommandsKnowZones(t *testing.T) {
 func TestStatusNamesBrokenLinks(t *testing.T) { nettest.Run(t, testStatusNamesBrokenLinks) }
 
 func testStatusNamesBrokenLinks(t *testing.T) {
-	needtest.Slow(t, "has five nodes, and waits until some are unready")
 	c := Start(t, 5, placed("aabbw"))
 	witness := c.Members[4]
 	witness.protectZones()

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
@@ -21,7 +20,6 @@ import (
 func TestStopServesWhoStillComes(t *testing.T) { nettest.Run(t, testStopServesWhoStillComes) }
 
 func testStopServesWhoStillComes(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
 	const timeout = 40 * time.Second
 	c := Start(t, 3, func(cfg *node.Config) { cfg.ShutdownTimeout = timeout })
 	m := c.Leader()

@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
@@ -34,7 +33,6 @@ func (m *Member) ask(method, path string, into any) (status int, code string) {
 func TestTasks(t *testing.T) { nettest.Run(t, testTasks) }
 
 func testTasks(t *testing.T) {
-	needtest.Slow(t, "starts a cluster for a few requests")
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
 	if _, err := c.PushBlob("app", Bytes(1, 4<<20), c.Members...); err != nil {
 		t.Fatal(err)
@@ -106,7 +104,6 @@ func testTasks(t *testing.T) {
 func TestStopCheckOfAnotherNode(t *testing.T) { nettest.Run(t, testStopCheckOfAnotherNode) }
 
 func testStopCheckOfAnotherNode(t *testing.T) {
-	needtest.Slow(t, "starts a cluster for a few requests")
 	c := Start(t, 3)
 	leader := c.Leader()
 	var others []*Member

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
@@ -17,7 +16,6 @@ import (
 func TestStopCheck(t *testing.T) { nettest.Run(t, testStopCheck) }
 
 func testStopCheck(t *testing.T) {
-	needtest.Slow(t, "waits for a change of leaders")
 	c := Start(t, 3)
 	leader := c.Leader()
 	check := func(m *Member, want bool) error {
@@ -47,7 +45,6 @@ func testStopCheck(t *testing.T) {
 func TestUpgradeIsHeld(t *testing.T) { nettest.Run(t, testUpgradeIsHeld) }
 
 func testUpgradeIsHeld(t *testing.T) {
-	needtest.Slow(t, "starts a cluster for a few requests")
 	c := Start(t, 3)
 	for i, held := range []bool{true, false} {
 		say := operator.HoldUpgrade
@@ -77,7 +74,6 @@ func TestStopCheckWaitsForLinksOfOthers(t *testing.T) {
 }
 
 func testStopCheckWaitsForLinksOfOthers(t *testing.T) {
-	needtest.Slow(t, "takes a cluster")
 	c := Start(t, 3)
 	leader := c.Leader() // The others stay ready as long as they reach it.
 	others := slices.DeleteFunc(slices.Clone(c.Members), func(m *Member) bool { return m == leader })

@@ -111,7 +111,6 @@ func TestVotesAreSpreadWhenAThirdZoneIsReady(t *testing.T) {
 }
 
 func testVotesAreSpreadWhenAThirdZoneIsReady(t *testing.T) {
-	needtest.Slow(t, "has six nodes")
 	c, spares := StartWithSpares(t, 5, 1, placed("aaabbc"))
 	c.Add(spares...)
 	for _, m := range c.Members[:3] {
@@ -125,7 +124,6 @@ func testVotesAreSpreadWhenAThirdZoneIsReady(t *testing.T) {
 func TestRolesAreFixed(t *testing.T) { nettest.Run(t, testRolesAreFixed) }
 
 func testRolesAreFixed(t *testing.T) {
-	needtest.Slow(t, "starts its nodes again and again")
 	c := Start(t, 3, placed("abw"))
 	holder, witness := c.Members[1], c.Members[2]
 	changed := &atoll.Node{Id: holder.running().ID(), Name: holder.Config.Name, Witness: true}
@@ -159,7 +157,6 @@ func TestFewerVotersOnlyForProtectedZones(t *testing.T) {
 }
 
 func testFewerVotersOnlyForProtectedZones(t *testing.T) {
-	needtest.Slow(t, "has five nodes")
 	c := Start(t, 5, placed("aaabc"))
 	votersAre := func(want int) error {
 		status, err := c.Members[4].Status()
@@ -182,7 +179,6 @@ func testFewerVotersOnlyForProtectedZones(t *testing.T) {
 func TestRecoverFromAWitness(t *testing.T) { nettest.Run(t, testRecoverFromAWitness) }
 
 func testRecoverFromAWitness(t *testing.T) {
-	needtest.Slow(t, "loses a whole cluster")
 	c := Start(t, 3, placed("abw"))
 	lost, left, witness := c.Members[0], c.Members[1], c.Members[2]
 	if _, err := c.PushImage("team/app", "v1", [][]byte{Bytes(1, 1<<20)}, lost); err != nil {

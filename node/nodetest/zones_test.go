@@ -126,7 +126,6 @@ func testThreeZones(t *testing.T) {
 func TestDrainWarnsInTwoRooms(t *testing.T) { nettest.Run(t, testDrainWarnsInTwoRooms) }
 
 func testDrainWarnsInTwoRooms(t *testing.T) {
-	needtest.Slow(t, "starts five nodes")
 	c := startInZones(t, "aabbw")
 	via, name := c.inZones("a")[0], c.inZones("a")[1].Config.Name
 	ctx, data := t.Context(), via.Config.Home()
@@ -162,7 +161,6 @@ func testDrainWarnsInTwoRooms(t *testing.T) {
 func TestTwoRoomsKeepAllLayers(t *testing.T) { nettest.Run(t, testTwoRoomsKeepAllLayers) }
 
 func testTwoRoomsKeepAllLayers(t *testing.T) {
-	needtest.Slow(t, "waits until a push is refused")
 	c := startInZones(t, "aabw")
 	a, b, witness := c.inZones("a")[0], c.inZones("b")[0], c.inZones("w")[0]
 	push(t, c, "app", "old", 1, a, b)
@@ -215,7 +213,6 @@ func TestNoShardIsSweptWhileWritesAreLost(t *testing.T) {
 }
 
 func testNoShardIsSweptWhileWritesAreLost(t *testing.T) {
-	needtest.Slow(t, "waits for sweeps")
 	var log logBook
 	c := StartWithTokens(t, 3, func(m *Member) {
 		m.Tune = func(cfg *blobstore.Config) { cfg.SweepInterval, cfg.SweepGrace = checkSweepInterval, 0 }
