@@ -14,7 +14,6 @@ import (
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/membership"
-	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
 // headerTimeout bounds reading a request's header on the operations port and the operator's
