@@ -70,11 +70,10 @@ func (k *Keeper) checkContent(ctx context.Context, repository string, manifest *
 	if !manifest.GetStoredAsBlob() {
 		return holds(manifest.GetContent()), nil
 	}
-	free, err := occupy(ctx, k.reading)
-	if err != nil {
+	if err := k.reading.Acquire(ctx, 1); err != nil {
 		return false, err
 	}
-	defer free()
+	defer k.reading.Release(1)
 	content, err := smallblob.Manifest(ctx, k.Store, k.Blobs, repository, manifest)
 	if errors.Is(err, smallblob.ErrDamaged) {
 		err = refusal.ErrManifestDamaged
@@ -91,11 +90,10 @@ func (k *Keeper) isArchive(ctx context.Context, repository, digest string) (bool
 	if err != nil {
 		return false, err
 	}
-	free, err := occupy(ctx, k.reading)
-	if err != nil {
+	if err := k.reading.Acquire(ctx, 1); err != nil {
 		return false, err
 	}
-	defer free()
+	defer k.reading.Release(1)
 	head, err := smallblob.Head(ctx, k.Blobs, blob, gate.HeadBytes)
 	if err != nil {
 		return false, err

@@ -12,6 +12,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/rs/zerolog"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/smallblob"
@@ -58,8 +59,8 @@ type Config struct {
 type Keeper struct {
 	Config
 	metrics metrics
-	// verifying and reading have an entry for each verdict that is being worked out, and for each blob that is being read.
-	verifying, reading chan struct{}
+	// verifying and reading bound the verdicts that are being worked out, and the blobs that are being read.
+	verifying, reading *semaphore.Weighted
 	// archives has the answers of isArchive by digest.
 	archives *lru.Cache[string, bool]
 	// pending are the verdicts that requests have asked for.
@@ -73,7 +74,7 @@ func New(cfg Config) *Keeper {
 		pending: loop.Flights[verdictKey, *gate.Verdict]{
 			Background: loop.NewBackground(), Timeout: judgeTimeout, Max: maxPending, Busy: func() error { return errBusy },
 		},
-		verifying: make(chan struct{}, maxVerifying), reading: make(chan struct{}, maxVerifying),
+		verifying: semaphore.NewWeighted(maxVerifying), reading: semaphore.NewWeighted(maxVerifying),
 	}
 	k.archives, _ = lru.New[string, bool](knownHeads) // It fails only for a size below 1.
 	return k

@@ -96,16 +96,6 @@ func allOf(gates []*policy.Gate, holds func(*policy.Gate) bool) bool {
 	return !slices.ContainsFunc(gates, func(g *policy.Gate) bool { return !holds(g) })
 }
 
-// occupy takes one of some places, and returns the function that frees it.
-func occupy(ctx context.Context, places chan struct{}) (free func(), err error) {
-	select {
-	case places <- struct{}{}:
-		return func() { <-places }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
 func (k *Keeper) gatherProofs(ctx context.Context, s subject, c *gate.Case, evidence *gate.Evidence) error {
 	if s.fetch >= fetchSignatures {
 		if err := k.Upstreams.FetchAttached(ctx, s.from, s.digest); err != nil {
@@ -113,11 +103,10 @@ func (k *Keeper) gatherProofs(ctx context.Context, s subject, c *gate.Case, evid
 			evidence.Unread = "not all signatures could be fetched from the upstream"
 		}
 	}
-	free, err := occupy(ctx, k.verifying)
-	if err != nil {
+	if err := k.verifying.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer free()
+	defer k.verifying.Release(1)
 	result, err := k.Verify(ctx, s.from, s.repository, s.digest)
 	if err != nil {
 		return fmt.Errorf("verify %s@%s: %w", s.from, s.digest, err)
@@ -197,11 +186,10 @@ func (k *Keeper) scan(ctx context.Context, s subject, manifest *proto.Manifest) 
 			return gate.Scan{Unknown: "its layers could not be fetched from the upstream and kept: try again, or ask an operator to check the upstream and its quota"}, nil
 		}
 	}
-	free, err := occupy(ctx, k.verifying)
-	if err != nil {
+	if err := k.verifying.Acquire(ctx, 1); err != nil {
 		return gate.Scan{}, err
 	}
-	defer free()
+	defer k.verifying.Release(1)
 	return k.Scan(ctx, s.from, manifest.GetDigest())
 }
 
