@@ -73,6 +73,7 @@ linters:
             - {pkg: github.com/google/go-containerregistry, desc: "a client, for tests"}
             - {pkg: github.com/containerd/containerd, desc: "a client, for tests"}
             - {pkg: github.com/regclient/regclient, desc: "a client, for tests"}
+            - {pkg: github.com/cloudevents, desc: "a receiver, for tests"}
             - {pkg: github.com/chromedp, desc: "a browser, for tests"}
             - {pkg: go.uber.org/goleak, desc: "for tests"}
             - {pkg: testing, desc: "for tests"}

@@ -19,6 +19,9 @@ type TagChange struct {
 	OldRestorable, NewRestorable bool
 }
 
+// ErrBeforeHistory is the ErrNotInHistory for a time before all history, whichever tag is asked for.
+var ErrBeforeHistory = fmt.Errorf("%w: it goes back", ErrNotInHistory)
+
 func init() { declareCommand((*commandTx).forgetTag, commandKind{level: historyLevel}) }
 
 // TagHistory returns at most limit changes of a tag from before a place, newest first. The zero place stands for the end.
@@ -85,7 +88,7 @@ func (s *Store) earlierDigest(v view, repository, tag string, at time.Time) (cur
 	}
 	begins, err := v.completeSince()
 	if begins = max(begins, s.historyBegins().UnixMilli()); err != nil || at.UnixMilli() < begins {
-		return "", "", cmp.Or(err, fmt.Errorf("%w: it goes back to %s", ErrNotInHistory, time.UnixMilli(begins).UTC().Format(time.RFC3339)))
+		return "", "", cmp.Or(err, fmt.Errorf("%w to %s", ErrBeforeHistory, time.UnixMilli(begins).UTC().Format(time.RFC3339)))
 	}
 	earlier = current
 	err = s.eachTagChange(v, repository, tag, func(c RecordedChange) bool {

@@ -141,7 +141,7 @@ func (c *Contents) restore(ctx context.Context, wanted metadata.TagRestore, tags
 		return err
 	})
 	if wanted.Digest == "" {
-		err = c.hidePast(ctx, err, wanted.Repository, wanted.Tag)
+		err = c.hidePast(ctx, err, wanted.Repository, wanted.Tag, wanted.At)
 	}
 	return Restored{what.Digest}, err
 }
@@ -154,21 +154,23 @@ func (c *Contents) restoreRepository(ctx context.Context, in *InRepository) (Res
 		back, err = c.store.RestoreRepository(ctx, in.Repository)
 		return err
 	})
-	return RestoredRepository{Tags: back.Tags, Images: back.Images, Skipped: back.Skipped}, c.hidePast(ctx, err, in.Repository, "")
+	return RestoredRepository{Tags: back.Tags, Images: back.Images, Skipped: back.Skipped}, c.hidePast(ctx, err, in.Repository, "", time.Time{})
 }
 
 // pastLooks is how many of the latest changes hidePast looks at.
 const pastLooks = 1000
 
-// hidePast words the refusal of a restore as if there were no history, if the caller may not see all of it. tag may be empty.
-func (c *Contents) hidePast(ctx context.Context, refused error, repository, tag string) error {
-	if !errors.Is(refused, metadata.ErrNotInHistory) {
+// hidePast words the refusal of a restore as if there were no history, if the caller may not see all of it. tag and at may be zero.
+func (c *Contents) hidePast(ctx context.Context, refused error, repository, tag string, at time.Time) error {
+	if !errors.Is(refused, metadata.ErrNotInHistory) || errors.Is(refused, metadata.ErrBeforeHistory) {
 		return refused
 	}
 	changes, err := c.store.Trail(ctx, metadata.TrailQuery{Repository: repository, Tag: tag, Limit: pastLooks})
 	switch hidden := slices.DeleteFunc(changes, c.api.ChangeFilter(ctx)); {
 	case len(hidden) == 0:
 		return cmp.Or(err, refused)
+	case !at.IsZero():
+		return fmt.Errorf("%w: there was no %s:%s at %s", metadata.ErrNotInHistory, repository, tag, at.UTC().Format(time.RFC3339))
 	case tag == "":
 		return fmt.Errorf("%w: no deletion of repository %q is on record", metadata.ErrNotInHistory, repository)
 	}

@@ -74,6 +74,10 @@ func TestEmptiedProjectLeavesNoTrace(t *testing.T) {
 			method, path, _ := strings.Cut(route, " ")
 			all[route] = r.ask(user("bob"), method, path, "repository", "pay/app", "tag", "v1", "name", "pay/**", "text", "pay").Body.String()
 		}
+		for _, at := range []string{"2000-01-01T00:00:00Z", "2099-01-01T00:00:00Z"} {
+			answer := r.ask(user("bob"), http.MethodPost, "/tag/restore", "repository", "pay/app", "tag", "v1", "at", at).Body.String()
+			all["a restore as of "+at], _, _ = strings.Cut(answer, "goes back to") // That time follows the clock.
+		}
 		return all
 	}
 	before := answers()

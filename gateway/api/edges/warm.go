@@ -131,9 +131,9 @@ func mayWarm(ctx context.Context, g api.Group, pattern string) error {
 }
 
 func (r *routes) listWarm(ctx context.Context, in *NamedGroup) (WarmSet, error) {
-	group, err := r.find(ctx, in.Group)
-	if err != nil {
-		return WarmSet{}, err
+	group := r.store.LocalEdgeGroup(in.Group) // warmer has caught up.
+	if group == nil {
+		return WarmSet{}, unknownGroup(in.Group)
 	}
 	images, err := r.fleet.Warm(ctx, in.Group)
 	return WarmSet{

@@ -89,7 +89,7 @@ type ListMembersInput struct {
 }
 
 func (r *routes) listMembers(ctx context.Context, in *ListMembersInput) (page api.List[Member], err error) {
-	record, _, err := r.find(ctx, in.Name)
+	record, _, err := r.findLocal(ctx, in.Name)
 	if err != nil {
 		return page, err
 	}

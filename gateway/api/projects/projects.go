@@ -170,6 +170,11 @@ func (r *routes) find(ctx context.Context, name string) (*proto.Project, standin
 	if err := r.Store.CatchUpForNames(ctx); err != nil {
 		return nil, standing{}, err
 	}
+	return r.findLocal(ctx, name)
+}
+
+// findLocal is find for a handler whose requirement has caught up already.
+func (r *routes) findLocal(ctx context.Context, name string) (*proto.Project, standing, error) {
 	s := r.standingIn(ctx, r.Store.LocalPolicy(), name)
 	if !s.knows {
 		return nil, s, errUnknown(name)

@@ -141,7 +141,7 @@ func (r *routes) summarize(ctx context.Context, rules *policy.Compiled, record *
 }
 
 func (r *routes) show(ctx context.Context, in *Named) (*Project, error) {
-	record, s, err := r.find(ctx, in.Name)
+	record, s, err := r.findLocal(ctx, in.Name)
 	if err != nil {
 		return nil, err
 	}
