@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/proxies"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -30,7 +31,7 @@ func (g *gateway) asAuthor(ctx context.Context, x *exchange) context.Context {
 
 func (g *gateway) clientRequest(x *exchange) *proto.ClientRequest {
 	agent := x.r.UserAgent()
-	request := &proto.ClientRequest{Id: x.id, Method: x.r.Method, UserAgent: strings.ToValidUTF8(agent[:min(len(agent), maxAgentBytes)], "")}
+	request := &proto.ClientRequest{Id: x.id, Method: x.r.Method, UserAgent: brief.Cut(agent, maxAgentBytes)}
 	if client := g.clientOf(x); !isInside(x.r) && proxies.ValidHost(client.Host) {
 		request.Address, request.Registry = client.Address, clipText(strings.ToValidUTF8(client.Registry(), ""))
 	}

@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/refusal"
@@ -106,10 +107,7 @@ const (
 
 // clipText shortens text from outside. The logger escapes what is not printable.
 func clipText(text string) string {
-	if len(text) <= maxLoggedName {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxLoggedName], "") + "..."
+	return brief.Text(text, maxLoggedName, "...")
 }
 
 // clipError shortens an error for the log.

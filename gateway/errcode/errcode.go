@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/refusal"
@@ -204,10 +204,7 @@ func ClipDetail(detail any) any {
 	}
 	short := make(map[string]string, len(quoted))
 	for name, text := range quoted {
-		if len(text) > MaxQuotedBytes {
-			text = strings.ToValidUTF8(text[:MaxQuotedBytes], "") + "..."
-		}
-		short[name] = text
+		short[name] = brief.Text(text, MaxQuotedBytes, "...")
 	}
 	return short
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/oauth2"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
@@ -195,6 +196,6 @@ func (b *Browsers) refuse(i *issuer, callback string, err error) error {
 		said = explainBrowser(i, callback, err)
 	}
 	text := err.Error() // may quote what the issuer, or whoever poses as it, has sent
-	b.Log.Warn().Str(zerolog.ErrorFieldName, strings.ToValidUTF8(text[:min(len(text), maxLoggedBytes)], "")).Str("issuer", i.URL).Str("callback", callback).Msg("login with a browser failed")
+	b.Log.Warn().Str(zerolog.ErrorFieldName, brief.Cut(text, maxLoggedBytes)).Str("issuer", i.URL).Str("callback", callback).Msg("login with a browser failed")
 	return said
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/reference"
 )
 
@@ -344,8 +345,5 @@ func (s *scanner) urls(any *bool) error {
 // clip shortens a name for an error message.
 func clip(name string) string {
 	const longest = 64
-	if len(name) <= longest {
-		return name
-	}
-	return strings.ToValidUTF8(name[:longest], "") + "..."
+	return brief.Text(name, longest, "...")
 }

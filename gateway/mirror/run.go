@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -201,4 +202,4 @@ func listed(report *transfer.Report) []string {
 func first(texts []string) []string { return slices.Clone(texts[:min(len(texts), maxListed)]) }
 
 // clip makes a text with another server's words fit for the state.
-func clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxTextBytes)], "") }
+func clip(text string) string { return brief.Cut(text, maxTextBytes) }

@@ -14,11 +14,11 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -84,7 +84,7 @@ func (c client) send(ctx context.Context, e event) attempt {
 	a.TookMs = time.Since(began).Milliseconds()
 	if err != nil {
 		text := explain(err)
-		a.Error = strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
+		a.Error = brief.Cut(text, maxErrorBytes)
 		return a
 	}
 	defer response.Body.Close()

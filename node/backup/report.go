@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -22,7 +23,7 @@ func (s *Schedule) noteFault(err error) {
 	fault := ""
 	if err != nil {
 		fault = strings.ReplaceAll(err.Error(), "\n", "; ")
-		fault = strings.ToValidUTF8(fault[:min(len(fault), maxFaultBytes)], "")
+		fault = brief.Cut(fault, maxFaultBytes)
 	}
 	if err != nil && fault != s.seen.fault {
 		s.cfg.Log.Error().Err(err).Str("folder", s.cfg.To).Msg("backup failed, will try again")

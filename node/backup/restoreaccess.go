@@ -7,6 +7,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator"
@@ -130,9 +131,7 @@ func (r *restore) compareRights(ctx context.Context) error {
 			compare(metadata.SubjectOf(account))
 		}
 	}
-	if more := len(gains) - maxGainsNamed; more > 0 {
-		gains = append(gains[:maxGainsNamed], fmt.Sprintf("%d more accounts gain permissions in that way", more))
-	}
+	gains = brief.List(gains, maxGainsNamed, "%d more accounts gain permissions in that way")
 	if len(gains) > 0 {
 		gains = append(gains, "check those permissions with 'atoll policy check', and narrow them with 'atoll policy set'")
 	}

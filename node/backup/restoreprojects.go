@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/metadata"
@@ -72,9 +73,7 @@ func (r *restore) checkProjectsAt(ctx context.Context, level uint32) error {
 		}
 		after, more = page.Next, page.Next != ""
 	}
-	if more := len(warnings) - maxProjectsNamed; more > 0 {
-		warnings = append(warnings[:maxProjectsNamed], fmt.Sprintf("%d more of the cluster's own projects stay, and differ from the backup", more))
-	}
+	warnings = brief.List(warnings, maxProjectsNamed, "%d more of the cluster's own projects stay, and differ from the backup")
 	r.summary.ProjectWarnings = warnings
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/metadata"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -56,16 +57,10 @@ func OwnProblems(configFault *ConfigFault, doubts []error, followed map[string]F
 	own.judgeConfig(configFault)
 	own.judgeOwn(doubts, followed, certificates, nil)
 	own.judgeLogins(logins)
-	for i, problem := range own.Problems {
-		if i == maxTold {
-			return append(told, fmt.Sprintf("%d more problems: run 'atoll status' there", len(own.Problems)-maxTold))
-		}
-		if len(problem) > maxToldBytes {
-			problem = problem[:maxToldBytes] + "..."
-		}
-		told = append(told, strings.ToValidUTF8(problem, ""))
+	for _, problem := range own.Problems {
+		told = append(told, strings.ToValidUTF8(brief.Text(problem, maxToldBytes, "..."), ""))
 	}
-	return told
+	return brief.List(told, maxTold, "%d more problems: run 'atoll status' there")
 }
 
 // LoginSource is somebody whom a node asks who people are.

@@ -2,11 +2,11 @@ package access
 
 import (
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 )
@@ -45,8 +45,5 @@ func groupRow(g permissions.Group) []string {
 }
 
 func usesCell(uses []string) string {
-	if len(uses) > maxShownUses {
-		return strings.Join(uses[:maxShownUses], ",") + " and " + strconv.Itoa(len(uses)-maxShownUses) + " more"
-	}
-	return cli.Dash(strings.Join(uses, ","))
+	return cli.Dash(brief.Join(uses, maxShownUses, ","))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/consensus/loop"
 )
 
@@ -46,11 +47,8 @@ func terminalOf(cmd *cobra.Command) io.Writer {
 func CountDown(cmd *cobra.Command, what []string) error {
 	w := terminalOf(cmd)
 	fmt.Fprintln(w, "this deletes for good, with no way to restore it:")
-	for _, line := range what[:min(len(what), maxAnnounced)] {
+	for _, line := range brief.List(what, maxAnnounced, "and %d more") {
 		fmt.Fprintln(w, " ", line)
-	}
-	if more := len(what) - maxAnnounced; more > 0 {
-		fmt.Fprintf(w, "  and %d more\n", more)
 	}
 	defer fmt.Fprintln(w)
 	for left := countdownSeconds; left > 0; left-- {

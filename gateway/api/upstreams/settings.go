@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/internal/merge"
 	"github.com/atollregistry/atoll/gateway/upstream"
@@ -104,9 +105,7 @@ func (r *routes) uncheckedProjects(name string) []string {
 	if len(affected) == 0 {
 		return nil
 	}
-	if more := len(affected) - maxNamedProjects; more > 0 {
-		affected = append(affected[:maxNamedProjects], fmt.Sprintf("and %d more", more))
-	}
+	affected = brief.List(affected, maxNamedProjects, "and %d more")
 	return []string{fmt.Sprintf("these projects of users have images: %s. The next pull or push of each repository asks %s whether it has that name too, "+
 		"and is refused if it has, or does not answer. 'atoll project change NAME --adopt' lets a project keep its names", strings.Join(affected, ", "), name)}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
@@ -144,11 +145,7 @@ func (p *plan) describe() *configfile.ApplyResult {
 		fmt.Fprintf(sum, "%q %q\n", change, change.Details)
 	}
 	for _, warning := range names(p.about) {
-		objects := p.about[warning]
-		list := strings.Join(objects[:min(len(objects), maxNamed)], ", ")
-		if len(objects) > maxNamed {
-			list += fmt.Sprintf(" and %d more", len(objects)-maxNamed)
-		}
+		list := brief.Join(p.about[warning], maxNamed, ", ")
 		result.Warnings = append(result.Warnings, fmt.Sprintf(warning, list))
 	}
 	result.Plan = hex.EncodeToString(sum.Sum(nil))

@@ -2,9 +2,9 @@ package findings
 
 import (
 	"context"
-	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/metadata"
@@ -64,7 +64,7 @@ func (f *Finder) noteRefresh(ctx context.Context, source string, fault error) er
 			return err
 		}
 		text := fault.Error()
-		refresh.Error, refresh.Failures = strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], ""), 1
+		refresh.Error, refresh.Failures = brief.Cut(text, maxErrorBytes), 1
 		if state.GetRefresh().GetSource() == source {
 			refresh.Failures += state.GetRefresh().GetFailures()
 		}

@@ -10,6 +10,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
@@ -222,9 +223,7 @@ func (k *Keeper) Stops(ctx context.Context, next *proto.Policy, projects ...*pro
 			lines = append(lines, image.describe(verdict.Objections[0].Reason))
 		}
 	}
-	if more := len(lines) - maxStopsNamed; more > 0 {
-		lines = append(lines[:maxStopsNamed], fmt.Sprintf("and %d more, which 'atoll gate report' lists while the gate only reports", more))
-	}
+	lines = brief.List(lines, maxStopsNamed, "and %d more, which 'atoll gate report' lists while the gate only reports")
 	return lines, ctx.Err()
 }
 

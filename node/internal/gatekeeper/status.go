@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/metadata/gate"
 )
@@ -77,9 +78,7 @@ func (k *Keeper) Problems(context.Context) (problems, notes []string, err error)
 			ending = append(ending, ruling.GetId())
 		}
 	}
-	if more := len(notes) - maxNotes; more > 0 {
-		notes = append(notes[:maxNotes], fmt.Sprintf("%d more gates can admit no new image: 'atoll gate list' shows them", more))
-	}
+	notes = brief.List(notes, maxNotes, "%d more gates can admit no new image: 'atoll gate list' shows them")
 	if len(ending) > 0 {
 		notes = append(notes, fmt.Sprintf("exceptions to gates end within three days (%d, such as %s): 'atoll gate list' shows them",
 			len(ending), strings.Join(ending[:min(len(ending), 3)], ", ")))

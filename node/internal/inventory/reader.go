@@ -10,13 +10,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/rs/zerolog"
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -244,7 +244,7 @@ func (r *Reader) fail(ctx context.Context, layer metadata.QueuedLayer, cause err
 func (r *Reader) ending(layer metadata.QueuedLayer, phase proto.LayerPhase, reason string) *proto.PutLayerState {
 	state := pb.CloneOf(layer.State)
 	state.Phase, state.TimeUnixMs = phase, r.Now().UnixMilli()
-	state.Reason = strings.ToValidUTF8(reason[:min(len(reason), metadata.MaxLayerReasonBytes)], "")
+	state.Reason = brief.Cut(reason, metadata.MaxLayerReasonBytes)
 	return &proto.PutLayerState{Digest: layer.Digest, State: state}
 }
 

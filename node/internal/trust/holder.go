@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -129,7 +130,7 @@ func (e *evidence) by(signer *signer, identity string) Signature {
 
 // quote returns a bounded copy of a text, which keeps no large envelope in memory.
 func quote(text string) string {
-	return strings.Clone(strings.ToValidUTF8(text[:min(len(text), maxQuotedBytes)], ""))
+	return strings.Clone(brief.Cut(text, maxQuotedBytes))
 }
 
 // layer returns what a layer holds about a subject.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -109,10 +110,7 @@ func (o *Access) doubtRules(ctx context.Context, current, next *atoll.Policy) (d
 			doubts = append(doubts, o.People().EmptyGroup(empty.name, empty.nearest))
 		}
 	}
-	if len(doubts) > maxWarned {
-		return append(doubts[:maxWarned], fmt.Sprintf("%d more groups may be typos", len(doubts)-maxWarned))
-	}
-	return doubts
+	return brief.List(doubts, maxWarned, "%d more groups may be typos")
 }
 
 // doubtGroups warns of groups that an account was put into, and that give it nothing. Unless the account is new, it does so only where a

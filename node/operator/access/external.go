@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/settings"
@@ -137,8 +138,5 @@ const maxWarned = 10
 
 // firstOf lists the first names and counts the others.
 func firstOf(names []string) string {
-	if len(names) <= maxWarned {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxWarned], ", "), len(names)-maxWarned)
+	return brief.Join(names, maxWarned, ", ")
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -54,8 +55,5 @@ func (o *Access) patternWarningsAmong(ctx context.Context, next *atoll.Policy, a
 		seen = fmt.Sprintf("tag among the first %d", tried)
 	}
 	warnings := doubts.Warnings(seen)
-	if more := len(warnings) - maxPatternWarnings; more > 0 {
-		warnings = append(warnings[:maxPatternWarnings], fmt.Sprintf("%d more patterns match no tag, or look like regular expressions", more))
-	}
-	return warnings, nil
+	return brief.List(warnings, maxPatternWarnings, "%d more patterns match no tag, or look like regular expressions"), nil
 }

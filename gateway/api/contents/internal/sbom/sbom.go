@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"github.com/package-url/packageurl-go"
+
+	"github.com/atollregistry/atoll/consensus/brief"
 )
 
 // Package is one that an SBOM names.
@@ -88,10 +90,7 @@ func (p *Package) fullName() string {
 }
 
 func clip(text string) string {
-	if len(text) > maxField {
-		return strings.ToValidUTF8(text[:maxField], "") + "…"
-	}
-	return text
+	return brief.Text(text, maxField, "…")
 }
 
 // addLicense adds a license to those that a package has.
