@@ -153,3 +153,11 @@ func (a *API) explain(ctx context.Context, err error) error {
 	}
 	return &Error{Status: http.StatusInternalServerError, Code: "internal", Message: "internal error: search the nodes' logs for the request id in this answer's X-Request-Id"}
 }
+
+// StatusOf returns the HTTP status of the *Error in err's chain, or 500 if there is none.
+func StatusOf(err error) int {
+	if refused, ok := errors.AsType[*Error](err); ok {
+		return refused.Status
+	}
+	return http.StatusInternalServerError
+}

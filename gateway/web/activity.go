@@ -82,7 +82,7 @@ func (p *Pages) undo(w http.ResponseWriter, r *http.Request) error {
 	}
 	for i := 0; i < len(steps) && err == nil; i++ {
 		if err = p.undoStep(r, repository, steps[i]); err != nil && i > 0 {
-			err = &api.Error{Status: statusOf(err), Message: fmt.Sprintf("only %d of %d came back: %v", i, len(steps), err)}
+			err = &api.Error{Status: api.StatusOf(err), Message: fmt.Sprintf("only %d of %d came back: %v", i, len(steps), err)}
 		}
 	}
 	return backUnless(w, err, activityFilterOf(r.URL.Query()).Address("activity", ""), "restore")
@@ -103,7 +103,7 @@ func (p *Pages) undoStep(r *http.Request, repository, step string) error {
 		in.IfMatch = `"` + seen + `"`
 	}
 	err := call(p, r, contents.RestoreTag, in, nil)
-	if err != nil && statusOf(err) == http.StatusPreconditionFailed {
+	if err != nil && api.StatusOf(err) == http.StatusPreconditionFailed {
 		return &api.Error{Status: http.StatusConflict, Message: "the tag " + tag + " has changed meanwhile, and was left as it is: look at what has happened since"}
 	}
 	return err

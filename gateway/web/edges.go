@@ -87,7 +87,7 @@ func (p *Pages) sendEdgeForm(r *http.Request, do, group string, made *edges.Edge
 	case "warm": // No host is guessed, since the names of cached repositories begin with one.
 		image, err := reference.ParseReference("https://registry/" + strings.TrimPrefix(text("image"), api.ClientOf(r.Context()).Host+"/"))
 		if err != nil {
-			return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: err.Error()}
+			return api.Invalid("%v", err)
 		}
 		in := edges.WarmInput{
 			Group: group,

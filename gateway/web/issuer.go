@@ -69,7 +69,7 @@ func (p *Pages) comeBack(w http.ResponseWriter, r *http.Request) {
 
 // refuseLogin shows the login page again, with what went wrong.
 func (p *Pages) refuseLogin(w http.ResponseWriter, r *http.Request, form loginForm, err error) {
-	status := statusOf(err)
+	status := api.StatusOf(err)
 	if refused := (*login.BrowserError)(nil); errors.As(err, &refused) {
 		status = refused.Status
 	}

@@ -125,7 +125,7 @@ func (p *Pages) showProjectWith(w http.ResponseWriter, r *http.Request, name str
 	// A visitor who has not logged in may be a member. They are asked to, whether or not there is such a project.
 	visitor := v.Me.Name == "" && !v.Me.Open && !v.Me.Operates
 	switch {
-	case statusOf(fault) == http.StatusUnauthorized, visitor && codeOf(err) == "project_unknown":
+	case api.StatusOf(fault) == http.StatusUnauthorized, visitor && codeOf(err) == "project_unknown":
 		p.fail(w, r, &api.Error{Status: http.StatusUnauthorized})
 		return
 	case err != nil && result.Secret == "":

@@ -19,7 +19,7 @@ func (p *Pages) showProjects(w http.ResponseWriter, r *http.Request, fault error
 	shown := projectsView{Search: strings.TrimSpace(asked.Get("search")), Mine: asked.Get("mine") == "true"}
 	in := projects.ListProjectsInput{Search: shown.Search, Mine: shown.Mine, Page: api.Page{Limit: pageLength, After: asked.Get("after")}}
 	err := call(p, r, projects.ListProjects, in, &shown.ProjectList)
-	if statusOf(fault) == http.StatusUnauthorized {
+	if api.StatusOf(fault) == http.StatusUnauthorized {
 		err = fault
 	}
 	p.showUnless(w, r, err, "projects", view{Title: "Projects", Section: "projects", Page: shown}, fault)

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -70,7 +69,7 @@ func (p *Pages) readReadme(r *http.Request, shown *repositoryView) error {
 		return nil
 	}
 	err := call(p, r, contents.GetReadme, contents.InRepository{Repository: shown.Repository.Name}, &shown.Readme)
-	if statusOf(err) == http.StatusServiceUnavailable || codeOf(err) == "manifest_unknown" {
+	if api.StatusOf(err) == http.StatusServiceUnavailable || codeOf(err) == "manifest_unknown" {
 		shown.Readme.Problem, shown.Readme.Tag = wording.Sentence("the README can't be read now: "+err.Error()), shown.Repository.MainTag
 		shown.Unread = true
 		return nil
@@ -109,8 +108,7 @@ func (p *Pages) showDeleted(w http.ResponseWriter, r *http.Request, name string)
 
 // isNotYet reports whether a cluster that was just upgraded can't do something before a while.
 func isNotYet(err error) bool {
-	var refused *api.Error
-	return errors.As(err, &refused) && (refused.Code == "not_upgraded" || refused.Code == "tags_unsorted" || refused.Code == "repositories_unsorted")
+	return slices.Contains([]string{"not_upgraded", "tags_unsorted", "repositories_unsorted"}, codeOf(err))
 }
 
 func (p *Pages) changeRepository(w http.ResponseWriter, r *http.Request) error {

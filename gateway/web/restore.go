@@ -44,7 +44,7 @@ func (p *Pages) showRestore(w http.ResponseWriter, r *http.Request, fault error)
 	shown := restoreView{Repository: asked.Get("repository")}
 	var about repositoryView
 	whole := contents.InRepository{Repository: shown.Repository}
-	shown.Gone = statusOf(call(p, r, contents.GetRepository, whole, &about.Repository)) == http.StatusNotFound
+	shown.Gone = api.StatusOf(call(p, r, contents.GetRepository, whole, &about.Repository)) == http.StatusNotFound
 	shown.Deleted, shown.MayPush = shown.Gone || asked.Has("deleted"), shown.Gone || about.May("push")
 	shown.MayEmpty = shown.Gone || about.May("admin")
 	title, list := "Untagged images", contents.ListUntaggedImages

@@ -49,7 +49,7 @@ func (p *Pages) logIn(w http.ResponseWriter, r *http.Request) {
 	var begun credential
 	err := ask(p.registry, r, http.MethodPost, "/me/sessions", basic(form.Name, r.PostFormValue("password")), map[string]string{"client": browser(r.UserAgent())}, &begun)
 	if err != nil {
-		p.showLogin(w, r, statusOf(err), form, err.Error())
+		p.showLogin(w, r, api.StatusOf(err), form, err.Error())
 		return
 	}
 	http.SetCookie(w, sessionCookie(r, begun.Secret, begun.Expires))
@@ -67,7 +67,7 @@ func (p *Pages) ServeNoQuorum(w http.ResponseWriter, r *http.Request) {
 
 func (p *Pages) logOut(w http.ResponseWriter, r *http.Request) {
 	err := p.ask(r, http.MethodDelete, "/me/sessions/current", nil, nil)
-	if status := statusOf(err); err != nil && status != http.StatusUnauthorized && status != http.StatusNotFound { // it may have ended
+	if status := api.StatusOf(err); err != nil && status != http.StatusUnauthorized && status != http.StatusNotFound { // it may have ended
 		p.fail(w, r, err)
 		return
 	}

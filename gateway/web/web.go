@@ -5,7 +5,6 @@ package web
 import (
 	"bytes"
 	"embed"
-	"errors"
 	"html/template"
 	"io/fs"
 	"net/http"
@@ -160,20 +159,11 @@ func (p *Pages) show(w http.ResponseWriter, r *http.Request, status int, name st
 // errForm is for a form that none of our pages has.
 var errForm = &api.Error{Status: http.StatusBadRequest, Message: "This form is unknown. Load the page again."}
 
-// statusOf is the status of a page that shows an error.
-func statusOf(err error) int {
-	var refused *api.Error
-	if errors.As(err, &refused) {
-		return refused.Status
-	}
-	return http.StatusInternalServerError
-}
-
 // showAfter shows a page again after one of its forms has failed, or not.
 func (p *Pages) showAfter(w http.ResponseWriter, r *http.Request, name string, v view, fault error) {
 	status := http.StatusOK
 	if fault != nil {
-		status, v.Fault, v.form = statusOf(fault), wording.Sentence(fault.Error()), r.PostForm
+		status, v.Fault, v.form = api.StatusOf(fault), wording.Sentence(fault.Error()), r.PostForm
 		if r.Method == http.MethodGet && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
 			p.fail(w, r, fault) // the form is not for them, either
 			return
@@ -193,7 +183,7 @@ func (p *Pages) showUnless(w http.ResponseWriter, r *http.Request, unread error,
 
 // fail shows what went wrong instead of a page. Who has not logged in may do so and come back.
 func (p *Pages) fail(w http.ResponseWriter, r *http.Request, err error) {
-	status := statusOf(err)
+	status := api.StatusOf(err)
 	if status == http.StatusUnauthorized {
 		fault := ""
 		if r.Method == http.MethodPost {

@@ -15,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/proxies"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
@@ -171,7 +172,7 @@ func addLinks(nodes []NodeStatus, reports map[string]peers.Report) {
 func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status) NodeStatus {
 	reachable := o.Peers.Reachable(member.Id)
 	s := NodeStatus{
-		ID: member.Name, UUID: member.Id, Zone: member.Zone, Witness: member.Witness, LostWrites: momentOf(member.LostWritesUnixMs),
+		ID: member.Name, UUID: member.Id, Zone: member.Zone, Witness: member.Witness, LostWrites: api.OptionalTime(member.LostWritesUnixMs),
 		Cluster: member.ClusterAddress, Registry: member.RegistryUrl, Operations: member.OperationsAddress,
 		Leader: member.Id == raft.LeaderID, CapacityBytes: member.CapacityBytes, LastContactMS: -1,
 		State: StateOf(member, reachable), Draining: member.State == atoll.NodeState_NODE_STATE_DRAINING,

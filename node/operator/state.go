@@ -6,9 +6,10 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	atoll "github.com/atollregistry/atoll/proto"
+
+	"github.com/atollregistry/atoll/gateway/api"
 )
 
 // LogIndexHeader names the header with the log index of the state that is sent.
@@ -49,7 +50,7 @@ func backupsOf(nodes []NodeStatus, heartbeats map[string]*atoll.HeartbeatRespons
 		seen := view{r.Folder, r.Fault, r.LastUnixMs}
 		if _, known := places[seen]; !known {
 			places[seen] = len(backups)
-			backups = append(backups, BackupStatus{Folder: r.Folder, Last: momentOf(r.LastUnixMs), Bytes: r.Bytes, Kept: r.Kept, Next: momentOf(r.NextUnixMs), Fault: r.Fault})
+			backups = append(backups, BackupStatus{Folder: r.Folder, Last: api.OptionalTime(r.LastUnixMs), Bytes: r.Bytes, Kept: r.Kept, Next: api.OptionalTime(r.NextUnixMs), Fault: r.Fault})
 		}
 		b := &backups[places[seen]]
 		b.Nodes, b.Running, b.Overdue = append(b.Nodes, n.ID), b.Running || r.Running, b.Overdue || r.Overdue
@@ -77,12 +78,4 @@ func (o *Operations) BackupProblems() (problems, notes []string) {
 			"mount another disk there", strings.Join(beside, ", ")))
 	}
 	return problems, notes
-}
-
-// momentOf returns nil for 0.
-func momentOf(unixMS int64) *time.Time {
-	if unixMS == 0 {
-		return nil
-	}
-	return new(time.UnixMilli(unixMS).UTC())
 }

@@ -97,20 +97,11 @@ func (d *deleter) deleteAll(args []string) error {
 		}
 		err := d.delete(ref)
 		done[ref], faults = err == nil, append(faults, err)
-		if err != nil && statusOf(err) >= http.StatusInternalServerError {
+		if err != nil && api.StatusOf(err) >= http.StatusInternalServerError {
 			break
 		}
 	}
 	return errors.Join(faults...)
-}
-
-// statusOf returns the status with which the API has refused something; that of a server's error for any other fault.
-func statusOf(err error) int {
-	var refused *api.Error
-	if errors.As(err, &refused) {
-		return refused.Status
-	}
-	return http.StatusInternalServerError
 }
 
 // expand returns what an argument names.
@@ -140,7 +131,7 @@ func (d *deleter) expand(arg string) (found []reference.Reference, err error) {
 		} else if err = d.exists(ref); err == nil {
 			found = append(found, ref)
 		}
-		if statusOf(err) == http.StatusNotFound {
+		if api.StatusOf(err) == http.StatusNotFound {
 			err = nil
 		}
 	}
@@ -154,7 +145,7 @@ func (d *deleter) exists(ref reference.Reference) (err error) {
 	} else {
 		_, err = cli.Run(d.cmd, contents.GetRepository, contents.InRepository{Repository: ref.Repository})
 	}
-	if !d.forever || statusOf(err) != http.StatusNotFound {
+	if !d.forever || api.StatusOf(err) != http.StatusNotFound {
 		return err
 	}
 	in := contents.ListImagesInput{Repository: ref.Repository}
@@ -299,7 +290,7 @@ func (d *deleter) foresee(ref reference.Reference) error {
 		needs = "admin"
 	}
 	switch {
-	case statusOf(err) == http.StatusNotFound: // Only history has it.
+	case api.StatusOf(err) == http.StatusNotFound: // Only history has it.
 		return nil
 	case err != nil:
 		return err

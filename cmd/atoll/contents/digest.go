@@ -70,7 +70,7 @@ func digestsFrom(ctx context.Context, data, repository, prefix string) (digests 
 	}
 	request := contents.ListImagesInput{Repository: repository, Page: api.Page{After: prefix, Limit: 2}}
 	deleted, err := cli.Do(ctx, data, contents.ListDeletedImages, request)
-	if statusOf(err) == http.StatusConflict { // Level 1 has no history.
+	if api.StatusOf(err) == http.StatusConflict { // Level 1 has no history.
 		return digests, nil
 	}
 	if err != nil {

@@ -63,7 +63,7 @@ func checkKnownTag(cmd *cobra.Command, ref reference.Reference) error {
 		return err
 	}
 	_, err = cli.Run(cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: ref.Tag})
-	if statusOf(err) == http.StatusNotFound {
+	if api.StatusOf(err) == http.StatusNotFound {
 		return fmt.Errorf("there is no tag %s:%s, and no history of it: 'atoll search' finds names", ref.Repository, ref.Tag)
 	}
 	return err

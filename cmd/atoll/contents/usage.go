@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 )
 
@@ -102,7 +103,7 @@ func fetchUsage(ctx context.Context, data, prefix string, depth int) ([]contents
 	}
 	own, err := cli.Do(ctx, data, contents.GetUsage, contents.InScope{Name: prefix})
 	switch alone := len(rows) == 1 && top.Quota == nil; {
-	case err != nil && (alone || statusOf(err) >= http.StatusInternalServerError):
+	case err != nil && (alone || api.StatusOf(err) >= http.StatusInternalServerError):
 		return nil, err
 	case alone:
 		return []contents.Usage{*own}, nil

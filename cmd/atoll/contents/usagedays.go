@@ -43,7 +43,7 @@ func fetchDays(ctx context.Context, data, prefix string) (shown usageDays, err e
 		name = strings.TrimPrefix(prefix+"/**", "/")
 	}
 	days, err := cli.Do(ctx, data, trends.GetUsageDays, trends.GetUsageDaysInput{Name: name})
-	if err != nil && statusOf(err) == http.StatusForbidden && mayBeProject && prefix != "" {
+	if err != nil && api.StatusOf(err) == http.StatusForbidden && mayBeProject && prefix != "" {
 		days, err = cli.Do(ctx, data, trends.GetUsageDays, trends.GetUsageDaysInput{Name: prefix})
 	}
 	if err != nil {
@@ -56,7 +56,7 @@ func fetchDays(ctx context.Context, data, prefix string) (shown usageDays, err e
 		return shown, err
 	}
 	shown.Forecast, err = cli.Do(ctx, data, trends.GetForecast, api.None{})
-	if err != nil && slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden}, statusOf(err)) {
+	if err != nil && slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden}, api.StatusOf(err)) {
 		return usageDays{Days: *days}, nil
 	}
 	return shown, err

@@ -2,7 +2,6 @@ package events
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -77,6 +76,5 @@ func (r *reader) tell(event events.Event, line []byte) error {
 
 // isFinal reports whether every other attempt would fail in the same way.
 func isFinal(err error) bool {
-	var refused *api.Error
-	return errors.As(err, &refused) && refused.Status < http.StatusInternalServerError
+	return api.StatusOf(err) < http.StatusInternalServerError
 }

@@ -145,12 +145,3 @@ func explain(err error) error {
 	}
 	return err
 }
-
-// timeOf returns a time of the records; nil if it is not known.
-func timeOf(unixMS int64) *time.Time {
-	if unixMS == 0 {
-		return nil
-	}
-	t := time.UnixMilli(unixMS).UTC()
-	return &t
-}

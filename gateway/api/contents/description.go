@@ -59,7 +59,7 @@ func (c *Contents) describeRepository(ctx context.Context, in *DescribeRepositor
 func (c *Contents) getReadme(ctx context.Context, in *InRepository) (*Readme, error) {
 	written, err := c.store.Description(ctx, in.Repository)
 	if err != nil || written.GetReadme() != "" {
-		return &Readme{Text: written.GetReadme(), By: written.GetAccount(), Updated: timeOf(written.GetUpdatedUnixMs())}, err
+		return &Readme{Text: written.GetReadme(), By: written.GetAccount(), Updated: api.OptionalTime(written.GetUpdatedUnixMs())}, err
 	}
 	main, err := c.mainImage(ctx, in.Repository)
 	if err != nil || main.Tag == "" {

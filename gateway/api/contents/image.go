@@ -134,8 +134,8 @@ func (c *Contents) image(ctx context.Context, repository, named string) (*Image,
 	manifest, r := records.Manifest, c.newReader(repository)
 	image := &Image{
 		Repository: repository, Digest: manifest.GetDigest(), MediaType: manifest.GetMediaType(), ArtifactType: artifactType(manifest),
-		ManifestBytes: manifest.GetSize(), Bytes: bytesOf(records), Created: timeOf(manifest.GetCreatedUnixMs()),
-		Pushed: timeOf(tag.GetUpdatedUnixMs()), By: tag.GetAccount(), Origin: originOf(tag), Subject: manifest.GetSubject(),
+		ManifestBytes: manifest.GetSize(), Bytes: bytesOf(records), Created: api.OptionalTime(manifest.GetCreatedUnixMs()),
+		Pushed: api.OptionalTime(tag.GetUpdatedUnixMs()), By: tag.GetAccount(), Origin: originOf(tag), Subject: manifest.GetSubject(),
 	}
 	content, err := r.manifest(ctx, manifest)
 	if err != nil {

@@ -138,7 +138,7 @@ func (c *Contents) repositories(ctx context.Context, names []string) ([]Reposito
 	for i, info := range infos {
 		listing := listings[info.Name]
 		described[i] = Repository{
-			Name: info.Name, Tags: info.Tags, MoreTags: info.MoreTags, Created: timeOf(info.CreatedUnixMs), Pushed: timeOf(info.PushedUnixMs),
+			Name: info.Name, Tags: info.Tags, MoreTags: info.MoreTags, Created: api.OptionalTime(info.CreatedUnixMs), Pushed: api.OptionalTime(info.PushedUnixMs),
 			Kind: listing.Kind, Description: listing.Description, Visibility: c.api.Visibility(info.Name), Bytes: listing.Bytes, Pulls: listing.Pulls,
 		}
 	}

@@ -54,7 +54,7 @@ type Origin struct {
 }
 
 func originOf(tag *proto.Tag) Origin {
-	return Origin{tag.GetRestoration() != nil, tag.GetRestoration().GetAccount(), timeOf(tag.GetOrigin().GetPushedUnixMs())}
+	return Origin{tag.GetRestoration() != nil, tag.GetRestoration().GetAccount(), api.OptionalTime(tag.GetOrigin().GetPushedUnixMs())}
 }
 
 // ListTagsInput is the input of ListTags.
@@ -122,7 +122,7 @@ func (c *Contents) describeTags(ctx context.Context, repository string, tags []m
 		item := Tag{
 			Name: tag.Name, Digest: manifest.GetDigest(), MediaType: manifest.GetMediaType(), ArtifactType: artifactType(manifest),
 			Bytes: bytesOf(tag.Image), Platforms: platforms[tag.Image], Use: useOf(pulls[manifest.GetDigest()]),
-			Pushed: timeOf(tag.Tag.GetUpdatedUnixMs()), By: tag.Tag.GetAccount(), Immutable: rules.Immutable(repository, tag.Name),
+			Pushed: api.OptionalTime(tag.Tag.GetUpdatedUnixMs()), By: tag.Tag.GetAccount(), Immutable: rules.Immutable(repository, tag.Name),
 			Origin: originOf(tag.Tag), Verification: verified[manifest.GetDigest()],
 		}
 		item.Kind, item.Titled = kindAndTitled(artifact.FromRecord(manifest))

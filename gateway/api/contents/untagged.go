@@ -21,7 +21,7 @@ func knownTime(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
 	}
-	return timeOf(t.UnixMilli())
+	return api.OptionalTime(t.UnixMilli())
 }
 
 // UntaggedImage is an image that no tag names, or one that only history keeps.
@@ -57,7 +57,7 @@ func (c *Contents) listDeleted(ctx context.Context, in *ListImagesInput) (api.Li
 	images, more, err := c.store.DeletedImages(ctx, in.Repository, in.After, in.Limit)
 	for _, image := range images {
 		m := image.Manifest
-		item := UntaggedImage{Digest: m.GetDigest(), MediaType: m.GetMediaType(), Bytes: m.GetSize(), Pushed: timeOf(m.GetCreatedUnixMs()), Since: knownTime(image.Since)}
+		item := UntaggedImage{Digest: m.GetDigest(), MediaType: m.GetMediaType(), Bytes: m.GetSize(), Pushed: api.OptionalTime(m.GetCreatedUnixMs()), Since: knownTime(image.Since)}
 		for _, blob := range m.GetBlobs() {
 			item.Bytes += blob.GetSize()
 		}

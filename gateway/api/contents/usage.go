@@ -121,7 +121,7 @@ func (c *Contents) usageOf(ctx context.Context, name string, counted *proto.Usag
 	usage := Usage{
 		Name: name, Images: counted.GetImages(), Tags: counted.GetTags(),
 		Bytes: counted.GetBytes(), OwnBytes: counted.GetOwnBytes(), HistoryBytes: counted.GetHistoryBytes(), UnfinishedBytes: unfinished[name],
-		Pushes: counted.GetPushes(), Pushed: timeOf(counted.GetPushedUnixMs()), Use: Use{counted.GetPulls(), timeOf(counted.GetPulledUnixMs())},
+		Pushes: counted.GetPushes(), Pushed: api.OptionalTime(counted.GetPushedUnixMs()), Use: Use{counted.GetPulls(), api.OptionalTime(counted.GetPulledUnixMs())},
 	}
 	if c.api.HidesSharing(ctx) {
 		usage.OwnBytes, usage.OwnHidden = 0, true

@@ -59,9 +59,7 @@ type WarmImage struct {
 func ShowImage(i *proto.WarmImage) WarmImage {
 	sum := sha256.Sum256(fmt.Appendln(nil, i.GetRepository(), i.GetTag(), i.GetDigest(), i.GetUntilUnixMs()))
 	shown := WarmImage{ID: hex.EncodeToString(sum[:idBytes]), Repository: i.GetRepository(), Tag: i.GetTag(), Digest: i.GetDigest()}
-	if i.GetUntilUnixMs() != 0 {
-		shown.Until = time.UnixMilli(i.GetUntilUnixMs()).UTC()
-	}
+	shown.Until = api.Time(i.GetUntilUnixMs())
 	return shown
 }
 
@@ -173,7 +171,7 @@ func (r *routes) lookUp(ctx context.Context, group string, wanted NewWarmImage) 
 		image.Tag = wanted.Reference
 	}
 	if !reference.ValidRepository(wanted.Repository) || image.Tag == "" && reference.CheckDigest(wanted.Reference) != nil {
-		return nil, &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: fmt.Sprintf("%q is no image: name a repository, and a tag or digest", ShowImage(image))}
+		return nil, api.Invalid("%q is no image: name a repository, and a tag or digest", ShowImage(image))
 	}
 	var upstreamErr error
 	if r.store.LocalPolicy().Cached(wanted.Repository) {

@@ -53,9 +53,7 @@ func rulingOf(r *proto.Ruling) *Ruling {
 		ID: r.GetId(), Ban: r.GetBan(), Repositories: r.GetRepositories(), Digest: r.GetDigest(), Parts: len(r.GetParts()), Vulnerability: r.GetVulnerability(),
 		Project: r.GetProject(), Reason: r.GetReason(), Author: r.GetAuthor(), Created: time.UnixMilli(r.GetCreatedUnixMs()).UTC(),
 	}
-	if until := r.GetUntilUnixMs(); until != 0 {
-		ruling.Until = new(time.UnixMilli(until).UTC())
-	}
+	ruling.Until = api.OptionalTime(r.GetUntilUnixMs())
 	return ruling
 }
 

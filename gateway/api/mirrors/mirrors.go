@@ -135,7 +135,7 @@ func (r *routes) check(ctx context.Context, in *Named) (*diagnosis.Diagnosis, er
 	defer cancel()
 	found, err := r.Diagnose(ctx, m)
 	if err != nil {
-		return nil, &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: err.Error()}
+		return nil, api.Invalid("%v", err)
 	}
 	return found, nil
 }

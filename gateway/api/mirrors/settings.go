@@ -100,7 +100,7 @@ func (r *routes) putWith(ctx context.Context, verb string, m *proto.Mirror, sett
 		err = fmt.Errorf("the prefix %s belongs to an upstream: choose another", m.GetPrefix())
 	}
 	if err != nil {
-		return nil, &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: err.Error()}
+		return nil, api.Invalid("%v", err)
 	}
 	return r.put(ctx, verb, m, mirrorOf(m, nil).Rule())
 }

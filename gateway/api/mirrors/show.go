@@ -100,21 +100,14 @@ func (r MirrorRun) Summary() string {
 		r.RepositoriesDone, r.Repositories, r.Tags, r.TagsUnchanged, r.Deleted, policy.FormatBytes(r.Bytes), r.Faults)
 }
 
-func timeOf(unixMS int64) time.Time {
-	if unixMS == 0 {
-		return time.Time{}
-	}
-	return time.UnixMilli(unixMS).UTC()
-}
-
 func runOf(r *proto.MirrorRun) *MirrorRun {
 	if r == nil {
 		return nil
 	}
 	return &MirrorRun{
-		Revision: r.Revision, Started: timeOf(r.StartedUnixMs), Ended: timeOf(r.EndedUnixMs), Repositories: r.Repositories, RepositoriesDone: r.RepositoriesDone,
+		Revision: r.Revision, Started: api.Time(r.StartedUnixMs), Ended: api.Time(r.EndedUnixMs), Repositories: r.Repositories, RepositoriesDone: r.RepositoriesDone,
 		Tags: r.Tags, TagsUnchanged: r.TagsUnchanged, Manifests: r.Manifests, Bytes: r.Bytes, Deleted: r.Deleted, Faults: r.Faults, Findings: r.Findings, Error: r.Error,
-		PausedUntil: timeOf(r.PausedUntilUnixMs),
+		PausedUntil: api.Time(r.PausedUntilUnixMs),
 	}
 }
 
@@ -122,7 +115,7 @@ func mirrorOf(m *proto.Mirror, p *proto.MirrorProgress) *Mirror {
 	shown := &Mirror{
 		Name: m.Name, Revision: m.Revision, From: m.Url, User: m.User, OwnCA: m.Ca != "", Repositories: m.Repositories, Tags: m.Tags, Prefix: m.Prefix,
 		Every: policy.FormatAge(mirror.Every(m)), Delete: m.Deletes, OnChange: m.OnChange, NodePasswordFile: m.PasswordFile, Platforms: m.Platforms,
-		State: "paused", Last: runOf(p.GetLast()), Complete: timeOf(p.GetCompleteUnixMs()),
+		State: "paused", Last: runOf(p.GetLast()), Complete: api.Time(p.GetCompleteUnixMs()),
 		CopiedTags: p.GetTags(), CopiedBytes: p.GetBytes(), DeletedTags: p.GetDeleted(),
 	}
 	if m.Pushes {

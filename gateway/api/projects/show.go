@@ -160,7 +160,7 @@ func (r *routes) describe(ctx context.Context, rules *policy.Compiled, record *p
 	}
 	p := &Project{
 		ProjectSummary: summary, Revision: record.GetRevision(), SelfService: record.GetSelfService(), CreatedBy: record.GetCreatedBy(),
-		Created: timeOf(record.GetCreatedUnixMs()), Updated: timeOf(record.GetUpdatedUnixMs()),
+		Created: api.Time(record.GetCreatedUnixMs()), Updated: api.Time(record.GetUpdatedUnixMs()),
 		QuotaBytes: record.GetQuotaBytes(), QuotaTags: record.GetQuotaTags(),
 		Members: membersOf(record), Rules: string(record.GetRules().GetText()), Reaching: reaching(rules, record.GetName()),
 	}
@@ -170,11 +170,4 @@ func (r *routes) describe(ctx context.Context, rules *policy.Compiled, record *p
 		p.Troubles, p.UnknownMembers = r.Troubles(record.GetName()), r.unknownMembers(ctx, record)
 	}
 	return p, nil
-}
-
-func timeOf(unixMs int64) time.Time {
-	if unixMs == 0 {
-		return time.Time{}
-	}
-	return time.UnixMilli(unixMs).UTC()
 }

@@ -126,7 +126,3 @@ func answering[In, Out any](answer func(context.Context, *Caller, In) (Out, erro
 func refuse(status int, code, format string, args ...any) *edgewire.Error {
 	return &edgewire.Error{Status: status, Code: code, Message: fmt.Sprintf(format, args...)}
 }
-
-func invalid(format string, args ...any) error {
-	return refuse(http.StatusBadRequest, "invalid", format, args...)
-}

@@ -22,7 +22,7 @@ func (h *Hub) enroll(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if !metadata.IsEdgeName(in.Name) {
-		return invalid("%.80q is no name for an edge: use letters, digits, '.', '_' and '-'", in.Name)
+		return api.Invalid("%.80q is no name for an edge: use letters, digits, '.', '_' and '-'", in.Name)
 	}
 	if err := h.cfg.Store.CatchUp(r.Context()); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (h *Hub) renew(ctx context.Context, c *Caller, in edgewire.Enrollment) (edg
 func issue(authority *edgewire.Authority, edge edgewire.Edge, request []byte) (edgewire.Credentials, error) {
 	credentials, err := authority.Issue(edge, request, time.Now().Add(metadata.EdgePassLife))
 	if err != nil {
-		return credentials, invalid("edge %s gets no credentials: %v", edge.Name, err)
+		return credentials, api.Invalid("edge %s gets no credentials: %v", edge.Name, err)
 	}
 	return credentials, nil
 }

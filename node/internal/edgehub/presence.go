@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/edges"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 	"github.com/atollregistry/atoll/proto"
@@ -59,7 +60,7 @@ func (p *presence) note(c *Caller, address string, report edgewire.Report, now t
 		text += len(progress.ID) + len(progress.Problem)
 	}
 	if text > maxReportText || len(report.Warm)+len(report.Warming) > maxWarm {
-		return nil, invalid("the report of edge %s has more than %d bytes of text, or more than %d images", c, maxReportText, maxWarm)
+		return nil, api.Invalid("the report of edge %s has more than %d bytes of text, or more than %d images", c, maxReportText, maxWarm)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

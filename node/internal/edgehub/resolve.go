@@ -11,6 +11,7 @@ import (
 	"github.com/containerd/platforms"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/inprocess"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/manifests"
@@ -43,7 +44,7 @@ type resolver struct {
 func (h *Hub) resolve(ctx context.Context, c *Caller, in edgewire.Resolve) (edgewire.Contents, error) {
 	platform, err := platforms.Parse(in.Platform)
 	if err != nil {
-		return edgewire.Contents{}, invalid("%.80q is no platform: start the edge with one like linux/amd64", in.Platform)
+		return edgewire.Contents{}, api.Invalid("%.80q is no platform: start the edge with one like linux/amd64", in.Platform)
 	}
 	current, err := h.plan(ctx, c.Group)
 	if err != nil {
@@ -56,7 +57,7 @@ func (h *Hub) resolve(ctx context.Context, c *Caller, in edgewire.Resolve) (edge
 	image := current.orders.Warm[at]
 	r := resolver{Hub: h, caller: c, repository: image.Repository, platform: platform, granted: map[string]bool{}}
 	if err = r.add(ctx, image.Digest); err == nil && !r.matched {
-		err = invalid("the image has nothing for %s: build it for that platform too", platforms.Format(platform))
+		err = api.Invalid("the image has nothing for %s: build it for that platform too", platforms.Format(platform))
 	}
 	if err != nil || !c.OpensOffline(image.Repository) {
 		return edgewire.Contents{Grants: r.contents.Grants}, err
@@ -88,7 +89,7 @@ func (r *resolver) add(ctx context.Context, digest string) error {
 	r.contents.Manifests = append(r.contents.Manifests, edgewire.Manifest{Digest: digest, MediaType: manifest.GetMediaType(), Content: content})
 	r.manifestBytes += uint64(len(content))
 	if len(r.contents.Manifests) > maxImageManifests || r.manifestBytes > maxImageManifestBytes || len(r.granted)+len(manifest.GetBlobs()) > maxImageBlobs {
-		return invalid("the image has more than %d manifests, %d bytes of them, or %d blobs: warm its parts by their digests", maxImageManifests, maxImageManifestBytes, maxImageBlobs)
+		return api.Invalid("the image has more than %d manifests, %d bytes of them, or %d blobs: warm its parts by their digests", maxImageManifests, maxImageManifestBytes, maxImageBlobs)
 	}
 	for _, blob := range manifest.GetBlobs() {
 		if err := r.grant(ctx, blob.GetDigest()); err != nil {

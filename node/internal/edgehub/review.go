@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
@@ -15,7 +16,7 @@ const reviewsAtOnce = 2
 // review returns what an edge must drop: blobs that no repository has, and manifests that are no longer for everybody at its site.
 func (h *Hub) review(ctx context.Context, c *Caller, held edgewire.Holdings) (drop edgewire.Holdings, err error) {
 	if max(len(held.Blobs), len(held.Manifests)) > edgewire.MaxHoldings {
-		return drop, invalid("a review has at most %d blobs, and as many manifests", edgewire.MaxHoldings)
+		return drop, api.Invalid("a review has at most %d blobs, and as many manifests", edgewire.MaxHoldings)
 	}
 	if err := h.cfg.Store.CatchUp(ctx); err != nil {
 		return drop, err

@@ -101,9 +101,9 @@ func (o *Access) accept(ctx context.Context, sent Acceptance) (*Accepted, error)
 	name, ok := metadata.InvitedName(code)
 	switch {
 	case !ok:
-		return nil, &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: "this is no invitation, or only part of one: copy the whole link"}
+		return nil, api.Invalid("this is no invitation, or only part of one: copy the whole link")
 	case sent.Password == "":
-		return nil, &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: "the new password is empty"}
+		return nil, api.Invalid("the new password is empty")
 	}
 	if err := o.CheckAudit(); err != nil {
 		return nil, err

@@ -167,7 +167,7 @@ func (o *Access) changeOwnPassword(ctx context.Context, password Secret) error {
 		return &api.Error{Status: http.StatusForbidden, Code: "password_needed", Message: "changing the password requires the current password; a session is not enough"}
 	}
 	if password == "" {
-		return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: "the new password is empty"}
+		return api.Invalid("the new password is empty")
 	}
 	return o.changeOwn(ctx, "another password", func(record *atoll.Account) error {
 		_, err := setPassword(record, password)

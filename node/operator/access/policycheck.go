@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -57,7 +56,7 @@ func (o *Access) checkGroup(ctx context.Context, name, image string, more []stri
 func (o *Access) checkOwn(ctx context.Context, a *api.API, image string) (*PolicyCheck, error) {
 	asked, err := reference.ParseReference(image)
 	if err != nil {
-		return nil, &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: err.Error()}
+		return nil, api.Invalid("%v", err)
 	}
 	if err := o.Store.CatchUpForNames(ctx); err != nil {
 		return nil, err

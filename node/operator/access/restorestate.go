@@ -38,9 +38,7 @@ type RestoreState struct {
 func (o *Access) restoreState() RestoreState {
 	last := o.Store.LocalSettings().GetRestore()
 	state := RestoreState{Unfinished: o.Store.UnfinishedRestore() != nil, Cluster: last.GetClusterId(), LogIndex: last.GetLogIndex()}
-	if last.GetBeganUnixMs() != 0 {
-		state.Began = new(time.UnixMilli(last.GetBeganUnixMs()).UTC())
-	}
+	state.Began = api.OptionalTime(last.GetBeganUnixMs())
 	return state
 }
 

@@ -47,7 +47,7 @@ func (o *Access) CheckUser(ctx context.Context, name string) (*UserCheck, error)
 		name = strings.TrimPrefix(name, "user:")
 	}
 	if _, err := policy.ParseSubject("user:" + name); err != nil {
-		return nil, &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: err.Error()}
+		return nil, api.Invalid("%v", err)
 	}
 	if err := o.Store.CatchUp(ctx); err != nil {
 		return nil, err
