@@ -228,15 +228,11 @@ func (c *commandTx) deleteAccount(command *proto.DeleteAccount) error {
 
 // account returns an account, or ErrAccountUnknown.
 func (v view) account(name string) (*proto.Account, error) {
-	account := &proto.Account{}
-	found, err := v.record(bucketAccounts, keyOf(name), account)
-	if err == nil && !found {
-		err = ErrAccountUnknown
+	account, err := findRecord[*proto.Account](v, bucketAccounts, keyOf(name))
+	if err == nil && account == nil {
+		return nil, ErrAccountUnknown
 	}
-	if err != nil {
-		return nil, err
-	}
-	return account, nil
+	return account, err
 }
 
 // SubjectOf returns the policy's subject for an account.
@@ -284,11 +280,7 @@ func (s *Store) Accounts(ctx context.Context, after string, limit int) (accounts
 // transaction, and must not wait. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) VisitLocalAccounts(visit func(*proto.Account)) error {
 	return s.machine.view(func(v view) error {
-		return v.scan(bucketAccounts, span{}, func(name, value []byte) error {
-			account := &proto.Account{}
-			if err := decode(bucketAccounts, name, value, account); err != nil {
-				return err
-			}
+		return scanRecords(v, bucketAccounts, span{}, func(_ []byte, account *proto.Account) error {
 			visit(account)
 			return nil
 		})

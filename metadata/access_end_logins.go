@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -26,18 +25,11 @@ type EndedLogins struct {
 	Last time.Time
 }
 
-// foldedSubject returns a subject as policies compare it, whatever somebody types at login.
-func foldedSubject(subject string) string {
-	kind, name, _ := strings.Cut(subject, ":")
-	name, _ = policy.FoldName(name)
-	return kind + ":" + name
-}
-
 // EndLogins ends all logins of a subject without an account, on all nodes at once, and returns how many sessions were among them.
 // Errors: ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) EndLogins(ctx context.Context, subject string) (sessions int, err error) {
 	_, sum := NewSessionSecret()
-	mark := &proto.Session{Sha256: sum, Subject: endedPrefix + foldedSubject(subject), ExpiresUnixMs: s.cfg.Now().Add(TokenKeyLife).UnixMilli()}
+	mark := &proto.Session{Sha256: sum, Subject: endedPrefix + policy.FoldSubject(subject), ExpiresUnixMs: s.cfg.Now().Add(TokenKeyLife).UnixMilli()}
 	if err := s.PutSession(ctx, mark); err != nil {
 		return 0, err
 	}
@@ -60,7 +52,7 @@ func (s *Store) LocalEndedLogins(subject string) (ended EndedLogins, err error) 
 		return ended, nil
 	}
 	err = s.machine.view(func(v view) error {
-		return v.scan(bucketSessionsBySubject, span{prefix: keyOf(endedPrefix+foldedSubject(subject), "")}, func(key, _ []byte) error {
+		return v.scan(bucketSessionsBySubject, span{prefix: keyOf(endedPrefix+policy.FoldSubject(subject), "")}, func(key, _ []byte) error {
 			created, sum, err := splitTimeKey(key)
 			if err != nil {
 				return err

@@ -119,15 +119,11 @@ func (s *Store) LocalLogin(subject, id string) (*proto.LoginRecord, error) {
 	if s.Level() < loginsLevel {
 		return nil, ErrLoginUnknown
 	}
-	login, found := &proto.LoginRecord{}, false
-	err := s.machine.view(func(v view) (err error) {
-		found, err = v.record(bucketLogins, keyOf(subject, id), login)
-		return err
-	})
+	login, err := localRecord[*proto.LoginRecord](s, bucketLogins, keyOf(subject, id))
 	if err != nil {
 		return nil, fmt.Errorf("look up login: %w", err)
 	}
-	if !found {
+	if login == nil {
 		return nil, ErrLoginUnknown
 	}
 	return login, nil
@@ -139,11 +135,7 @@ func (s *Store) LocalLastLogin(subject string) (*proto.LoginRecord, error) {
 		return nil, fmt.Errorf("%w: logins are recorded from level %d on, and it has level %d: 'atoll upgrade' shows what it is waiting for",
 			ErrLevel, loginsLevel, level)
 	}
-	var logins []*proto.LoginRecord
-	err := s.machine.view(func(v view) (err error) {
-		logins, err = v.loginsOf(subject)
-		return err
-	})
+	logins, err := readLocal(s, func(v view) ([]*proto.LoginRecord, error) { return v.loginsOf(subject) })
 	if err != nil {
 		return nil, fmt.Errorf("look up last login: %w", err)
 	}

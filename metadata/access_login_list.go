@@ -10,11 +10,7 @@ func (s *Store) VisitLocalLastLogins(visit func(*proto.LoginRecord)) error {
 	}
 	return s.machine.view(func(v view) error {
 		var newest *proto.LoginRecord // of the subject whose records are being read: they are next to each other
-		err := v.scan(bucketLogins, span{}, func(key, value []byte) error {
-			login := &proto.LoginRecord{}
-			if err := decode(bucketLogins, key, value, login); err != nil {
-				return err
-			}
+		err := scanRecords(v, bucketLogins, span{}, func(_ []byte, login *proto.LoginRecord) error {
 			switch {
 			case newest == nil:
 			case newest.GetSubject() != login.GetSubject():

@@ -164,16 +164,11 @@ func (s *Store) LocalSession(secret string, now time.Time) (*proto.Session, erro
 	if !IsSessionSecret(secret) || s.Level() < sessionsLevel {
 		return nil, ErrSessionUnknown
 	}
-	session := &proto.Session{}
-	found := false
-	err := s.machine.view(func(v view) (err error) {
-		found, err = v.record(bucketSessions, hashSession(secret), session)
-		return err
-	})
+	session, err := localRecord[*proto.Session](s, bucketSessions, hashSession(secret))
 	if err != nil {
 		return nil, fmt.Errorf("look up session: %w", err)
 	}
-	if !found || now.UnixMilli() >= session.GetExpiresUnixMs() {
+	if session == nil || now.UnixMilli() >= session.GetExpiresUnixMs() {
 		return nil, ErrSessionUnknown
 	}
 	return session, nil

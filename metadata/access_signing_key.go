@@ -34,23 +34,36 @@ func (c *commandTx) putSigningKey(command *proto.PutSigningKey) error {
 	if err != nil {
 		return err
 	}
-	newest := uint32(0)
-	if len(keys) > 0 {
-		newest = keys[0].GetId()
-	}
-	if key.GetId() != newest+1 {
-		return refuse(proto.Refusal_REFUSAL_KEY_KNOWN, "signing key %d does not follow the newest, %d", key.GetId(), newest)
-	}
-	for len(keys) >= signingKeysKept {
-		oldest := keys[len(keys)-1]
-		if err := c.remove(bucketSigningKeys, signingKeyKey(oldest.GetId())); err != nil {
-			return err
-		}
-		keys = keys[:len(keys)-1]
+	if err := makeRoomForKey(c, bucketSigningKeys, "signing key", keys, key.GetId(), signingKeysKept); err != nil {
+		return err
 	}
 	return c.put(bucketSigningKeys, signingKeyKey(key.GetId()), &proto.SigningKey{
 		Id: key.GetId(), Secret: key.GetSecret(), CreatedUnixMs: c.now,
 	})
+}
+
+// numberedKey is a signing key or a token key. Lists of them begin with the newest.
+type numberedKey interface{ GetId() uint32 }
+
+// newestKeyID returns 0 if there are no keys.
+func newestKeyID[K numberedKey](keys []K) uint32 {
+	if len(keys) == 0 {
+		return 0
+	}
+	return keys[0].GetId()
+}
+
+// makeRoomForKey checks that id follows the newest key, and removes the oldest keys until fewer than kept remain.
+func makeRoomForKey[K numberedKey](c *commandTx, b bucket, noun string, keys []K, id uint32, kept int) error {
+	if newest := newestKeyID(keys); id != newest+1 {
+		return refuse(proto.Refusal_REFUSAL_KEY_KNOWN, "%s %d does not follow the newest, %d", noun, id, newest)
+	}
+	for count := len(keys); count >= kept; count-- {
+		if err := c.remove(b, signingKeyKey(keys[count-1].GetId())); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func signingKeyKey(id uint32) []byte { return binary.BigEndian.AppendUint32(nil, id) }
@@ -86,10 +99,7 @@ func (s *Store) addSigningKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	next := &proto.SigningKey{Id: 1, Secret: make([]byte, signingKeyBytes)}
-	if len(keys) > 0 {
-		next.Id = keys[0].GetId() + 1
-	}
+	next := &proto.SigningKey{Id: newestKeyID(keys) + 1, Secret: make([]byte, signingKeyBytes)}
 	_, _ = rand.Read(next.Secret) // never fails, by its documentation
 	_, err = s.propose(ctx, &proto.Command{Body: &proto.Command_PutSigningKey{PutSigningKey: &proto.PutSigningKey{Key: next}}})
 	if err != nil && !errors.Is(err, errKeyKnown) {

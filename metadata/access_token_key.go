@@ -36,19 +36,8 @@ func (c *commandTx) putTokenKey(command *proto.PutTokenKey) error {
 	if err != nil {
 		return err
 	}
-	newest := uint32(0)
-	if len(keys) > 0 {
-		newest = keys[0].GetId()
-	}
-	if key.GetId() != newest+1 {
-		return refuse(proto.Refusal_REFUSAL_KEY_KNOWN, "token key %d does not follow the newest, %d", key.GetId(), newest)
-	}
-	for len(keys) >= tokenKeysKept {
-		oldest := keys[len(keys)-1]
-		if err := c.remove(bucketTokenKeys, signingKeyKey(oldest.GetId())); err != nil {
-			return err
-		}
-		keys = keys[:len(keys)-1]
+	if err := makeRoomForKey(c, bucketTokenKeys, "token key", keys, key.GetId(), tokenKeysKept); err != nil {
+		return err
 	}
 	c.republish = true
 	return c.put(bucketTokenKeys, signingKeyKey(key.GetId()), &proto.TokenKey{
@@ -78,10 +67,7 @@ func (s *Store) renewTokenKey(ctx context.Context) error {
 
 // addTokenKey adds the successor of the newest key, unless another node does.
 func (s *Store) addTokenKey(ctx context.Context) error {
-	next := &proto.TokenKey{Id: 1, Seed: make([]byte, ed25519.SeedSize)}
-	if keys := s.TokenKeys(); len(keys) > 0 {
-		next.Id = keys[0].GetId() + 1
-	}
+	next := &proto.TokenKey{Id: newestKeyID(s.TokenKeys()) + 1, Seed: make([]byte, ed25519.SeedSize)}
 	_, _ = rand.Read(next.Seed) // never fails, by its documentation
 	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutTokenKey{PutTokenKey: &proto.PutTokenKey{Key: next}}})
 	if err != nil && !errors.Is(err, errKeyKnown) {

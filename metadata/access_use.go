@@ -125,11 +125,7 @@ func (s *Store) recordedUse(name string) (int64, error) {
 	if s.Level() < AccountOriginLevel {
 		return 0, nil
 	}
-	var use proto.AccountUse
-	err := s.machine.view(func(v view) error {
-		_, err := v.record(bucketAccountUse, keyOf(name), &use)
-		return err
-	})
+	use, err := localRecord[*proto.AccountUse](s, bucketAccountUse, keyOf(name))
 	return use.GetUsedUnixMs(), err
 }
 

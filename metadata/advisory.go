@@ -142,9 +142,7 @@ func (c *commandTx) announceFindings(state *proto.Advisories, command *proto.Ann
 }
 
 func (v view) advisories() (*proto.Advisories, error) {
-	state := &proto.Advisories{}
-	_, err := v.record(bucketCluster, []byte(keyAdvisories), state)
-	return state, err
+	return recordOrEmpty[*proto.Advisories](v, bucketCluster, []byte(keyAdvisories))
 }
 
 // feedsInUse returns the digests of a repository's manifests that must stay: the active feed, and those that are being compared.

@@ -220,12 +220,8 @@ func (s *Store) Blobs(after string, limit int) (blobs []*proto.Blob, err error) 
 
 // LacksBlob reports whether this node's state has no record of a blob. It reports false if the state can't be read.
 func (s *Store) LacksBlob(digest string) bool {
-	known := false
-	err := s.machine.view(func(v view) (err error) {
-		known, err = v.record(bucketBlobs, keyOf(digest), &proto.BlobRecord{})
-		return err
-	})
-	return err == nil && !known
+	record, err := localRecord[*proto.BlobRecord](s, bucketBlobs, keyOf(digest))
+	return err == nil && record == nil
 }
 
 // StoredBlob returns a blob, whether or not any repository links it. Errors: ErrBlobUnknown, ErrUnavailable.

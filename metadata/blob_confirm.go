@@ -62,7 +62,7 @@ func (s *Store) renew(ctx context.Context, needed bool, command *proto.Command) 
 	}
 	short, cancel := context.WithTimeout(ctx, s.cfg.LocalReadAfter)
 	defer cancel()
-	if _, err := s.propose(short, command); isAbsence(err) {
+	if _, err := s.propose(short, command); IsAbsent(err) {
 		return err
 	}
 	return nil

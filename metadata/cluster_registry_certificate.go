@@ -38,9 +38,7 @@ func (c *commandTx) putRegistryCertificate(command *proto.PutRegistryCertificate
 }
 
 func (v view) registryCertificate() (*proto.RegistryCertificate, error) {
-	certificate := &proto.RegistryCertificate{}
-	_, err := v.record(bucketCluster, []byte(keyRegistryCertificate), certificate)
-	return certificate, err
+	return recordOrEmpty[*proto.RegistryCertificate](v, bucketCluster, []byte(keyRegistryCertificate))
 }
 
 // RegistryCertificate returns the certificate for clients from this node's state, with revision 0 if there is none. It

@@ -29,7 +29,7 @@ func (s *Store) DeleteForever(ctx context.Context, repository, reference string,
 
 func (s *Store) deleteRepositoryForever(ctx context.Context, repository string) error {
 	absent := s.deleteRepository(ctx, repository, true)
-	if absent != nil && !isAbsence(absent) || scopeOf(repository).Tree {
+	if absent != nil && !IsAbsent(absent) || scopeOf(repository).Tree {
 		return absent
 	}
 	if released, err := s.dropHistory(ctx, &proto.DropHistory{Scope: repository}); err != nil || released > 0 {
@@ -43,7 +43,7 @@ func (s *Store) deleteImageForever(ctx context.Context, repository, digest strin
 	if err != nil {
 		return err
 	}
-	if err := s.deleteManifest(ctx, repository, digest, wanted, true); err != nil && (!isAbsence(err) || len(targets) == 0) {
+	if err := s.deleteManifest(ctx, repository, digest, wanted, true); err != nil && (!IsAbsent(err) || len(targets) == 0) {
 		return err
 	}
 	return s.pruneForever(ctx, repository, digest, targets)
@@ -57,7 +57,7 @@ func (s *Store) deleteTagForever(ctx context.Context, repository, tag string, wa
 	var digests []string
 	if absent == nil {
 		digests = append(digests, result.GetDigest())
-	} else if !isAbsence(absent) && !errors.Is(absent, ErrTagUnknown) {
+	} else if !IsAbsent(absent) && !errors.Is(absent, ErrTagUnknown) {
 		return absent
 	}
 	err := s.read(ctx, func(v view) error {

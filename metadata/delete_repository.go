@@ -128,11 +128,7 @@ func (s *Store) checkNoImmutable(v view, repository string) error {
 	if err != nil || !judge.mayProtect(repository) {
 		return err
 	}
-	err = v.scan(bucketTags, span{prefix: keyOf(repository, "")}, func(name, value []byte) error {
-		var tag proto.Tag
-		if err := decode(bucketTags, name, value, &tag); err != nil {
-			return err
-		}
+	err = scanRecords(v, bucketTags, span{prefix: keyOf(repository, "")}, func(name []byte, tag *proto.Tag) error {
 		return judge.checkTagDeletable(repository, string(name), tag.GetDigest())
 	})
 	if err == nil {

@@ -207,3 +207,8 @@ func refusalSentinel(refusal proto.Refusal) error {
 		return ErrInvalid
 	}
 }
+
+// IsAbsent reports whether an error says that a blob, a manifest or a repository does not exist.
+func IsAbsent(err error) bool {
+	return errors.Is(err, ErrBlobUnknown) || errors.Is(err, ErrManifestUnknown) || errors.Is(err, ErrRepositoryUnknown)
+}

@@ -141,11 +141,7 @@ func (v view) expiresChange(after ChangePlace, before int64) (expires bool, err 
 	if before == 0 {
 		return false, nil
 	}
-	err = v.scan(bucketChanges, span{after: after.key()}, func(key, value []byte) error {
-		var first proto.Change
-		if err := decode(bucketChanges, key, value, &first); err != nil {
-			return err
-		}
+	err = scanRecords(v, bucketChanges, span{after: after.key()}, func(_ []byte, first *proto.Change) error {
 		expires = first.GetTimeUnixMs() < before
 		return errStop
 	})

@@ -117,7 +117,7 @@ func TestDeleteForever(t *testing.T) {
 			expect(t, what+": own, shared and earlier layer",
 				[3]bool{k.stores("arm64"), k.stores("amd64"), k.stores("earlier")}, [3]bool{false, true, isDigest(reference)})
 			k.restores(TagRestore{Tag: "v1"}, "", ErrNotInHistory)
-			if err := k.DeleteForever(ctx, "app", reference, nil); !isAbsence(err) && !errors.Is(err, ErrTagUnknown) {
+			if err := k.DeleteForever(ctx, "app", reference, nil); !IsAbsent(err) && !errors.Is(err, ErrTagUnknown) {
 				t.Errorf("%s: once more: %v", what, err)
 			}
 		}

@@ -87,7 +87,7 @@ func (k *keeper) pullable(repository string, references ...string) (count int) {
 	k.t.Helper()
 	for _, reference := range references {
 		image, _, err := k.ImageRecords(k.t.Context(), repository, reference)
-		if isAbsence(err) {
+		if IsAbsent(err) {
 			continue
 		}
 		noError(k.t, err)

@@ -139,11 +139,7 @@ func (s *Store) EachLayeredImage(ctx context.Context, repositories []string, vis
 // page appends the images among some manifests, and returns the digest to go on after; nil at the end.
 func (l *layerStates) page(v view, repository string, keys span, images []LayeredImage) (_ []LayeredImage, next []byte, err error) {
 	seen := 0
-	err = v.scan(bucketManifests, keys, func(digest, value []byte) error {
-		manifest := &proto.Manifest{}
-		if err := decode(bucketManifests, digest, value, manifest); err != nil {
-			return err
-		}
+	err = scanRecords(v, bucketManifests, keys, func(_ []byte, manifest *proto.Manifest) error {
 		if _, isImage := layersOf(manifest); isImage {
 			image, err := l.image(v, repository, manifest)
 			if err != nil {

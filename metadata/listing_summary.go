@@ -186,7 +186,7 @@ func (v view) readMainImage(repository, digest string, into *MainImage) (err err
 		return errors.Join(ErrCorrupt, err)
 	}
 	if parts := into.manifest.GetManifests(); len(parts) > 0 {
-		if into.first, err = v.manifest(repository, parts[0].GetDigest()); isAbsence(err) {
+		if into.first, err = v.manifest(repository, parts[0].GetDigest()); IsAbsent(err) {
 			return nil
 		} else if err != nil {
 			return err

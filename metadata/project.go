@@ -212,11 +212,7 @@ func (v view) eachProject(visit func(*proto.Project)) error {
 	if level, err := v.level(); err != nil || level < ProjectsLevel {
 		return err
 	}
-	return v.scan(bucketProjects, span{}, func(name, value []byte) error {
-		p := &proto.Project{}
-		if err := decode(bucketProjects, name, value, p); err != nil {
-			return err
-		}
+	return scanRecords(v, bucketProjects, span{}, func(_ []byte, p *proto.Project) error {
 		visit(p)
 		return nil
 	})

@@ -265,3 +265,21 @@ func (v view) suffixes(b bucket, s span, limit int) (rests []string, more bool, 
 	})
 	return rests, more, err
 }
+
+// scanRecords is like scan, but decodes each record for visit.
+func scanRecords[M pb.Message](v view, b bucket, s span, visit func(rest []byte, record M) error) error {
+	return v.scan(b, s, func(rest, value []byte) error {
+		record := newMessage[M]()
+		if err := decode(b, rest, value, record); err != nil {
+			return err
+		}
+		return visit(rest, record)
+	})
+}
+
+// recordOrEmpty returns the record of a key, or an empty record if there is none.
+func recordOrEmpty[M pb.Message](v view, b bucket, key []byte) (M, error) {
+	record := newMessage[M]()
+	_, err := v.record(b, key, record)
+	return record, err
+}

@@ -158,7 +158,7 @@ func (s *Store) readContent(ctx context.Context, read func(view) error) error {
 	case err == nil:
 		NoteStale(ctx)
 		return nil
-	case !isAbsence(err):
+	case !IsAbsent(err):
 		return err
 	case short.Err() == nil || ctx.Err() != nil:
 		return unavailable(ctx, indexErr)
@@ -174,11 +174,6 @@ func (s *Store) readNamed(ctx context.Context, read func(view) error) error {
 		return s.readContent(ctx, read)
 	}
 	return s.read(ctx, read)
-}
-
-// isAbsence reports whether an error says that something does not exist.
-func isAbsence(err error) bool {
-	return errors.Is(err, ErrBlobUnknown) || errors.Is(err, ErrManifestUnknown) || errors.Is(err, ErrRepositoryUnknown)
 }
 
 // unavailable returns the error of a call without an answer. If the caller gave up, it gives that as the reason.
@@ -305,4 +300,9 @@ func knownResult(answer []byte, unknown bool) (*proto.Result, error) {
 		return nil, fmt.Errorf("%w: its answer is no longer kept", ErrOutcomeUnknown)
 	}
 	return result, nil
+}
+
+// localRecord returns the record of a key in this node's state, or nil if there is none.
+func localRecord[M pb.Message](s *Store, b bucket, key []byte) (M, error) {
+	return readLocal(s, func(v view) (M, error) { return findRecord[M](v, b, key) })
 }

@@ -184,9 +184,7 @@ func (c *commandTx) grownUsage(scope policy.Scope) (*proto.Usage, error) {
 }
 
 func (v view) scopeUsage(scope policy.Scope) (*proto.Usage, error) {
-	usage := &proto.Usage{}
-	_, err := v.record(bucketUsage, usageKey(scope), usage)
-	return usage, err
+	return recordOrEmpty[*proto.Usage](v, bucketUsage, usageKey(scope))
 }
 
 // onceCounted makes a read fail with ErrLevel or ErrCounting until the counters are complete.

@@ -14,9 +14,7 @@ import (
 // The use of a tag or manifest has a record of its own, so that pulls don't rewrite large ones and pushes don't touch it.
 
 func (v view) activity(repository, reference string) (*proto.Activity, error) {
-	activity := &proto.Activity{}
-	_, err := v.record(bucketActivity, keyOf(repository, reference), activity)
-	return activity, err
+	return recordOrEmpty[*proto.Activity](v, bucketActivity, keyOf(repository, reference))
 }
 
 func (c *commandTx) editActivity(repository, reference string, edit func(*proto.Activity)) error {

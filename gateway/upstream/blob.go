@@ -26,7 +26,7 @@ func (u *Upstreams) Blob(ctx context.Context, repository, digest string, sizeOnl
 	u.metrics.lookedUp(repository, "blob", err == nil)
 	blob := Blob{Blob: stored, Close: func() {}}
 	switch name := (blobName{repository, digest}); {
-	case !isAbsent(err):
+	case !metadata.IsAbsent(err):
 	case sizeOnly:
 		var answer *proto.UpstreamAnswer
 		answer, err = u.ask(ctx, question{kind: proto.UpstreamQuestion_BLOB_SIZE, repository: repository, reference: digest}, fallback{})

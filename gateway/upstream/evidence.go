@@ -29,7 +29,7 @@ var storePauses = loop.Backoff{First: 10 * time.Millisecond, Max: time.Second}
 // returns the first.
 func (u *Upstreams) FetchAttached(ctx context.Context, repository, digest string) (failure error) {
 	note := func(err error) {
-		if failure == nil && err != nil && !isAbsent(err) {
+		if failure == nil && err != nil && !metadata.IsAbsent(err) {
 			failure = err
 		}
 	}
@@ -91,7 +91,7 @@ func (u *Upstreams) fetchBlob(ctx context.Context, repository string, blob *prot
 		_, err := u.Store.SoundBlob(metadata.WithBarrier(ctx), repository, blob.GetDigest())
 		return err
 	}
-	if err := has(); !isAbsent(err) {
+	if err := has(); !metadata.IsAbsent(err) {
 		return err
 	}
 	if u.exceedsQuota(repository, blob.GetSize()) {
@@ -108,7 +108,7 @@ func awaitStored(ctx context.Context, digest string, has func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	for pause := storePauses.First; ; pause = storePauses.Next(pause) {
-		if err := has(); !isAbsent(err) {
+		if err := has(); !metadata.IsAbsent(err) {
 			return err
 		}
 		if loop.Sleep(ctx, pause) != nil {

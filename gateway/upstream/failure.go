@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/refusal"
-	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -64,8 +63,4 @@ func (u *Upstreams) warn(repository string, err error) string {
 	}
 	u.metrics.stale.WithLabelValues(nameOf(repository), reason).Inc()
 	return "this is from the cache and may be out of date: upstream " + nameOf(repository) + ": " + why
-}
-
-func isAbsent(err error) bool {
-	return errors.Is(err, metadata.ErrRepositoryUnknown) || errors.Is(err, metadata.ErrManifestUnknown) || errors.Is(err, metadata.ErrBlobUnknown)
 }

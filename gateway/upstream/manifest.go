@@ -61,7 +61,7 @@ func (u *Upstreams) stored(ctx context.Context, repository, name string) (*proto
 		lookUp = u.Store.Manifest
 	}
 	manifest, err := lookUp(ctx, repository, name)
-	if isAbsent(err) {
+	if metadata.IsAbsent(err) {
 		err = nil
 	}
 	return manifest, err

@@ -26,7 +26,7 @@ func (u *Upstreams) openSupply(ctx context.Context, t *transfer) (supply, error)
 	}
 	if blob, err := u.Store.SoundBlob(ctx, t.repository, t.digest); err == nil {
 		return u.openStored(ctx, blob)
-	} else if !isAbsent(err) {
+	} else if !metadata.IsAbsent(err) {
 		return supply{}, err
 	}
 	s, err := u.sourceOf(t.repository)

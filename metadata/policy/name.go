@@ -94,3 +94,10 @@ func endOfPart(name string) int {
 	}
 	return len(name)
 }
+
+// FoldSubject returns a subject as policies compare it, whatever somebody types at login.
+func FoldSubject(subject string) string {
+	kind, name, _ := strings.Cut(subject, ":")
+	name, _ = FoldName(name)
+	return kind + ":" + name
+}

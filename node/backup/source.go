@@ -48,7 +48,7 @@ func (l Location) OpenSource(ctx context.Context) (*Source, error) {
 func (s *Source) Close() error { return s.close() }
 
 func asMissing(err error) error {
-	if errors.Is(err, metadata.ErrRepositoryUnknown) || errors.Is(err, metadata.ErrManifestUnknown) || errors.Is(err, metadata.ErrBlobUnknown) {
+	if metadata.IsAbsent(err) {
 		return transfer.Errorf(transfer.ErrMissing, "the backup lacks it: try one of the older metadata files in its folder")
 	}
 	return err

@@ -65,6 +65,5 @@ func (h *Hub) staysOpen(ctx context.Context, c *Caller, held edgewire.HeldManife
 }
 
 func isAbsence(err error) bool {
-	return errors.Is(err, metadata.ErrRepositoryUnknown) || errors.Is(err, metadata.ErrManifestUnknown) ||
-		errors.Is(err, metadata.ErrTagUnknown) || errors.Is(err, metadata.ErrBlobUnknown)
+	return metadata.IsAbsent(err) || errors.Is(err, metadata.ErrTagUnknown)
 }

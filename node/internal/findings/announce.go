@@ -67,7 +67,7 @@ func (f *Finder) announce(ctx context.Context, state *proto.Advisories, lenient 
 	if err == nil {
 		err = comparison{f, before, after, lenient}.run(ctx, batch)
 	}
-	if isGone(err) || errors.Is(err, advisory.ErrDamaged) {
+	if metadata.IsAbsent(err) || errors.Is(err, advisory.ErrDamaged) {
 		f.Log.Warn().Err(err).Msg("two feeds of advisories can't be compared, so new findings are not announced")
 	} else if err != nil {
 		return err
@@ -165,7 +165,7 @@ func newFindings(was, is []vulnerabilities.Finding, hadTable func(name string) b
 }
 
 func unlessGone(err error) error {
-	if isGone(err) {
+	if metadata.IsAbsent(err) {
 		return nil
 	}
 	return err

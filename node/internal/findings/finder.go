@@ -191,8 +191,3 @@ func (f *Finder) isOld(date time.Time) bool { return f.maxAge() > 0 && f.Now().S
 func idsOf(finding *vulnerabilities.Finding) []string {
 	return slices.Concat([]string{finding.ID}, finding.Aliases)
 }
-
-// isGone reports whether an error says that something was deleted meanwhile.
-func isGone(err error) bool {
-	return errors.Is(err, metadata.ErrManifestUnknown) || errors.Is(err, metadata.ErrRepositoryUnknown) || errors.Is(err, metadata.ErrBlobUnknown)
-}

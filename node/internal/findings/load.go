@@ -76,7 +76,7 @@ func (l load) run(ctx context.Context) (digest string, err error) {
 
 func (l load) resolve(ctx context.Context, repository, reference string) (string, error) {
 	records, _, err := l.Store.ImageRecords(ctx, repository, reference)
-	if isGone(err) {
+	if metadata.IsAbsent(err) {
 		return "", fmt.Errorf("%w: bring the image here with a mirror or 'atoll import' first", err)
 	} else if err != nil {
 		return "", err
@@ -190,7 +190,7 @@ func (l load) activate(ctx context.Context, cluster *live.Registry, repository, 
 		return nil // If the tag has moved meanwhile, a mirror has brought the next feed.
 	}
 	tagged, err := l.resolve(ctx, metadata.FeedRepository, advisory.Tag)
-	if isGone(err) || err == nil && tagged != digest {
+	if metadata.IsAbsent(err) || err == nil && tagged != digest {
 		err = cluster.PutManifest(ctx, metadata.FeedRepository, pushed, transfer.Tagging{Tag: advisory.Tag, Previous: tagged})
 	}
 	if err != nil {
@@ -236,7 +236,7 @@ func (l load) checkSuccession(ctx context.Context, config *advisory.Feed, active
 
 // copyFeed mounts a feed in metadata.FeedRepository, unless it is there.
 func (l load) copyFeed(ctx context.Context, cluster *live.Registry, from string, manifest *proto.Manifest, pushed transfer.Manifest) error {
-	if _, err := l.Store.Manifest(ctx, metadata.FeedRepository, pushed.Digest); !isGone(err) {
+	if _, err := l.Store.Manifest(ctx, metadata.FeedRepository, pushed.Digest); !metadata.IsAbsent(err) {
 		return err
 	}
 	for _, blob := range manifest.GetBlobs() {

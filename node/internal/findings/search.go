@@ -75,7 +75,7 @@ func (f *Finder) search(ctx context.Context, query inventory.Query, id string, p
 	for _, image := range affected {
 		if item, err := f.affected(ctx, by, image.Image, id); err == nil {
 			answer.Items = append(answer.Items, item)
-		} else if !isGone(err) {
+		} else if !metadata.IsAbsent(err) {
 			return nil, err
 		}
 	}

@@ -89,7 +89,7 @@ func (f *Finder) probe(ctx context.Context, digest string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
-	if _, _, err := f.readFeed(ctx, metadata.FeedRepository, digest); isGone(err) || errors.Is(err, advisory.ErrDamaged) {
+	if _, _, err := f.readFeed(ctx, metadata.FeedRepository, digest); metadata.IsAbsent(err) || errors.Is(err, advisory.ErrDamaged) {
 		return err
 	}
 	return nil

@@ -147,7 +147,7 @@ func (l look) run(ctx context.Context, query inventory.Query) (affected []survey
 		}
 		var s *summary
 		switch s, err = l.summaryOf(ctx, image); {
-		case isGone(err):
+		case metadata.IsAbsent(err):
 			err = nil
 			continue
 		case s == nil || image.State == packages.Waiting:

@@ -51,10 +51,10 @@ func (k *Keeper) holdsEvidence(ctx context.Context, repository string, manifest 
 	}
 	for _, blob := range manifest.GetBlobs() {
 		archive, err := k.isArchive(ctx, repository, blob.GetDigest())
-		if isAbsent(err) && k.fetchEvidence(ctx, repository, manifest) {
+		if metadata.IsAbsent(err) && k.fetchEvidence(ctx, repository, manifest) {
 			archive, err = k.isArchive(metadata.WithBarrier(ctx), repository, blob.GetDigest())
 		}
-		if archive || isAbsent(err) {
+		if archive || metadata.IsAbsent(err) {
 			return false, nil
 		} else if err != nil {
 			return false, err
@@ -62,8 +62,6 @@ func (k *Keeper) holdsEvidence(ctx context.Context, repository string, manifest 
 	}
 	return true, nil
 }
-
-func isAbsent(err error) bool { return isGone(err) || errors.Is(err, metadata.ErrBlobUnknown) }
 
 // checkContent reports whether something holds of a manifest's bytes, which may be in a blob.
 func (k *Keeper) checkContent(ctx context.Context, repository string, manifest *proto.Manifest, holds func([]byte) bool) (bool, error) {

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/sigstore/sigstore-go/pkg/bundle"
+
+	"github.com/atollregistry/atoll/metadata"
 )
 
 // BuildKit lists its attestations in the index, beside the platforms. They have no signature of their own, but the index's signature
@@ -60,7 +62,7 @@ func (s *search) buildAttestations(ctx context.Context, index, part string) (fou
 		default:
 			read++
 			holder, err := s.documentOf(ctx, entry.Digest)
-			if err != nil && !isAbsent(err) {
+			if err != nil && !metadata.IsAbsent(err) {
 				return found, err
 			}
 			found.add(Result{Attestations: statementsOf(holder, entry.Digest, subject)})

@@ -100,7 +100,7 @@ func (s *search) layers(ctx context.Context, b *budget, subject string, holder *
 // unread returns what it means that something could not be read: it is gone, the call has failed, or the result lacks it for now.
 func unread(ctx context.Context, err error) (Result, error) {
 	switch {
-	case isAbsent(err):
+	case metadata.IsAbsent(err):
 		return passing(Result{}), nil
 	case ctx.Err() != nil, errors.Is(err, metadata.ErrUnavailable):
 		return Result{}, err
@@ -150,7 +150,7 @@ func (s *search) layer(ctx context.Context, b *budget, subject string, holder *p
 	b.spend(readWork)
 	blob, err := s.store.Blob(ctx, s.repository, layer.Digest)
 	switch {
-	case isAbsent(err):
+	case metadata.IsAbsent(err):
 		return passing(e.reject("the repository lacks its blob %s", layer.Digest)), nil
 	case err != nil:
 		return unread(ctx, err)

@@ -7,7 +7,6 @@ package trust
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -209,14 +208,10 @@ func (s *search) fromIndex(ctx context.Context, b *budget, index, part string, d
 
 func (s *search) hasManifest(ctx context.Context, digest string) (bool, error) {
 	_, err := s.store.Manifest(ctx, s.repository, digest)
-	if isAbsent(err) {
+	if metadata.IsAbsent(err) {
 		return false, nil
 	}
 	return err == nil, err
-}
-
-func isAbsent(err error) bool {
-	return errors.Is(err, metadata.ErrManifestUnknown) || errors.Is(err, metadata.ErrBlobUnknown) || errors.Is(err, metadata.ErrRepositoryUnknown)
 }
 
 // passing is a result that is not to be remembered.

@@ -97,8 +97,8 @@ func (o *Access) doubtRules(ctx context.Context, current, next *atoll.Policy) (d
 	newGroups := func(p *atoll.Policy) (names []string) {
 		for _, rule := range p.GetRules() {
 			for _, subject := range rule.GetSubjects() {
-				if name, is := policy.GroupOf(subject); is && !seen[foldSubject(subject)] {
-					seen[foldSubject(subject)], names = true, append(names, name)
+				if name, is := policy.GroupOf(subject); is && !seen[policy.FoldSubject(subject)] {
+					seen[policy.FoldSubject(subject)], names = true, append(names, name)
 				}
 			}
 		}

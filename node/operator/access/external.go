@@ -88,7 +88,7 @@ func (o *Access) idleWarnings(ctx context.Context, current, next *atoll.Policy) 
 	there := map[string]bool{}
 	for _, rule := range current.Rules {
 		for _, subject := range rule.Subjects {
-			there[foldSubject(subject)] = true // already warned of, or intended
+			there[policy.FoldSubject(subject)] = true // already warned of, or intended
 		}
 	}
 	var idle []string
@@ -112,7 +112,7 @@ func (o *Access) idleWarnings(ctx context.Context, current, next *atoll.Policy) 
 			kind, name, named := strings.Cut(subject, ":")
 			outside := kind == "group" && o.External.isFromIssuer(name) || kind == "user" && o.External.canBeUser(name)
 			isPattern := strings.Contains(name, "*") // may match future names
-			if named && !isPattern && !there[foldSubject(subject)] && !outside && !slices.Contains(missing, subject) {
+			if named && !isPattern && !there[policy.FoldSubject(subject)] && !outside && !slices.Contains(missing, subject) {
 				missing = append(missing, subject)
 			}
 		}
@@ -124,13 +124,6 @@ func (o *Access) idleWarnings(ctx context.Context, current, next *atoll.Policy) 
 		warnings = append(warnings, "no rule grants anything to "+firstOf(idle))
 	}
 	return warnings, nil
-}
-
-// foldSubject returns a rule's subject in the form in which it is compared.
-func foldSubject(subject string) string {
-	kind, name, _ := strings.Cut(subject, ":")
-	name, _ = policy.FoldName(name)
-	return kind + ":" + name
 }
 
 // maxWarned bounds the names in a warning.
