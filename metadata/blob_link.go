@@ -328,23 +328,13 @@ func (s *Store) BlobRepositories(ctx context.Context, digest, after string, limi
 	if !isName(digest) {
 		return nil, false, nil
 	}
-	limit = pageLimit(limit)
-	err = s.read(ctx, func(v view) error {
-		repositories, more, err = v.suffixes(bucketRepositoriesByBlob, span{prefix: keyOf(digest, ""), after: []byte(after)}, limit)
-		return err
-	})
-	return repositories, more, err
+	return readPage(ctx, s.read, bucketRepositoriesByBlob, span{prefix: keyOf(digest, ""), after: []byte(after)}, limit)
 }
 
 // Links returns at most limit digests of the repository's blobs, after the given one in byte order, and whether
 // there are more. Error: ErrUnavailable.
 func (s *Store) Links(ctx context.Context, repository, after string, limit int) (digests []string, more bool, err error) {
-	limit = pageLimit(limit)
-	err = s.read(ctx, func(v view) error {
-		digests, more, err = v.suffixes(bucketLinks, span{prefix: keyOf(repository, ""), after: []byte(after)}, limit)
-		return err
-	})
-	return digests, more, err
+	return readPage(ctx, s.read, bucketLinks, span{prefix: keyOf(repository, ""), after: []byte(after)}, limit)
 }
 
 func (v view) hasPrefix(b bucket, prefix []byte) (found bool, err error) {

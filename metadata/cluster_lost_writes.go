@@ -10,13 +10,10 @@ func init() { declareCommand((*commandTx).setLostWrites, commandKind{level: 3}) 
 
 // setLostWrites marks a node that has writes which the cluster has lost, or takes the mark off.
 func (c *commandTx) setLostWrites(command *proto.SetLostWrites) error {
-	var node proto.Node
-	found, err := c.record(bucketNodes, keyOf(command.GetId()), &node)
+	node, err := c.requireNode(command.GetId())
 	switch {
 	case err != nil:
 		return err
-	case !found:
-		return refuse(proto.Refusal_REFUSAL_NODE_UNKNOWN, "node %q", command.GetId())
 	case node.GetState() == proto.NodeState_NODE_STATE_REMOVED:
 		return refuse(proto.Refusal_REFUSAL_NODE_REMOVED, "node %s", command.GetId())
 	case command.GetLost() == (node.GetLostWritesUnixMs() != 0):
@@ -27,7 +24,7 @@ func (c *commandTx) setLostWrites(command *proto.SetLostWrites) error {
 		node.LostWritesUnixMs = max(c.now, 1)
 	}
 	c.republish = true
-	return c.put(bucketNodes, keyOf(command.GetId()), &node)
+	return c.put(bucketNodes, keyOf(command.GetId()), node)
 }
 
 // SetLostWrites records whether a node has acknowledged writes that the cluster has lost. Errors: ErrLevel,

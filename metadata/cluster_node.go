@@ -111,27 +111,29 @@ func (c *commandTx) checkNodeName(node *proto.Node) error {
 
 // removeNode marks a node as removed. Expire releases its shards in many commands, since there may be millions.
 func (c *commandTx) removeNode(id string) error {
-	var node proto.Node
-	found, err := c.record(bucketNodes, keyOf(id), &node)
+	node, err := c.requireNode(id)
 	if err != nil {
 		return err
 	}
-	if !found {
-		return refuse(proto.Refusal_REFUSAL_NODE_UNKNOWN, "node %q", id)
-	}
 	node.State = proto.NodeState_NODE_STATE_REMOVED
 	c.republish = true
-	return c.put(bucketNodes, keyOf(id), &node)
+	return c.put(bucketNodes, keyOf(id), node)
+}
+
+// requireNode returns the record of a node, and refuses the command if there is none.
+func (c *commandTx) requireNode(id string) (*proto.Node, error) {
+	node, err := findRecord[*proto.Node](c.view, bucketNodes, keyOf(id))
+	if err == nil && node == nil {
+		return nil, refuse(proto.Refusal_REFUSAL_NODE_UNKNOWN, "node %q", id)
+	}
+	return node, err
 }
 
 func (c *commandTx) setNodeState(command *proto.SetNodeState) error {
-	var node proto.Node
-	found, err := c.record(bucketNodes, keyOf(command.GetId()), &node)
+	node, err := c.requireNode(command.GetId())
 	switch {
 	case err != nil:
 		return err
-	case !found:
-		return refuse(proto.Refusal_REFUSAL_NODE_UNKNOWN, "node %q", command.GetId())
 	case node.GetState() == command.GetState():
 		return nil
 	case node.GetState() == proto.NodeState_NODE_STATE_REMOVED:
@@ -153,7 +155,7 @@ func (c *commandTx) setNodeState(command *proto.SetNodeState) error {
 	case proto.NodeState_NODE_STATE_ACTIVE, proto.NodeState_NODE_STATE_DRAINING:
 		node.State = command.GetState()
 		c.republish = true
-		return c.put(bucketNodes, keyOf(command.GetId()), &node)
+		return c.put(bucketNodes, keyOf(command.GetId()), node)
 	default:
 		return invalid("node state %v", command.GetState())
 	}
@@ -203,13 +205,10 @@ func (c *commandTx) checkEmpty(id string) error {
 // setLiveness records what the leader has seen of a node, unless something was recorded since the leader looked:
 // a former leader that was paused may have seen what is long out of date.
 func (c *commandTx) setLiveness(command *proto.SetLiveness) error {
-	var node proto.Node
-	found, err := c.record(bucketNodes, keyOf(command.GetId()), &node)
+	node, err := c.requireNode(command.GetId())
 	switch {
 	case err != nil:
 		return err
-	case !found:
-		return refuse(proto.Refusal_REFUSAL_NODE_UNKNOWN, "node %q", command.GetId())
 	case node.GetState() == proto.NodeState_NODE_STATE_REMOVED:
 		return refuse(proto.Refusal_REFUSAL_NODE_REMOVED, "node %s", command.GetId())
 	case command.SeenUnixMs != nil && command.GetSeenUnixMs() != node.GetLivenessUnixMs():
@@ -221,7 +220,7 @@ func (c *commandTx) setLiveness(command *proto.SetLiveness) error {
 	}
 	node.Liveness, node.LivenessUnixMs = command.GetLiveness(), c.now
 	c.republish = true
-	return c.put(bucketNodes, keyOf(command.GetId()), &node)
+	return c.put(bucketNodes, keyOf(command.GetId()), node)
 }
 
 // isAvailable reports whether the node's shards count: it is neither removed nor down.

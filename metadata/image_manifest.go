@@ -344,12 +344,7 @@ func (s *Store) Manifest(ctx context.Context, repository, digest string) (manife
 // Manifests returns at most limit digests of the repository's manifests, after the given one in byte order, and whether
 // there are more. Error: ErrUnavailable.
 func (s *Store) Manifests(ctx context.Context, repository, after string, limit int) (digests []string, more bool, err error) {
-	limit = pageLimit(limit)
-	err = s.read(ctx, func(v view) error {
-		digests, more, err = v.suffixes(bucketManifests, span{prefix: keyOf(repository, ""), after: []byte(after)}, limit)
-		return err
-	})
-	return digests, more, err
+	return readPage(ctx, s.read, bucketManifests, span{prefix: keyOf(repository, ""), after: []byte(after)}, limit)
 }
 
 // ManifestByTag returns the manifest that a tag points at. Errors:

@@ -48,12 +48,7 @@ func (v view) notFound(repository string, unknown error) error {
 // Repositories returns at most limit names, after the given one in byte order, and whether there are more. Error:
 // ErrUnavailable.
 func (s *Store) Repositories(ctx context.Context, after string, limit int) (repositories []string, more bool, err error) {
-	limit = pageLimit(limit)
-	err = s.readNamed(ctx, func(v view) error {
-		repositories, more, err = v.suffixes(bucketRepositories, span{after: []byte(after)}, limit)
-		return err
-	})
-	return repositories, more, err
+	return readPage(ctx, s.readNamed, bucketRepositories, span{after: []byte(after)}, limit)
 }
 
 // maxPage bounds how many names one call returns. Callers ask again for more.

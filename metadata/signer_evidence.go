@@ -21,11 +21,7 @@ func (s *Store) IndexesOf(ctx context.Context, repository, digest, after string,
 }
 
 func (s *Store) digestsUnder(ctx context.Context, b bucket, prefix []byte, after string, limit int) (digests []string, more bool, err error) {
-	err = s.readNamed(ctx, func(v view) error {
-		digests, more, err = v.suffixes(b, span{prefix: prefix, after: []byte(after)}, pageLimit(limit))
-		return err
-	})
-	return digests, more, err
+	return readPage(ctx, s.readNamed, b, span{prefix: prefix, after: []byte(after)}, limit)
 }
 
 // TaggedDigests returns what some tags point at. Unknown tags are left out. Error: ErrUnavailable.

@@ -138,6 +138,23 @@ func readLocal[T any](s *Store, read func(view) (T, error)) (found T, err error)
 	return found, err
 }
 
+// localRecord returns the record of a key in this node's state, or nil if there is none.
+func localRecord[M pb.Message](s *Store, b bucket, key []byte) (M, error) {
+	return readLocal(s, func(v view) (M, error) { return findRecord[M](v, b, key) })
+}
+
+// readFunc is one of Store.read, Store.readContent and Store.readNamed.
+type readFunc func(ctx context.Context, read func(view) error) error
+
+// readPage returns a page of the keys in a span, without its prefix, and whether more follow.
+func readPage(ctx context.Context, read readFunc, b bucket, keys span, limit int) (names []string, more bool, err error) {
+	err = read(ctx, func(v view) error {
+		names, more, err = v.suffixes(b, keys, pageLimit(limit))
+		return err
+	})
+	return names, more, err
+}
+
 // cutOffWait leaves time for a quorum that has just returned.
 const cutOffWait = 50 * time.Millisecond
 
@@ -300,9 +317,4 @@ func knownResult(answer []byte, unknown bool) (*proto.Result, error) {
 		return nil, fmt.Errorf("%w: its answer is no longer kept", ErrOutcomeUnknown)
 	}
 	return result, nil
-}
-
-// localRecord returns the record of a key in this node's state, or nil if there is none.
-func localRecord[M pb.Message](s *Store, b bucket, key []byte) (M, error) {
-	return readLocal(s, func(v view) (M, error) { return findRecord[M](v, b, key) })
 }
