@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // List returns the first limit entries. If there are others, it adds an entry that counts them in the given format, such as
@@ -35,4 +36,14 @@ func Text(text string, limit int, ellipsis string) string {
 		return text
 	}
 	return Cut(text, limit) + ellipsis
+}
+
+// OneLine replaces each character that is not printable with a space.
+func OneLine(text string) string {
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, text)
 }

@@ -43,3 +43,9 @@ func TestTextsAreCutBetweenCharacters(t *testing.T) {
 		}
 	}
 }
+
+func TestOneLine(t *testing.T) {
+	if got := OneLine("é\nb\tc\x1b"); got != "é b c " {
+		t.Errorf("OneLine = %q, want spaces for the control characters", got)
+	}
+}

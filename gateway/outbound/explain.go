@@ -9,12 +9,12 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
-	"strings"
-	"unicode"
 
 	"oras.land/oras-go/v2/errdef"
 	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/errcode"
+
+	"github.com/atollregistry/atoll/consensus/brief"
 )
 
 // maxExplanationBytes bounds a text that has another server's words in it.
@@ -43,12 +43,7 @@ func Status(err error) int {
 // Explain turns an error of a Client into one line that may be shown and stored.
 func Explain(err error) string {
 	text := query.ReplaceAllString(explain(err), "")
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return ' '
-		}
-		return r
-	}, text[:min(len(text), maxExplanationBytes)])
+	return brief.OneLine(text[:min(len(text), maxExplanationBytes)])
 }
 
 func explain(err error) string {

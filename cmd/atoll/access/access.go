@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -56,7 +55,7 @@ func fetchAccess(ctx context.Context, data, repository string) (*permissions.Acc
 }
 
 func printAccess(w io.Writer, access *permissions.Access) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	if access.Project == "" {
 		fmt.Fprintf(table, "%s is in no project\n", access.Repositories)
 	} else {

@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -59,7 +58,7 @@ func inGroups(groups []string) string {
 
 // printAccounts prints accounts as text.
 func printAccounts(w io.Writer, kind string, accounts []node.Account) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	ofRobots := func(cells ...string) string {
 		if kind == node.KindRobot {
 			return strings.Join(cells, "\t") + "\t"

@@ -5,7 +5,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,7 +18,7 @@ const maxUnknownNamed = 20
 
 // printDeparted says what has happened, and what stays behind.
 func printDeparted(w io.Writer, d access.Departure, done *access.Departed) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintln(table, departureLine(d, done))
 	for _, warning := range done.Warnings {
 		fmt.Fprintf(table, "warning: %s\n", warning)

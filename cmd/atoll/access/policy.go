@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -188,7 +187,7 @@ func printPolicyCheck(w io.Writer, check *node.PolicyCheck) error {
 		_, err := fmt.Fprintln(w, "no rule applies, and there are no permissions without a rule")
 		return err
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintln(table, "RULE\tSUBJECT\tREPOSITORIES\tGIVES")
 	for _, g := range check.Grants {
 		rule := ruleWord(g.Rule)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -86,12 +85,8 @@ func newSecretListCommand() *cobra.Command {
 	return cli.WithJSON(&cobra.Command{
 		Use: "list", Short: "List your personal secrets", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			secrets, err := cli.Run(cmd, access.ListSecrets, api.None{})
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, secrets, func(w io.Writer) error {
-				table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+			return cli.Show(cmd, access.ListSecrets, api.None{}, func(w io.Writer, secrets *[]access.AccountSecret) error {
+				table := cli.NewTable(w)
 				fmt.Fprintln(table, "ID\tCREATED\tEXPIRES\tDESCRIPTION")
 				for _, s := range *secrets {
 					expires := "never"

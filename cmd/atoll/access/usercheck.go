@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -45,9 +44,7 @@ func printUserCheck(w io.Writer, check *node.UserCheck) error {
 	for _, group := range check.Groups {
 		fmt.Fprintf(w, "  group:%s\n", cli.OneLine(group))
 	}
-	for _, warning := range check.Warnings {
-		fmt.Fprintf(w, "warning: %s\n", cli.OneLine(warning))
-	}
+	cli.PrintWarnings(w, check.Warnings)
 	printRoles(w, check.Projects)
 	if len(check.Rules) == 0 && len(check.Projects) > 0 {
 		return nil
@@ -56,7 +53,7 @@ func printUserCheck(w io.Writer, check *node.UserCheck) error {
 		_, err := fmt.Fprintln(w, "no rule applies, and there are no permissions without a rule")
 		return err
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintln(table, "RULE\tSUBJECT\tREPOSITORIES\tGIVES")
 	for _, rule := range check.Rules {
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\n", rule.Rule, cli.OneLine(rule.Subject), strings.Join(rule.Repositories, ","), rule.Rights)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -30,7 +29,7 @@ all this gives you in one repository.`,
 }
 
 func printWhoami(w io.Writer, own *permissions.OwnPermissions) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintf(table, "%s, %s\n", cli.OneLine(own.Subject), own.How())
 	if own.Operates {
 		fmt.Fprintln(table, "may operate the cluster")

@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
@@ -70,7 +69,7 @@ func progressTo(w io.Writer, turns int) func(string, int, bench.Turn) {
 func printBench(w io.Writer, report *bench.Report) error {
 	fmt.Fprintln(w, benchTitle(report))
 	columns := benchColumns(report)
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprint(table, "REGISTRY\tTURN\tOPS\tERRORS")
 	for _, c := range columns {
 		fmt.Fprint(table, "\t", c.title)
@@ -126,7 +125,7 @@ func benchTitle(report *bench.Report) string {
 // median, and what that is of the first registry's.
 func printBenchSummary(w io.Writer, report *bench.Report, columns []benchColumn) error {
 	fmt.Fprintln(w)
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprint(table, "MEDIAN")
 	first := report.Registries[0].Name
 	for i, r := range report.Registries {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -50,6 +51,15 @@ func NotBoth(cmd *cobra.Command, one, other string) error {
 		return fmt.Errorf("--%s and --%s can't be used together", one, other)
 	}
 	return nil
+}
+
+// TrimEntries removes the spaces around the entries of list flags, which people type after commas.
+func TrimEntries(lists ...[]string) {
+	for _, list := range lists {
+		for i := range list {
+			list[i] = strings.TrimSpace(list[i])
+		}
+	}
 }
 
 // refuseTwoPlaces makes every command that can ask a node or a registry refuse both.

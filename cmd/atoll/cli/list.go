@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/url"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -47,7 +46,7 @@ func (l List[T]) Print(cmd *cobra.Command, data string, asJSON bool) error {
 		}
 		return list.end()
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := NewTable(w)
 	fmt.Fprintln(table, strings.Join(l.Columns, "\t"))
 	return eachPage(cmd.Context(), data, l.Path, l.Query, func(items []T) error {
 		for _, item := range items {

@@ -6,13 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
-	"unicode"
+	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/audit"
 )
+
+// NewTable returns a writer that aligns cells, which tabs separate. The caller must flush it.
+func NewTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 0, 0, 2, ' ', 0) }
 
 // Dash replaces an empty cell of a table.
 func Dash(text string) string {
@@ -47,12 +50,14 @@ func visible(encoded []byte) []byte { return audit.VisibleJSON(encoded) }
 
 // OneLine replaces what is not printable, which would break a table or the terminal, or show another text than there is.
 func OneLine(text string) string {
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return ' '
-		}
-		return r
-	}, text)
+	return brief.OneLine(text)
+}
+
+// PrintWarnings prints each warning on one line.
+func PrintWarnings(w io.Writer, warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(w, "warning:", OneLine(warning))
+	}
 }
 
 // WithJSON gives a command the flag --json, for Print.

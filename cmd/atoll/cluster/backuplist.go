@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,7 +39,7 @@ by 'atoll backup'. 'atoll restore' uses the current backup, unless you name anot
 				return cli.Printf(cmd, all, "%s has no backups\n", from.Path)
 			}
 			return cli.Print(cmd, all, func(w io.Writer) error {
-				table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+				table := cli.NewTable(w)
 				fmt.Fprintln(table, "TIME\tKIND\tFILE")
 				for _, one := range all {
 					if one.Current {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -106,7 +105,7 @@ func printAuthority(w io.Writer, s *node.AuthorityStatus) error {
 	for _, reason := range s.Waiting {
 		fmt.Fprintf(w, "waiting: %s\n", reason)
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintln(table, "\nAUTHORITY\tSIGNS\tCREATED\tEXPIRES")
 	for _, authority := range s.Authorities {
 		signs := "no"

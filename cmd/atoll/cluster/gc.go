@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -86,7 +85,7 @@ func printCollection(w io.Writer, c *node.Collection) error {
 			fmt.Fprintf(w, "%s: %d more\n", garbage.Kind, more)
 		}
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintln(table, "WHAT\tDUE\tBYTES\tLATER\tBYTES")
 	for _, garbage := range c.Garbage {
 		if garbage.Kept {

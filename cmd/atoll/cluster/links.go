@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -39,7 +38,7 @@ func printLinks(out io.Writer, links []operator.Link) error {
 		_, err := fmt.Fprintln(out, "The cluster has only one node, so there is no link to measure.")
 		return err
 	}
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(out)
 	fmt.Fprintln(table, "FROM\tTO\tROUND TRIP\tLARGE PACKETS\tTHROUGHPUT\tREMARK")
 	for _, link := range links {
 		roundTrip := "-"

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -105,7 +104,7 @@ func changeRepair(ctx context.Context, data string, change node.RepairChange) (*
 
 // printRepair prints the state of repair as text.
 func printRepair(w io.Writer, r *node.Repair) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintf(table, "to do\t%d extents lack shards; %d shards are on nodes that are down, %d on draining nodes\n",
 		r.DegradedExtents, r.DownShards, r.DrainingShards)
 	if r.UnreachableShards > 0 {
@@ -148,7 +147,7 @@ func running(extents map[string]uint32) string {
 
 // printBalance prints how full the nodes are as text.
 func printBalance(w io.Writer, r *node.Repair, s *node.Status) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	rebalance := "on"
 	if r.Settings.RebalancePaused {
 		rebalance = "paused"

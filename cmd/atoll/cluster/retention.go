@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -83,7 +82,7 @@ func fetchPlan(ctx context.Context, data string, query space.PlanRetentionInput)
 }
 
 func printPlan(w io.Writer, plan *Plan) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	for _, r := range plan.Repositories {
 		fmt.Fprintf(table, "%s: %s, %s, %s\n", r.Repository, cli.Count(r.Tags, "tag"), cli.Count(r.Images, "image"), input.FormatBytes(r.Bytes))
 		for _, e := range r.Entries {

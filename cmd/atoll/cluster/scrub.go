@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -97,7 +96,7 @@ func verdictOf(scrubs []node.Scrub) error {
 
 // printScrubs prints the nodes' progress as text.
 func printScrubs(w io.Writer, scrubs []node.Scrub) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintln(table, "NODE\tSCRUB\tSHARDS\tBYTES\tDAMAGED\tMISSING\tLAST ENDED")
 	for _, s := range scrubs {
 		if s.Error != "" {

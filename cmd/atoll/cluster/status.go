@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -179,7 +178,7 @@ func dataNodes(s *node.Status) []node.NodeStatus {
 // printNodes prints a table of the nodes, with their zones if any has one.
 func printNodes(w io.Writer, nodes []node.NodeStatus) error {
 	const none = "-"
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	zones := slices.ContainsFunc(nodes, func(n node.NodeStatus) bool { return n.Zone != "" })
 	row := func(name, role, state, zone string, rest ...string) {
 		cells := []string{name, role, state}

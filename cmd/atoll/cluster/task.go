@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -67,7 +66,7 @@ func newTaskShowCommand() *cobra.Command {
 }
 
 func printTask(w io.Writer, t ShownTask) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintf(table, "task\t%s, by %s\n", t.Kind, cli.Dash(t.By))
 	state := t.State + " since " + t.Started.Local().Format(time.DateTime)
 	if t.Ended != nil {

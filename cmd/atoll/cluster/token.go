@@ -3,7 +3,6 @@ package cluster
 import (
 	"fmt"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -64,7 +63,7 @@ func newTokenListCommand() *cobra.Command {
 			if cli.WantsJSON(cmd) {
 				return cli.PrintJSON(cmd.OutOrStdout(), tokens)
 			}
-			table := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+			table := cli.NewTable(cmd.OutOrStdout())
 			fmt.Fprintln(table, "ID\tSTATE\tUSES LEFT\tEXPIRES\tNODES\tDESCRIPTION")
 			for _, token := range tokens {
 				fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%s\t%s\n", token.ID, token.State, token.Uses, token.Expires.Local().Format(time.DateTime), strings.Join(token.Nodes, ","), cli.OneLine(token.Description))

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -63,7 +62,7 @@ func printUpgrade(cmd *cobra.Command, do func(context.Context, string) (*operato
 
 // writeUpgrade prints the state of an upgrade as text.
 func writeUpgrade(w io.Writer, u *operator.Upgrade) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintf(table, "level\t%d\n", u.Level)
 	switch {
 	case u.Next == 0:

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -45,7 +44,7 @@ values of the config and packages were added, removed or changed.`,
 
 // printDifference prints how two images differ as text.
 func printDifference(w io.Writer, from, to string, d *contents.Difference) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintln(table, cli.Row("from", from, input.FormatBytes(d.From.Bytes), d.From.Digest))
 	fmt.Fprintln(table, cli.Row("to", to, input.FormatBytes(d.To.Bytes), d.To.Digest))
 	if err := table.Flush(); err != nil {
@@ -74,7 +73,7 @@ func printDifference(w io.Writer, from, to string, d *contents.Difference) error
 func printPlatformDifference(w io.Writer, d *contents.PlatformDifference) error {
 	fmt.Fprintf(w, "\n%s: %d layers in common (%s), %d added (%s), %d removed\n", cli.OneLine(cmp.Or(d.Name, "image")),
 		len(d.Common), input.FormatBytes(d.CommonBytes), len(d.Added), input.FormatBytes(d.AddedBytes), len(d.Removed))
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	for _, side := range []struct {
 		sign   string
 		layers []contents.Layer

@@ -40,11 +40,9 @@ the copy gets the source's tag. You need permission to pull the source and push 
 			name, named := nameOf(from)
 			image := copies.OfImage{Repository: from.Repository, Reference: named}
 			asked := copies.CopyImageInput{OfImage: image, To: to.Repository, Tag: cmp.Or(to.Tag, from.Tag)}
-			copied, err := cli.Run(cmd, copies.CopyImage, asked)
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, copied, func(w io.Writer) error { return printCopied(w, name, copied) })
+			return cli.Show(cmd, copies.CopyImage, asked, func(w io.Writer, copied *copies.Copied) error {
+				return printCopied(w, name, copied)
+			})
 		},
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -77,7 +76,7 @@ func findPackage(ctx context.Context, data, wanted string, limit int) (*packages
 }
 
 func printMatches(w io.Writer, wanted string, found *packages.Matches) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	if len(found.Items) == 0 {
 		fmt.Fprintln(table, "no examined image has", cli.OneLine(wanted))
 	} else {

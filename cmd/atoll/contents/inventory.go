@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -58,7 +57,7 @@ func (s inventoryStatus) print(w io.Writer) error {
 	if len(s.Unexamined) == 0 {
 		return nil
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintln(table, "\n"+cli.Row("NOT EXAMINED", "IN", "REASON"))
 	for _, layer := range s.Unexamined {
 		fmt.Fprintln(table, cli.Row(layer.Digest, cli.Dash(strings.Join(layer.Repositories, ", ")), layer.Reason))

@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -88,7 +87,7 @@ func printPackages(w io.Writer, name string, listing *packages.Listing) error {
 	for i, layer := range slices.Backward(listing.Layers) {
 		numbers[layer.Digest] = i + 1
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	if len(listing.Packages) > 0 {
 		fmt.Fprintln(table, cli.Row("NAME", "VERSION", "TYPE", "LAYER", "FOUND IN"))
 		for _, p := range listing.Packages {

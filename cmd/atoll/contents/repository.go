@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -97,7 +96,7 @@ func newRepositoryShowCommand() *cobra.Command {
 			if cli.WantsJSON(cmd) {
 				return cli.PrintJSON(cmd.OutOrStdout(), r)
 			}
-			table := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+			table := cli.NewTable(cmd.OutOrStdout())
 			fmt.Fprintf(table, "repository\t%s\ntags\t%s\ncreated\t%s\nlast push\t%s\nyour rights\t%s\n",
 				r.Name, tagCount(r.Repository), date(r.Created), date(r.Pushed), strings.Join(r.Rights, ", "))
 			fmt.Fprintf(table, "kind\t%s\nvisibility\t%s\nsize\t%s\npulls\t%d\ndescription\t%s\n",

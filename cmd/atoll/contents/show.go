@@ -17,7 +17,7 @@ import (
 
 // printImage prints an image as text.
 func printImage(w io.Writer, name string, image *contents.Image) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fact := facts(table)
 	fact("image", name)
 	fact("digest", image.Digest)
@@ -109,7 +109,7 @@ func printPlatform(w io.Writer, table *tabwriter.Writer, p *contents.Platform) e
 	if err := table.Flush(); err != nil || len(p.Layers) == 0 {
 		return err
 	}
-	layers := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	layers := cli.NewTable(w)
 	fmt.Fprintln(layers, "\nLAYER\tSIZE\tMADE BY")
 	for _, layer := range p.Layers {
 		fmt.Fprintln(layers, cli.Row(shortDigest(layer.Digest), input.FormatBytes(layer.Bytes), clip(cmp.Or(layer.Command, layer.MediaType))))

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -127,7 +126,7 @@ func appendBelow(ctx context.Context, data string, rows []contents.Usage, prefix
 }
 
 func printUsage(w io.Writer, rows []contents.Usage) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintln(table, "NAME\tIMAGES\tTAGS\tSIZE\tOWN\tHISTORY\tPUSHES\tPULLS\tLAST PUSH\tLAST PULL\tQUOTA")
 	for _, u := range rows {
 		if u.Partial {

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -64,7 +63,7 @@ func fetchDays(ctx context.Context, data, prefix string) (shown usageDays, err e
 
 // printDays leaves out the days before anything was stored.
 func printDays(w io.Writer, shown usageDays) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	fmt.Fprintln(table, "DAY (UTC)\tSIZE\tCHANGE\tPULLS")
 	days := shown.Days.Days
 	first := slices.IndexFunc(days, func(day trends.Day) bool { return day.Bytes > 0 || day.Pulls > 0 })

@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -64,7 +63,7 @@ func printReports(w io.Writer, name string, reports []vulnerabilities.Report) (i
 
 func printReport(w io.Writer, r vulnerabilities.Report) error {
 	if all := slices.Concat(r.Findings, r.Suppressed); len(all) > 0 {
-		table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+		table := cli.NewTable(w)
 		header := []string{"ID", "SEVERITY", "PACKAGE", "VERSION", "FIXED IN", "LAYER", "FOUND IN"}
 		stated := slices.ContainsFunc(all, func(f vulnerabilities.Finding) bool { return f.Statement != nil })
 		if stated {

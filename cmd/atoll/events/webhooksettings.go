@@ -80,11 +80,7 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 			return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
 		}
 	}
-	for _, list := range [][]string{f.Repositories, f.Actions} {
-		for i := range list {
-			list[i] = strings.TrimSpace(list[i])
-		}
-	}
+	cli.TrimEntries(f.Repositories, f.Actions)
 	if f.Headers, err = webhooks.ParseHeaders(f.headers); err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,7 +48,7 @@ func printWebhook(w io.Writer, _ string, hook *webhooks.Webhook) error {
 	if hook.Signed {
 		format += ", signed"
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	for _, row := range [][]string{
 		{"webhook", hook.Name},
 		{"endpoint", hook.Endpoint},

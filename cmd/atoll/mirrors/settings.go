@@ -3,7 +3,6 @@ package mirrors
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -102,11 +101,7 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	}
 	f.User, f.Prefix = given(cmd, "user", f.User), given(cmd, "prefix", f.Prefix)
 	f.Delete, f.OnChange = given(cmd, "delete", f.Delete), given(cmd, "on-change", f.OnChange)
-	for _, list := range [][]string{f.Repositories, f.Tags} {
-		for i := range list {
-			list[i] = strings.TrimSpace(list[i])
-		}
-	}
+	cli.TrimEntries(f.Repositories, f.Tags)
 	if f.passwordFile != "" {
 		if f.Password, err = textfile.ReadSecret(f.passwordFile); err != nil {
 			return fmt.Errorf("--password-file: %w", err)

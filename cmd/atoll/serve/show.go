@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -64,7 +63,7 @@ What 'atoll settings' sets for the whole cluster overrides collect.* and retenti
 			}
 			shown = slices.DeleteFunc(shown, func(s settings.Shown) bool { return given && s.Source == config.Default })
 			return cli.Print(cmd, shown, func(w io.Writer) error {
-				table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+				table := cli.NewTable(w)
 				fmt.Fprintln(table, "SETTING\tFROM\tVALUE")
 				for _, s := range shown {
 					fmt.Fprintf(table, "%s\t%s\t%s\n", s.Key, cli.OneLine(s.Source), cli.Dash(s.Value))

@@ -60,9 +60,7 @@ func save[In any](cmd *cobra.Command, op api.Op[In, upstreams.Upstream], in In) 
 	if err != nil {
 		return err
 	}
-	for _, warning := range u.Warnings {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", cli.OneLine(warning))
-	}
+	cli.PrintWarnings(cmd.ErrOrStderr(), u.Warnings)
 	also := ""
 	if u.Default {
 		also = ", and by names that no repository here has"
@@ -94,9 +92,7 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 			return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
 		}
 	}
-	for i := range f.Repositories {
-		f.Repositories[i] = strings.TrimSpace(f.Repositories[i])
-	}
+	cli.TrimEntries(f.Repositories)
 	if cmd.Flags().Changed("default") {
 		f.Default = &f.isDefault
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,7 +34,7 @@ func newStatusCommand() *cobra.Command {
 }
 
 func printStatus(w io.Writer, s *vulnerabilities.Status) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	row := func(cells ...string) { fmt.Fprintln(table, cli.Row(cells...)) }
 	if s.Feed == nil {
 		row("feed", "none: load one with 'atoll advisories load'")

@@ -135,7 +135,5 @@ func printDifference(out, errs io.Writer, result *configfile.ApplyResult) {
 		}
 		fmt.Fprint(out, text)
 	}
-	for _, warning := range result.Warnings {
-		fmt.Fprintln(errs, "warning:", cli.OneLine(warning))
-	}
+	cli.PrintWarnings(errs, result.Warnings)
 }

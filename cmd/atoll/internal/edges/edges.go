@@ -7,7 +7,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -52,7 +51,7 @@ func ask[In, Out any](cmd *cobra.Command, t target, op api.Op[In, Out], in In) (
 // printTable prints rows for people, or the answer with --json.
 func printTable(cmd *cobra.Command, answer any, rows [][]string) error {
 	return cli.Print(cmd, answer, func(w io.Writer) error {
-		table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+		table := cli.NewTable(w)
 		for _, row := range rows {
 			fmt.Fprintln(table, cli.Row(row...))
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -41,7 +40,7 @@ func newListCommand() *cobra.Command {
 }
 
 func printList(w io.Writer, list *gates.GateList) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	if len(list.Gates) == 0 {
 		fmt.Fprintln(table, "no gates: 'atoll gate --help' shows how to write one")
 	} else {
@@ -154,7 +153,7 @@ first pusher, or a holder of the permission bypass-gates.`,
 }
 
 func printReport(w io.Writer, report *gates.GateReport) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	if len(report.Images) > 0 {
 		fmt.Fprintln(table, "IMAGE\tSTATE\tLAST PULLED\tWHY")
 	}

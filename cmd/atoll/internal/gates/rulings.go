@@ -34,14 +34,8 @@ func (f *rulingFlags) send(cmd *cobra.Command, kind string, op api.Op[api.Body[g
 		return errors.New("say why, with --reason")
 	}
 	ruling.Reason, ruling.TTLSeconds = f.reason, int64(math.Ceil(time.Duration(f.ttl).Seconds()))
-	answer, err := cli.Run(cmd, op, api.WithBody(ruling))
-	if err != nil {
-		return err
-	}
-	return cli.Print(cmd, answer, func(w io.Writer) error {
-		for _, warning := range answer.Warnings {
-			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", cli.OneLine(warning))
-		}
+	return cli.Show(cmd, op, api.WithBody(ruling), func(w io.Writer, answer *gates.RulingAnswer) error {
+		cli.PrintWarnings(cmd.ErrOrStderr(), answer.Warnings)
 		_, err := fmt.Fprintf(w, "added %s\n'atoll gate revoke %s' ends it\n", describeRuling(kind, &answer.Ruling), answer.ID)
 		return err
 	})

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -158,12 +158,7 @@ func (t *translation) note(about, format string, args ...any) {
 
 // oneLine makes Harbor's text fit for a comment, a terminal or a description.
 func oneLine(text string) string {
-	return strings.TrimSpace(strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return ' '
-		}
-		return r
-	}, text))
+	return strings.TrimSpace(brief.OneLine(text))
 }
 
 // maxDescription is the bound of an account's description, in bytes.

@@ -128,11 +128,8 @@ func newRemoveCommand() *cobra.Command {
 command says who could then pull them, and an operator has to confirm that.`,
 		Example: "  atoll project remove payments", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			removal, err := cli.Run(cmd, projects.RemoveProject, projects.RemoveProjectInput{Name: args[0], Confirm: confirm})
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, removal, func(w io.Writer) error {
+			in := projects.RemoveProjectInput{Name: args[0], Confirm: confirm}
+			return cli.Show(cmd, projects.RemoveProject, in, func(w io.Writer, removal *projects.ProjectRemoval) error {
 				fmt.Fprintf(w, "project %s removed, with %s and %s\n", args[0], cli.Count(len(removal.Robots), "robot"), cli.Count(len(removal.Webhooks), "webhook"))
 				return printList(w, "Its images stay, with this access:", removal.Access)
 			})

@@ -5,7 +5,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -69,7 +68,7 @@ type ShownProject struct {
 }
 
 func printProject(w io.Writer, p ShownProject) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	row := func(name, value string) {
 		if value != "" {
 			fmt.Fprintf(table, "%s\t%s\n", name, cli.OneLine(value))
@@ -152,9 +151,7 @@ func printAnswer(cmd *cobra.Command, done string, answer *projects.ProjectAnswer
 		if _, err := fmt.Fprintf(w, "project %s %s\n%s", answer.Project.Name, done, indented(answer.Changes)); err != nil {
 			return err
 		}
-		for _, warning := range answer.Warnings {
-			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", cli.OneLine(warning))
-		}
+		cli.PrintWarnings(cmd.ErrOrStderr(), answer.Warnings)
 		if !reach {
 			return nil
 		}

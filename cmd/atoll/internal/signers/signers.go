@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -47,7 +46,7 @@ func newShowCommand() *cobra.Command {
 }
 
 func printSigner(w io.Writer, s *signers.Signer) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.NewTable(w)
 	basis := map[string]string{signers.KindKey: "key", signers.KindKeyless: "trusted root", signers.KindNotation: "CA"}[s.Kind]
 	for _, fact := range [][2]string{
 		{"signer", s.Name}, {"kind", s.Kind}, {"identity", s.Identity}, {"issuer", s.Issuer}, {basis, s.Summary}, {"problem", s.Problem},
