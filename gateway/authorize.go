@@ -228,12 +228,7 @@ func (g *gateway) owner(x *exchange) string {
 
 // isPrintable reports whether text consists of visible ASCII characters.
 func isPrintable(text string) bool {
-	for i := range len(text) {
-		if text[i] <= ' ' || text[i] > '~' {
-			return false
-		}
-	}
-	return true
+	return !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
 // isOfRemovedAccount reports whether an upload is older than the account with its owner's name: then it belonged to a

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -127,9 +128,7 @@ func (c Config) withDefaults() Config {
 	if c.ProxyNotes == nil {
 		c.ProxyNotes = &proxies.Notes{}
 	}
-	if c.Redirect == "" {
-		c.Redirect = d.Redirect
-	}
+	c.Redirect = cmp.Or(c.Redirect, d.Redirect)
 	return c
 }
 

@@ -15,8 +15,7 @@ import (
 
 // entries returns the errors of the response body: one, or one for each blob or manifest that a manifest lacks.
 func (x *exchange) entries(row errcode.Reply, err error) []errcode.Entry {
-	var missing *metadata.ReferenceUnknownError
-	if errors.As(err, &missing) {
+	if missing, ok := errors.AsType[*metadata.ReferenceUnknownError](err); ok {
 		var entries []errcode.Entry
 		for _, digest := range missing.Digests {
 			entries = append(entries, errcode.Entry{Code: row.Code, Message: row.Message, Detail: map[string]string{"digest": digest}})
@@ -85,8 +84,7 @@ func (x *exchange) replyError(err error) error {
 	if row.Status == http.StatusUnauthorized {
 		header.Set("Cache-Control", "no-store")
 	}
-	var told *refusal.Refusal
-	if errors.As(err, &told) && told.RetryAfter > 0 {
+	if told, ok := errors.AsType[*refusal.Refusal](err); ok && told.RetryAfter > 0 {
 		row.RetryAfter = told.RetryAfter
 	}
 	if row.RetryAfter > 0 {

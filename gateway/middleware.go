@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"runtime/debug"
 	"slices"
@@ -165,11 +166,7 @@ func (g *gateway) dispatch(ctx context.Context, x *exchange) error {
 	}
 	handle, found := handlers[x.r.Method]
 	if !found {
-		methods := make([]string, 0, len(handlers))
-		for method := range handlers {
-			methods = append(methods, method)
-		}
-		slices.Sort(methods)
+		methods := slices.Sorted(maps.Keys(handlers))
 		x.w.Header().Set("Allow", strings.Join(methods, ", "))
 		return refusal.ErrMethod
 	}

@@ -223,8 +223,7 @@ func (x *exchange) outOfOrder(size uint64) error {
 
 // explainSize adds the upload's size to the response if another writer won, so that the client can continue from there.
 func (g *gateway) explainSize(x *exchange, err error) error {
-	var conflict *metadata.UploadSizeError
-	if errors.As(err, &conflict) && x.operation == opUpload {
+	if conflict, ok := errors.AsType[*metadata.UploadSizeError](err); ok && x.operation == opUpload {
 		x.setUpload(x.reference, conflict.Size)
 		if conflict.Size == 0 {
 			x.w.Header().Del("Range")

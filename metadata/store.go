@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,9 +104,7 @@ func NewStore(m *Machine, log Log, cfg StoreConfig) *Store {
 		{&cfg.ChangeAge, 7 * 24 * time.Hour},
 		{&cfg.ExpireInterval, time.Minute},
 	} {
-		if *d.field == 0 {
-			*d.field = d.preset
-		}
+		*d.field = cmp.Or(*d.field, d.preset)
 	}
 	return &Store{machine: m, log: log, cfg: cfg}
 }

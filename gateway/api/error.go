@@ -114,8 +114,7 @@ var known = []struct {
 
 // ErrorOf returns how the API answers an error; nil for one that no caller should see.
 func ErrorOf(err error) *Error {
-	var own *Error
-	if errors.As(err, &own) {
+	if own, ok := errors.AsType[*Error](err); ok {
 		return own
 	}
 	var says Known

@@ -1,6 +1,7 @@
 package certificate
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/tls"
@@ -71,9 +72,7 @@ type ACME struct {
 
 // NewACME returns an ACME that has no certificate until it has read the records.
 func NewACME(cfg ACMEConfig, records ACMERecords) *ACME {
-	if cfg.Directory == "" {
-		cfg.Directory = acme.LetsEncryptURL
-	}
+	cfg.Directory = cmp.Or(cfg.Directory, acme.LetsEncryptURL)
 	return &ACME{
 		cfg: cfg, records: records, interval: follow.Interval, now: time.Now,
 		answers: make(chan struct{}, maxChallengeAnswers),

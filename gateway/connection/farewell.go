@@ -110,10 +110,7 @@ func (f *Farewell) Wait(ctx context.Context, quiet time.Duration, last time.Time
 // the kernel first stops starting new ones, and the pending ones are served.
 func (f *Farewell) stopAccepting(ctx context.Context) {
 	if l, ok := f.listener.(*boundListener); ok && l.ignoreNew() == nil {
-		select {
-		case <-time.After(handshakeTime):
-		case <-ctx.Done():
-		}
+		_ = loop.Sleep(ctx, handshakeTime) // The listener is closed either way.
 	}
 	_ = f.listener.Close() // nobody could do more about it
 }

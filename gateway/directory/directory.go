@@ -2,6 +2,7 @@
 package directory
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -99,9 +100,7 @@ func New(cfg Config) (*Directory, error) {
 		field  *string
 		preset string
 	}{{&cfg.UserAttribute, "uid"}, {&cfg.GroupAttribute, "cn"}, {&cfg.GroupFilter, defaultGroupFilter}} {
-		if *d.field == "" {
-			*d.field = d.preset
-		}
+		*d.field = cmp.Or(*d.field, d.preset)
 	}
 	if len(cfg.Servers) == 0 {
 		return nil, errors.New("no server given")

@@ -94,12 +94,7 @@ func parseETags(header http.Header, name string) (anything bool, tags []entityTa
 
 // isETagText reports whether text may stand inside an entity tag's quotes.
 func isETagText(text string) bool {
-	for _, c := range []byte(text) {
-		if c <= ' ' || c == 0x7f {
-			return false
-		}
-	}
-	return true
+	return !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f })
 }
 
 // MatchesETag reports whether an If-None-Match header lists the entity tag (RFC 9110 section 13.1.2).

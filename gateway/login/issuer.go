@@ -1,6 +1,7 @@
 package login
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
@@ -134,12 +135,8 @@ func newIssuer(cfg Issuer, loginLife time.Duration, log zerolog.Logger, now func
 	if err != nil {
 		panic(err) // unreachable: the size is positive
 	}
-	if cfg.UsernameClaim == "" {
-		cfg.UsernameClaim = "sub"
-	}
-	if cfg.Scopes == "" {
-		cfg.Scopes = defaultScopes
-	}
+	cfg.UsernameClaim = cmp.Or(cfg.UsernameClaim, "sub")
+	cfg.Scopes = cmp.Or(cfg.Scopes, defaultScopes)
 	if address, err := url.Parse(cfg.URL); cfg.Name == "" && err == nil {
 		cfg.Name = address.Host
 	}

@@ -203,9 +203,7 @@ type Logins struct {
 // New returns the authentication for a configuration. logins are the metrics of password checks, failed those of
 // throttled logins.
 func New(cfg AuthConfig, logins, failed limit.Metrics, now func() time.Time) *Logins {
-	if cfg.Service == "" {
-		cfg.Service = "atoll"
-	}
+	cfg.Service = cmp.Or(cfg.Service, "atoll")
 	if cfg.TokenLife <= 0 {
 		cfg.TokenLife = defaultTokenLife
 	}

@@ -265,10 +265,5 @@ func parseNode(text string) netip.Addr {
 
 // IsTrusted reports whether an address is in one of the trusted networks.
 func IsTrusted(address netip.Addr, trusted []netip.Prefix) bool {
-	for _, prefix := range trusted {
-		if address.IsValid() && prefix.Contains(address.WithZone("")) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(trusted, func(prefix netip.Prefix) bool { return prefix.Contains(address.WithZone("")) })
 }

@@ -143,8 +143,7 @@ func (p *Pages) showProjectWith(w http.ResponseWriter, r *http.Request, name str
 
 // codeOf returns the code of an error of the API; empty for others, and for none.
 func codeOf(err error) string {
-	var refused *api.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*api.Error](err); ok {
 		return refused.Code
 	}
 	return ""

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"encoding/base64"
 	"net/http"
 	"net/url"
@@ -112,9 +113,7 @@ func browser(agent string) string {
 	for _, known := range []string{"Edg", "OPR", "Firefox", "Chrome", "Safari"} { // each of these names those after it, too
 		if strings.Contains(agent, known+"/") {
 			name = map[string]string{"Edg": "Edge", "OPR": "Opera"}[known]
-			if name == "" {
-				name = known
-			}
+			name = cmp.Or(name, known)
 			break
 		}
 	}

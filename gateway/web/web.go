@@ -4,6 +4,7 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
 	"html/template"
 	"io/fs"
@@ -193,9 +194,7 @@ func (p *Pages) fail(w http.ResponseWriter, r *http.Request, err error) {
 		return
 	}
 	title := map[int]string{http.StatusNotFound: "Not found", http.StatusForbidden: "Not allowed"}[status]
-	if title == "" {
-		title = "Something went wrong"
-	}
+	title = cmp.Or(title, "Something went wrong")
 	p.show(w, r, status, "fault", view{Title: title, Fault: wording.Sentence(err.Error())})
 }
 

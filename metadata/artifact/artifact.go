@@ -5,6 +5,7 @@
 package artifact
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -66,9 +67,7 @@ func KindOf(record *proto.Manifest) Kind { return FromRecord(record).Kind() }
 // Kind returns what the manifest is. An index without a type is what its entries say they are, or else an image.
 func (m *Manifest) Kind() Kind {
 	own := m.ArtifactType
-	if own == "" {
-		own = m.Config.MediaType
-	}
+	own = cmp.Or(own, m.Config.MediaType)
 	if kind := kindOfType(own, m.Annotations); kind != Files && kind != Image {
 		return kind
 	}

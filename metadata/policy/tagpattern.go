@@ -50,12 +50,7 @@ func (p tagPattern) matches(tag string) bool {
 }
 
 func matchesAnyTag(patterns []tagPattern, tag string) bool {
-	for _, pattern := range patterns {
-		if pattern.matches(tag) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(patterns, func(pattern tagPattern) bool { return pattern.matches(tag) })
 }
 
 func parseTagPattern(text string) (tagPattern, error) {

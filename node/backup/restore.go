@@ -167,9 +167,7 @@ func (r *restore) do(ctx context.Context, method, path string, header http.Heade
 	if err != nil {
 		return nil, nil, err
 	}
-	for key, values := range header {
-		request.Header[key] = values
-	}
+	maps.Copy(request.Header, header)
 	request.Header.Set(access.RestoreHeader, "true")
 	if sized, ok := body.(sizedReader); ok {
 		if request.ContentLength = sized.size; sized.size == 0 {

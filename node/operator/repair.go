@@ -87,8 +87,7 @@ func decodeRepairChange(query url.Values) (change RepairChange, err error) {
 			change.BytesPerSecond = &number
 		case "concurrency":
 			number, err = strconv.ParseUint(text, 10, 32)
-			concurrency := uint32(number)
-			change.Concurrency = &concurrency
+			change.Concurrency = new(uint32(number))
 		case "rebalance-paused":
 			flag, err = strconv.ParseBool(text)
 			change.RebalancePaused = &flag

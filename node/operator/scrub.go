@@ -85,8 +85,7 @@ func scrubPass(p *atoll.ScrubPass) *ScrubPass {
 	}
 	pass := &ScrubPass{Started: time.UnixMilli(p.StartedUnixMs), Shards: p.Shards, Bytes: p.Bytes, Damaged: p.Damaged, Missing: p.Missing}
 	if p.EndedUnixMs != 0 {
-		ended := time.UnixMilli(p.EndedUnixMs)
-		pass.Ended = &ended
+		pass.Ended = new(time.UnixMilli(p.EndedUnixMs))
 	}
 	return pass
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -150,7 +151,7 @@ func (r *Recovery) judgeRecover(s *Survey, answers map[string]*atoll.IdentifyRes
 		problem("this node has never been a member of a cluster: it has nothing to recover")
 		return
 	}
-	for _, address := range sortedAddresses(answers) {
+	for _, address := range slices.Sorted(maps.Keys(answers)) {
 		answer := answers[address]
 		switch {
 		case answer.ClusterId == s.Cluster:
@@ -175,7 +176,7 @@ func (r *Recovery) judgeRejoin(s *Survey, answers map[string]*atoll.IdentifyResp
 		problem("this node has never been a member of a cluster: just start it")
 		return
 	}
-	for _, address := range sortedAddresses(answers) {
+	for _, address := range slices.Sorted(maps.Keys(answers)) {
 		answer := answers[address]
 		switch {
 		case answer.ClusterId == s.Cluster && len(answer.Recoveries) > 0:
@@ -222,15 +223,6 @@ func (r *Recovery) recoveredCluster(answer *atoll.IdentifyResponse) *RecoveredCl
 	}
 	recovered.LastTerm, recovered.LastIndex = parting.LastTerm, parting.LastIndex
 	return recovered
-}
-
-func sortedAddresses(answers map[string]*atoll.IdentifyResponse) []string {
-	var addresses []string
-	for address := range answers {
-		addresses = append(addresses, address)
-	}
-	slices.Sort(addresses)
-	return addresses
 }
 
 // Refusal returns the problems as an error; nil if there are none.

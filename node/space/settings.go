@@ -68,8 +68,7 @@ func age(name string, ms **int64, inForce time.Duration, about string) field {
 			return nil
 		}
 		read, err := policy.ParseAge(text)
-		value := read.Milliseconds()
-		*ms = &value
+		*ms = new(read.Milliseconds())
 		return err
 	}}
 }

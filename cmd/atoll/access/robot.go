@@ -99,8 +99,7 @@ on every node.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			rotation := &node.Rotation{Keep: time.Duration(keep), Secret: secret.Secret}
 			if cmd.Flags().Changed("ttl") {
-				counts := time.Duration(ttl)
-				rotation.TTL = &counts
+				rotation.TTL = new(time.Duration(ttl))
 			}
 			answer, err := changeAccount(cmd, args[0], node.AccountChange{Kind: node.KindRobot, Rotate: rotation})
 			if err != nil {

@@ -2,6 +2,7 @@
 package benchmark
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -196,9 +197,7 @@ func (f *benchFlags) complete(workload string) (err error) {
 		if registry.User == "" {
 			registry.User, registry.Password = f.user, password
 		}
-		if registry.Before == "" {
-			registry.Before = f.before
-		}
+		registry.Before = cmp.Or(registry.Before, f.before)
 	}
 	return nil
 }

@@ -66,8 +66,7 @@ func send[T any](ctx context.Context, data string, request api.Request) (*T, err
 		answer := new(T)
 		return answer, request.Send(ctx, remote.Sender(where), answer)
 	})
-	var refused *api.Error
-	if errors.As(err, &refused) && refused.Status < http.StatusInternalServerError && refused.Status != http.StatusUnauthorized {
+	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Status < http.StatusInternalServerError && refused.Status != http.StatusUnauthorized {
 		return nil, refused // It says all, whoever was asked.
 	}
 	return answer, err

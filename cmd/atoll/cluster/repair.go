@@ -34,8 +34,7 @@ until they are changed again.`,
 				if err != nil {
 					return fmt.Errorf("--rate: %q is not %s", rate, input.Bytes.Allowed())
 				}
-				perSecond := uint64(bytes)
-				change.BytesPerSecond = &perSecond
+				change.BytesPerSecond = new(uint64(bytes))
 			}
 			if cmd.Flags().Changed("concurrency") {
 				change.Concurrency = &concurrency

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -68,12 +69,7 @@ func scrub(ctx context.Context, data string, now bool) ([]node.Scrub, error) {
 }
 
 func isScrubbing(scrubs []node.Scrub) bool {
-	for _, s := range scrubs {
-		if s.Running {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(scrubs, func(s node.Scrub) bool { return s.Running })
 }
 
 // verdictOf returns an error if a scrub found damage or could not run.

@@ -1,6 +1,7 @@
 package contents
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -67,9 +68,7 @@ func (c *Contents) compareImages(ctx context.Context, in *CompareImagesInput) (*
 		return nil, err
 	}
 	defer end()
-	if in.FromRepository == "" {
-		in.FromRepository = in.Repository
-	}
+	in.FromRepository = cmp.Or(in.FromRepository, in.Repository)
 	from, err := c.image(ctx, in.FromRepository, in.From)
 	if err != nil {
 		return nil, err
@@ -121,9 +120,7 @@ func comparePlatforms(from, to *Platform) PlatformDifference {
 		Name: to.Name, From: from.Digest, To: to.Digest, FromBytes: from.Bytes, ToBytes: to.Bytes,
 		Common: []Layer{}, Removed: []Layer{}, Added: []Layer{}, Config: compareConfigs(from.Config, to.Config), Problem: from.Problem,
 	}
-	if d.Problem == "" {
-		d.Problem = to.Problem
-	}
+	d.Problem = cmp.Or(d.Problem, to.Problem)
 	before := digestsOf(from.Layers)
 	for _, layer := range to.Layers {
 		if before[layer.Digest] {

@@ -1,6 +1,7 @@
 package packages
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -128,8 +129,5 @@ func ChoosePlatform(platforms []Platform, wanted string) (Platform, error) {
 
 // Label returns the platform's name, or its digest if it has none.
 func (p Platform) Label() string {
-	if p.Name == "" {
-		return p.Digest
-	}
-	return p.Name
+	return cmp.Or(p.Name, p.Digest)
 }

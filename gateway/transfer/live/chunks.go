@@ -2,6 +2,7 @@ package live
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,9 +26,7 @@ const firstChunkBytes, leastChunkBytes = 16 << 20, 256 << 10
 func (r *Registry) putInChunks(ctx context.Context, repository string, blob transfer.Blob) error {
 	ctx = auth.AppendScopesForHost(ctx, r.base.Host, auth.ScopeRepository(repository, auth.ActionPull, auth.ActionPush))
 	size := r.chunkBytes.Load()
-	if size == 0 {
-		size = firstChunkBytes
-	}
+	size = cmp.Or(size, firstChunkBytes)
 	for size >= blob.Size && size > leastChunkBytes { // That much was refused.
 		size /= 2
 	}

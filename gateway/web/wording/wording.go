@@ -97,10 +97,7 @@ func kindWord(kind string) string {
 	word := map[string]string{
 		"image": "Image", "chart": "Helm chart", "model": "Model", "sbom": "SBOM", "files": "Files", "signature": "Signature", "attestation": "Attestation",
 	}[kind]
-	if word == "" {
-		return "Other"
-	}
-	return word
+	return cmp.Or(word, "Other")
 }
 
 // percent is a share of a whole, from 0 to 100.

@@ -96,8 +96,7 @@ func (o *Access) Policy(ctx context.Context) (*Policy, error) {
 	}
 	answer := &Policy{Revision: current.Revision, Text: string(textOf(current))}
 	if current.UpdatedUnixMs != 0 {
-		updated := time.UnixMilli(current.UpdatedUnixMs)
-		answer.Updated = &updated
+		answer.Updated = new(time.UnixMilli(current.UpdatedUnixMs))
 	}
 	return answer, nil
 }

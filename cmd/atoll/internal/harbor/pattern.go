@@ -1,6 +1,7 @@
 package harbor
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,9 +32,7 @@ const plainElement = `([\w.*?-]|\[\^?([\w.](-[\w.])?)+\])+`
 
 // parsePattern returns nil for a pattern of which it is not certain what Harbor makes of it.
 func parsePattern(text string) *pattern {
-	if text == "" {
-		text = "**"
-	}
+	text = cmp.Or(text, "**")
 	alternatives := expand(text)
 	if alternatives == nil || strings.Contains(text, `\`) || hasQuirks(text) || hidesShorter(alternatives) {
 		return nil

@@ -1,6 +1,7 @@
 package projects
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -68,9 +69,7 @@ func printRules(cmd *cobra.Command, name string) error {
 	if p.Revision == 0 {
 		return fmt.Errorf("only the members of project %s and operators see its rules", name)
 	}
-	if p.Rules == "" {
-		p.Rules = noRules
-	}
+	p.Rules = cmp.Or(p.Rules, noRules)
 	return cli.Print(cmd, map[string]string{"rules": p.Rules}, func(w io.Writer) error {
 		_, err := io.WriteString(w, p.Rules)
 		return err
