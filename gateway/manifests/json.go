@@ -70,9 +70,13 @@ func (s *scanner) fail(problem string) error {
 // token returns the next token. Names are kept to find duplicates, so their number must be limited.
 func (s *scanner) token() (json.Token, error) {
 	if s.tokens++; s.tokens > MaxTokens {
-		return nil, fmt.Errorf("more than %d names, values and brackets", MaxTokens)
+		return nil, s.fail(fmt.Sprintf("more than %d names, values and brackets", MaxTokens))
 	}
-	return s.decoder.Token()
+	token, err := s.decoder.Token()
+	if err != nil {
+		return nil, s.fail(err.Error())
+	}
+	return token, nil
 }
 
 // within runs read with a name appended to the path.
@@ -89,7 +93,7 @@ func (s *scanner) within(name string, read func() error) error {
 func (s *scanner) object(seen map[string]struct{}, known map[string]func() error) error {
 	token, err := s.token()
 	if err != nil {
-		return s.fail(err.Error())
+		return err
 	}
 	if token != json.Delim('{') {
 		return s.fail("not an object")
@@ -102,7 +106,7 @@ func (s *scanner) members(seen map[string]struct{}, known map[string]func() erro
 	for {
 		token, err := s.token()
 		if err != nil {
-			return s.fail(err.Error())
+			return err
 		}
 		if token == json.Delim('}') {
 			return nil
@@ -146,7 +150,7 @@ func (s *scanner) skip() error {
 func (s *scanner) anything(there *bool) error {
 	token, err := s.token()
 	if err != nil {
-		return s.fail(err.Error())
+		return err
 	}
 	*there = token != nil
 	switch token {
@@ -165,17 +169,15 @@ func (s *scanner) elements(read func() error) error {
 			return err
 		}
 	}
-	if _, err := s.token(); err != nil {
-		return s.fail(err.Error())
-	}
-	return nil
+	_, err := s.token() // the closing bracket
+	return err
 }
 
 // text reads a string; null counts as empty.
 func (s *scanner) text(into *string) error {
 	token, err := s.token()
 	if err != nil {
-		return s.fail(err.Error())
+		return err
 	}
 	switch value := token.(type) {
 	case string:
@@ -200,11 +202,8 @@ func (s *scanner) mediaType(into *string) error {
 // integer reads an integer; null counts as 0.
 func (s *scanner) integer(into *int64) error {
 	token, err := s.token()
-	if err != nil {
-		return s.fail(err.Error())
-	}
-	if token == nil {
-		return nil
+	if err != nil || token == nil {
+		return err
 	}
 	number, ok := token.(json.Number)
 	if !ok {
@@ -221,11 +220,8 @@ func (s *scanner) integer(into *int64) error {
 // strings reads an object of strings; null counts as none, and within it as the empty string.
 func (s *scanner) strings(into *map[string]string) error {
 	token, err := s.token()
-	if err != nil {
-		return s.fail(err.Error())
-	}
-	if token == nil {
-		return nil
+	if err != nil || token == nil {
+		return err
 	}
 	if token != json.Delim('{') {
 		return s.fail("not an object")
@@ -234,7 +230,7 @@ func (s *scanner) strings(into *map[string]string) error {
 	for s.decoder.More() {
 		token, err := s.token()
 		if err != nil {
-			return s.fail(err.Error())
+			return err
 		}
 		name, _ := token.(string) // valid JSON has nothing else here
 		if _, twice := (*into)[name]; twice {
@@ -242,7 +238,7 @@ func (s *scanner) strings(into *map[string]string) error {
 		}
 		token, err = s.token()
 		if err != nil {
-			return s.fail(err.Error())
+			return err
 		}
 		value, ok := token.(string)
 		if !ok && token != nil {
@@ -250,20 +246,15 @@ func (s *scanner) strings(into *map[string]string) error {
 		}
 		(*into)[name] = value
 	}
-	if _, err := s.token(); err != nil {
-		return s.fail(err.Error())
-	}
-	return nil
+	_, err = s.token() // the closing brace
+	return err
 }
 
 // descriptors reads an array of descriptors; null counts as empty.
 func (s *scanner) descriptors(into *[]parsedDescriptor) error {
 	token, err := s.token()
-	if err != nil {
-		return s.fail(err.Error())
-	}
-	if token == nil {
-		return nil
+	if err != nil || token == nil {
+		return err
 	}
 	if token != json.Delim('[') {
 		return s.fail("not an array")
@@ -272,7 +263,7 @@ func (s *scanner) descriptors(into *[]parsedDescriptor) error {
 	return s.elements(func() error {
 		token, err := s.token()
 		if err != nil {
-			return s.fail(err.Error())
+			return err
 		}
 		if token != json.Delim('{') {
 			return s.fail("not an object")
@@ -288,11 +279,8 @@ func (s *scanner) descriptors(into *[]parsedDescriptor) error {
 // optionalDescriptor reads a descriptor; null counts as none.
 func (s *scanner) optionalDescriptor(into **parsedDescriptor) error {
 	token, err := s.token()
-	if err != nil {
-		return s.fail(err.Error())
-	}
-	if token == nil {
-		return nil
+	if err != nil || token == nil {
+		return err
 	}
 	if token != json.Delim('{') {
 		return s.fail("not an object")
@@ -326,11 +314,8 @@ func (s *scanner) descriptor(d *parsedDescriptor) error {
 // urls reads an array of strings and reports whether it has any.
 func (s *scanner) urls(any *bool) error {
 	token, err := s.token()
-	if err != nil {
-		return s.fail(err.Error())
-	}
-	if token == nil {
-		return nil
+	if err != nil || token == nil {
+		return err
 	}
 	if token != json.Delim('[') {
 		return s.fail("not an array")
