@@ -152,13 +152,11 @@ func (c *commandTx) deleteProject(command *proto.DeleteProject) error {
 
 // deleteRobotsOf deletes a project's robots, so that none gets into a later project of that name. It returns their names.
 func (c *commandTx) deleteRobotsOf(project string) (names []string, _ error) {
-	err := c.scan(bucketAccounts, span{}, func(name, value []byte) error {
-		var account proto.Account
-		err := decode(bucketAccounts, name, value, &account)
+	err := scanRecords(c.view, bucketAccounts, span{}, func(_ []byte, account *proto.Account) error {
 		if account.GetProject() == project {
 			names = append(names, account.GetName())
 		}
-		return err
+		return nil
 	})
 	for _, name := range names {
 		err = cmp.Or(err, c.dropAccount(name))

@@ -66,8 +66,7 @@ func KindOf(record *proto.Manifest) Kind { return FromRecord(record).Kind() }
 
 // Kind returns what the manifest is. An index without a type is what its entries say they are, or else an image.
 func (m *Manifest) Kind() Kind {
-	own := m.ArtifactType
-	own = cmp.Or(own, m.Config.MediaType)
+	own := cmp.Or(m.ArtifactType, m.Config.MediaType)
 	if kind := kindOfType(own, m.Annotations); kind != Files && kind != Image {
 		return kind
 	}

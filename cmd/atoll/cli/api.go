@@ -66,7 +66,8 @@ func send[T any](ctx context.Context, data string, request api.Request) (*T, err
 		answer := new(T)
 		return answer, request.Send(ctx, remote.Sender(where), answer)
 	})
-	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Status < http.StatusInternalServerError && refused.Status != http.StatusUnauthorized {
+	refused, ok := errors.AsType[*api.Error](err)
+	if ok && refused.Status < http.StatusInternalServerError && refused.Status != http.StatusUnauthorized {
 		return nil, refused // It says all, whoever was asked.
 	}
 	return answer, err

@@ -118,9 +118,9 @@ func runnable(image *Image) []Platform {
 func comparePlatforms(from, to *Platform) PlatformDifference {
 	d := PlatformDifference{
 		Name: to.Name, From: from.Digest, To: to.Digest, FromBytes: from.Bytes, ToBytes: to.Bytes,
-		Common: []Layer{}, Removed: []Layer{}, Added: []Layer{}, Config: compareConfigs(from.Config, to.Config), Problem: from.Problem,
+		Common: []Layer{}, Removed: []Layer{}, Added: []Layer{}, Config: compareConfigs(from.Config, to.Config),
+		Problem: cmp.Or(from.Problem, to.Problem),
 	}
-	d.Problem = cmp.Or(d.Problem, to.Problem)
 	before := digestsOf(from.Layers)
 	for _, layer := range to.Layers {
 		if before[layer.Digest] {

@@ -49,12 +49,11 @@ func rulingOf(r *proto.Ruling) *Ruling {
 	if r == nil {
 		return nil
 	}
-	ruling := &Ruling{
+	return &Ruling{
 		ID: r.GetId(), Ban: r.GetBan(), Repositories: r.GetRepositories(), Digest: r.GetDigest(), Parts: len(r.GetParts()), Vulnerability: r.GetVulnerability(),
 		Project: r.GetProject(), Reason: r.GetReason(), Author: r.GetAuthor(), Created: time.UnixMilli(r.GetCreatedUnixMs()).UTC(),
+		Until: api.OptionalTime(r.GetUntilUnixMs()),
 	}
-	ruling.Until = api.OptionalTime(r.GetUntilUnixMs())
-	return ruling
 }
 
 // NewRuling asks for a ban or an exception.

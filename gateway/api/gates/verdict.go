@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
@@ -70,7 +69,9 @@ func (v *GateVerdict) Fill(c *gate.Case, gates []*policy.Gate, verdict *gate.Ver
 	if v.Served = v.Ban == nil; v.Ban != nil {
 		v.State = StateBanned
 	}
-	v.Admitted = api.OptionalTime(c.Admission.GetAdmittedUnixMs())
+	if at := c.Admission.GetAdmittedUnixMs(); at != 0 {
+		v.Admitted = new(time.UnixMilli(at).UTC())
+	}
 	for _, examination := range c.Admission.GetExaminations() {
 		v.Feed = examination.GetFeed()
 	}

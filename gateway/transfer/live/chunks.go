@@ -25,8 +25,7 @@ const firstChunkBytes, leastChunkBytes = 16 << 20, 256 << 10
 // putInChunks uploads a blob, and remembers which size of chunks works.
 func (r *Registry) putInChunks(ctx context.Context, repository string, blob transfer.Blob) error {
 	ctx = auth.AppendScopesForHost(ctx, r.base.Host, auth.ScopeRepository(repository, auth.ActionPull, auth.ActionPush))
-	size := r.chunkBytes.Load()
-	size = cmp.Or(size, firstChunkBytes)
+	size := cmp.Or(r.chunkBytes.Load(), firstChunkBytes)
 	for size >= blob.Size && size > leastChunkBytes { // That much was refused.
 		size /= 2
 	}
