@@ -186,7 +186,7 @@ func (n *testNode) kill() {
 	n.stop()
 	n.life.end()
 	n.running.Wait()
-	time.Sleep(time.Nanosecond) // In virtual time this empties Raft's queues, whose futures it would never answer.
+	time.Sleep(queueDrainTime)
 	_ = n.raft.Shutdown().Error()
 	n.network.close()
 	n.localReads.close()

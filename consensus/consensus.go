@@ -257,6 +257,10 @@ func (r *Replica) Run(ctx context.Context) error {
 	}
 }
 
+// queueDrainTime lets Raft empty its queues before it shuts down. It never answers what is left there, so a goroutine would wait
+// for ever. That is harmless when the process ends, but fails a test in virtual time, where any pause is long enough.
+const queueDrainTime = time.Millisecond
+
 // Close hands over leadership if this node leads, ends Raft and closes the log. If ctx ends first, because the disk hangs, the log
 // stays open and the process should end. Close may be called more than once. The network must stay open until it returns.
 func (r *Replica) Close(ctx context.Context) error {
@@ -272,6 +276,7 @@ func (r *Replica) Close(ctx context.Context) error {
 	stopped := make(chan struct{})
 	go func() { // ends with Raft; waited for below unless the disk hangs
 		defer close(stopped)
+		time.Sleep(queueDrainTime)
 		ended := r.raft.Shutdown()
 		_ = r.streams.Close() // ends what waits for the network
 		_ = ended.Error()     // it has none

@@ -351,7 +351,7 @@ func TestFailedWriteNeverReturns(t *testing.T) {
 func faulty(id string, f *faultyLog) func(cfg *Config) {
 	return func(cfg *Config) {
 		if cfg.NodeID == id {
-			cfg.LogWriteTimeout = 3 * time.Second // longer than a busy machine makes a sound disk wait
+			cfg.LogWriteTimeout = 3 * time.Second
 			cfg.wrapLog = func(d diskLog) diskLog { f.diskLog = d; return f }
 		}
 	}

@@ -133,7 +133,7 @@ func testLeaderKilledUnderLoad(t *testing.T) {
 		leader := c.leader()
 		waittest.For(t, testTimeout, "some load", func() bool { return survivor.applied.index() > leader.applied.index()/2 })
 		if leader == survivor {
-			// The library gives a handover one election timeout, which a busy machine can miss.
+			// The library gives a handover one election timeout, which it can miss under load.
 			waittest.For(t, testTimeout, "the survivor hands over", func() bool { return !leader.IsLeader() || leader.TransferLeadership(c.ctx()) == nil })
 			continue
 		}

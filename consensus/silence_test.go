@@ -46,7 +46,7 @@ func testShorterTimeoutWakesAFollower(t *testing.T) {
 	form(t, 1, func(cfg *Config) { cfg.HeartbeatTimeout, cfg.ElectionTimeout = time.Hour, time.Hour }).leader()
 }
 
-// A busy machine may delay any one election, and the library's own timers may be early by chance. So three of several must be on time.
+// The library's own timers may be early by chance. So three of several must be on time.
 func TestElectionBeginsAfterOneTimeout(t *testing.T) {
 	nettest.Run(t, testElectionBeginsAfterOneTimeout)
 }
