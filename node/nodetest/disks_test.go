@@ -36,10 +36,13 @@ func killDisk(t *testing.T, mount string) {
 	}
 }
 
-// fillDisks pushes so many blobs that each disk has shards of some. It requires virtual time.
+// passHeartbeats is for virtual time. A restarted node is ready before the others have heard of it, and gets no shards until then.
+func passHeartbeats() { time.Sleep(3 * time.Second) }
+
+// fillDisks pushes so many blobs that each disk has shards of some.
 func fillDisks(t *testing.T, c *Cluster, seed uint64) {
 	t.Helper()
-	time.Sleep(3 * time.Second) // After a restart a node gets no shards until the others have had a heartbeat from it.
+	passHeartbeats()
 	push(t, c, "app", fmt.Sprint("v", seed), seed, c.Members...)
 	for i := range uint64(20) {
 		if _, err := c.PushBlob("app", Bytes(seed+i, 150<<10), c.Members...); err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -95,9 +96,10 @@ func (c *Cluster) forgetSince(first int) {
 // TestDisksFillUp fills one disk to its reserve, which no client notices, and then
 // all: pushes are refused, pulls and deletes go on, and what deletes free is used
 // again without a restart.
-func TestDisksFillUp(t *testing.T) {
+func TestDisksFillUp(t *testing.T) { nettest.Run(t, testDisksFillUp) }
+
+func testDisksFillUp(t *testing.T) {
 	needtest.Slow(t, "fills disks")
-	t.Parallel()
 	const layer = 4 << 20
 	small := onSmallDisks(t)
 	c := Start(t, 3, small, quickExpiry, withoutHistory, func(cfg *node.Config) { cfg.Collect.Grace = 20 * time.Second }) // A push must not take longer.
@@ -109,6 +111,7 @@ func TestDisksFillUp(t *testing.T) {
 	for _, m := range c.Members {
 		m.WaitReady()
 	}
+	passHeartbeats()
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
 	n1.leave(20 << 20)
 	n2.leave(56 << 20)
@@ -117,6 +120,7 @@ func TestDisksFillUp(t *testing.T) {
 		if _, err := c.PushImage("app", fmt.Sprint("one", i), [][]byte{Bytes(i, layer)}, c.Members...); err != nil || i == 50 {
 			t.Fatalf("push %d while n1 fills up: %v", i, err)
 		}
+		time.Sleep(250 * time.Millisecond) // Otherwise all disks fill up between two heartbeats.
 	}
 	c.Eventually(FormTimeout, "the other nodes know that n1 is full", func() error {
 		status, err := n2.Status()
