@@ -220,44 +220,7 @@ func interposed(t *testing.T, m *Member, before func(path string)) (folder strin
 // A blob, or a large manifest, that one of its repositories drops between the
 // metadata and its turn is in the backup: another repository has it still.
 func TestBackupWhileARepositoryDropsABlob(t *testing.T) {
-	needtest.Slow(t, "TestRestoreOfARottenBackup makes a backup, too")
-	t.Parallel()
-	c := Start(t, 3)
-	m, shared := c.Members[0], Bytes(1, 50_000)
-	image, err := c.PushImage("a/tmp", "v1", [][]byte{shared}, c.Members...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.PushImage("z/prod", "v1", [][]byte{shared}, c.Members...); err != nil {
-		t.Fatal(err)
-	}
-	large := fmt.Sprintf(`{"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[],"annotations":{"a":%q}}`, strings.Repeat("x", 200<<10))
-	for _, repository := range []string{"a/tmp", "z/prod"} {
-		c.putManifest(t, repository, "large", "application/vnd.oci.image.index.v1+json", large)
-	}
-	drop := sync.OnceFunc(func() {
-		for _, path := range []string{"manifests/" + image, "manifests/" + Digest([]byte(large)), "blobs/" + Digest(shared)} {
-			if _, _, err := m.expect(http.StatusAccepted, "DELETE", "/v2/a/tmp/"+path, nil); err != nil {
-				t.Error(err)
-			}
-		}
-	})
-	folder := interposed(t, m, func(path string) {
-		if path != "/backup" { // The metadata is there by now.
-			drop()
-		}
-	})
-	to := filepath.Join(t.TempDir(), "backup")
-	summary, err := node.Backup(t.Context(), folder, to, true, false)
-	if err != nil || summary.FaultCount+summary.Deleted > 0 {
-		t.Errorf("backup: %+v %v", summary, err)
-	}
-	for _, content := range [][]byte{shared, []byte(large)} {
-		hex := strings.TrimPrefix(Digest(content), "sha256:")
-		if copied, err := os.ReadFile(filepath.Join(to, "blobs", "sha256", hex[:2], hex)); err != nil || !bytes.Equal(copied, content) {
-			t.Errorf("blob %s in the backup: %d bytes, %v", hex, len(copied), err)
-		}
-	}
+	nettest.Run(t, testBackupWhileARepositoryDropsABlob)
 }
 
 func testBackupWhileARepositoryDropsABlob(t *testing.T) {
