@@ -34,8 +34,9 @@ const (
 // leader is what the leader remembers between two rounds.
 type leader struct {
 	*Keeper
-	// rules, rulings and basis are what the last sweep went by.
+	// rules, signers, rulings and basis are what the last sweep went by.
 	rules   *policy.Compiled
+	signers []*proto.Signer
 	rulings *gate.Rulings
 	basis   string
 	// obstacle is why no image could be scanned then.
@@ -89,15 +90,17 @@ func (l *leader) round(ctx context.Context) error {
 // noteBasis reports whether gates, signers or rulings have changed. The basis is empty while there is no gate.
 func (l *leader) noteBasis() (changed bool) {
 	rules, rulings := l.Store.LocalPolicy(), l.Store.LocalRulings()
-	if rules == l.rules && rulings == l.rulings {
+	signers := l.Store.LocalSigners()
+	if rules == l.rules && rulings == l.rulings && slices.Equal(signers, l.signers) {
 		return false
 	}
+	l.signers = signers
 	var basis strings.Builder
 	for _, g := range rules.AllGates() {
 		fmt.Fprintln(&basis, g.Project, g.Gate)
 	}
 	if basis.Len() > 0 {
-		for _, signer := range l.Store.LocalSigners() {
+		for _, signer := range signers {
 			fmt.Fprintln(&basis, signer.GetName(), signer.GetRevision())
 		}
 	}
