@@ -50,7 +50,7 @@ type Input struct {
 
 	mistakes []Mistake
 	places   map[string]Place
-	// lookalikes are those of the files whose form has mistakes.
+	// lookalikes are the likely causes of the mistakes, if there are any.
 	lookalikes []Mistake
 	// damaged has the objects of which a value could not be read.
 	damaged map[string]bool
@@ -130,6 +130,9 @@ func about(path Path) string {
 
 // Mistakes returns all that were found, by file and line. Their likely causes, such as a tab or a code fence, come first.
 func (in *Input) Mistakes() []Mistake {
+	if len(in.mistakes) == 0 {
+		return nil
+	}
 	slices.SortStableFunc(in.mistakes, func(a, b Mistake) int { return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line)) })
 	in.mistakes = slices.Compact(in.mistakes)
 	return slices.Concat(in.lookalikes, in.mistakes)

@@ -44,12 +44,11 @@ func (r *reader) file() {
 		line, message := cutLine(err.Error())
 		r.mistakes = append(r.mistakes, Mistake{Place{r.source.Name, line}, "this is not valid YAML: " + strings.TrimPrefix(message, "yaml: ")})
 	}
-	if len(r.mistakes) == earlier {
-		return
-	}
 	for _, cause := range yamltext.Lookalikes(text) {
 		line, message := cutLine(cause.Error())
-		r.lookalikes = append(r.lookalikes, Mistake{Place{r.source.Name, line}, message})
+		if len(r.mistakes) > earlier || strings.Contains(message, "code fence") { // A fence can also become part of a value.
+			r.lookalikes = append(r.lookalikes, Mistake{Place{r.source.Name, line}, message})
+		}
 	}
 }
 
