@@ -220,10 +220,8 @@ func interposed(t *testing.T, m *Member, before func(path string)) (folder strin
 // A blob, or a large manifest, that one of its repositories drops between the
 // metadata and its turn is in the backup: another repository has it still.
 func TestBackupWhileARepositoryDropsABlob(t *testing.T) {
-	nettest.Run(t, testBackupWhileARepositoryDropsABlob)
-}
-
-func testBackupWhileARepositoryDropsABlob(t *testing.T) {
+	needtest.Slow(t, "TestRestoreOfARottenBackup makes a backup, too")
+	t.Parallel() // It keeps the real clock, since requests wait for each other in a sync.Once.
 	c := Start(t, 3)
 	m, shared := c.Members[0], Bytes(1, 50_000)
 	image, err := c.PushImage("a/tmp", "v1", [][]byte{shared}, c.Members...)

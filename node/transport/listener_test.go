@@ -12,7 +12,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/membertest"
@@ -196,8 +195,9 @@ func TestHandshakesOfOneHost(t *testing.T) {
 
 // Somebody who connects and says nothing is cut off, and meanwhile keeps nobody
 // else waiting.
-func TestSilentStrangerBlocksNobody(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
+func TestSilentStrangerBlocksNobody(t *testing.T) { nettest.Run(t, testSilentStrangerBlocksNobody) }
+
+func testSilentStrangerBlocksNobody(t *testing.T) {
 	identities := testIdentities(t, "", "n1", "n2")
 	server := startListener(t, identities["n1"])
 	silent, err := nettest.SocketsOf(t, "stranger").Dial(t.Context(), "tcp", server.tcp.Addr().String())
@@ -261,7 +261,10 @@ func TestSilentFloodKeepsNoNodeOut(t *testing.T) {
 
 // Many that could enrol, and say nothing, keep no node out that has a token.
 func TestSilentStrangersKeepNobodyFromEnrolling(t *testing.T) {
-	needtest.Slow(t, "waits for time-outs of real length")
+	nettest.Run(t, testSilentStrangersKeepNobodyFromEnrolling)
+}
+
+func testSilentStrangersKeepNobodyFromEnrolling(t *testing.T) {
 	m := startMember(t)
 	var silent []*tls.Conn
 	for range 3 * maxEnrollments {
