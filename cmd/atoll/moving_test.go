@@ -15,6 +15,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/gateway/transfer"
@@ -277,6 +278,7 @@ func importZot(s *site) {
 	f.write("cache.db", "")
 	s.atoll("import --repositories zot/a "+f.dir, "1 tag and 2 manifests into zot/a; sent 1 blob")
 	s.serves("zot/a", "v1", long)
+	needtest.Programs(s.t, "tar")
 	packed := filepath.Join(s.t.TempDir(), "zot.tar")
 	if out, err := exec.Command("tar", "-cf", packed, "-C", f.dir, ".").CombinedOutput(); err != nil {
 		s.t.Fatalf("%v: %s", err, out)

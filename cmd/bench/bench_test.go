@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -233,6 +235,7 @@ func TestRedirects(t *testing.T) {
 
 // A cold turn reads each blob once, after the user's command.
 func TestCold(t *testing.T) {
+	needtest.Programs(t, "sh")
 	fake, urls := newFake(t, 2)
 	marks := filepath.Join(t.TempDir(), "marks")
 	config := testConfig("pull", Registry{Name: "fake", URLs: urls, Before: "echo mark >> " + marks})

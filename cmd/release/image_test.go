@@ -21,6 +21,7 @@ func freePorts(t *testing.T, names ...string) (words string) {
 }
 
 func TestDockerfileMakesTheSameImage(t *testing.T) {
+	needtest.Programs(t, "env", "bash", "cat")
 	c := (&release{}).imageConfig()
 	h := c.Healthcheck
 	want := []string{

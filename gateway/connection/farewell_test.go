@@ -16,6 +16,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
@@ -70,6 +71,7 @@ func beginUpload(transport *http.Transport, url string) (*http.Response, error) 
 // Clients that keep coming are served until they are refused: no accepted connection is dropped, and none is closed
 // while a request arrives.
 func TestFarewellUnderLoad(t *testing.T) {
+	needtest.Root(t) // Some kernels refuse the socket filter of ignoreNew to other users.
 	t.Parallel()
 	for _, test := range []struct {
 		name      string

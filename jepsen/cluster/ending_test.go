@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
@@ -91,6 +92,7 @@ func letGo(n *Node) error {
 
 // Who crashes right before it is killed has crashed.
 func TestCrashBeforeKillIsRemembered(t *testing.T) {
+	needtest.Programs(t, "ps", "sleep")
 	t.Parallel()
 	n := script(t, "trap 'exit 2' USR1; "+waiting)
 	ready(t, n)

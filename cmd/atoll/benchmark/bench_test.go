@@ -16,6 +16,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/bench"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // runCommand runs the program with this package's commands.
@@ -97,6 +98,7 @@ func TestBenchErrorRate(t *testing.T) {
 }
 
 func TestBenchCompareFile(t *testing.T) {
+	needtest.Programs(t, "sh")
 	dir := t.TempDir()
 	file, password := filepath.Join(dir, "registries.yaml"), filepath.Join(dir, "password")
 	text := fmt.Sprintf(`- name: one

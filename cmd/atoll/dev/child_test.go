@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // childHelper makes this test program start a child and wait to be killed.
@@ -37,6 +38,7 @@ func TestMain(m *testing.M) {
 
 // Children end with dev, also when it gets no chance to end them.
 func TestChildrenDieWithParent(t *testing.T) {
+	needtest.Programs(t, "sleep")
 	executable, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -70,6 +72,7 @@ func TestChildrenDieWithParent(t *testing.T) {
 }
 
 func TestChildOutput(t *testing.T) {
+	needtest.Programs(t, "sh", "env", "grep")
 	path := filepath.Join(t.TempDir(), "log")
 	var lines []string
 	log, err := openNodeLog(path, func(line []byte) { lines = append(lines, string(line)) }, nil)
@@ -96,6 +99,7 @@ func TestChildOutput(t *testing.T) {
 }
 
 func TestStartFailureStopsTheOthers(t *testing.T) {
+	needtest.Programs(t, "sleep")
 	open := func() *nodeLog {
 		log, err := openNodeLog(filepath.Join(t.TempDir(), "log"), func([]byte) {}, nil)
 		if err != nil {
