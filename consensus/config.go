@@ -39,6 +39,8 @@ type Config struct {
 	GuardRollbacks func() bool
 	// CaughtUp is called when this node has caught up after a rollback. It must not block. It may be nil.
 	CaughtUp func()
+	// Streamer sends the state to nodes that have one too, in place of StateMachine.Snapshot and Restore. It may be nil.
+	Streamer StateStreamer
 	// MustHaveState makes Open refuse an empty log: this node was a member, and must not vote without what it acknowledged.
 	MustHaveState bool
 	// Logger is the replica's logger.

@@ -183,6 +183,10 @@ func (r *Replica) start(sm StateMachine) error {
 	snapshots := &snapshotStore{
 		dir: r.cfg.Dir, sm: sm, logs: s.logs, outgoing: make(map[*outgoing]struct{}),
 		stall: stallTimeouts * r.cfg.NetworkTimeout, onStall: r.streams.breakIncoming, awaited: r.awaitLagging,
+		receiving: make(chan struct{}, 1),
+	}
+	if r.cfg.Streamer != nil {
+		r.streams.receiveState = func(conn net.Conn) error { return snapshots.receiveState(conn, r.cfg.Streamer) }
 	}
 	snapshots.installing.Store(true) // until the first entry is applied
 	machine := &fsm{sm: sm, applied: r.applied, snapshots: snapshots, logs: s.cache, life: r.life, commits: &r.guard.commits}

@@ -11,7 +11,7 @@ import (
 
 const (
 	// laggingPatience is how long a snapshot waits for the node that needs it. For an unreachable node the library would open
-	// one again and again, and each time the state machine would copy its state.
+	// one again and again, and pause longer after each failure.
 	laggingPatience = 2 * time.Minute
 	// laggingInterval is the time between two questions to the nodes meanwhile.
 	laggingInterval = 200 * time.Millisecond

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"go.etcd.io/bbolt"
@@ -29,6 +30,11 @@ type diary struct {
 
 	// beforeRestore, if set, is called by Restore before it swaps the state.
 	beforeRestore func() error
+	// whileSending, if set, is called in the middle of SendState.
+	whileSending func() error
+	// onlySnapshots keeps it from being used as a StateStreamer.
+	onlySnapshots bool
+	discarded     atomic.Int32
 }
 
 var (

@@ -83,7 +83,7 @@ func (r *Replica) stats() *proto.RaftStatsResponse {
 	}
 	return &proto.RaftStatsResponse{
 		NodeId: r.cfg.NodeID, Term: r.raft.CurrentTerm(), LastLogIndex: index, LastLogTerm: term,
-		AppliedIndex: r.applied.index(), LastContactMs: contactMS,
+		AppliedIndex: r.applied.index(), LastContactMs: contactMS, ReceivesState: r.cfg.Streamer != nil,
 	}
 }
 

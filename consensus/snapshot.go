@@ -22,6 +22,7 @@ import (
 // Installing a snapshot takes these steps. A crash after any of them is safe:
 //
 //  1. The stream is written to the file "incoming" and synced. Open deletes the file, and the leader sends the snapshot again.
+//     If the state was sent ahead (transfer.go), the stream only says so.
 //  2. StateMachine.Restore replaces the state, which is then ahead of log and record. All that it has is committed, so nothing
 //     is lost or wrong. The leader sends the snapshot again, or the entries, which are skipped.
 //  3. The record is replaced. The log may still have entries before the record that were never committed; Open drops them
@@ -48,10 +49,13 @@ type snapshotStore struct {
 	onStall func()
 	// awaited waits until a node that needs the state is reachable.
 	awaited func()
+	// receiving has a token while a state arrives ahead of its snapshot.
+	receiving chan struct{}
 
 	mu       sync.Mutex // guards what follows, and writes of logs.record
 	incoming *raft.SnapshotMeta
 	known    bool // this node has the incoming snapshot already, so its file was not kept
+	ahead    ReceivedState
 	outgoing map[*outgoing]struct{}
 	swapping bool // the state is being replaced
 
@@ -108,28 +112,19 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return s.send(id)
 }
 
-// send opens the state to send it. The record may be newer than the one with that id, which does no harm.
+// send returns the position to send, and keeps the log after it until the stream is closed. The transport adds the state, in the
+// form that the receiver takes. The record may be newer than the one with that id, which does no harm.
 func (s *snapshotStore) send(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	// The lock keeps install from replacing the state meanwhile.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.logs.record.Load()
 	if r == nil || s.swapping {
 		return nil, nil, fmt.Errorf("open snapshot %s: not found", id)
 	}
-	meta := r.meta()
-	state, size, index, err := s.sm.Snapshot()
-	if err != nil {
-		return nil, nil, fmt.Errorf("open state to send it: %w", err)
-	}
-	if index < meta.Index {
-		return nil, nil, errors.Join(fmt.Errorf("open state to send it: %w: it is at log index %d, the snapshot at %d", ErrStateBehind, index, meta.Index), state.Close())
-	}
-	meta.Size = size
-	out := &outgoing{store: s, state: state}
+	out := &outgoing{store: s, state: io.NopCloser(strings.NewReader(""))}
 	s.outgoing[out] = struct{}{}
 	s.logs.held.Add(1)
-	return meta, out, nil
+	return r.meta(), out, nil
 }
 
 // received opens the incoming snapshot.
@@ -201,7 +196,7 @@ func (s *snapshotStore) install(state io.Reader) (*record, error) {
 		return nil, err
 	}
 	s.installing.Store(true)
-	if err := s.sm.Restore(state); err != nil {
+	if err := s.restore(state); err != nil {
 		return nil, fmt.Errorf("install snapshot: %w", err)
 	}
 	if index, _ := s.sm.Applied(); index < meta.Index {
@@ -239,6 +234,24 @@ type outgoing struct {
 	mu     sync.Mutex // held while reading, so that closing waits for it
 	state  io.ReadCloser
 	closed bool
+}
+
+// copyState fills the stream with a state that has reached a log index, and returns its size.
+func (o *outgoing) copyState(logIndex uint64) (size int64, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.closed {
+		return 0, errors.New("open state to send it: this node is no longer the leader")
+	}
+	state, size, reached, err := o.store.sm.Snapshot()
+	if err != nil {
+		return 0, fmt.Errorf("open state to send it: %w", err)
+	}
+	o.state = state
+	if reached < logIndex {
+		return 0, fmt.Errorf("open state to send it: %w: it is at log index %d, the snapshot at %d", ErrStateBehind, reached, logIndex)
+	}
+	return size, nil
 }
 
 // Read implements io.Reader.

@@ -499,8 +499,11 @@ func TestOutgoingStreamEndsBeforeTheStateIsSwapped(t *testing.T) {
 		t.Fatal(err)
 	}
 	meta, stream, err := store.Open("1-5")
-	if err != nil || meta.Index != 5 || meta.Size == 0 || s.logs.held.Load() != 1 {
+	if err != nil || meta.Index != 5 || s.logs.held.Load() != 1 {
 		t.Fatalf("%+v, held %d, err %v", meta, s.logs.held.Load(), err)
+	}
+	if size, err := stream.(*outgoing).copyState(5); err != nil || size == 0 {
+		t.Fatalf("%d bytes, err %v", size, err)
 	}
 	if _, err := stream.Read(make([]byte, 10)); err != nil {
 		t.Fatal(err)

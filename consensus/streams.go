@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -25,7 +26,9 @@ type streams struct {
 	whereabouts func(nodeID, address string) []string
 	// raft is nil until it runs.
 	raft atomic.Pointer[raft.Raft]
-	// attempts is shared by both transports.
+	// receiveState serves a connection that brings a state. It is nil without Config.Streamer.
+	receiveState func(net.Conn) error
+	// attempts is shared by all transports.
 	attempts *attempts
 
 	closing chan struct{} // closed by Close
@@ -123,22 +126,39 @@ type streamConn struct {
 	owner    *streams
 	incoming bool
 	// The first Read of an incoming connection reads the greeting.
-	greeting sync.Once
-	refused  error
+	greeted bool
+	refused error
 }
 
 // NetConn returns the connection below, for a flow.Meter.
 func (c *streamConn) NetConn() net.Conn { return c.Conn }
 
 // Read implements net.Conn.
-func (c *streamConn) Read(p []byte) (int, error) {
-	if c.incoming {
-		c.greeting.Do(func() { c.refused = c.owner.greet(c.Conn) })
-		if c.refused != nil {
-			return 0, c.refused
-		}
+func (c *streamConn) Read(p []byte) (n int, err error) {
+	switch {
+	case c.refused != nil:
+		return 0, c.refused
+	case !c.incoming || c.greeted || len(p) == 0:
+		return c.Conn.Read(p)
 	}
-	return c.Conn.Read(p)
+	c.greeted = true
+	n, c.refused = c.readFirstByte(p[:1])
+	return n, c.refused
+}
+
+// readFirstByte reads what follows the greeting. If a state follows, the connection looks unused to the library.
+func (c *streamConn) readFirstByte(first []byte) (int, error) {
+	if err := c.owner.greet(c.Conn); err != nil {
+		return 0, err
+	}
+	if n, err := io.ReadFull(c.Conn, first); err != nil || first[0] != transferMark || c.owner.receiveState == nil {
+		return n, err
+	}
+	c.owner.log.Info().Msg("receiving the state from the leader")
+	if err := c.owner.receiveState(c.Conn); err != nil {
+		c.owner.log.Warn().Err(err).Msg("the state has not arrived; the leader will send it again")
+	}
+	return 0, io.EOF
 }
 
 // Close implements net.Conn.

@@ -26,7 +26,9 @@ type transport struct {
 	*raft.NetworkTransport
 	// prompt is for calls that are useless after Config.ElectionTimeout, votes for those that wait for the other node's disk.
 	prompt, votes *raft.NetworkTransport
-	streams       *streams
+	// installs is for snapshots whose state was sent ahead.
+	installs *raft.NetworkTransport
+	streams  *streams
 	// inbox has the messages for Raft: those of other nodes, and those that this one makes itself.
 	inbox   chan raft.RPC
 	guard   *guard
@@ -158,14 +160,14 @@ func (t transport) beforeVote(id raft.ServerID, target raft.ServerAddress, term,
 	return t.guard.beforeVote(raft.Server{ID: id, Address: target}, term, lastTerm, lastIndex)
 }
 
-// InstallSnapshot implements raft.Transport.
+// InstallSnapshot implements raft.Transport. data is from snapshotStore.Open.
 func (t transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if t.guard.isOn() { // at once, since data can't be sent twice
 		if err := t.guard.checkFollower(raft.Server{ID: id, Address: target}, args.Term); err != nil {
 			return err
 		}
 	}
-	err := t.NetworkTransport.InstallSnapshot(id, nodeAt(id, target), args, resp, data)
+	err := t.sendSnapshot(raft.Server{ID: id, Address: target}, *args, resp, data.(*outgoing))
 	if err != nil {
 		t.guard.replica.failedInstalls.Store(id, nil)
 	} else {
@@ -196,15 +198,16 @@ func newTransport(cfg *Config, streams *streams, guard *guard, backing *backing)
 	// would cost a vote.
 	prompt := library(promptStreams{streams, cfg.ElectionTimeout}, 0, 2*cfg.ElectionTimeout)
 	votes := library(promptStreams{streams, 2 * cfg.ElectionTimeout}, 0, 2*longestElection*cfg.ElectionTimeout)
+	installs := library(promptStreams{streams, dialPatience}, 0, installPatience)
 	return transport{
-		NetworkTransport: patient, prompt: prompt, votes: votes, streams: streams, guard: guard, backing: backing,
+		NetworkTransport: patient, prompt: prompt, votes: votes, installs: installs, streams: streams, guard: guard, backing: backing,
 		inbox: make(chan raft.RPC),
 	}
 }
 
 // Close implements raft.WithClose.
 func (t transport) Close() error {
-	return errors.Join(t.NetworkTransport.Close(), t.prompt.Close(), t.votes.Close())
+	return errors.Join(t.NetworkTransport.Close(), t.prompt.Close(), t.votes.Close(), t.installs.Close())
 }
 
 // Consumer implements raft.Transport.

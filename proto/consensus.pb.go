@@ -393,7 +393,9 @@ type RaftStatsResponse struct {
 	// Only release 0.2.0 sets this, and later ones ignore it.
 	//
 	// Deprecated: Marked as deprecated in consensus.proto.
-	LeaderGoneIn  uint64 `protobuf:"varint,7,opt,name=leader_gone_in,json=leaderGoneIn,proto3" json:"leader_gone_in,omitempty"`
+	LeaderGoneIn uint64 `protobuf:"varint,7,opt,name=leader_gone_in,json=leaderGoneIn,proto3" json:"leader_gone_in,omitempty"`
+	// This node takes a state ahead of its snapshot (consensus/transfer.go). Releases up to 0.3.0 do not.
+	ReceivesState bool `protobuf:"varint,8,opt,name=receives_state,json=receivesState,proto3" json:"receives_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -476,6 +478,13 @@ func (x *RaftStatsResponse) GetLeaderGoneIn() uint64 {
 		return x.LeaderGoneIn
 	}
 	return 0
+}
+
+func (x *RaftStatsResponse) GetReceivesState() bool {
+	if x != nil {
+		return x.ReceivesState
+	}
+	return false
 }
 
 // LogPosition names an entry of the log.
@@ -1153,7 +1162,7 @@ const file_consensus_proto_rawDesc = "" +
 	"\x13ConfirmTermResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\"\x12\n" +
-	"\x10RaftStatsRequest\"\x81\x02\n" +
+	"\x10RaftStatsRequest\"\xa8\x02\n" +
 	"\x11RaftStatsResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12$\n" +
@@ -1161,7 +1170,8 @@ const file_consensus_proto_rawDesc = "" +
 	"\rlast_log_term\x18\x04 \x01(\x04R\vlastLogTerm\x12#\n" +
 	"\rapplied_index\x18\x05 \x01(\x04R\fappliedIndex\x12&\n" +
 	"\x0flast_contact_ms\x18\x06 \x01(\x03R\rlastContactMs\x12(\n" +
-	"\x0eleader_gone_in\x18\a \x01(\x04B\x02\x18\x01R\fleaderGoneIn\"d\n" +
+	"\x0eleader_gone_in\x18\a \x01(\x04B\x02\x18\x01R\fleaderGoneIn\x12%\n" +
+	"\x0ereceives_state\x18\b \x01(\bR\rreceivesState\"d\n" +
 	"\vLogPosition\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12+\n" +

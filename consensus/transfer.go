@@ -1,0 +1,154 @@
+package consensus
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/flow"
+)
+
+// Raft's InstallSnapshot must know the size of a state before its first byte, which takes a copy of a state that changes. So the
+// state goes ahead, on a connection of its own:
+//
+//  1. The leader sends transferMark and the state.
+//  2. The follower builds and verifies its copy, and answers with transferMark.
+//  3. The leader calls InstallSnapshot with sentAhead as the content, for which the follower installs that copy.
+//  4. The leader closes the connection. The follower discards the copy unless it has installed it.
+const (
+	// transferMark is none of the library's message types, which count from 0.
+	transferMark = 'S'
+	sentAhead    = "the state was sent ahead\n"
+	// installPatience bounds steps 2 and 3, from the last byte of the state on.
+	installPatience = 2 * time.Minute
+)
+
+// StateStreamer sends a state while it changes. Its methods may overlap with all of StateMachine.
+type StateStreamer interface {
+	// SendState writes the state of one log index, which is at least the applied one at the call.
+	SendState(ctx context.Context, to io.Writer) error
+	// ReceiveState reads that up to its end, which the content must show, and leaves the current state as it is.
+	ReceiveState(from io.Reader) (ReceivedState, error)
+}
+
+// ReceivedState is a state that has arrived whole.
+type ReceivedState interface {
+	// Install is like StateMachine.Restore.
+	Install() error
+	// Discard frees the state, unless it is installed.
+	Discard()
+}
+
+// sendSnapshot brings a node up to a snapshot's position.
+func (t transport) sendSnapshot(to raft.Server, args raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, out *outgoing) (err error) {
+	r := t.guard.replica
+	address := nodeAt(to.ID, to.Address)
+	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.NetworkTimeout)
+	defer cancel()
+	stats := r.askStats(ctx, []raft.Server{to})[to.ID]
+	if stats == nil {
+		return fmt.Errorf("node %s does not answer", to.ID)
+	}
+	if r.cfg.Streamer == nil || !stats.GetReceivesState() {
+		if args.Size, err = out.copyState(args.LastLogIndex); err != nil {
+			return err
+		}
+		return t.NetworkTransport.InstallSnapshot(to.ID, address, &args, resp, out)
+	}
+	if stats.GetAppliedIndex() < args.LastLogIndex { // Otherwise only the answer to an earlier transfer was lost.
+		conn, err := t.streams.Dial(address, 0)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		if err := r.sendState(conn, args.Term); err != nil {
+			return fmt.Errorf("node %s did not get the state, and its log may say why: %w", to.ID, err)
+		}
+	}
+	args.Size = int64(len(sentAhead))
+	return t.installs.InstallSnapshot(to.ID, address, &args, resp, strings.NewReader(sentAhead))
+}
+
+// sendState returns once the other node has the state.
+func (r *Replica) sendState(conn net.Conn, term uint64) error {
+	mark := []byte{transferMark}
+	if _, err := conn.Write(mark); err != nil {
+		return err
+	}
+	if err := r.cfg.Streamer.SendState(context.Background(), leaderWriter{conn, r, term}); err != nil {
+		return err
+	}
+	return awaitByte(conn)
+}
+
+// awaitByte reads one byte, and closes the connection if that takes more than installPatience.
+func awaitByte(conn net.Conn) error {
+	timer := time.AfterFunc(installPatience, func() { _ = conn.Close() }) // The read reports it.
+	defer timer.Stop()
+	_, err := io.ReadFull(conn, make([]byte, 1))
+	return err
+}
+
+// leaderWriter fails once this node no longer leads in a term, so that the next leader can send its state.
+type leaderWriter struct {
+	to      io.Writer
+	replica *Replica
+	term    uint64
+}
+
+// Write implements io.Writer.
+func (w leaderWriter) Write(p []byte) (int, error) {
+	if !w.replica.leads(w.term) {
+		return 0, errors.New("this node is no longer the leader")
+	}
+	return w.to.Write(p)
+}
+
+// receiveState serves a connection that has begun with transferMark. It takes one state at a time, for the room's sake.
+func (s *snapshotStore) receiveState(conn net.Conn, streamer StateStreamer) error {
+	select {
+	case s.receiving <- struct{}{}:
+		defer func() { <-s.receiving }()
+	default:
+		return errors.New("another state is still arriving")
+	}
+	state, err := streamer.ReceiveState(&watchedConn{Conn: conn, meter: flow.NewMeter(conn), stallTimeout: s.stall})
+	if err != nil {
+		return err
+	}
+	defer state.Discard()
+	s.setAhead(state)
+	defer s.setAhead(nil) // It waits for an install that has begun.
+	if _, err := conn.Write([]byte{transferMark}); err != nil {
+		return err
+	}
+	_ = awaitByte(conn) // None comes: the leader closes the connection.
+	return nil
+}
+
+func (s *snapshotStore) setAhead(state ReceivedState) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ahead = state
+}
+
+// restore replaces the state by a snapshot's content, or by the one that was sent ahead. s.mu is held.
+func (s *snapshotStore) restore(snapshot io.Reader) error {
+	content := bufio.NewReader(snapshot)
+	if begin, _ := content.Peek(len(sentAhead)); string(begin) != sentAhead { // Restore meets the error again.
+		return s.sm.Restore(content)
+	}
+	ahead := s.ahead
+	if ahead == nil {
+		return nil // The caller checks that this node's own state is far enough.
+	}
+	s.ahead = nil
+	return ahead.Install()
+}

@@ -1,0 +1,87 @@
+package consensus
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/waittest"
+)
+
+// SendState sends a snapshot after its size.
+func (j *diary) SendState(_ context.Context, to io.Writer) error {
+	state, size, _, err := j.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer state.Close()
+	if err := binary.Write(to, binary.BigEndian, size); err != nil {
+		return err
+	}
+	if j.whileSending != nil {
+		if err := j.whileSending(); err != nil {
+			return err
+		}
+	}
+	_, err = io.Copy(to, state)
+	return err
+}
+
+func (j *diary) ReceiveState(from io.Reader) (ReceivedState, error) {
+	var size int64
+	if err := binary.Read(from, binary.BigEndian, &size); err != nil {
+		return nil, err
+	}
+	content := make([]byte, size)
+	_, err := io.ReadFull(from, content)
+	return receivedDiary{j, content}, err
+}
+
+type receivedDiary struct {
+	into    *diary
+	content []byte
+}
+
+func (r receivedDiary) Install() error { return r.into.Restore(bytes.NewReader(r.content)) }
+func (r receivedDiary) Discard()       { r.into.discarded.Add(1) }
+
+func TestTransfers(t *testing.T) {
+	for name, test := range map[string]struct {
+		olderRelease bool
+		firstAttempt func(context.Context) error
+		wantAttempts int32
+	}{
+		"to a release that takes only snapshots": {olderRelease: true},
+		"broken off":                             {firstAttempt: func(context.Context) error { return errors.New("cut") }, wantAttempts: 2},
+		"stalled":                                {firstAttempt: func(ctx context.Context) error { return loop.Sleep(ctx, 15*time.Second) }, wantAttempts: 2},
+	} {
+		nettest.Subtest(t, name, func(t *testing.T) {
+			c := form(t, 3, eager)
+			var attempts atomic.Int32
+			c.leader().machine.whileSending = func() error {
+				if attempts.Add(1) > 1 {
+					return nil
+				}
+				return test.firstAttempt(t.Context())
+			}
+			lagging := without(c.ids(), c.leader().id)[0]
+			c.leaveBehind(lagging)
+			c.wrapMachine = func(j *diary) { j.onlySnapshots = test.olderRelease }
+			node := c.start(lagging)
+			waittest.For(t, time.Minute, "the received state is released", func() bool {
+				return test.olderRelease || node.machine.discarded.Load() == 1
+			})
+			c.agree()
+			if attempts.Load() != test.wantAttempts {
+				t.Errorf("%d attempts, want %d", attempts.Load(), test.wantAttempts)
+			}
+		})
+	}
+}
