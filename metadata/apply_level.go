@@ -130,6 +130,8 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Settings.uncounted_accounts":        historyLevel,
 	"atoll.v1.Settings.usage_metrics":             historyLevel,
 
+	"atoll.v1.Extent.deflated_bytes": deflateLevel,
+
 	"atoll.v1.Command.client_request": webhooksLevel,
 
 	"atoll.v1.Command.account":                changesLevel,
@@ -172,11 +174,15 @@ func (v view) level() (uint32, error) {
 // beginLevel creates the level's buckets and sets its format, which older programs refuse.
 func beginLevel(tx *bolt.Tx, level uint32) error {
 	for _, b := range stateBuckets(level) {
-		if tx.Bucket([]byte(b)) != nil {
-			continue
+		if tx.Bucket([]byte(b)) == nil {
+			if err := createBucket(tx, b); err != nil {
+				return fmt.Errorf("create bucket %q: %w", b, err)
+			}
 		}
-		if err := createBucket(tx, b); err != nil {
-			return fmt.Errorf("create bucket %q: %w", b, err)
+		if level >= packedLevel {
+			if err := packIfEmpty(tx, b); err != nil {
+				return fmt.Errorf("pack bucket %q: %w", b, err)
+			}
 		}
 	}
 	format := binary.BigEndian.AppendUint64(nil, formatBefore+uint64(level))

@@ -19,6 +19,8 @@ import (
 type commandTx struct {
 	view
 	at position
+	// backlogs get each write. They are nil while no walk runs.
+	backlogs *backlogs
 	// level is the state's level before the current command.
 	level uint32
 	// now is the current command's time in Unix milliseconds, or that of an earlier command if that was later.
@@ -188,11 +190,12 @@ func (c *commandTx) putValue(b bucket, key, value []byte) error {
 	}
 	c.undo = append(c.undo, overwritten{b, key, old, found})
 	c.work += 1 + (len(old)+len(value))>>10
+	var difference stateHash
 	if found {
-		c.at.hash.remove(b, key, old)
+		difference.remove(b, key, old)
 	}
-	c.at.hash.add(b, key, value)
-	return c.write(b, key, seal(b, key, value))
+	difference.add(b, key, value)
+	return c.change(b, key, seal(b, key, value), difference)
 }
 
 // remove deletes a record, if there is one.
@@ -203,8 +206,9 @@ func (c *commandTx) remove(b bucket, key []byte) error {
 	}
 	c.undo = append(c.undo, overwritten{b, key, old, true})
 	c.work += 1 + len(old)>>10
-	c.at.hash.remove(b, key, old)
-	return c.write(b, key, nil)
+	var difference stateHash
+	difference.remove(b, key, old)
+	return c.change(b, key, nil, difference)
 }
 
 // count adds to a counter. It must not fall below zero.
@@ -223,6 +227,5 @@ func (c *commandTx) count(b bucket, key string, difference int) error {
 // savePosition writes which log entries the state covers, in the same transaction. The position is not part of the
 // state hash.
 func (c *commandTx) savePosition() error {
-	key := []byte(keyPosition)
-	return c.write(bucketMachine, key, seal(bucketMachine, key, c.at.encode()))
+	return c.write(bucketMachine, []byte(keyPosition), c.at.sealed())
 }

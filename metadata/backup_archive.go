@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 
 	"github.com/rs/zerolog"
@@ -36,6 +37,41 @@ func OpenArchive(dir string, snapshot io.Reader) (*Archive, error) {
 		return nil, errors.Join(fmt.Errorf("open archive: %w", err), machine.Close())
 	}
 	return ArchiveOf(machine), nil
+}
+
+// ReceiveArchive is OpenArchive for the output of Machine.SendState. It calls checkRoom before it writes each few MiB.
+func ReceiveArchive(dir string, state io.Reader, checkRoom func() error) (*Archive, error) {
+	machine, err := OpenMachine(MachineConfig{Dir: dir, Logger: zerolog.Nop()})
+	if err != nil {
+		return nil, err
+	}
+	received, err := machine.receiveState(state, checkRoom)
+	if err == nil {
+		err = received.Install()
+		received.Discard()
+	}
+	if err != nil {
+		return nil, errors.Join(err, machine.Close())
+	}
+	return ArchiveOf(machine), nil
+}
+
+// Snapshot returns the archive's file in the form that OpenArchive reads, and its size.
+func (a *Archive) Snapshot() (snapshot io.ReadCloser, size int64, err error) {
+	err = a.machine.viewCommitted(func(v view) error {
+		snapshot, size, err = openSnapshot(v, filepath.Join(a.machine.cfg.Dir, stateFile))
+		return err
+	})
+	return snapshot, size, err
+}
+
+// CheckSnapshot reads a stored copy of Snapshot back, and checks every byte. It needs no room. Error: ErrCorrupt.
+func (a *Archive) CheckSnapshot(stored io.Reader) error {
+	header, err := readSnapshot(stored, io.Discard)
+	if err == nil && header.logIndex != a.LogIndex() {
+		return fmt.Errorf("%w: it has log index %d instead of %d", ErrCorrupt, header.logIndex, a.LogIndex())
+	}
+	return err
 }
 
 // ArchiveOf returns the archive of a state that no longer changes. Closing it closes the machine.

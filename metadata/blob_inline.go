@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 
 	"github.com/atollregistry/atoll/proto"
@@ -18,14 +19,17 @@ const MaxInlineExtentEnd = 32 << 10
 // isInline reports whether the state contains the extent's bytes.
 func isInline(e *proto.Extent) bool { return e.GetLayout() == nil }
 
+// storedBytes returns how many bytes of an inline extent the state has.
+func storedBytes(e *proto.Extent) uint64 { return cmp.Or(uint64(e.GetDeflatedBytes()), e.GetSize()) }
+
 // checkInline refuses an inline extent that is incomplete or ends beyond MaxInlineExtentEnd.
 func checkInline(e *proto.Extent, offset uint64) error {
 	switch {
-	case uint64(len(e.GetContent())) != e.GetSize():
+	case uint64(len(e.GetContent())) != storedBytes(e), storedBytes(e) > e.GetSize():
 		return invalid("extent %x has no layout, and %d bytes of content instead of %d", e.GetId(), len(e.GetContent()), e.GetSize())
 	case len(e.GetHolders()) > 0:
 		return invalid("extent %x has %d holders and no layout", e.GetId(), len(e.GetHolders()))
-	case offset+e.GetSize() > MaxInlineExtentEnd:
+	case e.GetSize() > MaxInlineExtentEnd-offset:
 		return invalid("extent %x can't be inline: it ends after byte %d of its blob", e.GetId(), MaxInlineExtentEnd)
 	}
 	return nil
@@ -41,7 +45,7 @@ func contentKey(id []byte, n int) []byte { return append(bytes.Clone(id), byte(n
 
 // contentPieces returns the number of an extent's pieces.
 func contentPieces(e *proto.Extent) int {
-	return int((e.GetSize() + contentPieceBytes - 1) / contentPieceBytes)
+	return int((storedBytes(e) + contentPieceBytes - 1) / contentPieceBytes)
 }
 
 // putContent stores the bytes of an inline extent in separate records, so that listing extents does not read them.
@@ -74,24 +78,27 @@ func (c *commandTx) dropContent(e *proto.Extent) error {
 }
 
 // fillContent reads back what putContent has stored.
-func (v view) fillContent(e *proto.Extent) error {
+func (v view) fillContent(e *proto.Extent) (err error) {
 	if !isInline(e) {
 		return nil
 	}
 	if e.GetSize() > MaxInlineExtentEnd {
 		return fmt.Errorf("%w: inline extent %x of %d bytes", ErrCorrupt, e.GetId(), e.GetSize())
 	}
-	content := make([]byte, 0, e.GetSize())
+	content := make([]byte, 0, storedBytes(e))
 	for n := range contentPieces(e) {
 		piece, found, err := v.value(bucketExtentContents, contentKey(e.GetId(), n))
 		if err != nil {
 			return err
 		}
-		if want := min(int(e.GetSize())-len(content), contentPieceBytes); !found || len(piece) != want {
+		if want := min(int(storedBytes(e))-len(content), contentPieceBytes); !found || len(piece) != want {
 			return fmt.Errorf("%w: piece %d of inline extent %x has %d bytes of %d", ErrCorrupt, n, e.GetId(), len(piece), want)
 		}
 		content = append(content, piece...)
 	}
-	e.Content = content
-	return nil
+	if e.GetDeflatedBytes() > 0 {
+		content, err = inflate(content, e.GetSize())
+	}
+	e.Content, e.DeflatedBytes = content, 0
+	return err
 }

@@ -43,8 +43,7 @@ type MachineConfig struct {
 type Machine struct {
 	cfg MachineConfig
 
-	// lock is held for reading while a transaction is open, and for writing while Restore or Close replaces the
-	// database.
+	// lock is held for reading while a transaction is open, and for writing while the database is replaced or closed.
 	lock sync.RWMutex
 	db   *bolt.DB // nil once closed
 	// pending is what was applied since the database's last commit.
@@ -55,6 +54,12 @@ type Machine struct {
 	syncTimer *time.Timer
 	// syncAfter is the constant, more in tests.
 	syncAfter time.Duration
+
+	backlogs backlogs
+	// sliceRecords is the constant, less in tests.
+	sliceRecords int
+	// liveSize is the result of the last whole check; nil before the first.
+	liveSize atomic.Pointer[liveSize]
 
 	// failure is the first error after which the state may not be used. bbolt itself would carry on after a failed
 	// fdatasync, with pages that the kernel has dropped.
@@ -88,7 +93,7 @@ var _ consensus.StateMachine = (*Machine)(nil)
 // of the state, unless cfg.Verify is set. Errors: ErrLocked, ErrCorrupt.
 func OpenMachine(cfg MachineConfig) (*Machine, error) {
 	path := filepath.Join(cfg.Dir, stateFile)
-	if err := os.Remove(filepath.Join(cfg.Dir, incomingFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := removeIncoming(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
 	if err := removeAnchor(path); err != nil {
@@ -105,13 +110,17 @@ func OpenMachine(cfg MachineConfig) (*Machine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
-	m := &Machine{cfg: cfg, db: db, syncAfter: syncAfter, tables: map[bucket]*tableCache{}}
+	m := &Machine{cfg: cfg, db: db, syncAfter: syncAfter, sliceRecords: sliceRecords, tables: map[bucket]*tableCache{}}
+	m.backlogs.running = map[*backlog]struct{}{}
 	for b := range tables {
 		m.tables[b] = &tableCache{}
 	}
 	err = db.Sync() // A process that was killed in a commit may have left it in the page cache.
 	if err == nil && cfg.Verify {
-		err = viewDatabase(db, verifyAll)
+		whole := &stateCopy{path: path, db: db}
+		err = whole.verify()
+		whole.size.fileBytes = m.fileBytes()
+		m.liveSize.Store(&whole.size)
 	}
 	if err == nil {
 		err = m.publish(nil)
@@ -232,6 +241,7 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 	}()
 	c := &commandTx{at: *m.at.Load(), level: m.Level(), policy: m.access.policy.Load()}
 	c.pending = m.pending.Load().next()
+	c.backlogs = m.backlogs.ifAny()
 	err = guard(func() error {
 		return m.db.Update(func(tx *bolt.Tx) error {
 			c.tx, c.finders = tx, map[bucket]*bolt.Cursor{}

@@ -105,12 +105,12 @@ func (p *pending) writeTo(tx *bolt.Tx) error {
 func writeRecord(tx *bolt.Tx, b bucket, key, sealed []byte) (err error) {
 	in := tx.Bucket([]byte(b))
 	if sealed == nil {
-		err = in.Delete(key)
+		err = in.Delete(packKey(in, key))
 	} else {
 		if b == bucketRequests || b == bucketRequestOrder || b == bucketExtentContents || b == bucketChanges {
 			in.FillPercent = 1 // Keys only grow here, so a split page would stay half empty.
 		}
-		err = in.Put(key, sealed)
+		err = in.Put(packKey(in, key), packValue(in, sealed))
 	}
 	if err != nil {
 		return fmt.Errorf("write %q, key %q: %w", b, key, err)

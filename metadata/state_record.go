@@ -78,6 +78,12 @@ func (h *stateHash) remove(b bucket, key, value []byte) {
 	h[1] -= low
 }
 
+// merge adds and removes the records of another hash.
+func (h *stateHash) merge(difference stateHash) {
+	h[0] += difference[0]
+	h[1] += difference[1]
+}
+
 func (h stateHash) bytes() []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, h[0]), h[1])
 }
@@ -124,6 +130,16 @@ func (p position) encode() []byte {
 	out = append(out, p.hash.bytes()...)
 	out = binary.BigEndian.AppendUint64(out, p.checkpointIndex)
 	return append(out, p.checkpointHash.bytes()...)
+}
+
+func (p position) sealed() []byte { return seal(bucketMachine, []byte(keyPosition), p.encode()) }
+
+// checkHash compares the state hash with that of all records, which alone shows missing ones. Error: ErrCorrupt.
+func (p position) checkHash(ofRecords stateHash) error {
+	if ofRecords != p.hash {
+		return fmt.Errorf("%w: records have the hash %x, but the state's is %x", ErrCorrupt, ofRecords.bytes(), p.hash.bytes())
+	}
+	return nil
 }
 
 func decodePosition(encoded []byte) (position, error) {

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
@@ -19,14 +20,15 @@ import (
 // Files in the machine's folder.
 const (
 	stateFile = "state.db"
-	// incomingFile is a database being created or received. It counts for nothing until it is renamed.
+	// incomingFile begins the name of each database that is being created or received. It counts for nothing until it is renamed.
 	incomingFile = "state.db.new"
 )
 
+// mapBytes is the address space reserved for the database at first. Beyond it the map grows by a GiB at a time, which waits
+// for the open transactions; so all of those must be short. It is less in one test.
+var mapBytes = min(16<<30, math.MaxInt>>1)
+
 const (
-	// mapBytes is the address space reserved for the database. While the file is smaller, it can grow without waiting
-	// for readers.
-	mapBytes = min(16<<30, math.MaxInt>>1)
 	// pageBytes is the same on all machines, whatever their page size, so that nodes can exchange databases.
 	pageBytes = 4096
 	// lockTimeout is how long to wait until another process releases the file.
@@ -150,9 +152,20 @@ func createDatabase(dir string) error {
 		return err
 	}
 	incoming := filepath.Join(dir, incomingFile)
-	db, err := bolt.Open(incoming, 0o600, &bolt.Options{Timeout: lockTimeout, PageSize: pageBytes})
+	if err := initDatabase(incoming); err != nil {
+		return err
+	}
+	if err := os.Rename(incoming, filepath.Join(dir, stateFile)); err != nil {
+		return err
+	}
+	return errors.Join(durable.SyncFolder(dir), durable.SyncFolder(filepath.Dir(dir)))
+}
+
+// initDatabase writes an empty state to a file that is missing or empty.
+func initDatabase(path string) error {
+	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: lockTimeout, PageSize: pageBytes})
 	if err != nil {
-		return fmt.Errorf("create %s: %w", incoming, err)
+		return fmt.Errorf("create %s: %w", path, err)
 	}
 	err = db.Update(func(tx *bolt.Tx) error {
 		if err := createBucket(tx, bucketMachine); err != nil {
@@ -161,12 +174,23 @@ func createDatabase(dir string) error {
 		return beginLevel(tx, OldestLevel)
 	})
 	if err := errors.Join(err, db.Close()); err != nil {
-		return fmt.Errorf("create %s: %w", incoming, err)
+		return fmt.Errorf("create %s: %w", path, err)
 	}
-	if err := os.Rename(incoming, filepath.Join(dir, stateFile)); err != nil {
-		return err
+	return nil
+}
+
+// removeIncoming deletes the unfinished databases of an earlier process.
+func removeIncoming(dir string) error {
+	files, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	return errors.Join(durable.SyncFolder(dir), durable.SyncFolder(filepath.Dir(dir)))
+	for _, file := range files {
+		if strings.HasPrefix(file.Name(), incomingFile) {
+			err = errors.Join(err, os.Remove(filepath.Join(dir, file.Name())))
+		}
+	}
+	return err
 }
 
 // createBucket creates a bucket with an empty bucket inside. bbolt stores small buckets inside their parent's page

@@ -1,24 +1,18 @@
 package metadata
 
 import (
-	"bufio"
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
-
-	bolt "go.etcd.io/bbolt"
-
-	"github.com/atollregistry/atoll/consensus/durable"
 )
 
-// A snapshot is a state on its way to another node: a header, the database file as of one transaction, and the SHA-256
-// of both.
+// A snapshot is a state as backups store it, and as releases up to 0.3.0 send it: a header, a database file, and the SHA-256 of both.
 //
 //	offset  bytes
 //	     0      8  magic
@@ -70,57 +64,60 @@ func decodeSnapshotHeader(encoded []byte) (snapshotHeader, error) {
 	return h, nil
 }
 
-// Snapshot returns a stream of the whole current state, its size in bytes, and the log index that it covers. It first
-// copies the state to an unnamed file: otherwise a slow receiver would keep a transaction open, and the database would
-// grow with every change. Closing the stream frees the copy.
+// Snapshot returns a snapshot of the whole current state, its size in bytes, and the log index that it covers. It first
+// copies the live records to a file, which closing the stream frees. SendState needs no such room.
 func (m *Machine) Snapshot() (state io.ReadCloser, size int64, logIndex uint64, err error) {
-	file, err := os.CreateTemp(m.cfg.Dir, stateFile+".outgoing-")
+	live, err := newStateCopy(m.cfg.Dir)
 	if err != nil {
 		return nil, 0, 0, fmt.Errorf("take snapshot: %w", err)
 	}
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("take snapshot: %w", err)
-			file.Close()
-		}
-	}()
-	if err := os.Remove(file.Name()); err != nil {
-		return nil, 0, 0, err
-	}
-	if err := m.viewCommitted(func(v view) error {
-		at, err := v.position()
-		if err != nil {
+	defer live.Discard()
+	w := m.beginWalk()
+	defer w.end()
+	if err = w.run(context.Background(), live.add); err == nil {
+		err = viewDatabase(live.db, func(v view) error {
+			state, size, err = openSnapshot(v, live.path)
 			return err
-		}
-		logIndex = at.logIndex
-		return writeSnapshot(file, v.tx, at)
-	}); err != nil {
-		return nil, 0, 0, err
+		})
 	}
-	if size, err = file.Seek(0, io.SeekCurrent); err != nil {
-		return nil, 0, 0, err
+	if err != nil {
+		return nil, 0, 0, fmt.Errorf("take snapshot: %w", err)
 	}
-	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return nil, 0, 0, err
-	}
-	return file, size, logIndex, nil
+	return state, size, live.at.logIndex, nil
 }
 
-func writeSnapshot(w io.Writer, tx *bolt.Tx, at position) error {
+// openSnapshot returns the snapshot of a database that no longer changes, and its size.
+func openSnapshot(v view, path string) (io.ReadCloser, int64, error) {
+	at, err := v.position()
+	if err != nil {
+		return nil, 0, err
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, 0, err
+	}
+	header := snapshotHeader{logIndex: at.logIndex, term: at.term, databaseBytes: v.tx.Size()}
+	content := io.MultiReader(bytes.NewReader(header.encode()), io.LimitReader(file, header.databaseBytes))
 	digest := sha256.New()
-	buffered := bufio.NewWriterSize(io.MultiWriter(w, digest), copyBufferBytes)
-	header := snapshotHeader{logIndex: at.logIndex, term: at.term, databaseBytes: tx.Size()}
-	if _, err := buffered.Write(header.encode()); err != nil {
-		return err
+	snapshot := struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(io.TeeReader(content, digest), &sumReader{digest: digest}), file}
+	return snapshot, snapshotHeaderBytes + header.databaseBytes + sha256.Size, nil
+}
+
+// sumReader returns the sum that a digest has at the first read.
+type sumReader struct {
+	digest hash.Hash
+	sum    io.Reader
+}
+
+// Read implements io.Reader.
+func (r *sumReader) Read(p []byte) (int, error) {
+	if r.sum == nil {
+		r.sum = bytes.NewReader(r.digest.Sum(nil))
 	}
-	if _, err := tx.WriteTo(buffered); err != nil {
-		return err
-	}
-	if err := buffered.Flush(); err != nil {
-		return err
-	}
-	_, err := w.Write(digest.Sum(nil))
-	return err
+	return r.sum.Read(p)
 }
 
 // Restore replaces the state by one from Snapshot. It checks every record before it replaces the old state with a
@@ -134,50 +131,43 @@ func (m *Machine) Restore(state io.Reader) error {
 }
 
 func (m *Machine) restore(state io.Reader) error {
+	file, err := os.CreateTemp(m.cfg.Dir, incomingFile)
+	if err != nil {
+		return err
+	}
+	received := &stateCopy{path: file.Name()}
+	header, err := readSnapshot(state, file)
+	if err = errors.Join(err, file.Sync(), file.Close()); err == nil {
+		received.db, err = openDatabase(received.path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(received.path))
+	}
+	defer received.Discard()
+	if err := received.verify(); err != nil {
+		return err
+	}
+	if at := received.at; at.logIndex != header.logIndex || at.term != header.term {
+		return fmt.Errorf("%w: state has reached log index %d of term %d, but its header says %d of term %d",
+			ErrCorrupt, at.logIndex, at.term, header.logIndex, header.term)
+	}
+	return receivedState{received, m}.Install()
+}
+
+// readSnapshot writes the database in a snapshot to file, and checks that it is complete.
+func readSnapshot(state io.Reader, file io.Writer) (snapshotHeader, error) {
 	encoded := make([]byte, snapshotHeaderBytes)
 	if _, err := io.ReadFull(state, encoded); err != nil {
-		return fmt.Errorf("read header: %w", err)
+		return snapshotHeader{}, fmt.Errorf("read header: %w", err)
 	}
 	header, err := decodeSnapshotHeader(encoded)
 	if err != nil {
-		return err
+		return header, err
 	}
-	if applied, _ := m.Applied(); header.logIndex < applied {
-		m.cfg.Logger.Info().Uint64("index", header.logIndex).Uint64("applied", applied).Msg("ignored a snapshot older than the state")
-		_, err := io.Copy(io.Discard, state)
-		return err
-	}
-	incoming := filepath.Join(m.cfg.Dir, incomingFile)
-	db, err := receive(incoming, header, state)
-	if err != nil {
-		if removeErr := os.Remove(incoming); !errors.Is(removeErr, fs.ErrNotExist) {
-			err = errors.Join(err, removeErr)
-		}
-		return err
-	}
-	return m.swapDatabase(db)
+	return header, receiveFile(file, header, state)
 }
 
-// receive writes the database to a file, syncs it, checks that it is complete, and opens it.
-func receive(path string, header snapshotHeader, state io.Reader) (*bolt.DB, error) {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	if err := errors.Join(receiveFile(file, header, state), file.Close()); err != nil {
-		return nil, err
-	}
-	db, err := openDatabase(path)
-	if err != nil {
-		return nil, err
-	}
-	if err := viewDatabase(db, func(v view) error { return verify(v, header) }); err != nil {
-		return nil, errors.Join(err, db.Close())
-	}
-	return db, nil
-}
-
-func receiveFile(file *os.File, header snapshotHeader, state io.Reader) error {
+func receiveFile(file io.Writer, header snapshotHeader, state io.Reader) error {
 	digest := sha256.New()
 	digest.Write(header.encode())
 	buffer := make([]byte, copyBufferBytes)
@@ -203,79 +193,29 @@ func receiveFile(file *os.File, header snapshotHeader, state io.Reader) error {
 	case !errors.Is(err, io.EOF):
 		return fmt.Errorf("read end: %w", err)
 	}
-	return file.Sync()
-}
-
-// swapDatabase replaces the database by another one, which is open and complete. A crash leaves either of them.
-func (m *Machine) swapDatabase(db *bolt.DB) error {
-	m.lock.Lock()
-	defer m.lock.Unlock()
-	if err := m.usable(); err != nil {
-		return errors.Join(err, db.Close())
-	}
-	if err := os.Rename(filepath.Join(m.cfg.Dir, incomingFile), filepath.Join(m.cfg.Dir, stateFile)); err != nil {
-		return errors.Join(err, db.Close())
-	}
-	// From here on the new database is the state. bbolt uses its file descriptor, so the rename does not matter to it.
-	old := m.db
-	m.db = db
-	m.setPending(nil)
-	m.names.forget()
-	err := errors.Join(durable.SyncFolder(m.cfg.Dir), old.Close())
-	if err == nil {
-		err = m.publish(nil)
-	}
-	m.moreChanges.Raise()
-	if err != nil {
-		m.fail(err)
-	}
-	return err
-}
-
-// Verify reads the whole state and checks every record and the state hash, which takes time in proportion to its size.
-// Error: ErrCorrupt.
-func (m *Machine) Verify() error {
-	if err := m.view(verifyAll); err != nil {
-		return fmt.Errorf("verify state: %w", err)
-	}
 	return nil
 }
 
-func verifyAll(v view) error {
-	at, err := v.position()
-	if err != nil {
-		return err
-	}
-	return verify(v, snapshotHeader{logIndex: at.logIndex, term: at.term})
-}
-
-// verify checks that a state matches its header, that each record matches its checksum, and that all together match the
-// state hash, which alone shows missing records.
-func verify(v view, header snapshotHeader) error {
-	at, err := v.position()
-	if err != nil {
-		return err
-	}
-	if at.logIndex != header.logIndex || at.term != header.term {
-		return fmt.Errorf("%w: state has reached log index %d of term %d, but its header says %d of term %d",
-			ErrCorrupt, at.logIndex, at.term, header.logIndex, header.term)
-	}
-	level, err := v.level()
-	if err != nil {
-		return err
-	}
-	var hash stateHash
-	for _, b := range stateBuckets(level) {
-		err := v.scan(b, span{}, func(key, value []byte) error {
-			hash.add(b, key, value)
-			return nil
-		})
-		if err != nil {
+// verify checks a database that has not come in slices, and that nothing else uses yet. Error: ErrCorrupt.
+func (c *stateCopy) verify() error {
+	readAhead(context.Background(), c.path)
+	return viewDatabase(c.db, func(v view) (err error) {
+		if c.at, err = v.position(); err != nil {
 			return err
 		}
-	}
-	if hash != at.hash {
-		return fmt.Errorf("%w: records have the hash %x, but the state's is %x", ErrCorrupt, hash.bytes(), at.hash.bytes())
-	}
-	return nil
+		if c.level, err = v.level(); err != nil {
+			return err
+		}
+		v.size = &c.size
+		for _, b := range stateBuckets(c.level) {
+			err := v.scan(b, span{}, func(key, value []byte) error {
+				c.hash.add(b, key, value)
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return c.at.checkHash(c.hash)
+	})
 }

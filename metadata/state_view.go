@@ -20,6 +20,8 @@ type view struct {
 	pending *pending
 	// finders has a cursor for each bucket that value has looked into, if it is not nil: a new one allocates its path.
 	finders map[bucket]*bolt.Cursor
+	// size counts the records that are read from the database, if it is not nil.
+	size *liveSize
 }
 
 // viewDatabase runs read in a read transaction of a database for which nothing is pending.
@@ -52,29 +54,34 @@ func (v view) value(b bucket, key []byte) (value []byte, found bool, err error) 
 	if at, isPending := findPending(records, key); isPending {
 		sealed = records[at].sealed
 	} else {
-		sealed = v.stored(b, key)
+		sealed, err = v.stored(b, key)
 	}
 	if sealed == nil {
-		return nil, false, nil
+		return nil, false, err
 	}
 	value, err = unseal(b, key, sealed)
 	return value, err == nil, err
 }
 
 // stored returns the sealed value that the database has under key, or nil.
-func (v view) stored(b bucket, key []byte) []byte {
+func (v view) stored(b bucket, key []byte) ([]byte, error) {
 	if v.finders == nil {
-		return v.tx.Bucket([]byte(b)).Get(key)
+		in := v.tx.Bucket([]byte(b))
+		return unpackValue(in, in.Get(packKey(in, key)))
 	}
 	finder := v.finders[b]
 	if finder == nil {
 		finder = v.tx.Bucket([]byte(b)).Cursor()
 		v.finders[b] = finder
 	}
-	if found, sealed := finder.Seek(key); bytes.Equal(found, key) {
-		return sealed
+	in := finder.Bucket()
+	wanted := packKey(in, key)
+	found, value := finder.Seek(wanted)
+	if !bytes.Equal(found, wanted) {
+		return nil, nil
 	}
-	return nil
+	v.size.count(in, found, value)
+	return unpackValue(in, value)
 }
 
 // has reports whether there is a record under key.
@@ -174,22 +181,24 @@ func (v view) scan(b bucket, s span, visit func(rest, value []byte) error) error
 	}
 	records := v.pending.of(b)
 	at, _ := findPending(records, start)
-	c := cursor{stored: v.tx.Bucket([]byte(b)).Cursor(), pending: records, at: at, step: 1}
-	c.key, c.sealed = c.stored.Seek(start)
-	return v.walk(&c, b, s.prefix, visit)
+	in := v.tx.Bucket([]byte(b))
+	c := cursor{stored: in.Cursor(), pending: records, at: at, step: 1, size: v.size}
+	c.moveTo(c.stored.Seek(packKey(in, start)))
+	return v.visitAll(&c, b, s.prefix, visit)
 }
 
 // scanBack is scan from the last key to the first, of those with the prefix that come before end.
 func (v view) scanBack(b bucket, prefix, end []byte, visit func(rest, value []byte) error) error {
 	records := v.pending.of(b)
 	at, _ := findPending(records, end)
-	c := cursor{stored: v.tx.Bucket([]byte(b)).Cursor(), pending: records, at: at - 1, step: -1}
-	if behind, _ := c.stored.Seek(end); behind == nil {
-		c.key, c.sealed = c.stored.Last()
+	in := v.tx.Bucket([]byte(b))
+	c := cursor{stored: in.Cursor(), pending: records, at: at - 1, step: -1}
+	if behind, _ := c.stored.Seek(packKey(in, end)); behind == nil {
+		c.moveTo(c.stored.Last())
 	} else {
 		c.advance()
 	}
-	return v.walk(&c, b, prefix, visit)
+	return v.visitAll(&c, b, prefix, visit)
 }
 
 // cursor goes through the stored and the pending records of a bucket at once.
@@ -202,19 +211,34 @@ type cursor struct {
 	at      int
 	// step is 1 for forwards, and -1 for backwards.
 	step int
+	size *liveSize
+	// err is set at a stored record that can't be unpacked.
+	err error
+}
+
+// moveTo makes a stored record the next one.
+func (c *cursor) moveTo(key, value []byte) {
+	in := c.stored.Bucket()
+	c.size.count(in, key, value)
+	if c.key, c.err = unpackKey(in, key); c.err == nil {
+		c.sealed, c.err = unpackValue(in, value)
+	}
 }
 
 // advance moves on among the stored records.
 func (c *cursor) advance() {
 	if c.step > 0 {
-		c.key, c.sealed = c.stored.Next()
+		c.moveTo(c.stored.Next())
 	} else {
-		c.key, c.sealed = c.stored.Prev()
+		c.moveTo(c.stored.Prev())
 	}
 }
 
-// next returns the next record, or a nil key at the end.
+// next returns the next record, or a nil key at the end and after an error.
 func (c *cursor) next() (key, sealed []byte) {
+	if c.err != nil {
+		return nil, nil
+	}
 	key, sealed = c.key, c.sealed
 	if c.at >= 0 && c.at < len(c.pending) {
 		if r := c.pending[c.at]; key == nil || bytes.Compare(r.key, key) != c.step {
@@ -228,8 +252,8 @@ func (c *cursor) next() (key, sealed []byte) {
 	return key, sealed
 }
 
-// walk calls a scan's function for as long as keys have the prefix.
-func (v view) walk(c *cursor, b bucket, prefix []byte, visit func(rest, value []byte) error) error {
+// visitAll calls a scan's function for as long as keys have the prefix.
+func (v view) visitAll(c *cursor, b bucket, prefix []byte, visit func(rest, value []byte) error) error {
 	if v.pending != nil && v.tx.Writable() {
 		v.pending.scans++
 		defer func() { v.pending.scans-- }()
@@ -249,7 +273,7 @@ func (v view) walk(c *cursor, b bucket, prefix []byte, visit func(rest, value []
 			return err
 		}
 	}
-	return nil
+	return c.err
 }
 
 // suffixes returns what follows the prefix in at most limit keys of the span, and whether there are more. The strings

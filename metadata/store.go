@@ -284,6 +284,9 @@ func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, erro
 		command.FromBackup, command.UpstreamRevision = IsFromBackup(ctx), upstreamRevisionOf(ctx)
 		command.KeepHistory = command.GetKeepHistory() || kind.deletesManifests && !command.GetForever() && s.Ages().History > 0
 	}
+	if level >= deflateLevel {
+		deflateExtents(command)
+	}
 	if kind.details != nil && level >= ProjectsLevel && !command.GetFromBackup() {
 		details, err := kind.details(s, command)
 		if err != nil {

@@ -177,6 +177,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	cfg.WholeBlocks = func() bool { return p.machine.Level() >= wholeBlocksLevel }
 	cfg.GuardRollbacks, cfg.CaughtUp = func() bool { return p.machine.Level() >= guardLevel }, p.noteCaughtUp
 	cfg.Impaired = p.isImpaired
+	cfg.Streamer = p.machine
 	cfg.ScaleTimeouts(cmp.Or(p.cfg.Cluster.ElectionTimeout, settings.DefaultElectionTimeout))
 	cfg.MustHaveState = p.folder.Identity.ClusterID != "" && !p.folder.Identity.Rejoining
 	p.applier.StateMachine = through[consensus.StateMachine](n.seams.Machine, p.machine)

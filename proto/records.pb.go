@@ -320,7 +320,9 @@ type Extent struct {
 	Era uint64 `protobuf:"varint,6,opt,name=era,proto3" json:"era,omitempty"`
 	// The bytes of an inline extent, which has no layout, holders or shards. Not set in ExtentRecord and in lists of
 	// extents.
-	Content       []byte `protobuf:"bytes,7,opt,name=content,proto3" json:"content,omitempty"`
+	Content []byte `protobuf:"bytes,7,opt,name=content,proto3" json:"content,omitempty"`
+	// If not 0, the content is compressed by DEFLATE to this many bytes. Readers of a blob get it decompressed.
+	DeflatedBytes uint32 `protobuf:"varint,8,opt,name=deflated_bytes,json=deflatedBytes,proto3" json:"deflated_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -402,6 +404,13 @@ func (x *Extent) GetContent() []byte {
 		return x.Content
 	}
 	return nil
+}
+
+func (x *Extent) GetDeflatedBytes() uint32 {
+	if x != nil {
+		return x.DeflatedBytes
+	}
+	return 0
 }
 
 // ShardRef names one shard on one node.
@@ -4547,7 +4556,7 @@ const file_records_proto_rawDesc = "" +
 	"dataShards\x12#\n" +
 	"\rparity_shards\x18\x02 \x01(\rR\fparityShards\x12\x1d\n" +
 	"\n" +
-	"cell_bytes\x18\x03 \x01(\rR\tcellBytes\"\xc3\x01\n" +
+	"cell_bytes\x18\x03 \x01(\rR\tcellBytes\"\xea\x01\n" +
 	"\x06Extent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12(\n" +
@@ -4555,7 +4564,8 @@ const file_records_proto_rawDesc = "" +
 	"\aholders\x18\x04 \x03(\tR\aholders\x12%\n" +
 	"\x0edamaged_shards\x18\x05 \x03(\rR\rdamagedShards\x12\x10\n" +
 	"\x03era\x18\x06 \x01(\x04R\x03era\x12\x18\n" +
-	"\acontent\x18\a \x01(\fR\acontent\"c\n" +
+	"\acontent\x18\a \x01(\fR\acontent\x12%\n" +
+	"\x0edeflated_bytes\x18\b \x01(\rR\rdeflatedBytes\"c\n" +
 	"\bShardRef\x12\x1b\n" +
 	"\textent_id\x18\x01 \x01(\fR\bextentId\x12!\n" +
 	"\fshard_number\x18\x02 \x01(\rR\vshardNumber\x12\x17\n" +

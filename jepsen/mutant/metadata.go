@@ -85,24 +85,16 @@ func brokenStates() []Mutant {
 	}, {
 		Name:   "restore-loses-tags",
 		Breaks: "a node that was brought up to date by a snapshot has no tags",
-		Patches: []Patch{{File: "metadata/state_snapshot.go",
-			Old: `		return nil, errors.Join(err, db.Close())
-	}
-	return db, nil
+		Patches: []Patch{{File: "metadata/state_transfer.go",
+			Old: `	return receivedState{received, m}, nil
 `,
-			New: `		return nil, errors.Join(err, db.Close())
-	}
-	err = db.Update(func(tx *bolt.Tx) error {
-		if err := tx.DeleteBucket([]byte(bucketTags)); err != nil {
-			return err
-		}
-		_, err := tx.CreateBucket([]byte(bucketTags))
-		return err
-	})
+			New: `	tx, err := received.db.Begin(true)
 	if err != nil {
-		return nil, errors.Join(err, db.Close())
+		return nil, err
 	}
-	return db, nil
+	_ = tx.DeleteBucket([]byte(bucketTags))
+	_ = createBucket(tx, bucketTags)
+	return receivedState{received, m}, tx.Commit()
 `}},
 		Workloads: []string{"register", "listing"},
 		Nemesis:   "wipe",

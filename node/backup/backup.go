@@ -29,7 +29,6 @@ import (
 // files that backup.json does not mention.
 const (
 	backupFile        = "backup.json"
-	incomingFile      = "incoming"
 	backupFormat      = 1
 	backupConcurrency = 4
 	// listPage is how many records are listed at a time.

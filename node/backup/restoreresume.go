@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/atollregistry/atoll/metadata"
@@ -55,14 +54,7 @@ func (r *restore) requireCutOff(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // now, not after the restore: it is secret and large
-	here, err := Location{Path: dir}.open()
-	if err != nil {
-		return err
-	}
-	if _, err := newBackup(r.dataDir, here, false).fetchState(ctx, filepath.Join(dir, incomingFile)); err != nil {
-		return err
-	}
-	cluster, err := openArchive(ctx, here, incomingFile, filepath.Join(dir, "state"))
+	cluster, err := newBackup(r.dataDir, nil, false).fetchState(ctx, dir)
 	if err != nil {
 		return err
 	}

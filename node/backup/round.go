@@ -123,9 +123,6 @@ func (r *round) pass(ctx context.Context) (err error) {
 	if err := errors.Join(r.close(), r.removeLeftovers(ctx)); err != nil {
 		return err
 	}
-	if err := r.checkSnapshot(); err != nil {
-		return err
-	}
 	if r.summary, err = r.receiveState(ctx); err != nil {
 		return err
 	}
@@ -143,18 +140,6 @@ func (r *round) removeLeftovers(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(r.place.Tidy(ctx), os.RemoveAll(r.scratch))
-}
-
-// checkSnapshot is checkWrite for the copy that the node makes beside its state before it sends that.
-func (r *round) checkSnapshot() error {
-	var size uint64
-	entries, _ := os.ReadDir(filepath.Join(r.dataDir, datafolder.StateDir)) // The node reports a state that can't be read.
-	for _, entry := range entries {
-		if info, err := entry.Info(); err == nil {
-			size = max(size, uint64(info.Size()))
-		}
-	}
-	return r.checkWrite(r.dataDir, size)
 }
 
 // checkWrite refuses to go on without the lock, or to take the room that Raft's log needs.

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -37,7 +36,7 @@ func (b *backup) metadata(ctx context.Context, choose func(logIndex uint64) (nam
 	return summary, nil
 }
 
-// receiveState writes the cluster's state to a temporary file, and reads it back from there.
+// receiveState opens a copy of the cluster's state in a temporary folder.
 func (b *backup) receiveState(ctx context.Context) (summary *BackupSummary, err error) {
 	switch {
 	case b.place.IsPlainFolder():
@@ -51,36 +50,36 @@ func (b *backup) receiveState(ctx context.Context) (summary *BackupSummary, err 
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", place.ErrWrite, err)
 	}
-	incoming := filepath.Join(b.work, incomingFile)
-	logIndex, err := b.fetchState(ctx, incoming)
-	if err != nil {
-		return nil, err
-	}
-	here, err := Location{Path: b.work}.open()
-	if err == nil {
-		b.archive, err = b.open(ctx, here, incomingFile, "state")
-	}
+	b.archive, err = b.fetchState(ctx, filepath.Join(cmp.Or(b.scratch, b.work), "state"))
 	if err != nil {
 		return nil, err
 	}
 	return &BackupSummary{
-		Format: backupFormat, Cluster: b.archive.ClusterID(), LogIndex: logIndex, Time: time.Now().UTC(), Level: b.archive.Level(),
+		Format: backupFormat, Cluster: b.archive.ClusterID(), LogIndex: b.archive.LogIndex(), Time: time.Now().UTC(), Level: b.archive.Level(),
 	}, nil
 }
 
-// storeState gives that file its name in the place. Where that is more than a rename, it reads the file back once more.
+// storeState writes that copy to the place, and reads it back.
 func (b *backup) storeState(ctx context.Context, name string) error {
-	if err := b.place.Adopt(ctx, name, filepath.Join(b.work, incomingFile)); err != nil || b.place.IsPlainFolder() {
+	snapshot, size, err := b.archive.Snapshot()
+	if err != nil {
 		return err
 	}
-	if err := os.Remove(filepath.Join(b.work, incomingFile)); err != nil {
+	defer snapshot.Close()
+	if err := b.mayWrite(b.place.Folder, uint64(size)); err != nil {
 		return err
 	}
-	stored, err := b.open(ctx, b.place, name, "there")
+	if err := b.place.Write(ctx, name, size, snapshot); err != nil {
+		return err
+	}
+	stored, _, err := b.place.Read(ctx, name)
+	if err == nil {
+		err = errors.Join(b.archive.CheckSnapshot(stored), stored.Close())
+	}
 	if err != nil {
 		return fmt.Errorf("read the metadata back: %w", err)
 	}
-	return stored.Close()
+	return nil
 }
 
 // open opens the state in a file, in a temporary folder with this name.
@@ -96,32 +95,32 @@ func (b *backup) open(ctx context.Context, p *place.Place, file, name string) (*
 	return openArchive(ctx, p, file, work)
 }
 
-// fetchState writes the cluster's state to a file, and returns its log index.
-func (b *backup) fetchState(ctx context.Context, file string) (logIndex uint64, err error) {
+// receiveStepBytes is the room that must be free each time that more of a state is written.
+const receiveStepBytes = 4 << 20
+
+// fetchState opens a copy of the cluster's state in a new folder.
+func (b *backup) fetchState(ctx context.Context, dir string) (*metadata.Archive, error) {
+	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
+		return nil, err
+	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://admin/backup", nil)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
+	request.Header.Set("Accept", operator.StateSlicesType)
 	response, err := b.client.Do(request)
 	if err != nil {
-		return 0, fmt.Errorf("ask node in %s: no node answers there: %w", b.dataDir, err)
+		return nil, fmt.Errorf("ask node in %s: no node answers there: %w", b.dataDir, err)
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(response.Body, socket.ErrorBytes)) // without it, the status has to do
-		return 0, fmt.Errorf("ask node in %s: it answered %s: %s", b.dataDir, response.Status, strings.TrimSpace(string(text)))
+		return nil, fmt.Errorf("ask node in %s: it answered %s: %s", b.dataDir, response.Status, strings.TrimSpace(string(text)))
 	}
-	if logIndex, err = strconv.ParseUint(response.Header.Get(operator.LogIndexHeader), 10, 64); err != nil {
-		return 0, fmt.Errorf("ask node in %s: it did not send the state's log index: %w", b.dataDir, err)
+	if response.Header.Get("Content-Type") != operator.StateSlicesType { // The node runs release 0.3.0 or an earlier one.
+		return metadata.OpenArchive(dir, response.Body)
 	}
-	if err := b.mayWrite(filepath.Dir(file), uint64(max(response.ContentLength, 0))); err != nil {
-		return 0, err
-	}
-	here, name, err := Location{Path: file}.openAbove()
-	if err != nil {
-		return 0, err
-	}
-	return logIndex, here.Write(ctx, name, response.ContentLength, response.Body)
+	return metadata.ReceiveArchive(dir, response.Body, func() error { return b.mayWrite(dir, receiveStepBytes) })
 }
 
 // openArchive opens the state in a file, in an empty folder.

@@ -15,11 +15,18 @@ import (
 // LogIndexHeader names the header with the log index of the state that is sent.
 const LogIndexHeader = "Atoll-Log-Index"
 
+// StateSlicesType is the media type of a state that is sent without a copy on the node's disk. Clients ask for it by Accept.
+const StateSlicesType = "application/vnd.atoll.state-slices"
+
 // serveBackup sends the current state, with everything acknowledged before the request.
 // It contains all keys of the cluster, so each download goes to the audit log.
 func (o *Operations) serveBackup(w http.ResponseWriter, r *http.Request) {
 	if err := o.Store.CatchUp(r.Context()); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	if r.Header.Get("Accept") == StateSlicesType {
+		o.serveStateSlices(w, r)
 		return
 	}
 	state, size, logIndex, err := o.Machine.Snapshot()
@@ -33,6 +40,15 @@ func (o *Operations) serveBackup(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 	w.Header().Set(LogIndexHeader, strconv.FormatUint(logIndex, 10))
 	_, _ = io.Copy(w, state) // Content-Length tells the client if it is cut short.
+}
+
+func (o *Operations) serveStateSlices(w http.ResponseWriter, r *http.Request) {
+	logIndex, _ := o.Machine.Applied()
+	o.RecordChange(r.Context(), "backup", "state", fmt.Sprintf("up to log index %d, handed out", logIndex), nil)
+	w.Header().Set("Content-Type", StateSlicesType)
+	if err := o.Machine.SendState(r.Context(), w); err != nil { // The client misses the last slice.
+		o.Log.Warn().Err(err).Msg("a backup did not get the whole state")
+	}
 }
 
 // backupsOf returns what the nodes that answer report of their scheduled backups, and which of them keep these beside their data.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
@@ -171,22 +170,6 @@ func (w *watchedReader) Read(p []byte) (int, error) {
 		w.err = err
 	}
 	return n, err
-}
-
-// Adopt is Write for a durable file of this machine. In a plain folder it must be on the same file system, and is moved.
-func (p *Place) Adopt(ctx context.Context, name, path string) error {
-	if p.IsPlainFolder() {
-		if err := os.Rename(path, filepath.Join(p.Folder, name)); err != nil {
-			return failedWrite(err)
-		}
-		return p.Sync()
-	}
-	content, size, err := folder(filepath.Dir(path)).open(ctx, filepath.Base(path))
-	if err != nil {
-		return err
-	}
-	defer content.Close()
-	return p.Write(ctx, name, size, content)
 }
 
 // Top lists the files and folders at the top, by name. The names of folders end with a slash, and sizes are not told.

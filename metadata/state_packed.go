@@ -1,0 +1,68 @@
+package metadata
+
+import (
+	"fmt"
+
+	bolt "go.etcd.io/bbolt"
+
+	"github.com/atollregistry/atoll/metadata/internal/packed"
+)
+
+// From packedLevel on, a bucket may store its records packed. That shows only in this file: checksums, the state hash and all that
+// is above view know the records as they were written. So nodes may differ in which buckets are packed.
+const (
+	packedLevel = 4
+	// packedSequence marks such a bucket. bbolt keeps a number with each bucket, for which the state has no other use.
+	packedSequence = 1
+)
+
+func isPacked(in *bolt.Bucket) bool { return in.Sequence() == packedSequence }
+
+// packIfEmpty makes a bucket a packed one, unless it has records. Those wait for a compaction.
+func packIfEmpty(tx *bolt.Tx, b bucket) error {
+	hasRecords, err := view{tx: tx}.hasPrefix(b, nil)
+	if err != nil || hasRecords {
+		return err
+	}
+	return tx.Bucket([]byte(b)).SetSequence(packedSequence)
+}
+
+// packKey returns a key as the bucket stores it.
+func packKey(in *bolt.Bucket, key []byte) []byte {
+	if isPacked(in) {
+		return packed.Key(key)
+	}
+	return key
+}
+
+// packValue returns a sealed value as the bucket stores it.
+func packValue(in *bolt.Bucket, sealed []byte) []byte {
+	if isPacked(in) {
+		return packed.Value(sealed)
+	}
+	return sealed
+}
+
+// unpackKey undoes packKey. Error: ErrCorrupt.
+func unpackKey(in *bolt.Bucket, stored []byte) ([]byte, error) {
+	if !isPacked(in) {
+		return stored, nil
+	}
+	key, err := packed.UnpackKey(stored)
+	if err != nil {
+		return nil, fmt.Errorf("%w: a key: %w", ErrCorrupt, err)
+	}
+	return key, nil
+}
+
+// unpackValue undoes packValue. Nil stays nil. Error: ErrCorrupt.
+func unpackValue(in *bolt.Bucket, stored []byte) ([]byte, error) {
+	if stored == nil || !isPacked(in) {
+		return stored, nil
+	}
+	sealed, err := packed.UnpackValue(stored)
+	if err != nil {
+		return nil, fmt.Errorf("%w: a value: %w", ErrCorrupt, err)
+	}
+	return sealed, nil
+}

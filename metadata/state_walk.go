@@ -1,0 +1,199 @@
+package metadata
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// A slice ends at the first of these bounds. The time counts where the disk is slow.
+const (
+	sliceRecords = 1024
+	sliceBytes   = 256 << 10
+	sliceTime    = 20 * time.Millisecond
+)
+
+// walk reads the whole state while it changes, in slices of one short transaction each. Checks, transfers, backups and compactions
+// are walks.
+//
+// Each slice has the next records in order, and what was written meanwhile to the keys that the walk has passed. So after each
+// slice, the slices together have exactly those records up to the walk's place that the state has in this transaction. At the end
+// that is the state of one log index, and must have its hash.
+type walk struct {
+	machine *Machine
+	backlog *backlog
+	// checksOnly leaves the next records out of the slices.
+	checksOnly bool
+	// rests makes the walk take at most a part of one processor's time.
+	rests bool
+
+	// bucket and key are those of the last record that was read. Once the walk is complete, it has passed all keys.
+	bucket   bucket
+	key      []byte
+	complete bool
+	// hash is that of the records up to there.
+	hash stateHash
+	size liveSize
+}
+
+// restFactor is how many times as long as it has worked a walk rests.
+const restFactor = 2
+
+// beginWalk returns a walk, which the caller must end.
+func (m *Machine) beginWalk() *walk {
+	m.applying.Lock() // Each transaction is either visible by now, or will get into the backlog.
+	defer m.applying.Unlock()
+	return &walk{machine: m, backlog: m.backlogs.open()}
+}
+
+func (w *walk) end() { w.machine.backlogs.close(w.backlog) }
+
+// run passes slices to take until the walk is complete. No transaction is open while take runs.
+func (w *walk) run(ctx context.Context, take func(*proto.StateSlice) error) error {
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	reading.Go(func() { readAhead(ctx, filepath.Join(w.machine.cfg.Dir, stateFile)) })
+	for !w.complete {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		began := time.Now()
+		if err := w.step(take); err != nil {
+			return err
+		}
+		if w.rests {
+			_ = loop.Sleep(ctx, restFactor*min(time.Since(began), sliceTime)) // The loop notices the end of ctx.
+		}
+	}
+	return nil
+}
+
+// step passes one slice to take.
+func (w *walk) step(take func(*proto.StateSlice) error) error {
+	slice := &proto.StateSlice{}
+	if err := w.machine.view(func(v view) error { return w.read(v, slice) }); err != nil {
+		return err
+	}
+	return take(slice)
+}
+
+// read fills a slice. Error: ErrCorrupt.
+func (w *walk) read(v view, slice *proto.StateSlice) error {
+	at, err := v.position()
+	if err != nil {
+		return err
+	}
+	if slice.Level, err = v.level(); err != nil {
+		return err
+	}
+	if err := w.readChanged(at.logIndex, slice); err != nil {
+		return err
+	}
+	if err := w.readNext(v, slice); err != nil || !w.complete {
+		return err
+	}
+	slice.Position = at.sealed()
+	return at.checkHash(w.hash)
+}
+
+// readChanged adds what was written behind the walk, up to a log index.
+func (w *walk) readChanged(logIndex uint64, slice *proto.StateSlice) error {
+	writes, err := w.machine.backlogs.take(w.backlog, logIndex)
+	for _, write := range writes {
+		if w.hasPassed(bucket(write.record.GetBucket()), write.record.GetKey()) {
+			w.hash.merge(write.difference)
+			slice.Changed = append(slice.Changed, write.record)
+		}
+	}
+	return err
+}
+
+func (w *walk) hasPassed(b bucket, key []byte) bool {
+	return w.complete || b < w.bucket || b == w.bucket && bytes.Compare(key, w.key) <= 0
+}
+
+// readNext adds the next records, and moves the walk behind them.
+func (w *walk) readNext(v view, slice *proto.StateSlice) error {
+	began, records, size := time.Now(), 0, 0
+	full := false
+	v.size = &w.size
+	for _, b := range stateBuckets(slice.GetLevel()) {
+		if w.complete || b < w.bucket {
+			continue
+		}
+		if b > w.bucket {
+			w.bucket, w.key = b, nil
+		}
+		err := v.scan(b, span{after: w.key}, func(key, value []byte) error {
+			w.key = bytes.Clone(key)
+			w.hash.add(b, key, value)
+			if !w.checksOnly {
+				slice.Next = append(slice.Next, &proto.StateRecord{Bucket: string(b), Key: w.key, Sealed: seal(b, key, value)})
+			}
+			records++
+			size += len(key) + len(value)
+			full = records >= w.machine.sliceRecords || size >= sliceBytes || time.Since(began) >= sliceTime
+			if full {
+				return errStop
+			}
+			return nil
+		})
+		if err != nil || full {
+			return err
+		}
+	}
+	w.complete = true
+	return nil
+}
+
+// readAhead reads a file from its beginning to its end, so that the page cache has it. bbolt tells the kernel to read each
+// page by itself, which is many times slower. Errors are left to those who need the pages.
+func readAhead(ctx context.Context, path string) {
+	file, err := os.Open(path)
+	if err != nil {
+		return
+	}
+	defer file.Close()
+	buffer := make([]byte, copyBufferBytes)
+	for err == nil && ctx.Err() == nil {
+		_, err = io.ReadFull(file, buffer)
+	}
+}
+
+// Verify reads the whole state and checks every record and the state hash, which takes time in proportion to its size.
+// Error: ErrCorrupt.
+func (m *Machine) Verify() error { return m.verify(context.Background(), false) }
+
+// VerifyInBackground is like Verify, but leaves most of the time to other work.
+func (m *Machine) VerifyInBackground(ctx context.Context) error { return m.verify(ctx, true) }
+
+func (m *Machine) verify(ctx context.Context, rests bool) error {
+	w := m.beginWalk()
+	defer w.end()
+	w.checksOnly, w.rests = true, rests
+	before, fileBytes := m.liveSize.Load(), m.fileBytes()
+	err := w.run(ctx, func(*proto.StateSlice) error { return nil })
+	if errors.Is(err, errStateReplaced) {
+		return nil // The new one was checked when it arrived.
+	}
+	if err != nil {
+		return fmt.Errorf("verify state: %w", err)
+	}
+	w.size.fileBytes = fileBytes
+	m.liveSize.CompareAndSwap(before, &w.size) // A compaction meanwhile knows better.
+	return nil
+}
+
+// Verified reports whether the whole state has passed a check since it was opened. Until then, records may be missing unnoticed.
+func (m *Machine) Verified() bool { return m.liveSize.Load() != nil }
