@@ -38,42 +38,53 @@ type node struct {
 
 // newCluster makes the nodes' certificates, and starts nothing.
 func newCluster(ctx context.Context, s setup) (*cluster, error) {
-	program, folder, hosts := s.program, s.folder, s.hosts
-	c := &cluster{setup: s, at: place{folder: folder, pids: filepath.Join(folder, "pids")}}
-	certs := filepath.Join(folder, "certs")
-	command := []string{"certs", "--dir=" + certs}
-	var joins []string
-	for i, h := range hosts {
-		name := fmt.Sprintf("n%d", i+1)
-		registry, peers, operations := h.registry, h.cluster, h.operations
-		data := filepath.Join(folder, name)
-		c.at.data, c.at.caches = append(c.at.data, data), append(c.at.caches, filepath.Join(data, "cache"))
-		n := &node{name: name, url: h.url(), data: data, operations: "http://" + operations, log: data + ".log"}
-		n.argv = []string{
-			program, "serve", "--name=" + name, "--data=" + data,
-			"--registry-listen=" + registry, "--registry-url=" + n.url, "--registry-tls-cert=" + s.certFile, "--registry-tls-key=" + s.keyFile,
-			"--cluster-listen=" + peers, "--cluster-address=" + peers,
-			"--cluster-ca=" + filepath.Join(certs, name, "ca.crt"),
-			"--cluster-cert=" + filepath.Join(certs, name, "node.crt"), "--cluster-key=" + filepath.Join(certs, name, "node.key"),
-			"--operations-listen=" + operations,
-			// What one row loses stays lost: the time of its turns must not decide what is measured.
-			"--down-after=24h",
-			// No client is left when a node is stopped, so it need not wait for them.
-			"--shutdown-timeout=1s",
+	c := &cluster{setup: s, at: place{folder: s.folder, pids: filepath.Join(s.folder, "pids")}}
+	for i, h := range s.hosts {
+		n, err := c.newNode(ctx, fmt.Sprintf("n%d", i+1), h)
+		if err != nil {
+			return nil, err
 		}
+		c.at.data, c.at.caches = append(c.at.data, n.data), append(c.at.caches, filepath.Join(n.data, "cache"))
 		c.nodes = append(c.nodes, n)
-		command, joins = append(command, name), append(joins, "--join="+peers)
 	}
-	for i, n := range c.nodes {
-		n.argv = slices.Concat(hosts[i].enter, n.argv, joins, s.flags)
-	}
-	if len(hosts) == 1 {
+	if len(s.hosts) == 1 {
 		c.nodes[0].argv = append(c.nodes[0].argv, "--bootstrap") // nobody else is there to ask for the cluster
 	}
-	if out, err := exec.CommandContext(ctx, program, command...).CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("make certificates: %w: %s", err, out)
-	}
 	return c, nil
+}
+
+// newNode makes the certificate and the command of a node that joins the cluster's hosts.
+func (c *cluster) newNode(ctx context.Context, name string, h host) (*node, error) {
+	certs, data := filepath.Join(c.folder, "certs"), filepath.Join(c.folder, name)
+	n := &node{name: name, url: h.url(), data: data, operations: "http://" + h.operations, log: data + ".log"}
+	n.argv = []string{
+		c.program, "serve", "--name=" + name, "--data=" + data,
+		"--registry-listen=" + h.registry, "--registry-url=" + n.url, "--registry-tls-cert=" + c.certFile, "--registry-tls-key=" + c.keyFile,
+		"--cluster-listen=" + h.cluster, "--cluster-address=" + h.cluster,
+		"--cluster-ca=" + filepath.Join(certs, name, "ca.crt"),
+		"--cluster-cert=" + filepath.Join(certs, name, "node.crt"), "--cluster-key=" + filepath.Join(certs, name, "node.key"),
+		"--operations-listen=" + h.operations,
+		// What one row loses stays lost: the time of its turns must not decide what is measured.
+		"--down-after=24h",
+		// No client is left when a node is stopped, so it need not wait for them.
+		"--shutdown-timeout=1s",
+	}
+	for _, other := range c.hosts {
+		n.argv = append(n.argv, "--join="+other.cluster)
+	}
+	n.argv = slices.Concat(h.enter, n.argv, c.flags)
+	return n, runCommand(exec.CommandContext(ctx, c.program, "certs", "--dir="+certs, name))
+}
+
+// launch starts a node's process, and does not wait for it.
+func (c *cluster) launch(n *node) error {
+	started, err := c.startServer(n.log, n.argv)
+	if err != nil {
+		return err
+	}
+	n.process = started
+	go c.memory.follow(started) // ends with the process
+	return nil
 }
 
 func (c *cluster) place() *place { return &c.at }
@@ -84,10 +95,9 @@ func (c *cluster) start(ctx context.Context) (err error) {
 	founding := errors.Is(err, os.ErrNotExist)
 	for _, n := range c.living() {
 		if n.process == nil || n.process.hasEnded() {
-			if n.process, err = c.startServer(n.log, n.argv); err != nil {
+			if err := c.launch(n); err != nil {
 				return err
 			}
-			go c.memory.follow(n.process) // ends with the process
 		}
 	}
 	group, starting := errgroup.WithContext(ctx)
