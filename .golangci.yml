@@ -40,7 +40,7 @@ linters:
             - {pkg: github.com/klauspost/reedsolomon, desc: "only blobstore/layout/erasure.go knows the code"}
         bbolt:
           list-mode: lax
-          files: ["!**/metadata/*.go", "!**/consensus/*.go", "!**/consensus/anchor/*.go"]
+          files: ["!**/metadata/*.go", "!**/consensus/*.go", "!**/consensus/anchor/*.go", "!**/cmd/performance/scalebytes.go"] # The last only counts pages.
           deny:
             - {pkg: go.etcd.io/bbolt, desc: "only metadata, the log store of consensus and consensus/anchor know bbolt"}
         configuration:

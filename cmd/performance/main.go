@@ -5,6 +5,8 @@
 // has servers of its own on empty folders (setup.go). They take turns (compare.go) at a workload of cmd/bench, or at serving a
 // real client (client.go). Trials (trial.go) have no peers: they kill nodes, leave them idle, or roll out an image.
 // Strain rows (strain.go) count what fails while links are full or a node half works.
+//
+// With "scale" as its first argument, it measures one cluster that grows to many images (scale.go).
 package main
 
 import (
@@ -43,6 +45,9 @@ func main() {
 
 // run does what the command line asks for. A target that is not met is a result, not an error, unless it is binding.
 func run(ctx context.Context, args []string) error {
+	if len(args) > 0 && args[0] == "scale" {
+		return runScale(ctx, args[1:], os.Stdout)
+	}
 	o, err := parseOptions(args)
 	if err != nil {
 		return err

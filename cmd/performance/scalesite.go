@@ -1,0 +1,174 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/cmd/performance/internal/seeded"
+)
+
+const (
+	// timingInterval is the time between two looks at something whose time is measured, and watchInterval at anything else.
+	timingInterval = 20 * time.Millisecond
+	watchInterval  = 250 * time.Millisecond
+)
+
+// site is a cluster with seeded images.
+type site struct {
+	*cluster
+	client *siteClient
+	mark   *fillMark
+}
+
+// newSite starts nothing.
+func (r *scaleRun) newSite(ctx context.Context, name, program string, nodes int, mark *fillMark) (_ *site, err error) {
+	given := setup{name: atoll, program: program, folder: filepath.Join(r.folder, name)}
+	if err := os.MkdirAll(given.folder, 0o700); err != nil {
+		return nil, err
+	}
+	if given.credentials, err = newCredentials(given.folder); err != nil {
+		return nil, err
+	}
+	given.password = r.journal.Password
+	if given.hosts, err = r.ports.hosts(nodes); err != nil {
+		return nil, err
+	}
+	c, err := newCluster(ctx, given)
+	if err != nil {
+		return nil, err
+	}
+	return &site{cluster: c, client: newSiteClient(given.credentials, r.options.workers), mark: mark}, nil
+}
+
+// open starts the nodes that don't run, and prepares a new site.
+func (s *site) open(ctx context.Context) error {
+	if slices.ContainsFunc(s.nodes, func(n *node) bool { return n.process == nil || n.process.hasEnded() }) {
+		if err := s.start(ctx); err != nil {
+			return err
+		}
+	}
+	if s.mark.Prepared {
+		return nil
+	}
+	return s.prepare(ctx)
+}
+
+func (s *site) prepare(ctx context.Context) error {
+	for _, input := range []struct {
+		command, file string
+		content       []byte
+	}{
+		{"signer add " + seeded.Signer + " --key", "cosign.pub", seeded.PublicKey()},
+		{"advisories load", "advisories.zip", seeded.Feed(time.Now())},
+		{"policy set", "policy.yaml", []byte(seeded.Policy)},
+	} {
+		path := filepath.Join(s.folder, input.file)
+		if err := os.WriteFile(path, input.content, 0o600); err != nil {
+			return err
+		}
+		if err := s.command(ctx, append(strings.Fields(input.command), path)...); err != nil {
+			return err
+		}
+	}
+	for _, image := range seeded.BaseImages() {
+		if err := s.client.push(ctx, s.nodes[0], image); err != nil {
+			return err
+		}
+	}
+	s.mark.Prepared = true
+	return nil
+}
+
+// command runs one of atoll's commands at the first node.
+func (s *site) command(ctx context.Context, args ...string) error {
+	cmd := exec.CommandContext(ctx, s.program, append(args, "--data="+s.nodes[0].data)...)
+	cmd.Env = environment(cmd.Environ())
+	if err := runCommand(cmd); err != nil {
+		return errors.Join(err, ctx.Err())
+	}
+	return nil
+}
+
+// nodeFor spreads requests over the nodes, as a load balancer does.
+func (s *site) nodeFor(number int) *node { return s.nodes[number%len(s.nodes)] }
+
+// boot starts a node, and returns as soon as it is ready.
+func (s *site) boot(ctx context.Context, n *node) error {
+	if err := s.launch(n); err != nil {
+		return err
+	}
+	return poll(ctx, timingInterval, n.name+" is ready", func() (bool, error) {
+		_, err := ask(ctx, n.operations+"/readyz")
+		return err == nil, n.process.failure()
+	})
+}
+
+// stopFollower stops a node that does not lead, and returns it.
+func (s *site) stopFollower(ctx context.Context) (*node, error) {
+	follower, err := s.choose(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	return follower, follower.process.stop()
+}
+
+// restartCold restarts a follower without its files in the page cache, and returns the time until it was ready.
+func (s *site) restartCold(ctx context.Context) (time.Duration, error) {
+	follower, err := s.stopFollower(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if err := dropPages(follower.data); err != nil { // A node syncs what it writes, so the pages are clean.
+		return 0, err
+	}
+	began := time.Now()
+	err = s.boot(ctx, follower)
+	return time.Since(began), err
+}
+
+// isVerified reports whether no node is still checking its state after a start.
+func (s *site) isVerified(ctx context.Context) (bool, error) {
+	checking, err := nodeWithMetric(ctx, s.nodes, "atoll_state_verified 0")
+	return checking == nil, err
+}
+
+func (s *site) awaitVerified(ctx context.Context) error {
+	return poll(ctx, watchInterval, "all states are checked", func() (bool, error) { return s.isVerified(ctx) })
+}
+
+// nodeWithMetric returns the first node whose metrics have a line, or nil.
+func nodeWithMetric(ctx context.Context, nodes []*node, line string) (*node, error) {
+	for _, n := range nodes {
+		page, err := ask(ctx, n.operations+"/metrics")
+		if err != nil {
+			return nil, fmt.Errorf("read the metrics of %s: %w", n.name, err)
+		}
+		if strings.Contains(string(page), "\n"+line+"\n") {
+			return n, nil
+		}
+	}
+	return nil, nil
+}
+
+// poll returns when a condition holds or fails.
+func poll(ctx context.Context, interval time.Duration, what string, condition func() (bool, error)) error {
+	for {
+		holds, err := condition()
+		if err == nil && holds {
+			return nil
+		}
+		if err == nil {
+			err = sleep(ctx, interval)
+		}
+		if err != nil {
+			return fmt.Errorf("wait until %s: %w", what, err)
+		}
+	}
+}
