@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/atollregistry/atoll/metadata/internal/packed"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -43,9 +44,16 @@ const contentPieceBytes = 2000
 // contentKey is the key of an extent's n-th piece.
 func contentKey(id []byte, n int) []byte { return append(bytes.Clone(id), byte(n)) }
 
+func pieceBytes(e *proto.Extent) int {
+	if e.GetDeflatedBytes() > 0 {
+		return deflatedPieceBytes
+	}
+	return contentPieceBytes
+}
+
 // contentPieces returns the number of an extent's pieces.
 func contentPieces(e *proto.Extent) int {
-	return int((storedBytes(e) + contentPieceBytes - 1) / contentPieceBytes)
+	return (int(storedBytes(e)) + pieceBytes(e) - 1) / pieceBytes(e)
 }
 
 // putContent stores the bytes of an inline extent in separate records, so that listing extents does not read them.
@@ -56,7 +64,7 @@ func (c *commandTx) putContent(e *proto.Extent) error {
 	content := e.GetContent()
 	e.Content = nil
 	for n := range contentPieces(e) {
-		piece := content[n*contentPieceBytes : min((n+1)*contentPieceBytes, len(content))]
+		piece := content[n*pieceBytes(e) : min((n+1)*pieceBytes(e), len(content))]
 		if err := c.putValue(bucketExtentContents, contentKey(e.GetId(), n), piece); err != nil {
 			return err
 		}
@@ -91,13 +99,13 @@ func (v view) fillContent(e *proto.Extent) (err error) {
 		if err != nil {
 			return err
 		}
-		if want := min(int(storedBytes(e))-len(content), contentPieceBytes); !found || len(piece) != want {
+		if want := min(int(storedBytes(e))-len(content), pieceBytes(e)); !found || len(piece) != want {
 			return fmt.Errorf("%w: piece %d of inline extent %x has %d bytes of %d", ErrCorrupt, n, e.GetId(), len(piece), want)
 		}
 		content = append(content, piece...)
 	}
 	if e.GetDeflatedBytes() > 0 {
-		content, err = inflate(content, e.GetSize())
+		content, err = packed.Inflate(content, int(e.GetSize()))
 	}
 	e.Content, e.DeflatedBytes = content, 0
 	return err

@@ -20,25 +20,27 @@ const (
 	maxCompressedBytes = 1 << 20
 )
 
-// dictionary has what most manifests and configurations say. It must never change: another one requires another form.
-var dictionary = s2.MakeDict([]byte(`{"architecture":"amd64","config":{"User":"","ExposedPorts":{"/tcp":{}},`+
-	`"Env":["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],"Entrypoint":["],"Cmd":["],"WorkingDir":"/","Labels":{`+
-	`"history":[{"created":"20","created_by":"RUN /bin/sh -c set -eux; apt-get update && apt-get install -y --no-install-recommends `+
-	`rm -rf /var/lib/apt/lists/* # buildkit","comment":"buildkit.dockerfile.v0","empty_layer":true},{"created":"20`+
-	`"os":"linux","rootfs":{"type":"layers","diff_ids":["sha256:`+
-	`"annotations":{"org.opencontainers.image.created":"20","org.opencontainers.image.revision":"`+
-	`","org.opencontainers.image.source":"https://github.com/","org.opencontainers.image.version":"`+
-	`"dev.cosignproject.cosign/signature":"application/vnd.dev.cosign.simplesigning.v1+json`+
-	`"artifactType":"application/vnd.dev.sigstore.bundle.v0.3+json","subject":{application/vnd.oci.empty.v1+json`+
-	`application/vnd.in-toto+json"vnd.docker.reference.type":"attestation-manifest"`+
-	`application/vnd.oci.image.index.v1+json","manifests":[{"platform":{"architecture":"arm64","os":"linux"}},`+
-	`application/vnd.docker.distribution.manifest.list.v2+json`+
-	"{\n   \"schemaVersion\": 2,\n   \"mediaType\": \"application/vnd.docker.distribution.manifest.v2+json\",\n   \"config\": {\n"+
-	"      \"mediaType\": \"application/vnd.docker.container.image.v1+json\",\n      \"size\": \"\n   },\n   \"layers\": [\n      {\n"+
-	"         \"mediaType\": \"application/vnd.docker.image.rootfs.diff.tar.gzip\",\n         \"size\": ,\n         \"digest\": \"sha256:"+
-	`{"schemaVersion":2,"mediaType":"application/vnd.oci.image.manifest.v1+json",`+
-	`"config":{"mediaType":"application/vnd.oci.image.config.v1+json","digest":"sha256:","size":},`+
-	`"layers":[{"mediaType":"application/vnd.oci.image.layer.v1.tar+gzip","digest":"sha256:","size":}]}`), nil)
+// commonText has what most manifests and configurations say. Compressed values refer to it, so it must never change.
+var commonText = []byte(`{"architecture":"amd64","config":{"User":"","ExposedPorts":{"/tcp":{}},` +
+	`"Env":["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],"Entrypoint":["],"Cmd":["],"WorkingDir":"/","Labels":{` +
+	`"history":[{"created":"20","created_by":"RUN /bin/sh -c set -eux; apt-get update && apt-get install -y --no-install-recommends ` +
+	`rm -rf /var/lib/apt/lists/* # buildkit","comment":"buildkit.dockerfile.v0","empty_layer":true},{"created":"20` +
+	`"os":"linux","rootfs":{"type":"layers","diff_ids":["sha256:` +
+	`"annotations":{"org.opencontainers.image.created":"20","org.opencontainers.image.revision":"` +
+	`","org.opencontainers.image.source":"https://github.com/","org.opencontainers.image.version":"` +
+	`"dev.cosignproject.cosign/signature":"application/vnd.dev.cosign.simplesigning.v1+json` +
+	`"artifactType":"application/vnd.dev.sigstore.bundle.v0.3+json","subject":{application/vnd.oci.empty.v1+json` +
+	`application/vnd.in-toto+json"vnd.docker.reference.type":"attestation-manifest"` +
+	`application/vnd.oci.image.index.v1+json","manifests":[{"platform":{"architecture":"arm64","os":"linux"}},` +
+	`application/vnd.docker.distribution.manifest.list.v2+json` +
+	"{\n   \"schemaVersion\": 2,\n   \"mediaType\": \"application/vnd.docker.distribution.manifest.v2+json\",\n   \"config\": {\n" +
+	"      \"mediaType\": \"application/vnd.docker.container.image.v1+json\",\n      \"size\": \"\n   },\n   \"layers\": [\n      {\n" +
+	"         \"mediaType\": \"application/vnd.docker.image.rootfs.diff.tar.gzip\",\n         \"size\": ,\n         \"digest\": \"sha256:" +
+	`{"schemaVersion":2,"mediaType":"application/vnd.oci.image.manifest.v1+json",` +
+	`"config":{"mediaType":"application/vnd.oci.image.config.v1+json","digest":"sha256:","size":},` +
+	`"layers":[{"mediaType":"application/vnd.oci.image.layer.v1.tar+gzip","digest":"sha256:","size":}]}`)
+
+var dictionary = s2.MakeDict(commonText, nil)
 
 // Value packs a value into new memory. Two releases may pack it differently.
 func Value(value []byte) []byte {
