@@ -80,8 +80,7 @@ func (l *steadyLoad) run(ctx context.Context, done <-chan struct{}) error {
 	// Requests outlast a step that times out, which would otherwise count them as failed.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	ticker := time.NewTicker(time.Second / time.Duration(l.rate*pullsPerPush))
-	defer ticker.Stop()
+	due := time.Now()
 	present := l.site.mark.Images
 	var clients errgroup.Group
 	for tick := 0; ; tick++ {
@@ -93,8 +92,9 @@ func (l *steadyLoad) run(ctx context.Context, done <-chan struct{}) error {
 			l.pulls.add(l.site.pullAny(ctx, l.site.nodeFor(tick), present))
 			return nil
 		})
+		due = due.Add(time.Second / time.Duration(l.rate*pullsPerPush)) // A ticker would drop the requests that are late.
 		select {
-		case <-ticker.C:
+		case <-time.After(time.Until(due)):
 		case <-done:
 			defer time.AfterFunc(stopTimeout, cancel).Stop()
 			err := clients.Wait()

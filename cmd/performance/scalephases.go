@@ -41,7 +41,11 @@ func (r *scaleRun) recordLatency(what, phase string, t *tally) error {
 
 func (r *scaleRun) loadAsUsual(ctx context.Context) error {
 	return r.timePhase(ctx, usualPhase, 1, func(load *steadyLoad) error {
-		return load.during(ctx, func(ctx context.Context) error { return sleep(ctx, r.options.duration) })
+		// The first requests after the restarts are slow, which would flatter every ratio.
+		warmUp := &steadyLoad{site: r.site, rate: r.options.rate}
+		err := warmUp.during(ctx, func(ctx context.Context) error { return sleep(ctx, r.options.duration/6) })
+		err = errors.Join(err, warmUp.pushes.failure("first pushes"), warmUp.pulls.failure("first pulls"))
+		return errors.Join(err, load.during(ctx, func(ctx context.Context) error { return sleep(ctx, r.options.duration) }))
 	})
 }
 
