@@ -33,12 +33,13 @@ func (r *scaleRun) weighReference(ctx context.Context) error {
 	if err = s.open(ctx); err == nil {
 		err = r.fillSite(ctx, s)
 	}
-	if err := errors.Join(err, s.stop()); err != nil {
-		return err
+	failure := errors.Join(err, s.stop())
+	if s.mark.Images < r.size { // Pushes that had to be repeated don't spoil the figure.
+		return failure
 	}
 	r.say("The reference has one node, and nothing waits until it has read its layers or admitted its images. That favours it.")
 	_, err = r.weigh(s, s.nodes[0], referenceBytes)
-	return err
+	return errors.Join(failure, err)
 }
 
 func (r *scaleRun) weighGrown(ctx context.Context) error {
