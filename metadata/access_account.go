@@ -128,6 +128,9 @@ func (c *commandTx) putAccount(command *proto.PutAccount) error {
 	if err := c.recordOrigin(current, next, command.GetAccount()); err != nil {
 		return err
 	}
+	if err := c.moveRobot(next.GetName(), current.GetProject(), next.GetProject()); err != nil {
+		return err
+	}
 	return c.put(bucketAccounts, key, next)
 }
 
@@ -223,7 +226,7 @@ func (c *commandTx) deleteAccount(command *proto.DeleteAccount) error {
 	if command.GetPrevious() != nil && !pb.Equal(current, command.GetPrevious()) {
 		return refuse(proto.Refusal_REFUSAL_CHANGED, "account %q has changed", command.GetName())
 	}
-	return c.dropAccount(command.GetName())
+	return c.dropAccount(command.GetName(), current.GetProject())
 }
 
 // account returns an account, or ErrAccountUnknown.
@@ -277,14 +280,9 @@ func (s *Store) Accounts(ctx context.Context, after string, limit int) (accounts
 }
 
 // VisitLocalAccounts calls visit for each account in this node's state, sorted by name, without asking other nodes. visit runs in a
-// transaction, and must not wait. Errors: ErrCorrupt, ErrClosed.
+// transaction, and must not wait. The state may change meanwhile. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) VisitLocalAccounts(visit func(*proto.Account)) error {
-	return s.machine.view(func(v view) error {
-		return scanRecords(v, bucketAccounts, span{}, func(_ []byte, account *proto.Account) error {
-			visit(account)
-			return nil
-		})
-	})
+	return visitRecords(s, bucketAccounts, func(_ string, account *proto.Account) { visit(account) })
 }
 
 // PutAccount creates an account if previous is nil; otherwise it changes the account if that still equals

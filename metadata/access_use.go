@@ -171,7 +171,10 @@ func (c *commandTx) recordAccountUse(command *proto.RecordAccountUse) error {
 }
 
 // dropAccount removes an account's records.
-func (c *commandTx) dropAccount(name string) error {
+func (c *commandTx) dropAccount(name, project string) error {
+	if err := c.moveRobot(name, project, ""); err != nil {
+		return err
+	}
 	if err := c.remove(bucketAccounts, keyOf(name)); err != nil || c.level < AccountOriginLevel {
 		return err
 	}

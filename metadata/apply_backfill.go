@@ -20,6 +20,8 @@ var backfills = []backfill{
 	{historyLevel, keyManifestUsage, bucketManifestAges, (*commandTx).countOldManifest},
 	{historyLevel, keyBlobUsage, bucketLinks, (*commandTx).claimOldLink},
 	{listingsLevel, keyListings, bucketRepositories, (*commandTx).listOldRepository},
+	{projectRobotsLevel, keyProjectRobots, bucketAccounts, (*commandTx).listOldRobot},
+	{pullOrderLevel, keyPullOrder, bucketActivity, (*commandTx).sortOldPull},
 }
 
 // beginBackfills starts those of the level that has just begun.

@@ -110,7 +110,7 @@ func (s *Store) deleteRepository(ctx context.Context, repository string, forever
 	if !isName(repository) {
 		return ErrRepositoryUnknown
 	}
-	if err := s.read(ctx, func(v view) error { return s.checkNoImmutable(v, repository) }); err != nil {
+	if err := s.checkNoImmutable(ctx, repository); err != nil {
 		return err
 	}
 	for {
@@ -122,19 +122,23 @@ func (s *Store) deleteRepository(ctx context.Context, repository string, forever
 }
 
 // checkNoImmutable refuses a repository that has an immutable tag, or signatures of an immutable image in another.
-func (s *Store) checkNoImmutable(v view, repository string) error {
-	level, err := v.level()
-	judge := &commandTx{view: v, policy: s.LocalPolicy(), level: level}
-	if err != nil || !judge.mayProtect(repository) {
+func (s *Store) checkNoImmutable(ctx context.Context, repository string) error {
+	judge := func(v view) *commandTx { return &commandTx{view: v, policy: s.LocalPolicy(), level: s.Level()} }
+	protects, err := readCurrent(ctx, s, func(v view) (bool, error) { return judge(v).mayProtect(repository), nil })
+	if err != nil || !protects {
 		return err
 	}
-	err = scanRecords(v, bucketTags, span{prefix: keyOf(repository, "")}, func(name []byte, tag *proto.Tag) error {
-		return judge.checkTagDeletable(repository, string(name), tag.GetDigest())
+	err = s.eachRecord(ctx, bucketTags, keyOf(repository, ""), func(v view, name string, value []byte) error {
+		var tag proto.Tag
+		if err := decode(bucketTags, []byte(name), value, &tag); err != nil {
+			return err
+		}
+		return judge(v).checkTagDeletable(repository, name, tag.GetDigest())
 	})
 	if err == nil {
-		err = v.scan(bucketReferrers, span{prefix: keyOf(repository, "")}, func(rest, _ []byte) error {
-			_, referrer := splitRepositoryKey(string(rest))
-			return judge.checkDeletable(repository, referrer)
+		err = s.eachRecord(ctx, bucketReferrers, keyOf(repository, ""), func(v view, rest string, _ []byte) error {
+			_, referrer := splitRepositoryKey(rest)
+			return judge(v).checkDeletable(repository, referrer)
 		})
 	}
 	if refused, ok := errors.AsType[*refusal](err); ok {

@@ -228,17 +228,12 @@ func (s *Store) defineAdmissions(define defineFunc) error {
 		batch, size = &proto.Admit{}, 0
 	}
 	defer flush()
-	return s.machine.view(func(v view) error {
-		return v.scan(bucketAdmissions, span{}, func(key, value []byte) error {
-			admission := &proto.Admission{}
-			if err := decode(bucketAdmissions, key, value, admission); err != nil {
-				return err
-			}
-			admission.Repository, admission.Digest = splitRepositoryKey(string(key))
-			if batch.Admissions, size = append(batch.Admissions, admission), size+len(key)+len(value); size > admissionBatchBytes {
-				flush()
-			}
-			return nil
-		})
+	return visitRecords(s, bucketAdmissions, func(key string, admission *proto.Admission) {
+		size += len(key) + pb.Size(admission)
+		admission.Repository, admission.Digest = splitRepositoryKey(key)
+		batch.Admissions = append(batch.Admissions, admission)
+		if size > admissionBatchBytes {
+			flush()
+		}
 	})
 }

@@ -54,6 +54,9 @@ func (i *invariants) run(v view) error {
 		derived = append(derived, bucketUploadExtents, bucketOwnerUploads, bucketDeletedByTime, bucketDeletedReferrers, bucketDeletedParents)
 		if pending, _, err := v.pendingBackfill(); err == nil && pending == nil {
 			derived = append(derived, bucketTagsByTime, bucketTagsByVersion, bucketRepositoriesByTag, bucketRepositoriesByManifest)
+			if level >= pullOrderLevel {
+				derived = append(derived, bucketManifestsByPull, bucketRobotsByProject)
+			}
 		}
 	}
 	for _, b := range derived {
@@ -269,6 +272,9 @@ func (i *invariants) accounts() error {
 		var account proto.Account
 		if err := decode(bucketAccounts, key, value, &account); err != nil {
 			return err
+		}
+		if account.GetProject() != "" {
+			i.expect(bucketRobotsByProject, keyOf(account.GetProject(), account.GetName()))
 		}
 		if err := checkAccount(&account); err != nil || account.GetName() != string(key) || account.GetGeneration() == 0 {
 			i.t.Errorf("account %q: %v (%v)", key, &account, err)

@@ -26,6 +26,8 @@ type LayeredImage struct {
 	Pulled time.Time
 	// Layers has each layer once, in no order.
 	Layers []ImageLayer
+	// Place is its place in the order of LocalImagesByPull.
+	Place ImagePlace
 }
 
 // ImageLayer is a layer of an image in a repository.
@@ -75,25 +77,28 @@ func (l *layerStates) image(v view, repository string, manifest *proto.Manifest)
 		}
 	}
 	if l.exist {
-		image.Pulled, err = v.lastUse(repository, manifest.GetDigest())
+		image.Place, err = v.lastUse(repository, manifest.GetDigest())
+		image.Pulled = timeOf(image.Place.PulledUnixMs)
 	}
 	return image, err
 }
 
 // lastUse returns when a manifest was pulled last. A client that has a platform asks only for the index from then on, so that counts
 // for each platform that was ever pulled.
-func (v view) lastUse(repository, digest string) (time.Time, error) {
+func (v view) lastUse(repository, digest string) (ImagePlace, error) {
 	activity, err := v.activity(repository, digest)
-	last := activity.GetPulledUnixMs()
-	if err != nil || last == 0 {
-		return time.Time{}, err
+	last := ImagePlace{PulledUnixMs: activity.GetPulledUnixMs(), Repository: repository, Through: digest, Digest: digest}
+	if err != nil || last.PulledUnixMs == 0 {
+		return last, err
 	}
 	indexes, err := v.indexesOf(repository, digest)
 	for i := 0; i < len(indexes) && err == nil; i++ {
 		activity, err = v.activity(repository, indexes[i])
-		last = max(last, activity.GetPulledUnixMs())
+		if activity.GetPulledUnixMs() > last.PulledUnixMs {
+			last.PulledUnixMs, last.Through = activity.GetPulledUnixMs(), indexes[i]
+		}
 	}
-	return timeOf(last), err
+	return last, err
 }
 
 // LocalLayeredImage returns a manifest from this node's state, with its bytes unless they are in a blob. Errors: ErrManifestUnknown,
@@ -134,6 +139,17 @@ func (s *Store) EachLayeredImage(ctx context.Context, repositories []string, vis
 		}
 	}
 	return nil
+}
+
+// LocalLayeredImages is EachLayeredImage for the page of a repository that follows a digest. next is empty at the end.
+func (s *Store) LocalLayeredImages(repository, after string) (images []LayeredImage, next string, err error) {
+	states := s.newLayerStates()
+	var last []byte
+	err = s.machine.view(func(v view) error {
+		images, last, err = states.page(v, repository, span{prefix: keyOf(repository, ""), after: []byte(after)}, nil)
+		return err
+	})
+	return images, string(last), err
 }
 
 // page appends the images among some manifests, and returns the digest to go on after; nil at the end.

@@ -150,20 +150,6 @@ func (c *commandTx) deleteProject(command *proto.DeleteProject) error {
 	return nil
 }
 
-// deleteRobotsOf deletes a project's robots, so that none gets into a later project of that name. It returns their names.
-func (c *commandTx) deleteRobotsOf(project string) (names []string, _ error) {
-	err := scanRecords(c.view, bucketAccounts, span{}, func(_ []byte, account *proto.Account) error {
-		if account.GetProject() == project {
-			names = append(names, account.GetName())
-		}
-		return nil
-	})
-	for _, name := range names {
-		err = cmp.Or(err, c.dropAccount(name))
-	}
-	return names, err
-}
-
 // adoptProjects has the projects count from the next command on. Nothing after it may refuse the command.
 func (c *commandTx) adoptProjects(all policy.Projects) {
 	c.policy, c.republish = c.policy.WithProjects(all), true

@@ -25,7 +25,12 @@ func (c *commandTx) editActivity(repository, reference string, edit func(*proto.
 	if err != nil {
 		return err
 	}
-	if edit(activity); pb.Size(activity) == 0 {
+	pulled := activity.GetPulledUnixMs()
+	edit(activity)
+	if err := c.movePull(repository, reference, pulled, activity.GetPulledUnixMs()); err != nil {
+		return err
+	}
+	if pb.Size(activity) == 0 {
 		return c.remove(bucketActivity, keyOf(repository, reference))
 	}
 	return c.put(bucketActivity, keyOf(repository, reference), activity)

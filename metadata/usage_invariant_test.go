@@ -46,7 +46,12 @@ func (i *invariants) history() error {
 		if !i.exists(bucketTags, key) && !i.exists(bucketManifests, key) && !i.exists(bucketDeleted, key) {
 			i.t.Errorf("the activity of %q has outlived it", key)
 		}
-		return nil
+		repository, reference := splitRepositoryKey(string(key))
+		activity, err := i.activity(repository, reference)
+		if isDigest(reference) && activity.GetPulledUnixMs() != 0 {
+			i.expect(bucketManifestsByPull, pullOrderKey(activity.GetPulledUnixMs(), repository, reference))
+		}
+		return err
 	}))
 }
 

@@ -1,0 +1,65 @@
+package metadata
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// projectRobotsLevel is the level from which the robots of each project are listed. Their names need not begin with the project's.
+const projectRobotsLevel = 4
+
+var (
+	// bucketRobotsByProject has an empty value for project 0 account.
+	bucketRobotsByProject = declareRawBucket("robots-by-project", projectRobotsLevel, restored())
+	// keyProjectRobots says how far its backfill has come.
+	keyProjectRobots = declareRawKey("project-robots", projectRobotsLevel, leftOut(ofIndexes))
+)
+
+// moveRobot follows a change of an account's project. Either may be empty.
+func (c *commandTx) moveRobot(name, from, to string) error {
+	if c.level < projectRobotsLevel || from == to {
+		return nil
+	}
+	if err := c.remove(bucketRobotsByProject, keyOf(from, name)); err != nil || to == "" {
+		return err
+	}
+	return c.putValue(bucketRobotsByProject, keyOf(to, name), nil)
+}
+
+func (c *commandTx) listOldRobot(name, _ string) error {
+	var account proto.Account
+	if err := c.mustRecord(bucketAccounts, keyOf(name), &account); err != nil {
+		return err
+	}
+	return c.moveRobot(name, "", account.GetProject())
+}
+
+// robotsOf returns the sorted names of a project's robots. Until they are all listed, it has to read every account.
+func (c *commandTx) robotsOf(project string) (names []string, _ error) {
+	pending, err := c.has(bucketCluster, []byte(keyProjectRobots))
+	if err != nil {
+		return nil, err
+	}
+	if c.level >= projectRobotsLevel && !pending {
+		names, _, err = c.suffixes(bucketRobotsByProject, span{prefix: keyOf(project, "")}, math.MaxInt)
+		return names, err
+	}
+	err = scanRecords(c.view, bucketAccounts, span{}, func(_ []byte, account *proto.Account) error {
+		if account.GetProject() == project {
+			names = append(names, account.GetName())
+		}
+		return nil
+	})
+	return names, err
+}
+
+// deleteRobotsOf deletes a project's robots, so that none gets into a later project of that name. It returns their names.
+func (c *commandTx) deleteRobotsOf(project string) ([]string, error) {
+	names, err := c.robotsOf(project)
+	for _, name := range names {
+		err = cmp.Or(err, c.dropAccount(name, project))
+	}
+	return names, err
+}
