@@ -1,18 +1,14 @@
 package gatekeeper
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/attachment"
-	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -21,8 +17,6 @@ const (
 	// gatherPause lets the changes of one push come together, and retryInterval is the time between two looks at manifests that wait.
 	gatherPause   = 250 * time.Millisecond
 	retryInterval = 3 * time.Second
-	// sweepInterval is the longest time between two looks at all that is not admitted. A new feed can admit an image, too.
-	sweepInterval = 15 * time.Minute
 	// maxWaiting bounds the manifests whose evidence is on its way. Others are left to the next sweep.
 	maxWaiting = 1000
 	// leadTimeout bounds the leader's work on one manifest.
@@ -31,164 +25,130 @@ const (
 	page = 500
 )
 
-// leader is what the leader remembers between two rounds.
-type leader struct {
+// Lead admits what is pushed or signed until ctx ends, also where gates only report. So an image has its admission before the first
+// pull, which then needs no quorum, and before the next advisory. Older images are judged beside that, and never hold it up.
+func (k *Keeper) Lead(ctx context.Context) {
+	first, elected := k.currentBasis(), k.Store.NewestPlace()
+	defer loop.Start(ctx, func(ctx context.Context) { k.followBasis(ctx, first, elected) })()
+	defer loop.Start(ctx, k.sweepSlowly)()
+	k.followPushes(ctx, elected)
+}
+
+// followPushes judges what the changes after a place are about, until ctx ends.
+func (k *Keeper) followPushes(ctx context.Context, place metadata.ChangePlace) {
+	w := &worker{Keeper: k, waiting: map[subject]bool{}}
+	var rules *policy.Compiled
+	var gated bool
+	for changed := k.Store.MoreChanges(); ctx.Err() == nil; changed = k.awaitChanges(ctx, changed) {
+		newest := k.Store.NewestPlace()
+		if current := k.Store.LocalPolicy(); current != rules {
+			rules, gated = current, len(current.AllGates()) > 0
+		}
+		if gated {
+			k.warn(ctx, w.follow(ctx, place, newest))
+		}
+		place = newest
+		w.retry(ctx)
+	}
+}
+
+// awaitChanges waits for a channel of Store.MoreChanges, or until it is time for a retry, and returns the next channel.
+func (k *Keeper) awaitChanges(ctx context.Context, changed <-chan struct{}) <-chan struct{} {
+	select {
+	case <-ctx.Done():
+	case <-changed:
+	case <-time.After(retryInterval):
+	}
+	_ = loop.Sleep(ctx, gatherPause) // The caller notices the end.
+	return k.Store.MoreChanges()
+}
+
+func (k *Keeper) warn(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil {
+		k.Log.Warn().Err(err).Msg("cannot go over the gated repositories, will try again")
+	}
+}
+
+// worker judges one manifest after the other.
+type worker struct {
 	*Keeper
-	// rules, signers, rulings and basis are what the last sweep went by.
-	rules   *policy.Compiled
-	signers []*proto.Signer
-	rulings *gate.Rulings
-	basis   string
-	// obstacle is why no image could be scanned then.
-	obstacle string
-	swept    time.Time
-	// place is the last change that was looked at.
-	place   metadata.ChangePlace
+	// yields makes it leave at least half of the time to pushes and pulls.
+	yields bool
+	// waiting has the manifests whose evidence is on its way. A worker without that map remembers none.
 	waiting map[subject]bool
 	retried time.Time
 }
 
-// Lead admits what is pushed or signed until ctx ends, also where gates only report. So an image has its admission before the first
-// pull, which then needs no quorum, and before the next advisory.
-func (k *Keeper) Lead(ctx context.Context) {
-	l := &leader{Keeper: k, waiting: map[subject]bool{}}
-	for loop.Sleep(ctx, gatherPause) == nil {
-		changed := k.Store.MoreChanges()
-		if err := l.round(ctx); err != nil && ctx.Err() == nil {
-			k.Log.Warn().Err(err).Msg("cannot go over the gated repositories, will try again")
-			l.swept, changed = time.Time{}, nil
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-time.After(retryInterval):
-		}
+// retry judges the manifests that wait, if it is time for that.
+func (w *worker) retry(ctx context.Context) {
+	if time.Since(w.retried) < retryInterval {
+		return
 	}
+	for _, s := range slices.Collect(maps.Keys(w.waiting)) {
+		w.try(ctx, s)
+	}
+	w.retried = time.Now()
 }
 
-func (l *leader) round(ctx context.Context) error {
-	newest := l.Store.NewestPlace()
-	changed := l.noteBasis()
-	switch {
-	case l.basis == "":
-		clear(l.waiting)
-		return nil
-	case changed || l.CannotScan() != l.obstacle || time.Since(l.swept) > sweepInterval:
-		l.place, l.obstacle = newest, l.CannotScan()
-		err := l.sweep(ctx)
-		l.swept = time.Now()
-		return err
-	case time.Since(l.retried) > retryInterval:
-		for _, s := range slices.Collect(maps.Keys(l.waiting)) {
-			l.try(ctx, s)
-		}
-		l.retried = time.Now()
-	}
-	return l.follow(ctx)
-}
-
-// noteBasis reports whether gates, signers or rulings have changed. The basis is empty while there is no gate.
-func (l *leader) noteBasis() (changed bool) {
-	rules, rulings := l.Store.LocalPolicy(), l.Store.LocalRulings()
-	signers := l.Store.LocalSigners()
-	if rules == l.rules && rulings == l.rulings && slices.Equal(signers, l.signers) {
-		return false
-	}
-	l.signers = signers
-	var basis strings.Builder
-	for _, g := range rules.AllGates() {
-		fmt.Fprintln(&basis, g.Project, g.Gate)
-	}
-	if basis.Len() > 0 {
-		for _, signer := range signers {
-			fmt.Fprintln(&basis, signer.GetName(), signer.GetRevision())
-		}
-	}
-	changed = basis.String() != l.basis || rulings != l.rulings
-	l.rules, l.rulings, l.basis = rules, rulings, basis.String()
-	return changed
-}
-
-// sweep judges all manifests in gated repositories. For one that is admitted, that reads one record.
-func (l *leader) sweep(ctx context.Context) error {
-	names, err := l.Store.RepositoryNames(ctx)
+// follow judges the manifests that the changes between two places are about, as far as those are on record.
+func (w *worker) follow(ctx context.Context, place, end metadata.ChangePlace) error {
+	oldest, err := w.Store.OldestPlace()
 	if err != nil {
 		return err
 	}
-	for _, name := range names {
-		if len(l.rules.Gates(name)) == 0 {
-			continue
-		}
-		ctx := metadata.WithBarrier(ctx)
-		inventory, err := l.Store.Inventory(ctx, name)
-		if err != nil {
-			return err
-		}
-		for _, image := range indexesFirst(inventory) {
-			began := time.Now()
-			l.try(ctx, subject{repository: name, from: name, digest: image.Digest})
-			if err := loop.Sleep(ctx, time.Since(began)); err != nil { // Pushes and pulls get at least half of the time.
-				return err
-			}
-		}
+	if place.Before(oldest) {
+		place = oldest
 	}
-	return nil
-}
-
-// indexesFirst orders a repository's manifests so that parts are admitted with their indexes, and need no verdict of their own.
-func indexesFirst(inventory *metadata.Inventory) []metadata.ImageFacts {
-	return slices.SortedStableFunc(slices.Values(inventory.Images), func(a, b metadata.ImageFacts) int {
-		return cmp.Compare(min(len(b.Children), 1), min(len(a.Children), 1))
-	})
-}
-
-// follow judges the manifests that changes are about.
-func (l *leader) follow(ctx context.Context) error {
-	for more := true; more && ctx.Err() == nil; {
-		changes, to, left, err := l.Store.ChangesAfter(l.place, page)
+	for more := true; more && place.Before(end) && ctx.Err() == nil; {
+		changes, to, left, err := w.Store.ChangesAfter(place, page)
 		if err != nil {
 			return err
 		}
+		changes = slices.DeleteFunc(changes, func(c metadata.RecordedChange) bool { return end.Before(c.Place) })
 		tried := map[subject]bool{}
 		for _, change := range slices.Backward(changes) { // An index is pushed after its parts.
-			for _, digest := range l.concerned(ctx, change.Change) {
+			for _, digest := range w.concerned(ctx, change.Change) {
 				s := subject{repository: change.GetRepository(), from: change.GetRepository(), digest: digest, fetch: fetchSignatures}
 				if digest != "" && !tried[s] {
 					tried[s] = true
-					l.try(ctx, s)
+					w.try(ctx, s)
 				}
 			}
 		}
-		l.place, more = to, left
+		place, more = to, left
 	}
 	return nil
 }
 
 // concerned returns the digests that a change may have got admitted: what it has pushed, and what that is attached to. Some may be empty.
-func (l *leader) concerned(ctx context.Context, change *proto.Change) []string {
+func (w *worker) concerned(ctx context.Context, change *proto.Change) []string {
 	switch {
-	case len(l.rules.Gates(change.GetRepository())) == 0:
+	case len(w.Store.LocalPolicy().Gates(change.GetRepository())) == 0:
 		return nil
 	case change.GetAction() == proto.ChangeAction_CHANGE_ACTION_TAG_MOVED:
 		return []string{attachment.NamedAfter(change.GetTag())}
 	case change.GetAction() == proto.ChangeAction_CHANGE_ACTION_MANIFEST_PUSHED:
-		manifest, _ := l.Store.Manifest(ctx, change.GetRepository(), change.GetNewDigest()) // The next sweep finds what this misses.
+		manifest, _ := w.Store.Manifest(ctx, change.GetRepository(), change.GetNewDigest()) // The next sweep finds what this misses.
 		return []string{change.GetNewDigest(), manifest.GetSubject()}
 	}
 	return nil
 }
 
 // try judges a manifest, and remembers it if the verdict is not final.
-func (l *leader) try(ctx context.Context, s subject) {
+func (w *worker) try(ctx context.Context, s subject) {
+	began := time.Now()
 	bounded, cancel := context.WithTimeout(ctx, leadTimeout)
 	defer cancel()
-	verdict, err := l.judge(bounded, l.Store.LocalPolicy(), s)
+	verdict, err := w.judge(bounded, w.Store.LocalPolicy(), s)
 	if err != nil && !isGone(err) && ctx.Err() == nil {
-		l.Log.Warn().Err(err).Str("repository", s.repository).Str("digest", s.digest).Msg("cannot judge a manifest, a pull or the next sweep will")
+		w.Log.Warn().Err(err).Str("repository", s.repository).Str("digest", s.digest).Msg("cannot judge a manifest, a pull or the next sweep will")
 	}
 	s.fetch = fetchNothing
-	delete(l.waiting, s)
-	if err == nil && verdict.Waiting() && len(l.waiting) < maxWaiting {
-		l.waiting[s] = true
+	delete(w.waiting, s)
+	if err == nil && verdict.Waiting() && w.waiting != nil && len(w.waiting) < maxWaiting {
+		w.waiting[s] = true
+	}
+	if w.yields {
+		_ = loop.Sleep(ctx, time.Since(began)) // The caller notices the end.
 	}
 }
