@@ -43,7 +43,7 @@ func TestAdvisorySpeed(t *testing.T) {
 	s.atoll("advisories load " + osvExport(t, records...))
 	began, cpu := time.Now(), processCPUTime()
 	s.Eventually(time.Hour, "all images are compared", func() error {
-		if found := printed[vulnerabilities.Search](s, "find --vulnerability CVE-2026-0001 --limit 1"); found.Total != *advisedImages {
+		if found := printed[vulnerabilities.Search](s, "find --vulnerability CVE-2026-9999"); found.Coverage.Compared != *advisedImages {
 			return fmt.Errorf("%+v", found.Coverage)
 		}
 		return nil
@@ -51,7 +51,7 @@ func TestAdvisorySpeed(t *testing.T) {
 	t.Logf("the feed showed in all %d images after %s, with %s of CPU time", *advisedImages, time.Since(began), processCPUTime()-cpu)
 	for range 3 {
 		began, cpu = time.Now(), processCPUTime()
-		s.atoll("find --vulnerability CVE-2026-0001", fmt.Sprint(*advisedImages, " images were compared"))
+		s.atoll("find --vulnerability CVE-2026-0001", "images were compared")
 		t.Logf("a search took %s, with %s of CPU time", time.Since(began), processCPUTime()-cpu)
 	}
 }

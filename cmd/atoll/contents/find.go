@@ -118,6 +118,9 @@ func pulledDate(image packages.Image) string {
 // printCoverage says how many images a search has looked into.
 func printCoverage(w io.Writer, c packages.Coverage) {
 	fmt.Fprintf(w, "%s examined, %d waiting, %d not examined\n", cli.Count(c.Examined, "image"), c.Waiting, c.NotExamined)
+	if c.Incomplete {
+		fmt.Fprintln(w, "further images were not searched yet")
+	}
 	if c.Off {
 		fmt.Fprintln(w, "this cluster reads no layers: an operator can turn that on with 'atoll settings set inventory true'")
 	}

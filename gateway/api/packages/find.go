@@ -26,7 +26,7 @@ type Search struct {
 type Matches struct {
 	Items    []Match  `json:"items"`
 	Next     string   `json:"next,omitempty" doc:"What to give as after to get the next page. Absent on the last page."`
-	Coverage Coverage `json:"coverage" doc:"All images that you may pull. Those that are not examined may have the package, too."`
+	Coverage Coverage `json:"coverage" doc:"All images that you may pull, unless it is incomplete. Those that are not examined may have the package, too."`
 }
 
 // Match is an image that has a package.

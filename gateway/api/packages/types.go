@@ -126,6 +126,8 @@ type Coverage struct {
 	NotExamined int `json:"not_examined"`
 	// Off says that the cluster does not read layers.
 	Off bool `json:"off,omitempty"`
+
+	Incomplete bool `json:"incomplete,omitempty" doc:"The numbers leave out images that the search has not come to. The last page counts all."`
 }
 
 // Platform is one of the images that a tag or digest names.

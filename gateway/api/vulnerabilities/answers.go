@@ -50,6 +50,9 @@ type Coverage struct {
 	Partly      int `json:"partly" doc:"Those of them that have packages which the feed does not cover, or no packages at all."`
 	Waiting     int `json:"waiting" doc:"Images that have not been examined or compared yet."`
 	NotExamined int `json:"not_examined" doc:"Images with a layer that can't be examined."`
+
+	Incomplete bool      `json:"incomplete,omitempty" doc:"The numbers leave out images that the search has not come to. The last page counts all."`
+	Counted    time.Time `json:"counted,omitzero" doc:"When the oldest part of the totals was counted. Absent if all were counted for this answer."`
 }
 
 // Totals sums up the findings in a project, without those that are suppressed.
@@ -63,7 +66,7 @@ type Totals struct {
 type Search struct {
 	Items    []Affected `json:"items"`
 	Next     string     `json:"next,omitempty" doc:"What to give as after to get the next page. Absent on the last page."`
-	Total    int        `json:"total" doc:"The number of images on all pages."`
+	Total    int        `json:"total" doc:"The number of images on all pages, or so far if the coverage is incomplete."`
 	Coverage Coverage   `json:"coverage"`
 }
 

@@ -53,6 +53,12 @@ func (c Coverage) String() string {
 	if c.NotExamined > 0 {
 		text += " " + count(c.NotExamined, "image has", "images have") + " layers that were not examined."
 	}
+	if c.Incomplete {
+		text += " Further images were not searched yet."
+	}
+	if !c.Counted.IsZero() {
+		text += " Some were last counted at " + c.Counted.Format("2006-01-02 15:04 MST") + "."
+	}
 	return text
 }
 

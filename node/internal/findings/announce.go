@@ -78,30 +78,44 @@ func (f *Finder) announce(ctx context.Context, state *proto.Advisories, lenient 
 
 // run proposes full batches, and leaves the last one to its caller.
 func (c comparison) run(ctx context.Context, batch *proto.AnnounceFindings) error {
-	images, _, err := c.Inventory.Images(ctx, inventory.Query{})
+	repositories, err := c.Inventory.Repositories(ctx, inventory.Query{})
 	if err != nil {
 		return err
 	}
-	images = slices.DeleteFunc(images, func(image inventory.Image) bool {
-		return !isWatched(image, c.Now()) || positionOf(image) <= batch.GetFrom()
-	})
-	slices.SortFunc(images, func(a, b inventory.Image) int { return strings.Compare(positionOf(a), positionOf(b)) })
-	for _, image := range images {
-		news, err := c.newsOf(ctx, image)
-		if err != nil {
-			return fmt.Errorf("image %s: %w", positionOf(image), err)
+	byPosition := func(a, b string) int { return strings.Compare(a+"@", b+"@") }
+	slices.SortFunc(repositories, byPosition)
+	reached, _, begun := strings.Cut(batch.GetFrom(), "@")
+	for _, repository := range repositories {
+		if begun && byPosition(repository, reached) < 0 {
+			continue
 		}
-		if news != nil {
-			batch.Images = append(batch.Images, &proto.ImageFindings{Repository: image.Repository, Digest: image.Digest, Findings: news})
-		}
-		if len(batch.GetImages()) == metadata.MaxAnnounced {
-			batch.To = positionOf(image)
-			if err := c.Store.AnnounceFindings(ctx, batch); err != nil {
-				return err
-			}
-			batch.From, batch.Images = batch.GetTo(), nil
+		if err := c.Inventory.Each(ctx, repository, func(image inventory.Image) error { return c.add(ctx, batch, image) }); err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// add adds what is new in an image to a batch, and proposes that if it is full.
+func (c comparison) add(ctx context.Context, batch *proto.AnnounceFindings, image inventory.Image) error {
+	if !isWatched(image, c.Now()) || positionOf(image) <= batch.GetFrom() {
+		return nil
+	}
+	news, err := c.newsOf(ctx, image)
+	if err != nil {
+		return fmt.Errorf("image %s: %w", positionOf(image), err)
+	}
+	if news != nil {
+		batch.Images = append(batch.Images, &proto.ImageFindings{Repository: image.Repository, Digest: image.Digest, Findings: news})
+	}
+	if len(batch.GetImages()) < metadata.MaxAnnounced {
+		return nil
+	}
+	batch.To = positionOf(image)
+	if err := c.Store.AnnounceFindings(ctx, batch); err != nil {
+		return err
+	}
+	batch.From, batch.Images = batch.GetTo(), nil
 	return nil
 }
 

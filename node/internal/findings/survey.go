@@ -3,11 +3,12 @@ package findings
 import (
 	"context"
 	"hash/maphash"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api/packages"
@@ -17,22 +18,24 @@ import (
 )
 
 const (
-	// answerTime is how long a request compares images that the survey lacks. The rest counts as waiting.
-	answerTime = 700 * time.Millisecond
+	// maxSummaries bounds those of a survey. A pass needs up to two for each image that one page of a search can reach.
+	maxSummaries = 25_000
 	// passPause is the least time between two passes with the same feed, and passRest how many times longer than a pass the pause is.
 	passPause = 30 * time.Second
 	passRest  = 20
 )
 
-// survey remembers which flaws one feed finds in each image, so that searches and totals fold no packages.
+// survey remembers which flaws one feed finds in the images that were needed last, so that most searches and totals fold no packages.
 type survey struct {
-	mu     sync.Mutex
-	images map[summaryKey]*summary
+	images *lru.Cache[summaryKey, *summary]
+
+	mu sync.Mutex
 	// flaws are by their numbers. They only grow, so a copy of the slice can be read without the lock.
 	flaws   []flaw
 	numbers map[flawKey]uint32
-	// pass counts those over all images.
-	pass uint32
+	// subtotals has the last one of each repository that was asked for, and ordered the repositories that need a new one.
+	subtotals map[string]subtotal
+	ordered   map[string]bool
 }
 
 // summaryKey has only the image for its findings before any statement counts.
@@ -48,8 +51,6 @@ type summary struct {
 	partly bool
 	// unexamined says that folding has left layers out.
 	unexamined bool
-	// used is the last pass during which it was needed.
-	used uint32
 }
 
 // flaw is what searches and totals need of a finding.
@@ -68,17 +69,8 @@ type flawKey struct {
 }
 
 func newSurvey() *survey {
-	return &survey{images: map[summaryKey]*summary{}, numbers: map[flawKey]uint32{}}
-}
-
-func (s *survey) get(key summaryKey) *summary {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	known := s.images[key]
-	if known != nil {
-		known.used = s.pass
-	}
-	return known
+	images, _ := lru.New[summaryKey, *summary](maxSummaries) // It fails only for a size below 1.
+	return &survey{images: images, numbers: map[flawKey]uint32{}, subtotals: map[string]subtotal{}, ordered: map[string]bool{}}
 }
 
 // summarize returns the summary of a report, and remembers it if keep is set.
@@ -99,10 +91,10 @@ func (s *survey) summarize(key summaryKey, report *vulnerabilities.Report, keep 
 		numbers = append(numbers, number)
 	}
 	slices.Sort(numbers)
-	made := &summary{flaws: slices.Clone(slices.Compact(numbers)), partly: len(report.NotCovered) > 0 || report.Compared == 0, used: s.pass}
+	made := &summary{flaws: slices.Clone(slices.Compact(numbers)), partly: len(report.NotCovered) > 0 || report.Compared == 0}
 	made.unexamined = report.State == vulnerabilities.Unavailable
 	if keep {
-		s.images[key] = made
+		s.images.Add(key, made)
 	}
 	return made
 }
@@ -113,57 +105,42 @@ func (s *survey) allFlaws() []flaw {
 	return s.flaws
 }
 
-// endPass forgets the images that a pass over all of them has not needed.
-func (s *survey) endPass() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.DeleteFunc(s.images, func(_ summaryKey, one *summary) bool { return one.used != s.pass })
-	s.pass++
-}
-
-// surveyed is an image with its flaws.
-type surveyed struct {
-	inventory.Image
-	flaws []uint32
-}
-
 // look is one question to the survey.
 type look struct {
 	*Finder
 	by *feed
 	// statements says that suppressed findings are left out.
 	statements bool
-	// until is when the look stops comparing images that the survey lacks; zero for never.
-	until time.Time
 }
 
-// run returns the images that have findings, in the order of the inventory.
-func (l look) run(ctx context.Context, query inventory.Query) (affected []surveyed, coverage vulnerabilities.Coverage, err error) {
-	images, _, err := l.Inventory.Images(ctx, query)
-	coverage.Feed = l.describe(l.by)
-	for _, image := range images {
-		if err != nil {
-			break
-		}
-		var s *summary
-		switch s, err = l.summaryOf(ctx, image); {
-		case metadata.IsAbsent(err):
-			err = nil
-			continue
-		case s == nil || image.State == packages.Waiting:
-			coverage.Waiting++
-		case image.State == packages.NotExamined || s.unexamined:
-			coverage.NotExamined++
-		case s.partly:
-			coverage.Compared, coverage.Partly = coverage.Compared+1, coverage.Partly+1
-		default:
-			coverage.Compared++
-		}
-		if s != nil && len(s.flaws) > 0 {
-			affected = append(affected, surveyed{image, s.flaws})
-		}
+// flawsOf returns the numbers of an image's flaws, and counts the image unless it has gone.
+func (l look) flawsOf(ctx context.Context, image inventory.Image, counts *inventory.Counts) ([]uint32, error) {
+	s, err := l.summaryOf(ctx, image)
+	switch {
+	case err != nil:
+		return nil, unlessGone(err)
+	case s == nil:
+		counts.Waiting++
+		return nil, nil
+	case image.State == packages.NotExamined || s.unexamined:
+		counts.NotExamined++
+	case s.partly:
+		counts.Examined++
+		counts.Partly++
+	default:
+		counts.Examined++
 	}
-	return affected, coverage, err
+	return s.flaws, nil
+}
+
+func (l look) coverage(c inventory.Counts) vulnerabilities.Coverage {
+	coverage := vulnerabilities.Coverage{
+		Feed: l.describe(l.by), Compared: c.Examined, Partly: c.Partly, Waiting: c.Waiting, NotExamined: c.NotExamined, Incomplete: c.Incomplete,
+	}
+	if coverage.Compared == 0 {
+		coverage.Reason = l.Cannot()
+	}
+	return coverage
 }
 
 // summaryOf returns nil for an image that can't be compared now.
@@ -184,7 +161,7 @@ func (l look) summaryOf(ctx context.Context, image inventory.Image) (*summary, e
 }
 
 func (l look) remembered(ctx context.Context, image inventory.Image, key summaryKey) (*summary, error) {
-	if known := l.by.survey.get(key); known != nil || !l.until.IsZero() && time.Now().After(l.until) {
+	if known, found := l.by.survey.images.Get(key); found {
 		return known, ctx.Err()
 	}
 	contents, err := l.Inventory.Read(ctx, image)
@@ -225,6 +202,12 @@ func (f *Finder) Survey(ctx context.Context) error {
 		}
 		f.forgetFeeds(state)
 		active := state.GetActive().GetDigest()
+		f.mu.Lock()
+		by := f.feeds[active]
+		f.mu.Unlock()
+		if by != nil {
+			f.countOrdered(ctx, by)
+		}
 		if active == "" || active == digest && (time.Now().Before(next) || place == f.Store.NewestPlace()) {
 			continue
 		}
@@ -243,26 +226,24 @@ func (f *Finder) Survey(ctx context.Context) error {
 	return nil
 }
 
-// pass goes over all images, and reports whether none is left waiting.
+// pass goes over the images with which searches begin, and reports whether none is left waiting.
 func (f *Finder) pass(ctx context.Context, digest string) (complete bool, err error) {
 	by, err := f.feed(ctx, digest)
 	if err != nil {
 		return false, err
 	}
 	// One read index is enough: what a pass has missed, the next one finds.
-	_, coverage, err := look{Finder: f, by: by, statements: true}.run(metadata.WithBarrier(ctx), inventory.Query{})
-	if err == nil {
-		by.survey.endPass()
-	}
-	return err == nil && coverage.Waiting == 0, err
+	ctx = metadata.WithBarrier(ctx)
+	var counts inventory.Counts
+	err = f.Inventory.EachOfFirstPage(ctx, func(image inventory.Image) error {
+		_, err := look{f, by, true}.flawsOf(ctx, image, &counts)
+		return err
+	})
+	return err == nil && counts.Waiting == 0, err
 }
 
-// named returns which flaws have an id, by their numbers. Case does not count.
-func named(flaws []flaw, id string) []bool {
+// hasID reports whether a flaw has an id or such an alias. Case does not count.
+func (f flaw) hasID(id string) bool {
 	is := func(name string) bool { return strings.EqualFold(name, id) }
-	wanted := make([]bool, len(flaws))
-	for number, f := range flaws {
-		wanted[number] = is(f.id) || slices.ContainsFunc(f.aliases, is)
-	}
-	return wanted
+	return is(f.id) || slices.ContainsFunc(f.aliases, is)
 }

@@ -3,59 +3,55 @@ package inventory
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
 
-const (
-	// findTime is the time after which a search returns what it has, with the place to go on from.
-	findTime = 2 * time.Second
-	// findBatch is how many images are looked into between two looks at the clock.
-	findBatch = 32
-	// maxMatchPackages bounds the packages that are shown of one image.
-	maxMatchPackages = 20
-)
+// maxMatchPackages bounds the packages that are shown of one image.
+const maxMatchPackages = 20
 
 // Find returns images that have a package, those that were pulled last first. Errors: packages.ErrPlace, metadata.ErrUnavailable.
 func (i *Inventory) Find(ctx context.Context, search packages.Search) (*packages.Matches, error) {
-	began, w := time.Now(), newWish(search.Name, search.Version)
-	images, coverage, err := i.images(ctx, Query{May: search.May}, []wish{w})
-	if err == nil {
-		images, err = After(images, search.After)
+	w := newWish(search.Name, search.Version)
+	found := &packages.Matches{Items: []packages.Match{}}
+	look := func(ctx context.Context, images []Image, counts *Counts, onPage bool) error {
+		if onPage {
+			return i.match(ctx, images, w, found, counts)
+		}
+		for _, image := range images {
+			counts.Add(image.State)
+			if len(image.suspects) > 0 { // That is reason enough for another page.
+				counts.Found++
+			}
+		}
+		return nil
 	}
+	page, err := i.Search(ctx, Query{May: search.May, wished: w.keys()}, api.Page{After: search.After, Limit: search.Limit}, look)
 	if err != nil {
 		return nil, err
 	}
-	found := &packages.Matches{Items: []packages.Match{}, Coverage: coverage}
-	for len(images) > 0 {
-		batch := images[:min(len(images), findBatch, search.Limit-len(found.Items))]
-		images = images[len(batch):]
-		if err := i.match(ctx, batch, w, found); err != nil {
-			return nil, err
-		}
-		if len(images) > 0 && (len(found.Items) == search.Limit || time.Since(began) > findTime) {
-			found.Next = batch[len(batch)-1].Place()
-			break
-		}
+	found.Next = page.Next
+	found.Coverage = packages.Coverage{
+		Examined: page.Examined, Waiting: page.Waiting, NotExamined: page.NotExamined, Off: i.whyOff() != "", Incomplete: page.Incomplete,
 	}
 	return found, nil
 }
 
-// match adds those of some images that have a package.
-func (i *Inventory) match(ctx context.Context, images []Image, w wish, found *packages.Matches) error {
+// match counts some images, and adds those that have a package.
+func (i *Inventory) match(ctx context.Context, images []Image, w wish, found *packages.Matches, counts *Counts) error {
 	all := make([]*packages.Contents, len(images))
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(foldsAtOnce)
 	for n, image := range images {
+		if len(image.suspects) == 0 {
+			continue
+		}
 		group.Go(func() (err error) {
 			if slices.ContainsFunc(image.suspects, func(s suspect) bool { return i.confirms(groupCtx, s, w) }) {
 				all[n], err = i.contents(groupCtx, image.Repository, image.Digest, w.matches)
@@ -68,20 +64,16 @@ func (i *Inventory) match(ctx context.Context, images []Image, w wish, found *pa
 	}
 	for n, contents := range all {
 		if contents == nil {
+			counts.Add(images[n].State)
 			continue
 		}
-		if coverage := &found.Coverage; images[n].State == packages.Examined && contents.State != packages.Examined {
-			if coverage.Examined--; contents.State == packages.Waiting { // A list can't be read.
-				coverage.Waiting++
-			} else { // It is too large to fold.
-				coverage.NotExamined++
-			}
-		}
+		counts.Add(contents.State) // It is worse if a list can't be read, or the image is too large to fold.
 		if len(contents.Packages) == 0 {
 			continue
 		}
 		described, err := i.Describe(ctx, images[n])
 		if err == nil {
+			counts.Found++
 			shown := min(len(contents.Packages), maxMatchPackages)
 			found.Items = append(found.Items, packages.Match{Image: described, State: contents.State, Packages: contents.Packages[:shown], Omitted: len(contents.Packages) - shown})
 		}
@@ -108,31 +100,4 @@ func unlessGone(err error) error {
 		return nil
 	}
 	return err
-}
-
-// Place returns the image's place in the order of Images, for After.
-func (i Image) Place() string {
-	return fmt.Sprintf("%d,%d,%s,%s", i.Pulled.UnixMilli(), i.Pushed.UnixMilli(), i.Repository, i.Digest)
-}
-
-// After returns those results of Images that follow a place; all for an empty one. Error: packages.ErrPlace.
-func After(images []Image, place string) ([]Image, error) {
-	if place == "" {
-		return images, nil
-	}
-	parts := strings.Split(place, ",")
-	if len(parts) != 4 {
-		return nil, packages.ErrPlace
-	}
-	pulled, pulledErr := strconv.ParseInt(parts[0], 10, 64)
-	pushed, pushedErr := strconv.ParseInt(parts[1], 10, 64)
-	if pulledErr != nil || pushedErr != nil {
-		return nil, packages.ErrPlace
-	}
-	last := Image{Pulled: time.UnixMilli(pulled), Pushed: time.UnixMilli(pushed), Repository: parts[2], Digest: parts[3]}
-	at, there := slices.BinarySearchFunc(images, last, compareImages)
-	if there {
-		at++
-	}
-	return images[at:], nil
 }

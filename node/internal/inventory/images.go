@@ -21,9 +21,9 @@ type Query struct {
 	May func(repository string) bool
 	// Prefix is what the names of repositories begin with, like "team/".
 	Prefix string
-	// Names, unless it is empty, leaves out most images that have no package of any of these names, or from a source of these names.
-	// Case does not count.
-	Names []string
+
+	// wished are the keys of the package that is looked for, if any.
+	wished []filterKey
 }
 
 // Image is one platform's manifest in a repository.
@@ -33,6 +33,7 @@ type Image struct {
 	Pushed, Pulled time.Time
 	State          packages.State
 
+	place metadata.ImagePlace
 	// revisions is the sum of those of its layers' states.
 	revisions uint64
 	// suspects are the layers whose filters have let the image through.
@@ -54,45 +55,33 @@ type ImageKey struct {
 // Key returns the image's key.
 func (i Image) Key() ImageKey { return ImageKey{i.Digest, i.State, i.revisions} }
 
-// Images returns images, those that were pulled last first, and then those that were pushed last. The coverage counts all images of
-// the repositories, whatever Names leaves out. It reads only the state. Error: metadata.ErrUnavailable.
-func (i *Inventory) Images(ctx context.Context, query Query) ([]Image, packages.Coverage, error) {
-	wishes := make([]wish, len(query.Names))
-	for n, name := range query.Names {
-		wishes[n] = newWish(name, "")
-	}
-	return i.images(ctx, query, wishes)
-}
-
-func (i *Inventory) images(ctx context.Context, query Query, wishes []wish) (images []Image, coverage packages.Coverage, err error) {
-	repositories, err := i.store.RepositoryNames(ctx)
-	if err != nil {
-		return nil, coverage, err
-	}
-	repositories = slices.DeleteFunc(slices.Clone(repositories), func(name string) bool {
+// Repositories returns the sorted names of those that a query is about. Error: metadata.ErrUnavailable.
+func (i *Inventory) Repositories(ctx context.Context, query Query) ([]string, error) {
+	names, err := i.store.RepositoryNames(ctx)
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return !strings.HasPrefix(name, query.Prefix) || query.May != nil && !query.May(name)
-	})
-	keys := make([][]filterKey, len(wishes))
-	for n, w := range wishes {
-		keys[n] = w.keys()
-	}
-	judge, counts := i.newJudge(), map[packages.State]int{}
-	err = i.store.EachLayeredImage(ctx, repositories, func(layered metadata.LayeredImage) {
-		image := imageOf(judge, layered, keys)
-		if counts[image.State]++; len(wishes) == 0 || len(image.suspects) > 0 {
-			images = append(images, image)
-		}
-	})
-	slices.SortFunc(images, compareImages)
-	return images, packages.Coverage{
-		Examined: counts[packages.Examined], Waiting: counts[packages.Waiting], NotExamined: counts[packages.NotExamined], Off: judge.off != "",
-	}, err
+	}), err
 }
 
-func imageOf(judge judge, layered metadata.LayeredImage, wished [][]filterKey) Image {
+// Each visits the images of a repository by digest, from this node's state. It ends at the first error of visit.
+func (i *Inventory) Each(ctx context.Context, repository string, visit func(Image) error) error {
+	judge := i.newJudge()
+	for after := ""; ; {
+		images, next, err := i.store.LocalLayeredImages(repository, after)
+		for n := 0; n < len(images) && err == nil; n++ {
+			err = visit(imageOf(judge, images[n], nil))
+		}
+		if err := cmp.Or(err, ctx.Err()); err != nil || next == "" {
+			return err
+		}
+		after = next
+	}
+}
+
+func imageOf(judge judge, layered metadata.LayeredImage, wished []filterKey) Image {
 	image := Image{
 		Repository: layered.Repository, Digest: layered.Manifest.GetDigest(), State: packages.Examined,
-		Pushed: time.UnixMilli(layered.Manifest.GetCreatedUnixMs()), Pulled: layered.Pulled,
+		Pushed: time.UnixMilli(layered.Manifest.GetCreatedUnixMs()), Pulled: layered.Pulled, place: layered.Place,
 	}
 	if len(layered.Layers) > maxImageLayers {
 		image.State = packages.NotExamined
@@ -101,18 +90,11 @@ func imageOf(judge judge, layered metadata.LayeredImage, wished [][]filterKey) I
 		state, _ := judge.layer(layered.Repository, layer)
 		image.State, image.revisions = worse(image.State, state), image.revisions+layer.State.GetRevision()
 		list := layer.State.GetList()
-		if slices.ContainsFunc(wished, func(keys []filterKey) bool { return mayHave(list.GetFilter(), keys) }) {
+		if wished != nil && mayHave(list.GetFilter(), wished) {
 			image.suspects = append(image.suspects, suspect{layer.GetDigest(), list})
 		}
 	}
 	return image
-}
-
-func compareImages(a, b Image) int {
-	if order := cmp.Or(b.Pulled.Compare(a.Pulled), b.Pushed.Compare(a.Pushed)); order != 0 {
-		return order
-	}
-	return cmp.Or(strings.Compare(a.Repository, b.Repository), strings.Compare(a.Digest, b.Digest))
 }
 
 // Describe returns an image as people are shown it. Errors: those of Read, and metadata.ErrUnavailable.

@@ -37,11 +37,13 @@ type Inventory struct {
 	shards Shards
 	lists  listCache
 	folds  *semaphore.Weighted
+	// maxWalked is that constant, except in tests.
+	maxWalked int
 }
 
 // New returns the inventory of a cluster.
 func New(store *metadata.Store, shards Shards) *Inventory {
-	return &Inventory{store: store, shards: shards, folds: semaphore.NewWeighted(foldsAtOnce)}
+	return &Inventory{store: store, shards: shards, folds: semaphore.NewWeighted(foldsAtOnce), maxWalked: maxWalked}
 }
 
 // On reports whether the cluster reads layers.
@@ -56,7 +58,7 @@ func (i *Inventory) Of(ctx context.Context, repository, digest string) (*package
 	return i.contents(ctx, repository, digest, nil)
 }
 
-// Read is Of for a result of Images, and asks no other node for the state. Errors: metadata.ErrManifestUnknown or
+// Read is Of for an Image, and asks no other node for the state. Errors: metadata.ErrManifestUnknown or
 // ErrRepositoryUnknown if the image has gone since.
 func (i *Inventory) Read(ctx context.Context, image Image) (*packages.Contents, error) {
 	return i.contents(ctx, image.Repository, image.Digest, nil)

@@ -1,0 +1,105 @@
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/packages"
+)
+
+const (
+	// pageTime is the time after which a search returns what it has, with the place to go on from.
+	pageTime = 2 * time.Second
+	// pageBatch is how many images are looked into between two looks at the clock.
+	pageBatch = 32
+	// countsForm is how Counts follow the place in Page.Next. Release 0.3.0 takes them for the end of a digest, which does no harm.
+	countsForm = "%d.%d.%d.%d.%d.%t"
+)
+
+// Counts count the images that a search has looked into. Each page hands them on to the next, so that none has to read all images.
+type Counts struct {
+	Examined, Waiting, NotExamined int
+	// Partly counts those of Examined that the search covers only in part, and Found the images that have what it looks for.
+	Partly, Found int
+	// Incomplete says that the images of some pages are not counted.
+	Incomplete bool
+}
+
+// Add counts an image by its state.
+func (c *Counts) Add(state packages.State) {
+	switch state {
+	case packages.Examined:
+		c.Examined++
+	case packages.Waiting:
+		c.Waiting++
+	default:
+		c.NotExamined++
+	}
+}
+
+// Look adds some images to the counts. They belong to the page if onPage is set, and otherwise to a later one.
+type Look func(ctx context.Context, images []Image, counts *Counts, onPage bool) error
+
+// Page is how far a search has come.
+type Page struct {
+	Counts
+	// Next is empty on the last page.
+	Next string
+}
+
+// Search looks into images, those that were pulled last first, until a page is full or has cost enough. Errors: packages.ErrPlace,
+// metadata.ErrUnavailable, and those of look.
+func (i *Inventory) Search(ctx context.Context, query Query, asked api.Page, look Look) (Page, error) {
+	place, counts, err := splitNext(asked.After)
+	if err != nil {
+		return Page{}, err
+	}
+	w, err := i.newWalk(ctx, query, place)
+	if err != nil {
+		return Page{}, err
+	}
+	step := func(limit int, onPage bool) error {
+		images, err := w.take(ctx, limit)
+		if err != nil {
+			return err
+		}
+		return look(ctx, images, &counts, onPage)
+	}
+	began, full := time.Now(), counts.Found+asked.Limit
+	for w.goesOn() && counts.Found < full && time.Since(began) < pageTime {
+		if err := step(min(pageBatch, full-counts.Found), true); err != nil {
+			return Page{}, err
+		}
+	}
+	next, found := joinNext(w.place, counts), counts.Found
+	for w.sorted && w.goesOn() && time.Since(began) < pageTime { // The others have been read anyway.
+		if err := step(pageBatch, false); err != nil {
+			return Page{}, err
+		}
+	}
+	switch {
+	case !w.ended():
+		counts.Incomplete = true
+	case counts.Found == found:
+		next = ""
+	}
+	return Page{counts, next}, nil
+}
+
+func joinNext(place string, c Counts) string {
+	return place + "!" + fmt.Sprintf(countsForm, c.Examined, c.Waiting, c.NotExamined, c.Partly, c.Found, c.Incomplete)
+}
+
+func splitNext(next string) (place string, c Counts, _ error) {
+	place, counted, hasCounts := strings.Cut(next, "!")
+	if !hasCounts {
+		return place, Counts{Incomplete: place != ""}, nil
+	}
+	if _, err := fmt.Sscanf(counted, countsForm, &c.Examined, &c.Waiting, &c.NotExamined, &c.Partly, &c.Found, &c.Incomplete); err != nil {
+		return "", c, packages.ErrPlace
+	}
+	return place, c, nil
+}
