@@ -3,13 +3,9 @@ package backup
 import (
 	"context"
 	"errors"
-	"fmt"
-	"hash/maphash"
-	"os"
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -48,26 +44,26 @@ func sortOut(all []Listed, cfg settings.BackupConfig, now time.Time) (kept, expi
 	return kept, expired
 }
 
-// prune removes expired backups, and then the blobs that neither this backup nor another needs. It removes nothing unless all
-// states that stay can be read. If it is cut off, blobs are left for the next time.
+// prune removes expired backups, and then the blobs that neither this backup nor another needs. It removes nothing unless the
+// blobs of all states that stay are known. If it is cut off, blobs are left for the next time.
 func (r *round) prune(ctx context.Context) error {
 	kept, expired, err := r.sortOut(ctx)
 	if err != nil {
 		return err
 	}
-	needed := blobSet{place: r.place, seed: maphash.MakeSeed(), hashes: map[uint64]struct{}{}}
+	needed := blobSet{}
 	if r.archive != nil {
-		if err := needed.add(ctx, r.archive); err != nil {
+		blobs, err := r.listBlobs(ctx, r.archive)
+		if err != nil {
 			return err
 		}
+		needed.add(blobs)
 	}
 	if err := r.close(); err != nil { // one state at a time takes room
 		return err
 	}
-	for _, one := range kept {
-		if err := r.addNeeded(ctx, needed, one); err != nil {
-			return err
-		}
+	if err := r.addNeeded(ctx, needed, kept); err != nil {
+		return err
 	}
 	for _, one := range expired {
 		if err := r.remove(ctx, one.Metadata); err != nil {
@@ -108,25 +104,10 @@ func (r *round) sortOut(ctx context.Context) (kept, expired []Listed, err error)
 	return kept, expired, nil
 }
 
-// addNeeded verifies a backup's state, and adds its blobs to a set.
-func (r *round) addNeeded(ctx context.Context, needed blobSet, one Listed) error {
-	if err := os.RemoveAll(r.scratch); err != nil {
-		return err
-	}
-	archive, err := r.open(ctx, r.place, one.Metadata, "state")
-	if err != nil && !errors.Is(err, place.ErrUnreachable) {
-		return fmt.Errorf("%w: make that file readable for the node, or remove it if it is damaged", err)
-	}
-	if err != nil {
-		return err
-	}
-	return errors.Join(needed.add(ctx, archive), archive.Close())
-}
-
 // sweep removes blobs that are not needed, and halves of blobs. Those that object lock protects go with a later sweep.
 func (r *round) sweep(ctx context.Context, needed blobSet) error {
 	return r.place.EachBlob(ctx, func(name string) error {
-		if needed.has(name) {
+		if needed[hashName(name)] {
 			return nil
 		}
 		if err := r.remove(ctx, name); !errors.Is(err, place.ErrRetained) {
@@ -141,24 +122,4 @@ func (r *round) remove(ctx context.Context, name string) error {
 		return err
 	}
 	return r.place.Remove(ctx, name)
-}
-
-// blobSet has the names of blobs' files by their hashes, since there may be tens of millions. A collision keeps a file until the
-// next time.
-type blobSet struct {
-	place  *place.Place
-	seed   maphash.Seed
-	hashes map[uint64]struct{}
-}
-
-func (s blobSet) add(ctx context.Context, archive *metadata.Archive) error {
-	return eachBlob(ctx, archive, func(digest string, _ uint64) {
-		name, _ := s.place.BlobName(digest) // Without a name it has no file.
-		s.hashes[maphash.String(s.seed, name)] = struct{}{}
-	})
-}
-
-func (s blobSet) has(name string) bool {
-	_, found := s.hashes[maphash.String(s.seed, name)]
-	return found
 }

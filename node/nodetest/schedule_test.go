@@ -251,6 +251,29 @@ func TestSchedule(t *testing.T) {
 		drop()
 		n.pass("", "good")
 	})
+	run("older states are read in their turn", func(n *nights) {
+		n.cfg.Keep, n.cfg.Reread = 9, 0
+		old, drop := n.blob(10)
+		n.pass("", "good")
+		drop()
+		lists, err := filepath.Glob(filepath.Join(n.cfg.Data[0], "*", "blob-lists", "*"))
+		n.must(err)
+		n.must(os.Truncate(lists[0], 32))
+		n.pass("", "good good")
+		n.has(true, old)
+
+		rotten := n.state(1)
+		info, err := os.Stat(rotten)
+		n.must(err)
+		n.must(os.WriteFile(rotten, make([]byte, info.Size()), 0o600))
+		n.must(os.Chtimes(rotten, info.ModTime(), info.ModTime()))
+		n.pass("", "good good good")
+		n.has(true, old)
+		n.cfg.Reread = time.Hour
+		n.pass("old ones are not removed", "good good good good")
+		n.cfg.Reread = 0
+		n.pass("old ones are not removed", "good good good good good")
+	})
 	run("restore", func(n *nights) {
 		n.cfg.Keep, n.cfg.Reread = 2, time.Hour
 		pinned, drop := n.blob(10)
