@@ -21,6 +21,9 @@ import (
 // More garbage than that takes more rounds.
 const maxSuspects = 1 << 18
 
+// While a disk has no suspects, its sweep skips one round for every shardsPerSkip shards, and maxSkips at most.
+const shardsPerSkip, maxSkips = 10_000, 35
+
 // sweep deletes the shards on one of this node's disks that should not be there: those of failed or cancelled writes
 // and of deleted blobs, those that were moved to another node, and copies of shards on another disk of this node.
 //
@@ -73,17 +76,24 @@ func newSweep(node string, d *disk.Disk, all *disk.Disks, catalog Catalog, inter
 	return &sweep{disk: d, all: all, node: node, catalog: catalog, interval: interval, grace: grace, logger: log, now: time.Now}
 }
 
-// run sweeps once every interval until ctx ends or the disk is out of service. It logs failed rounds.
+// run sweeps once every interval, or less often, until ctx ends or the disk is out of service. It logs failed rounds.
 func (s *sweep) run(ctx context.Context) {
+	skips := 0
 	for range loop.Ticks(ctx, s.interval) {
 		if s.disk.Retired() != nil {
 			return
 		}
+		if skips > 0 && s.waiting.Load() == 0 {
+			skips--
+			continue
+		}
 		done, err := s.round(ctx)
+		skips = min(done.shards/shardsPerSkip, maxSkips)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
+			skips = 0
 			s.logger.Warn().Err(err).Int("removed", done.removed).Msg("sweep incomplete, will try again")
 		case done.removed > 0:
 			s.logger.Info().Int("shards", done.shards).Int("removed", done.removed).Int("suspects", done.suspects).Msg("swept shards without a record")

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
@@ -19,6 +21,9 @@ const (
 	// A look reads all records of a repository. So it rests for restPerThousand for each thousand of them, up to maxRest.
 	restPerThousand = 2 * time.Minute
 	maxRest         = 6 * time.Hour
+	// After its first quickRecords, a round pauses for each record that it has read. So a minute costs the same in any cluster.
+	quickRecords   = 10_000
+	pausePerRecord = 5 * time.Millisecond
 )
 
 // look is the last one at a repository.
@@ -59,10 +64,16 @@ func (k *Keeper) Round(ctx context.Context) (first error) {
 		return err
 	}
 	looks := make(map[string]look, len(names))
-	for _, name := range names {
+	read := 0
+	start := rand.N(len(names) + 1) // Each repository has its turn, even if no leader lasts for a whole round.
+	for _, name := range slices.Concat(names[start:], names[:start]) {
 		last := k.looks[name]
 		if looks[name] = last; ctx.Err() != nil || time.Since(last.at) < last.rest(k.store.Ages().Notice) {
 			continue
+		}
+		if read > quickRecords {
+			_ = loop.Sleep(ctx, time.Duration(read-quickRecords)*pausePerRecord) // The look notices the end.
+			read = quickRecords
 		}
 		v, err := k.judge(metadata.Paced(ctx), name, false)
 		if err == nil {
@@ -70,6 +81,7 @@ func (k *Keeper) Round(ctx context.Context) (first error) {
 		}
 		if first = cmp.Or(first, err); err == nil {
 			looks[name] = look{time.Now(), len(v.inventory.Tags) + len(v.inventory.Images)}
+			read += looks[name].records
 		}
 	}
 	k.looks = looks
