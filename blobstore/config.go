@@ -58,9 +58,11 @@ type Config struct {
 	// CapacityBytes is how many bytes the node offers for shards, split evenly over its folders. It is the node's
 	// weight in placement. 0 means the size of the file systems.
 	CapacityBytes uint64
-	// ReserveBytes is kept free on each file system, so that the Raft log can always be written. 0 means 5 %, at most 4
-	// GiB.
+	// ReserveBytes is kept free on each file system, so that the Raft log can always be written. 0 means the default of
+	// disk.Reserve.
 	ReserveBytes uint64
+	// StateBytes returns the size of the state on the file system of Dir, which that default follows. It may be nil.
+	StateBytes func() uint64
 	// DiskProbeInterval is how often a disk is tested for being present and storing what is written. DiskGrace is how
 	// long it must have failed before it is taken out of service.
 	DiskProbeInterval, DiskGrace time.Duration
@@ -182,6 +184,6 @@ func (c *Config) disks() disk.Config {
 	return disk.Config{
 		Dir: c.Dir, MoreDirs: c.MoreDirs, Logger: c.Logger, CapacityBytes: c.CapacityBytes, ReserveBytes: c.ReserveBytes,
 		ProbeInterval: c.DiskProbeInterval, Grace: c.DiskGrace, MaxShardWriters: c.MaxShardWriters, MaxOpenShards: c.MaxOpenShards,
-		WatchSteps: c.WatchSteps,
+		WatchSteps: c.WatchSteps, StateBytes: c.StateBytes,
 	}
 }

@@ -13,8 +13,10 @@ type Config struct {
 	MoreDirs []string
 	Logger   zerolog.Logger
 	// CapacityBytes is the capacity of all folders together; 0 means the size of the file systems. ReserveBytes stays free on each disk; 0
-	// means a share of its size.
+	// means the default of Reserve.
 	CapacityBytes, ReserveBytes uint64
+	// StateBytes returns the size of the state on the file system of Dir. It may be nil.
+	StateBytes func() uint64
 	// ProbeInterval is the time between two probes of a disk, Grace how long they must fail before it is taken out of service.
 	ProbeInterval, Grace time.Duration
 	// MaxShardWriters bounds the shards that are written to a disk at once, MaxOpenShards the files kept open for reading.

@@ -34,8 +34,6 @@ const (
 	// diskRest is how long a disk gets no new shards after an error, so that writes go elsewhere instead of failing here one after
 	// the other.
 	diskRest = 30 * time.Second
-	// maxAutoReserveBytes bounds the reserve that is computed from the disk's size.
-	maxAutoReserveBytes = 4 << 30
 	// endRoomBytes is kept free, besides the reserve, for shards that are being written. A disk reports that it is full while it still has
 	// that much, so that no upload is placed on it only to fail in the middle.
 	endRoomBytes = 16 << 20
@@ -46,7 +44,8 @@ type Disk struct {
 	dir           string
 	logger        zerolog.Logger
 	capacityBytes uint64
-	reserveBytes  uint64 // 0: computed from the file system's size.
+	reserveBytes  uint64
+	stateBytes    func() uint64
 	Calls         Calls
 	open          *openShards
 	written       *writtenPages
@@ -91,6 +90,7 @@ func Open(cfg Config) (*Disk, error) {
 		logger:        cfg.Logger,
 		capacityBytes: cfg.CapacityBytes,
 		reserveBytes:  cfg.ReserveBytes,
+		stateBytes:    cfg.StateBytes,
 		Calls: Calls{
 			Create: os.CreateTemp, Write: writeVector, Writeback: startWriteback, Sync: (*os.File).Sync,
 			Rename: os.Rename, SyncDir: durable.SyncFolder, Remove: os.Remove, Space: fileSystemSpace, OpenDir: os.Open,
@@ -356,10 +356,11 @@ func (d *Disk) room() (free, total, reserve uint64, err error) {
 	if err != nil {
 		return 0, 0, 0, d.fault(err)
 	}
-	reserve = d.reserveBytes
-	if reserve == 0 {
-		reserve = min(total/20, maxAutoReserveBytes)
+	var state uint64
+	if d.stateBytes != nil {
+		state = d.stateBytes()
 	}
+	reserve = Reserve(total, d.reserveBytes, state)
 	return free - min(free, reserve), total, reserve, nil
 }
 

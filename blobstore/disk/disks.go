@@ -61,6 +61,7 @@ func OpenAll(cfg Config, node string) (*Disks, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
+	cfg.StateBytes = nil
 	for _, dir := range more {
 		cfg.Dir = dir
 		d, err := openClaimed(cfg, node, known[dir])

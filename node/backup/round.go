@@ -10,14 +10,12 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/consensus/linux"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
-
-// A backup leaves 1/reserveShare of a data folder's file system free, at most maxReserve, unless the operator has set a reserve.
-const reserveShare, maxReserve = 20, 4 << 30
 
 // maxPasses bounds how often a backup begins again because blobs of its state were deleted before their turn. A further pass has
 // little to copy.
@@ -148,10 +146,11 @@ func (r *round) checkWrite(dir string, bytes uint64) error {
 		return err
 	}
 	free, total, err := linux.Space(dir)
-	reserve := r.cfg.ReserveBytes
-	if reserve == 0 {
-		reserve = min(total/reserveShare, maxReserve)
+	var state uint64
+	if r.cfg.StateBytes != nil && isBeside(dir, r.cfg.Data[:1]) {
+		state = r.cfg.StateBytes()
 	}
+	reserve := disk.Reserve(total, r.cfg.ReserveBytes, state)
 	if err == nil && free < reserve+bytes {
 		err = fmt.Errorf("%s has no room for %d bytes beside the node's reserve: %w", dir, bytes, syscall.ENOSPC)
 	}

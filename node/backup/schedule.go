@@ -42,6 +42,8 @@ type ScheduleConfig struct {
 	ClusterID    func() string
 	Now          func() time.Time
 	Log          zerolog.Logger
+	// StateBytes returns the size of the state, which the default reserve follows. It may be nil.
+	StateBytes func() uint64
 }
 
 // Schedule makes a node's backups. The place itself says when one is due, and its lock who makes it. So nodes need not agree

@@ -45,7 +45,7 @@ type Config struct {
 	// nodes: 0 for one, 1 for two to four, 2 from five on.
 	Parity int `koanf:"parity"`
 	// ReserveBytes stays free on the data folder's file system, so that the Raft log can
-	// always grow; 0 means 5 % of it, at most 4 GiB.
+	// always grow; 0 means 5 % of it, at most 4 GiB, and more beside a large state.
 	ReserveBytes uint64 `koanf:"reserve-bytes"`
 	// CacheBytes bounds the pieces of blobs that the node keeps beside its shards, to send them
 	// from its own disk; 0 for none. They never take more than half of the free space.

@@ -27,7 +27,7 @@ func Settings() []Setting {
 		{"witness", input.Bool, "run a node that votes, but holds no shards and serves no clients, so that either of two zones may fail"},
 		{"capacity", input.Bytes, "space to offer for shards, which is also the node's weight in placement (default: the file system's size)"},
 		{"parity", input.Number, "shards of each extent that may be lost, 0 to 4; -1 chooses by the number of nodes"},
-		{"reserve-bytes", input.Bytes, "space on the file system to leave free (default: 5 %, at most 4GiB)"},
+		{"reserve-bytes", input.Bytes, "space on the file system to leave free (default: 5 %, at most 4GiB; more beside a large state)"},
 		{"cache-bytes", input.Bytes, "disk space for a cache of popular blobs, never more than half of the free space; 0 for no cache"},
 		{"down-after", input.Duration, "time after which an unreachable node's shards are rebuilt on other nodes"},
 		{"reads", input.Keyword, "answer to reads of tags and lists without a quorum: 503 (consistent), or what the node knows, with a Warning header (available)"},
