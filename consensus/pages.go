@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"fmt"
@@ -27,6 +28,9 @@ const (
 	// maxPageDepth is more than a tree of 2^48 pages needs.
 	maxPageDepth = 64
 )
+
+// readAheadBytes is the size of the reads that bring the file into the page cache.
+const readAheadBytes = 1 << 20
 
 // pageWalk visits all pages of a database that are in use, as bbolt does at its start to find the free ones, and fails where
 // bbolt would panic: that happens on goroutines of bbolt's own, where nobody can recover it.
@@ -195,6 +199,8 @@ func checkPages(path string, db *bbolt.DB, tx *bbolt.Tx) error {
 		return err
 	}
 	defer file.Close()
+	// The walk jumps about, and would read a cold file page by page. It also meets every error that matters.
+	_, _ = bufio.NewReaderSize(file, readAheadBytes).Discard(int(tx.Size()))
 	if err := newPageWalk(file, tx, db.Info().PageSize).all(tx); err != nil {
 		return fmt.Errorf("file is damaged: %w", err)
 	}

@@ -1,0 +1,69 @@
+package consensus
+
+import (
+	"context"
+	"math"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+)
+
+// entryOverheadBytes is about what raft-boltdb stores for an entry besides its data.
+const entryOverheadBytes = 100
+
+// logTail has the sizes of the newest applied entries, oldest first.
+type logTail struct {
+	sizes []uint32
+	bytes uint64
+}
+
+// add appends an entry, and forgets the older ones that exceed the budget.
+func (t *logTail) add(size uint32, budget uint64) {
+	t.sizes = append(t.sizes, size)
+	t.bytes += uint64(size)
+	for t.bytes > budget {
+		t.bytes -= uint64(t.sizes[0])
+		t.sizes = t.sizes[1:]
+	}
+}
+
+// entriesIn returns how many entries like these fit the budget.
+func (t *logTail) entriesIn(budget uint64) uint64 {
+	return uint64(len(t.sizes)) * budget / max(t.bytes, 1)
+}
+
+// adaptTrailingLogs translates Config.TrailingBytes for the library, which counts entries, until ctx ends.
+func (r *Replica) adaptTrailingLogs(ctx context.Context) {
+	if r.cfg.TrailingBytes == nil {
+		return
+	}
+	r.setTrailingLogs(math.MaxUint64) // The log of the last run stays until it is measured.
+	var tail logTail
+	var next uint64
+	for range loop.Ticks(ctx, r.cfg.SnapshotInterval) {
+		applied := r.applied.index()
+		first, err := r.storage.disk.FirstIndex()
+		if err != nil || first == 0 || next > applied {
+			continue
+		}
+		budget := r.cfg.TrailingBytes()
+		for next = max(next, first); next <= applied && ctx.Err() == nil; next++ {
+			var entry raft.Log
+			if r.storage.disk.GetLog(next, &entry) == nil { // It may have been deleted meanwhile.
+				tail.add(uint32(len(entry.Data))+entryOverheadBytes, budget)
+			}
+		}
+		r.setTrailingLogs(max(r.cfg.TrailingLogs, tail.entriesIn(budget)))
+	}
+}
+
+func (r *Replica) setTrailingLogs(entries uint64) {
+	r.reloading.Lock()
+	defer r.reloading.Unlock()
+	reloadable := r.raft.ReloadableConfig()
+	reloadable.TrailingLogs = entries
+	if err := r.raft.ReloadConfig(reloadable); err != nil {
+		r.log.Warn().Err(err).Msg("could not change how much of the log is kept")
+	}
+}
