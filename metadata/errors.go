@@ -81,6 +81,8 @@ var (
 var (
 	// ErrUnavailable: there is no leader or no quorum. A write that fails with this was not carried out.
 	ErrUnavailable = errors.New("metadata unavailable")
+	// ErrUnverified: a deletion was not proposed, since this node's state has not passed its first check.
+	ErrUnverified = errors.New("this node is still checking its state, and deletes nothing by it: use another node, or try again later")
 	// ErrOutcomeUnknown: the write may have been carried out, or may yet be.
 	ErrOutcomeUnknown = errors.New("outcome of the write is unknown")
 )

@@ -349,8 +349,11 @@ func (v view) bareExtents(ids [][]byte) ([]*proto.Extent, error) {
 //
 // That does not hold while a member has writes that the cluster has lost: their shards have no record here, and are needed
 // to bring the writes back. So there is no answer then, and nothing is swept. Errors: ErrPrecondition in that case,
-// ErrUnavailable.
+// ErrUnavailable, ErrUnverified.
 func (s *Store) LiveShards(ctx context.Context, shards []*proto.ShardRef) (live []bool, era uint64, err error) {
+	if err := s.AwaitVerified(ctx); err != nil {
+		return nil, 0, err
+	}
 	live = make([]bool, len(shards))
 	err = s.read(ctx, func(v view) error {
 		if era, err = v.era(); err != nil {

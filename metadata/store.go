@@ -53,6 +53,8 @@ type StoreConfig struct {
 	CutOff func() bool
 	// CheckSpace fails while the disks have no space for the records of pushes, which then fail with its error. Nil for never.
 	CheckSpace func() error
+	// Verified reports whether the state has passed a whole check, for which deletions wait (store_unverified.go). Nil for always.
+	Verified func() bool
 	// UploadTTL is how long an upload may be idle. Default 24 h.
 	UploadTTL time.Duration
 	// FinishedTTL is how long finished and cancelled uploads are remembered, and how long after its beginning an
@@ -207,6 +209,11 @@ var retryPauses = loop.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 func (s *Store) propose(ctx context.Context, command *proto.Command) (*proto.Result, error) {
 	if s.cfg.CheckSpace != nil && kindOf(command).addsContent {
 		if err := s.cfg.CheckSpace(); err != nil {
+			return nil, err
+		}
+	}
+	if needsVerifiedState(command) {
+		if err := s.AwaitVerified(ctx); err != nil {
 			return nil, err
 		}
 	}

@@ -108,6 +108,7 @@ var known = []struct {
 	{metadata.ErrQuota, http.StatusForbidden, "quota_exceeded"},
 	{metadata.ErrRetentionPaused, http.StatusConflict, "retention_paused"},
 	{metadata.ErrNoRestore, http.StatusConflict, "no_restore"},
+	{metadata.ErrUnverified, http.StatusServiceUnavailable, "state_unverified"},
 	{metadata.ErrOutcomeUnknown, http.StatusServiceUnavailable, "outcome_unknown"},
 	{metadata.ErrUnavailable, http.StatusServiceUnavailable, "unavailable"},
 }

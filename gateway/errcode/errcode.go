@@ -133,6 +133,7 @@ var replies = []Reply{
 	{Err: metadata.ErrTooManyUploads, Status: http.StatusTooManyRequests, Code: TooManyRequests, Message: "this account has too many uploads in progress", RetryAfter: retrySoon},
 	{Err: metadata.ErrTooManyExtents, Status: http.StatusRequestEntityTooLarge, Code: SizeInvalid, Message: tooManyChunks},
 	{Err: metadata.ErrUnavailable, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "the cluster has no quorum: try again", RetryAfter: retryElection},
+	{Err: metadata.ErrUnverified, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: metadata.ErrUnverified.Error(), RetryAfter: retryElection},
 	{Err: metadata.ErrOutcomeUnknown, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "the cluster did not answer in time: try again", RetryAfter: retryElection},
 	{Err: metadata.ErrHolderUnknown, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "a node left the cluster during the upload: push the blob again", RetryAfter: retrySoon},
 	{Err: metadata.ErrExtentLate, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "this node recorded the data too late: push the blob again", RetryAfter: retrySoon},

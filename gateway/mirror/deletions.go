@@ -100,6 +100,9 @@ func (r *runner) deleteGone(ctx context.Context, e *ends, tags []string) error {
 	if len(tags) == 0 {
 		return nil
 	}
+	if err := r.Store.AwaitVerified(ctx); err != nil { // A tag may only have vanished from this node's state.
+		return fmt.Errorf("nothing was deleted: %w", err)
+	}
 	switch cluster, _, err := e.feed.now(ctx); {
 	case err != nil:
 		return err
