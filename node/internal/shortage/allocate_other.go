@@ -2,6 +2,10 @@
 
 package shortage
 
-import "github.com/atollregistry/atoll/consensus/linux"
+import (
+	"os"
 
-func allocate(string, int64, int64) error { return linux.ErrNeeded }
+	"github.com/atollregistry/atoll/consensus/linux"
+)
+
+func allocate(*os.File, int64, int64) error { return linux.ErrNeeded }

@@ -109,8 +109,16 @@ func (s *Space) allocateBeyond(path string, bytes int64) error {
 	if last := s.allocated[path]; os.SameFile(last, info) && last.Size() == info.Size() {
 		return nil
 	}
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if info, err = file.Stat(); err != nil { // A compaction may just have put a shorter file in its place.
+		return err
+	}
 	start := max(0, info.Size()-sparseBytes)
-	if err := allocate(path, start, info.Size()+bytes-start); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+	if err := allocate(file, start, info.Size()+bytes-start); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
 	if s.allocated == nil {

@@ -57,3 +57,19 @@ func TestSpaceOutlastsAFullDisk(t *testing.T) {
 		must(t, os.Remove(other))
 	}
 }
+
+func TestReplacedDatabaseGetsItsSpace(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "database")
+	space := &Space{Dir: dir, Databases: []string{path}, Reserve: func(uint64) uint64 { return 0 }}
+	for _, size := range []int{8192, 8192, 4096} {
+		must(t, os.WriteFile(path+".new", make([]byte, size), 0o600))
+		must(t, os.Rename(path+".new", path))
+		space.Check()
+		var stat unix.Stat_t
+		must(t, unix.Stat(path, &stat))
+		if stat.Size != int64(size) || stat.Blocks*512 < minPortionBytes {
+			t.Errorf("a file of %d bytes now has %d, in %d blocks", size, stat.Size, stat.Blocks)
+		}
+	}
+}
