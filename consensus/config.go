@@ -83,6 +83,8 @@ type Config struct {
 	// TrailingLogs is how many entries before a snapshot stay in the log, so that a follower that was away for a moment does not need
 	// the whole state. Default 4096. While a state is being sent, the log is not truncated.
 	TrailingLogs uint64
+	// TrailingBytes returns how many bytes of entries stay in the log, if those are more entries than TrailingLogs. Nil for none.
+	TrailingBytes func() uint64
 
 	// MaxVoters bounds the nodes that vote; the others follow without a vote. More voters make commits slower, and few
 	// clusters safer. Default 5.

@@ -100,7 +100,7 @@ type Replica struct {
 	election    loop.Signal
 	backing     *backing
 	leaderCalls leaderCalls
-	// reloading is held while Raft's timeouts are changed.
+	// reloading is held while Raft's reloadable configuration is changed.
 	reloading sync.Mutex
 
 	// leaderReads are the rounds in which this node, as leader, proves that it still leads. localReads are those in which it gets a
@@ -252,6 +252,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	running.Go(func() { r.watchImpairment(ctx) })
 	running.Go(func() { r.guard.run(ctx) })
 	running.Go(func() { r.adaptTimeouts(ctx) })
+	running.Go(func() { r.adaptTrailingLogs(ctx) })
 	running.Go(func() { r.autopilot.run(ctx) })
 	select {
 	case <-ctx.Done():

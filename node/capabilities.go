@@ -31,6 +31,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		contentCapability(c, upstreams, verifier, inventory, gatekeeper),
 		networkCapability(p.health),
 		shortageCapability(p.shortages),
+		stateFileCapability(c, p.compactor),
 		backupCapability(p.backups, p.operations),
 		retentionCapability,
 		listingCapability(c),

@@ -24,6 +24,7 @@ import (
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/internal/health"
 	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/node/internal/statefile"
 	"github.com/atollregistry/atoll/node/internal/upkeepmetrics"
 	"github.com/atollregistry/atoll/node/lineage"
 	"github.com/atollregistry/atoll/node/membership"
@@ -64,6 +65,7 @@ type parts struct {
 	upgrades  *upgrade.Tracker
 	shortages shortages
 	backups   *backup.Schedule
+	compactor *statefile.Compactor
 	// followed are the files that can be replaced while the node runs, by setting.
 	followed map[string]operator.Follower
 
@@ -149,9 +151,10 @@ const wholeBlocksLevel = 2
 func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	dir := p.folder.Path
 	// Checksums protect each record, but damage to a key or an inner page would hide a record, and clients would be told that
-	// what they pushed does not exist. So the whole state is verified first.
+	// what they pushed does not exist. So the whole state is verified first, unless that would take long.
 	p.machine, err = metadata.OpenMachine(metadata.MachineConfig{
-		Dir: filepath.Join(dir, datafolder.StateDir), Logger: p.component("metadata"), Fatal: n.die, Published: p.notePublished, Dropped: p.noteDropped, Verify: true,
+		Dir: filepath.Join(dir, datafolder.StateDir), Logger: p.component("metadata"), Fatal: n.die, Published: p.notePublished, Dropped: p.noteDropped,
+		Verify: n.rescuing || statefile.IsSmall(dir),
 	})
 	if errors.Is(err, metadata.ErrCorrupt) {
 		err = fmt.Errorf("%w; start the node with an empty data folder: it gets everything from the others", err)
@@ -160,6 +163,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 		return err
 	}
 	p.closers = append(p.closers, p.closeMachine)
+	p.openStateFile()
 	if err := errors.Join(p.checkOwnAddress(), p.checkOwnRole()); err != nil {
 		return err
 	}
@@ -178,6 +182,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	cfg.GuardRollbacks, cfg.CaughtUp = func() bool { return p.machine.Level() >= guardLevel }, p.noteCaughtUp
 	cfg.Impaired = p.isImpaired
 	cfg.Streamer = p.machine
+	cfg.TrailingBytes = p.stateRoom.LogBytes
 	cfg.ScaleTimeouts(cmp.Or(p.cfg.Cluster.ElectionTimeout, settings.DefaultElectionTimeout))
 	cfg.MustHaveState = p.folder.Identity.ClusterID != "" && !p.folder.Identity.Rejoining
 	p.applier.StateMachine = through[consensus.StateMachine](n.seams.Machine, p.machine)
@@ -191,7 +196,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 		return p.replica.Close(ctx)
 	})
 	p.store = metadata.NewStore(p.machine, through(n.seams.Log, p.tracing.Log(p.replica)), metadata.StoreConfig{
-		CutOff: p.isCutOff, CheckSpace: p.checkLogSpace, FoundsWithInventory: len(p.layerReader) > 0,
+		CutOff: p.isCutOff, CheckSpace: p.checkLogSpace, FoundsWithInventory: len(p.layerReader) > 0, Verified: p.machine.Verified,
 		Logger: p.component("metadata"), BlobGrace: p.cfg.Collect.Grace, UntaggedAge: p.cfg.Collect.UntaggedAge(), ChangeAge: p.cfg.Collect.EventAge(), ExpireInterval: p.cfg.Collect.Interval,
 		HistoryAge: p.cfg.Retention.History, TrailAge: p.cfg.Retention.Trail, Notice: p.cfg.Retention.Notice,
 		AvailableReads: p.cfg.Reads == settings.ReadsAvailable, Now: p.now, Passed: p.peersPassed,
@@ -283,6 +288,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	cfg.ScrubPeriod, cfg.ScrubBytesPerSecond = p.cfg.Scrub.Period, p.cfg.Scrub.BytesPerSecond
 	cfg.CacheDir, cfg.CacheBytes = filepath.Join(p.folder.Path, datafolder.CacheDir), p.cfg.CacheBytes
 	cfg.Level = p.store.Level
+	cfg.StateBytes = p.stateRoom.StateBytes
 	if !n.rescuing { // The cache may have the only copy of a blob whose record the cluster has lost.
 		cfg.IsDeleted = p.store.LacksBlob
 	}
