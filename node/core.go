@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/datafolder"
+	"github.com/atollregistry/atoll/node/internal/statefile"
 	"github.com/atollregistry/atoll/node/operator/trail"
 	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/node/settings"
@@ -26,6 +27,8 @@ type core struct {
 	store  *metadata.Store
 	blobs  *blobstore.Store
 	peers  *peers.Watcher
+	// stateRoom divides the free space of the first data folder.
+	stateRoom *statefile.Room
 	// trail records what operators change.
 	trail trail.Trail
 	// guard keeps the node from connecting to what trusts it.

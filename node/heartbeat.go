@@ -28,6 +28,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 		SyncUs: p.replica.SyncTime().Microseconds(), RolledBack: p.replica.RolledBack(), Links: p.peers.Links(),
 	}
 	p.credentials.Describe(stats)
+	stats.StateFile = p.compactor.Report()
 	stats.LogDiskFull = p.shortages.logSpace.IsFull()
 	stats.Problems = append(stats.Problems, p.shortages.problems()...)
 	return stats

@@ -45,7 +45,6 @@ func (p *parts) run(ctx context.Context, listenOperator listenFunc) error {
 	group.Go(func() error { return p.replica.Run(work) })
 	group.Go(func() error { return p.peers.Run(work) })
 	group.Go(func() error { return p.ready.Run(work) })
-	group.Go(func() error { return p.verifyState(work) })
 	group.Go(func() error { return p.operations.Tasks.Run(work) })
 	for _, c := range p.capabilities {
 		if c.serve != nil {

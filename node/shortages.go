@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/internal/shortage"
+	"github.com/atollregistry/atoll/node/internal/statefile"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -32,8 +34,8 @@ func openShortages(c *core) shortages {
 	files := &shortage.Files{Dirs: c.cfg.Data, Log: c.component("shortage")}
 	logSpace := &shortage.Space{
 		Dir:       dir,
-		Databases: []string{filepath.Join(dir, datafolder.RaftDir, "raft.db"), filepath.Join(dir, datafolder.StateDir, "state.db")},
-		Reserve:   func(total uint64) uint64 { return reserveOf(total, c.cfg.ReserveBytes) },
+		Databases: []string{filepath.Join(dir, datafolder.RaftDir, "raft.db"), statefile.Path(dir)},
+		Reserve:   func(total uint64) uint64 { return disk.Reserve(total, c.cfg.ReserveBytes, 0) },
 		Log:       c.component("shortage"),
 	}
 	logSpace.Check()

@@ -446,7 +446,9 @@ type HeartbeatResponse struct {
 	// The node's backups on a schedule; missing if it makes none.
 	Backup *BackupReport `protobuf:"bytes,135,opt,name=backup,proto3" json:"backup,omitempty"`
 	// True while the disk with the node's log and state is full, reserve and all.
-	LogDiskFull   bool `protobuf:"varint,136,opt,name=log_disk_full,json=logDiskFull,proto3" json:"log_disk_full,omitempty"`
+	LogDiskFull bool `protobuf:"varint,136,opt,name=log_disk_full,json=logDiskFull,proto3" json:"log_disk_full,omitempty"`
+	// Missing from 0.3.0 and before.
+	StateFile     *StateFileReport `protobuf:"bytes,148,opt,name=state_file,json=stateFile,proto3" json:"state_file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -703,6 +705,13 @@ func (x *HeartbeatResponse) GetLogDiskFull() bool {
 		return x.LogDiskFull
 	}
 	return false
+}
+
+func (x *HeartbeatResponse) GetStateFile() *StateFileReport {
+	if x != nil {
+		return x.StateFile
+	}
+	return nil
 }
 
 // Links says which members a node does not reach. All others have answered it a moment ago.
@@ -2522,7 +2531,7 @@ var File_node_proto protoreflect.FileDescriptor
 const file_node_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"node.proto\x12\batoll.v1\x1a\rrecords.proto\"'\n" +
+	"node.proto\x12\batoll.v1\x1a\rrecords.proto\x1a\x0fstatefile.proto\"'\n" +
 	"\x0fIdentifyRequest\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\x06R\x05nonce\"\xe4\x01\n" +
 	"\x10IdentifyResponse\x12\x17\n" +
@@ -2550,7 +2559,8 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\xd1\t\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\x8c\n" +
+	"\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -2587,7 +2597,9 @@ const file_node_proto_rawDesc = "" +
 	"\x05links\x18\x1d \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
 	"\apadding\x18( \x01(\fR\apadding\x12/\n" +
 	"\x06backup\x18\x87\x01 \x01(\v2\x16.atoll.v1.BackupReportR\x06backup\x12#\n" +
-	"\rlog_disk_full\x18\x88\x01 \x01(\bR\vlogDiskFull\"\xe1\x02\n" +
+	"\rlog_disk_full\x18\x88\x01 \x01(\bR\vlogDiskFull\x129\n" +
+	"\n" +
+	"state_file\x18\x94\x01 \x01(\v2\x19.atoll.v1.StateFileReportR\tstateFile\"\xe1\x02\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +
@@ -2809,6 +2821,7 @@ var file_node_proto_goTypes = []any{
 	nil,                            // 39: atoll.v1.RepairProgress.WaitingEntry
 	(*Recovery)(nil),               // 40: atoll.v1.Recovery
 	(*Node)(nil),                   // 41: atoll.v1.Node
+	(*StateFileReport)(nil),        // 42: atoll.v1.StateFileReport
 }
 var file_node_proto_depIdxs = []int32{
 	40, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
@@ -2820,43 +2833,44 @@ var file_node_proto_depIdxs = []int32{
 	15, // 6: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
 	7,  // 7: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
 	14, // 8: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
-	36, // 9: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
-	37, // 10: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
-	0,  // 11: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
-	19, // 12: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	19, // 13: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	38, // 14: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
-	39, // 15: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
-	32, // 16: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
-	33, // 17: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
-	8,  // 18: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
-	1,  // 19: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
-	3,  // 20: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
-	5,  // 21: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
-	17, // 22: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
-	24, // 23: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
-	26, // 24: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
-	28, // 25: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
-	30, // 26: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
-	9,  // 27: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
-	10, // 28: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
-	12, // 29: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
-	2,  // 30: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
-	4,  // 31: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
-	6,  // 32: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
-	18, // 33: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
-	25, // 34: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
-	27, // 35: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
-	29, // 36: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
-	31, // 37: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
-	9,  // 38: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
-	11, // 39: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
-	13, // 40: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
-	30, // [30:41] is the sub-list for method output_type
-	19, // [19:30] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	42, // 9: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
+	36, // 10: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
+	37, // 11: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
+	0,  // 12: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
+	19, // 13: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	19, // 14: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	38, // 15: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
+	39, // 16: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
+	32, // 17: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
+	33, // 18: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
+	8,  // 19: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
+	1,  // 20: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
+	3,  // 21: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
+	5,  // 22: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
+	17, // 23: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
+	24, // 24: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
+	26, // 25: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
+	28, // 26: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
+	30, // 27: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
+	9,  // 28: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
+	10, // 29: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
+	12, // 30: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
+	2,  // 31: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
+	4,  // 32: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
+	6,  // 33: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
+	18, // 34: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
+	25, // 35: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
+	27, // 36: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
+	29, // 37: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
+	31, // 38: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
+	9,  // 39: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
+	11, // 40: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
+	13, // 41: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
+	31, // [31:42] is the sub-list for method output_type
+	20, // [20:31] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -2865,6 +2879,7 @@ func file_node_proto_init() {
 		return
 	}
 	file_records_proto_init()
+	file_statefile_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

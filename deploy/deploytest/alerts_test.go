@@ -385,6 +385,18 @@ func TestAlertsOfSettingsAndDisks(t *testing.T) {
 	p.expect("the only shard of a blob rots", "AtollShardsDamaged", "AtollBlobsLost")
 }
 
+func TestAlertOfAStateWithoutRoom(t *testing.T) {
+	runsNodes(t)
+	needPromtool(t)
+	needtest.Root(t)
+	disk := t.TempDir()
+	check(t, exec.Command("mount", "-t", "tmpfs", "-o", "size=96m", "tmpfs", disk).Run())
+	t.Cleanup(func() { _ = exec.Command("umount", "-l", disk).Run() })
+	p := watch(t, nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Data = []string{filepath.Join(disk, "data")} }))
+	_ = os.WriteFile(filepath.Join(disk, "other"), make([]byte, 96<<20), 0o600) // It takes what is left.
+	p.expect("another program fills the disk", "AtollStateLacksRoom", "AtollSpaceLow", "AtollNodeFull", "AtollNodeProblem")
+}
+
 func TestAlertOfAnUnfinishedRestore(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)

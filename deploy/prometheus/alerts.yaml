@@ -222,6 +222,15 @@ groups:
           description: Add a node or disk space, or delete images forever.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/space.md#space-now
 
+      - alert: AtollStateLacksRoom
+        expr: atoll_state_free_bytes < atoll_state_needed_bytes
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} may have no room to compact or receive the state."
+          description: Free space in its first data folder, and raise reserve-bytes if it is set.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/state.md#room
+
       # Limits on a single client are that client's problem.
       - alert: AtollClientsRefused
         expr: |-

@@ -279,6 +279,18 @@ tests:
         eval_time: 40m
         exp_samples: [{labels: 'ALERTS{alertname="AtollSpaceLow",alertstate="firing",severity="warning",job="atoll",name="n3"}', value: 1}]
 
+  - name: AtollStateLacksRoom
+    interval: 1m
+    input_series:
+      - {series: 'atoll_state_free_bytes{job="atoll",instance="n1"}', values: 100x26}
+      - {series: 'atoll_state_needed_bytes{job="atoll",instance="n1"}', values: 100x9 101x16}
+    alert_rule_test:
+      - {alertname: AtollStateLacksRoom, eval_time: 24m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollStateLacksRoom"}
+        eval_time: 25m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollStateLacksRoom",alertstate="firing",severity="warning",job="atoll",instance="n1"}', value: 1}]
+
   - name: AtollNodeFull
     interval: 1m
     input_series:

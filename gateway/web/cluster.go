@@ -49,7 +49,7 @@ func (p *Pages) controlCluster(w http.ResponseWriter, r *http.Request) error {
 	name, what := r.PostFormValue("node"), r.PostFormValue("do")
 	path := map[string]string{
 		"drain": query("/drain", "node", name), "undrain": query("/drain", "node", name, "cancel", "true"),
-		"remove": query("/remove", "node", name), "scrub": "/scrub", "abandon": "/restore/abandon",
+		"remove": query("/remove", "node", name), "scrub": "/scrub", "compact": "/compact", "abandon": "/restore/abandon",
 	}[what]
 	if path == "" {
 		return errForm

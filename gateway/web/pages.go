@@ -79,6 +79,7 @@ var menuSections = []menuSection{
 var done = map[string]string{
 	"drain": "Drain started: the node's shards move to other nodes.", "undrain": "Drain cancelled.", "remove": "Node removed.",
 	"abandon": "The restore is abandoned. What it has restored stays.",
+	"compact": "Compaction started: the nodes take turns.",
 	"scrub":   "Scrub started on all nodes.", "collect": "Garbage collected.", "removed": "Account removed.",
 	"policy": "Policy applied on all nodes.", "password": "Password changed. Log in with the new one.",
 	"secret": "Secret revoked.", "session": "Session ended.", "token": "Join token revoked.",

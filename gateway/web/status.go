@@ -19,6 +19,15 @@ type disk struct {
 // UsedBytes is how much of the disk is in use, by whomever.
 func (d disk) UsedBytes() uint64 { return d.CapacityBytes - min(d.FreeBytes, d.CapacityBytes) }
 
+type stateFile struct {
+	Bytes       uint64 `json:"bytes"`
+	LiveBytes   uint64 `json:"live_bytes"`
+	NeededBytes uint64 `json:"needed_bytes"`
+	FreeBytes   uint64 `json:"free_bytes"`
+	Verified    bool   `json:"verified"`
+	Compacting  bool   `json:"compacting"`
+}
+
 type node struct {
 	ID            string     `json:"id"`
 	Zone          string     `json:"zone"`
@@ -37,6 +46,7 @@ type node struct {
 	Disks         []disk     `json:"disks"`
 	Release       string     `json:"release"`
 	Draining      bool       `json:"draining"`
+	StateFile     *stateFile `json:"state_file"`
 }
 
 // Away reports whether the node does not answer, so that its space can't be used.

@@ -120,6 +120,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 	status.noteRecovery(o.Store.Recoveries())
 	status.noteAlone(o.Store.LocalNodes(), o.Join)
 	status.noteCollect(o.heartbeats())
+	status.noteStateFiles()
 	if state := identity.RotationOf(o.Store.LocalAuthority()); state != identity.RotationSettled {
 		status.Notes = append(status.Notes, fmt.Sprintf("the nodes' certificate authority is being rotated (%s): 'atoll ca status' shows the progress", state))
 	}
@@ -190,6 +191,7 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status) NodeS
 	}
 	if ok {
 		s.LastContactMS, s.AppliedIndex, s.FreeBytes = age.Milliseconds(), stats.AppliedIndex, stats.FreeBytes
+		s.StateFile = stateFileOf(stats.StateFile)
 		s.filledByOthers = stats.LogDiskFull
 		s.Release = cmp.Or(stats.Release, upgrade.UnknownRelease)
 		s.ignoresZones = !member.Witness && !slices.Contains(stats.Levels, zoneLevel)

@@ -164,6 +164,8 @@ type NodeStatus struct {
 	ShardBytes uint64 `json:"shard_bytes"`
 	// Disks are its folders for shards.
 	Disks []DiskStatus `json:"disks,omitempty"`
+	// StateFile is nil if the node was never heard from, or runs 0.3.0 or before.
+	StateFile *StateFile `json:"state_file,omitempty"`
 	// CertificateExpires is nil if it is not known or the certificate comes from a file.
 	CertificateExpires *time.Time `json:"certificate_expires,omitempty"`
 	// certificateLate says that the certificate is overdue for renewal.

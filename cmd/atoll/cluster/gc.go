@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,7 +17,7 @@ import (
 
 // NewCollectCommand returns the command 'atoll gc'.
 func NewCollectCommand() *cobra.Command {
-	var dryRun, skipGrace bool
+	var dryRun, skipGrace, compact bool
 	spare := input.Lifetime(time.Hour)
 	cmd := &cobra.Command{
 		Use:   "gc",
@@ -28,34 +29,63 @@ later.
 
 --skip-grace frees at once all that nothing refers to, except what was pushed, mounted or
 confirmed by HEAD in the last hour. Deleted images keep their space while they can be
-restored: delete them with --forever.`,
+restored: delete them with --forever.
+
+--compact then shrinks the file with each node's metadata, one node at a time, and returns
+when all are done. Nodes also do that by themselves.`,
 		Example: "  atoll gc --dry-run",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if skipGrace {
-				return collectNow(cmd, operator.CollectNowInput{Spare: spare.String(), DryRun: dryRun})
-			}
-			if cmd.Flags().Changed("spare") {
+			var collection collected
+			var err error
+			switch {
+			case compact && dryRun:
+				return errors.New("--compact has no dry run: 'atoll status' shows the size of the state")
+			case skipGrace:
+				collection, err = collectNow(cmd, operator.CollectNowInput{Spare: spare.String(), DryRun: dryRun})
+			case cmd.Flags().Changed("spare"):
 				return errors.New("--spare needs --skip-grace")
+			default:
+				collection, err = collectDue(cmd, dryRun)
 			}
-			collection, err := cli.AskWith(cmd, node.Collect, dryRun)
 			if err != nil {
 				return err
 			}
-			return cli.Print(cmd, collection, func(w io.Writer) error { return printCollection(w, collection) })
+			if compact {
+				return compactAfter(cmd, collection)
+			}
+			return cli.Printf(cmd, collection.answer, "%s", collection.text)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "delete nothing")
 	cmd.Flags().BoolVar(&skipGrace, "skip-grace", false, "free the space now, without waiting for collect.grace")
+	cmd.Flags().BoolVar(&compact, "compact", false, "then compact the state on all nodes")
 	cmd.Flags().Var(&spare, "spare", "with --skip-grace, spare what a push has touched within this `TIME`; pushes that take longer fail")
 	return cli.ForCluster(cmd)
 }
 
+// collected is the result of a collection, for programs and for people.
+type collected struct {
+	answer any
+	text   string
+}
+
+// collectDue collects what is past its grace.
+func collectDue(cmd *cobra.Command, dryRun bool) (collected, error) {
+	collection, err := cli.AskWith(cmd, node.Collect, dryRun)
+	if err != nil {
+		return collected{}, err
+	}
+	var text strings.Builder
+	err = printCollection(&text, collection)
+	return collected{collection, text.String()}, err
+}
+
 // collectNow collects without grace, and says what that has freed.
-func collectNow(cmd *cobra.Command, query operator.CollectNowInput) error {
+func collectNow(cmd *cobra.Command, query operator.CollectNowInput) (collected, error) {
 	freed, err := cli.Run(cmd, operator.CollectNowOp, query)
 	if err != nil {
-		return err
+		return collected{}, err
 	}
 	size := fmt.Sprintf("%s (%d bytes)", input.FormatBytes(freed.FreedBytes), freed.FreedBytes)
 	said := fmt.Sprintf("freed %s in %s, %s on disks with parity\n", size, cli.Count(freed.Blobs, "blob"), input.FormatBytes(freed.ShardBytes))
@@ -68,7 +98,7 @@ func collectNow(cmd *cobra.Command, query operator.CollectNowInput) error {
 	if freed.HistoryBytes > 0 {
 		said += historyHint(freed.HistoryBytes)
 	}
-	return cli.Printf(cmd, freed, "%s", said)
+	return collected{freed, said}, nil
 }
 
 func historyHint(bytes uint64) string {

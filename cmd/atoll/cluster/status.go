@@ -142,6 +142,12 @@ func printStatus(w io.Writer, s *node.Status) error {
 		line("space", fmt.Sprintf("%s free of %s, on %d of %d nodes",
 			input.FormatBytes(s.Space.FreeBytes), input.FormatBytes(s.Space.CapacityBytes), s.Space.Nodes, len(dataNodes(s))))
 	}
+	for _, n := range s.Nodes {
+		if n.ID == s.Node && n.StateFile != nil {
+			line("state", fmt.Sprintf("%s on %s, which needs %s free for a copy and has %s", input.FormatBytes(n.StateFile.Bytes), n.ID,
+				input.FormatBytes(n.StateFile.NeededBytes), input.FormatBytes(n.StateFile.FreeBytes)))
+		}
+	}
 	if s.Unrecorded.Shards > 0 {
 		line("garbage", awaitsSweep(s.Unrecorded))
 	}

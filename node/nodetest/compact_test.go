@@ -1,0 +1,59 @@
+package nodetest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
+)
+
+func init() {
+	apiRoles = append(apiRoles, []roleRequest{
+		{"GET /compact", "/compact", "", operators, ""},
+		{"POST /compact", "/compact", "", operators, ""},
+	}...)
+}
+
+func TestStateShrinksWhileANodeIsDown(t *testing.T) { nettest.Run(t, testStateShrinksWhileANodeIsDown) }
+
+func testStateShrinksWhileANodeIsDown(t *testing.T) {
+	c := Start(t, 3)
+	asked, down := c.Members[0], c.Members[2]
+	push(t, c, "app", "v1", 1, asked)
+	for seed := range uint64(200) {
+		digest, err := c.PushBlob("runaway", Bytes(100+seed, 12_000), asked)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Forget(digest)
+	}
+	send := remote.Sender(asked.Config.Home())
+	if _, err := operator.CollectNowOp.Call(t.Context(), send, operator.CollectNowInput{Spare: "0s"}); err != nil {
+		t.Fatal(err)
+	}
+	down.Stop()
+	if _, err := operator.CompactOp.Call(t.Context(), send, api.None{}); err != nil {
+		t.Fatal(err)
+	}
+	c.Eventually(time.Minute, "the running nodes have compacted", func() error {
+		nodes, err := operator.GetCompactionOp.Call(t.Context(), send, api.None{})
+		if err != nil {
+			return err
+		}
+		for _, n := range *nodes {
+			shrunk := n.State == operator.CompactionDone && n.AfterBytes < n.BeforeBytes/2
+			if shrunk == (n.Node == down.Config.Name) {
+				return fmt.Errorf("%+v", n)
+			}
+		}
+		return nil
+	})
+	down.Start()
+	down.WaitReady()
+	push(t, c, "app", "v2", 2, asked)
+	c.Check()
+}
