@@ -35,6 +35,7 @@ func Tuning() []Patch {
 		set(raft, "SnapshotInterval:  time.Second,", "SnapshotInterval:  3 * time.Second,"),
 		set(raft, "SnapshotThreshold: 4096,", "SnapshotThreshold: 500,"),
 		set(raft, "TrailingLogs:      4096,", "TrailingLogs:      200,"),
+		set("node/internal/statefile/room.go", "logShare = 16", "logShare = 1 << 40"),
 		// Votes go to new nodes, and from dead ones, within the run.
 		set(raft, "StabilizationTime: 10 * time.Second,", "StabilizationTime: 3 * time.Second,"),
 		set(raft, "ReplaceVoterAfter: 60 * time.Second,", "ReplaceVoterAfter: 20 * time.Second,"),

@@ -42,6 +42,7 @@ func processes() []Nemesis {
 		{Name: "rolling", Does: "every node is stopped (SIGTERM) and started again, one after the other", Group: Processes, Strike: func(ctx context.Context, f *Field) error {
 			return f.roll(ctx, "rolling", "", f.Cluster.Members())
 		}},
+		{Name: "compact", Does: "all nodes compact their state twice, and one is killed during the second time", Group: Processes, Strike: compact},
 		{Name: "mixed-versions", Does: "the cluster is founded by another release, and some nodes run the one and some the other; halfway all are upgraded, and the level rises", Group: Processes, Needs: []Need{NeedPrevious}, Strike: mixedVersions},
 	}
 }
