@@ -10,11 +10,11 @@ import (
 )
 
 // replace has a node run by another program, as docs/upgrade.md says.
-func (c *releasedCluster) replace(n *releasedNode, program string) {
+func (c *releasedCluster) replace(n *releasedNode, program string, flags ...string) {
 	c.t.Helper()
 	c.waitStoppable(n, program)
 	c.stop(n)
-	c.start(n, program)
+	c.start(n, program, flags...)
 	c.waitReady(n)
 	c.waitWell()
 }

@@ -137,7 +137,7 @@ func TestUpgradeFarBehind(t *testing.T) {
 			t.Errorf("node %s has not got a copy of the state: the test shows nothing", last.name)
 		}
 		for _, n := range slices.DeleteFunc(slices.Clone(c.nodes), func(n *releasedNode) bool { return n == last || n.program == present }) {
-			c.replace(n, present)
+			c.replace(n, present, "--reserve-bytes=1MiB") // It keeps the log short.
 		}
 	}
 	content.check(c)
