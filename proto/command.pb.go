@@ -479,6 +479,7 @@ type Command struct {
 	//	*Command_AdvanceEra
 	//	*Command_SetLostWrites
 	//	*Command_PutLayerState
+	//	*Command_PutLayerStates
 	//	*Command_RetryLayers
 	//	*Command_QueueOldLayers
 	//	*Command_PutAccount
@@ -974,6 +975,15 @@ func (x *Command) GetPutLayerState() *PutLayerState {
 	if x != nil {
 		if x, ok := x.Body.(*Command_PutLayerState); ok {
 			return x.PutLayerState
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPutLayerStates() *PutLayerStates {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutLayerStates); ok {
+			return x.PutLayerStates
 		}
 	}
 	return nil
@@ -1486,6 +1496,10 @@ type Command_PutLayerState struct {
 	PutLayerState *PutLayerState `protobuf:"bytes,200,opt,name=put_layer_state,json=putLayerState,proto3,oneof"`
 }
 
+type Command_PutLayerStates struct {
+	PutLayerStates *PutLayerStates `protobuf:"bytes,269,opt,name=put_layer_states,json=putLayerStates,proto3,oneof"`
+}
+
 type Command_RetryLayers struct {
 	RetryLayers *RetryLayers `protobuf:"bytes,201,opt,name=retry_layers,json=retryLayers,proto3,oneof"`
 }
@@ -1717,6 +1731,8 @@ func (*Command_AdvanceEra) isCommand_Body() {}
 func (*Command_SetLostWrites) isCommand_Body() {}
 
 func (*Command_PutLayerState) isCommand_Body() {}
+
+func (*Command_PutLayerStates) isCommand_Body() {}
 
 func (*Command_RetryLayers) isCommand_Body() {}
 
@@ -6241,7 +6257,7 @@ const file_command_proto_rawDesc = "" +
 	"\rcommand.proto\x12\batoll.v1\x1a\x0eadvisory.proto\x1a\n" +
 	"edge.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
-	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xe7(\n" +
+	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xae)\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -6309,7 +6325,8 @@ const file_command_proto_rawDesc = "" +
 	"\vadvance_era\x187 \x01(\v2\x14.atoll.v1.AdvanceEraH\x00R\n" +
 	"advanceEra\x12A\n" +
 	"\x0fset_lost_writes\x188 \x01(\v2\x17.atoll.v1.SetLostWritesH\x00R\rsetLostWrites\x12B\n" +
-	"\x0fput_layer_state\x18\xc8\x01 \x01(\v2\x17.atoll.v1.PutLayerStateH\x00R\rputLayerState\x12;\n" +
+	"\x0fput_layer_state\x18\xc8\x01 \x01(\v2\x17.atoll.v1.PutLayerStateH\x00R\rputLayerState\x12E\n" +
+	"\x10put_layer_states\x18\x8d\x02 \x01(\v2\x18.atoll.v1.PutLayerStatesH\x00R\x0eputLayerStates\x12;\n" +
 	"\fretry_layers\x18\xc9\x01 \x01(\v2\x15.atoll.v1.RetryLayersH\x00R\vretryLayers\x12E\n" +
 	"\x10queue_old_layers\x18\xca\x01 \x01(\v2\x18.atoll.v1.QueueOldLayersH\x00R\x0equeueOldLayers\x127\n" +
 	"\vput_account\x18< \x01(\v2\x14.atoll.v1.PutAccountH\x00R\n" +
@@ -6911,59 +6928,60 @@ var file_command_proto_goTypes = []any{
 	(*DescribeRepository)(nil),     // 70: atoll.v1.DescribeRepository
 	(*PutSummaries)(nil),           // 71: atoll.v1.PutSummaries
 	(*PutLayerState)(nil),          // 72: atoll.v1.PutLayerState
-	(*RetryLayers)(nil),            // 73: atoll.v1.RetryLayers
-	(*QueueOldLayers)(nil),         // 74: atoll.v1.QueueOldLayers
-	(*PutSigner)(nil),              // 75: atoll.v1.PutSigner
-	(*DeleteSigner)(nil),           // 76: atoll.v1.DeleteSigner
-	(*PutEdgeGroup)(nil),           // 77: atoll.v1.PutEdgeGroup
-	(*DeleteEdgeGroup)(nil),        // 78: atoll.v1.DeleteEdgeGroup
-	(*ActivateFeed)(nil),           // 79: atoll.v1.ActivateFeed
-	(*NoteFeedRefresh)(nil),        // 80: atoll.v1.NoteFeedRefresh
-	(*AnnounceFindings)(nil),       // 81: atoll.v1.AnnounceFindings
-	(*Admit)(nil),                  // 82: atoll.v1.Admit
-	(*NoteExemptRead)(nil),         // 83: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),              // 84: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),           // 85: atoll.v1.DeleteRuling
-	(*PutMirror)(nil),              // 86: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 87: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 88: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 89: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 90: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 91: atoll.v1.AdvanceWebhooks
-	(*PutUpstream)(nil),            // 92: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 93: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 94: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 95: atoll.v1.DeleteProject
-	(*Recovery)(nil),               // 96: atoll.v1.Recovery
-	(*Node)(nil),                   // 97: atoll.v1.Node
-	(NodeState)(0),                 // 98: atoll.v1.NodeState
-	(*Extent)(nil),                 // 99: atoll.v1.Extent
-	(*HashState)(nil),              // 100: atoll.v1.HashState
-	(*Manifest)(nil),               // 101: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 102: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 103: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 104: atoll.v1.Tag
-	(*Settings)(nil),               // 105: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 106: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 107: atoll.v1.ImportedDay
-	(*Activity)(nil),               // 108: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 109: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 110: atoll.v1.Usage
-	(*SigningKey)(nil),             // 111: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 112: atoll.v1.ShardRef
-	(Liveness)(0),                  // 113: atoll.v1.Liveness
-	(*Account)(nil),                // 114: atoll.v1.Account
-	(*AccountUse)(nil),             // 115: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 116: atoll.v1.Policy
-	(*Session)(nil),                // 117: atoll.v1.Session
-	(*LoginRecord)(nil),            // 118: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 119: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 120: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 121: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 122: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 123: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 124: atoll.v1.NewFindings
-	(*WebhookAnswer)(nil),          // 125: atoll.v1.WebhookAnswer
+	(*PutLayerStates)(nil),         // 73: atoll.v1.PutLayerStates
+	(*RetryLayers)(nil),            // 74: atoll.v1.RetryLayers
+	(*QueueOldLayers)(nil),         // 75: atoll.v1.QueueOldLayers
+	(*PutSigner)(nil),              // 76: atoll.v1.PutSigner
+	(*DeleteSigner)(nil),           // 77: atoll.v1.DeleteSigner
+	(*PutEdgeGroup)(nil),           // 78: atoll.v1.PutEdgeGroup
+	(*DeleteEdgeGroup)(nil),        // 79: atoll.v1.DeleteEdgeGroup
+	(*ActivateFeed)(nil),           // 80: atoll.v1.ActivateFeed
+	(*NoteFeedRefresh)(nil),        // 81: atoll.v1.NoteFeedRefresh
+	(*AnnounceFindings)(nil),       // 82: atoll.v1.AnnounceFindings
+	(*Admit)(nil),                  // 83: atoll.v1.Admit
+	(*NoteExemptRead)(nil),         // 84: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),              // 85: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),           // 86: atoll.v1.DeleteRuling
+	(*PutMirror)(nil),              // 87: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 88: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 89: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 90: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 91: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 92: atoll.v1.AdvanceWebhooks
+	(*PutUpstream)(nil),            // 93: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 94: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 95: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 96: atoll.v1.DeleteProject
+	(*Recovery)(nil),               // 97: atoll.v1.Recovery
+	(*Node)(nil),                   // 98: atoll.v1.Node
+	(NodeState)(0),                 // 99: atoll.v1.NodeState
+	(*Extent)(nil),                 // 100: atoll.v1.Extent
+	(*HashState)(nil),              // 101: atoll.v1.HashState
+	(*Manifest)(nil),               // 102: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 103: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 104: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 105: atoll.v1.Tag
+	(*Settings)(nil),               // 106: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 107: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 108: atoll.v1.ImportedDay
+	(*Activity)(nil),               // 109: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 110: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 111: atoll.v1.Usage
+	(*SigningKey)(nil),             // 112: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 113: atoll.v1.ShardRef
+	(Liveness)(0),                  // 114: atoll.v1.Liveness
+	(*Account)(nil),                // 115: atoll.v1.Account
+	(*AccountUse)(nil),             // 116: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 117: atoll.v1.Policy
+	(*Session)(nil),                // 118: atoll.v1.Session
+	(*LoginRecord)(nil),            // 119: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 120: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 121: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 122: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 123: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 124: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 125: atoll.v1.NewFindings
+	(*WebhookAnswer)(nil),          // 126: atoll.v1.WebhookAnswer
 }
 var file_command_proto_depIdxs = []int32{
 	69,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -7005,114 +7023,115 @@ var file_command_proto_depIdxs = []int32{
 	48,  // 36: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
 	46,  // 37: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
 	72,  // 38: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
-	73,  // 39: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
-	74,  // 40: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
-	49,  // 41: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
-	50,  // 42: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
-	52,  // 43: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
-	56,  // 44: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
-	53,  // 45: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
-	54,  // 46: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
-	55,  // 47: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
-	75,  // 48: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
-	76,  // 49: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
-	77,  // 50: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
-	78,  // 51: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
-	57,  // 52: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
-	58,  // 53: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
-	59,  // 54: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
-	60,  // 55: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
-	61,  // 56: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
-	5,   // 57: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	79,  // 58: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
-	80,  // 59: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
-	81,  // 60: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
-	82,  // 61: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
-	83,  // 62: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
-	84,  // 63: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
-	85,  // 64: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
-	86,  // 65: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	87,  // 66: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	88,  // 67: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	89,  // 68: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	90,  // 69: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	91,  // 70: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
-	68,  // 71: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	92,  // 72: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	93,  // 73: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
-	19,  // 74: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	94,  // 75: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	95,  // 76: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
-	51,  // 77: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	96,  // 78: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	97,  // 79: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	98,  // 80: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	99,  // 81: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	100, // 82: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 83: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	99,  // 84: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 85: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	101, // 86: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	99,  // 87: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 88: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 89: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	102, // 90: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 91: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	103, // 92: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 93: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 94: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 95: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 96: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	104, // 97: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	104, // 98: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 99: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 100: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 101: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 102: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	66,  // 103: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 104: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	39,  // 105: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	105, // 106: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	106, // 107: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	107, // 108: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	27,  // 109: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	108, // 110: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	109, // 111: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	110, // 112: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	111, // 113: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	42,  // 114: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	99,  // 115: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	112, // 116: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	113, // 117: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	105, // 118: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	105, // 119: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	114, // 120: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	114, // 121: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	114, // 122: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	115, // 123: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	116, // 124: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	117, // 125: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	118, // 126: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	119, // 127: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	120, // 128: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	121, // 129: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	122, // 130: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	123, // 131: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	0,   // 132: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	64,  // 133: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 134: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 135: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	104, // 136: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	124, // 137: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	69,  // 138: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	66,  // 139: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	125, // 140: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	67,  // 141: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	142, // [142:142] is the sub-list for method output_type
-	142, // [142:142] is the sub-list for method input_type
-	142, // [142:142] is the sub-list for extension type_name
-	142, // [142:142] is the sub-list for extension extendee
-	0,   // [0:142] is the sub-list for field type_name
+	73,  // 39: atoll.v1.Command.put_layer_states:type_name -> atoll.v1.PutLayerStates
+	74,  // 40: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
+	75,  // 41: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
+	49,  // 42: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
+	50,  // 43: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
+	52,  // 44: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
+	56,  // 45: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
+	53,  // 46: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
+	54,  // 47: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
+	55,  // 48: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
+	76,  // 49: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
+	77,  // 50: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
+	78,  // 51: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
+	79,  // 52: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
+	57,  // 53: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
+	58,  // 54: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
+	59,  // 55: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
+	60,  // 56: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
+	61,  // 57: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
+	5,   // 58: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
+	80,  // 59: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
+	81,  // 60: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
+	82,  // 61: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
+	83,  // 62: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
+	84,  // 63: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
+	85,  // 64: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
+	86,  // 65: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
+	87,  // 66: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	88,  // 67: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	89,  // 68: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	90,  // 69: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	91,  // 70: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	92,  // 71: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	68,  // 72: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
+	93,  // 73: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	94,  // 74: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	19,  // 75: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
+	95,  // 76: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	96,  // 77: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	51,  // 78: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
+	97,  // 79: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	98,  // 80: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	99,  // 81: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	100, // 82: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	101, // 83: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 84: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	100, // 85: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 86: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	102, // 87: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	100, // 88: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 89: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 90: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	103, // 91: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 92: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	104, // 93: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 94: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 95: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 96: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 97: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	105, // 98: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	105, // 99: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 100: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 101: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 102: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 103: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	66,  // 104: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 105: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	39,  // 106: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	106, // 107: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	107, // 108: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	108, // 109: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	27,  // 110: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	109, // 111: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	110, // 112: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	111, // 113: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	112, // 114: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	42,  // 115: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	100, // 116: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	113, // 117: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	114, // 118: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	106, // 119: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	106, // 120: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	115, // 121: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	115, // 122: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	115, // 123: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	116, // 124: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	117, // 125: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	118, // 126: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	119, // 127: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	120, // 128: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	121, // 129: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	122, // 130: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	123, // 131: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	124, // 132: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	0,   // 133: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	64,  // 134: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 135: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 136: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	105, // 137: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	125, // 138: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	69,  // 139: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	66,  // 140: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	126, // 141: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	67,  // 142: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	143, // [143:143] is the sub-list for method output_type
+	143, // [143:143] is the sub-list for method input_type
+	143, // [143:143] is the sub-list for extension type_name
+	143, // [143:143] is the sub-list for extension extendee
+	0,   // [0:143] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7171,6 +7190,7 @@ func file_command_proto_init() {
 		(*Command_AdvanceEra)(nil),
 		(*Command_SetLostWrites)(nil),
 		(*Command_PutLayerState)(nil),
+		(*Command_PutLayerStates)(nil),
 		(*Command_RetryLayers)(nil),
 		(*Command_QueueOldLayers)(nil),
 		(*Command_PutAccount)(nil),

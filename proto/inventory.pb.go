@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: inventory.proto
 
-// Records and commands about the packages in layers. All are of level 3.
+// Records and commands about the packages in layers. They are of level 3, unless they name another.
 
 package proto
 
@@ -187,7 +187,7 @@ func (x *LayerState) GetList() *StoredList {
 	return nil
 }
 
-// StoredList says where a PackageList is, which is compressed with zstd.
+// StoredList says where a PackageList is, which is compressed with zstd. From level 4 on, an empty list has only reader_version.
 type StoredList struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Of the compressed bytes.
@@ -347,6 +347,51 @@ func (x *PutLayerState) GetAnnounce() bool {
 	return false
 }
 
+// PutLayerStates replaces the states of several layers, and skips those whose revision is not the current one. It is of level 4.
+type PutLayerStates struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	States        []*PutLayerState       `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutLayerStates) Reset() {
+	*x = PutLayerStates{}
+	mi := &file_inventory_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutLayerStates) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutLayerStates) ProtoMessage() {}
+
+func (x *PutLayerStates) ProtoReflect() protoreflect.Message {
+	mi := &file_inventory_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutLayerStates.ProtoReflect.Descriptor instead.
+func (*PutLayerStates) Descriptor() ([]byte, []int) {
+	return file_inventory_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *PutLayerStates) GetStates() []*PutLayerState {
+	if x != nil {
+		return x.States
+	}
+	return nil
+}
+
 // RetryLayers has layers read anew. Digests without a state are ignored.
 type RetryLayers struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -357,7 +402,7 @@ type RetryLayers struct {
 
 func (x *RetryLayers) Reset() {
 	*x = RetryLayers{}
-	mi := &file_inventory_proto_msgTypes[3]
+	mi := &file_inventory_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -369,7 +414,7 @@ func (x *RetryLayers) String() string {
 func (*RetryLayers) ProtoMessage() {}
 
 func (x *RetryLayers) ProtoReflect() protoreflect.Message {
-	mi := &file_inventory_proto_msgTypes[3]
+	mi := &file_inventory_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -382,7 +427,7 @@ func (x *RetryLayers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryLayers.ProtoReflect.Descriptor instead.
 func (*RetryLayers) Descriptor() ([]byte, []int) {
-	return file_inventory_proto_rawDescGZIP(), []int{3}
+	return file_inventory_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RetryLayers) GetDigests() []string {
@@ -401,7 +446,7 @@ type QueueOldLayers struct {
 
 func (x *QueueOldLayers) Reset() {
 	*x = QueueOldLayers{}
-	mi := &file_inventory_proto_msgTypes[4]
+	mi := &file_inventory_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +458,7 @@ func (x *QueueOldLayers) String() string {
 func (*QueueOldLayers) ProtoMessage() {}
 
 func (x *QueueOldLayers) ProtoReflect() protoreflect.Message {
-	mi := &file_inventory_proto_msgTypes[4]
+	mi := &file_inventory_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +471,7 @@ func (x *QueueOldLayers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueOldLayers.ProtoReflect.Descriptor instead.
 func (*QueueOldLayers) Descriptor() ([]byte, []int) {
-	return file_inventory_proto_rawDescGZIP(), []int{4}
+	return file_inventory_proto_rawDescGZIP(), []int{5}
 }
 
 // PackageList is what one layer adds to an image, and takes from it. Paths have no leading slash.
@@ -444,7 +489,7 @@ type PackageList struct {
 
 func (x *PackageList) Reset() {
 	*x = PackageList{}
-	mi := &file_inventory_proto_msgTypes[5]
+	mi := &file_inventory_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -456,7 +501,7 @@ func (x *PackageList) String() string {
 func (*PackageList) ProtoMessage() {}
 
 func (x *PackageList) ProtoReflect() protoreflect.Message {
-	mi := &file_inventory_proto_msgTypes[5]
+	mi := &file_inventory_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -469,7 +514,7 @@ func (x *PackageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageList.ProtoReflect.Descriptor instead.
 func (*PackageList) Descriptor() ([]byte, []int) {
-	return file_inventory_proto_rawDescGZIP(), []int{5}
+	return file_inventory_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PackageList) GetFiles() []*ListedFile {
@@ -512,7 +557,7 @@ type ListedFile struct {
 
 func (x *ListedFile) Reset() {
 	*x = ListedFile{}
-	mi := &file_inventory_proto_msgTypes[6]
+	mi := &file_inventory_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -524,7 +569,7 @@ func (x *ListedFile) String() string {
 func (*ListedFile) ProtoMessage() {}
 
 func (x *ListedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_inventory_proto_msgTypes[6]
+	mi := &file_inventory_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -537,7 +582,7 @@ func (x *ListedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedFile.ProtoReflect.Descriptor instead.
 func (*ListedFile) Descriptor() ([]byte, []int) {
-	return file_inventory_proto_rawDescGZIP(), []int{6}
+	return file_inventory_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListedFile) GetPath() string {
@@ -601,7 +646,7 @@ type ListedPackage struct {
 
 func (x *ListedPackage) Reset() {
 	*x = ListedPackage{}
-	mi := &file_inventory_proto_msgTypes[7]
+	mi := &file_inventory_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -613,7 +658,7 @@ func (x *ListedPackage) String() string {
 func (*ListedPackage) ProtoMessage() {}
 
 func (x *ListedPackage) ProtoReflect() protoreflect.Message {
-	mi := &file_inventory_proto_msgTypes[7]
+	mi := &file_inventory_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -626,7 +671,7 @@ func (x *ListedPackage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedPackage.ProtoReflect.Descriptor instead.
 func (*ListedPackage) Descriptor() ([]byte, []int) {
-	return file_inventory_proto_rawDescGZIP(), []int{7}
+	return file_inventory_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListedPackage) GetType() string {
@@ -714,7 +759,9 @@ const file_inventory_proto_rawDesc = "" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12*\n" +
 	"\x05state\x18\x02 \x01(\v2\x14.atoll.v1.LayerStateR\x05state\x12*\n" +
 	"\aextents\x18\x03 \x03(\v2\x10.atoll.v1.ExtentR\aextents\x12\x1a\n" +
-	"\bannounce\x18\x04 \x01(\bR\bannounce\"'\n" +
+	"\bannounce\x18\x04 \x01(\bR\bannounce\"A\n" +
+	"\x0ePutLayerStates\x12/\n" +
+	"\x06states\x18\x01 \x03(\v2\x17.atoll.v1.PutLayerStateR\x06states\"'\n" +
 	"\vRetryLayers\x12\x18\n" +
 	"\adigests\x18\x01 \x03(\tR\adigests\"\x10\n" +
 	"\x0eQueueOldLayers\"q\n" +
@@ -767,33 +814,35 @@ func file_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_inventory_proto_goTypes = []any{
 	(LayerPhase)(0),        // 0: atoll.v1.LayerPhase
 	(*LayerState)(nil),     // 1: atoll.v1.LayerState
 	(*StoredList)(nil),     // 2: atoll.v1.StoredList
 	(*PutLayerState)(nil),  // 3: atoll.v1.PutLayerState
-	(*RetryLayers)(nil),    // 4: atoll.v1.RetryLayers
-	(*QueueOldLayers)(nil), // 5: atoll.v1.QueueOldLayers
-	(*PackageList)(nil),    // 6: atoll.v1.PackageList
-	(*ListedFile)(nil),     // 7: atoll.v1.ListedFile
-	(*ListedPackage)(nil),  // 8: atoll.v1.ListedPackage
-	nil,                    // 9: atoll.v1.ListedFile.OsReleaseEntry
-	(*Extent)(nil),         // 10: atoll.v1.Extent
+	(*PutLayerStates)(nil), // 4: atoll.v1.PutLayerStates
+	(*RetryLayers)(nil),    // 5: atoll.v1.RetryLayers
+	(*QueueOldLayers)(nil), // 6: atoll.v1.QueueOldLayers
+	(*PackageList)(nil),    // 7: atoll.v1.PackageList
+	(*ListedFile)(nil),     // 8: atoll.v1.ListedFile
+	(*ListedPackage)(nil),  // 9: atoll.v1.ListedPackage
+	nil,                    // 10: atoll.v1.ListedFile.OsReleaseEntry
+	(*Extent)(nil),         // 11: atoll.v1.Extent
 }
 var file_inventory_proto_depIdxs = []int32{
 	0,  // 0: atoll.v1.LayerState.phase:type_name -> atoll.v1.LayerPhase
 	2,  // 1: atoll.v1.LayerState.list:type_name -> atoll.v1.StoredList
 	1,  // 2: atoll.v1.PutLayerState.state:type_name -> atoll.v1.LayerState
-	10, // 3: atoll.v1.PutLayerState.extents:type_name -> atoll.v1.Extent
-	7,  // 4: atoll.v1.PackageList.files:type_name -> atoll.v1.ListedFile
-	8,  // 5: atoll.v1.ListedFile.packages:type_name -> atoll.v1.ListedPackage
-	9,  // 6: atoll.v1.ListedFile.os_release:type_name -> atoll.v1.ListedFile.OsReleaseEntry
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	11, // 3: atoll.v1.PutLayerState.extents:type_name -> atoll.v1.Extent
+	3,  // 4: atoll.v1.PutLayerStates.states:type_name -> atoll.v1.PutLayerState
+	8,  // 5: atoll.v1.PackageList.files:type_name -> atoll.v1.ListedFile
+	9,  // 6: atoll.v1.ListedFile.packages:type_name -> atoll.v1.ListedPackage
+	10, // 7: atoll.v1.ListedFile.os_release:type_name -> atoll.v1.ListedFile.OsReleaseEntry
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_inventory_proto_init() }
@@ -808,7 +857,7 @@ func file_inventory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_inventory_proto_rawDesc), len(file_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
