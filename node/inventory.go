@@ -15,8 +15,8 @@ import (
 // inventoryDir is the folder in the data folder for the temporary files of the process that reads a layer.
 const inventoryDir = "inventory"
 
-// WithLayerReader names a program, with its first arguments, that passes the further ones to ReadLayer. The node starts it for each
-// layer that it reads for its packages. Without one the node reads no layers, and a cluster that it founds has the setting inventory
+// WithLayerReader names a program, with its first arguments, that passes the further ones to ReadLayer. The node starts it to read
+// layers for their packages. Without one the node reads no layers, and a cluster that it founds has the setting inventory
 // off.
 func WithLayerReader(program ...string) Option { return func(n *Node) { n.layerReader = program } }
 

@@ -7,8 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
-	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,8 +20,8 @@ const (
 	childMemoryBytes = 512 << 20
 	childCPUTime     = 10 * time.Minute
 	readTime         = time.Hour
-	// maxComplaintBytes is how much of the child's standard error is looked at.
-	maxComplaintBytes = 4 << 10
+	// childIdleTime is how long a child waits for another layer.
+	childIdleTime = 10 * time.Second
 	// crashStatus is that of a Go program that has ended with a panic or a fatal error.
 	crashStatus = 2
 
@@ -38,7 +37,18 @@ type hopeless string
 
 func (h hopeless) Error() string { return string(h) }
 
-// child starts processes that read layers.
+var errListTooLarge = hopeless(fmt.Sprintf("its list of packages has more than %d MiB", maxListBytes>>20))
+
+// errShards marks failures that are neither the layer's fault nor the child's.
+var errShards = errors.New("read its shards")
+
+// source is a layer that can be read more than once.
+type source struct {
+	size uint64
+	open func() (io.ReadCloser, error)
+}
+
+// child keeps a process that reads one layer after the other. It is for one goroutine, which must call end.
 type child struct {
 	// program is the path of a program that calls unpack.Main, and the arguments that make it do so.
 	program []string
@@ -46,68 +56,107 @@ type child struct {
 	dir         string
 	memoryBytes int64
 	cpuTime     time.Duration
-	// busy reports whether clients need the node.
+	// busy reports whether clients need the node, and room how many bytes the temporary files may have.
 	busy func() bool
+	room func() uint64
+	// count is told the bytes and the CPU time of each attempt.
+	count func(size uint64, cpu time.Duration)
+
+	// process is nil while none runs.
+	process  *process
+	lastRead time.Time
+	// piece is what goes into the pipe next.
+	piece bytes.Buffer
 }
 
-// read has a process read a layer, with at most room bytes of temporary files. It returns the compressed list, and the CPU time.
-func (c child) read(ctx context.Context, layer io.Reader, room uint64) (packed []byte, cpu time.Duration, err error) {
-	if err := os.RemoveAll(c.dir); err != nil {
-		return nil, 0, err
+// read returns a layer's compressed list. Earlier layers have used up a part of a process's limits, so only the failure of a fresh
+// one counts.
+func (c *child) read(ctx context.Context, layer source) ([]byte, error) {
+	used := c.process != nil
+	packed, err := c.attempt(ctx, layer)
+	if err != nil && used && c.process == nil && !errors.Is(err, errShards) {
+		return c.attempt(ctx, layer)
 	}
-	defer func() { _ = os.RemoveAll(c.dir) }() // The next read tries again, and reports a failure.
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, c.program[0], c.program[1:]...)
-	cmd.Args = append(cmd.Args, c.dir, strconv.FormatUint(min(room, 1<<62), 10), strconv.FormatInt(c.memoryBytes, 10), strconv.Itoa(int(c.cpuTime.Seconds())))
-	cmd.Env = []string{"GOMAXPROCS=1"} // The node's own may have secrets.
-	// The child must not outlive a node that is killed. Go ends no thread that is locked like this.
-	cmd.SysProcAttr = endingWithThread()
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	out, complaint := &head{limit: maxListBytes}, &head{limit: maxComplaintBytes}
-	cmd.Stdout, cmd.Stderr = out, complaint
-	pipe, err := cmd.StdinPipe()
-	if err == nil {
-		err = cmd.Start()
+	return packed, err
+}
+
+// attempt gives a layer to the running process, or to a new one. A process that fails is ended.
+func (c *child) attempt(ctx context.Context, layer source) ([]byte, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
 	}
+	content, err := layer.open()
 	if err != nil {
-		return nil, 0, fmt.Errorf("start the reader: %w", err)
+		return nil, err
 	}
-	feedErr := c.feed(ctx, pipe, layer)
-	if feedErr != nil {
-		cancel() // It would take the layer for a damaged one.
+	defer content.Close()
+	if err := c.start(); err != nil {
+		return nil, fmt.Errorf("start the reader: %w", err)
 	}
-	_ = pipe.Close() // The child may have ended.
-	err = cmd.Wait()
-	if state := cmd.ProcessState; state != nil {
-		cpu = state.UserTime() + state.SystemTime()
+	p := c.process
+	before := p.cpu
+	defer func() { c.count(layer.size, max(0, p.cpu-before)) }()
+	stopWatching := context.AfterFunc(ctx, p.kill)
+	defer stopWatching()
+	if err := c.feed(ctx, content, layer.size); err != nil {
+		c.end()
+		return nil, err
 	}
-	switch {
-	case feedErr != nil:
-		return nil, cpu, feedErr
-	case err != nil:
-		return nil, cpu, c.explain(err, cpu, complaint.kept.String())
-	case out.cut:
-		return nil, cpu, errListTooLarge
+	packed, last, err := p.answer()
+	c.lastRead = time.Now()
+	if err != nil || last {
+		c.end()
 	}
-	return out.kept.Bytes(), cpu, nil
+	if err != nil && !errors.Is(err, errListTooLarge) {
+		return nil, c.explain(p)
+	}
+	return packed, err
 }
 
-var errListTooLarge = hopeless(fmt.Sprintf("its list of packages has more than %d MiB", maxListBytes>>20))
+// start starts a process, unless one runs.
+func (c *child) start() (err error) {
+	if c.process != nil {
+		return nil
+	}
+	if err := os.RemoveAll(c.dir); err != nil {
+		return err
+	}
+	args := []string{c.dir, strconv.FormatInt(c.memoryBytes, 10), strconv.Itoa(int(c.cpuTime.Seconds()))}
+	c.process, err = startProcess(slices.Concat(c.program, args))
+	return err
+}
+
+// end ends the process, if one runs, and removes its files.
+func (c *child) end() {
+	if c.process == nil {
+		return
+	}
+	c.process.end()
+	c.process = nil
+	c.piece = bytes.Buffer{}
+	_ = os.RemoveAll(c.dir) // The next start tries again, and reports a failure.
+}
+
+func (c *child) endIfIdle(now time.Time) {
+	if now.Sub(c.lastRead) >= childIdleTime {
+		c.end()
+	}
+}
 
 // feed copies a layer into the pipe until either ends. A write takes as long as the child needs for the bytes before it, so pauses in
 // proportion to that leave it a fixed share of the time.
-func (c child) feed(ctx context.Context, pipe io.Writer, layer io.Reader) error {
-	buffer := make([]byte, feedBytes)
+func (c *child) feed(ctx context.Context, layer io.Reader, left uint64) error {
+	c.piece.Reset()
+	fmt.Fprintln(&c.piece, left, min(c.room(), 1<<62))
 	for {
 		began := time.Now()
-		n, readErr := layer.Read(buffer)
-		if _, err := pipe.Write(buffer[:n]); err != nil || errors.Is(readErr, io.EOF) {
-			return nil //nolint:nilerr // A child that reads no more says why.
+		n, err := io.CopyN(&c.piece, layer, int64(min(left, feedBytes)))
+		if err != nil {
+			return fmt.Errorf("%w: %w", errShards, err)
 		}
-		if readErr != nil {
-			return fmt.Errorf("read its shards: %w", readErr)
+		left -= uint64(n)
+		if _, err := c.piece.WriteTo(c.process.layers); err != nil || left == 0 {
+			return nil //nolint:nilerr // A child that reads no more says why.
 		}
 		if c.busy() {
 			if err := loop.Sleep(ctx, min(yieldFactor*time.Since(began), maxYield)); err != nil {
@@ -117,34 +166,20 @@ func (c child) feed(ctx context.Context, pipe io.Writer, layer io.Reader) error 
 	}
 }
 
-// explain says why a child has failed.
-func (c child) explain(err error, cpu time.Duration, complaint string) error {
-	var exit *exec.ExitError
-	crashed := errors.As(err, &exit) && exit.ExitCode() == crashStatus
-	first, _, _ := strings.Cut(complaint, "\n")
+// explain says why a process has ended without an answer.
+func (c *child) explain(p *process) error {
+	crashed := p.cmd.ProcessState.ExitCode() == crashStatus
+	said := p.complaint.kept.String()
+	first, _, _ := strings.Cut(said, "\n")
 	switch {
-	case crashed && (strings.Contains(complaint, "out of memory") || strings.Contains(complaint, "cannot allocate memory")):
+	case crashed && (strings.Contains(said, "out of memory") || strings.Contains(said, "cannot allocate memory")):
 		return hopeless(fmt.Sprintf("reading it takes more than %d MiB of memory", c.memoryBytes>>20))
 	case crashed:
 		return hopeless("the reader has crashed: " + first)
-	case cpu >= c.cpuTime-max(c.cpuTime/10, 500*time.Millisecond): // The kernel enforces the limit by samples, which err on a busy machine.
+	case p.cpu >= c.cpuTime-max(c.cpuTime/10, 500*time.Millisecond): // The kernel enforces the limit by samples, which err on a busy machine.
 		return hopeless(fmt.Sprintf("reading it takes more than %s of CPU time", c.cpuTime))
 	case first != "":
 		return errors.New(strings.TrimPrefix(first, "atoll: "))
 	}
-	return fmt.Errorf("the reader has ended: %w", err)
-}
-
-// head keeps the first bytes that are written to it.
-type head struct {
-	kept  bytes.Buffer
-	limit int
-	cut   bool
-}
-
-func (h *head) Write(p []byte) (int, error) {
-	room := h.limit - h.kept.Len()
-	h.cut = h.cut || len(p) > room
-	h.kept.Write(p[:min(len(p), room)])
-	return len(p), nil
+	return fmt.Errorf("the reader has ended: %s", p.cmd.ProcessState)
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/packages"
@@ -28,8 +29,24 @@ func TestMain(m *testing.M) {
 	}
 }
 
-func newChild(t testing.TB) child {
-	return child{[]string{"/proc/self/exe", "read-layer"}, filepath.Join(t.TempDir(), "spool"), childMemoryBytes, childCPUTime, func() bool { return false }}
+var childProgram = []string{"/proc/self/exe", "read-layer"}
+
+func newChild(t testing.TB) *child {
+	c := &child{
+		program: childProgram, dir: filepath.Join(t.TempDir(), "spool"), memoryBytes: childMemoryBytes, cpuTime: childCPUTime,
+		busy: func() bool { return false }, room: func() uint64 { return 1 << 40 }, count: func(uint64, time.Duration) {},
+	}
+	t.Cleanup(c.end)
+	return c
+}
+
+func sourceOf(layer []byte) source {
+	return source{uint64(len(layer)), func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(layer)), nil }}
+}
+
+// streamOf is a huge layer that can be read only once.
+func streamOf(layer io.Reader) source {
+	return source{1 << 50, func() (io.ReadCloser, error) { return io.NopCloser(layer), nil }}
 }
 
 // tarOf makes a layer of paths and contents in turn. A content that begins with "-> " makes a symbolic link, and "=> " a hard one.
@@ -67,7 +84,12 @@ func npm(name, version string) string { return fmt.Sprintf(`{"name":%q,"version"
 
 func listOf(t testing.TB, layer []byte) list {
 	t.Helper()
-	packed, _, err := newChild(t).read(t.Context(), bytes.NewReader(layer), 1<<30)
+	return listBy(t, newChild(t), layer)
+}
+
+func listBy(t testing.TB, c *child, layer []byte) list {
+	t.Helper()
+	packed, err := c.read(t.Context(), sourceOf(layer))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,12 +100,14 @@ func listOf(t testing.TB, layer []byte) list {
 	return decoded
 }
 
-// fold has child processes read some layers, which are named by their numbers from 1.
+// fold has one child read some layers, which are named by their numbers from 1.
 func fold(t testing.TB, layers ...[]byte) *packages.Contents {
 	t.Helper()
 	files, contents := newFolder(nil), &packages.Contents{}
+	c := newChild(t)
+	defer c.end()
 	for i, layer := range layers {
-		decoded := listOf(t, layer)
+		decoded := listBy(t, c, layer)
 		if decoded.GetIncomplete() != "" {
 			t.Fatalf("layer %d: %s", i+1, decoded.GetIncomplete())
 		}

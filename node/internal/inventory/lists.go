@@ -55,6 +55,9 @@ func digestOf(content []byte) string { return fmt.Sprintf("sha256:%x", sha256.Su
 
 // list returns a layer's list.
 func (i *Inventory) list(ctx context.Context, layer string, stored *proto.StoredList) (list, error) {
+	if stored.GetSize() == 0 {
+		return list{PackageList: &proto.PackageList{}}, nil
+	}
 	if cached, found := i.lists.get(stored.GetDigest()); found {
 		return cached, nil
 	}

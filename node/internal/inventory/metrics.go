@@ -107,7 +107,7 @@ func (i *Inventory) failureNotes(now time.Time) ([]string, error) {
 			tries, remedy = maxTries, "remove the cause, and run 'atoll inventory retry'"
 		}
 		for _, layer := range layers {
-			if layer.State.GetTries() >= tries {
+			if layer.State.GetTries() >= tries && layer.State.GetReason() != "" { // What is left of a batch has none.
 				return []string{fmt.Sprintf("a layer could not be read for its packages (%s): %s", layer.State.GetReason(), remedy)}, nil
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"strings"
 	"testing"
 	"time"
 )
@@ -15,7 +14,8 @@ func TestChildEndsWithItsNode(t *testing.T) {
 	const folderVariable = "ATOLL_TEST_FOLDER_OF_CHILD"
 	if dir := os.Getenv(folderVariable); dir != "" { // This process is the node. Its child inherits the pipe.
 		c := child{program: []string{"/bin/sh", "-c", "echo started >&3; exec /bin/sleep 90"}, dir: dir}
-		_, _, err := c.read(t.Context(), strings.NewReader(""), 0)
+		c.room = func() uint64 { return 0 }
+		_, err := c.read(t.Context(), sourceOf(nil))
 		t.Fatalf("the child has ended: %v", err)
 	}
 	from, to, err := os.Pipe()

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"time"
@@ -33,8 +32,8 @@ const (
 	// lookInterval is the longest pause between two looks at the queues, and minLookInterval the shortest while they are empty.
 	lookInterval    = time.Second
 	minLookInterval = 50 * time.Millisecond
-	// choices is among how many of a queue's first layers a node picks one, and maxClaims how many claims it checks.
-	choices   = 16
+	// choices is among how many of a queue's first layers a node picks a batch, and maxClaims how many claims it checks.
+	choices   = 2 * metadata.MaxBatchedLayers
 	maxClaims = 1000
 	// tarBlockBytes is the size of a tar's first header.
 	tarBlockBytes = 512
@@ -55,18 +54,31 @@ type Reader struct {
 	Log  zerolog.Logger
 	// Metrics counts its work.
 	Metrics *Metrics
+
+	child child
 }
 
 // Run reads one layer after the other until ctx ends.
 func (r *Reader) Run(ctx context.Context) error {
 	_ = os.RemoveAll(r.Dir) // It is left by a crash, and the next read tries again.
+	r.child = child{
+		program: r.Program, dir: r.Dir, memoryBytes: childMemoryBytes, cpuTime: childCPUTime,
+		busy: r.Busy, room: r.Room, count: r.countAttempt,
+	}
+	defer r.child.end()
 	ticker := time.NewTicker(lookInterval)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
+		r.child.endIfIdle(time.Now())
 		changed := r.Inventory.store.MoreChanges()
-		layer, err := r.next()
-		if err == nil && layer != nil {
-			if err = r.examine(ctx, *layer); err == nil || errors.Is(err, metadata.ErrChanged) { // Another node was first.
+		due, err := r.dueLayers()
+		if len(due) > 0 {
+			batch := r.pickBatch(due)
+			err = r.examine(ctx, batch)
+			if len(batch) == len(due) {
+				_ = loop.Sleep(ctx, gatherTime) // The loop sees the end.
+			}
+			if err == nil || errors.Is(err, metadata.ErrChanged) { // Another node has taken over.
 				continue
 			}
 		}
@@ -84,8 +96,13 @@ func (r *Reader) Run(ctx context.Context) error {
 	return nil
 }
 
-// next returns a layer to read, or nil: one whose reader has gone, one of a new image, or one of the backlog.
-func (r *Reader) next() (*metadata.QueuedLayer, error) {
+func (r *Reader) countAttempt(size uint64, cpu time.Duration) {
+	r.Metrics.bytes.Add(float64(size))
+	r.Metrics.cpu.Add(cpu.Seconds())
+}
+
+// dueLayers returns layers to read: those whose reader has gone, or else those of new images, or else those of the backlog.
+func (r *Reader) dueLayers() ([]metadata.QueuedLayer, error) {
 	if !r.Inventory.On() {
 		return nil, nil
 	}
@@ -100,7 +117,7 @@ func (r *Reader) next() (*metadata.QueuedLayer, error) {
 			return nil, err
 		}
 		if layers = slices.DeleteFunc(layers, func(l metadata.QueuedLayer) bool { return !r.isDue(l.State, now) }); len(layers) > 0 {
-			return &layers[rand.IntN(len(layers))], nil
+			return layers, nil
 		}
 	}
 	return nil, nil
@@ -122,47 +139,51 @@ func (r *Reader) answers(id string) bool {
 	})
 }
 
-// examine takes a layer as far as this node can.
-func (r *Reader) examine(ctx context.Context, layer metadata.QueuedLayer) error {
-	if layer.State.GetTries() >= maxTries {
-		return r.fail(ctx, layer, errors.New("the node that was reading it has stopped"))
+// examine takes a batch as far as this node can.
+func (r *Reader) examine(ctx context.Context, batch []metadata.QueuedLayer) error {
+	if batch[0].State.GetTries() >= maxTries { // Such a layer comes alone.
+		return r.record(ctx, r.failure(batch[0], errors.New("the node that was reading it has stopped")))
 	}
-	claimed, err := r.claim(ctx, layer)
-	if err != nil {
+	claimed, err := r.claim(ctx, batch)
+	if len(claimed) == 0 {
 		return err
 	}
-	reading, cancel := context.WithTimeout(ctx, readTime)
-	defer cancel()
-	packed, err := r.read(reading, layer.Digest)
-	if err == nil {
-		err = r.finish(ctx, claimed, packed)
-	}
-	switch {
-	case err == nil || ctx.Err() != nil || errors.Is(err, metadata.ErrChanged):
+	results := r.readBatch(ctx, claimed)
+	if err := ctx.Err(); err != nil {
 		return err
-	case reading.Err() != nil:
-		err = fmt.Errorf("reading it has taken more than %s", readTime)
 	}
-	return r.fail(ctx, claimed, err)
+	if err = r.record(ctx, results...); err == nil || errors.Is(err, metadata.ErrChanged) {
+		return err
+	}
+	for i, layer := range claimed {
+		results[i] = r.failure(layer, err)
+	}
+	return r.record(ctx, results...)
 }
 
-// claim counts a try, and keeps other nodes off the layer.
-func (r *Reader) claim(ctx context.Context, layer metadata.QueuedLayer) (metadata.QueuedLayer, error) {
-	state := pb.CloneOf(layer.State)
-	state.Phase, state.NodeId, state.TimeUnixMs = proto.LayerPhase_LAYER_PHASE_READING, r.Self, r.Now().Add(claimTime).UnixMilli()
-	state.Tries++
-	store := r.Inventory.store
-	err := store.PutLayerState(ctx, &proto.PutLayerState{Digest: layer.Digest, State: state})
-	if err == nil || errors.Is(err, metadata.ErrChanged) {
-		err = errors.Join(err, store.CatchUp(ctx)) // The answer may come before this node has the command.
+// readBatch returns the next state of each layer.
+func (r *Reader) readBatch(ctx context.Context, batch []metadata.QueuedLayer) []*proto.PutLayerState {
+	limit := readTime
+	if len(batch) > 1 {
+		limit = batchTime
 	}
-	if err == nil {
-		layer.State, _, err = store.LocalLayer(layer.Digest)
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	results := make([]*proto.PutLayerState, len(batch))
+	for i, layer := range batch {
+		result, err := r.read(ctx, layer)
+		switch {
+		case err == nil:
+			results[i] = result
+		case ctx.Err() == nil:
+			results[i] = r.failure(layer, err)
+		case len(batch) > 1: // It is due at once, and will be read alone.
+			results[i] = r.ending(layer, proto.LayerPhase_LAYER_PHASE_WAITING, "")
+		default:
+			results[i] = r.failure(layer, fmt.Errorf("reading it has taken more than %s", readTime))
+		}
 	}
-	if err == nil && (layer.State.GetNodeId() != r.Self || layer.State.GetPhase() != proto.LayerPhase_LAYER_PHASE_READING) {
-		err = metadata.ErrChanged
-	}
-	return layer, err
+	return results
 }
 
 // errNoTar is for what can be told from the first bytes. It is no event: tools push such layers on purpose.
@@ -176,57 +197,72 @@ func mayBeTar(head []byte) bool {
 		len(head) == tarBlockBytes && (bytes.HasPrefix(head[magicAt:], []byte("ustar")) || len(bytes.Trim(head, "\x00")) == 0)
 }
 
-// read returns a layer's compressed list. It reads the shards as repair does, so this is no pull and does not fill the cache.
-func (r *Reader) read(ctx context.Context, digest string) ([]byte, error) {
-	blob, err := r.Inventory.store.StoredBlob(ctx, digest)
+// read has the child read a layer, and returns the state with its list.
+func (r *Reader) read(ctx context.Context, layer metadata.QueuedLayer) (*proto.PutLayerState, error) {
+	blob, err := r.Inventory.store.LocalLayerBlob(layer.Digest)
 	if err != nil {
 		return nil, err
 	}
-	shards, err := r.Inventory.shards.Read(ctx, blob.GetExtents(), 0, blob.GetSize())
+	packed, err := r.child.read(ctx, source{blob.GetSize(), func() (io.ReadCloser, error) { return r.openTar(ctx, blob) }})
 	if err != nil {
-		return nil, fmt.Errorf("read its shards: %w", err)
+		return nil, err
 	}
-	defer shards.Close()
-	content := bufio.NewReaderSize(shards, tarBlockBytes)
-	head, err := content.Peek(tarBlockBytes)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("read its shards: %w", err)
-	}
-	if !mayBeTar(head) {
-		return nil, errNoTar
-	}
-	packed, cpu, err := child{r.Program, r.Dir, childMemoryBytes, childCPUTime, r.Busy}.read(ctx, content, r.Room())
-	r.Metrics.cpu.Add(cpu.Seconds())
-	r.Metrics.bytes.Add(float64(blob.GetSize()))
-	return packed, err
+	return r.storeList(ctx, layer, packed)
 }
 
-// finish records what a child has returned.
-func (r *Reader) finish(ctx context.Context, layer metadata.QueuedLayer, packed []byte) error {
+// openTar reads the shards as repair does, so this is no pull and does not fill the cache.
+func (r *Reader) openTar(ctx context.Context, blob *proto.Blob) (io.ReadCloser, error) {
+	shards, err := r.Inventory.shards.Read(ctx, blob.GetExtents(), 0, blob.GetSize())
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errShards, err)
+	}
+	content := bufio.NewReaderSize(shards, tarBlockBytes)
+	head, err := content.Peek(tarBlockBytes)
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		err = fmt.Errorf("%w: %w", errShards, err)
+	case !mayBeTar(head):
+		err = errNoTar
+	default:
+		return struct {
+			io.Reader
+			io.Closer
+		}{content, shards}, nil
+	}
+	_ = shards.Close() // They were only read.
+	return nil, err
+}
+
+// storeList checks and stores what a child has returned, and returns the state that names it.
+func (r *Reader) storeList(ctx context.Context, layer metadata.QueuedLayer, packed []byte) (*proto.PutLayerState, error) {
 	decoded, err := decodeList(packed)
 	switch {
 	case errors.Is(err, zstd.ErrDecoderSizeExceeded):
-		return errListTooLarge
+		return nil, errListTooLarge
 	case err != nil:
-		return fmt.Errorf("decode the reader's answer: %w", err)
+		return nil, fmt.Errorf("decode the reader's answer: %w", err)
 	case decoded.GetIncomplete() != "" && len(decoded.GetFiles()) == 0:
-		return hopeless(decoded.GetIncomplete())
+		return nil, hopeless(decoded.GetIncomplete())
 	}
 	put := r.ending(layer, proto.LayerPhase_LAYER_PHASE_EXAMINED, decoded.GetIncomplete())
 	if decoded.GetIncomplete() != "" {
 		put.State.Phase, put.Announce = proto.LayerPhase_LAYER_PHASE_NOT_EXAMINED, true
 	}
+	if decoded.bytes == 0 && r.Inventory.store.Level() >= metadata.LayerBatchLevel {
+		put.State.List = &proto.StoredList{ReaderVersion: readerVersion}
+		return put, nil
+	}
 	put.State.List = &proto.StoredList{Digest: digestOf(packed), Size: uint64(len(packed)), Filter: filterOf(decoded.PackageList), ReaderVersion: readerVersion}
 	if len(packed) <= metadata.MaxListContentBytes {
 		put.State.List.Content = packed
 	} else if put.Extents, err = r.Inventory.shards.WriteShards(ctx, bytes.NewReader(packed)); err != nil {
-		return fmt.Errorf("store its list of packages: %w", err)
+		return nil, fmt.Errorf("store its list of packages: %w", err)
 	}
-	return r.record(ctx, put)
+	return put, nil
 }
 
-// fail gives a layer up, or has it wait for another try.
-func (r *Reader) fail(ctx context.Context, layer metadata.QueuedLayer, cause error) error {
+// failure returns the state that gives a layer up, or has it wait for another try.
+func (r *Reader) failure(layer metadata.QueuedLayer, cause error) *proto.PutLayerState {
 	put, tries := r.ending(layer, proto.LayerPhase_LAYER_PHASE_NOT_EXAMINED, cause.Error()), layer.State.GetTries()
 	switch {
 	case errors.As(cause, new(hopeless)):
@@ -237,7 +273,7 @@ func (r *Reader) fail(ctx context.Context, layer metadata.QueuedLayer, cause err
 	default:
 		put.State.Phase, put.State.TimeUnixMs = proto.LayerPhase_LAYER_PHASE_WAITING, r.Now().Add(firstPause<<(2*(tries-1))).UnixMilli()
 	}
-	return r.record(ctx, put)
+	return put
 }
 
 // ending returns the command that ends a try.
@@ -248,16 +284,18 @@ func (r *Reader) ending(layer metadata.QueuedLayer, phase proto.LayerPhase, reas
 	return &proto.PutLayerState{Digest: layer.Digest, State: state}
 }
 
-func (r *Reader) record(ctx context.Context, put *proto.PutLayerState) error {
-	store := r.Inventory.store
-	if err := store.PutLayerState(ctx, put); err != nil {
+func (r *Reader) record(ctx context.Context, puts ...*proto.PutLayerState) error {
+	if err := r.putStates(ctx, puts); err != nil {
 		return err
 	}
-	phase := put.GetState().GetPhase()
-	r.Metrics.reads.WithLabelValues(outcomes[phase]).Inc()
-	if put.GetAnnounce() || phase == proto.LayerPhase_LAYER_PHASE_WAITING {
-		r.Log.Info().Str("layer", put.GetDigest()).Str("reason", put.GetState().GetReason()).Str("outcome", outcomes[phase]).Msg("can't read a layer for its packages")
+	for _, put := range puts {
+		phase := put.GetState().GetPhase()
+		reason := put.GetState().GetReason()
+		r.Metrics.reads.WithLabelValues(outcomes[phase]).Inc()
+		if put.GetAnnounce() || phase == proto.LayerPhase_LAYER_PHASE_WAITING && reason != "" {
+			r.Log.Info().Str("layer", put.GetDigest()).Str("reason", reason).Str("outcome", outcomes[phase]).Msg("can't read a layer for its packages")
+		}
 	}
-	_ = store.CatchUp(ctx) // Otherwise this node finds its old claim, and taking that back is refused.
+	_ = r.Inventory.store.CatchUp(ctx) // Otherwise this node finds its old claims, and taking those back is refused.
 	return nil
 }

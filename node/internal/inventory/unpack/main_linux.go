@@ -1,6 +1,7 @@
 package unpack
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -10,13 +11,12 @@ import (
 	"runtime/debug"
 	"strconv"
 	"syscall"
+	"time"
 
 	"github.com/google/osv-scalibr/log"
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 	pb "google.golang.org/protobuf/proto"
-
-	"github.com/atollregistry/atoll/proto"
 )
 
 const (
@@ -24,16 +24,21 @@ const (
 	pipeBytes = 1 << 20
 	// garbagePercent is low since most of the heap is the spool's buffer. Collecting beside it costs less than as many new pages.
 	garbagePercent = 20
+	// retireAfter is the CPU time after which a process takes no other layer, so that each layer finds nearly the whole limit.
+	retireAfter = 10 * time.Second
 )
 
-// Main is all that the child process does: it limits the process, reads a layer, and writes a proto.PackageList, compressed with
-// zstd. The arguments are a folder for temporary files, the bytes that they may have, the bytes of memory, and the seconds of CPU time.
-func Main(args []string, layer io.Reader, out io.Writer) error {
-	var room, memory, seconds int64
-	if len(args) != 4 {
+// Main is all that the child process does: it limits the process, and reads one layer after the other. The arguments are a folder for
+// temporary files, the bytes of memory, and the seconds of CPU time.
+//
+// Each layer follows a line with its size and the bytes that its temporary files may have. The answer is a proto.PackageList,
+// compressed with zstd. It follows a line with its size, the process's CPU time in nanoseconds, and whether it is the last answer.
+func Main(args []string, layers io.Reader, answers io.Writer) error {
+	var memory, seconds int64
+	if len(args) != 3 {
 		return errors.New("only a node starts this command")
 	}
-	for i, number := range []*int64{&room, &memory, &seconds} {
+	for i, number := range []*int64{&memory, &seconds} {
 		var err error
 		if *number, err = strconv.ParseInt(args[i+1], 10, 64); err != nil {
 			return err
@@ -43,19 +48,70 @@ func Main(args []string, layer io.Reader, out io.Writer) error {
 		return fmt.Errorf("limit the process: %w", err)
 	}
 	debug.SetGCPercent(garbagePercent)
-	if pipe, ok := layer.(*os.File); ok {
+	if pipe, ok := layers.(*os.File); ok {
 		_, _ = unix.FcntlInt(pipe.Fd(), unix.F_SETPIPE_SZ, pipeBytes) // A smaller one is only slower.
 	}
 	log.SetLogger(silence{})
-	spool, err := newSpool(args[0], room)
+	spool, err := newSpool(args[0], 0)
 	if err != nil {
 		return err
 	}
-	list, err := read(context.Background(), layer, spool, defaultLimits)
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true))
 	if err != nil {
 		return err
 	}
-	return write(out, list)
+	s := server{layers: bufio.NewReader(layers), answers: answers, layer: bufio.NewReaderSize(nil, inputBytes), spool: spool, encoder: encoder}
+	for fresh := true; ; fresh = false {
+		if last, err := s.serveLayer(fresh); last || err != nil {
+			return err
+		}
+	}
+}
+
+// server is all that lasts from one layer to the next: the pipes and some buffers.
+type server struct {
+	layers  *bufio.Reader
+	answers io.Writer
+	// layer ends where the current layer does.
+	layer   *bufio.Reader
+	spool   *spool
+	encoder *zstd.Encoder
+}
+
+// serveLayer reads the next layer and answers. It reports whether the process should end.
+func (s server) serveLayer(fresh bool) (last bool, err error) {
+	var size int64
+	if _, err := fmt.Fscanln(s.layers, &size, &s.spool.room); err != nil {
+		return true, fmt.Errorf("wait for a layer: %w", err)
+	}
+	s.layer.Reset(io.LimitReader(s.layers, size))
+	list, err := read(context.Background(), s.layer, s.spool, defaultLimits)
+	if err != nil {
+		return true, err
+	}
+	failed := list.GetIncomplete() != ""
+	if failed && !fresh {
+		return true, errors.New("only a fresh process may give up a layer")
+	}
+	if _, err := io.Copy(io.Discard, s.layer); err != nil { // Bytes may follow the archive's end.
+		return true, err
+	}
+	encoded, err := pb.MarshalOptions{Deterministic: true}.Marshal(list)
+	if err != nil {
+		return true, err
+	}
+	packed := s.encoder.EncodeAll(encoded, nil)
+	cpu := cpuTime()
+	// An extractor that has failed, or has opened a database, may have left goroutines, memory or open files behind.
+	last = failed || s.spool.wroteFile || cpu >= retireAfter
+	_, err = fmt.Fprintf(s.answers, "%d %d %t\n%s", len(packed), cpu, last, packed)
+	return last, err
+}
+
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // It fails only for wrong arguments.
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 // limitProcess has the kernel refuse further memory beyond a limit, and kill the process after some CPU time. Both are set by
@@ -84,19 +140,6 @@ func lower(resource int, to uint64) error {
 	}
 	to = min(to, limit.Cur)
 	return syscall.Setrlimit(resource, &syscall.Rlimit{Cur: to, Max: to})
-}
-
-func write(out io.Writer, list *proto.PackageList) error {
-	encoded, err := pb.MarshalOptions{Deterministic: true}.Marshal(list)
-	if err != nil {
-		return err
-	}
-	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true))
-	if err != nil {
-		return err
-	}
-	_, err = out.Write(encoder.EncodeAll(encoded, nil))
-	return err
 }
 
 // silence drops what extractors log. They report in their errors what matters.

@@ -27,6 +27,8 @@ type spool struct {
 	room int64
 	// buffer is used for one file after the other. The system provides its pages as they are touched.
 	buffer []byte
+	// wroteFile is set by the first temporary file.
+	wroteFile bool
 }
 
 func newSpool(dir string, room int64) (*spool, error) {
@@ -70,6 +72,7 @@ func (s *spool) write(name string, content io.Reader, size int64) (*os.File, err
 	if size > s.room {
 		return nil, fmt.Errorf("%w: the data folder has no room for %d MiB", errSpool, size>>20)
 	}
+	s.wroteFile = true
 	file, err := os.Create(s.path(name))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errSpool, err)
