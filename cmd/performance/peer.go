@@ -13,7 +13,7 @@ import (
 
 // peerForms are the configurations of other registries. The values are the data folder, the IP address, the port, the
 // certificate and its key. They have no login and no request log, although atoll pays for both: a password file would cost them
-// bcrypt in each request, and the rows would measure nothing else.
+// bcrypt in each request, and the rows would measure nothing else. zot syncs what it writes only with commit.
 var peerForms = map[server]string{
 	distribution: `version: 0.1
 log: {level: error, accesslog: {disabled: true}}
@@ -25,7 +25,7 @@ http:
   tls: {certificate: %q, key: %q}
 `,
 	zot: `log: {level: error}
-storage: {rootDirectory: %q}
+storage: {rootDirectory: %q, commit: true}
 http:
   address: %q
   port: %q
