@@ -74,8 +74,7 @@ func (r *Replica) followLeadership(ctx context.Context) {
 	if !leads || open != 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.ProposeTimeout)
-	defer cancel()
+	// There is no timeout. While Apply waits, further attempts would only fill Raft's queue, until it blocks elections.
 	opened, err := r.appendEntry(ctx, nil)
 	if err != nil {
 		r.log.Debug().Err(err).Msg("first entry of the term not committed")

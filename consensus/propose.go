@@ -116,6 +116,9 @@ func (r *Replica) appendEntry(ctx context.Context, data []byte) (outcome, error)
 		if r.handover.isStuck(a.err, 2*(r.cfg.ElectionTimeout+r.cfg.NetworkTimeout)) {
 			go r.life.fail(errHandoverStuck)
 		}
+		if a.outcome.abandoned {
+			return outcome{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, ErrClosed)
+		}
 		if a.outcome.skipped {
 			go r.life.fail(fmt.Errorf("propose command: %w: log index %d was already applied when it was assigned", ErrStateAhead, a.outcome.index))
 			return outcome{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, ErrStateAhead)
@@ -132,7 +135,7 @@ func (r *Replica) appendEntry(ctx context.Context, data []byte) (outcome, error)
 func enqueueTimeout(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		return time.Minute // all callers set one
+		return time.Minute // only a term's first entry has none
 	}
 	return max(time.Until(deadline), time.Millisecond)
 }

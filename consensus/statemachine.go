@@ -1,8 +1,10 @@
 package consensus
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/hashicorp/raft"
 )
@@ -16,6 +18,8 @@ type fsm struct {
 	logs    raft.LogStore
 	life    *life
 	commits *commitWriter
+	// closing is set once the state machine has returned ErrClosed.
+	closing bool
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -26,11 +30,16 @@ type outcome struct {
 	index, term uint64
 	// skipped is set if the state had applied another entry with that log index.
 	skipped bool
+	// abandoned is set if the entry was not applied because the node is closing.
+	abandoned bool
 }
 
 // ApplyBatch applies committed commands and configurations. Raft does not pass on its own no-ops, so the state's log index
 // may be behind Raft's.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
+	if f.closing {
+		return f.abandon(logs)
+	}
 	f.commits.note(logs)
 	index, term := f.sm.Applied()
 	entries := make([]Entry, len(logs))
@@ -47,6 +56,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 	first, last := entries[0], entries[len(entries)-1]
 	results, err := f.sm.Apply(entries)
+	if errors.Is(err, ErrClosed) {
+		return f.abandon(logs)
+	}
 	if err == nil && len(results) != len(entries) {
 		err = fmt.Errorf("%d results for %d entries", len(results), len(entries))
 	}
@@ -66,11 +78,22 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	return responses
 }
 
+// abandon leaves entries, and all later ones, to the next start.
+func (f *fsm) abandon(logs []*raft.Log) []any {
+	f.closing = true
+	return slices.Repeat([]any{outcome{abandoned: true}}, len(logs))
+}
+
 // Apply implements raft.FSM. Raft uses ApplyBatch.
 func (f *fsm) Apply(log *raft.Log) any { return f.ApplyBatch([]*raft.Log{log})[0] }
 
 // Snapshot implements raft.FSM.
-func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return takenSnapshot{}, nil }
+func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
+	if f.closing {
+		return nil, ErrClosed // The snapshot would cover abandoned entries.
+	}
+	return takenSnapshot{}, nil
+}
 
 // Restore installs the snapshot received from the leader.
 func (f *fsm) Restore(state io.ReadCloser) error {

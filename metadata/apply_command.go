@@ -40,15 +40,15 @@ func checksumOf(encoded []byte) uint32 {
 // command: skipping any part would make this node's state differ from the others'.
 func decodeCommand(data []byte) (*proto.Command, error) {
 	if len(data) < crc32.Size {
-		return nil, fmt.Errorf("%w: command of %d bytes has no checksum", ErrCorrupt, len(data))
+		return nil, fmt.Errorf("%w: command of %d bytes has no checksum", errDamaged, len(data))
 	}
 	encoded := data[:len(data)-crc32.Size]
 	if checksumOf(encoded) != binary.BigEndian.Uint32(data[len(encoded):]) {
-		return nil, fmt.Errorf("%w: command's checksum does not match", ErrCorrupt)
+		return nil, fmt.Errorf("%w: command's checksum does not match", errDamaged)
 	}
 	command := &proto.Command{}
 	if err := pb.Unmarshal(encoded, command); err != nil {
-		return nil, fmt.Errorf("%w: decode command: %w", ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: decode command: %w", errDamaged, err)
 	}
 	if field := unknownField(command.ProtoReflect()); field != "" {
 		return nil, fmt.Errorf("%w: %s has a field that this version does not know; upgrade this node", ErrUnknownCommand, field)

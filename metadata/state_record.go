@@ -24,11 +24,11 @@ func seal(b bucket, key, value []byte) []byte {
 // unseal returns the value in sealed. Error: ErrCorrupt.
 func unseal(b bucket, key, sealed []byte) ([]byte, error) {
 	if len(sealed) < sealBytes {
-		return nil, fmt.Errorf("%w: bucket %q, key %q: value of %d bytes has no checksum", ErrCorrupt, b, key, len(sealed))
+		return nil, fmt.Errorf("%w: bucket %q, key %q: value of %d bytes has no checksum", errDamaged, b, key, len(sealed))
 	}
 	value := sealed[:len(sealed)-sealBytes]
 	if checksum(b, key, value) != binary.BigEndian.Uint32(sealed[len(value):]) {
-		return nil, fmt.Errorf("%w: bucket %q, key %q: checksum does not match", ErrCorrupt, b, key)
+		return nil, fmt.Errorf("%w: bucket %q, key %q: checksum does not match", errDamaged, b, key)
 	}
 	return value, nil
 }

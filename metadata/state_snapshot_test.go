@@ -34,7 +34,11 @@ func snapshotOf(t testing.TB, m *Machine) []byte {
 // checkFolder fails if there is anything but the database in the folder.
 func checkFolder(t testing.TB, m *Machine) {
 	t.Helper()
-	if files, err := os.ReadDir(m.cfg.Dir); err != nil || len(files) != 1 || files[0].Name() != stateFile {
+	files, err := os.ReadDir(m.cfg.Dir)
+	if len(files) > 0 && files[0].Name() == appliedFile {
+		files = files[1:]
+	}
+	if err != nil || len(files) != 1 || files[0].Name() != stateFile {
 		t.Fatalf("folder has %v (%v)", files, err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -33,6 +34,8 @@ type readiness struct {
 	crowded func() bool
 	// impaired returns what is wrong with this node's network; nil for never.
 	impaired func() error
+	// halted returns at which log entry this node has halted; nil for never.
+	halted func() error
 	// witness is set on a node that serves no clients. It is ready while it is a member with a quorum.
 	witness bool
 
@@ -81,10 +84,11 @@ func (r *readiness) Run(ctx context.Context) error {
 	}
 }
 
-// isCutOff reports whether the node knows no leader, and has had no quorum for longer than an election takes.
+// isCutOff reports whether the node knows no leader, and has had no quorum for longer than an election takes. A halted node
+// counts too, since its reads would wait in vain.
 func (p *parts) isCutOff() bool {
 	leader, _ := p.replica.Leader()
-	return leader == "" && p.ready.isUnanswered()
+	return leader == "" && p.ready.isUnanswered() || p.machine.Halted() != nil
 }
 
 func (r *readiness) isUnanswered() bool {
@@ -116,6 +120,9 @@ func (r *readiness) forPulls() error {
 func (r *readiness) forWrites() error {
 	if err := r.forReads(); err != nil {
 		return err
+	}
+	if r.halted != nil && r.halted() != nil { // The details are for operators, and anybody may ask for readiness.
+		return fmt.Errorf("%w at a log entry", metadata.ErrHalted)
 	}
 	last := r.lastRead.Load()
 	if last == nil {

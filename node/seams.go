@@ -6,6 +6,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/metadata"
+	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // Seams lets tests put something between the parts of a node. Each function gets a part and
@@ -19,6 +20,8 @@ type Seams struct {
 	Catalog func(blobstore.Catalog) blobstore.Catalog
 	// Handler serves clients.
 	Handler func(http.Handler) http.Handler
+	// AfterCommand is metadata.MachineConfig.AfterCommand.
+	AfterCommand func(*atoll.Command) error
 }
 
 // WithSeams sets the seams.

@@ -77,6 +77,7 @@ func (m *Service) describe(nonce uint64) *atoll.IdentifyResponse {
 	return &atoll.IdentifyResponse{
 		NodeId: m.Self.Id, Name: m.Self.Name, ClusterId: m.ClusterID(), Recoveries: m.Store.Recoveries(),
 		NonceCount: m.nonces.meet(nonce), RunningMs: time.Since(m.Began).Milliseconds(), Led: m.Replica.IsLed(),
+		Apply: m.Store.ApplyReport(),
 	}
 }
 

@@ -35,6 +35,9 @@ import (
 
 // Recovery is the data folder of a stopped node, open for a recovery.
 type Recovery struct {
+	// AfterCommand is metadata.MachineConfig.AfterCommand, for tests.
+	AfterCommand func(*atoll.Command) error
+
 	cfg    settings.Config
 	folder *datafolder.Folder
 	// machine and offline are the node's state and log; nil if they can't be read, and then
@@ -44,6 +47,8 @@ type Recovery struct {
 	fault   error
 	pool    *transport.Pool
 	dial    transport.Dialer
+	// refusable are the log entries that the operator allows to be refused.
+	refusable []*atoll.EntryName
 }
 
 // OpenRecovery opens the data folder of a stopped node, for Recover or, with rejoin, for
@@ -83,7 +88,7 @@ func OpenWithDialer(cfg settings.Config, rejoin bool, log zerolog.Logger, dial t
 
 // openState opens the state and the log.
 func (r *Recovery) openState(log zerolog.Logger) (err error) {
-	r.machine, err = metadata.OpenMachine(metadata.MachineConfig{Dir: filepath.Join(r.folder.Path, datafolder.StateDir), Logger: log})
+	r.machine, err = metadata.OpenMachine(metadata.MachineConfig{Dir: filepath.Join(r.folder.Path, datafolder.StateDir), Logger: log, AfterCommand: r.afterCommand})
 	if err != nil {
 		return err
 	}
@@ -118,7 +123,7 @@ func (r *Recovery) Recover(done func(step string)) (clusterID string, err error)
 			NodeId: next.ID, RecoveredUnixMs: now.UnixMilli(),
 		}, now)
 	}
-	if err := r.offline.Recover(last, done); err != nil {
+	if err := r.recoverLog(last, done); err != nil {
 		return "", err
 	}
 	if got := r.machine.ClusterID(); got != clusterID {

@@ -12,12 +12,14 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/config"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 )
 
 // NewRecoverCommand returns the command 'atoll recover'.
 func NewRecoverCommand() *cobra.Command {
 	var rejoin, yes bool
+	var refuse []string
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Rebuild a cluster that has lost most of its voters for good",
@@ -43,6 +45,11 @@ A node that starts without --rejoin is refused by the new cluster.`,
 			if err != nil {
 				return fmt.Errorf("recover: %w", err)
 			}
+			for _, entry := range refuse {
+				if err := recovery.AllowRefusal(entry); err != nil {
+					return errors.Join(err, recovery.Close())
+				}
+			}
 			err = recoverNode(cmd.Context(), cmd.OutOrStdout(), recovery, rejoin, yes)
 			return errors.Join(err, recovery.Close())
 		},
@@ -50,6 +57,8 @@ A node that starts without --rejoin is refused by the new cluster.`,
 	config.AddFlags(cmd.Flags())
 	cmd.Flags().BoolVar(&rejoin, "rejoin", false, "bring this node and its shards into the cluster that was recovered on another node")
 	cmd.Flags().BoolVar(&yes, "yes", false, "make the change instead of only describing it")
+	cmd.Flags().StringSliceVar(&refuse, "refuse", nil, "refuse these log entries, each INDEX:TERM:CHECKSUM, if a bug keeps the recovery from applying them")
+	cmd.MarkFlagsMutuallyExclusive("rejoin", "refuse")
 	return cmd
 }
 
@@ -81,6 +90,9 @@ func recoverNode(ctx context.Context, w io.Writer, recovery *node.Recovery, rejo
 		return nil
 	}
 	id, err := recovery.Recover(done)
+	if errors.Is(err, metadata.ErrHalted) {
+		return fmt.Errorf("recover: %w", err)
+	}
 	if err != nil {
 		return fmt.Errorf("recover: %w: run the command again", err)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // LogEntry is one change on the cluster's trail. Besides the actions of events there are history_dropped, blob_deleted, repository_described,
-// collected, policy_changed, settings_changed, account_changed, account_deleted, node_changed, advisories_changed, and the
+// collected, policy_changed, settings_changed, account_changed, account_deleted, node_changed, entry_refused, advisories_changed, and the
 // same two for projects, webhooks, upstreams and mirrors as for accounts.
 type LogEntry struct {
 	Event

@@ -1,0 +1,76 @@
+package metadata
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// A wrong checksum proves damage. A panic, or records that contradict each other, may just as well come from a bug, which all nodes
+// share. Only a check of the whole state tells which it is.
+
+// errDamaged is an ErrCorrupt that needs no further proof.
+var errDamaged = fmt.Errorf("%w", ErrCorrupt)
+
+// suspectCheckPause is the least time between two checks that failed reads cause, since a client can repeat such a read at will.
+const suspectCheckPause = 10 * time.Minute
+
+// isSuspect reports whether err claims corruption without proof.
+func isSuspect(err error) bool {
+	return errors.Is(err, ErrCorrupt) && !errors.Is(err, errDamaged) && !errors.Is(err, ErrClosed)
+}
+
+// logSymptom logs err with its stack, if it has one, and returns its first line. Neither claims corruption.
+func (m *Machine) logSymptom(err error, message string) string {
+	text := strings.ReplaceAll(err.Error(), ErrCorrupt.Error(), "internal error")
+	symptom, stack, _ := strings.Cut(text, "\n")
+	m.cfg.Logger.Error().Str("error", symptom).Str("stack", stack).Msg(message)
+	return symptom
+}
+
+// suspectChecks limits the checks that failed reads cause.
+type suspectChecks struct {
+	running atomic.Bool
+	// passed is when the last one ended. Whoever has set running may use it.
+	passed time.Time
+}
+
+// runSuspectRead is runRead for a reader that may have a bug. Unless its error proves damage, only this read fails, and the state
+// is checked in the background.
+func (m *Machine) runSuspectRead(read func() error) error {
+	return m.runRead(func() error {
+		err := read()
+		if !isSuspect(err) {
+			return err
+		}
+		symptom := m.logSymptom(err, "a read of the state has failed")
+		if m.suspectChecks.running.CompareAndSwap(false, true) {
+			go m.checkAfterFailedRead() // ends with the machine at the latest
+		}
+		return fmt.Errorf("read state: %s", symptom)
+	})
+}
+
+// checkAfterFailedRead ends the node if the state is damaged.
+func (m *Machine) checkAfterFailedRead() {
+	defer m.suspectChecks.running.Store(false)
+	if time.Since(m.suspectChecks.passed) < suspectCheckPause {
+		return
+	}
+	if m.Verify() != nil {
+		return // Verify has called cfg.Fatal, or the machine is closed.
+	}
+	m.suspectChecks.passed = time.Now()
+	m.cfg.Logger.Error().Msg("the state is intact, so the failed read is a bug in atoll: keep the data folder, and report the error")
+}
+
+// explainFailedOpen tells a bug from corruption when the records that stay in memory can't be loaded.
+func (m *Machine) explainFailedOpen(err error) error {
+	if !isSuspect(err) || viewDatabase(m.db, verifyAll) != nil {
+		return err
+	}
+	symptom := m.logSymptom(err, "the state can't be loaded")
+	return fmt.Errorf("%s; the state is intact, so this is a bug in atoll: keep the data folder, and use a release that mends it", symptom)
+}
