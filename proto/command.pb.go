@@ -229,6 +229,8 @@ const (
 	ChangeAction_CHANGE_ACTION_EDGES_DELETED    ChangeAction = 251
 	// A node is drained, active again, or removed.
 	ChangeAction_CHANGE_ACTION_NODE_CHANGED ChangeAction = 15
+	// An operator has refused the log entry in Change.subject. From level 4 on.
+	ChangeAction_CHANGE_ACTION_ENTRY_REFUSED ChangeAction = 25
 	// Another feed of advisories is active, or none.
 	ChangeAction_CHANGE_ACTION_ADVISORIES_CHANGED ChangeAction = 211
 	ChangeAction_CHANGE_ACTION_WEBHOOK_CHANGED    ChangeAction = 16
@@ -273,6 +275,7 @@ var (
 		250: "CHANGE_ACTION_EDGES_CHANGED",
 		251: "CHANGE_ACTION_EDGES_DELETED",
 		15:  "CHANGE_ACTION_NODE_CHANGED",
+		25:  "CHANGE_ACTION_ENTRY_REFUSED",
 		211: "CHANGE_ACTION_ADVISORIES_CHANGED",
 		16:  "CHANGE_ACTION_WEBHOOK_CHANGED",
 		17:  "CHANGE_ACTION_WEBHOOK_DELETED",
@@ -313,6 +316,7 @@ var (
 		"CHANGE_ACTION_EDGES_CHANGED":         250,
 		"CHANGE_ACTION_EDGES_DELETED":         251,
 		"CHANGE_ACTION_NODE_CHANGED":          15,
+		"CHANGE_ACTION_ENTRY_REFUSED":         25,
 		"CHANGE_ACTION_ADVISORIES_CHANGED":    211,
 		"CHANGE_ACTION_WEBHOOK_CHANGED":       16,
 		"CHANGE_ACTION_WEBHOOK_DELETED":       17,
@@ -6775,7 +6779,7 @@ const file_command_proto_rawDesc = "" +
 	"\x16REFUSAL_NOT_IN_HISTORY\x10\x1d\x12\x1c\n" +
 	"\x18REFUSAL_RETENTION_PAUSED\x10\x1e\x12\x18\n" +
 	"\x13REFUSAL_FEED_IN_USE\x10\xd2\x01\x12\x12\n" +
-	"\x0eREFUSAL_CACHED\x10s*\xbf\n" +
+	"\x0eREFUSAL_CACHED\x10s*\xe0\n" +
 	"\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
@@ -6805,7 +6809,8 @@ const file_command_proto_rawDesc = "" +
 	"\x1cCHANGE_ACTION_SIGNER_DELETED\x10\xb5\x01\x12 \n" +
 	"\x1bCHANGE_ACTION_EDGES_CHANGED\x10\xfa\x01\x12 \n" +
 	"\x1bCHANGE_ACTION_EDGES_DELETED\x10\xfb\x01\x12\x1e\n" +
-	"\x1aCHANGE_ACTION_NODE_CHANGED\x10\x0f\x12%\n" +
+	"\x1aCHANGE_ACTION_NODE_CHANGED\x10\x0f\x12\x1f\n" +
+	"\x1bCHANGE_ACTION_ENTRY_REFUSED\x10\x19\x12%\n" +
 	" CHANGE_ACTION_ADVISORIES_CHANGED\x10\xd3\x01\x12!\n" +
 	"\x1dCHANGE_ACTION_WEBHOOK_CHANGED\x10\x10\x12!\n" +
 	"\x1dCHANGE_ACTION_WEBHOOK_DELETED\x10\x11\x12\x1c\n" +
