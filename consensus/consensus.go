@@ -49,6 +49,7 @@ type StateMachine interface {
 	// Apply applies committed entries in log order, and returns one result per entry. It skips an entry whose Index is not
 	// above Applied(), with a nil result. An entry with empty Data only advances the applied log index. A crash may undo whole calls
 	// of Apply since the last Sync or Restore: the entries are in the log and are applied again. An error is final: the node stops.
+	// An Apply that gives up waiting because the replica is about to be closed returns ErrClosed.
 	Apply(entries []Entry) (results [][]byte, err error)
 	// Applied returns the log index and term of the last applied entry, zero for none.
 	Applied() (index, term uint64)

@@ -58,6 +58,10 @@ type commandTx struct {
 	names []nameChange
 	// policy is the one in force for the current command.
 	policy *policy.Compiled
+	// refused are the entries that operators have refused.
+	refused []*proto.EntryName
+	// afterCommand is MachineConfig.AfterCommand.
+	afterCommand func(*proto.Command) error
 }
 
 type overwritten struct {
@@ -67,8 +71,8 @@ type overwritten struct {
 	found  bool
 }
 
-// refusal is the error of a command that is refused and changes nothing. Any other error of a command is final
-// for the node.
+// refusal is the error of a command that is refused and changes nothing. Any other error of a command halts or
+// ends the node.
 type refusal struct {
 	result *proto.Result
 }
@@ -108,7 +112,7 @@ func (c *commandTx) apply(entry consensus.Entry) ([]byte, error) {
 	if answered {
 		return bytes.Clone(answer), nil
 	}
-	result, err := c.carryOut(command)
+	result, err := c.carryOutUnlessRefused(entry, command)
 	if err != nil {
 		return nil, err
 	}

@@ -37,6 +37,8 @@ type MachineConfig struct {
 	Dropped func([]DroppedExtent)
 	// Verify makes OpenMachine read and check the whole state, which takes time in proportion to its size.
 	Verify bool
+	// AfterCommand lets tests add a bug to commands: it runs in their transaction, and may fail or panic. It may be nil.
+	AfterCommand func(*proto.Command) error
 }
 
 // Machine is the replicated state on this node's disk. Reads may run concurrently with everything.
@@ -60,6 +62,12 @@ type Machine struct {
 	// fdatasync, with pages that the kernel has dropped.
 	failure   atomic.Pointer[error]
 	fatalOnce sync.Once
+
+	// These let the machine survive its own bugs.
+	halt          atomic.Pointer[halt]
+	refusals      entryRefusals
+	everApplied   appliedMark
+	suspectChecks suspectChecks
 
 	// What readers need all the time, published after each transaction.
 	at          atomic.Pointer[position]
@@ -114,7 +122,11 @@ func OpenMachine(cfg MachineConfig) (*Machine, error) {
 		err = viewDatabase(db, verifyAll)
 	}
 	if err == nil {
-		err = m.publish(nil)
+		m.everApplied.load(cfg.Dir)
+		err = m.refusals.load(cfg.Dir)
+	}
+	if err == nil {
+		err = m.explainFailedOpen(m.publish(nil))
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open state: %w", err), db.Close())
@@ -174,7 +186,7 @@ func (m *Machine) publish(after *commandTx) error {
 		if after == nil { // Otherwise announce has seen to them.
 			err = m.publishRulings(v)
 		}
-		err = errors.Join(err, m.access.publish(v, settings, after), m.publishTables(v, after), m.publishEdgeReviews(v))
+		err = errors.Join(err, m.access.publish(v, settings, after), m.publishTables(v, after), m.publishEdgeReviews(v), m.refusals.publish(v))
 		if err != nil {
 			return err
 		}
@@ -201,6 +213,8 @@ const transactionWork = 1 << 15
 // returns one encoded proto.Result per entry, and nil for entries without data or already in the state. An error is
 // final: the transaction was not carried out, and the machine can't be used any more. Applied entries become durable
 // with Sync; a crash takes the state back to the last one.
+//
+// Only ErrHalted is not final. It comes with the results of the entries before the one that has failed (apply_halt.go).
 func (m *Machine) Apply(entries []consensus.Entry) (results [][]byte, err error) {
 	m.lock.RLock()
 	defer m.lock.RUnlock()
@@ -209,7 +223,10 @@ func (m *Machine) Apply(entries []consensus.Entry) (results [][]byte, err error)
 	}
 	results = make([][]byte, len(entries))
 	for done := 0; done < len(entries); {
-		applied, err := m.applySome(entries[done:], results[done:])
+		applied, err := m.applyOrHalt(entries[done:], results[done:])
+		if errors.Is(err, ErrHalted) {
+			return results[:done+applied], err
+		}
 		if err != nil {
 			return nil, fmt.Errorf("apply after log index %d: %w", m.at.Load().logIndex, err)
 		}
@@ -226,16 +243,20 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 		return 0, err
 	}
 	defer func() { // before the lock is released, so that no commit follows a failed one
-		if err != nil {
+		if err != nil && !isUndone(err) {
 			m.fail(err)
 		}
 	}()
-	c := &commandTx{at: *m.at.Load(), level: m.Level(), policy: m.access.policy.Load()}
+	c := &commandTx{at: *m.at.Load(), level: m.Level(), policy: m.access.policy.Load(), refused: m.refusals.all(), afterCommand: m.cfg.AfterCommand}
 	c.pending = m.pending.Load().next()
 	err = guard(func() error {
 		return m.db.Update(func(tx *bolt.Tx) error {
 			c.tx, c.finders = tx, map[bucket]*bolt.Cursor{}
-			if applied, err = c.applyAll(entries, results); err == nil && c.pending != nil {
+			err := guardCommands(func() (err error) {
+				applied, err = c.applyAll(entries, results)
+				return err
+			})
+			if err == nil && c.pending != nil {
 				return errAllPending
 			}
 			return err
@@ -247,8 +268,7 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 	case err != nil && !errors.Is(err, errAllPending):
 		return 0, err
 	}
-	m.setPending(c.pending)
-	return applied, m.announce(c)
+	return applied, m.announceOrUndo(c)
 }
 
 // announce tells those who wait for it what a transaction has done.
@@ -336,7 +356,7 @@ func (m *Machine) StateHash() (logIndex uint64, hash []byte) {
 
 // view reads the current state. If it is damaged, the node has to stop.
 func (m *Machine) view(read func(view) error) error {
-	return m.runRead(func() error {
+	return m.runSuspectRead(func() error {
 		return viewPending(m.db, m.pending.Load(), read)
 	})
 }
@@ -397,6 +417,7 @@ func (m *Machine) Close() error {
 		err = m.commitPending()
 	}
 	m.setPending(nil)
+	m.everApplied.close()
 	err = errors.Join(err, m.db.Close())
 	m.db = nil
 	if err != nil {

@@ -88,7 +88,7 @@ func (p *pending) set(b bucket, key, sealed []byte) {
 	p.work += 1 + len(sealed)>>10
 }
 
-// writeTo writes the records in a transaction. If that is not committed, the machine must fail.
+// writeTo writes the records in a transaction. If that is not committed, the next commit must write them.
 func (p *pending) writeTo(tx *bolt.Tx) error {
 	p.writtenBy.Store(int64(tx.ID()))
 	for b, in := range p.buckets {

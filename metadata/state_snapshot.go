@@ -235,7 +235,7 @@ func (m *Machine) swapDatabase(db *bolt.DB) error {
 // Verify reads the whole state and checks every record and the state hash, which takes time in proportion to its size.
 // Error: ErrCorrupt.
 func (m *Machine) Verify() error {
-	if err := m.view(verifyAll); err != nil {
+	if err := m.runRead(func() error { return viewPending(m.db, m.pending.Load(), verifyAll) }); err != nil {
 		return fmt.Errorf("verify state: %w", err)
 	}
 	return nil

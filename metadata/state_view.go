@@ -33,8 +33,8 @@ func viewPending(db *bolt.DB, p *pending, read func(view) error) error {
 }
 
 // guard turns a panic into ErrCorrupt. bbolt panics on pages that make no sense, and reading a mapped page that the
-// file has lost or the disk can't deliver is a memory fault. Both must end the node with a message instead of being
-// swallowed by a handler that recovers from panics.
+// file has lost or the disk can't deliver is a memory fault. Neither may be swallowed by a handler that recovers
+// from panics. state_suspect.go tells them from bugs.
 func guard(run func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

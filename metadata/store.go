@@ -205,6 +205,9 @@ var retryPauses = loop.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 
 // propose replicates a command and returns the state machine's answer, or an error if the command was refused.
 func (s *Store) propose(ctx context.Context, command *proto.Command) (*proto.Result, error) {
+	if s.machine.Halted() != nil { // The command would be applied long after its client has given up.
+		return nil, errHaltedNode
+	}
 	if s.cfg.CheckSpace != nil && kindOf(command).addsContent {
 		if err := s.cfg.CheckSpace(); err != nil {
 			return nil, err

@@ -26,6 +26,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 
 	// The status lists problems in this order.
 	return capabilities{
+		haltCapability(c, p.halts),
 		eventCapability,
 		operatorCapability(p.operations),
 		contentCapability(c, upstreams, verifier, inventory, gatekeeper),

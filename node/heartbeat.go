@@ -28,6 +28,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 		SyncUs: p.replica.SyncTime().Microseconds(), RolledBack: p.replica.RolledBack(), Links: p.peers.Links(),
 	}
 	p.credentials.Describe(stats)
+	stats.Apply = p.machine.ApplyReport()
 	stats.LogDiskFull = p.shortages.logSpace.IsFull()
 	stats.Problems = append(stats.Problems, p.shortages.problems()...)
 	return stats
@@ -39,8 +40,9 @@ func (p *parts) room() (freeBytes uint64, closing bool) {
 	return freeBytes, p.ready.closing.Load()
 }
 
-// hear adopts another node's decision to hold an upgrade.
+// hear adopts another node's decision to hold an upgrade, and its refusals of log entries.
 func (p *parts) hear(answer *atoll.HeartbeatResponse) {
+	p.halts.HearHeartbeat(answer)
 	if err := p.upgrades.Hold.Hear(answer.UpgradeHold); err != nil {
 		p.log.Warn().Err(err).Msg("could not save the hold of the upgrade that another node reports")
 	}

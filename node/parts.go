@@ -22,6 +22,7 @@ import (
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/internal/halt"
 	"github.com/atollregistry/atoll/node/internal/health"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/internal/upkeepmetrics"
@@ -51,6 +52,7 @@ type parts struct {
 	machine    *metadata.Machine
 	applier    applier // machine, as the replica has it
 	replica    *consensus.Replica
+	halts      *halt.Applier                   // between replica and applier
 	sweeps     atomic.Pointer[blobstore.Store] // blobs, for noteDropped and noteCaughtUp
 	eraLength  time.Duration                   // of leadership
 	membership *membership.Service
@@ -152,9 +154,10 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	// what they pushed does not exist. So the whole state is verified first.
 	p.machine, err = metadata.OpenMachine(metadata.MachineConfig{
 		Dir: filepath.Join(dir, datafolder.StateDir), Logger: p.component("metadata"), Fatal: n.die, Published: p.notePublished, Dropped: p.noteDropped, Verify: true,
+		AfterCommand: n.seams.AfterCommand,
 	})
 	if errors.Is(err, metadata.ErrCorrupt) {
-		err = fmt.Errorf("%w; start the node with an empty data folder: it gets everything from the others", err)
+		err = fmt.Errorf("%w; if the cluster works without this node, start the node with an empty data folder: it gets everything from the others", err)
 	}
 	if err != nil {
 		return err
@@ -180,7 +183,8 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	cfg.ScaleTimeouts(cmp.Or(p.cfg.Cluster.ElectionTimeout, settings.DefaultElectionTimeout))
 	cfg.MustHaveState = p.folder.Identity.ClusterID != "" && !p.folder.Identity.Rejoining
 	p.applier.StateMachine = through[consensus.StateMachine](n.seams.Machine, p.machine)
-	p.replica, err = consensus.Open(cfg, &p.applier, raftNetwork{&p.cluster.Raft, p.pool})
+	p.halts = halt.NewApplier(p.self.Id, &p.applier, p.machine, p.pool, p.component("metadata"))
+	p.replica, err = consensus.Open(cfg, p.halts, raftNetwork{&p.cluster.Raft, p.pool})
 	if err != nil {
 		return err
 	}
@@ -189,6 +193,8 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 		defer cancel()
 		return p.replica.Close(ctx)
 	})
+	p.halts.Attach(p.replica)
+	p.closers = append(p.closers, p.halts.Close)
 	p.store = metadata.NewStore(p.machine, through(n.seams.Log, p.tracing.Log(p.replica)), metadata.StoreConfig{
 		CutOff: p.isCutOff, CheckSpace: p.checkLogSpace, FoundsWithInventory: len(p.layerReader) > 0,
 		Logger: p.component("metadata"), BlobGrace: p.cfg.Collect.Grace, UntaggedAge: p.cfg.Collect.UntaggedAge(), ChangeAge: p.cfg.Collect.EventAge(), ExpireInterval: p.cfg.Collect.Interval,
@@ -262,7 +268,7 @@ type raftNetwork struct {
 // openServices opens the blob store and the servers on top of everything.
 func (p *parts) openServices(n *Node) (err error) {
 	p.fullness = &fullness{taken: p.places.Taken, elsewhere: func() bool { return p.peers.HavePlaces() }}
-	p.ready = &readiness{readIndex: p.replica.ReadIndex, crowded: p.fullness.isCrowded, witness: p.cfg.Witness}
+	p.ready = &readiness{readIndex: p.replica.ReadIndex, crowded: p.fullness.isCrowded, witness: p.cfg.Witness, halted: p.machine.Halted}
 	p.peers = peers.New(p.self.Id, p.pool, p.members, p.component("peers"))
 	p.peers.OwnHeartbeat, p.peers.OwnRoom, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.room, p.lineage, p.hear
 	p.openHealth()

@@ -62,6 +62,14 @@ groups:
           description: Keep its data folder as it is, and run 'atoll rescue' on its machine.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/rescue.md
 
+      - alert: AtollHalted
+        expr: max by (namespace, job) (atoll_halted) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Nodes have halted at a log entry that they can't apply.
+          description: Keep all data folders, and run 'atoll status' on the machine of a node.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/halt.md
+
       # 502 is the failure of an upstream or an issuer. The reports of idle edges would hide what clients get.
       - alert: AtollRequestsFailing
         expr: |-

@@ -85,6 +85,17 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: 'ALERTS{alertname="AtollLostWrites",alertstate="firing",severity="critical",job="atoll",name="n3"}', value: 1}]
 
+  - name: AtollHalted
+    interval: 1m
+    input_series:
+      - {series: 'atoll_halted{job="atoll",instance="n1"}', values: 0x9 1x1}
+    alert_rule_test:
+      - {alertname: AtollHalted, eval_time: 9m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollHalted"}
+        eval_time: 10m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollHalted",alertstate="firing",severity="critical",job="atoll"}', value: 1}]
+
   - name: AtollRequestsFailing
     interval: 1m
     input_series:

@@ -138,6 +138,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 	status.judgeOthers(o.heartbeats())
 	err = status.judgeCapabilities(ctx, o.Problems)
 	status.conclude(in)
+	status.adviseOnHalt(o.Store.ApplyReport())
 	return status, err
 }
 
