@@ -69,7 +69,8 @@ func MakeAuthority(cluster string) (*atoll.AuthorityCertificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	der, err := signAuthority(cluster, key)
+	// If this clock is ahead, the authority must stay valid after its correction. Nodes renew their own certificates then.
+	der, err := signAuthority(cluster, key, time.Unix(0, 0))
 	if err != nil {
 		return nil, fmt.Errorf("make certificate authority: %w", err)
 	}

@@ -155,7 +155,7 @@ func makeAuthority(cfg CertificatesConfig, certPath string) ([]byte, error) {
 	if name == "" {
 		name = DefaultClusterName
 	}
-	der, err := signAuthority(name, key)
+	der, err := signAuthority(name, key, time.Now().Add(-certificateBackdate))
 	if err != nil {
 		return nil, fmt.Errorf("sign %s: %w", certPath, err)
 	}
@@ -249,11 +249,12 @@ func signNode(node Certified, lifetime time.Duration, key any, authority *x509.C
 }
 
 // signAuthority signs an authority's own certificate.
-func signAuthority(cluster string, key *ecdsa.PrivateKey) ([]byte, error) {
+func signAuthority(cluster string, key *ecdsa.PrivateKey, validFrom time.Time) ([]byte, error) {
 	template, err := certificateTemplate(cluster, authorityLifetime)
 	if err != nil {
 		return nil, err
 	}
+	template.NotBefore = validFrom
 	template.IsCA = true
 	template.BasicConstraintsValid = true
 	template.MaxPathLenZero = true

@@ -268,7 +268,7 @@ func (k *Keyring) PendingAuthority() (*atoll.AuthorityCertificate, error) {
 		return nil, fmt.Errorf("encode key: %w", err)
 	}
 	certificate := k.side.trust.Load().authorities[0]
-	return &atoll.AuthorityCertificate{Der: certificate.Raw, Key: encoded, CreatedUnixMs: certificate.NotBefore.Add(certificateBackdate).UnixMilli()}, nil
+	return &atoll.AuthorityCertificate{Der: certificate.Raw, Key: encoded, CreatedUnixMs: certificate.NotAfter.Add(-authorityLifetime).UnixMilli()}, nil
 }
 
 // ForgetPendingAuthority drops the authority's key from the file, now that the state has it.
