@@ -12,14 +12,13 @@ import (
 	"github.com/atollregistry/atoll/jepsen/cluster"
 )
 
-// Grace periods follow the clock of the state, which follows the leader's clock and never goes back. After a leader's clock has
-// jumped far ahead, the state's clock stands still until the others have caught up, and nothing is collected for the rest of
-// the run. So far has a nemesis of its own. The jumps of near are small against the grace of 15 s: what clients rely on (5 s,
-// of 7.5 s promised) still holds. Clocks that are behind do no harm.
+// The jumps of near count as served time. They are small against the grace of 15 s: what clients rely on (5 s, of 7.5 s
+// promised) still holds. Those of far are long enough to be outages, which count for no age, and the state's clock goes back after
+// them. Clocks that are behind do no harm; one that is behind by less than a minute stamps commands with its own time.
 var (
 	near   = []time.Duration{time.Second, 2 * time.Second}
-	behind = []time.Duration{-2 * time.Second, -8 * time.Second, -90 * time.Second, -10 * time.Minute, -50 * time.Minute}
-	far    = []time.Duration{90 * time.Second, 10 * time.Minute, 50 * time.Minute}
+	behind = []time.Duration{-2 * time.Second, -8 * time.Second, -30 * time.Second, -50 * time.Second, -90 * time.Second, -10 * time.Minute, -50 * time.Minute}
+	far    = []time.Duration{5 * time.Minute, 10 * time.Minute, 50 * time.Minute}
 )
 
 // clockSlack is the error with which a clock is read.
@@ -35,8 +34,8 @@ func clocks() []Nemesis {
 			},
 		},
 		{
-			Name: "clock-far", Does: "the clocks of some nodes jump ahead by 90 s to 50 minutes, and return; nothing is collected for as long after that, so a mix is without it",
-			Group: Clocks, Needs: []Need{NeedClock}, Unmixed: true, Strike: func(ctx context.Context, f *Field) error {
+			Name: "clock-far", Does: "the clocks of some nodes jump ahead by 5 to 50 minutes, and return",
+			Group: Clocks, Needs: []Need{NeedClock}, upgraded: true, Strike: func(ctx context.Context, f *Field) error {
 				return f.jump(ctx, "clock-far", far, far)
 			},
 		},

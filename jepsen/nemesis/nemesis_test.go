@@ -20,10 +20,10 @@ func TestFind(t *testing.T) {
 	if found, err := Find("kill,wipe"); err != nil || len(found) != 2 || found[0].Name != "kill" || found[1].Name != "wipe" {
 		t.Errorf("found %v, %v", found, err)
 	}
-	if found, err := Find("mix"); err != nil || len(found) != len(names)-4 || slices.ContainsFunc(found, func(n Nemesis) bool { return n.Unmixed }) {
+	if found, err := Find("mix"); err != nil || len(found) != len(names)-3 || slices.ContainsFunc(found, func(n Nemesis) bool { return n.Unmixed }) {
 		t.Errorf("a mix is %d nemeses, %v", len(found), err)
 	}
-	if found, err := Find("clock-far"); err != nil || len(found) != 1 || !found[0].Unmixed {
+	if found, err := Find("clock-far"); err != nil || len(found) != 1 || found[0].Unmixed {
 		t.Errorf("found %v, %v", found, err)
 	}
 	if found, err := Find("none"); err != nil || len(found) != 0 {
