@@ -36,7 +36,7 @@ func (c *commandTx) putLogin(command *proto.PutLogin) error {
 		return invalid("a login of %q with the id %q", subject, id)
 	case max(len(subject), len(login.GetName()), len(login.GetRemark())) > maxLoginText:
 		return invalid("a login with a text of more than %d bytes", maxLoginText)
-	case login.GetExpiresUnixMs() <= c.now:
+	case login.GetExpiresUnixMs() <= c.loginTime():
 		return invalid("a login that has ended already")
 	}
 	others, err := c.loginsOf(subject)

@@ -59,7 +59,7 @@ func (c *commandTx) putSession(command *proto.PutSession) error {
 		return invalid("a session's hash has %d bytes, not %d", len(session.GetSha256()), sha256.Size)
 	case session.GetSubject() == "" || strings.ContainsRune(session.GetSubject(), separator):
 		return invalid("a session of %q", session.GetSubject())
-	case session.GetExpiresUnixMs() <= c.now:
+	case session.GetExpiresUnixMs() <= c.loginTime():
 		return invalid("a session that has ended already")
 	case len(session.GetGroups()) > MaxGroups:
 		return invalid("a session with %d groups, more than %d", len(session.GetGroups()), MaxGroups)
@@ -75,7 +75,14 @@ func (c *commandTx) putSession(command *proto.PutSession) error {
 	if err := c.endOldSessions(session.GetSubject()); err != nil {
 		return err
 	}
-	session.CreatedUnixMs = c.now
+	session.CreatedUnixMs = c.loginTime()
+	if strings.HasPrefix(session.GetSubject(), endedPrefix) { // A mark must be later than all logins that it ends.
+		session.CreatedUnixMs = c.now
+	}
+	return c.saveSession(session)
+}
+
+func (c *commandTx) saveSession(session *proto.Session) error {
 	if err := c.put(bucketSessions, session.GetSha256(), session); err != nil {
 		return err
 	}

@@ -87,7 +87,7 @@ func (s *Store) renewSigningKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(keys) > 0 && s.cfg.Now().Sub(time.UnixMilli(keys[0].GetCreatedUnixMs())) < signingKeyAge {
+	if len(keys) > 0 && s.isKeyFresh(keys[0].GetCreatedUnixMs(), signingKeyAge) {
 		return nil
 	}
 	return s.addSigningKey(ctx)

@@ -59,7 +59,7 @@ func (s *Store) TokenKeys() []*proto.TokenKey { return *s.machine.access.tokenKe
 
 // renewTokenKey adds a token key if there is none, or the newest is old.
 func (s *Store) renewTokenKey(ctx context.Context) error {
-	if keys := s.TokenKeys(); len(keys) > 0 && s.cfg.Now().Sub(time.UnixMilli(keys[0].GetCreatedUnixMs())) < tokenKeyAge {
+	if keys := s.TokenKeys(); len(keys) > 0 && s.isKeyFresh(keys[0].GetCreatedUnixMs(), tokenKeyAge) {
 		return nil
 	}
 	return s.addTokenKey(ctx)

@@ -12,10 +12,8 @@ import (
 // To prevent that, the state has its own clock: the latest time that any command has brought.
 //
 // A clock that is days ahead takes the state's along, and nothing expires for as long. Against that:
-//   - A node whose clock is ahead stamps with the time of most nodes (StoreConfig.Now).
-//   - A state's clock that got ahead anyway goes back, and so do the records stamped meanwhile, but only after most nodes
-//     have disagreed with it for long (CheckpointReport.Clock). Going back too early would be worse than waiting:
-//     after a power failure, clocks that are briefly behind would make new records look old.
+//   - A node stamps with a time that most nodes confirm (clock_trust.go).
+//   - A state's clock that got ahead anyway goes back, and so do the records stamped meanwhile (clock_redate.go).
 //   - What has expired is judged by a time that most clocks have passed (StoreConfig.Passed).
 
 const (
@@ -31,10 +29,27 @@ func (c *commandTx) setClock(unixMS int64) error {
 	if err != nil {
 		return err
 	}
+	c.clockBefore = clock
+	if c.isClockAheadOf(unixMS) {
+		unixMS = clock + 1 // If the clock stood still, pushes would lose their order.
+	}
 	if c.now = max(unixMS, clock); c.now == clock {
 		return nil
 	}
 	return c.saveClock()
+}
+
+// isClockAheadOf reports whether the state's clock is far ahead of a command's time. Below outagesLevel that changes nothing.
+func (c *commandTx) isClockAheadOf(unixMS int64) bool {
+	return c.level >= outagesLevel && unixMS < c.clockBefore-ClockTolerance.Milliseconds()
+}
+
+// loginTime is the time at which logins begin. The nodes' clocks end them, so a state's clock that is ahead must not refuse them.
+func (c *commandTx) loginTime() int64 {
+	if stamped := c.command.GetTimeUnixMs(); c.isClockAheadOf(stamped) {
+		return stamped
+	}
+	return c.now
 }
 
 // saveClock sets the state's clock to c.now.
@@ -53,7 +68,11 @@ func (c *commandTx) correctClock(most int64) error {
 	if most == 0 || c.now <= most+ClockTolerance.Milliseconds() {
 		return nil
 	}
+	wrong := c.now
 	c.now = most
+	if err := c.beginRedating(wrong); err != nil {
+		return err
+	}
 	return c.saveClock()
 }
 
@@ -82,6 +101,9 @@ func (v view) datedAhead(b bucket, prefix string, clock int64, limit int) (ids [
 
 // isAnyDatedAhead reports whether redate has work to do.
 func (v view) isAnyDatedAhead() (bool, error) {
+	if progress, err := v.redating(); err != nil || progress != nil {
+		return progress != nil, err
+	}
 	clock, err := v.clock()
 	if err != nil {
 		return false, err
@@ -112,7 +134,7 @@ func (c *commandTx) redate(limit int) error {
 			c.result.Renewed++
 		}
 	}
-	return nil
+	return c.continueRedating(limit)
 }
 
 func (c *commandTx) redateOne(b bucket, id string) error {

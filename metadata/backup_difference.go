@@ -41,7 +41,7 @@ func (a *Archive) Difference(ctx context.Context, cluster *Store) (*Difference, 
 			return cluster.machine.view(func(there view) error { return compare(there, repository, name, value) })
 		})
 	}
-	d, collected := &Difference{}, cluster.cfg.Now().Add(-cluster.Ages().Grace)
+	d, collected := &Difference{}, cluster.Cutoff(cluster.cfg.Now(), cluster.Ages().Grace)
 	return d, errors.Join(
 		each(bucketTags, d.compareTag),
 		each(bucketManifests, d.compareManifest),

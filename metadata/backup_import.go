@@ -91,6 +91,9 @@ func (c *commandTx) importPart(part *proto.Import) error {
 	if err := c.importSettings(part.GetSettings()); err != nil {
 		return err
 	}
+	if err := c.importOutages(part.GetOutages()); err != nil {
+		return err
+	}
 	if err := c.importChanges(part.GetChanges()); err != nil {
 		return err
 	}

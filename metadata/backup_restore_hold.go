@@ -40,8 +40,8 @@ func (s *Store) heldFrom() int64 {
 // NoteRestore records that the backup of a cluster at a log index is being restored, or that this is complete. Errors: those of
 // ChangeSettings, and ErrLevel.
 func (s *Store) NoteRestore(ctx context.Context, cluster string, logIndex uint64, complete bool) error {
-	// Records are dated by the state's clock, which is never behind that of the node that proposes this.
-	now := s.cfg.Now().UnixMilli()
+	// Records are dated by the state's clock, which is never behind the time of a command.
+	now := s.commandTime().UnixMilli()
 	return s.ChangeSettings(ctx, func(settings *proto.Settings) {
 		next := &proto.Restore{ClusterId: cluster, LogIndex: logIndex, Complete: complete}
 		if s.Level() >= restoreHoldLevel {

@@ -27,6 +27,9 @@ func (c *commandTx) checkpoint(command *proto.Checkpoint) error {
 	if err := c.correctClock(command.GetClockUnixMs()); err != nil {
 		return err
 	}
+	if err := c.adoptOutages(command.GetOutages()); err != nil {
+		return err
+	}
 	c.at.checkpointIndex, c.at.checkpointHash = c.at.logIndex, c.at.hash
 	return nil
 }
@@ -37,8 +40,10 @@ type CheckpointReport struct {
 	LogIndex uint64
 	// Hash of the node's state there.
 	Hash []byte
-	// Clock is the node's current time; zero if it is unknown, or has not been known for long.
+	// Clock is the node's current time; zero if it is unknown.
 	Clock time.Time
+	// Running is how long the node has run. With 0, the caller vouches for Clock.
+	Running time.Duration
 }
 
 // Checkpoint has every node compare its state at its newest checkpoint with the majority's, and starts a new
@@ -47,16 +52,14 @@ type CheckpointReport struct {
 func (s *Store) Checkpoint(ctx context.Context, members int, reports []CheckpointReport) error {
 	previous := majorityReport(members, reports)
 	checkpoint := &proto.Checkpoint{PreviousIndex: previous.LogIndex, PreviousHash: previous.Hash}
-	var clocks []time.Time
-	for _, report := range reports {
-		if !report.Clock.IsZero() {
-			clocks = append(clocks, report.Clock)
-		}
+	var err error
+	checkpoint.ClockUnixMs, err = s.correctedClock(members, reports)
+	if err == nil && s.Level() >= outagesLevel {
+		checkpoint.Outages, err = readLocal(s, func(v view) (Outages, error) { return v.outagesIn(bucketMachine) })
 	}
-	if _, latest, ok := MostSay(members, clocks); ok && s.Level() >= clockLevel {
-		checkpoint.ClockUnixMs = latest.UnixMilli()
+	if err == nil {
+		_, err = s.propose(ctx, &proto.Command{Body: &proto.Command_Checkpoint{Checkpoint: checkpoint}})
 	}
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_Checkpoint{Checkpoint: checkpoint}})
 	if err != nil {
 		return fmt.Errorf("checkpoint state: %w", err)
 	}

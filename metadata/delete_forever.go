@@ -89,7 +89,10 @@ const historyLooks = 10_000
 
 // inOtherHistories returns the digests to which other tags can be restored. Signatures' tags don't count: they go with their image.
 func (s *Store) inOtherHistories(ctx context.Context, repository, tag string) (map[string]bool, error) {
-	begins := s.historyBegins().UnixMilli()
+	begins, err := readLocal(s, s.historyBegins)
+	if err != nil {
+		return nil, err
+	}
 	changes := namedChanges{repository: repository, limit: historyLooks, ends: func(c RecordedChange) bool { return c.GetTimeUnixMs() < begins }}
 	digests, forgotten := map[string]bool{}, map[string]bool{tag: true}
 	return digests, s.read(ctx, func(v view) error {

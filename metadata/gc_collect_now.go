@@ -82,7 +82,7 @@ func (s *Store) spareFrom(spare time.Duration) (int64, error) {
 	if !known {
 		return 0, fmt.Errorf("%w: too few nodes have told their time to know which blobs are recent", ErrUnavailable)
 	}
-	return min(now.Add(-spare-min(spare, confirmEvery)).UnixMilli(), s.heldFrom()), nil
+	return min(s.Cutoff(now, spare+min(spare, confirmEvery)).UnixMilli(), s.heldFrom()), nil
 }
 
 // CollectNow drops the blobs that neither a manifest nor history refers to, without their grace, and has their shards deleted

@@ -35,6 +35,9 @@ func init() {
 
 // expire drops expired records, oldest first.
 func (c *commandTx) expire(command *proto.Expire) error {
+	if c.level >= outagesLevel && command.GetSessionsBeforeUnixMs() > c.now+outageGap.Milliseconds() {
+		return nil // Its times are from before the clocks went back.
+	}
 	limit := int(command.GetLimit())
 	if c.level >= clockLevel {
 		if err := c.redate(limit); err != nil {
@@ -278,26 +281,29 @@ func (s *Store) expireNow() *proto.Expire {
 		return &proto.Expire{Limit: expireLimit} // only releases shards of removed nodes
 	}
 	ages := s.Ages()
+	outages := s.LocalOutages(now)
 	command := &proto.Expire{
-		UploadsBeforeUnixMs:  now.Add(-s.cfg.UploadTTL).UnixMilli(),
-		FinishedBeforeUnixMs: now.Add(-s.cfg.FinishedTTL).UnixMilli(),
-		BlobsBeforeUnixMs:    min(now.Add(-ages.Grace).UnixMilli(), s.heldFrom()),
+		UploadsBeforeUnixMs:  outages.Cutoff(now, s.cfg.UploadTTL).UnixMilli(),
+		FinishedBeforeUnixMs: outages.Cutoff(now, s.cfg.FinishedTTL).UnixMilli(),
+		BlobsBeforeUnixMs:    min(outages.Cutoff(now, ages.Grace).UnixMilli(), s.heldFrom()),
 		Limit:                expireLimit,
 	}
 	if ages.Untagged > 0 {
-		command.ManifestsBeforeUnixMs = min(now.Add(-ages.Untagged).UnixMilli(), s.heldFrom())
+		command.ManifestsBeforeUnixMs = min(outages.Cutoff(now, ages.Untagged).UnixMilli(), s.heldFrom())
 	}
 	if s.Level() >= changesLevel {
-		command.ChangesBeforeUnixMs = now.Add(-max(ages.Events, ages.History, ages.Trail)).UnixMilli()
+		command.ChangesBeforeUnixMs = outages.Cutoff(now, max(ages.Events, ages.History, ages.Trail)).UnixMilli()
 	}
 	if s.Level() >= historyLevel {
-		command.HistoryBeforeUnixMs, command.EventsBeforeUnixMs = now.Add(-ages.History).UnixMilli(), now.Add(-ages.Events).UnixMilli()
+		command.HistoryBeforeUnixMs = outages.Cutoff(now, ages.History).UnixMilli()
+		command.EventsBeforeUnixMs = outages.Cutoff(now, ages.Events).UnixMilli()
 	}
 	if s.Level() >= daysLevel {
-		command.DaysBeforeUnixMs = firstDay(now.UnixMilli())
+		shown := now.Sub(time.UnixMilli(firstDay(now.UnixMilli())))
+		command.DaysBeforeUnixMs = dayOf(outages.Cutoff(now, shown).UnixMilli())
 	}
 	if s.Level() >= sessionsLevel {
-		command.SessionsBeforeUnixMs = now.UnixMilli()
+		command.SessionsBeforeUnixMs = now.UnixMilli() // What grants access ends by the calendar.
 	}
 	return command
 }

@@ -335,7 +335,11 @@ func (s *Store) lastDeletion(ctx context.Context, repository string) (targets []
 	if !isName(repository) {
 		return nil, nil
 	}
-	for query := (TrailQuery{Repository: repository, Since: s.historyBegins(), Limit: maxPage}); ; {
+	begins, err := readLocal(s, s.historyBegins)
+	if err != nil {
+		return nil, err
+	}
+	for query := (TrailQuery{Repository: repository, Since: time.UnixMilli(begins), Limit: maxPage}); ; {
 		changes, err := s.Trail(ctx, query)
 		for _, change := range changes {
 			query.Before = change.Place

@@ -41,17 +41,24 @@ func (s *Store) TagHistory(ctx context.Context, repository, tag string, before C
 }
 
 // historyBegins returns the time of the oldest changes that are history.
-func (s *Store) historyBegins() time.Time { return s.cfg.Now().Add(-s.Ages().History) }
+func (s *Store) historyBegins(v view) (unixMS int64, err error) {
+	now := s.cfg.Now()
+	outages, err := s.outages(v, now)
+	return outages.Cutoff(now, s.Ages().History).UnixMilli(), err
+}
 
 func (s *Store) tagChanges(v view, repository, tag string, before ChangePlace, limit int) ([]RecordedChange, error) {
 	if !isName(repository) || !isName(tag) {
 		return nil, nil
 	}
-	begins := s.historyBegins().UnixMilli()
+	begins, err := s.historyBegins(v)
+	if err != nil {
+		return nil, err
+	}
 	named := namedChanges{view: v, repository: repository, tag: tag, before: before, limit: limit, ends: func(c RecordedChange) bool {
 		return c.GetTimeUnixMs() < begins || c.GetAction() == proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED
 	}}
-	err := named.read()
+	err = named.read()
 	return named.found, err
 }
 
@@ -86,8 +93,12 @@ func (s *Store) earlierDigest(v view, repository, tag string, at time.Time) (cur
 		}
 		return current, earlier, err
 	}
+	kept, err := s.historyBegins(v)
+	if err != nil {
+		return "", "", err
+	}
 	begins, err := v.completeSince()
-	if begins = max(begins, s.historyBegins().UnixMilli()); err != nil || at.UnixMilli() < begins {
+	if begins = max(begins, kept); err != nil || at.UnixMilli() < begins {
 		return "", "", cmp.Or(err, fmt.Errorf("%w to %s", ErrBeforeHistory, time.UnixMilli(begins).UTC().Format(time.RFC3339)))
 	}
 	earlier = current

@@ -54,6 +54,8 @@ type Inventory struct {
 	// Policy has the rules to decide by, Now a time that most clocks have passed.
 	Policy *proto.Policy
 	Now    time.Time
+	// Outages count for no age.
+	Outages Outages
 	// Project has further rules; nil if the repository is in none.
 	Project *proto.Project
 	// CountingSince is zero if pulls have always been counted.
@@ -79,6 +81,9 @@ func (s *Store) Inventory(ctx context.Context, repository string) (*Inventory, e
 			return err
 		}
 		if counting, err = v.countingSince(); err != nil {
+			return err
+		}
+		if in.Outages, err = s.outages(v, now); err != nil {
 			return err
 		}
 		in.CountingSince = timeOf(counting)

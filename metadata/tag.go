@@ -14,6 +14,9 @@ func init() {
 
 // putTag points a tag at a manifest of the repository.
 func (c *commandTx) putTag(repository, tag string, pushed *proto.Tag) error {
+	if err := c.keepTagOrder(repository, pushed); err != nil {
+		return err
+	}
 	digest := pushed.GetDigest()
 	var old proto.Tag
 	found, err := c.record(bucketTags, keyOf(repository, tag), &old)

@@ -24,7 +24,8 @@ const (
 	// reconcileInterval is the pause between two comparisons of the Raft group with the nodes'
 	// records.
 	reconcileInterval = time.Second
-	// checkpointInterval is the pause between two comparisons of the nodes' state.
+	// checkpointInterval is the pause between two comparisons of the nodes' state. They also show that the cluster serves
+	// (metadata.StoreConfig.KeepsTime).
 	checkpointInterval = 30 * time.Second
 	// eraInterval is how often the leader checks whether an era is over.
 	eraInterval = time.Second
@@ -150,7 +151,10 @@ func (l *leadership) compareState(ctx context.Context) error {
 			}
 			stats = answer
 		}
-		reports = append(reports, metadata.CheckpointReport{LogIndex: stats.CheckpointIndex, Hash: stats.CheckpointHash, Clock: l.peers.SteadyClockOf(member)})
+		reports = append(reports, metadata.CheckpointReport{
+			LogIndex: stats.CheckpointIndex, Hash: stats.CheckpointHash,
+			Clock: l.peers.ClockOf(member), Running: time.Duration(max(1, stats.RunningMs)) * time.Millisecond,
+		})
 	}
 	return l.store.Checkpoint(ctx, len(members), reports)
 }

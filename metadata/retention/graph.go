@@ -15,6 +15,8 @@ type graph struct {
 	nodes []node
 	// images finds them by as much of their digests as tags have room for.
 	images map[string]*node
+	// due returns when something reaches an age.
+	due func(since time.Time, age time.Duration) time.Time
 }
 
 // node is a tag or an image. Its Since is until when it is kept.

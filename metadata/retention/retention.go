@@ -98,7 +98,13 @@ var forever = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 // Decide returns what nothing keeps at a time: tags, then images, each in the order given. The decisions up to any Since
 // can be carried out without the others.
 func Decide(rules *policy.Retention, tags []Tag, images []Image, now time.Time) (decisions []Decision) {
+	return DecideBy(time.Time.Add, rules, tags, images, now)
+}
+
+// DecideBy is Decide for a cluster in which not all time counts. due returns when something reaches an age.
+func DecideBy(due func(since time.Time, age time.Duration) time.Time, rules *policy.Retention, tags []Tag, images []Image, now time.Time) (decisions []Decision) {
 	g := newGraph(tags, images)
+	g.due = due
 	g.keepTags(rules, tags)
 	g.keepImages(rules, images)
 	g.handDown()
@@ -118,9 +124,9 @@ func (g *graph) keepTags(rules *policy.Retention, tags []Tag) {
 	for i, tag := range tags {
 		n := &g.nodes[i]
 		pulled, content := latest(tag.Pulled, n.pulledByDigest), n.content()
-		n.Reason, n.Since = NotKept, latest(n.pushedUntil(tag, rules.PushedWithin), after(pulled, rules.PulledWithin))
+		n.Reason, n.Since = NotKept, latest(g.pushedUntil(n, tag, rules.PushedWithin), g.after(pulled, rules.PulledWithin))
 		if len(rules.ExpiryRules) > 0 && content.ExpiresAfter > 0 && !n.attached {
-			n.Reason, n.Since = Expired, latest(n.Since, tag.Pushed.Add(content.ExpiresAfter))
+			n.Reason, n.Since = Expired, latest(n.Since, g.due(tag.Pushed, content.ExpiresAfter))
 		}
 		switch {
 		case tag.Immutable, tag.Warm, rules.Names(tag.Name), n.keptElsewhere:
@@ -130,7 +136,7 @@ func (g *graph) keepTags(rules *policy.Retention, tags []Tag) {
 		case content.Kept, content.Unread && byLabel, len(rules.TagRules) == 0 && n.Reason != Expired:
 			n.Since = forever
 		case n.attached: // Its image is gone, or in another registry.
-			n.Since = latest(n.Since, untaggedUntil(rules, latest(tag.Pushed, pulled)))
+			n.Since = latest(n.Since, g.untaggedUntil(rules, latest(tag.Pushed, pulled)))
 		}
 		if !n.attached && (rules.Newest > 0 || len(rules.NewestOf) > 0) {
 			own = append(own, newRanked(n, tag))
@@ -156,11 +162,11 @@ func keepAllNewest(rules *policy.Retention, tags []*ranked, counted func([]*rank
 
 // pushedUntil returns the end of a span that begins with a tag's push. That is the push at its source if the pulls there are known
 // too. The span never ends before the tag's arrival, so that there is notice before it goes.
-func (n *node) pushedUntil(tag Tag, span time.Duration) time.Time {
+func (g *graph) pushedUntil(n *node, tag Tag, span time.Duration) time.Time {
 	if !tag.Copied || tag.FirstPushed.IsZero() || n.image == nil || n.image.SourcePushed.IsZero() {
-		return tag.Pushed.Add(span)
+		return g.due(tag.Pushed, span)
 	}
-	return latest(tag.Pushed, latest(tag.FirstPushed, n.image.SourcePushed).Add(span))
+	return latest(tag.Pushed, g.due(latest(tag.FirstPushed, n.image.SourcePushed), span))
 }
 
 func (n *node) content() Content {
@@ -188,33 +194,33 @@ func (g *graph) keepImages(rules *policy.Retention, images []Image) {
 			if image.Untagged.After(image.Pushed) { // Otherwise it has arrived without a tag.
 				used = latest(used, image.Untagged)
 			}
-			n.Reason, n.Since = Untagged, latest(image.Pushed, untaggedUntil(rules, used))
+			n.Reason, n.Since = Untagged, latest(image.Pushed, g.untaggedUntil(rules, used))
 			if rules.NewestUntagged > 0 {
 				untagged = append(untagged, &ranked{node: n, arrived: image.Pushed, born: born})
 			}
 		case n.attached:
 			n.Since = image.Pushed
 		default: // Pods that run it by its digest don't notice that its tag goes.
-			n.Since = latest(image.Pushed, after(used, afterLastTag))
+			n.Since = latest(image.Pushed, g.after(used, afterLastTag))
 		}
 	}
 	keepNewest(untagged, rules.NewestUntagged)
 }
 
 // untaggedUntil returns until when something stays that only its use keeps.
-func untaggedUntil(rules *policy.Retention, used time.Time) time.Time {
+func (g *graph) untaggedUntil(rules *policy.Retention, used time.Time) time.Time {
 	if rules.UntaggedAfter == 0 {
 		return forever
 	}
-	return used.Add(rules.UntaggedAfter)
+	return g.due(used, rules.UntaggedAfter)
 }
 
 // after returns the end of a span that a rule gives; the zero time if it gives none.
-func after(begin time.Time, span time.Duration) time.Time {
+func (g *graph) after(begin time.Time, span time.Duration) time.Time {
 	if span == 0 {
 		return time.Time{}
 	}
-	return begin.Add(span)
+	return g.due(begin, span)
 }
 
 func latest(a, b time.Time) time.Time {

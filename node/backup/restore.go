@@ -100,6 +100,9 @@ func (r *restore) run(ctx context.Context) error {
 	if r.complete { // Accounts and settings may have been removed on purpose since. No content is missing, so this only counts.
 		return r.repositories(ctx)
 	}
+	if err := r.outages(ctx); err != nil {
+		return err
+	}
 	// This also pauses retention, before the policy brings its rules.
 	err := r.archive.ExportTrail(ctx, r.importer(ctx))
 	imports := !errors.Is(err, errNoImport)

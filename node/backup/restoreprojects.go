@@ -37,14 +37,22 @@ type ownProject struct {
 
 // checkProjects refuses a cluster that can't have the backup's projects, or whose own would open the backup's images to others.
 func (r *restore) checkProjects(ctx context.Context) error {
-	upgrade, err := operator.FetchUpgrade(ctx, r.dataDir)
-	if errors.Is(err, socket.ErrOlderRelease) {
-		upgrade, err = &operator.Upgrade{Level: metadata.OldestLevel}, nil
-	}
+	level, err := r.clusterLevel(ctx)
 	if err != nil {
 		return err
 	}
-	return r.checkProjectsAt(ctx, upgrade.Level)
+	return r.checkProjectsAt(ctx, level)
+}
+
+func (r *restore) clusterLevel(ctx context.Context) (uint32, error) {
+	upgrade, err := operator.FetchUpgrade(ctx, r.dataDir)
+	if errors.Is(err, socket.ErrOlderRelease) {
+		return metadata.OldestLevel, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	return upgrade.Level, nil
 }
 
 func (r *restore) checkProjectsAt(ctx context.Context, level uint32) error {

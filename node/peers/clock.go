@@ -12,8 +12,8 @@ import (
 // settledAfter is how long a node must have run for its clock to count as set, if anything sets it.
 const settledAfter = 24 * time.Hour
 
-// clockOf returns a member's clock now; zero if the member has not answered lately, or does not report it.
-func (p *Watcher) clockOf(member *atoll.Node) time.Time {
+// ClockOf returns a member's clock now; zero if the member has not answered lately, or does not report it.
+func (p *Watcher) ClockOf(member *atoll.Node) time.Time {
 	if member.Id == p.id {
 		return time.Now()
 	}
@@ -24,7 +24,9 @@ func (p *Watcher) clockOf(member *atoll.Node) time.Time {
 	return time.UnixMilli(stats.ClockUnixMs).Add(age)
 }
 
-// SteadyClockOf is clockOf for a node that has run for settledAfter, else zero.
+// SteadyClockOf is ClockOf for a node that has run for settledAfter, else zero.
+//
+// Deprecated: Use ClockOf. metadata.Store.Checkpoint decides how long a node must have run.
 func (p *Watcher) SteadyClockOf(member *atoll.Node) time.Time {
 	stats := p.OwnHeartbeat()
 	if member.Id != p.id {
@@ -33,14 +35,14 @@ func (p *Watcher) SteadyClockOf(member *atoll.Node) time.Time {
 	if time.Duration(stats.GetRunningMs())*time.Millisecond < settledAfter {
 		return time.Time{}
 	}
-	return p.clockOf(member)
+	return p.ClockOf(member)
 }
 
 // clocks returns the known clocks with their members' names. asked counts all members but those of the first release, which
 // does not report its clock.
 func (p *Watcher) clocks() (asked int, names []string, clocks []time.Time) {
 	for _, member := range p.Members() {
-		clock := p.clockOf(member)
+		clock := p.ClockOf(member)
 		stats, _, answered := p.LastHeartbeat(member.Id)
 		if !clock.IsZero() {
 			names, clocks = append(names, member.Name), append(clocks, clock)

@@ -68,11 +68,11 @@ func (k *Keeper) judge(ctx context.Context, repository string, doubts bool) (*ve
 	}
 	reader := contentReader{k, repository, v.rules}
 	if err = reader.readContent(ctx, tags, images, needed); err == nil {
-		v.decisions = retention.Decide(v.rules, tags, images, found.Now)
+		v.decisions = retention.DecideBy(found.Outages.Due, v.rules, tags, images, found.Now)
 	}
 	if doubts && len(v.decisions) > 0 && v.decisions[0].Tag != "" {
 		err = reader.readContent(ctx, tags, images, func(t retention.Tag) bool { return !needed(t) })
-		v.decisions = retention.Decide(v.rules, tags, images, found.Now)
+		v.decisions = retention.DecideBy(found.Outages.Due, v.rules, tags, images, found.Now)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the images of repository %s: %w", repository, err)
@@ -121,9 +121,9 @@ func factsOf(found *metadata.Inventory, compiled *policy.Compiled) ([]retention.
 // due returns when a decision has been on show for long enough.
 func (v *verdict) due(d retention.Decision) time.Time {
 	if d.Since.Before(v.inForce) {
-		return v.inForce.Add(v.notice)
+		return v.inventory.Outages.Due(v.inForce, v.notice)
 	}
-	return d.Since.Add(v.notice)
+	return v.inventory.Outages.Due(d.Since, v.notice)
 }
 
 // references returns the tags and digests that may go: all, or those that are due.

@@ -109,9 +109,10 @@ func (f *Finder) tidy(ctx context.Context) error {
 		return err
 	}
 	manifests, err := f.Store.LocalFeedManifests(ctx)
+	cutoff := f.Store.Cutoff(f.Now(), spareFeeds)
 	var old []string
 	for _, m := range manifests {
-		if m.GetArtifactType() == advisory.ArtifactType && f.Now().Sub(time.UnixMilli(m.GetCreatedUnixMs())) > spareFeeds {
+		if m.GetArtifactType() == advisory.ArtifactType && m.GetCreatedUnixMs() < cutoff.UnixMilli() {
 			old = append(old, m.GetDigest())
 		}
 	}

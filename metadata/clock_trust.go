@@ -1,0 +1,120 @@
+package metadata
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// Proposers decide here which clocks to believe. None of this is a rule of Apply.
+
+const (
+	// meetingTime is how long after its start a node expects to hear the clocks of the others.
+	meetingTime = time.Minute
+	// settledAfter is how long nodes must have run before their clocks set the state's back. After a power failure, clocks may
+	// be behind until NTP has answered.
+	settledAfter = 2 * time.Minute
+	// trustedAfter replaces it if the nodes' clocks are more likely to be behind than the state's is to be ahead.
+	trustedAfter = 24 * time.Hour
+	// smallSetback is for how much served time it does little harm if records are redated by mistake.
+	smallSetback = 24 * time.Hour
+)
+
+// LocalClock returns the state's clock, without asking other nodes. Errors: ErrCorrupt, ErrClosed.
+func (s *Store) LocalClock() (time.Time, error) {
+	clock, err := readLocal(s, view.clock)
+	return timeOf(clock), err
+}
+
+// commandTime returns the time to stamp a command with. In doubt it is the earlier one: the state's clock ignores a time that is
+// too early, but follows one that is too late.
+func (s *Store) commandTime() time.Time {
+	own := s.cfg.Now()
+	if !s.cfg.KeepsTime {
+		return own
+	}
+	passed, known := s.cfg.Passed()
+	if known && own.Sub(passed).Abs() <= ClockTolerance {
+		return own
+	}
+	clock, err := s.LocalClock()
+	switch {
+	case err != nil, clock.IsZero():
+		return own
+	case known && clock.Sub(passed) <= ClockTolerance: // Otherwise the earlier clock is the wrong one.
+		return passed
+	case !known && own.Sub(clock) > outageGap && time.Since(s.opened) < meetingTime:
+		return clock
+	}
+	return own
+}
+
+// correctedClock returns the time to which a checkpoint may set the state's clock back; 0 for none.
+func (s *Store) correctedClock(members int, reports []CheckpointReport) (int64, error) {
+	if s.Level() < clockLevel {
+		return 0, nil
+	}
+	if most, ok := mostClocks(members, reports, trustedAfter); ok {
+		return most.UnixMilli(), nil
+	}
+	most, ok := mostClocks(members, reports, settledAfter)
+	if !ok {
+		return 0, nil
+	}
+	likely, err := readLocal(s, func(v view) (bool, error) { return s.isLikelyCorrection(v, most) })
+	if err != nil || !likely {
+		return 0, err
+	}
+	return most.UnixMilli(), nil
+}
+
+// mostClocks returns a time that most members' clocks have not passed. Only nodes that have run for long enough have a say.
+func mostClocks(members int, reports []CheckpointReport, running time.Duration) (most time.Time, ok bool) {
+	var clocks []time.Time
+	for _, report := range reports {
+		if !report.Clock.IsZero() && (report.Running == 0 || report.Running >= running) {
+			clocks = append(clocks, report.Clock)
+		}
+	}
+	_, most, ok = MostSay(members, clocks)
+	return most, ok
+}
+
+// isLikelyCorrection tells clocks that were set right from clocks that have lost their time. The first undo a jump that is on
+// record. A setback that concerns few records passes too, since a cluster may have been founded with wrong clocks.
+func (s *Store) isLikelyCorrection(v view, most time.Time) (bool, error) {
+	clock, clockErr := v.clock()
+	outages, err := v.outages(clock)
+	if err := errors.Join(clockErr, err); err != nil {
+		return false, err
+	}
+	setback := clock - most.UnixMilli()
+	if setback <= outageGap.Milliseconds() { // It ends by itself. If it were a mistake, the way forward would count as served.
+		return false, nil
+	}
+	undoesJump := slices.ContainsFunc(outages, func(o *proto.Outage) bool {
+		length := o.GetUntilUnixMs() - o.GetFromUnixMs()
+		return o.GetFromUnixMs() <= most.UnixMilli() && length >= setback-ClockTolerance.Milliseconds()
+	})
+	if undoesJump || s.Level() < outagesLevel {
+		return undoesJump, nil
+	}
+	founded := clock
+	for _, node := range s.LocalNodes() {
+		founded = min(founded, node.GetJoinedUnixMs())
+	}
+	oldest := max(founded, most.UnixMilli())
+	return oldest >= outages.Cutoff(time.UnixMilli(clock), smallSetback).UnixMilli(), nil
+}
+
+// isKeyFresh reports whether a key needs no successor yet. One that is dated ahead of the state's clock does, since its age is
+// not known.
+func (s *Store) isKeyFresh(createdUnixMS int64, age time.Duration) bool {
+	created := time.UnixMilli(createdUnixMS)
+	if clock, err := s.LocalClock(); err == nil && created.After(clock) {
+		return false
+	}
+	return s.commandTime().Sub(created) < age
+}

@@ -1,0 +1,51 @@
+package metadata
+
+import (
+	"testing"
+	"time"
+)
+
+func TestClockOfCommands(t *testing.T) {
+	s := openClockSite(t, 3)
+	for name, test := range map[string]struct {
+		own, passed, want time.Duration // from the state's clock
+		unknown           bool
+	}{
+		"alike":                      {own: time.Hour + time.Second, passed: time.Hour, want: time.Hour + time.Second},
+		"ahead of the only other":    {own: 30 * wholeDay, passed: time.Hour, want: time.Hour},
+		"the other has lost its own": {own: time.Hour, passed: -wholeDay, want: time.Hour},
+		"behind the others":          {own: -wholeDay, passed: time.Hour, want: time.Hour},
+		"a jump that none confirms":  {own: 30 * wholeDay, unknown: true},
+	} {
+		s.cfg.Now = func() time.Time { return s.now.Add(test.own) }
+		s.cfg.Passed = func() (time.Time, bool) { return s.now.Add(test.passed), !test.unknown }
+		if got := s.commandTime().Sub(s.now); got != test.want {
+			t.Errorf("%s: %s, want %s", name, got, test.want)
+		}
+	}
+}
+
+func TestClockGoesBack(t *testing.T) {
+	const month = 30 * wholeDay
+	for name, test := range map[string]struct {
+		level                 uint32
+		jump, served, running time.Duration
+		want                  bool
+	}{
+		"a jump is undone":          {4, month, 25 * time.Hour, settledAfter, true},
+		"below the level":           {3, month, time.Minute, settledAfter, true},
+		"right after a boot":        {4, month, time.Minute, time.Minute, false},
+		"on the first day":          {4, 0, time.Hour, settledAfter, true},
+		"the time is probably lost": {4, 0, 25 * time.Hour, time.Hour, false},
+		"but nobody has set it":     {4, 0, 25 * time.Hour, trustedAfter, true},
+	} {
+		s := openClockSite(t, test.level)
+		s.now = s.now.Add(test.jump)
+		s.serve(test.served)
+		s.now = s.now.Add(-month)
+		s.must(s.Checkpoint(t.Context(), 1, []CheckpointReport{{Clock: s.now, Running: test.running}}))
+		if clock, err := s.LocalClock(); err != nil || clock.Equal(s.now) != test.want {
+			t.Errorf("%s: the state's clock says %s at %s: %v", name, clock, s.now, err)
+		}
+	}
+}
