@@ -23,6 +23,8 @@ type commandTx struct {
 	level uint32
 	// now is the current command's time in Unix milliseconds, or that of an earlier command if that was later.
 	now int64
+	// clockBefore is the state's clock before the current command.
+	clockBefore int64
 	// result is the answer to the current command.
 	result *proto.Result
 	// undo lists what the current command has overwritten.
@@ -145,6 +147,9 @@ func (c *commandTx) carryOut(command *proto.Command) (*proto.Result, error) {
 	}
 	if err == nil {
 		err = c.saveUsage()
+	}
+	if err == nil {
+		err = c.noteClockStep()
 	}
 	if refused := (*refusal)(nil); errors.As(err, &refused) {
 		c.dropped, c.collected, c.names = c.dropped[:dropped], c.collected[:collected], c.names[:names]

@@ -38,6 +38,9 @@ type StoreConfig struct {
 	// Passed returns a time that most nodes' clocks have passed, which decides what has expired. While ok is false,
 	// nothing expires. Default: Now.
 	Passed func() (now time.Time, ok bool)
+	// KeepsTime says that the leader calls Checkpoint at least once a minute. A longer time without commands is then an outage,
+	// which counts for no age, and commands are stamped with a time that Passed confirms.
+	KeepsTime bool
 	// WriteTimeout bounds a write with all its retries. Default 20 s, which hides two elections from clients. It
 	// matters only for writes that may be in the log, where giving up costs a client its push; without a leader, the
 	// log itself gives up sooner.
@@ -81,6 +84,7 @@ type Store struct {
 	cfg     StoreConfig
 	pulls   gatheredPulls
 	uses    gatheredUses
+	opened  time.Time
 }
 
 // NewStore returns a Store for m, whose commands log replicates. It starts nothing.
@@ -106,7 +110,7 @@ func NewStore(m *Machine, log Log, cfg StoreConfig) *Store {
 	} {
 		*d.field = cmp.Or(*d.field, d.preset)
 	}
-	return &Store{machine: m, log: log, cfg: cfg}
+	return &Store{machine: m, log: log, cfg: cfg, opened: time.Now()}
 }
 
 // read calls read with a state that has everything acknowledged on any node before the call.
@@ -300,7 +304,10 @@ func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, erro
 	}
 	applied, _ := s.machine.Applied()
 	command.RequestId = id[:]
-	command.TimeUnixMs = s.cfg.Now().UnixMilli()
+	command.TimeUnixMs = s.commandTime().UnixMilli()
+	if command.GetUseJoinToken() != nil { // In doubt, the token has expired.
+		command.TimeUnixMs = max(command.GetTimeUnixMs(), s.cfg.Now().UnixMilli())
+	}
 	command.NotAfterIndex = applied + requestWindow
 	return encodeCommand(command)
 }

@@ -11,6 +11,7 @@ import (
 func (p *parts) openBackups() {
 	p.backups = backup.NewSchedule(backup.ScheduleConfig{
 		BackupConfig: p.cfg.Backup, Data: p.cfg.Data, ReserveBytes: p.cfg.ReserveBytes, ClusterID: p.clusterID, Now: p.now, Log: p.component("backup"),
+		Cutoff: p.store.Cutoff,
 	})
 }
 

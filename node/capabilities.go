@@ -33,6 +33,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		shortageCapability(p.shortages),
 		backupCapability(p.backups, p.operations),
 		retentionCapability,
+		clockCapability(c),
 		listingCapability(c),
 		trendCapability(c),
 		projectCapability(c, gatekeeper, p.operations),

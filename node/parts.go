@@ -193,12 +193,10 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 		CutOff: p.isCutOff, CheckSpace: p.checkLogSpace, FoundsWithInventory: len(p.layerReader) > 0,
 		Logger: p.component("metadata"), BlobGrace: p.cfg.Collect.Grace, UntaggedAge: p.cfg.Collect.UntaggedAge(), ChangeAge: p.cfg.Collect.EventAge(), ExpireInterval: p.cfg.Collect.Interval,
 		HistoryAge: p.cfg.Retention.History, TrailAge: p.cfg.Retention.Trail, Notice: p.cfg.Retention.Notice,
-		AvailableReads: p.cfg.Reads == settings.ReadsAvailable, Now: p.now, Passed: p.peersPassed,
+		AvailableReads: p.cfg.Reads == settings.ReadsAvailable, Now: p.now, Passed: p.passed, KeepsTime: true,
 	})
 	return nil
 }
-
-func (p *parts) peersPassed() (time.Time, bool) { return p.peers.Passed() }
 
 // closeMachine closes the state, unless the disk hangs: the state then continues from its last sync at the next start.
 func (p *parts) closeMachine() error {

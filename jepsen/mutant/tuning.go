@@ -42,6 +42,8 @@ func Tuning() []Patch {
 
 		// Nodes compare their states often: two comparisons are needed to see a difference.
 		set("node/leader.go", "checkpointInterval = 30 * time.Second", "checkpointInterval = 3 * time.Second"),
+		// The state's clock goes back soon after a jump, even if nodes have just been restarted.
+		set("metadata/clock_trust.go", "settledAfter = 2 * time.Minute", "settledAfter = 5 * time.Second"),
 		// Connections between nodes give way to new ones under load.
 		set("node/transport/grpc.go", "connectionAge   = 10 * time.Minute", "connectionAge   = 15 * time.Second"),
 		// History outlasts the grace of blobs, and still ends within the run.

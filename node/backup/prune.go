@@ -94,7 +94,7 @@ func (r *round) sortOut(ctx context.Context) (kept, expired []Listed, err error)
 	if err != nil {
 		return nil, nil, err
 	}
-	kept, old := sortOut(all, r.cfg.BackupConfig, r.now)
+	kept, old := sortOut(all, r.keeping(), r.now)
 	for _, one := range old {
 		switch file, err := r.place.Stat(ctx, one.Metadata); {
 		case ignoreMissing(err) != nil:

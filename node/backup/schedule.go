@@ -42,6 +42,8 @@ type ScheduleConfig struct {
 	ClusterID    func() string
 	Now          func() time.Time
 	Log          zerolog.Logger
+	// Cutoff returns the time since which the cluster has served for an age. With nil, backups age by the calendar.
+	Cutoff func(now time.Time, age time.Duration) time.Time
 }
 
 // Schedule makes a node's backups. The place itself says when one is due, and its lock who makes it. So nodes need not agree
