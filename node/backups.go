@@ -12,6 +12,7 @@ func (p *parts) openBackups() {
 	p.backups = backup.NewSchedule(backup.ScheduleConfig{
 		BackupConfig: p.cfg.Backup, Data: p.cfg.Data, ReserveBytes: p.cfg.ReserveBytes, ClusterID: p.clusterID, Now: p.now, Log: p.component("backup"),
 		StateBytes: p.stateRoom.StateBytes,
+		Cutoff:     p.store.Cutoff,
 	})
 }
 

@@ -35,6 +35,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		stateFileCapability(c, p.compactor),
 		backupCapability(p.backups, p.operations),
 		retentionCapability,
+		clockCapability(c),
 		listingCapability(c),
 		trendCapability(c),
 		projectCapability(c, gatekeeper, p.operations),

@@ -156,7 +156,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	// what they pushed does not exist. So the whole state is verified first, unless that would take long.
 	p.machine, err = metadata.OpenMachine(metadata.MachineConfig{
 		Dir: filepath.Join(dir, datafolder.StateDir), Logger: p.component("metadata"), Fatal: n.die, Published: p.notePublished, Dropped: p.noteDropped,
-		Verify: n.rescuing || statefile.IsSmall(dir),
+		Verify:       n.rescuing || statefile.IsSmall(dir),
 		AfterCommand: n.seams.AfterCommand,
 	})
 	if errors.Is(err, metadata.ErrCorrupt) {
@@ -205,12 +205,10 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 		CutOff: p.isCutOff, CheckSpace: p.checkLogSpace, FoundsWithInventory: len(p.layerReader) > 0, Verified: p.machine.Verified,
 		Logger: p.component("metadata"), BlobGrace: p.cfg.Collect.Grace, UntaggedAge: p.cfg.Collect.UntaggedAge(), ChangeAge: p.cfg.Collect.EventAge(), ExpireInterval: p.cfg.Collect.Interval,
 		HistoryAge: p.cfg.Retention.History, TrailAge: p.cfg.Retention.Trail, Notice: p.cfg.Retention.Notice,
-		AvailableReads: p.cfg.Reads == settings.ReadsAvailable, Now: p.now, Passed: p.peersPassed,
+		AvailableReads: p.cfg.Reads == settings.ReadsAvailable, Now: p.now, Passed: p.passed, KeepsTime: true,
 	})
 	return nil
 }
-
-func (p *parts) peersPassed() (time.Time, bool) { return p.peers.Passed() }
 
 // closeMachine closes the state, unless the disk hangs: the state then continues from its last sync at the next start.
 func (p *parts) closeMachine() error {

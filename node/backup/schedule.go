@@ -44,6 +44,8 @@ type ScheduleConfig struct {
 	Log          zerolog.Logger
 	// StateBytes returns the size of the state, which the default reserve follows. It may be nil.
 	StateBytes func() uint64
+	// Cutoff returns the time since which the cluster has served for an age. With nil, backups age by the calendar.
+	Cutoff func(now time.Time, age time.Duration) time.Time
 }
 
 // Schedule makes a node's backups. The place itself says when one is due, and its lock who makes it. So nodes need not agree
