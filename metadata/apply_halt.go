@@ -57,6 +57,7 @@ func (m *Machine) announceOrUndo(c *commandTx) error {
 		symptom := m.logSymptom(err, "applied records can't be loaded")
 		return fmt.Errorf("%s; start the node again to learn whether this is a bug or damage", symptom)
 	}
+	m.backlogs.fail(errWritesUndone) // A walk may have seen the records, and must not see them go.
 	m.setPending(before)
 	m.names.forget()
 	if err := m.publish(nil); err != nil {

@@ -69,6 +69,7 @@ func TestOutageCountsForNoAge(t *testing.T) {
 			s.now = s.now.Add(200 * wholeDay)
 			dropped := s.expire() // before any command has ended the outage
 			s.serve(time.Second)
+			s.must(s.machine.Compact(t.Context(), nil))
 			raiseTo(t, s.Store, levels[1])
 			s.serve(5 * time.Minute)
 			if dropped += s.expire(); dropped > 0 {

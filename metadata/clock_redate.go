@@ -158,8 +158,10 @@ func (r redater) redateUsage(key string) error {
 }
 
 func (r redater) redateActivity(key string) error {
-	var a proto.Activity
-	return r.correctRecord(bucketActivity, key, &a, &a.PulledUnixMs, &a.PulledByDigestUnixMs, &a.ConfirmedUnixMs, &a.SourcePushedUnixMs)
+	repository, reference := splitRepositoryKey(key)
+	return r.editActivity(repository, reference, func(a *proto.Activity) {
+		r.correct(&a.PulledUnixMs, &a.PulledByDigestUnixMs, &a.ConfirmedUnixMs, &a.SourcePushedUnixMs)
+	})
 }
 
 // redateManifest keeps the order of manifests, by which newest-untagged ranks them. Each second before the correction becomes a

@@ -19,6 +19,8 @@ func TestCorrectedClockKeepsTheOrderOfTags(t *testing.T) {
 	s.now = s.now.Add(30 * wholeDay)
 	s.push("f")
 	s.push("e")
+	s.CountPull("", "app", "e", digestOf("e"))
+	s.must(s.FlushPulls(t.Context()))
 	s.now = s.now.Add(-30 * wholeDay)
 	s.push("d") // The state's clock is still ahead.
 	s.push("c")

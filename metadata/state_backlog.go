@@ -17,6 +17,7 @@ const (
 
 var (
 	errStateReplaced = errors.New("the leader's state has replaced this node's meanwhile: try again")
+	errWritesUndone  = errors.New("a log entry has failed meanwhile: try again")
 	errWalkTooSlow   = errors.New("the state changes faster than its copy is written: check the link and the disk at the receiving end")
 )
 

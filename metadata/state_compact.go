@@ -100,7 +100,7 @@ func (m *Machine) compact(ctx context.Context, checkRoom func() error) error {
 	compacted.checkRoom = nil // It must not run under the lock.
 	return m.replaceDatabase(func() error {
 		last := &proto.StateSlice{}
-		if err := viewPending(m.db, m.pending.Load(), func(v view) error { return w.read(v, last) }); err != nil {
+		if err := w.read(last); err != nil {
 			return err
 		}
 		if err := compacted.add(last); err != nil {

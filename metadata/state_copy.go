@@ -70,7 +70,7 @@ func (c *stateCopy) add(slice *proto.StateSlice) error {
 			return err
 		}
 		if len(slice.GetPosition()) > 0 {
-			return c.complete(slice.GetPosition())
+			return c.complete(slice)
 		}
 		if c.uncommittedBytes < copyCommitBytes {
 			return nil
@@ -136,11 +136,18 @@ func (c *stateCopy) addRecord(v view, record *proto.StateRecord, mayExist bool) 
 }
 
 // complete checks the copy against the position of its original, and makes it durable.
-func (c *stateCopy) complete(sealedPosition []byte) (err error) {
-	if err := writeRecord(c.tx, bucketMachine, []byte(keyPosition), sealedPosition); err != nil {
+func (c *stateCopy) complete(last *proto.StateSlice) (err error) {
+	if err := writeRecord(c.tx, bucketMachine, []byte(keyPosition), last.GetPosition()); err != nil {
 		return err
 	}
-	if c.at, err = (view{tx: c.tx}).position(); err != nil {
+	if err := writeRecord(c.tx, bucketMachine, []byte(keyOutages), last.GetNotedOutages()); err != nil {
+		return err
+	}
+	v := view{tx: c.tx}
+	if _, err := v.outagesIn(bucketMachine); err != nil {
+		return err
+	}
+	if c.at, err = v.position(); err != nil {
 		return err
 	}
 	if err := c.at.checkHash(c.hash); err != nil {

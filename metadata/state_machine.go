@@ -125,10 +125,7 @@ func OpenMachine(cfg MachineConfig) (*Machine, error) {
 	}
 	err = db.Sync() // A process that was killed in a commit may have left it in the page cache.
 	if err == nil && cfg.Verify {
-		whole := &stateCopy{path: path, db: db}
-		err = whole.verify()
-		whole.size.fileBytes = m.fileBytes()
-		m.liveSize.Store(&whole.size)
+		err = m.verifyUnused()
 	}
 	if err == nil {
 		m.everApplied.load(cfg.Dir)
@@ -252,7 +249,9 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 		return 0, err
 	}
 	defer func() { // before the lock is released, so that no commit follows a failed one
-		if err != nil && !isUndone(err) {
+		if isUndone(err) {
+			m.backlogs.fail(errWritesUndone)
+		} else if err != nil {
 			m.fail(err)
 		}
 	}()

@@ -50,7 +50,7 @@ func unpackKey(in *bolt.Bucket, stored []byte) ([]byte, error) {
 	}
 	key, err := packed.UnpackKey(stored)
 	if err != nil {
-		return nil, fmt.Errorf("%w: a key: %w", ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: a key: %w", errDamaged, err)
 	}
 	return key, nil
 }
@@ -62,7 +62,7 @@ func unpackValue(in *bolt.Bucket, stored []byte) ([]byte, error) {
 	}
 	sealed, err := packed.UnpackValue(stored)
 	if err != nil {
-		return nil, fmt.Errorf("%w: a value: %w", ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: a value: %w", errDamaged, err)
 	}
 	return sealed, nil
 }

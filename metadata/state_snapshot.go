@@ -196,6 +196,16 @@ func receiveFile(file io.Writer, header snapshotHeader, state io.Reader) error {
 	return nil
 }
 
+// verifyUnused checks the state while it is being opened. Error: ErrCorrupt.
+func (m *Machine) verifyUnused() error {
+	whole := &stateCopy{path: m.db.Path(), db: m.db, size: liveSize{fileBytes: m.fileBytes()}}
+	if err := whole.verify(); err != nil {
+		return err
+	}
+	m.liveSize.Store(&whole.size)
+	return nil
+}
+
 // verify checks a database that has not come in slices, and that nothing else uses yet. Error: ErrCorrupt.
 func (c *stateCopy) verify() error {
 	readAhead(context.Background(), c.path)

@@ -68,7 +68,7 @@ func (m *Machine) checkAfterFailedRead() {
 
 // explainFailedOpen tells a bug from corruption when the records that stay in memory can't be loaded.
 func (m *Machine) explainFailedOpen(err error) error {
-	if !isSuspect(err) || viewDatabase(m.db, verifyAll) != nil {
+	if !isSuspect(err) || m.verifyUnused() != nil {
 		return err
 	}
 	symptom := m.logSymptom(err, "the state can't be loaded")

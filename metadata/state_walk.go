@@ -82,14 +82,18 @@ func (w *walk) run(ctx context.Context, take func(*proto.StateSlice) error) erro
 // step passes one slice to take.
 func (w *walk) step(take func(*proto.StateSlice) error) error {
 	slice := &proto.StateSlice{}
-	if err := w.machine.view(func(v view) error { return w.read(v, slice) }); err != nil {
+	if err := w.machine.runRead(func() error { return w.read(slice) }); err != nil {
 		return err
 	}
 	return take(slice)
 }
 
-// read fills a slice. Error: ErrCorrupt.
-func (w *walk) read(v view, slice *proto.StateSlice) error {
+// read fills a slice in one transaction. The machine's lock is held. Error: ErrCorrupt.
+func (w *walk) read(slice *proto.StateSlice) error {
+	return viewPending(w.machine.db, w.machine.pending.Load(), func(v view) error { return w.fill(v, slice) })
+}
+
+func (w *walk) fill(v view, slice *proto.StateSlice) error {
 	at, err := v.position()
 	if err != nil {
 		return err
@@ -104,7 +108,11 @@ func (w *walk) read(v view, slice *proto.StateSlice) error {
 		return err
 	}
 	slice.Position = at.sealed()
-	return at.checkHash(w.hash)
+	outages, found, err := v.value(bucketMachine, []byte(keyOutages))
+	if found {
+		slice.NotedOutages = seal(bucketMachine, []byte(keyOutages), outages)
+	}
+	return errors.Join(err, at.checkHash(w.hash))
 }
 
 // readChanged adds what was written behind the walk, up to a log index.

@@ -245,3 +245,17 @@ func TestConfigurationsAreCompressedFromTheirLevelOn(t *testing.T) {
 		}))
 	}
 }
+
+func TestUndoneWritesAreNoDamageToAWalk(t *testing.T) {
+	log := logWithBadEntry(t, NewestLevel)
+	m := openWithBug(t, t.TempDir(), panickingBug)
+	applyEntries(t, m, log[:1], nil)
+	err := m.Compact(t.Context(), func() error {
+		applyEntries(t, m, log, ErrHalted)
+		return nil
+	})
+	if !errors.Is(err, errWritesUndone) {
+		t.Errorf("error is %v", err)
+	}
+	noError(t, m.CheckHalt())
+}

@@ -3999,8 +3999,10 @@ type Import struct {
 	Days []*ImportedDay `protobuf:"bytes,160,rep,name=days,proto3" json:"days,omitempty"`
 	// The sizes of days before this time are not known; 0 says nothing.
 	DaysSinceUnixMs int64 `protobuf:"varint,161,opt,name=days_since_unix_ms,json=daysSinceUnixMs,proto3" json:"days_since_unix_ms,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// From level 4 on.
+	Outages       []*Outage `protobuf:"bytes,6,rep,name=outages,proto3" json:"outages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Import) Reset() {
@@ -4087,6 +4089,13 @@ func (x *Import) GetDaysSinceUnixMs() int64 {
 		return x.DaysSinceUnixMs
 	}
 	return 0
+}
+
+func (x *Import) GetOutages() []*Outage {
+	if x != nil {
+		return x.Outages
+	}
+	return nil
 }
 
 // ImportedRecord has the times of a tag or manifest that the restore has pushed.
@@ -5514,7 +5523,9 @@ type Checkpoint struct {
 	PreviousHash  []byte `protobuf:"bytes,2,opt,name=previous_hash,json=previousHash,proto3" json:"previous_hash,omitempty"`
 	// The time by most members' clocks; 0 if unknown. If the state's clock is far ahead of it, it goes back to it. From
 	// level 2 on.
-	ClockUnixMs   int64 `protobuf:"varint,3,opt,name=clock_unix_ms,json=clockUnixMs,proto3" json:"clock_unix_ms,omitempty"`
+	ClockUnixMs int64 `protobuf:"varint,3,opt,name=clock_unix_ms,json=clockUnixMs,proto3" json:"clock_unix_ms,omitempty"`
+	// What the leader has noted below level 4. From level 4 on.
+	Outages       []*Outage `protobuf:"bytes,4,rep,name=outages,proto3" json:"outages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5568,6 +5579,13 @@ func (x *Checkpoint) GetClockUnixMs() int64 {
 		return x.ClockUnixMs
 	}
 	return 0
+}
+
+func (x *Checkpoint) GetOutages() []*Outage {
+	if x != nil {
+		return x.Outages
+	}
+	return nil
 }
 
 // QuotaExcess says which quota a command would exceed.
@@ -6258,7 +6276,7 @@ var File_command_proto protoreflect.FileDescriptor
 
 const file_command_proto_rawDesc = "" +
 	"\n" +
-	"\rcommand.proto\x12\batoll.v1\x1a\x0eadvisory.proto\x1a\n" +
+	"\rcommand.proto\x12\batoll.v1\x1a\x0eadvisory.proto\x1a\vclock.proto\x1a\n" +
 	"edge.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
 	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xae)\n" +
@@ -6579,7 +6597,7 @@ const file_command_proto_rawDesc = "" +
 	"repository\x12\x10\n" +
 	"\x03tag\x18\x02 \x01(\tR\x03tag\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\rR\x05count\"\x94\x03\n" +
+	"\x05count\x18\x04 \x01(\rR\x05count\"\xc0\x03\n" +
 	"\x06Import\x12*\n" +
 	"\achanges\x18\x01 \x03(\v2\x10.atoll.v1.ChangeR\achanges\x122\n" +
 	"\arecords\x18\x02 \x03(\v2\x18.atoll.v1.ImportedRecordR\arecords\x12-\n" +
@@ -6588,7 +6606,8 @@ const file_command_proto_rawDesc = "" +
 	"\bsettings\x18\x05 \x01(\v2\x12.atoll.v1.SettingsR\bsettings\x12B\n" +
 	"\fdescriptions\x18\x8c\x01 \x03(\v2\x1d.atoll.v1.ImportedDescriptionR\fdescriptions\x12*\n" +
 	"\x04days\x18\xa0\x01 \x03(\v2\x15.atoll.v1.ImportedDayR\x04days\x12,\n" +
-	"\x12days_since_unix_ms\x18\xa1\x01 \x01(\x03R\x0fdaysSinceUnixMs\"\xd9\x01\n" +
+	"\x12days_since_unix_ms\x18\xa1\x01 \x01(\x03R\x0fdaysSinceUnixMs\x12*\n" +
+	"\aoutages\x18\x06 \x03(\v2\x10.atoll.v1.OutageR\aoutages\"\xd9\x01\n" +
 	"\x0eImportedRecord\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -6682,12 +6701,13 @@ const file_command_proto_rawDesc = "" +
 	"\x17sessions_before_unix_ms\x18\a \x01(\x03R\x14sessionsBeforeUnixMs\x123\n" +
 	"\x16history_before_unix_ms\x18\b \x01(\x03R\x13historyBeforeUnixMs\x121\n" +
 	"\x15events_before_unix_ms\x18\t \x01(\x03R\x12eventsBeforeUnixMs\x12.\n" +
-	"\x13days_before_unix_ms\x18\xa0\x01 \x01(\x03R\x10daysBeforeUnixMs\"|\n" +
+	"\x13days_before_unix_ms\x18\xa0\x01 \x01(\x03R\x10daysBeforeUnixMs\"\xa8\x01\n" +
 	"\n" +
 	"Checkpoint\x12%\n" +
 	"\x0eprevious_index\x18\x01 \x01(\x04R\rpreviousIndex\x12#\n" +
 	"\rprevious_hash\x18\x02 \x01(\fR\fpreviousHash\x12\"\n" +
-	"\rclock_unix_ms\x18\x03 \x01(\x03R\vclockUnixMs\"\x8f\x01\n" +
+	"\rclock_unix_ms\x18\x03 \x01(\x03R\vclockUnixMs\x12*\n" +
+	"\aoutages\x18\x04 \x03(\v2\x10.atoll.v1.OutageR\aoutages\"\x8f\x01\n" +
 	"\vQuotaExcess\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x12\n" +
 	"\x04tags\x18\x02 \x01(\bR\x04tags\x12\x14\n" +
@@ -6969,24 +6989,25 @@ var file_command_proto_goTypes = []any{
 	(*Settings)(nil),               // 106: atoll.v1.Settings
 	(*ImportedDescription)(nil),    // 107: atoll.v1.ImportedDescription
 	(*ImportedDay)(nil),            // 108: atoll.v1.ImportedDay
-	(*Activity)(nil),               // 109: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 110: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 111: atoll.v1.Usage
-	(*SigningKey)(nil),             // 112: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 113: atoll.v1.ShardRef
-	(Liveness)(0),                  // 114: atoll.v1.Liveness
-	(*Account)(nil),                // 115: atoll.v1.Account
-	(*AccountUse)(nil),             // 116: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 117: atoll.v1.Policy
-	(*Session)(nil),                // 118: atoll.v1.Session
-	(*LoginRecord)(nil),            // 119: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 120: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 121: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 122: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 123: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 124: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 125: atoll.v1.NewFindings
-	(*WebhookAnswer)(nil),          // 126: atoll.v1.WebhookAnswer
+	(*Outage)(nil),                 // 109: atoll.v1.Outage
+	(*Activity)(nil),               // 110: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 111: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 112: atoll.v1.Usage
+	(*SigningKey)(nil),             // 113: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 114: atoll.v1.ShardRef
+	(Liveness)(0),                  // 115: atoll.v1.Liveness
+	(*Account)(nil),                // 116: atoll.v1.Account
+	(*AccountUse)(nil),             // 117: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 118: atoll.v1.Policy
+	(*Session)(nil),                // 119: atoll.v1.Session
+	(*LoginRecord)(nil),            // 120: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 121: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 122: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 123: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 124: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 125: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 126: atoll.v1.NewFindings
+	(*WebhookAnswer)(nil),          // 127: atoll.v1.WebhookAnswer
 }
 var file_command_proto_depIdxs = []int32{
 	69,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -7099,44 +7120,46 @@ var file_command_proto_depIdxs = []int32{
 	106, // 107: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
 	107, // 108: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
 	108, // 109: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	27,  // 110: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	109, // 111: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	110, // 112: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	111, // 113: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	112, // 114: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	42,  // 115: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	100, // 116: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	113, // 117: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	114, // 118: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	106, // 119: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	106, // 120: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	115, // 121: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	115, // 122: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	115, // 123: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	116, // 124: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	117, // 125: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	118, // 126: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	119, // 127: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	120, // 128: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	121, // 129: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	122, // 130: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	123, // 131: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	124, // 132: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	0,   // 133: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	64,  // 134: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 135: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 136: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	105, // 137: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	125, // 138: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	69,  // 139: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	66,  // 140: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	126, // 141: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	67,  // 142: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	143, // [143:143] is the sub-list for method output_type
-	143, // [143:143] is the sub-list for method input_type
-	143, // [143:143] is the sub-list for extension type_name
-	143, // [143:143] is the sub-list for extension extendee
-	0,   // [0:143] is the sub-list for field type_name
+	109, // 110: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 111: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	110, // 112: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	111, // 113: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	112, // 114: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	113, // 115: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	42,  // 116: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	100, // 117: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	114, // 118: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	115, // 119: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	106, // 120: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	106, // 121: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	116, // 122: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	116, // 123: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	116, // 124: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	117, // 125: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	118, // 126: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	119, // 127: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	120, // 128: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	121, // 129: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	122, // 130: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	123, // 131: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	124, // 132: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	125, // 133: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	109, // 134: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 135: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	64,  // 136: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 137: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 138: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	105, // 139: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	126, // 140: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	69,  // 141: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	66,  // 142: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	127, // 143: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	67,  // 144: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	145, // [145:145] is the sub-list for method output_type
+	145, // [145:145] is the sub-list for method input_type
+	145, // [145:145] is the sub-list for extension type_name
+	145, // [145:145] is the sub-list for extension extendee
+	0,   // [0:145] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7145,6 +7168,7 @@ func file_command_proto_init() {
 		return
 	}
 	file_advisory_proto_init()
+	file_clock_proto_init()
 	file_edge_proto_init()
 	file_gate_proto_init()
 	file_listing_proto_init()

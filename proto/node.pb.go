@@ -128,8 +128,10 @@ type IdentifyResponse struct {
 	// How often this process has met the request's nonce, this time included; 0 from releases before 0.3.0.
 	NonceCount uint32 `protobuf:"varint,5,opt,name=nonce_count,json=nonceCount,proto3" json:"nonce_count,omitempty"`
 	// How long the process has been running, and whether it leads or hears from a leader.
-	RunningMs     int64 `protobuf:"varint,6,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
-	Led           bool  `protobuf:"varint,7,opt,name=led,proto3" json:"led,omitempty"`
+	RunningMs int64 `protobuf:"varint,6,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
+	Led       bool  `protobuf:"varint,7,opt,name=led,proto3" json:"led,omitempty"`
+	// Missing from 0.3.0 and before.
+	Apply         *ApplyReport `protobuf:"bytes,12,opt,name=apply,proto3" json:"apply,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -211,6 +213,13 @@ func (x *IdentifyResponse) GetLed() bool {
 		return x.Led
 	}
 	return false
+}
+
+func (x *IdentifyResponse) GetApply() *ApplyReport {
+	if x != nil {
+		return x.Apply
+	}
+	return nil
 }
 
 type JoinRequest struct {
@@ -441,8 +450,10 @@ type HeartbeatResponse struct {
 	// The cluster address that the answering node has on record for the node that asks.
 	CallerAddress string `protobuf:"bytes,28,opt,name=caller_address,json=callerAddress,proto3" json:"caller_address,omitempty"`
 	// Which members the node does not reach; missing from 0.2.0 and before.
-	Links   *Links `protobuf:"bytes,29,opt,name=links,proto3" json:"links,omitempty"`
-	Padding []byte `protobuf:"bytes,40,opt,name=padding,proto3" json:"padding,omitempty"`
+	Links *Links `protobuf:"bytes,29,opt,name=links,proto3" json:"links,omitempty"`
+	// Missing from 0.3.0 and before.
+	Apply   *ApplyReport `protobuf:"bytes,34,opt,name=apply,proto3" json:"apply,omitempty"`
+	Padding []byte       `protobuf:"bytes,40,opt,name=padding,proto3" json:"padding,omitempty"`
 	// The node's backups on a schedule; missing if it makes none.
 	Backup *BackupReport `protobuf:"bytes,135,opt,name=backup,proto3" json:"backup,omitempty"`
 	// True while the disk with the node's log and state is full, reserve and all.
@@ -682,6 +693,13 @@ func (x *HeartbeatResponse) GetCallerAddress() string {
 func (x *HeartbeatResponse) GetLinks() *Links {
 	if x != nil {
 		return x.Links
+	}
+	return nil
+}
+
+func (x *HeartbeatResponse) GetApply() *ApplyReport {
+	if x != nil {
+		return x.Apply
 	}
 	return nil
 }
@@ -2531,9 +2549,10 @@ var File_node_proto protoreflect.FileDescriptor
 const file_node_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"node.proto\x12\batoll.v1\x1a\rrecords.proto\x1a\x0fstatefile.proto\"'\n" +
+	"node.proto\x12\batoll.v1\x1a\n" +
+	"halt.proto\x1a\rrecords.proto\x1a\x0fstatefile.proto\"'\n" +
 	"\x0fIdentifyRequest\x12\x14\n" +
-	"\x05nonce\x18\x01 \x01(\x06R\x05nonce\"\xe4\x01\n" +
+	"\x05nonce\x18\x01 \x01(\x06R\x05nonce\"\x91\x02\n" +
 	"\x10IdentifyResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
@@ -2546,7 +2565,8 @@ const file_node_proto_rawDesc = "" +
 	"nonceCount\x12\x1d\n" +
 	"\n" +
 	"running_ms\x18\x06 \x01(\x03R\trunningMs\x12\x10\n" +
-	"\x03led\x18\a \x01(\bR\x03led\"\x86\x01\n" +
+	"\x03led\x18\a \x01(\bR\x03led\x12+\n" +
+	"\x05apply\x18\f \x01(\v2\x15.atoll.v1.ApplyReportR\x05apply\"\x86\x01\n" +
 	"\vJoinRequest\x12\"\n" +
 	"\x04node\x18\x01 \x01(\v2\x0e.atoll.v1.NodeR\x04node\x12\x1d\n" +
 	"\n" +
@@ -2559,7 +2579,7 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\x8c\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xb9\n" +
 	"\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
@@ -2594,7 +2614,8 @@ const file_node_proto_rawDesc = "" +
 	"\vrolled_back\x18\x1b \x01(\bR\n" +
 	"rolledBack\x12%\n" +
 	"\x0ecaller_address\x18\x1c \x01(\tR\rcallerAddress\x12%\n" +
-	"\x05links\x18\x1d \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
+	"\x05links\x18\x1d \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12+\n" +
+	"\x05apply\x18\" \x01(\v2\x15.atoll.v1.ApplyReportR\x05apply\x12\x18\n" +
 	"\apadding\x18( \x01(\fR\apadding\x12/\n" +
 	"\x06backup\x18\x87\x01 \x01(\v2\x16.atoll.v1.BackupReportR\x06backup\x12#\n" +
 	"\rlog_disk_full\x18\x88\x01 \x01(\bR\vlogDiskFull\x129\n" +
@@ -2820,57 +2841,60 @@ var file_node_proto_goTypes = []any{
 	nil,                            // 38: atoll.v1.RepairProgress.RunningEntry
 	nil,                            // 39: atoll.v1.RepairProgress.WaitingEntry
 	(*Recovery)(nil),               // 40: atoll.v1.Recovery
-	(*Node)(nil),                   // 41: atoll.v1.Node
-	(*StateFileReport)(nil),        // 42: atoll.v1.StateFileReport
+	(*ApplyReport)(nil),            // 41: atoll.v1.ApplyReport
+	(*Node)(nil),                   // 42: atoll.v1.Node
+	(*StateFileReport)(nil),        // 43: atoll.v1.StateFileReport
 }
 var file_node_proto_depIdxs = []int32{
 	40, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
-	41, // 1: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
-	7,  // 2: atoll.v1.HeartbeatRequest.links:type_name -> atoll.v1.Links
-	23, // 3: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
-	22, // 4: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
-	16, // 5: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
-	15, // 6: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
-	7,  // 7: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
-	14, // 8: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
-	42, // 9: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
-	36, // 10: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
-	37, // 11: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
-	0,  // 12: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
-	19, // 13: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	19, // 14: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	38, // 15: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
-	39, // 16: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
-	32, // 17: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
-	33, // 18: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
-	8,  // 19: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
-	1,  // 20: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
-	3,  // 21: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
-	5,  // 22: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
-	17, // 23: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
-	24, // 24: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
-	26, // 25: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
-	28, // 26: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
-	30, // 27: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
-	9,  // 28: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
-	10, // 29: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
-	12, // 30: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
-	2,  // 31: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
-	4,  // 32: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
-	6,  // 33: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
-	18, // 34: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
-	25, // 35: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
-	27, // 36: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
-	29, // 37: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
-	31, // 38: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
-	9,  // 39: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
-	11, // 40: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
-	13, // 41: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
-	31, // [31:42] is the sub-list for method output_type
-	20, // [20:31] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	41, // 1: atoll.v1.IdentifyResponse.apply:type_name -> atoll.v1.ApplyReport
+	42, // 2: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
+	7,  // 3: atoll.v1.HeartbeatRequest.links:type_name -> atoll.v1.Links
+	23, // 4: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
+	22, // 5: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
+	16, // 6: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
+	15, // 7: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
+	7,  // 8: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
+	41, // 9: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
+	14, // 10: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
+	43, // 11: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
+	36, // 12: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
+	37, // 13: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
+	0,  // 14: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
+	19, // 15: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	19, // 16: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	38, // 17: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
+	39, // 18: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
+	32, // 19: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
+	33, // 20: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
+	8,  // 21: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
+	1,  // 22: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
+	3,  // 23: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
+	5,  // 24: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
+	17, // 25: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
+	24, // 26: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
+	26, // 27: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
+	28, // 28: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
+	30, // 29: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
+	9,  // 30: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
+	10, // 31: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
+	12, // 32: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
+	2,  // 33: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
+	4,  // 34: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
+	6,  // 35: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
+	18, // 36: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
+	25, // 37: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
+	27, // 38: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
+	29, // 39: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
+	31, // 40: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
+	9,  // 41: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
+	11, // 42: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
+	13, // 43: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
+	33, // [33:44] is the sub-list for method output_type
+	22, // [22:33] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -2878,6 +2902,7 @@ func file_node_proto_init() {
 	if File_node_proto != nil {
 		return
 	}
+	file_halt_proto_init()
 	file_records_proto_init()
 	file_statefile_proto_init()
 	type x struct{}

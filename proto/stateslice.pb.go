@@ -31,7 +31,9 @@ type StateSlice struct {
 	// The next records, in the order of buckets and keys.
 	Next []*StateRecord `protobuf:"bytes,3,rep,name=next,proto3" json:"next,omitempty"`
 	// Set if the copy is complete with this slice: the state's log index and hash, with a checksum.
-	Position      []byte `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
+	Position []byte `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
+	// Set with it: the outages that the sender has noted below level 4, with a checksum. They are no part of the hash.
+	NotedOutages  []byte `protobuf:"bytes,5,opt,name=noted_outages,json=notedOutages,proto3" json:"noted_outages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -90,6 +92,13 @@ func (x *StateSlice) GetNext() []*StateRecord {
 func (x *StateSlice) GetPosition() []byte {
 	if x != nil {
 		return x.Position
+	}
+	return nil
+}
+
+func (x *StateSlice) GetNotedOutages() []byte {
+	if x != nil {
+		return x.NotedOutages
 	}
 	return nil
 }
@@ -160,13 +169,14 @@ var File_stateslice_proto protoreflect.FileDescriptor
 
 const file_stateslice_proto_rawDesc = "" +
 	"\n" +
-	"\x10stateslice.proto\x12\batoll.v1\"\x9a\x01\n" +
+	"\x10stateslice.proto\x12\batoll.v1\"\xbf\x01\n" +
 	"\n" +
 	"StateSlice\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12/\n" +
 	"\achanged\x18\x02 \x03(\v2\x15.atoll.v1.StateRecordR\achanged\x12)\n" +
 	"\x04next\x18\x03 \x03(\v2\x15.atoll.v1.StateRecordR\x04next\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\fR\bposition\"O\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\x12#\n" +
+	"\rnoted_outages\x18\x05 \x01(\fR\fnotedOutages\"O\n" +
 	"\vStateRecord\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x16\n" +

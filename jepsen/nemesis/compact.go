@@ -2,7 +2,6 @@ package nemesis
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -66,8 +65,8 @@ func (t *fault) compactThrough(ctx context.Context, n *cluster.Node) {
 	}
 }
 
-// hasStateCopy reports whether there is a second file beside a node's state.
+// hasStateCopy reports whether there is an unfinished copy beside a node's state.
 func hasStateCopy(n *cluster.Node) bool {
-	files, _ := os.ReadDir(filepath.Join(n.Folders[0], filepath.Dir(statePath)))
-	return len(files) > 1
+	copies, _ := filepath.Glob(filepath.Join(n.Folders[0], statePath) + ".new*")
+	return len(copies) > 0
 }
