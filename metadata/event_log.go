@@ -14,7 +14,7 @@ import (
 const (
 	// changesLevel is the level from which changes are recorded.
 	changesLevel = 2
-	// maxChanges bounds how many changes are on record, since a state of more than 15 GiB syncs every transaction.
+	// maxChanges bounds how many changes are on record, and with that their share of the state.
 	maxChanges = 1_000_000
 	// changeDrops bounds how many old changes go for each new one. It is more than one, so that a record over its limit
 	// shrinks.

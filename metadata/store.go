@@ -318,7 +318,7 @@ func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, erro
 	applied, _ := s.machine.Applied()
 	command.RequestId = id[:]
 	command.TimeUnixMs = s.commandTime().UnixMilli()
-	if command.GetUseJoinToken() != nil { // In doubt, the token has expired.
+	if command.GetRedeemJoinToken() != nil { // In doubt, the token has expired.
 		command.TimeUnixMs = max(command.GetTimeUnixMs(), s.cfg.Now().UnixMilli())
 	}
 	command.NotAfterIndex = applied + requestWindow
