@@ -181,3 +181,27 @@ func TestPendingMakesNoDifference(t *testing.T) {
 	}
 	h.checkSame(t, direct)
 }
+
+func TestScanBackCrossesEmptiedPages(t *testing.T) {
+	db := openMachine(t, t.TempDir()).db
+	key := func(n int) []byte { return fmt.Appendf(nil, "%04d", n) }
+	noError(t, db.Update(func(tx *bolt.Tx) error {
+		for n := range 1000 {
+			noError(t, writeRecord(tx, bucketTags, key(n), seal(bucketTags, key(n), nil)))
+		}
+		return nil
+	}))
+	var found []string
+	noError(t, db.Update(func(tx *bolt.Tx) error {
+		for n := 2; n < 999; n++ {
+			noError(t, writeRecord(tx, bucketTags, key(n), nil))
+		}
+		return view{tx: tx}.scanBack(bucketTags, nil, key(500), func(key, _ []byte) error {
+			found = append(found, string(key))
+			return nil
+		})
+	}))
+	if !slices.Equal(found, []string{"0001", "0000"}) {
+		t.Errorf("found %q", found)
+	}
+}

@@ -193,7 +193,10 @@ func (v view) scanBack(b bucket, prefix, end []byte, visit func(rest, value []by
 	at, _ := findPending(records, end)
 	in := v.tx.Bucket([]byte(b))
 	c := cursor{stored: in.Cursor(), pending: records, at: at - 1, step: -1}
-	if behind, _ := c.stored.Seek(packKey(in, end)); behind == nil {
+	if v.tx.Writable() {
+		c.first, _ = c.stored.First()
+	}
+	if c.storedKey, _ = c.stored.Seek(packKey(in, end)); c.storedKey == nil {
 		c.moveTo(c.stored.Last())
 	} else {
 		c.advance()
@@ -206,6 +209,8 @@ type cursor struct {
 	// key and sealed are the next of stored; key is nil at its end.
 	stored      *bolt.Cursor
 	key, sealed []byte
+	// storedKey is key as the bucket has it. first is the bucket's first such key, if the cursor goes backwards in a write transaction.
+	storedKey, first []byte
 	// at is the next of pending.
 	pending []*pendingRecord
 	at      int
@@ -219,6 +224,7 @@ type cursor struct {
 // moveTo makes a stored record the next one.
 func (c *cursor) moveTo(key, value []byte) {
 	in := c.stored.Bucket()
+	c.storedKey = key
 	c.size.count(in, key, value)
 	if c.key, c.err = unpackKey(in, key); c.err == nil {
 		c.sealed, c.err = unpackValue(in, value)
@@ -229,9 +235,15 @@ func (c *cursor) moveTo(key, value []byte) {
 func (c *cursor) advance() {
 	if c.step > 0 {
 		c.moveTo(c.stored.Next())
-	} else {
-		c.moveTo(c.stored.Prev())
+		return
 	}
+	// Deletions leave empty pages until the commit, and Prev reports each as the end. Where pages begin differs between nodes.
+	hasEarlier := c.first != nil && !bytes.Equal(c.storedKey, c.first)
+	key, value := c.stored.Prev()
+	for key == nil && hasEarlier {
+		key, value = c.stored.Prev()
+	}
+	c.moveTo(key, value)
 }
 
 // next returns the next record, or a nil key at the end and after an error.
