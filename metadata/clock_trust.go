@@ -18,6 +18,8 @@ const (
 	settledAfter = 2 * time.Minute
 	// trustedAfter replaces it if the nodes' clocks are more likely to be behind than the state's is to be ahead.
 	trustedAfter = 24 * time.Hour
+	// rebootTime is by how much an outage may be longer than the jump that came with it.
+	rebootTime = time.Hour
 	// smallSetback is for how much served time it does little harm if records are redated by mistake.
 	smallSetback = 24 * time.Hour
 )
@@ -96,7 +98,10 @@ func (s *Store) isLikelyCorrection(v view, most time.Time) (bool, error) {
 	}
 	undoesJump := slices.ContainsFunc(outages, func(o *proto.Outage) bool {
 		length := o.GetUntilUnixMs() - o.GetFromUnixMs()
-		return o.GetFromUnixMs() <= most.UnixMilli() && length >= setback-ClockTolerance.Milliseconds()
+		isLongEnough := length >= setback-ClockTolerance.Milliseconds()
+		// Any long outage of the past is long enough. The clocks must also return into it, or by about its length.
+		fits := most.UnixMilli() < o.GetUntilUnixMs() || length <= setback+rebootTime.Milliseconds()
+		return o.GetFromUnixMs() <= most.UnixMilli() && isLongEnough && fits
 	})
 	if undoesJump || s.Level() < outagesLevel {
 		return undoesJump, nil

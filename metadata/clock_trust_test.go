@@ -49,3 +49,15 @@ func TestClockGoesBack(t *testing.T) {
 		}
 	}
 }
+
+func TestOldOutageExcusesNoLostTime(t *testing.T) {
+	s := openClockSite(t, outagesLevel)
+	s.now = s.now.Add(45 * wholeDay)
+	s.serve(26 * time.Hour)
+	right := s.now
+	s.now = s.now.Add(-25 * time.Hour)
+	s.serve(time.Second)
+	if clock, err := s.LocalClock(); err != nil || clock.Before(right) {
+		t.Errorf("the state's clock went back from %s to %s: %v", right, clock, err)
+	}
+}
