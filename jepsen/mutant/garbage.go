@@ -21,7 +21,7 @@ func brokenGarbage() []Mutant {
 		Name:   "collect-no-grace",
 		Breaks: "blobs that no manifest refers to go at the next collection",
 		Patches: []Patch{{File: "metadata/gc_expire.go",
-			Old: "min(now.Add(-ages.Grace).UnixMilli(), s.heldFrom())", New: "min(now.UnixMilli(), s.heldFrom())"}},
+			Old: "min(outages.Cutoff(now, ages.Grace).UnixMilli(), s.heldFrom())", New: "min(now.UnixMilli(), s.heldFrom())"}},
 		Workloads: []string{"collect", "images"},
 		Nemesis:   "none",
 		Catches:   "refused: the manifest of an image whose layers were pushed or found a moment before; lost, for blobs without a manifest",

@@ -89,6 +89,23 @@ func (i *Inventory) Search(ctx context.Context, query Query, asked api.Page, loo
 	return Page{counts, next}, nil
 }
 
+// Unreached returns how many images an incomplete search has at most left out. Error: metadata.ErrUnavailable.
+func (i *Inventory) Unreached(ctx context.Context, query Query, counted Counts) (int, error) {
+	repositories, err := i.Repositories(ctx, query)
+	if err != nil {
+		return 0, err
+	}
+	manifests := 0
+	for _, repository := range repositories {
+		usage, err := i.store.LocalUsage(repository)
+		if err != nil {
+			return 0, err
+		}
+		manifests += int(usage.GetImages())
+	}
+	return max(1, manifests-counted.Examined-counted.Waiting-counted.NotExamined), nil
+}
+
 func joinNext(place string, c Counts) string {
 	return place + "!" + fmt.Sprintf(countsForm, c.Examined, c.Waiting, c.NotExamined, c.Partly, c.Found, c.Incomplete)
 }

@@ -103,6 +103,9 @@ func TestAPageReadsOnlyItsShare(t *testing.T) {
 			t.Errorf("a page has looked into %d images", len(page))
 		}
 	}
+	if left, err := i.Unreached(t.Context(), Query{Prefix: "pulled"}, Counts{Examined: 10}); err != nil || left != 500 {
+		t.Errorf("%d images are not reached: %v", left, err)
+	}
 	first, err := i.Find(t.Context(), packages.Search{Name: "kelp", Limit: 1})
 	if err != nil || !first.Coverage.Incomplete || first.Next == "" {
 		t.Errorf("the first page does not say that it is incomplete: %+v, %v", first, err)
