@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -32,6 +33,35 @@ func (r *Replica) awaitLagging() {
 			return
 		}
 	}
+}
+
+// holdLogFor keeps the log's front while a node catches up after a snapshot. The log may have grown far beyond its bound during the
+// transfer, and cutting it now would call for the next one. The hold ends if the node stops gaining on this one.
+func (r *Replica) holdLogFor(server raft.Server, term uint64) {
+	r.storage.logs.held.Add(1)
+	go func() { // ends with the term or the replica at the latest
+		defer r.storage.logs.held.Add(-1)
+		least, gained := uint64(math.MaxUint64), time.Now()
+		for least > r.cfg.TrailingLogs && r.leads(term) && time.Since(gained) < stallTimeouts*r.cfg.NetworkTimeout {
+			select {
+			case <-time.After(laggingInterval):
+			case <-r.life.over:
+				return
+			}
+			if lag := r.lagOf(server); lag < least {
+				least, gained = lag, time.Now()
+			}
+		}
+	}()
+}
+
+// lagOf returns how many entries of this node's log another node lacks; all if it does not answer.
+func (r *Replica) lagOf(server raft.Server) uint64 {
+	last := r.raft.LastIndex()
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	defer cancel()
+	stats := r.askStats(ctx, []raft.Server{server})[server.ID]
+	return last - min(last, stats.GetLastLogIndex())
 }
 
 func (r *Replica) hasLagging() bool {

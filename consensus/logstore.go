@@ -54,7 +54,8 @@ func (d *disk) write(what string, f func() error) {
 // replicated.
 type logStore struct {
 	disk *disk
-	// held counts the snapshots being sent to other nodes. Meanwhile the log is not truncated: a node that has just installed a
+	// held counts the snapshots being sent to other nodes, and the nodes that catch up after one.
+	// Meanwhile the log is not truncated: a node that has just installed a
 	// snapshot needs the entries after it.
 	held atomic.Int32
 	// record is the snapshot record, nil if there is none.

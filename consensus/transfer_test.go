@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
@@ -83,5 +85,25 @@ func TestTransfers(t *testing.T) {
 				t.Errorf("%d attempts, want %d", attempts.Load(), test.wantAttempts)
 			}
 		})
+	}
+}
+
+func TestLogIsHeldOnlyWhileANodeGains(t *testing.T) { nettest.Run(t, testLogIsHeldOnlyWhileANodeGains) }
+
+func testLogIsHeldOnlyWhileANodeGains(t *testing.T) {
+	c := form(t, 3, eager)
+	leader, stuck := c.leader(), c.followers()[0]
+	c.leaveBehind(stuck.id)
+	needed := leader.raft.LastIndex()
+	leader.holdLogFor(raft.Server{ID: raft.ServerID(stuck.id), Address: raft.ServerAddress(stuck.address)}, leader.raft.CurrentTerm())
+	began := time.Now()
+	waittest.For(t, time.Minute, "the log is cut", func() bool {
+		c.insist(leader, "add y")
+		time.Sleep(100 * time.Millisecond)
+		first, _ := leader.storage.logs.FirstIndex()
+		return first > needed
+	})
+	if held := time.Since(began); held < stallTimeouts*leader.cfg.NetworkTimeout {
+		t.Errorf("the log was held for only %s", held)
 	}
 }

@@ -172,6 +172,7 @@ func (t transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, 
 		t.guard.replica.failedInstalls.Store(id, nil)
 	} else {
 		t.guard.replica.failedInstalls.Delete(id)
+		t.guard.replica.holdLogFor(raft.Server{ID: id, Address: target}, args.Term)
 	}
 	return err
 }
