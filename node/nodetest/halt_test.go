@@ -211,7 +211,11 @@ func testRecoveryRefusesAnEntry(t *testing.T) {
 		_, err := recovery.Recover(anyStep)
 		return err
 	}
-	if err := recoverWith("1" + entry); !strings.Contains(fmt.Sprint(err), "--refuse "+entry) {
+	if err := recoverWith("1" + entry); !strings.Contains(fmt.Sprint(err), "its log ends at") {
+		t.Fatalf("error is %v", err)
+	}
+	otherTerm := strings.Replace(entry, ":", ":1", 1)
+	if err := recoverWith(otherTerm); !strings.Contains(fmt.Sprint(err), "--refuse "+entry) {
 		t.Fatalf("error is %v", err)
 	}
 	if err := recoverWith(entry); err != nil {

@@ -8,13 +8,27 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
+// ErrHalted means that a bug keeps a recovery from applying a log entry. The error says what to do.
+var ErrHalted = metadata.ErrHalted
+
 // AllowRefusal lets Recover refuse a log entry, named as INDEX:TERM:CHECKSUM, if a bug keeps it from applying that entry.
 func (r *Recovery) AllowRefusal(name string) error {
 	entry, err := metadata.ParseEntry(name)
-	if err == nil {
-		r.refusable = append(r.refusable, entry)
+	if err := errors.Join(err, r.fault); err != nil {
+		return err
 	}
-	return err
+	status, err := r.offline.Status()
+	if err != nil {
+		return err
+	}
+	report := r.machine.ApplyReport()
+	isAhead := entry.GetIndex() > report.GetAppliedIndex() && entry.GetIndex() <= status.LastIndex
+	if !isAhead && !metadata.HasEntry(report.GetRefused(), entry) {
+		return fmt.Errorf("log entry %s can't be refused here, since this node has applied log index %d and its log ends at %d: "+
+			"check the name and the data folder", name, report.GetAppliedIndex(), status.LastIndex)
+	}
+	r.refusable = append(r.refusable, entry)
+	return nil
 }
 
 // recoverLog recovers log and state, and begins again after each entry that it refuses.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/config"
-	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
+	recoveries "github.com/atollregistry/atoll/node/recovery"
 )
 
 // NewRecoverCommand returns the command 'atoll recover'.
@@ -37,6 +37,9 @@ Stop all nodes first. Then, with the settings of 'atoll serve':
 A node that starts without --rejoin is refused by the new cluster.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if rejoin && len(refuse) > 0 {
+				return errors.New("--rejoin applies no log entries, so leave --refuse out")
+			}
 			cfg, err := config.Load(cmd.Flags(), os.Environ())
 			if err != nil {
 				return err
@@ -58,7 +61,6 @@ A node that starts without --rejoin is refused by the new cluster.`,
 	cmd.Flags().BoolVar(&rejoin, "rejoin", false, "bring this node and its shards into the cluster that was recovered on another node")
 	cmd.Flags().BoolVar(&yes, "yes", false, "make the change instead of only describing it")
 	cmd.Flags().StringSliceVar(&refuse, "refuse", nil, "refuse these log entries, each INDEX:TERM:CHECKSUM, if a bug keeps the recovery from applying them")
-	cmd.MarkFlagsMutuallyExclusive("rejoin", "refuse")
 	return cmd
 }
 
@@ -90,7 +92,7 @@ func recoverNode(ctx context.Context, w io.Writer, recovery *node.Recovery, rejo
 		return nil
 	}
 	id, err := recovery.Recover(done)
-	if errors.Is(err, metadata.ErrHalted) {
+	if errors.Is(err, recoveries.ErrHalted) {
 		return fmt.Errorf("recover: %w", err)
 	}
 	if err != nil {
