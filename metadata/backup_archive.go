@@ -41,11 +41,11 @@ func OpenArchive(dir string, snapshot io.Reader) (*Archive, error) {
 
 // ReceiveArchive is OpenArchive for the output of Machine.SendState. It calls checkRoom before it writes each few MiB.
 func ReceiveArchive(dir string, state io.Reader, checkRoom func() error) (*Archive, error) {
-	machine, err := OpenMachine(MachineConfig{Dir: dir, Logger: zerolog.Nop()})
+	machine, err := OpenMachine(MachineConfig{Dir: dir, Logger: zerolog.Nop(), CheckRoom: checkRoom})
 	if err != nil {
 		return nil, err
 	}
-	received, err := machine.receiveState(state, checkRoom)
+	received, err := machine.ReceiveState(state)
 	if err == nil {
 		err = received.Install()
 		received.Discard()

@@ -37,6 +37,8 @@ type MachineConfig struct {
 	Dropped func([]DroppedExtent)
 	// Verify makes OpenMachine read and check the whole state, which takes time in proportion to its size.
 	Verify bool
+	// CheckRoom is called before ReceiveState writes each few MiB, which gives up with its error. It may be nil.
+	CheckRoom func() error
 	// AfterCommand lets tests add a bug to commands: it runs in their transaction, and may fail or panic. It may be nil.
 	AfterCommand func(*proto.Command) error
 }

@@ -35,15 +35,11 @@ func (m *Machine) SendState(ctx context.Context, to io.Writer) error {
 
 // ReceiveState builds a database from the output of SendState, beside the current one, and verifies it.
 func (m *Machine) ReceiveState(from io.Reader) (consensus.ReceivedState, error) {
-	return m.receiveState(from, nil)
-}
-
-func (m *Machine) receiveState(from io.Reader, checkRoom func() error) (consensus.ReceivedState, error) {
 	received, err := newStateCopy(m.cfg.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("receive state: %w", err)
 	}
-	received.checkRoom = checkRoom
+	received.checkRoom = m.cfg.CheckRoom
 	if err := readSlices(bufio.NewReader(from), received.add); err != nil {
 		received.Discard()
 		return nil, fmt.Errorf("receive state: %w", err)

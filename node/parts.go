@@ -157,6 +157,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	p.machine, err = metadata.OpenMachine(metadata.MachineConfig{
 		Dir: filepath.Join(dir, datafolder.StateDir), Logger: p.component("metadata"), Fatal: n.die, Published: p.notePublished, Dropped: p.noteDropped,
 		Verify:       n.rescuing || statefile.IsSmall(dir),
+		CheckRoom:    func() error { return p.stateRoom.CheckTransfer() },
 		AfterCommand: n.seams.AfterCommand,
 	})
 	if errors.Is(err, metadata.ErrCorrupt) {

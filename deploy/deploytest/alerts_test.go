@@ -36,6 +36,7 @@ import (
 	"github.com/atollregistry/atoll/node/edge"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // These tests make one cause after the other. Each step names all alerts that fire, so it also shows that those before have ended.
@@ -395,6 +396,27 @@ func TestAlertOfAStateWithoutRoom(t *testing.T) {
 	p := watch(t, nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Data = []string{filepath.Join(disk, "data")} }))
 	_ = os.WriteFile(filepath.Join(disk, "other"), make([]byte, 96<<20), 0o600) // It takes what is left.
 	p.expect("another program fills the disk", "AtollStateLacksRoom", "AtollSpaceLow", "AtollNodeFull", "AtollNodeProblem")
+}
+
+func TestAlertOfAHalt(t *testing.T) {
+	runsNodes(t)
+	needPromtool(t)
+	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity = capacity })
+	m := c.Members[0]
+	m.Stop()
+	m.Options = append(m.Options, node.WithSeams(node.Seams{AfterCommand: func(command *proto.Command) error {
+		if command.GetPutManifest() != nil {
+			panic("a bug")
+		}
+		return nil
+	}}))
+	m.Start()
+	m.WaitReady()
+	p := watch(t, c)
+	if _, err := c.PushImage("app", "v1", nil, m); err == nil {
+		t.Fatal("the push was acknowledged")
+	}
+	p.expect("a push meets a bug", "AtollHalted")
 }
 
 func TestAlertOfAnUnfinishedRestore(t *testing.T) {

@@ -142,7 +142,7 @@ func TestPausedUntilChangesAreDropped(t *testing.T) {
 // expireEvents takes all events out of the feed.
 func (f *fixture) expireEvents() {
 	later := metadata.NewStore(f.log.Machine, f.log, metadata.StoreConfig{
-		Passed: func() (time.Time, bool) { return time.Now().AddDate(0, 0, 8), true }, ExpireInterval: time.Millisecond,
+		Now: func() time.Time { return time.Now().AddDate(0, 0, 8) }, ExpireInterval: time.Millisecond,
 	})
 	defer loop.Start(f.t.Context(), func(ctx context.Context) { _ = later.Run(ctx) })()
 	f.eventually("the feed is empty", func() bool {

@@ -60,6 +60,12 @@ func stateFileOf(report *atoll.StateFileReport) *StateFile {
 // noteStateFiles adds notes about the states of the nodes that answer.
 func (s *Status) noteStateFiles() {
 	note := func(format string, args ...any) { s.Notes = append(s.Notes, fmt.Sprintf(format, args...)) }
+	var largest uint64 // A node that waits for the state does not know its size.
+	for _, n := range s.Nodes {
+		if n.StateFile != nil && !n.isAway() {
+			largest = max(largest, n.StateFile.Bytes)
+		}
+	}
 	for _, n := range s.Nodes {
 		file := n.StateFile
 		if file == nil || n.isAway() {
@@ -69,9 +75,9 @@ func (s *Status) noteStateFiles() {
 			note("node %s is checking its state after a start: until that has passed, it deletes no shards, collects no garbage "+
 				"and applies no retention", n.ID)
 		}
-		if file.FreeBytes < file.NeededBytes {
+		if needed := file.NeededBytes + largest - file.Bytes; file.FreeBytes < needed {
 			note("node %s needs up to %s to compact or receive the state, and has %s free: free space in its first data folder, "+
-				"and raise reserve-bytes if it is set", n.ID, policy.FormatBytes(file.NeededBytes), policy.FormatBytes(file.FreeBytes))
+				"and raise reserve-bytes if it is set", n.ID, policy.FormatBytes(needed), policy.FormatBytes(file.FreeBytes))
 		}
 		if file.Compacting {
 			note("node %s is compacting its state", n.ID)

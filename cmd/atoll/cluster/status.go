@@ -144,7 +144,7 @@ func printStatus(w io.Writer, s *node.Status) error {
 	}
 	for _, n := range s.Nodes {
 		if n.ID == s.Node && n.StateFile != nil {
-			line("state", fmt.Sprintf("%s on %s, which needs %s free for a copy and has %s", input.FormatBytes(n.StateFile.Bytes), n.ID,
+			line("state", fmt.Sprintf("%s on %s, which needs %s free for a copy and a margin, and has %s", input.FormatBytes(n.StateFile.Bytes), n.ID,
 				input.FormatBytes(n.StateFile.NeededBytes), input.FormatBytes(n.StateFile.FreeBytes)))
 		}
 	}

@@ -22,6 +22,7 @@ var pageWords = []struct {
 	{regexp.MustCompile(`use 'atoll remove' for a node`), "remove a node"},
 	{regexp.MustCompile(`run 'atoll verify'`), "verify all images on the page Tasks"},
 	{regexp.MustCompile(`run 'atoll gc( --skip-grace)?'`), "collect the garbage"},
+	{regexp.MustCompile(`'atoll gc --compact' tries`), "the button Compact now tries"},
 	{regexp.MustCompile(`run 'atoll delete --forever'`), "delete them for good"},
 	{regexp.MustCompile(`check 'atoll retention plan', then run 'atoll retention resume'`), "check the page Retention, and resume it there"},
 	{regexp.MustCompile(`'atoll usage' shows`), "the page Usage shows"},

@@ -79,6 +79,14 @@ func (r *Room) checkCopy() error {
 	return nil
 }
 
+// CheckTransfer fails if a state that arrives must not grow any more. A node is of no use without it, so it leaves only the least margin.
+func (r *Room) CheckTransfer() error {
+	if free, _, err := r.Space(r.Dir); err == nil && free < minMarginBytes {
+		return fmt.Errorf("the disk of %s has no room for the leader's state: free space there; 'atoll status' says how much", r.Dir)
+	}
+	return nil
+}
+
 // bytesBeside adds up the other files in a file's folder, as far as they can be read.
 func bytesBeside(path string) (bytes uint64) {
 	entries, _ := os.ReadDir(filepath.Dir(path))

@@ -167,3 +167,11 @@ func TestLogFitsTheReserve(t *testing.T) {
 		}
 	}
 }
+
+func TestTransferLeavesTheLeastMargin(t *testing.T) {
+	for free, fits := range map[uint64]bool{minMarginBytes - 1: false, minMarginBytes: true} {
+		if err := newCompactor(t, free, nil).Room.CheckTransfer(); (err == nil) != fits {
+			t.Errorf("%d bytes are free: %v", free, err)
+		}
+	}
+}
