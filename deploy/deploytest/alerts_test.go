@@ -416,7 +416,7 @@ func TestAlertOfAHalt(t *testing.T) {
 	if _, err := c.PushImage("app", "v1", nil, m); err == nil {
 		t.Fatal("the push was acknowledged")
 	}
-	p.expect("a push meets a bug", "AtollHalted")
+	p.expect("a push meets a bug", "AtollHalted", "AtollNoQuorum")
 }
 
 func TestAlertOfAnUnfinishedRestore(t *testing.T) {
