@@ -368,6 +368,13 @@ func TestServerDropsAbandonedShards(t *testing.T) {
 				t.Errorf("beyond the bound of writers: got %v, want ErrBusy", err)
 			}
 			abandon(call, cancel)
+			disktest.WaitFor(t, "room for another writer", func() bool { // That comes only after the file has gone.
+				writer, err := s.disk.Create(shard.Header)
+				if err == nil {
+					writer.Abort()
+				}
+				return err == nil
+			})
 			disktest.WaitFor(t, "the shard to go", func() bool {
 				shards, unfinished := disktest.Files(t, s.disk.Dir())
 				return len(shards)+len(unfinished) == 0
