@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 func startTest(t *testing.T, script string) *process {
@@ -25,6 +27,7 @@ func startTest(t *testing.T, script string) *process {
 
 // A process is asked to end, is known by what it has started, and tells why it ended.
 func TestProcess(t *testing.T) {
+	needtest.Programs(t, "sleep")
 	p := startTest(t, "sleep 600 & echo ready; wait")
 	if err := p.failure(); err != nil {
 		t.Errorf("it runs, and: %v", err)
