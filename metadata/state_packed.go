@@ -44,11 +44,11 @@ func packValue(in *bolt.Bucket, sealed []byte) []byte {
 }
 
 // unpackKey undoes packKey. Error: ErrCorrupt.
-func unpackKey(in *bolt.Bucket, stored []byte) ([]byte, error) {
+func unpackKey(u *packed.Unpacker, in *bolt.Bucket, stored []byte) ([]byte, error) {
 	if !isPacked(in) {
 		return stored, nil
 	}
-	key, err := packed.UnpackKey(stored)
+	key, err := u.Key(stored)
 	if err != nil {
 		return nil, fmt.Errorf("%w: a key: %w", errDamaged, err)
 	}
@@ -56,11 +56,11 @@ func unpackKey(in *bolt.Bucket, stored []byte) ([]byte, error) {
 }
 
 // unpackValue undoes packValue. Nil stays nil. Error: ErrCorrupt.
-func unpackValue(in *bolt.Bucket, stored []byte) ([]byte, error) {
+func unpackValue(u *packed.Unpacker, in *bolt.Bucket, stored []byte) ([]byte, error) {
 	if stored == nil || !isPacked(in) {
 		return stored, nil
 	}
-	sealed, err := packed.UnpackValue(stored)
+	sealed, err := u.Value(stored)
 	if err != nil {
 		return nil, fmt.Errorf("%w: a value: %w", errDamaged, err)
 	}

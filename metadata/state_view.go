@@ -9,6 +9,8 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/metadata/internal/packed"
 )
 
 // view reads one consistent state and verifies the checksum of every value. Slices are valid until the transaction
@@ -67,7 +69,7 @@ func (v view) value(b bucket, key []byte) (value []byte, found bool, err error) 
 func (v view) stored(b bucket, key []byte) ([]byte, error) {
 	if v.finders == nil {
 		in := v.tx.Bucket([]byte(b))
-		return unpackValue(in, in.Get(packKey(in, key)))
+		return unpackValue(new(packed.Unpacker), in, in.Get(packKey(in, key)))
 	}
 	finder := v.finders[b]
 	if finder == nil {
@@ -81,7 +83,7 @@ func (v view) stored(b bucket, key []byte) ([]byte, error) {
 		return nil, nil
 	}
 	v.size.count(in, found, value)
-	return unpackValue(in, value)
+	return unpackValue(new(packed.Unpacker), in, value)
 }
 
 // has reports whether there is a record under key.
@@ -215,8 +217,9 @@ type cursor struct {
 	pending []*pendingRecord
 	at      int
 	// step is 1 for forwards, and -1 for backwards.
-	step int
-	size *liveSize
+	step     int
+	unpacker packed.Unpacker
+	size     *liveSize
 	// err is set at a stored record that can't be unpacked.
 	err error
 }
@@ -226,8 +229,8 @@ func (c *cursor) moveTo(key, value []byte) {
 	in := c.stored.Bucket()
 	c.storedKey = key
 	c.size.count(in, key, value)
-	if c.key, c.err = unpackKey(in, key); c.err == nil {
-		c.sealed, c.err = unpackValue(in, value)
+	if c.key, c.err = unpackKey(&c.unpacker, in, key); c.err == nil {
+		c.sealed, c.err = unpackValue(&c.unpacker, in, value)
 	}
 }
 

@@ -83,12 +83,15 @@ func completed(begin []byte, next, filler byte) []byte {
 }
 
 // UnpackKey undoes Key. The result may be stored itself.
-func UnpackKey(stored []byte) ([]byte, error) {
+func UnpackKey(stored []byte) ([]byte, error) { return new(Unpacker).Key(stored) }
+
+// Key is UnpackKey.
+func (u *Unpacker) Key(stored []byte) ([]byte, error) {
 	before, rest, found := bytes.Cut(stored, []byte(digestPrefix))
 	if !found {
 		return stored, nil
 	}
-	out := make([]byte, 0, len(stored)+len(rest))
+	out := u.allocate(len(stored) + len(rest))
 	for found {
 		if len(rest) <= digestBytes {
 			return nil, ErrMalformed
@@ -107,4 +110,24 @@ func UnpackKey(stored []byte) ([]byte, error) {
 		before, rest, found = bytes.Cut(after, []byte(digestPrefix))
 	}
 	return append(out, before...), nil
+}
+
+// maxBlockBytes bounds what an Unpacker allocates in advance.
+const maxBlockBytes = 32 << 10
+
+// Unpacker unpacks the records of a scan into growing blocks, instead of allocating for each. It never reuses memory.
+type Unpacker struct {
+	free []byte
+	used int
+}
+
+// allocate returns an empty slice with that capacity.
+func (u *Unpacker) allocate(size int) []byte {
+	if len(u.free) < size {
+		u.free = make([]byte, max(size, min(u.used, maxBlockBytes)))
+	}
+	out := u.free[:0:size]
+	u.free = u.free[size:]
+	u.used += size
+	return out
 }

@@ -61,18 +61,21 @@ func decompressesTo(compressed, want []byte) bool {
 }
 
 // UnpackValue undoes Value. The result may be a part of stored.
-func UnpackValue(stored []byte) ([]byte, error) {
+func UnpackValue(stored []byte) ([]byte, error) { return new(Unpacker).Value(stored) }
+
+// Value is UnpackValue.
+func (u *Unpacker) Value(stored []byte) ([]byte, error) {
 	if len(stored) == 0 || stored[0] > formCompressed {
 		return nil, ErrMalformed
 	}
 	if stored[0] == formPlain {
-		return UnpackKey(stored[1:])
+		return u.Key(stored[1:])
 	}
 	short, err := decompress(stored[1:])
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	return UnpackKey(short)
+	return u.Key(short)
 }
 
 func decompress(compressed []byte) ([]byte, error) {
