@@ -4,7 +4,10 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
@@ -21,6 +24,8 @@ const (
 	maxWaiting = 1000
 	// leadTimeout bounds the leader's work on one manifest.
 	leadTimeout = time.Minute
+	// repositoriesAtOnce is in how many repositories new pushes are judged at a time. Each admission waits for a commit, as pushes do.
+	repositoriesAtOnce = 8
 	// page is how many changes or manifests are read at a time.
 	page = 500
 )
@@ -69,14 +74,16 @@ func (k *Keeper) warn(ctx context.Context, err error) {
 	}
 }
 
-// worker judges one manifest after the other.
+// worker judges the manifests of each repository one after the other.
 type worker struct {
 	*Keeper
-	// yields makes it leave at least half of the time to pushes and pulls.
-	yields bool
+	// yields makes it take one repository at a time, and leave at least half of the time to pushes and pulls.
+	yields  bool
+	retried time.Time
+
+	mu sync.Mutex // guards waiting during tryAll
 	// waiting has the manifests whose evidence is on its way. A worker without that map remembers none.
 	waiting map[subject]bool
-	retried time.Time
 }
 
 // retry judges the manifests that wait, if it is time for that.
@@ -84,9 +91,7 @@ func (w *worker) retry(ctx context.Context) {
 	if time.Since(w.retried) < retryInterval {
 		return
 	}
-	for _, s := range slices.Collect(maps.Keys(w.waiting)) {
-		w.try(ctx, s)
-	}
+	w.tryAll(ctx, slices.Collect(maps.Keys(w.waiting)))
 	w.retried = time.Now()
 }
 
@@ -105,16 +110,16 @@ func (w *worker) follow(ctx context.Context, place, end metadata.ChangePlace) er
 			return err
 		}
 		changes = slices.DeleteFunc(changes, func(c metadata.RecordedChange) bool { return end.Before(c.Place) })
-		tried := map[subject]bool{}
+		var subjects []subject
 		for _, change := range slices.Backward(changes) { // An index is pushed after its parts.
 			for _, digest := range w.concerned(ctx, change.Change) {
 				s := subject{repository: change.GetRepository(), from: change.GetRepository(), digest: digest, fetch: fetchSignatures}
-				if digest != "" && !tried[s] {
-					tried[s] = true
-					w.try(ctx, s)
+				if digest != "" && !slices.Contains(subjects, s) {
+					subjects = append(subjects, s)
 				}
 			}
 		}
+		w.tryAll(ctx, subjects)
 		place, more = to, left
 	}
 	return nil
@@ -134,6 +139,28 @@ func (w *worker) concerned(ctx context.Context, change *proto.Change) []string {
 	return nil
 }
 
+// tryAll judges manifests, and keeps their order within each repository.
+func (w *worker) tryAll(ctx context.Context, subjects []subject) {
+	byRepository := map[string][]subject{}
+	for _, s := range subjects {
+		byRepository[s.repository] = append(byRepository[s.repository], s)
+	}
+	var group errgroup.Group
+	group.SetLimit(repositoriesAtOnce)
+	if w.yields {
+		group.SetLimit(1)
+	}
+	for _, queue := range byRepository {
+		group.Go(func() error {
+			for _, s := range queue {
+				w.try(ctx, s)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // try logs its errors.
+}
+
 // try judges a manifest, and remembers it if the verdict is not final.
 func (w *worker) try(ctx context.Context, s subject) {
 	began := time.Now()
@@ -143,12 +170,18 @@ func (w *worker) try(ctx context.Context, s subject) {
 	if err != nil && !isGone(err) && ctx.Err() == nil {
 		w.Log.Warn().Err(err).Str("repository", s.repository).Str("digest", s.digest).Msg("cannot judge a manifest, a pull or the next sweep will")
 	}
-	s.fetch = fetchNothing
-	delete(w.waiting, s)
-	if err == nil && verdict.Waiting() && w.waiting != nil && len(w.waiting) < maxWaiting {
-		w.waiting[s] = true
-	}
+	w.setWaiting(s, err == nil && verdict.Waiting())
 	if w.yields {
 		_ = loop.Sleep(ctx, time.Since(began)) // The caller notices the end.
+	}
+}
+
+func (w *worker) setWaiting(s subject, waits bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s.fetch = fetchNothing
+	delete(w.waiting, s)
+	if waits && w.waiting != nil && len(w.waiting) < maxWaiting {
+		w.waiting[s] = true
 	}
 }

@@ -45,3 +45,15 @@ func TestLeaderAdmitsWithoutAPull(t *testing.T) {
 		})
 	}
 }
+
+func TestLeaderJudgesRepositoriesSideBySide(t *testing.T) {
+	run(t, "a slow verdict", requireClean, func(f *fixture) {
+		defer loop.Start(f.Context(), f.keeper.Lead)()
+		time.Sleep(time.Minute + time.Second)
+		f.set(f.Image("prod/before", "slow"), facts{delay: leadTimeout / 2})
+		quick := f.Image(app, "quick")
+		f.set(f.Image("prod/after", "slow"), facts{delay: leadTimeout / 2})
+		time.Sleep(time.Second)
+		f.expectAdmitted(quick, true)
+	})
+}
