@@ -98,6 +98,10 @@ func (s *stage) awaitRest(ctx context.Context) error {
 	for _, one := range s.servers {
 		processes = append(processes, one.processes()...)
 	}
+	return awaitRestOf(ctx, processes)
+}
+
+func awaitRestOf(ctx context.Context, processes []*process) error {
 	for busy := true; busy; {
 		shares, err := coreShares(ctx, processes, restInterval)
 		if err != nil {

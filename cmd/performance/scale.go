@@ -20,7 +20,7 @@ type scaleStep struct {
 }
 
 var (
-	referenceStep = scaleStep{name: "reference", what: "fill one node of --reference, and weigh its state", take: (*scaleRun).weighReference, fills: true}
+	referenceStep = scaleStep{name: "reference", what: "fill a cluster of --reference, and weigh its state", take: (*scaleRun).weighReference, fills: true}
 	fillStep      = scaleStep{name: "fill", what: "push images up to the size", take: (*scaleRun).fill, fills: true}
 	settleStep    = scaleStep{name: "settle", what: "wait until all layers are read", take: (*scaleRun).settle}
 	bytesStep     = scaleStep{name: "bytes", what: "weigh the state as it has grown", take: (*scaleRun).weighGrown}
@@ -77,7 +77,7 @@ func runScale(ctx context.Context, args []string, out io.Writer) (err error) {
 	if err := checkDisk(r.folder); err != nil {
 		return err
 	}
-	if r.site, err = r.newSite(ctx, "cluster", o.program, 3, &r.journal.Cluster); err != nil {
+	if r.site, err = r.newSite(ctx, "cluster", o.program, &r.journal.Cluster); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.site.stop()) }()

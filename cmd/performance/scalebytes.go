@@ -26,7 +26,7 @@ const (
 func (n *node) stateFile() string { return filepath.Join(n.data, "state", "state.db") }
 
 func (r *scaleRun) weighReference(ctx context.Context) error {
-	s, err := r.newSite(ctx, "reference", r.options.reference, 1, &r.journal.Reference)
+	s, err := r.newSite(ctx, "reference", r.options.reference, &r.journal.Reference)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (r *scaleRun) weighReference(ctx context.Context) error {
 	if s.mark.Images < r.size { // Pushes that had to be repeated don't spoil the figure.
 		return failure
 	}
-	r.say("The reference has one node, and nothing waits until it has read its layers or admitted its images. That favours it.")
+	r.say("Nothing waits until the reference has read its layers or admitted its images. That favours it.")
 	_, err = r.weigh(s, s.nodes[0], referenceBytes)
 	return errors.Join(failure, err)
 }

@@ -64,7 +64,7 @@ func (s *site) admitAtNewLeader(ctx context.Context) (took time.Duration, err er
 	others := slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n == former })
 	var leader *node
 	err = poll(ctx, timingInterval, "another node leads", func() (_ bool, err error) {
-		leader, err = nodeWithMetric(ctx, others, "atoll_leader 1")
+		leader, err = s.leaderAmong(ctx, others)
 		return leader != nil, err
 	})
 	if err != nil {
@@ -76,6 +76,25 @@ func (s *site) admitAtNewLeader(ctx context.Context) (took time.Duration, err er
 	}
 	err = s.awaitAdmission(ctx, leader, image)
 	return time.Since(began), err
+}
+
+// leaderAmong returns the one of some nodes that leads, or nil. Metrics would wait for counts, and so tell it late.
+func (s *site) leaderAmong(ctx context.Context, nodes []*node) (*node, error) {
+	var status struct {
+		Nodes []struct {
+			ID     string
+			Leader bool
+		}
+	}
+	if err := s.client.getJSON(ctx, nodes[0].url+"/api/v1/status?quick=true", &status); err != nil {
+		return nil, err
+	}
+	for _, member := range status.Nodes {
+		if i := slices.IndexFunc(nodes, func(n *node) bool { return n.name == member.ID }); i >= 0 && member.Leader {
+			return nodes[i], nil
+		}
+	}
+	return nil, nil
 }
 
 // bootWhenEnded is for a node that was told to stop, and that a second signal would cut short.
@@ -107,6 +126,9 @@ func (s *site) awaitAdmission(ctx context.Context, n *node, image seeded.Image) 
 }
 
 func (r *scaleRun) timeSearches(ctx context.Context) error {
+	if err := r.site.awaitRest(ctx); err != nil {
+		return err
+	}
 	return errors.Join(
 		r.timeSearch(ctx, "a package of all images", "package?package="+seeded.CommonPackage),
 		r.timeSearch(ctx, "a package of one repository", "package?package="+seeded.NewRepository(0).Package()),
@@ -123,7 +145,7 @@ func (r *scaleRun) timeSearch(ctx context.Context, what, query string) error {
 	}
 	found := 0
 	err := r.timeTurns(ctx, "page of find for "+what, searchPages, func(ctx context.Context) (time.Duration, error) {
-		address := r.site.nodes[0].url + "/api/v1/find/" + query + "&limit=100&after=" + url.QueryEscape(page.Next)
+		address := r.site.nodes[0].url + "/api/v1/find/" + query + "&partial=true&limit=100&after=" + url.QueryEscape(page.Next)
 		page.Next = ""
 		began := time.Now()
 		err := r.site.client.getJSON(ctx, address, &page)
@@ -140,8 +162,16 @@ func (r *scaleRun) timeSearch(ctx context.Context, what, query string) error {
 	return nil
 }
 
+// awaitRest waits for the end of the work that follows a start or a fill.
+func (s *site) awaitRest(ctx context.Context) error {
+	if err := s.awaitVerified(ctx); err != nil {
+		return err
+	}
+	return awaitRestOf(ctx, s.processes())
+}
+
 func (r *scaleRun) watchIdle(ctx context.Context) error {
-	if err := r.site.awaitVerified(ctx); err != nil {
+	if err := r.site.awaitRest(ctx); err != nil {
 		return err
 	}
 	shares, err := coreShares(ctx, r.site.processes(), r.options.duration)

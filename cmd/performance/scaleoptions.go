@@ -52,7 +52,7 @@ func parseScaleOptions(args []string) (*scaleOptions, error) {
 	flags.IntVar(&o.rate, "rate", 10, "pushes a second while latencies are measured, each with four pulls")
 	flags.IntVar(&o.turns, "turns", 3, "number of starts and changes of leader, and the most checks and backups")
 	flags.DurationVar(&o.duration, "duration", 30*time.Second, "time for idle and usual; checks and backups are repeated until they have taken as long")
-	flags.DurationVar(&o.timeout, "timeout", 10*time.Minute, "time after which a step fails, and the next begins")
+	flags.DurationVar(&o.timeout, "timeout", time.Hour, "time after which a step fails, and the next begins")
 	flags.DurationVar(&o.fillTimeout, "fill-timeout", 12*time.Hour, "the same for fill and reference; later steps measure the images that are there")
 	flags.IntVar(&o.firstPort, "first-port", defaultFirstPort, "lowest port on loopback that nodes may use")
 	if err := flags.Parse(args); err != nil {

@@ -14,7 +14,7 @@ const usualPhase = "as usual"
 // timePhase repeats a turn until the load has run for --duration, but at most so many times, and records the latencies.
 func (r *scaleRun) timePhase(ctx context.Context, phase string, turns int, turn func(*steadyLoad) error) error {
 	load := &steadyLoad{site: r.site, rate: r.options.rate}
-	err := r.site.awaitVerified(ctx)
+	err := r.site.awaitRest(ctx)
 	taken := 0
 	for ; err == nil && taken < turns && load.took < r.options.duration; taken++ {
 		err = turn(load)

@@ -15,6 +15,7 @@ import (
 )
 
 const (
+	siteNodes = 3
 	// timingInterval is the time between two looks at something whose time is measured, and watchInterval at anything else.
 	timingInterval = 20 * time.Millisecond
 	watchInterval  = 250 * time.Millisecond
@@ -28,7 +29,7 @@ type site struct {
 }
 
 // newSite starts nothing.
-func (r *scaleRun) newSite(ctx context.Context, name, program string, nodes int, mark *fillMark) (_ *site, err error) {
+func (r *scaleRun) newSite(ctx context.Context, name, program string, mark *fillMark) (_ *site, err error) {
 	given := setup{name: atoll, program: program, folder: filepath.Join(r.folder, name)}
 	if err := os.MkdirAll(given.folder, 0o700); err != nil {
 		return nil, err
@@ -37,7 +38,7 @@ func (r *scaleRun) newSite(ctx context.Context, name, program string, nodes int,
 		return nil, err
 	}
 	given.password = r.journal.Password
-	if given.hosts, err = r.ports.hosts(nodes); err != nil {
+	if given.hosts, err = r.ports.hosts(siteNodes); err != nil {
 		return nil, err
 	}
 	c, err := newCluster(ctx, given)
@@ -135,26 +136,20 @@ func (s *site) restartCold(ctx context.Context) (time.Duration, error) {
 
 // isVerified reports whether no node is still checking its state after a start.
 func (s *site) isVerified(ctx context.Context) (bool, error) {
-	checking, err := nodeWithMetric(ctx, s.nodes, "atoll_state_verified 0")
-	return checking == nil, err
+	for _, n := range s.nodes {
+		page, err := ask(ctx, n.operations+"/metrics")
+		if err != nil {
+			return false, fmt.Errorf("read the metrics of %s: %w", n.name, err)
+		}
+		if strings.Contains(string(page), "\natoll_state_verified 0\n") {
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 func (s *site) awaitVerified(ctx context.Context) error {
 	return poll(ctx, watchInterval, "all states are checked", func() (bool, error) { return s.isVerified(ctx) })
-}
-
-// nodeWithMetric returns the first node whose metrics have a line, or nil.
-func nodeWithMetric(ctx context.Context, nodes []*node, line string) (*node, error) {
-	for _, n := range nodes {
-		page, err := ask(ctx, n.operations+"/metrics")
-		if err != nil {
-			return nil, fmt.Errorf("read the metrics of %s: %w", n.name, err)
-		}
-		if strings.Contains(string(page), "\n"+line+"\n") {
-			return n, nil
-		}
-	}
-	return nil, nil
 }
 
 // poll returns when a condition holds or fails.
