@@ -59,7 +59,9 @@ func (p *Pages) findVulnerability(r *http.Request, shown *findView) error {
 		return nil
 	}
 	in := vulnerabilities.FindVulnerabilityInput{
-		ID: shown.Vulnerability, Page: api.Page{Limit: matchesPerPage, After: r.URL.Query().Get("after")},
+		ID:      shown.Vulnerability,
+		Partial: true,
+		Page:    api.Page{Limit: matchesPerPage, After: r.URL.Query().Get("after")},
 	}
 	affected, err := fetch(p, r, vulnerabilities.FindVulnerability, in)
 	shown.Affected = affected

@@ -40,6 +40,11 @@ func Run[In, Out any](cmd *cobra.Command, op api.Op[In, Out], in In) (*Out, erro
 	return Do(cmd.Context(), Data(cmd), op, in)
 }
 
+// RunLong is Run without a timeout, for work that grows with the registry.
+func RunLong[In, Out any](cmd *cobra.Command, op api.Op[In, Out], in In) (*Out, error) {
+	return sendUnbounded[Out](cmd.Context(), Data(cmd), op.Request(in))
+}
+
 // AskWith is Run for a function of the operator's client, which also reaches nodes of the first release.
 func AskWith[In, Out any](cmd *cobra.Command, ask func(ctx context.Context, where string, in In) (Out, error), in In) (Out, error) {
 	return Ask(Data(cmd), func(where string) (Out, error) { return ask(cmd.Context(), where, in) })
@@ -62,6 +67,10 @@ func Do[In, Out any](ctx context.Context, data string, op api.Op[In, Out], in In
 func send[T any](ctx context.Context, data string, request api.Request) (*T, error) {
 	ctx, cancel := context.WithTimeout(ctx, socket.WorkTimeout)
 	defer cancel()
+	return sendUnbounded[T](ctx, data, request)
+}
+
+func sendUnbounded[T any](ctx context.Context, data string, request api.Request) (*T, error) {
 	answer, err := Ask(data, func(where string) (*T, error) {
 		answer := new(T)
 		return answer, request.Send(ctx, remote.Sender(where), answer)

@@ -83,7 +83,7 @@ func collectDue(cmd *cobra.Command, dryRun bool) (collected, error) {
 
 // collectNow collects without grace, and says what that has freed.
 func collectNow(cmd *cobra.Command, query operator.CollectNowInput) (collected, error) {
-	freed, err := cli.Run(cmd, operator.CollectNowOp, query)
+	freed, err := cli.RunLong(cmd, operator.CollectNowOp, query)
 	if err != nil {
 		return collected{}, err
 	}

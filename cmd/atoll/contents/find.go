@@ -1,7 +1,6 @@
 package contents
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -42,7 +41,7 @@ The last line says how many images were not examined. They may have it, too.`,
 			if vulnerability != "" {
 				return findVulnerability(cmd, vulnerability, limit)
 			}
-			found, err := findPackage(cmd.Context(), cli.Data(cmd), wanted, limit)
+			found, err := findPackage(cmd, wanted, limit)
 			if err != nil {
 				return err
 			}
@@ -55,16 +54,19 @@ The last line says how many images were not examined. They may have it, too.`,
 	return cli.ForCluster(cmd)
 }
 
+// acceptsPartial is false for JSON that may end before the last page: scripts take its numbers for those of all images.
+func acceptsPartial(cmd *cobra.Command, limit int) bool { return limit == 0 || !cli.WantsJSON(cmd) }
+
 // findPackage gathers pages until there are enough images.
-func findPackage(ctx context.Context, data, wanted string, limit int) (*packages.Matches, error) {
+func findPackage(cmd *cobra.Command, wanted string, limit int) (*packages.Matches, error) {
 	all := &packages.Matches{Items: []packages.Match{}}
 	for {
 		size := maxMatchesPage
 		if limit > 0 {
 			size = min(size, limit-len(all.Items))
 		}
-		in := packages.FindPackageInput{Package: wanted, Page: api.Page{Limit: size, After: all.Next}}
-		page, err := cli.Do(ctx, data, packages.FindPackage, in)
+		in := packages.FindPackageInput{Package: wanted, Partial: acceptsPartial(cmd, limit), Page: api.Page{Limit: size, After: all.Next}}
+		page, err := cli.RunLong(cmd, packages.FindPackage, in)
 		if err != nil {
 			return nil, err
 		}

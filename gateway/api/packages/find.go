@@ -20,6 +20,8 @@ type Search struct {
 	// After is Matches.Next of the page before, and Limit at least 1.
 	After string
 	Limit int
+	// Partial accepts a Coverage that is incomplete.
+	Partial bool
 }
 
 // Matches is one page of the images that have a package.
@@ -41,6 +43,7 @@ type Match struct {
 type FindPackageInput struct {
 	api.Page
 	Package string `query:"package" required:"true" maxLength:"512" doc:"NAME or NAME@VERSION. The version may be a beginning, like 3.0." example:"openssl@3.0.1"`
+	Partial bool   `query:"partial" doc:"Count only the images that the search has come to. Otherwise the first page reads all images."`
 }
 
 func (r *routes) find(ctx context.Context, in *FindPackageInput) (*Matches, error) {
@@ -48,7 +51,7 @@ func (r *routes) find(ctx context.Context, in *FindPackageInput) (*Matches, erro
 	if name == "" {
 		return nil, api.Invalid("name a package, like openssl or openssl@3.0.1")
 	}
-	return r.source.Find(ctx, Search{Name: name, Version: version, May: r.api.RepositoryFilter(ctx), After: in.After, Limit: in.Limit})
+	return r.source.Find(ctx, Search{Name: name, Version: version, May: r.api.RepositoryFilter(ctx), After: in.After, Limit: in.Limit, Partial: in.Partial})
 }
 
 // splitPackage splits NAME@VERSION. Names of npm may begin with "@".

@@ -51,7 +51,7 @@ type Coverage struct {
 	Waiting     int `json:"waiting" doc:"Images that have not been examined or compared yet."`
 	NotExamined int `json:"not_examined" doc:"Images with a layer that can't be examined."`
 
-	Incomplete bool      `json:"incomplete,omitempty" doc:"The search has not come to all manifests, and counts the others as waiting. The last page has the exact numbers."`
+	Incomplete bool      `json:"incomplete,omitempty" doc:"The numbers leave out images that the search has not come to. The last page counts all."`
 	Counted    time.Time `json:"counted,omitzero" doc:"When the oldest part of the totals was counted. Absent if all were counted for this answer."`
 }
 

@@ -43,6 +43,7 @@ type FindVulnerabilityInput struct {
 	api.Page
 	ID      string `query:"id" required:"true" minLength:"1" maxLength:"512" doc:"A CVE, or the id of an advisory." example:"CVE-2024-3094"`
 	Project string `query:"project" maxLength:"255" doc:"Only images of this project."`
+	Partial bool   `query:"partial" doc:"Count only the images that the search has come to. Otherwise the first page reads all images."`
 }
 
 // GetVulnerabilityTotalsInput is the input of GetVulnerabilityTotals.

@@ -47,14 +47,14 @@ func (c Coverage) String() string {
 		text += fmt.Sprintf(", %d of them only in part", c.Partly)
 	}
 	text += "."
-	if c.Waiting > 0 && !c.Incomplete {
+	if c.Waiting > 0 {
 		text += " " + count(c.Waiting, "image is", "images are") + " still waiting."
 	}
 	if c.NotExamined > 0 {
 		text += " " + count(c.NotExamined, "image has", "images have") + " layers that were not examined."
 	}
 	if c.Incomplete {
-		text += " Up to " + count(c.Waiting, "further image was", "further images were") + " not searched yet."
+		text += " Further images were not searched yet."
 	}
 	if !c.Counted.IsZero() {
 		text += " Some were last counted at " + c.Counted.Format("2006-01-02 15:04 MST") + "."

@@ -77,7 +77,9 @@ func (r routes) inProject(ctx context.Context, project string) inventory.Query {
 }
 
 func (r routes) find(ctx context.Context, in *vulnerabilities.FindVulnerabilityInput) (*vulnerabilities.Search, error) {
-	return r.search(ctx, r.inProject(ctx, in.Project), strings.TrimSpace(in.ID), in.Page)
+	query := r.inProject(ctx, in.Project)
+	query.Partial = in.Partial
+	return r.search(ctx, query, strings.TrimSpace(in.ID), in.Page)
 }
 
 func (r routes) sum(ctx context.Context, in *vulnerabilities.GetVulnerabilityTotalsInput) (*vulnerabilities.Totals, error) {

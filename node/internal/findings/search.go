@@ -39,13 +39,6 @@ func (f *Finder) search(ctx context.Context, query inventory.Query, id string, a
 	if err != nil {
 		return nil, err
 	}
-	if page.Incomplete { // Clients of 0.3.0 know only by this that the total may be too low.
-		unreached, err := f.Inventory.Unreached(ctx, query, page.Counts)
-		if err != nil {
-			return nil, err
-		}
-		page.Waiting += unreached
-	}
 	return &vulnerabilities.Search{Items: s.items, Next: page.Next, Total: page.Found, Coverage: s.coverage(page.Counts)}, nil
 }
 

@@ -32,7 +32,8 @@ func (i *Inventory) Find(ctx context.Context, search packages.Search) (*packages
 		}
 		return nil
 	}
-	page, err := i.Search(ctx, Query{May: search.May, wished: w.keys()}, api.Page{After: search.After, Limit: search.Limit}, look)
+	query := Query{May: search.May, Partial: search.Partial, wished: w.keys()}
+	page, err := i.Search(ctx, query, api.Page{After: search.After, Limit: search.Limit}, look)
 	if err != nil {
 		return nil, err
 	}

@@ -21,6 +21,8 @@ type Query struct {
 	May func(repository string) bool
 	// Prefix is what the names of repositories begin with, like "team/".
 	Prefix string
+	// Partial lets each page of a search count only the images that it has come to.
+	Partial bool
 
 	// wished are the keys of the package that is looked for, if any.
 	wished []filterKey

@@ -16,7 +16,7 @@ const (
 	// pageBatch is how many images are looked into between two looks at the clock.
 	pageBatch = 32
 	// countsForm is how Counts follow the place in Page.Next. Release 0.3.0 takes them for the end of a digest, which does no harm.
-	countsForm = "%d.%d.%d.%d.%d.%t"
+	countsForm = "%d.%d.%d.%d.%d.%t.%t"
 )
 
 // Counts count the images that a search has looked into. Each page hands them on to the next, so that none has to read all images.
@@ -26,6 +26,9 @@ type Counts struct {
 	Partly, Found int
 	// Incomplete says that the images of some pages are not counted.
 	Incomplete bool
+
+	// final says that the first page has counted the images of all pages.
+	final bool
 }
 
 // Add counts an image by its state.
@@ -50,10 +53,10 @@ type Page struct {
 	Next string
 }
 
-// Search looks into images, those that were pulled last first, until a page is full or has cost enough. Errors: packages.ErrPlace,
-// metadata.ErrUnavailable, and those of look.
+// Search looks into images, those that were pulled last first, until a page is full or has cost enough. Unless the query is partial,
+// the first page goes on to count all others. Errors: packages.ErrPlace, metadata.ErrUnavailable, and those of look.
 func (i *Inventory) Search(ctx context.Context, query Query, asked api.Page, look Look) (Page, error) {
-	place, counts, err := splitNext(asked.After)
+	place, earlier, err := splitNext(asked.After)
 	if err != nil {
 		return Page{}, err
 	}
@@ -61,6 +64,7 @@ func (i *Inventory) Search(ctx context.Context, query Query, asked api.Page, loo
 	if err != nil {
 		return Page{}, err
 	}
+	counts := earlier
 	step := func(limit int, onPage bool) error {
 		images, err := w.take(ctx, limit)
 		if err != nil {
@@ -69,45 +73,37 @@ func (i *Inventory) Search(ctx context.Context, query Query, asked api.Page, loo
 		return look(ctx, images, &counts, onPage)
 	}
 	began, full := time.Now(), counts.Found+asked.Limit
-	for w.goesOn() && counts.Found < full && time.Since(began) < pageTime {
+	countsAll := !query.Partial && asked.After == ""
+	goesOn := func() bool { return !w.ended() && (countsAll || w.goesOn() && time.Since(began) < pageTime) }
+	for goesOn() && counts.Found < full {
 		if err := step(min(pageBatch, full-counts.Found), true); err != nil {
 			return Page{}, err
 		}
 	}
-	next, found := joinNext(w.place, counts), counts.Found
-	for w.sorted && w.goesOn() && time.Since(began) < pageTime { // The others have been read anyway.
+	place, handedOn := w.place, counts
+	for (countsAll || w.sorted) && goesOn() { // A sorted walk has read the others anyway.
 		if err := step(pageBatch, false); err != nil {
 			return Page{}, err
 		}
 	}
+	isLast := w.ended() && counts.Found == handedOn.Found
 	switch {
+	case earlier.final:
+		counts, handedOn = earlier, earlier
+	case countsAll && !w.sorted:
+		handedOn = counts
+		handedOn.final = true
 	case !w.ended():
 		counts.Incomplete = true
-	case counts.Found == found:
-		next = ""
 	}
-	return Page{counts, next}, nil
-}
-
-// Unreached returns how many images an incomplete search has at most left out. Error: metadata.ErrUnavailable.
-func (i *Inventory) Unreached(ctx context.Context, query Query, counted Counts) (int, error) {
-	repositories, err := i.Repositories(ctx, query)
-	if err != nil {
-		return 0, err
+	if isLast {
+		return Page{Counts: counts}, nil
 	}
-	manifests := 0
-	for _, repository := range repositories {
-		usage, err := i.store.LocalUsage(repository)
-		if err != nil {
-			return 0, err
-		}
-		manifests += int(usage.GetImages())
-	}
-	return max(1, manifests-counted.Examined-counted.Waiting-counted.NotExamined), nil
+	return Page{counts, joinNext(place, handedOn)}, nil
 }
 
 func joinNext(place string, c Counts) string {
-	return place + "!" + fmt.Sprintf(countsForm, c.Examined, c.Waiting, c.NotExamined, c.Partly, c.Found, c.Incomplete)
+	return place + "!" + fmt.Sprintf(countsForm, c.Examined, c.Waiting, c.NotExamined, c.Partly, c.Found, c.Incomplete, c.final)
 }
 
 func splitNext(next string) (place string, c Counts, _ error) {
@@ -115,7 +111,7 @@ func splitNext(next string) (place string, c Counts, _ error) {
 	if !hasCounts {
 		return place, Counts{Incomplete: place != ""}, nil
 	}
-	if _, err := fmt.Sscanf(counted, countsForm, &c.Examined, &c.Waiting, &c.NotExamined, &c.Partly, &c.Found, &c.Incomplete); err != nil {
+	if _, err := fmt.Sscanf(counted, countsForm, &c.Examined, &c.Waiting, &c.NotExamined, &c.Partly, &c.Found, &c.Incomplete, &c.final); err != nil {
 		return "", c, packages.ErrPlace
 	}
 	return place, c, nil

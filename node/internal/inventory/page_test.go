@@ -18,9 +18,9 @@ import (
 )
 
 // allPages returns the images that each page has shown, and the last page. With found, every image has what is looked for.
-func allPages(t *testing.T, i *Inventory, limit int, found bool) (pages [][]Image, last Page) {
+func allPages(t *testing.T, i *Inventory, limit int, found, partial bool) (pages [][]Image, last Page) {
 	t.Helper()
-	query := Query{May: func(repository string) bool { return repository != "hidden" }}
+	query := Query{Partial: partial, May: func(repository string) bool { return repository != "hidden" }}
 	for more := true; more; more = last.Next != "" {
 		var shown []Image
 		page, err := i.Search(t.Context(), query, api.Page{After: last.Next, Limit: limit}, func(_ context.Context, images []Image, counts *Counts, onPage bool) error {
@@ -35,6 +35,9 @@ func allPages(t *testing.T, i *Inventory, limit int, found bool) (pages [][]Imag
 		})
 		if err != nil || strings.Contains(page.Next, "hidden") || found && len(shown) > limit {
 			t.Fatalf("a page of %d images: %+v, %v", len(shown), page, err)
+		}
+		if !partial && (page.Incomplete || len(pages) > 0 && page.Found != last.Found) {
+			t.Errorf("a page does not count all images: %+v after %+v", page, last)
 		}
 		pages, last = append(pages, shown), page
 	}
@@ -75,8 +78,10 @@ func TestBothOrdersHaveEachImageOnce(t *testing.T) {
 		i := New(r.Store, nil)
 		for _, i.maxWalked = range []int{1, maxWalked} {
 			for _, limit := range []int{1, 2, 100} {
-				pages, last := allPages(t, i, limit, true)
-				expectEachOnce(t, pages, last, 14)
+				for _, partial := range []bool{false, true} {
+					pages, last := allPages(t, i, limit, true, partial)
+					expectEachOnce(t, pages, last, 14)
+				}
 			}
 		}
 	})
@@ -96,17 +101,18 @@ func TestAPageReadsOnlyItsShare(t *testing.T) {
 	r.Must(r.Store.FlushPulls(t.Context()))
 	i := New(r.Store, nil)
 	i.maxWalked = 1
-	pages, last := allPages(t, i, 100, false)
+	pages, last := allPages(t, i, 100, false, true)
 	expectEachOnce(t, pages, last, 1020)
 	for _, page := range pages {
 		if len(page) > 500 {
 			t.Errorf("a page has looked into %d images", len(page))
 		}
 	}
-	if left, err := i.Unreached(t.Context(), Query{Prefix: "pulled"}, Counts{Examined: 10}); err != nil || left != 500 {
-		t.Errorf("%d images are not reached: %v", left, err)
+	whole, err := i.Find(t.Context(), packages.Search{Name: "kelp", Limit: 1})
+	if err != nil || whole.Coverage.Incomplete || whole.Next != "" {
+		t.Errorf("a search that is not partial has stopped early: %+v, %v", whole, err)
 	}
-	first, err := i.Find(t.Context(), packages.Search{Name: "kelp", Limit: 1})
+	first, err := i.Find(t.Context(), packages.Search{Name: "kelp", Limit: 1, Partial: true})
 	if err != nil || !first.Coverage.Incomplete || first.Next == "" {
 		t.Errorf("the first page does not say that it is incomplete: %+v, %v", first, err)
 	}
