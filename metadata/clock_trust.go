@@ -16,8 +16,12 @@ const (
 	// settledAfter is how long nodes must have run before their clocks set the state's back. After a power failure, clocks may
 	// be behind until NTP has answered.
 	settledAfter = 2 * time.Minute
-	// trustedAfter replaces it if the nodes' clocks are more likely to be behind than the state's is to be ahead.
+	// unexplainedAfter replaces it if nothing on record suggests that the state's clock is ahead.
+	unexplainedAfter = 10 * time.Minute
+	// trustedAfter replaces that for a setback beyond lostTime. A clock without its battery starts years ago, and redating all
+	// records to then can't be undone.
 	trustedAfter = 24 * time.Hour
+	lostTime     = 400 * 24 * time.Hour
 	// rebootTime is by how much an outage may be longer than the jump that came with it.
 	rebootTime = time.Hour
 	// smallSetback is for how much served time it does little harm if records are redated by mistake.
@@ -65,7 +69,8 @@ func (s *Store) correctedClock(members int, reports []CheckpointReport) (int64, 
 	if !ok {
 		return 0, nil
 	}
-	likely, err := readLocal(s, func(v view) (bool, error) { return s.isLikelyCorrection(v, most) })
+	_, hasLasted := mostClocks(members, reports, unexplainedAfter)
+	likely, err := readLocal(s, func(v view) (bool, error) { return s.isLikelyCorrection(v, most, hasLasted) })
 	if err != nil || !likely {
 		return 0, err
 	}
@@ -85,8 +90,9 @@ func mostClocks(members int, reports []CheckpointReport, running time.Duration) 
 }
 
 // isLikelyCorrection tells clocks that were set right from clocks that have lost their time. The first undo a jump that is on
-// record. A setback that concerns few records passes too, since a cluster may have been founded with wrong clocks.
-func (s *Store) isLikelyCorrection(v view, most time.Time) (bool, error) {
+// record, or go back by less than lostTime and stay so. A setback that concerns few records passes too, since a cluster
+// may have been founded with wrong clocks.
+func (s *Store) isLikelyCorrection(v view, most time.Time, hasLasted bool) (bool, error) {
 	clock, clockErr := v.clock()
 	outages, err := v.outages(clock)
 	if err := errors.Join(clockErr, err); err != nil {
@@ -105,6 +111,9 @@ func (s *Store) isLikelyCorrection(v view, most time.Time) (bool, error) {
 	})
 	if undoesJump || s.Level() < outagesLevel {
 		return undoesJump, nil
+	}
+	if hasLasted && setback <= lostTime.Milliseconds() {
+		return true, nil
 	}
 	founded := clock
 	for _, node := range s.LocalNodes() {

@@ -28,21 +28,23 @@ func TestClockOfCommands(t *testing.T) {
 func TestClockGoesBack(t *testing.T) {
 	const month = 30 * wholeDay
 	for name, test := range map[string]struct {
-		level                 uint32
-		jump, served, running time.Duration
-		want                  bool
+		level                       uint32
+		jump, served, back, running time.Duration
+		want                        bool
 	}{
-		"a jump is undone":          {4, month, 25 * time.Hour, settledAfter, true},
-		"below the level":           {3, month, time.Minute, settledAfter, true},
-		"right after a boot":        {4, month, time.Minute, time.Minute, false},
-		"on the first day":          {4, 0, time.Hour, settledAfter, true},
-		"the time is probably lost": {4, 0, 25 * time.Hour, time.Hour, false},
-		"but nobody has set it":     {4, 0, 25 * time.Hour, trustedAfter, true},
+		"a jump is undone":          {4, month, 25 * time.Hour, month, settledAfter, true},
+		"below the level":           {3, month, time.Minute, month, settledAfter, true},
+		"right after a boot":        {4, month, time.Minute, month, time.Minute, false},
+		"on the first day":          {4, 0, time.Hour, month, settledAfter, true},
+		"NTP may be late":           {4, 0, 25 * time.Hour, month, settledAfter, false},
+		"wrong since the founding":  {4, 0, 25 * time.Hour, month, unexplainedAfter, true},
+		"the time is probably lost": {4, 0, 25 * time.Hour, 60 * month, time.Hour, false},
+		"but nobody has set it":     {4, 0, 25 * time.Hour, 60 * month, trustedAfter, true},
 	} {
 		s := openClockSite(t, test.level)
 		s.now = s.now.Add(test.jump)
 		s.serve(test.served)
-		s.now = s.now.Add(-month)
+		s.now = s.now.Add(-test.back)
 		s.must(s.Checkpoint(t.Context(), 1, []CheckpointReport{{Clock: s.now, Running: test.running}}))
 		if clock, err := s.LocalClock(); err != nil || clock.Equal(s.now) != test.want {
 			t.Errorf("%s: the state's clock says %s at %s: %v", name, clock, s.now, err)

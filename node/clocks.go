@@ -23,7 +23,7 @@ func clockCapability(c *core) capability {
 			if ahead := c.recordsAhead(); ahead > 0 {
 				problems = append(problems, fmt.Sprintf("the cluster's records are dated %s ahead of the nodes' clocks, so deletion by age waits "+
 					"and join tokens may be refused: if the clocks are behind, set them; if they are right, the cluster follows them by itself, "+
-					"usually within minutes and at the latest after a day", ahead))
+					"usually within minutes and at the latest once most nodes have run for a day", ahead))
 			}
 			if now, known := c.passed(); known {
 				notes = outageNotes(c.store.LocalOutages(now), now)
