@@ -1,9 +1,7 @@
 package node
 
 import (
-	"context"
 	"runtime"
-	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -15,26 +13,11 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-const (
-	// censusAge is how old the counts of blobs in a scrape may be at least.
-	censusAge = 15 * time.Second
-	// censusShare bounds the time spent counting to 1/20: with millions of shards on a node that
-	// is down, one count takes seconds.
-	censusShare = 20
-	// censusTimeout bounds one count, so that a scrape still gets the rest.
-	censusTimeout = 8 * time.Second
-)
-
 // clusterMetrics exports what this node knows of the cluster. Every node reports all nodes, so
 // that scraping one is enough.
 type clusterMetrics struct {
 	node *parts
 	log  zerolog.Logger
-
-	mu     sync.Mutex // guards the counts; held while they are made
-	counts operator.BlobCounts
-	until  time.Time // when they are too old
-	known  bool
 }
 
 func (m *clusterMetrics) export(out scrape.Output) {
@@ -73,14 +56,6 @@ func (m *clusterMetrics) export(out scrape.Output) {
 				Set(float64(usage[member.Id].GetShards()), member.Name)
 			out.Gauge("atoll_node_shard_bytes", "Bytes of these shards.", "name").Set(float64(usage[member.Id].GetBytes()), member.Name)
 		}
-	}
-	if counts, ok := m.countBlobs(); ok {
-		blobs := out.Gauge("atoll_blobs", "Blobs that are whole, degraded, or lost (too few shards on nodes that answer).", "condition")
-		blobs.Set(float64(counts.Whole), "whole")
-		blobs.Set(float64(counts.Degraded), "degraded")
-		blobs.Set(float64(counts.Lost), "lost")
-		out.Gauge("atoll_blobs_out_of_reach", "Those of the lost blobs that can be read again once all nodes answer.").
-			Set(float64(counts.OutOfReach))
 	}
 }
 
@@ -126,23 +101,4 @@ func exportHeartbeat(out scrape.Output, member *atoll.Node, stats *atoll.Heartbe
 		out.Gauge("atoll_disk_free_bytes", "Space for new shards on a disk, without its reserve.", "name", "folder").
 			Set(float64(disk.FreeBytes), member.Name, disk.Folder)
 	}
-}
-
-// countBlobs returns the counts of blobs, at most censusAge old or so. ok is false if there are none.
-func (m *clusterMetrics) countBlobs() (counts operator.BlobCounts, ok bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	began := time.Now()
-	if began.Before(m.until) {
-		return m.counts, m.known
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), censusTimeout)
-	defer cancel()
-	counts, err := operator.CountBlobs(ctx, m.node.store, m.node.peers)
-	if err != nil {
-		m.log.Warn().Err(err).Msg("no metrics of blobs")
-	}
-	m.counts, m.known = counts, err == nil
-	m.until = time.Now().Add(max(censusAge, censusShare*time.Since(began)))
-	return m.counts, m.known
 }

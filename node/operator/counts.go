@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/operator/internal/tally"
 	"github.com/atollregistry/atoll/node/peers"
 )
@@ -56,6 +57,23 @@ func (o *Operations) lastBlobs(ctx context.Context, patience time.Duration) (Blo
 	}
 	last.Value.AgeMS = time.Since(last.At).Milliseconds()
 	return last.Value, last.Err
+}
+
+// exportBlobs exports nothing until the first count has ended.
+func (o *Operations) exportBlobs(out scrape.Output) {
+	counts, err := o.lastBlobs(context.Background(), scrapeWait)
+	if err != nil {
+		o.Log.Warn().Err(err).Msg("no metrics of blobs")
+		return
+	}
+	if counts.AgeMS < 0 {
+		return
+	}
+	blobs := out.Gauge("atoll_blobs", "Blobs that are whole, degraded, or lost (too few shards on nodes that answer).", "condition")
+	blobs.Set(float64(counts.Whole), "whole")
+	blobs.Set(float64(counts.Degraded), "degraded")
+	blobs.Set(float64(counts.Lost), "lost")
+	out.Gauge("atoll_blobs_out_of_reach", "Those of the lost blobs that can be read again once all nodes answer.").Set(float64(counts.OutOfReach))
 }
 
 const (

@@ -269,11 +269,16 @@ func (s *Status) noteAlignment(p prospects) {
 	}
 }
 
-// scrapeWait is how long a scrape waits for the margin of the extents.
+// scrapeWait is how long a scrape waits for a count.
 const scrapeWait = time.Second
 
-// Metrics returns the metrics of what the cluster survives. They share their counts with the status.
-func (o *Operations) Metrics() prometheus.Collector { return scrape.Func(o.exportSurvival) }
+// Metrics returns the metrics of the blobs and of what the cluster survives. They share their counts with the status.
+func (o *Operations) Metrics() prometheus.Collector {
+	return scrape.Func(func(out scrape.Output) {
+		o.exportBlobs(out)
+		o.exportSurvival(out)
+	})
+}
 
 // exportSurvival leaves out what is not known yet.
 func (o *Operations) exportSurvival(out scrape.Output) {

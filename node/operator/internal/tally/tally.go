@@ -12,10 +12,16 @@ import (
 type Tally[T any] struct {
 	mu sync.Mutex
 	// wanted takes counts to run; nil while it does not run, and each caller then counts for itself.
-	wanted chan func(context.Context) (T, error)
+	wanted chan request[T]
 	// ended is closed when the next count ends.
 	ended chan struct{}
 	last  Result[T]
+}
+
+// request asks for a count, unless the last one is good by then.
+type request[T any] struct {
+	isGood func(Result[T]) bool
+	count  func(context.Context) (T, error)
 }
 
 // Result is the outcome of a count.
@@ -38,15 +44,20 @@ func (c Result[T]) IsGood() bool {
 // Run counts until ctx ends.
 func (t *Tally[T]) Run(ctx context.Context) {
 	t.mu.Lock()
-	wanted := make(chan func(context.Context) (T, error), 1)
+	wanted := make(chan request[T], 1)
 	t.wanted, t.ended = wanted, make(chan struct{})
 	t.mu.Unlock()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case count := <-wanted:
-			last := countOnce(ctx, count)
+		case asked := <-wanted:
+			t.mu.Lock()
+			last := t.last
+			t.mu.Unlock()
+			if !asked.isGood(last) {
+				last = countOnce(ctx, asked.count)
+			}
 			t.mu.Lock()
 			t.last = last
 			close(t.ended)
@@ -81,7 +92,7 @@ func (t *Tally[T]) GetUnless(
 		return countOnce(ctx, count)
 	}
 	select {
-	case wanted <- count:
+	case wanted <- request[T]{isGood, count}:
 	default: // One is under way, and another wanted.
 	}
 	select {

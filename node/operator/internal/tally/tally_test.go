@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -21,7 +22,7 @@ func TestTally(t *testing.T) {
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
-	counts.wanted = make(chan func(context.Context) (int, error)) // until it runs, nobody counts
+	counts.wanted = make(chan request[int]) // until it runs, nobody counts
 	go func() {
 		defer close(ended)
 		counts.Run(ctx)
@@ -56,4 +57,24 @@ func TestTally(t *testing.T) {
 	stop()
 	close(let)
 	<-ended
+}
+
+func TestAskingDuringACountOrdersNoSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var counts Tally[int]
+		go counts.Run(t.Context())
+		synctest.Wait()
+		made := 0
+		count := func(context.Context) (int, error) {
+			time.Sleep(time.Minute)
+			made++
+			return made, nil
+		}
+		counts.Get(t.Context(), time.Second, count)
+		counts.Get(t.Context(), time.Second, count)
+		time.Sleep(5 * time.Minute)
+		if got := counts.Get(t.Context(), time.Second, count); got.Value != 1 {
+			t.Errorf("it has counted %d times", got.Value)
+		}
+	})
 }
