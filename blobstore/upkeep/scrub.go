@@ -18,6 +18,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -335,6 +336,9 @@ func (c *Scrub) compareNow(ctx context.Context) {
 	}
 }
 
+// compareRest is how many times as long as it has worked a comparison rests. It runs at each start, beside the first clients.
+const compareRest = 9
+
 // compare reports shards that are on record here but do not exist, and returns their number. Since shards are durable
 // before they are recorded, these are lost, or have moved since the record was read, which the report will show.
 func (c *Scrub) compare(ctx context.Context) (missing uint64, err error) {
@@ -342,6 +346,7 @@ func (c *Scrub) compare(ctx context.Context) (missing uint64, err error) {
 		return 0, fmt.Errorf("catch up with the records: %w", err)
 	}
 	for after := []byte(nil); ; {
+		began := time.Now()
 		extents, err := c.catalog.ExtentsOn(c.node, after, scanPage)
 		if err != nil {
 			return missing, fmt.Errorf("list extents: %w", err)
@@ -362,6 +367,12 @@ func (c *Scrub) compare(ctx context.Context) (missing uint64, err error) {
 		missing += uint64(len(lost))
 		if len(extents) < scanPage {
 			return missing, nil
+		}
+		if len(lost) > 0 { // Repair waits for these reports.
+			continue
+		}
+		if err := loop.Sleep(ctx, min(compareRest*time.Since(began), time.Second)); err != nil {
+			return missing, err
 		}
 	}
 }
