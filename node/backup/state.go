@@ -59,8 +59,23 @@ func (b *backup) receiveState(ctx context.Context) (summary *BackupSummary, err 
 	}, nil
 }
 
-// storeState writes that copy to the place, and reads it back.
+// storeState writes that copy to the place. In a plain folder, it replaces a file of that name only once it has been read back.
 func (b *backup) storeState(ctx context.Context, name string) error {
+	if !b.place.IsPlainFolder() {
+		return b.writeState(ctx, name)
+	}
+	incoming := filepath.Base(b.work) + "/incoming"
+	if err := b.writeState(ctx, incoming); err != nil {
+		return err
+	}
+	if err := os.Rename(filepath.Join(b.place.Folder, incoming), filepath.Join(b.place.Folder, name)); err != nil {
+		return fmt.Errorf("%w: %w", place.ErrWrite, err)
+	}
+	return b.place.Sync()
+}
+
+// writeState writes the copy under a name, and reads it back.
+func (b *backup) writeState(ctx context.Context, name string) error {
 	snapshot, size, err := b.archive.Snapshot()
 	if err != nil {
 		return err

@@ -62,16 +62,28 @@ func (f folder) write(_ context.Context, name string, _ int64, content io.Reader
 		return err
 	}
 	defer os.Remove(file.Name()) // does nothing after the rename
-	if _, err = io.Copy(file, content); err == nil {
-		err = file.Sync()
-	}
-	if err := errors.Join(err, file.Close()); err != nil {
+	if err := errors.Join(copySynced(file, content), file.Close()); err != nil {
 		return err
 	}
 	if err := os.Rename(file.Name(), f.path(name)); err != nil {
 		return err
 	}
 	return durable.SyncFolder(dir)
+}
+
+// syncBytes is how much of a file is synced at a time. Gigabytes at once would hold up a node's log on the same disk.
+const syncBytes = 16 << 20
+
+func copySynced(file *os.File, content io.Reader) error {
+	for {
+		copied, err := io.Copy(file, io.LimitReader(content, syncBytes))
+		if err != nil {
+			return err
+		}
+		if err := file.Sync(); err != nil || copied < syncBytes {
+			return err
+		}
+	}
 }
 
 func (f folder) top(context.Context) (files []File, err error) {
