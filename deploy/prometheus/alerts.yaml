@@ -231,7 +231,10 @@ groups:
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/space.md#space-now
 
       - alert: AtollStateLacksRoom
-        expr: atoll_state_free_bytes < atoll_state_needed_bytes
+        # A new node needs room for the largest state, while its own is empty.
+        expr: >-
+          atoll_state_free_bytes - atoll_state_needed_bytes + atoll_state_bytes
+          < on (namespace, job) group_left max by (namespace, job) (atoll_state_bytes)
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -294,7 +294,9 @@ tests:
     interval: 1m
     input_series:
       - {series: 'atoll_state_free_bytes{job="atoll",instance="n1"}', values: 100x26}
-      - {series: 'atoll_state_needed_bytes{job="atoll",instance="n1"}', values: 100x9 101x16}
+      - {series: 'atoll_state_needed_bytes{job="atoll",instance="n1"}', values: 20x26}
+      - {series: 'atoll_state_bytes{job="atoll",instance="n1"}', values: 10x26}
+      - {series: 'atoll_state_bytes{job="atoll",instance="n2"}', values: 90x9 91x16}
     alert_rule_test:
       - {alertname: AtollStateLacksRoom, eval_time: 24m, exp_alerts: []}
     promql_expr_test:
