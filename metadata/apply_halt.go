@@ -55,7 +55,8 @@ func (m *Machine) announceOrUndo(c *commandTx) error {
 	}
 	if c.pending == nil {
 		symptom := m.logSymptom(err, "applied records can't be loaded")
-		return fmt.Errorf("%s; start the node again to learn whether this is a bug or damage", symptom)
+		return fmt.Errorf("entries up to log index %d, term %d: %s; start the node again to learn whether this is a bug or damage",
+			c.at.logIndex, c.at.term, symptom)
 	}
 	m.backlogs.fail(errWritesUndone) // A walk may have seen the records, and must not see them go.
 	m.setPending(before)
