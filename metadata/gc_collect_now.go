@@ -132,6 +132,7 @@ func (s *Store) unreferencedBytes(ctx context.Context, from int64) (freed, pushi
 				pushing += record.GetSize()
 			}
 			delete(going, digest)
+			delete(unused, digest)
 		}
 		return err
 	}

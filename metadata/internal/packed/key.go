@@ -82,10 +82,7 @@ func completed(begin []byte, next, filler byte) []byte {
 	return digits
 }
 
-// UnpackKey undoes Key. The result may be stored itself.
-func UnpackKey(stored []byte) ([]byte, error) { return new(Unpacker).Key(stored) }
-
-// Key is UnpackKey.
+// Key unpacks a key. The result may be stored itself.
 func (u *Unpacker) Key(stored []byte) ([]byte, error) {
 	before, rest, found := bytes.Cut(stored, []byte(digestPrefix))
 	if !found {

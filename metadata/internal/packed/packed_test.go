@@ -30,10 +30,10 @@ func checkPair(t *testing.T, a, b []byte) {
 	if bytes.Compare(Key(a), Key(b)) != bytes.Compare(a, b) {
 		t.Fatalf("%q and %q change their order", a, b)
 	}
-	if back, err := UnpackKey(Key(a)); err != nil || !bytes.Equal(back, a) {
+	if back, err := new(Unpacker).Key(Key(a)); err != nil || !bytes.Equal(back, a) {
 		t.Fatalf("key %q comes back as %q (%v)", a, back, err)
 	}
-	if back, err := UnpackValue(Value(a)); err != nil || !bytes.Equal(back, a) {
+	if back, err := new(Unpacker).Value(Value(a)); err != nil || !bytes.Equal(back, a) {
 		t.Fatalf("value %q comes back as %q (%v)", a, back, err)
 	}
 }
@@ -57,10 +57,10 @@ func FuzzPacking(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, a, b []byte) {
 		checkPair(t, a, b)
-		if key, err := UnpackKey(b); err == nil && !bytes.Equal(Key(key), b) {
+		if key, err := new(Unpacker).Key(b); err == nil && !bytes.Equal(Key(key), b) {
 			t.Errorf("%q is a second form of %q", b, key)
 		}
-		_, _ = UnpackValue(b) // It must not panic.
+		_, _ = new(Unpacker).Value(b) // It must not panic.
 	})
 }
 
@@ -74,7 +74,7 @@ func TestStoredFormsStay(t *testing.T) {
 		t.Errorf("the dictionary has changed to %s", sum)
 	}
 	manifest := `{"schemaVersion":2,"mediaType":"application/vnd.oci.image.manifest.v1+json","config":{"digest":"` + digest + `"}}`
-	if got, err := UnpackValue([]byte("\x01\x8b\x011\v\x15\x00G>s\x00\x00An\x01\x00\x18AAA\x01\"}}")); err != nil || string(got) != manifest {
+	if got, err := new(Unpacker).Value([]byte("\x01\x8b\x011\v\x15\x00G>s\x00\x00An\x01\x00\x18AAA\x01\"}}")); err != nil || string(got) != manifest {
 		t.Errorf("the value is %q (%v), and would now be stored as %+q", got, err, Value([]byte(manifest)))
 	}
 }

@@ -60,10 +60,7 @@ func decompressesTo(compressed, want []byte) bool {
 	return err == nil && bytes.Equal(got, want)
 }
 
-// UnpackValue undoes Value. The result may be a part of stored.
-func UnpackValue(stored []byte) ([]byte, error) { return new(Unpacker).Value(stored) }
-
-// Value is UnpackValue.
+// Value unpacks a value. The result may be a part of stored.
 func (u *Unpacker) Value(stored []byte) ([]byte, error) {
 	if len(stored) == 0 || stored[0] > formCompressed {
 		return nil, ErrMalformed
