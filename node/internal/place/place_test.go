@@ -136,6 +136,14 @@ func TestPlaces(t *testing.T) {
 	}
 }
 
+func TestFileOfSeveralSyncsIsWhole(t *testing.T) {
+	p := open(t, Config{Location: t.TempDir()})
+	for _, size := range []int{syncBytes, syncBytes + 1} {
+		write(t, p, "large", random(size))
+		wantContent(t, p, "large", random(size))
+	}
+}
+
 func TestKeys(t *testing.T) {
 	t.Parallel()
 	dir, plain, key, ctx := t.TempDir(), t.TempDir(), newKeyFile(t), t.Context()
