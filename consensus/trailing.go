@@ -12,6 +12,9 @@ import (
 // entryOverheadBytes is about what raft-boltdb stores for an entry besides its data.
 const entryOverheadBytes = 100
 
+// measureRest is how many times as long as it has worked the measuring of entries rests. After a start, it reads the whole log.
+const measureRest = 9
+
 // logTail has the sizes of the newest applied entries, oldest first.
 type logTail struct {
 	sizes []uint32
@@ -48,7 +51,8 @@ func (r *Replica) adaptTrailingLogs(ctx context.Context) {
 			continue
 		}
 		budget := r.cfg.TrailingBytes()
-		for next = max(next, first); next <= applied && ctx.Err() == nil; next++ {
+		pacer := loop.NewPacer(measureRest)
+		for next = max(next, first); next <= applied && pacer.Rest(ctx) == nil; next++ {
 			var entry raft.Log
 			if r.storage.disk.GetLog(next, &entry) == nil { // It may have been deleted meanwhile.
 				tail.add(uint32(len(entry.Data))+entryOverheadBytes, budget)

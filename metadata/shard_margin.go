@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -21,11 +22,15 @@ type Margin struct {
 	ByParity map[int]uint64
 }
 
+// coldRest is how many times as long as it has worked Margin rests until the first check has brought the state into the page cache.
+const coldRest = 9
+
 // Margin measures the margin of the extents in this node's state. zones has the zone, or an empty string, of each node
 // that answers, by id; shards on other nodes count as missing. It reads every extent, without holding up changes.
 // Errors: ErrCorrupt, ErrClosed, and that of ctx.
 func (s *Store) Margin(ctx context.Context, zones map[string]string) (*Margin, error) {
 	margin := &Margin{Nodes: math.MaxInt, ByZone: map[string]uint64{}, ByParity: map[int]uint64{}}
+	pacer := loop.NewPacer(coldRest)
 	for after := []byte(nil); ; {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -42,6 +47,9 @@ func (s *Store) Margin(ctx context.Context, zones map[string]string) (*Margin, e
 		}
 		if len(extents) < censusPage {
 			return margin, nil
+		}
+		if !s.machine.Verified() {
+			_ = pacer.Rest(ctx) // The loop notices the end of ctx.
 		}
 	}
 }

@@ -33,7 +33,7 @@ type walk struct {
 	backlog *backlog
 	// checksOnly leaves the next records out of the slices.
 	checksOnly bool
-	// rests makes the walk take at most a part of one processor's time.
+	// rests makes the walk take at most a part of the time of one processor, and of the disk.
 	rests bool
 
 	// bucket and key are those of the last record that was read. Once the walk is complete, it has passed all keys.
@@ -63,7 +63,7 @@ func (w *walk) run(ctx context.Context, take func(*proto.StateSlice) error) erro
 	defer reading.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	reading.Go(func() { readAhead(ctx, filepath.Join(w.machine.cfg.Dir, stateFile)) })
+	reading.Go(func() { readAhead(ctx, filepath.Join(w.machine.cfg.Dir, stateFile), w.rests) })
 	for !w.complete {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -73,10 +73,15 @@ func (w *walk) run(ctx context.Context, take func(*proto.StateSlice) error) erro
 			return err
 		}
 		if w.rests {
-			_ = loop.Sleep(ctx, restFactor*min(time.Since(began), sliceTime)) // The loop notices the end of ctx.
+			restInWalk(ctx, began)
 		}
 	}
 	return nil
+}
+
+// restInWalk rests after a step that began then, or until ctx ends.
+func restInWalk(ctx context.Context, began time.Time) {
+	_ = loop.Sleep(ctx, restFactor*min(time.Since(began), sliceTime)) // The caller's loop notices the end of ctx.
 }
 
 // step passes one slice to take.
@@ -167,7 +172,7 @@ func (w *walk) readNext(v view, slice *proto.StateSlice) error {
 
 // readAhead reads a file from its beginning to its end, so that the page cache has it. bbolt tells the kernel to read each
 // page by itself, which is many times slower. Errors are left to those who need the pages.
-func readAhead(ctx context.Context, path string) {
+func readAhead(ctx context.Context, path string, rests bool) {
 	file, err := os.Open(path)
 	if err != nil {
 		return
@@ -175,7 +180,11 @@ func readAhead(ctx context.Context, path string) {
 	defer file.Close()
 	buffer := make([]byte, copyBufferBytes)
 	for err == nil && ctx.Err() == nil {
+		began := time.Now()
 		_, err = io.ReadFull(file, buffer)
+		if rests {
+			restInWalk(ctx, began)
+		}
 	}
 }
 

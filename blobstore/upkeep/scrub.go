@@ -345,8 +345,8 @@ func (c *Scrub) compare(ctx context.Context) (missing uint64, err error) {
 	if err := c.catalog.CatchUp(ctx); err != nil {
 		return 0, fmt.Errorf("catch up with the records: %w", err)
 	}
+	pacer := loop.NewPacer(compareRest)
 	for after := []byte(nil); ; {
-		began := time.Now()
 		extents, err := c.catalog.ExtentsOn(c.node, after, scanPage)
 		if err != nil {
 			return missing, fmt.Errorf("list extents: %w", err)
@@ -371,7 +371,7 @@ func (c *Scrub) compare(ctx context.Context) (missing uint64, err error) {
 		if len(lost) > 0 { // Repair waits for these reports.
 			continue
 		}
-		if err := loop.Sleep(ctx, min(compareRest*time.Since(began), time.Second)); err != nil {
+		if err := pacer.Rest(ctx); err != nil {
 			return missing, err
 		}
 	}

@@ -23,6 +23,8 @@ const (
 	// passPause is the least time between two passes with the same feed, and passRest how many times longer than a pass the pause is.
 	passPause = 30 * time.Second
 	passRest  = 20
+	// imageRest is how many times as long as it has worked a pass rests between images.
+	imageRest = 4
 )
 
 // survey remembers which flaws one feed finds in the images that were needed last, so that most searches and totals fold no packages.
@@ -235,9 +237,13 @@ func (f *Finder) pass(ctx context.Context, digest string) (complete bool, err er
 	// One read index is enough: what a pass has missed, the next one finds.
 	ctx = metadata.WithBarrier(ctx)
 	var counts inventory.Counts
+	pacer := loop.NewPacer(imageRest)
 	err = f.Inventory.EachOfFirstPage(ctx, func(image inventory.Image) error {
 		_, err := look{f, by, true}.flawsOf(ctx, image, &counts)
-		return err
+		if err != nil {
+			return err
+		}
+		return pacer.Rest(ctx)
 	})
 	return err == nil && counts.Waiting == 0, err
 }
