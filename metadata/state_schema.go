@@ -93,8 +93,10 @@ func openDatabase(path string) (db *bolt.DB, err error) {
 			Timeout: lockTimeout,
 			// Keep the free list on the disk. Without it, bbolt reads the whole tree at start, which takes longer the
 			// more there is.
-			NoFreelistSync:  false,
-			FreelistType:    bolt.FreelistMapType,
+			NoFreelistSync: false,
+			// Each commit needs adjacent pages for that list. The array hands out the lowest pages first, and so leaves
+			// them whole. The map breaks them up, and the file would grow while records are deleted.
+			FreelistType:    bolt.FreelistArrayType,
 			NoSync:          false,
 			NoGrowSync:      false,
 			InitialMmapSize: mapBytes,
