@@ -69,8 +69,8 @@ func (s *Store) correctedClock(members int, reports []CheckpointReport) (int64, 
 	if !ok {
 		return 0, nil
 	}
-	_, hasLasted := mostClocks(members, reports, unexplainedAfter)
-	likely, err := readLocal(s, func(v view) (bool, error) { return s.isLikelyCorrection(v, most, hasLasted) })
+	_, ntpHadTime := mostClocks(members, reports, unexplainedAfter)
+	likely, err := readLocal(s, func(v view) (bool, error) { return s.isLikelyCorrection(v, most, ntpHadTime) })
 	if err != nil || !likely {
 		return 0, err
 	}
@@ -90,9 +90,9 @@ func mostClocks(members int, reports []CheckpointReport, running time.Duration) 
 }
 
 // isLikelyCorrection tells clocks that were set right from clocks that have lost their time. The first undo a jump that is on
-// record, or go back by less than lostTime and stay so. A setback that concerns few records passes too, since a cluster
-// may have been founded with wrong clocks.
-func (s *Store) isLikelyCorrection(v view, most time.Time, hasLasted bool) (bool, error) {
+// record, or are back by at most lostTime although NTP has had its time since the start. A setback that concerns few
+// records passes too, since a cluster may have been founded with wrong clocks.
+func (s *Store) isLikelyCorrection(v view, most time.Time, ntpHadTime bool) (bool, error) {
 	clock, clockErr := v.clock()
 	outages, err := v.outages(clock)
 	if err := errors.Join(clockErr, err); err != nil {
@@ -112,7 +112,7 @@ func (s *Store) isLikelyCorrection(v view, most time.Time, hasLasted bool) (bool
 	if undoesJump || s.Level() < outagesLevel {
 		return undoesJump, nil
 	}
-	if hasLasted && setback <= lostTime.Milliseconds() {
+	if ntpHadTime && setback <= lostTime.Milliseconds() {
 		return true, nil
 	}
 	founded := clock
