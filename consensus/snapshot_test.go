@@ -126,10 +126,10 @@ func testLaggingFollowerUnderLoad(t *testing.T) {
 // A crash after each step of an installation, as the disk would be found.
 func TestCrashWhileInstalling(t *testing.T) {
 	t.Parallel()
-	var r *record // the leader's
-	restore := func(t *testing.T, c *cluster, id string) {
+	// restore swaps the leader's state in, and returns the leader's record.
+	restore := func(t *testing.T, c *cluster, id string) *record {
 		leader := c.leader()
-		r = leader.storage.logs.record.Load()
+		r := leader.storage.logs.record.Load()
 		state, _, _, err := leader.machine.Snapshot()
 		if err != nil {
 			t.Fatal(err)
@@ -141,9 +141,10 @@ func TestCrashWhileInstalling(t *testing.T) {
 		if err := errors.Join(beginInstall(filepath.Join(c.dir, id, "raft")), j.Restore(state), j.Close()); err != nil {
 			t.Fatal(err)
 		}
+		return r
 	}
 	commit := func(t *testing.T, c *cluster, id string) {
-		installed := *r
+		installed := *restore(t, c, id)
 		installed.installed = true
 		if err := installed.save(filepath.Join(c.dir, id, "raft")); err != nil {
 			t.Fatal(err)
@@ -158,19 +159,15 @@ func TestCrashWhileInstalling(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		{"after the state was swapped", restore},
+		{"after the state was swapped", func(t *testing.T, c *cluster, id string) { restore(t, c, id) }},
 		{"while the record is written", func(t *testing.T, c *cluster, id string) {
-			restore(t, c, id)
+			r := restore(t, c, id)
 			if err := os.WriteFile(filepath.Join(c.dir, id, "raft", recordTemp), r.encode()[:20], 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}},
-		{"after the record was written", func(t *testing.T, c *cluster, id string) {
-			restore(t, c, id)
-			commit(t, c, id)
-		}},
+		{"after the record was written", commit},
 		{"while the log is dropped", func(t *testing.T, c *cluster, id string) {
-			restore(t, c, id)
 			commit(t, c, id)
 			db, err := openJournaledLog(filepath.Join(c.dir, id, "raft"))
 			if err != nil {
