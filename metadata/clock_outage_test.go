@@ -37,10 +37,12 @@ func (s *clockSite) must(err error) {
 }
 
 // serve lets time pass with checkpoints.
-func (s *clockSite) serve(length time.Duration) {
+func (s *clockSite) serve(length time.Duration) { s.serveWithUptime(length, settledAfter) }
+
+func (s *clockSite) serveWithUptime(length, running time.Duration) {
 	for ; length > 0; length -= outageGap {
 		s.now = s.now.Add(min(length, outageGap))
-		s.must(s.Checkpoint(s.t.Context(), 1, []CheckpointReport{{Clock: s.now, Running: settledAfter}}))
+		s.must(s.Checkpoint(s.t.Context(), 1, []CheckpointReport{{Clock: s.now, Running: running}}))
 	}
 }
 

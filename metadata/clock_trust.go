@@ -2,7 +2,9 @@ package metadata
 
 import (
 	"errors"
+	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/atollregistry/atoll/proto"
@@ -16,9 +18,9 @@ const (
 	// settledAfter is how long nodes must have run before their clocks set the state's back. After a power failure, clocks may
 	// be behind until NTP has answered.
 	settledAfter = 2 * time.Minute
-	// unexplainedAfter replaces it if nothing on record suggests that the state's clock is ahead.
+	// unexplainedAfter is how long a setback must last if nothing on record suggests that the state's clock is ahead.
 	unexplainedAfter = 10 * time.Minute
-	// trustedAfter replaces that for a setback beyond lostTime. A clock without its battery starts years ago, and redating all
+	// trustedAfter replaces settledAfter for a setback beyond lostTime. A clock without its battery starts years ago, and redating all
 	// records to then can't be undone.
 	trustedAfter = 24 * time.Hour
 	lostTime     = 400 * 24 * time.Hour
@@ -62,15 +64,18 @@ func (s *Store) correctedClock(members int, reports []CheckpointReport) (int64, 
 	if s.Level() < clockLevel {
 		return 0, nil
 	}
-	if most, ok := mostClocks(members, reports, trustedAfter); ok {
+	if most, vouched := mostClocks(members, reports, math.MaxInt64); vouched {
 		return most.UnixMilli(), nil
 	}
 	most, ok := mostClocks(members, reports, settledAfter)
 	if !ok {
 		return 0, nil
 	}
-	_, ntpHadTime := mostClocks(members, reports, unexplainedAfter)
-	likely, err := readLocal(s, func(v view) (bool, error) { return s.isLikelyCorrection(v, most, ntpHadTime) })
+	mostOfTrusted, trusted := mostClocks(members, reports, trustedAfter)
+	if trusted {
+		most = mostOfTrusted
+	}
+	likely, err := readLocal(s, func(v view) (bool, error) { return s.isLikelyCorrection(v, most, trusted) })
 	if err != nil || !likely {
 		return 0, err
 	}
@@ -90,9 +95,9 @@ func mostClocks(members int, reports []CheckpointReport, running time.Duration) 
 }
 
 // isLikelyCorrection tells clocks that were set right from clocks that have lost their time. The first undo a jump that is on
-// record, or are back by at most lostTime although NTP has had its time since the start. A setback that concerns few
-// records passes too, since a cluster may have been founded with wrong clocks.
-func (s *Store) isLikelyCorrection(v view, most time.Time, ntpHadTime bool) (bool, error) {
+// record, or stay back for a while. A setback that concerns few records passes too, since a cluster may have been founded with
+// wrong clocks. trusted says that the nodes have run for trustedAfter.
+func (s *Store) isLikelyCorrection(v view, most time.Time, trusted bool) (bool, error) {
 	clock, clockErr := v.clock()
 	outages, err := v.outages(clock)
 	if err := errors.Join(clockErr, err); err != nil {
@@ -100,7 +105,7 @@ func (s *Store) isLikelyCorrection(v view, most time.Time, ntpHadTime bool) (boo
 	}
 	setback := clock - most.UnixMilli()
 	if setback <= outageGap.Milliseconds() { // It ends by itself. If it were a mistake, the way forward would count as served.
-		return false, nil
+		return trusted, nil
 	}
 	undoesJump := slices.ContainsFunc(outages, func(o *proto.Outage) bool {
 		length := o.GetUntilUnixMs() - o.GetFromUnixMs()
@@ -110,9 +115,10 @@ func (s *Store) isLikelyCorrection(v view, most time.Time, ntpHadTime bool) (boo
 		return o.GetFromUnixMs() <= most.UnixMilli() && isLongEnough && fits
 	})
 	if undoesJump || s.Level() < outagesLevel {
-		return undoesJump, nil
+		return undoesJump || trusted, nil
 	}
-	if ntpHadTime && setback <= lostTime.Milliseconds() {
+	hasLasted := s.setback.observe(most) >= unexplainedAfter
+	if hasLasted && (trusted || setback <= lostTime.Milliseconds()) {
 		return true, nil
 	}
 	founded := clock
@@ -121,6 +127,25 @@ func (s *Store) isLikelyCorrection(v view, most time.Time, ntpHadTime bool) (boo
 	}
 	oldest := max(founded, most.UnixMilli())
 	return oldest >= outages.Cutoff(time.UnixMilli(clock), smallSetback).UnixMilli(), nil
+}
+
+// setbackWatch has the times at which this node's checkpoints found most clocks behind the state's.
+type setbackWatch struct {
+	mu          sync.Mutex
+	first, last time.Time
+}
+
+// observe notes what most clocks say, and returns for how long they have been behind. It counts anew after they have jumped, or
+// were not observed.
+func (w *setbackWatch) observe(most time.Time) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	most = most.Round(0) // A monotonic reading would hide jumps.
+	if most.Sub(w.last).Abs() > outageGap {
+		w.first = most
+	}
+	w.last = most
+	return most.Sub(w.first)
 }
 
 // isKeyFresh reports whether a key needs no successor yet. One that is dated ahead of the state's clock does, since its age is

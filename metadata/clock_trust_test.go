@@ -28,24 +28,25 @@ func TestClockOfCommands(t *testing.T) {
 func TestClockGoesBack(t *testing.T) {
 	const month = 30 * wholeDay
 	for name, test := range map[string]struct {
-		level                       uint32
-		jump, served, back, running time.Duration
-		want                        bool
+		level                              uint32
+		jump, served, back, running, lasts time.Duration
+		want                               bool
 	}{
-		"a jump is undone":          {4, month, 25 * time.Hour, month, settledAfter, true},
-		"below the level":           {3, month, time.Minute, month, settledAfter, true},
-		"right after a boot":        {4, month, time.Minute, month, time.Minute, false},
-		"on the first day":          {4, 0, time.Hour, month, settledAfter, true},
-		"NTP may be late":           {4, 0, 25 * time.Hour, month, settledAfter, false},
-		"wrong since the founding":  {4, 0, 25 * time.Hour, month, unexplainedAfter, true},
-		"the time is probably lost": {4, 0, 25 * time.Hour, 60 * month, time.Hour, false},
-		"but nobody has set it":     {4, 0, 25 * time.Hour, 60 * month, trustedAfter, true},
+		"a jump is undone":          {4, month, 25 * time.Hour, month, settledAfter, 0, true},
+		"below the level":           {3, month, time.Minute, month, settledAfter, 0, true},
+		"right after a boot":        {4, month, time.Minute, month, time.Minute, 0, false},
+		"on the first day":          {4, 0, time.Hour, month, settledAfter, 0, true},
+		"NTP may be late":           {4, 0, 25 * time.Hour, month, settledAfter, 0, false},
+		"wrong since the founding":  {4, 0, 25 * time.Hour, month, time.Hour, unexplainedAfter, true},
+		"the time is probably lost": {4, 0, 25 * time.Hour, 60 * month, time.Hour, time.Hour, false},
+		"but nobody has set it":     {4, 0, 25 * time.Hour, 60 * month, trustedAfter, unexplainedAfter, true},
 	} {
 		s := openClockSite(t, test.level)
 		s.now = s.now.Add(test.jump)
 		s.serve(test.served)
 		s.now = s.now.Add(-test.back)
 		s.must(s.Checkpoint(t.Context(), 1, []CheckpointReport{{Clock: s.now, Running: test.running}}))
+		s.serveWithUptime(test.lasts, test.running)
 		if clock, err := s.LocalClock(); err != nil || clock.Equal(s.now) != test.want {
 			t.Errorf("%s: the state's clock says %s at %s: %v", name, clock, s.now, err)
 		}
@@ -61,5 +62,20 @@ func TestOldOutageExcusesNoLostTime(t *testing.T) {
 	s.serve(time.Second)
 	if clock, err := s.LocalClock(); err != nil || clock.Before(right) {
 		t.Errorf("the state's clock went back from %s to %s: %v", right, clock, err)
+	}
+}
+
+func TestBriefSetbackRedatesNothing(t *testing.T) {
+	s := openClockSite(t, outagesLevel)
+	s.serve(25 * time.Hour)
+	for _, back := range []time.Duration{30 * wholeDay, 30 * wholeDay, 5000 * wholeDay} {
+		right := s.now
+		s.now = right.Add(-back)
+		s.serveWithUptime(unexplainedAfter-time.Minute, 100*wholeDay)
+		if clock, err := s.LocalClock(); err != nil || clock.Before(right) {
+			t.Fatalf("the state's clock went from %s to %s: %v", right, clock, err)
+		}
+		s.now = right.Add(unexplainedAfter)
+		s.serve(time.Hour)
 	}
 }

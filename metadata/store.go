@@ -87,6 +87,7 @@ type Store struct {
 	pulls   gatheredPulls
 	uses    gatheredUses
 	opened  time.Time
+	setback setbackWatch
 }
 
 // NewStore returns a Store for m, whose commands log replicates. It starts nothing.
