@@ -93,7 +93,7 @@ func (m *Machine) compact(ctx context.Context, checkRoom func() error) error {
 	compacted.checkRoom = checkRoom
 	w := m.beginWalk()
 	defer w.end()
-	w.rests = true
+	w.restFactor = backgroundRest
 	if err := w.run(ctx, compacted.add); err != nil {
 		return err
 	}

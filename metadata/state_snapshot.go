@@ -208,7 +208,7 @@ func (m *Machine) verifyUnused() error {
 
 // verify checks a database that has not come in slices, and that nothing else uses yet. Error: ErrCorrupt.
 func (c *stateCopy) verify() error {
-	readAhead(context.Background(), c.path, false)
+	readAhead(context.Background(), c.path, 0)
 	return viewDatabase(c.db, func(v view) (err error) {
 		if c.at, err = v.position(); err != nil {
 			return err

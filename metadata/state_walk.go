@@ -33,8 +33,8 @@ type walk struct {
 	backlog *backlog
 	// checksOnly leaves the next records out of the slices.
 	checksOnly bool
-	// rests makes the walk take at most a part of the time of one processor, and of the disk.
-	rests bool
+	// restFactor is how many times as long as it has worked the walk rests; 0 for full speed.
+	restFactor int
 
 	// bucket and key are those of the last record that was read. Once the walk is complete, it has passed all keys.
 	bucket   bucket
@@ -45,8 +45,8 @@ type walk struct {
 	size liveSize
 }
 
-// restFactor is how many times as long as it has worked a walk rests.
-const restFactor = 2
+// backgroundRest is the restFactor of a walk that leaves most of a processor, and of the disk, to clients.
+const backgroundRest = 2
 
 // beginWalk returns a walk, which the caller must end.
 func (m *Machine) beginWalk() *walk {
@@ -63,25 +63,17 @@ func (w *walk) run(ctx context.Context, take func(*proto.StateSlice) error) erro
 	defer reading.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	reading.Go(func() { readAhead(ctx, filepath.Join(w.machine.cfg.Dir, stateFile), w.rests) })
+	reading.Go(func() { readAhead(ctx, filepath.Join(w.machine.cfg.Dir, stateFile), w.restFactor) })
+	pacer := loop.NewPacer(w.restFactor)
 	for !w.complete {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
+		if err := pacer.Rest(ctx); err != nil {
+			return err
 		}
-		began := time.Now()
 		if err := w.step(take); err != nil {
 			return err
 		}
-		if w.rests {
-			restInWalk(ctx, began)
-		}
 	}
 	return nil
-}
-
-// restInWalk rests after a step that began then, or until ctx ends.
-func restInWalk(ctx context.Context, began time.Time) {
-	_ = loop.Sleep(ctx, restFactor*min(time.Since(began), sliceTime)) // The caller's loop notices the end of ctx.
 }
 
 // step passes one slice to take.
@@ -172,33 +164,30 @@ func (w *walk) readNext(v view, slice *proto.StateSlice) error {
 
 // readAhead reads a file from its beginning to its end, so that the page cache has it. bbolt tells the kernel to read each
 // page by itself, which is many times slower. Errors are left to those who need the pages.
-func readAhead(ctx context.Context, path string, rests bool) {
+func readAhead(ctx context.Context, path string, restFactor int) {
 	file, err := os.Open(path)
 	if err != nil {
 		return
 	}
 	defer file.Close()
 	buffer := make([]byte, copyBufferBytes)
-	for err == nil && ctx.Err() == nil {
-		began := time.Now()
+	pacer := loop.NewPacer(restFactor)
+	for err == nil && pacer.Rest(ctx) == nil {
 		_, err = io.ReadFull(file, buffer)
-		if rests {
-			restInWalk(ctx, began)
-		}
 	}
 }
 
 // Verify reads the whole state and checks every record and the state hash, which takes time in proportion to its size.
 // Error: ErrCorrupt.
-func (m *Machine) Verify() error { return m.verify(context.Background(), false) }
+func (m *Machine) Verify() error { return m.verify(context.Background(), 0) }
 
 // VerifyInBackground is like Verify, but leaves most of the time to other work.
-func (m *Machine) VerifyInBackground(ctx context.Context) error { return m.verify(ctx, true) }
+func (m *Machine) VerifyInBackground(ctx context.Context) error { return m.verify(ctx, backgroundRest) }
 
-func (m *Machine) verify(ctx context.Context, rests bool) error {
+func (m *Machine) verify(ctx context.Context, restFactor int) error {
 	w := m.beginWalk()
 	defer w.end()
-	w.checksOnly, w.rests = true, rests
+	w.checksOnly, w.restFactor = true, restFactor
 	before, fileBytes := m.liveSize.Load(), m.fileBytes()
 	err := w.run(ctx, func(*proto.StateSlice) error { return nil })
 	if errors.Is(err, errStateReplaced) {
