@@ -90,6 +90,8 @@ const (
 type measuredMargin struct {
 	margin *metadata.Margin
 	basis  *marginBasis
+	// paced says that it began before the state's first check had passed, and so has mostly rested.
+	paced bool
 }
 
 // marginBasis has what can shrink the margin at once. Repair only widens it, and new extents are judged by the next push.
@@ -117,10 +119,17 @@ func (o *Operations) marginBasis() (*marginBasis, error) {
 }
 
 func (o *Operations) measureMargin(ctx context.Context) (measured measuredMargin, err error) {
+	measured.paced = !o.Machine.Verified()
 	if measured.basis, err = o.marginBasis(); err == nil {
 		measured.margin, err = o.Store.Margin(ctx, measured.basis.zones)
 	}
 	return measured, err
+}
+
+// marginLasts reports whether a measurement is recent, for the work that it took.
+func marginLasts(c tally.Result[measuredMargin]) bool {
+	wasCostly := c.Err == nil && c.Took > slowMargin && !c.Value.paced
+	return c.IsGood() || wasCostly && time.Since(c.At) < marginShare*c.Took
 }
 
 // lastMargin returns the last margin of the extents, which is being measured anew if it is old. It returns nil if there is
@@ -130,10 +139,7 @@ func (o *Operations) lastMargin(ctx context.Context, patience time.Duration) (*m
 	if err != nil {
 		return nil, err
 	}
-	isGood := func(c tally.Result[measuredMargin]) bool {
-		lasts := c.IsGood() || c.Err == nil && c.Took > slowMargin && time.Since(c.At) < marginShare*c.Took
-		return lasts && c.Value.basis.equal(basis)
-	}
+	isGood := func(c tally.Result[measuredMargin]) bool { return marginLasts(c) && c.Value.basis.equal(basis) }
 	last := o.counts().margin.GetUnless(ctx, min(patience, marginWait), isGood, o.measureMargin)
 	if !last.Value.basis.equal(basis) {
 		return nil, nil

@@ -20,7 +20,7 @@ import (
 const (
 	// maxSummaries bounds those of a survey. A pass needs up to two for each image that one page of a search can reach.
 	maxSummaries = 25_000
-	// passPause is the least time between two passes with the same feed, and passRest how many times longer than a pass the pause is.
+	// passPause is the least time between two passes with the same feed, and passRest how many times longer than its work the pause is.
 	passPause = 30 * time.Second
 	passRest  = 20
 	// imageRest is how many times as long as it has worked a pass rests between images.
@@ -219,10 +219,10 @@ func (f *Finder) Survey(ctx context.Context) error {
 		if err != nil && ctx.Err() == nil {
 			f.Log.Warn().Err(err).Msg("images were not compared with the advisories")
 		}
-		if next = time.Now().Add(passPause); !complete {
-			place = metadata.ChangePlace{}
-		} else if took := time.Since(began); passRest*took > passPause {
-			next = time.Now().Add(passRest * took)
+		worked := time.Since(began) / (1 + imageRest)
+		next = time.Now().Add(max(passPause, passRest*worked))
+		if !complete {
+			place, next = metadata.ChangePlace{}, time.Now().Add(passPause)
 		}
 	}
 	return nil
