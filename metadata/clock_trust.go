@@ -105,6 +105,7 @@ func (s *Store) isLikelyCorrection(v view, most time.Time, trusted bool) (bool, 
 	}
 	setback := clock - most.UnixMilli()
 	if setback <= outageGap.Milliseconds() { // It ends by itself. If it were a mistake, the way forward would count as served.
+		s.setback.forget()
 		return trusted, nil
 	}
 	undoesJump := slices.ContainsFunc(outages, func(o *proto.Outage) bool {
@@ -146,6 +147,12 @@ func (w *setbackWatch) observe(most time.Time) time.Duration {
 	}
 	w.last = most
 	return most.Sub(w.first)
+}
+
+func (w *setbackWatch) forget() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.last = time.Time{}
 }
 
 // isKeyFresh reports whether a key needs no successor yet. One that is dated ahead of the state's clock does, since its age is

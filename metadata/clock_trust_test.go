@@ -71,11 +71,13 @@ func TestBriefSetbackRedatesNothing(t *testing.T) {
 	for _, back := range []time.Duration{30 * wholeDay, 30 * wholeDay, 5000 * wholeDay} {
 		right := s.now
 		s.now = right.Add(-back)
-		s.serveWithUptime(unexplainedAfter-time.Minute, 100*wholeDay)
+		for range unexplainedAfter/time.Minute - 1 {
+			s.serveWithUptime(time.Minute, 100*wholeDay)
+		}
 		if clock, err := s.LocalClock(); err != nil || clock.Before(right) {
 			t.Fatalf("the state's clock went from %s to %s: %v", right, clock, err)
 		}
-		s.now = right.Add(unexplainedAfter)
-		s.serve(time.Hour)
+		s.now = right.Add(unexplainedAfter - time.Minute)
+		s.serve(time.Second)
 	}
 }
