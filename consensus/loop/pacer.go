@@ -16,6 +16,8 @@ const (
 type Pacer struct {
 	restFactor int
 	resumed    time.Time
+	// worked is the work before resumed.
+	worked time.Duration
 }
 
 // NewPacer returns a pacer for work that begins now, and rests restFactor times as long as it runs.
@@ -29,7 +31,11 @@ func (p *Pacer) Rest(ctx context.Context) error {
 	if worked < minStretch {
 		return context.Cause(ctx)
 	}
+	p.worked += worked
 	err := Sleep(ctx, time.Duration(p.restFactor)*min(worked, maxStretch))
 	p.resumed = time.Now()
 	return err
 }
+
+// Worked returns the time so far without the rests.
+func (p *Pacer) Worked() time.Duration { return p.worked + time.Since(p.resumed) }

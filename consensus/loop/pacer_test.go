@@ -25,6 +25,9 @@ func TestPacerRestsInProportion(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			if got, want := pacer.Worked(), time.Duration(test.steps)*test.step; got != want {
+				t.Errorf("%s: worked for %s, want %s", name, got, want)
+			}
 			if took := time.Since(began); took != test.want {
 				t.Errorf("%s: took %s, want %s", name, took, test.want)
 			}

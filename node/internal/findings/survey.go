@@ -213,14 +213,13 @@ func (f *Finder) Survey(ctx context.Context) error {
 		if active == "" || active == digest && (time.Now().Before(next) || place == f.Store.NewestPlace()) {
 			continue
 		}
-		began := time.Now()
+		pacer := loop.NewPacer(imageRest)
 		digest, place = active, f.Store.NewestPlace()
-		complete, err := f.pass(ctx, active)
+		complete, err := f.pass(ctx, active, pacer)
 		if err != nil && ctx.Err() == nil {
 			f.Log.Warn().Err(err).Msg("images were not compared with the advisories")
 		}
-		worked := time.Since(began) / (1 + imageRest)
-		next = time.Now().Add(max(passPause, passRest*worked))
+		next = time.Now().Add(max(passPause, passRest*pacer.Worked()))
 		if !complete {
 			place, next = metadata.ChangePlace{}, time.Now().Add(passPause)
 		}
@@ -229,7 +228,7 @@ func (f *Finder) Survey(ctx context.Context) error {
 }
 
 // pass goes over the images with which searches begin, and reports whether none is left waiting.
-func (f *Finder) pass(ctx context.Context, digest string) (complete bool, err error) {
+func (f *Finder) pass(ctx context.Context, digest string, pacer *loop.Pacer) (complete bool, err error) {
 	by, err := f.feed(ctx, digest)
 	if err != nil {
 		return false, err
@@ -237,7 +236,6 @@ func (f *Finder) pass(ctx context.Context, digest string) (complete bool, err er
 	// One read index is enough: what a pass has missed, the next one finds.
 	ctx = metadata.WithBarrier(ctx)
 	var counts inventory.Counts
-	pacer := loop.NewPacer(imageRest)
 	err = f.Inventory.EachOfFirstPage(ctx, func(image inventory.Image) error {
 		_, err := look{f, by, true}.flawsOf(ctx, image, &counts)
 		if err != nil {
