@@ -10,6 +10,9 @@ type Manager struct {
 	where, named map[Rights][]repositoryPattern
 }
 
+// bypassKey stands for RightBypass in a Manager's maps, since Rights has no bit for it.
+const bypassKey Rights = 0
+
 // Manager returns what the subject may manage by the rules of this policy. Roles don't count: owners manage what belongs to their
 // project (Compiled.Owns).
 func (c *Compiled) Manager(who Subject) *Manager {
@@ -17,18 +20,24 @@ func (c *Compiled) Manager(who Subject) *Manager {
 	c.principals(who, func(p principal, rules []compiledRule) bool {
 		for i := range rules {
 			for _, known := range rightNames {
-				if !rules[i].rights.Has(known.right) {
-					continue
+				if rules[i].rights.Has(known.right) {
+					m.grant(known.right, p, rules[i].repositories)
 				}
-				m.where[known.right] = append(m.where[known.right], rules[i].repositories...)
-				if !p.isBroad() {
-					m.named[known.right] = append(m.named[known.right], rules[i].repositories...)
-				}
+			}
+			if rules[i].bypasses && p.kind != principalAnonymous {
+				m.grant(bypassKey, p, rules[i].repositories)
 			}
 		}
 		return true
 	})
 	return m
+}
+
+func (m *Manager) grant(right Rights, to principal, repositories []repositoryPattern) {
+	m.where[right] = append(m.where[right], repositories...)
+	if !to.isBroad() {
+		m.named[right] = append(m.named[right], repositories...)
+	}
 }
 
 // has reports whether the manager has a right in all repositories that a pattern can match.
@@ -47,13 +56,25 @@ func (m *Manager) Manages(robot Subject) bool {
 	}
 	robot.Own = nil
 	within := true
-	m.policy.principals(robot, func(_ principal, rules []compiledRule) bool {
+	m.policy.principals(robot, func(p principal, rules []compiledRule) bool {
 		for i := range rules {
-			within = within && (!rules[i].operates || m.policy.Operates(m.who)) && m.lacks(rules[i].rights, rules[i].repositories) == ""
+			within = within && m.hasAllOf(&rules[i], p)
 		}
 		return within
 	})
 	return within
+}
+
+// hasAllOf reports whether the manager has every permission that a rule gives to a principal.
+func (m *Manager) hasAllOf(rule *compiledRule, to principal) bool {
+	lacksBypass := func(pattern repositoryPattern) bool { return !m.has(bypassKey, &pattern) }
+	switch {
+	case rule.operates && !m.policy.Operates(m.who):
+		return false
+	case rule.bypasses && to.kind != principalAnonymous && slices.ContainsFunc(rule.repositories, lacksBypass):
+		return false
+	}
+	return m.lacks(rule.rights, rule.repositories) == ""
 }
 
 // HasRolesOf reports whether the manager may do all that projects let a robot do as their member. It is asked of new robots only: if

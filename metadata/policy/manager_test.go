@@ -27,6 +27,7 @@ const delegation = `rules:
 - {repositories: ["team/**"], subjects: ["robot:team-*"], rights: [push]}
 - {repositories: ["live/**"], subjects: ["robot:deploy-*", "group:deployers"], rights: [push]}
 - {repositories: ["**"], subjects: ["robot:root", "user:root"], rights: [operate]}
+- {repositories: ["team/**"], subjects: ["robot:scanner-*", "user:sam"], rights: [bypass-gates]}
 `
 
 func TestManages(t *testing.T) {
@@ -55,6 +56,8 @@ func TestManages(t *testing.T) {
 		{"rules for the name, beyond their rights", lead, robot("deploy-app", "push team/app"), false},
 		{"a group beyond their rights", lead, grouped, false},
 		{"a robot that operates", lead, robot("root", "push team/app"), false},
+		{"a name that bypasses gates", lead, robot("scanner-team", "pull team/app"), false},
+		{"as the manager does", Subject{Kind: User, Name: "sam", Groups: lead.Groups}, robot("scanner-team", "pull team/app"), true},
 		{"a person", lead, person, false},
 		{"somebody else", Subject{Kind: User, Name: "bob"}, robot("ci", "pull team/app"), false},
 		{"nobody", Subject{}, robot("ci", "pull team/app"), false},
