@@ -17,6 +17,8 @@ import (
 const (
 	// GatesLevel is the level from which there are gates.
 	GatesLevel = 3
+	// keptAdmissionsLevel is the level from which an admission lasts while history keeps its manifest.
+	keptAdmissionsLevel = 4
 	// pusherTime is how long the account that first pushed a manifest may read it, so that it can sign it.
 	pusherTime = time.Hour
 	// maxProofs, maxExaminations and maxExemptReads bound an admission. The oldest proofs and examinations give way.

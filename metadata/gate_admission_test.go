@@ -64,3 +64,30 @@ func TestALateAdmit(t *testing.T) {
 	}
 	check("after another push", false, s.PutManifest(ctx, putOf("app", "m", "v1")))
 }
+
+func TestAnAdmissionLastsAsLongAsHistory(t *testing.T) {
+	t.Parallel()
+	for level, lasts := range map[uint32]bool{GatesLevel: false, keptAdmissionsLevel: true} {
+		s := openClockSite(t, level)
+		ctx, digest := t.Context(), digestOf("v1")
+		check := func(when string, want bool) {
+			t.Helper()
+			c, err := s.LocalCase("app", digest, func(*gate.Case) bool { return true })
+			s.must(err)
+			if got := len(c.Admission.GetExaminations()) > 0; got != want {
+				t.Errorf("at level %d, %s, admitted is %t", level, when, got)
+			}
+		}
+		s.push("v1")
+		s.must(s.Admit(ctx, []*proto.Admission{{Repository: "app", Digest: digest, Examinations: []*proto.Examination{{Feed: "feed"}}}}))
+		s.must(s.DeleteManifest(ctx, "app", digest, nil))
+		_, err := s.RestoreTag(ctx, TagRestore{Repository: "app", Tag: "v1"})
+		s.must(err)
+		check("after a restore", lasts)
+
+		s.must(s.DeleteManifest(ctx, "app", digest, nil))
+		_, err = s.GiveWay(ctx, "app", 1<<30)
+		s.must(err)
+		check("after history has dropped it", false)
+	}
+}

@@ -152,6 +152,11 @@ func (c *commandTx) dropDeleted(repository, digest, reason string) error {
 	if err := c.mustRecord(bucketDeleted, keyOf(repository, digest), deleted); err != nil {
 		return err
 	}
+	if c.level >= keptAdmissionsLevel {
+		if err := c.dropAdmission(repository, digest); err != nil {
+			return err
+		}
+	}
 	since := c.now
 	if reason == droppedForAge {
 		since = deleted.GetSinceUnixMs()

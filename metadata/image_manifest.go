@@ -277,7 +277,7 @@ func (c *commandTx) dropManifest(repository string, deleted *proto.DeletedManife
 	if err := c.remove(bucketManifests, keyOf(repository, digest)); err != nil {
 		return err
 	}
-	if err := errors.Join(c.unindexDigest(repository, digest), c.countManifest(repository, manifest, -1), c.dropAdmission(repository, digest)); err != nil {
+	if err := errors.Join(c.unindexDigest(repository, digest), c.countManifest(repository, manifest, -1)); err != nil {
 		return err
 	}
 	if _, err := c.deleteTagsOf(repository, digest, math.MaxInt); err != nil {
@@ -289,7 +289,11 @@ func (c *commandTx) dropManifest(repository string, deleted *proto.DeletedManife
 	if err := c.unindexReferences(repository, manifest); err != nil {
 		return err
 	}
-	if kept, err := c.keepDeleted(repository, deleted); err != nil || kept {
+	kept, err := c.keepDeleted(repository, deleted)
+	if err == nil && (!kept || c.level < keptAdmissionsLevel) {
+		err = c.dropAdmission(repository, digest)
+	}
+	if err != nil || kept {
 		return err
 	}
 	if c.command.GetForever() {

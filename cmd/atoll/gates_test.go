@@ -202,7 +202,7 @@ func gatesLetPushersSign(g *gatedSite) {
 
 	g.atoll("delete prod/new@" + digest)
 	g.atoll("image restore prod/new@" + digest)
-	g.atoll("gate report prod/new", "!robot:ci") // Its record has gone with it.
+	g.atoll("gate report prod/new", "robot:ci first pusher 1") // Its record has come back with it.
 }
 
 func gatesGoByContent(g *gatedSite) {
