@@ -27,5 +27,10 @@ func TestOutsidersOfProjects(t *testing.T) {
 		apiStep{"ops", "POST", "/projects?dry_run=true", `{"name": "team"}`, 200, "webhooks outside the project still get its events (chat)"},
 		apiStep{"ops", "POST", "/projects?dry_run=true", `{"name": "team"}`, 200, "robots outside the project keep their own permissions in it (deploy)"},
 		apiStep{"ops", "POST", "/projects", `{"name": "team", "visibility": "internal", "members": [{"subject": "user:lea", "role": "owner"}]}`, 200, ""},
-		apiStep{"lea", "PATCH", "/projects/team", `{"visibility": "private"}`, 200, "still get its events (1 in all)"})
+		apiStep{"lea", "PATCH", "/projects/team", `{"visibility": "private"}`, 200, "still get its events (1 in all)"},
+
+		// So do the edges that open the project by its name.
+		apiStep{"lea", "PATCH", "/projects/team", `{"visibility": "internal"}`, 200, ""},
+		apiStep{"ops", "PATCH", "/edge-groups/site", `{"open": ["team/**"]}`, 200, ""},
+		apiStep{"lea", "PATCH", "/projects/team?dry_run=true", `{"visibility": "private"}`, 200, "an edge of the group site may pull, without a login"})
 }

@@ -87,7 +87,7 @@ func (r *routes) access(ctx context.Context, in *GetAccessInput) (*Access, error
 		return nil, err
 	}
 	survey := rules.Survey(scope)
-	answer := &Access{Repositories: scope.String(), Grants: grantsOf(survey.Reasons()), Outlets: r.outlets(ctx, rules, scope), Notes: r.notes()}
+	answer := &Access{Repositories: scope.String(), Grants: grantsOf(survey.Reasons()), Outlets: Outlets(ctx, r.api, r.Store, rules, scope), Notes: r.notes()}
 	if p := rules.Project(scope.Name); p != nil {
 		answer.Project, answer.Visibility = p.Name, policy.VisibilityName(rules.Visibility(p))
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -42,10 +43,10 @@ func (o AccessOutlet) String() string {
 	return o.Kind + " " + o.Name + " sends " + what + " to " + o.Target + paused
 }
 
-// outlets returns those of a scope. Their names and targets are for those who manage them, since they may tell of other projects.
-func (r *routes) outlets(ctx context.Context, rules *policy.Compiled, scope policy.Scope) []AccessOutlet {
+// Outlets returns those of a scope. Their names and targets are for those who manage them, since they may tell of other projects.
+func Outlets(ctx context.Context, a *api.API, store *metadata.Store, rules *policy.Compiled, scope policy.Scope) []AccessOutlet {
 	outlets, survey := []AccessOutlet{}, rules.Survey(scope)
-	who, operates := api.CallerOf(ctx).Subject, r.api.Operates(ctx)
+	who, operates := api.CallerOf(ctx).Subject, a.Operates(ctx)
 	add := func(kind string, of outlet, manages func() bool) {
 		shown := AccessOutlet{Kind: kind, Repositories: survey.Matching(of.GetRepositories()), Paused: of.GetPaused()}
 		if len(shown.Repositories) == 0 {
@@ -56,15 +57,15 @@ func (r *routes) outlets(ctx context.Context, rules *policy.Compiled, scope poli
 		}
 		outlets = append(outlets, shown)
 	}
-	for _, hook := range r.Store.LocalWebhooks() {
+	for _, hook := range store.LocalWebhooks() {
 		add("webhook", hook, func() bool { return managesWebhook(rules, who, hook) })
 	}
-	for _, mirror := range r.Store.LocalMirrors() {
+	for _, mirror := range store.LocalMirrors() {
 		if mirror.GetPushes() && (scope.Tree || !rules.Cached(scope.Name)) { // Mirrors leave out what an upstream fills.
 			add("mirror", mirror, func() bool { return false })
 		}
 	}
-	for _, group := range r.Store.LocalEdgeGroups() {
+	for _, group := range store.LocalEdgeGroups() {
 		if open := survey.Matching(rules.Opening(group.GetOpen(), scope.Name)); len(open) > 0 {
 			outlets = append(outlets, AccessOutlet{Kind: "edges", Name: group.GetName(), Repositories: open})
 		}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/gateway/api/permissions"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -13,7 +15,7 @@ import (
 const maxOutsiders = 10
 
 // outsiders warns of what still reaches into a project that has become private, and is no rule of the policy: the webhooks and robots of
-// no project. Whoever has made them may have no permission there now.
+// no project, mirrors and edges. Whoever has made them may have no permission there now.
 func (r *routes) outsiders(ctx context.Context, before, after *proto.Project) (warnings []string) {
 	const private = proto.Visibility_VISIBILITY_PRIVATE
 	if r.api.Open() || after.GetVisibility() != private || before != nil && before.GetVisibility() == private {
@@ -46,5 +48,17 @@ func (r *routes) outsiders(ctx context.Context, before, after *proto.Project) (w
 	if err != nil {
 		warnings = append(warnings, fmt.Sprintf(`the robots could not be read: 'atoll access "%s"' shows which have permissions in the project`, scope))
 	}
-	return warnings
+	return append(warnings, r.imageOutlets(ctx, after, scope)...)
+}
+
+// imageOutlets warns of the mirrors and edges by which a private project's images leave the cluster.
+func (r *routes) imageOutlets(ctx context.Context, project *proto.Project, scope policy.Scope) (warnings []string) {
+	rules := r.Store.LocalPolicy()
+	rules = rules.WithProjects(rules.Projects().With(policy.CompileProject(project))) // A dry run has not stored it.
+	for _, outlet := range permissions.Outlets(ctx, r.api, r.Store, rules, scope) {
+		if outlet.Kind != "webhook" {
+			warnings = append(warnings, fmt.Sprintf("although the project is private, %s: an operator can change that", outlet))
+		}
+	}
+	return brief.List(warnings, maxOutsiders, "its images leave in %d more ways, which 'atoll access' lists")
 }
