@@ -105,7 +105,7 @@ func TestPackages(t *testing.T) {
 	s.awaitInventory(packages.Status{Examined: 3, NotExamined: 2})
 	s.atoll("image packages team/junk:one", "101 packages, not examined", "layer 2", "no tar archive, neither", "layer 3", "damaged")
 	s.atoll("image packages team/junk:one --sbom cyclonedx", `"aggregate": "incomplete"`, "pkg:deb/debian/libssl3@3.0.1-1")
-	s.atoll("image packages team/app:new --sbom spdx", "SPDX-2.3", "pkg:deb/debian/libssl3@3.0.11-1")
+	s.atoll("image packages team/app:new --sbom spdx", "SPDX-2.3", "OPERATING_SYSTEM", "pkg:deb/debian/libssl3@3.0.11-1")
 	s.refused("image packages team/app:new --platform linux/arm64", "choose one of linux/amd64")
 	s.atoll("image compare team/app:old team/app:new", "3.0.1-1 -> 3.0.11-1", "npm <web>")
 	s.atoll("events --action layer_not_examined --json", "team/junk", "damaged")

@@ -91,7 +91,7 @@ func (s sbom) spdx() object {
 		relationships = append(relationships, object{"spdxElementId": image, "relationshipType": "CONTAINS", "relatedSpdxElement": id})
 	}
 	if s.System != nil {
-		add("SPDXRef-OperatingSystem", object{"name": s.System.ID, "versionInfo": s.System.VersionID, "primaryPackagePurpose": "OPERATING-SYSTEM"})
+		add("SPDXRef-OperatingSystem", object{"name": s.System.ID, "versionInfo": s.System.VersionID, "primaryPackagePurpose": "OPERATING_SYSTEM"})
 	}
 	for i, p := range s.Packages {
 		entry := object{"name": p.Name, "versionInfo": p.FullVersion(), "externalRefs": references(p.URL(s.System)), "sourceInfo": "found in " + p.Path + ", layer " + p.Layer}
