@@ -36,6 +36,9 @@ type hit struct {
 
 // add notes an entry of a table, if it affects the version.
 func (f *flaws) add(table string, e *entry) {
+	if e.fixesOnlyBugs() {
+		return
+	}
 	affected, fix := f.affects(e)
 	groups := [][]string{append([]string{e.ID}, e.Aliases...)}
 	if len(e.Fixes) > 0 {
@@ -63,7 +66,7 @@ func (f *flaws) affects(e *entry) (affected bool, fix string) {
 // isIn reports whether a span has the version. If rpm's epoch is unknown, that of the span does not count either.
 func (f *flaws) isIn(s span) bool {
 	if f.kind == packages.RPM && !strings.Contains(f.text, ":") {
-		s = span{withoutEpoch(s.From), withoutEpoch(s.Fixed), withoutEpoch(s.Last)}
+		s = span{withoutEpoch(s.From), withoutEpoch(s.Fixed), withoutEpoch(s.Last), withoutEpoch(s.Before)}
 	}
 	return s.has(f.version)
 }

@@ -45,6 +45,9 @@ type osvAffected struct {
 		Priority     any        `json:"ubuntu_priority"`
 		CustomRanges []osvRange `json:"custom_ranges"`
 	} `json:"ecosystem_specific"`
+	Database struct {
+		LastKnown any `json:"last_known_affected_version_range"`
+	} `json:"database_specific"`
 }
 
 type osvRange struct {
@@ -112,6 +115,10 @@ func (a *osvAffected) entryFor(e entry, in *ecosystem) entry {
 	e.Spans = in.spansOfRanges(a.Ranges)
 	if custom := in.spansOfRanges(a.Specific.CustomRanges); len(custom) > 0 && slices.Equal(e.Spans, []span{{}}) {
 		e.Spans = custom // Go's database has the true range there if its versions are not the module's.
+	}
+	lastKnown, _ := a.Database.LastKnown.(string)
+	for i, s := range e.Spans {
+		e.Spans[i] = in.endSpan(s, lastKnown)
 	}
 	if in.system == "" || len(e.Spans) == 0 { // A distribution's list is made from its ranges.
 		e.Versions = slices.DeleteFunc(slices.Clone(a.Versions), func(text string) bool {

@@ -48,11 +48,14 @@ func (e *ecosystem) installed(name, version string) string {
 	return parts[1] + parts[2]
 }
 
-// span is a range of affected versions. It begins with From, or before all versions. It ends before Fixed, with Last, or never.
+// span is a range of affected versions. It begins with From, or before all versions. It ends before Fixed or Before, with Last,
+// or never.
 type span struct {
 	From  string `json:"from,omitempty"`
 	Fixed string `json:"fixed,omitempty"`
 	Last  string `json:"last,omitempty"`
+	// Before is no fix, since it may not be published where the package is.
+	Before string `json:"before,omitempty"`
 }
 
 func (s span) has(version semantic.Version) bool {
@@ -64,7 +67,23 @@ func (s span) has(version semantic.Version) bool {
 		return err != nil || holds(order) // A bound that can't be read excludes nothing.
 	}
 	return is(s.From, func(order int) bool { return order >= 0 }) && is(s.Fixed, func(order int) bool { return order < 0 }) &&
-		is(s.Last, func(order int) bool { return order <= 0 })
+		is(s.Last, func(order int) bool { return order <= 0 }) && is(s.Before, func(order int) bool { return order < 0 })
+}
+
+// endSpan gives an endless span the end that GitHub states beside it, like "< 0.19.3" or "<= 1.2".
+func (e *ecosystem) endSpan(s span, lastKnown string) span {
+	operator, text, _ := strings.Cut(lastKnown, " ")
+	end, err := e.parse(text)
+	if err != nil || s.Fixed != "" || s.Last != "" || !s.has(end) {
+		return s
+	}
+	switch operator {
+	case "<":
+		s.Before = text
+	case "<=":
+		s.Last = text
+	}
+	return s
 }
 
 // osvEvent is one of a range. It has one of its fields.

@@ -1,0 +1,45 @@
+package advisory
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/atollregistry/atoll/gateway/api/packages"
+)
+
+// Some records match a package, and yet say nothing about the security of an image.
+
+// bugErrata matches the ids of advisories for bugs and enhancements by Red Hat, AlmaLinux and Rocky Linux.
+var bugErrata = regexp.MustCompile(`^(RH|AL|RL)[BE]A-`)
+
+func (e *entry) fixesOnlyBugs() bool { return len(e.Fixes) == 0 && bugErrata.MatchString(e.ID) }
+
+// kernelHeaders matches the packages with Linux's header files, to which all records of the kernel apply.
+var kernelHeaders = regexp.MustCompile(`^(linux-libc-dev|linux-headers|kernel-(cross-)?headers|kernel-devel)(-|$)`)
+
+// whyNeverRun says why a package is not compared, or returns an empty string.
+func whyNeverRun(p *packages.Package) string {
+	switch {
+	case p.Type.OfSystem() && kernelHeaders.MatchString(p.Name):
+		return "they are the kernel's headers, and a container runs on the kernel of its host"
+	case p.Type == packages.NPM && isLibraryTestData(p.Path):
+		return "they are test data of a library"
+	}
+	return ""
+}
+
+var testFolders = []string{"test", "tests", "__tests__", "fixtures", "__fixtures__"}
+
+// isLibraryTestData reports whether a file is among the tests of an installed package of npm.
+func isLibraryTestData(path string) bool {
+	_, below, _ := strings.Cut(path, "/node_modules/")
+	isPackageName := true
+	for name := range strings.SplitSeq(below, "/") {
+		if !isPackageName && slices.Contains(testFolders, name) {
+			return true
+		}
+		isPackageName = name == "node_modules" || isPackageName && strings.HasPrefix(name, "@")
+	}
+	return false
+}
