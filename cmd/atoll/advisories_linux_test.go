@@ -23,9 +23,9 @@ import (
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 
-// debianAdvisory returns a record in OSV's format about a source package of Debian 12.
+// debianAdvisory returns a record in OSV's format about a source package of Debian 99, whose end of life is far.
 func debianAdvisory(cve, source, fixed, urgency string, modified time.Time) string {
-	return fmt.Sprintf(`{"id":"DEBIAN-%s","modified":%q,"summary":"A <flaw> in %[3]s","affected":[{"package":{"ecosystem":"Debian:12","name":%[3]q},`+
+	return fmt.Sprintf(`{"id":"DEBIAN-%s","modified":%q,"summary":"A <flaw> in %[3]s","affected":[{"package":{"ecosystem":"Debian:99","name":%[3]q},`+
 		`"ranges":[{"type":"ECOSYSTEM","events":[{"introduced":"0"},{"fixed":%q}]}],"ecosystem_specific":{"urgency":%q}}]}`,
 		cve, modified.Format(time.RFC3339), source, fixed, urgency)
 }
@@ -224,17 +224,17 @@ func checkClosedSite(s *advised) {
 	inner.atoll("settings set advisories.source outer/atoll/advisories")
 	(&advised{site: inner}).until("advisories status", "next at")
 	inner.atoll("delete outer/atoll/advisories --forever")
-	inner.atoll("advisories status", active, "Debian:12 4")
+	inner.atoll("advisories status", active, "Debian:99 4")
 	inner.beRobot("ops", "--pull **")
 	inner.policy(`{rules: [{repositories: ["**"], subjects: ["robot:ops"], rights: [operate]}]}`)
-	inner.has("the page", inner.http(200, "GET", "/ui/advisories", ""), "Debian:12", "security tracker")
+	inner.has("the page", inner.http(200, "GET", "/ui/advisories", ""), "Debian:99", "security tracker")
 	inner.submit(200, "advisories", "do=schedule&source=")
 	inner.submit(200, "advisories", "do=unload")
 	inner.atoll("delete atoll/advisories")
 
 	s.atoll("backup --blobs --to " + dir + "/backup")
 	restored.atoll("restore --from " + dir + "/backup")
-	restored.atoll("advisories status", active, "Debian:12 4")
+	restored.atoll("advisories status", active, "Debian:99 4")
 }
 
 func checkAnnouncements(s *advised) {

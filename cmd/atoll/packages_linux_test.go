@@ -64,7 +64,7 @@ func debianLayer(openssl string, others int) []byte {
 	for i := range others {
 		status += fmt.Sprintf("Package: lib%s\nStatus: install ok installed\nVersion: 1.%d.0\n\n", nodetest.Digest(fmt.Append(nil, i))[7:17], i)
 	}
-	return layerWith("etc/os-release", "ID=debian\nVERSION_ID=12\n", "var/lib/dpkg/status", status)
+	return layerWith("etc/os-release", "ID=debian\nVERSION_ID=99\n", "var/lib/dpkg/status", status)
 }
 
 func (s *site) pushLayers(repository, tag string, layers ...[]byte) string {

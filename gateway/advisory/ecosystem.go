@@ -126,6 +126,8 @@ type target struct {
 	tables string
 	// gap says why that does not cover the packages; empty if it does.
 	gap string
+	// ended says that the tables are of a release past its end of life; empty if they are not.
+	ended string
 }
 
 // targetOf returns the target of an image's packages of one type.
@@ -142,7 +144,7 @@ func (f *Feed) targetOf(kind packages.Type, system *packages.System) target {
 		return target{gap: "atoll has no advisories for " + string(kind) + " packages"}
 	}
 	needed, optional := f.tablesOf(e, system)
-	t := target{ecosystem: e}
+	t := target{ecosystem: e, ended: f.endOfLife(e, system)}
 	if len(needed) == 0 {
 		t.gap = "the image does not say which release or product of " + e.name + " it is"
 	}

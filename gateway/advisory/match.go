@@ -132,7 +132,7 @@ func (m *Matcher) matchPackage(ctx context.Context, t target, p *packages.Packag
 	if t.gap == "" {
 		report.Compared++
 	}
-	return t.gap, nil
+	return cmp.Or(t.gap, t.ended), nil
 }
 
 func addGap(report *vulnerabilities.Report, reason string, p *packages.Package, system bool) {

@@ -1,0 +1,49 @@
+package advisory
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api/packages"
+)
+
+// endOfLife says that a system's release had no free security updates left at the feed's date, or returns an empty string. The
+// dates of its table can't tell, since OSV goes on revising old records.
+func (f *Feed) endOfLife(e *ecosystem, system *packages.System) string {
+	if e.system == "" {
+		return ""
+	}
+	release := releaseNumbers.FindStringSubmatch(system.VersionID)
+	if release == nil {
+		return ""
+	}
+	major, _ := strconv.Atoi(release[1])
+	minor, _ := strconv.Atoi(release[2]) // 0 if there is none
+	last := lastSupportedMonth(e.system, major, minor)
+	if last.IsZero() || f.Date.Before(last.AddDate(0, 1, 0)) {
+		return ""
+	}
+	return e.name + " " + release[0] + " is past its end of life, so later vulnerabilities may have no advisory"
+}
+
+// lastSupportedMonth follows the rhythm of a distribution's releases, so that it also holds for coming ones. It may be late for
+// releases that ended long ago, and is zero if it is unknown.
+func lastSupportedMonth(system string, major, minor int) time.Time {
+	month := func(year, number int) time.Time { return time.Date(year, time.Month(number), 1, 0, 0, 0, 0, time.UTC) }
+	switch {
+	case system == "debian": // every two years, with long-term support for five
+		return month(2026+2*(major-11), 8)
+	case system == "ubuntu" && major%2 == 0 && minor == 4:
+		return month(2000+major+5, 5)
+	case system == "ubuntu":
+		return month(2000+major, minor+9)
+	case system == "alpine" && major == 3: // twice a year, for two years
+		return month(2026, 5+6*(minor-20))
+	case system != "rhel" && system != "almalinux" && system != "rocky":
+		return time.Time{}
+	case major <= 7:
+		return month(2024, 6)
+	default: // every three years, for ten
+		return month(2029+3*(major-8), 5)
+	}
+}
