@@ -11,8 +11,8 @@ import (
 
 type gateScanner struct{ finder *findings.Finder }
 
-// scan returns an image's findings as gates judge them. To a gate, those of a system that the feed does not cover are unknown.
-// Other gaps are in almost every image, as a Go program without a version is.
+// scan returns an image's findings as gates judge them. To a gate, those of a system that the feed does not cover are unknown,
+// and so are those of software that could not be read. Other gaps are in almost every image, as a Go program without a version is.
 func (s gateScanner) scan(ctx context.Context, repository, digest string) (gate.Scan, error) {
 	result, err := s.finder.Of(ctx, repository, digest)
 	if err != nil {
@@ -34,6 +34,9 @@ func (s gateScanner) scan(ctx context.Context, repository, digest string) (gate.
 	for _, gap := range result.NotCovered {
 		if gap.System && scan.Unknown == "" {
 			scan.Unknown = gap.Reason + ": use another base image, or ask an operator for such advisories or for an exception"
+		}
+		if gap.Unread && scan.Unknown == "" {
+			scan.Unknown = gap.Examples[0] + " could not be read ('atoll image packages' says why): repair or remove that file, or ask for an exception"
 		}
 	}
 	for _, f := range result.Findings {

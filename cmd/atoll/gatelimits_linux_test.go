@@ -39,6 +39,10 @@ func TestGatesRefuseWhatTheyCannotExamine(t *testing.T) {
 		s.has("pull", s.http(403, "GET", "/v2/prod/app/manifests/v1", ""), "push all its platforms")
 	}
 
+	s.pushLayers("prod/app", "damaged", layerWith("srv/app.war", "<html>This download has moved to another place.</html>"))
+	(&advised{site: s}).until("gate check prod/app:damaged", "/srv/app.war could not be read")
+	s.http(403, "GET", "/v2/prod/app/manifests/damaged", "")
+
 	s.push("prod/app", "unreadable")
 	(&advised{site: s}).until("gate check prod/app:unreadable", "no tar archive")
 	s.has("pull", s.http(403, "GET", "/v2/prod/app/manifests/unreadable", ""), "ask for an exception")

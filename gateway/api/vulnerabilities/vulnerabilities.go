@@ -83,6 +83,7 @@ type Gap struct {
 	Packages int      `json:"packages" doc:"0 if the image does not list them."`
 	Examples []string `json:"examples" doc:"The names of the first of them."`
 	System   bool     `json:"system,omitempty" doc:"The feed does not cover the image's operating system."`
+	Unread   bool     `json:"unread,omitempty" doc:"These are files of installed software that could not be read. Gates refuse the image."`
 }
 
 // Report has the findings of one platform's image. Unless its state is Complete, findings may be missing.

@@ -133,14 +133,7 @@ func addUnread(result *Result, contents *packages.Contents) {
 		reason := fmt.Sprintf("the image is built on %.60s, and has no database of dpkg, apk or rpm", cmp.Or(system.Name, system.ID, "a distribution"))
 		result.NotCovered = append(result.NotCovered, vulnerabilities.Gap{Reason: reason, Examples: []string{}, System: true})
 	}
-	if len(contents.Unread) == 0 {
-		return
-	}
-	gap := vulnerabilities.Gap{Reason: "the files that describe them could not be understood", Packages: len(contents.Unread)}
-	for _, file := range contents.Unread[:min(len(contents.Unread), 3)] {
-		gap.Examples = append(gap.Examples, file.Path)
-	}
-	result.NotCovered = append(result.NotCovered, gap)
+	result.NotCovered = append(result.NotCovered, unreadGaps(contents.Unread)...)
 }
 
 func newResult(contents *packages.Contents) *Result {

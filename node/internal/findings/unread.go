@@ -1,0 +1,46 @@
+package findings
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
+)
+
+// maxUnreadExamples is how many files a gap names.
+const maxUnreadExamples = 3
+
+// unreadGaps returns a gap for the unread files of installed software, and one for the others.
+func unreadGaps(files []packages.UnreadFile) []vulnerabilities.Gap {
+	installed := vulnerabilities.Gap{Reason: "the files that describe them could not be understood", Unread: true}
+	samples := vulnerabilities.Gap{Reason: "their files could not be understood, and seem to be templates or test data"}
+	for _, file := range files {
+		gap := &samples
+		if isInstalled(file.Path) {
+			gap = &installed
+		}
+		gap.Packages++
+		if len(gap.Examples) < maxUnreadExamples {
+			gap.Examples = append(gap.Examples, file.Path)
+		}
+	}
+	return slices.DeleteFunc([]vulnerabilities.Gap{installed, samples}, func(gap vulnerabilities.Gap) bool { return gap.Packages == 0 })
+}
+
+var (
+	// npmRoot matches the package.json of an installed package, as opposed to those in its folders.
+	npmRoot = regexp.MustCompile(`/node_modules/(@[^/]+/)?[^/]+/package\.json$`)
+	// inLibrary matches what a language's package manager has installed, and libraryTests the test data there.
+	inLibrary    = regexp.MustCompile(`/(node_modules|site-packages|dist-packages|gems|vendor|pkg/mod)/`)
+	libraryTests = regexp.MustCompile(inLibrary.String() + `.+/(tests?|testdata|fixtures)/`)
+)
+
+// isInstalled tells the files of software that an image may run from a library's samples, which are often malformed on purpose.
+func isInstalled(path string) bool {
+	if strings.HasSuffix(path, "/package.json") {
+		return npmRoot.MatchString(path) || !inLibrary.MatchString(path)
+	}
+	return !libraryTests.MatchString(path)
+}
