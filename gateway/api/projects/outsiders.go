@@ -60,5 +60,5 @@ func (r *routes) imageOutlets(ctx context.Context, project *proto.Project, scope
 			warnings = append(warnings, fmt.Sprintf("although the project is private, %s: an operator can change that", outlet))
 		}
 	}
-	return brief.List(warnings, maxOutsiders, "its images leave in %d more ways, which 'atoll access' lists")
+	return brief.List(warnings, maxOutsiders, "its images leave in %d more ways")
 }
