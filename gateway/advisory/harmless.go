@@ -18,8 +18,8 @@ func (e *entry) fixesOnlyBugs() bool { return len(e.Fixes) == 0 && bugErrata.Mat
 // kernelHeaders matches the packages with Linux's header files, to which all records of the kernel apply.
 var kernelHeaders = regexp.MustCompile(`^(linux-libc-dev|linux-headers|kernel-(cross-)?headers|kernel-devel)(-|$)`)
 
-// whyNeverRun says why a package is not compared, or returns an empty string.
-func whyNeverRun(p *packages.Package) string {
+// whyNotCompared says why a package is not compared, or returns an empty string.
+func whyNotCompared(p *packages.Package) string {
 	switch {
 	case p.Type.OfSystem() && kernelHeaders.MatchString(p.Name):
 		return "they are the kernel's headers, and a container runs on the kernel of its host"

@@ -112,7 +112,7 @@ func (m *Matcher) matchPackage(ctx context.Context, t target, p *packages.Packag
 	if t.leavesOut(name) {
 		return "the feed leaves out kernels for certain machines, since a container runs on the kernel of its host", nil
 	}
-	if reason := whyNeverRun(p); reason != "" {
+	if reason := whyNotCompared(p); reason != "" {
 		return cmp.Or(t.gap, reason), nil
 	}
 	found, err := m.ask(ctx, t.ecosystem, question{t.tables, name, version, p.Type == packages.Maven && p.SourceName != ""})

@@ -77,7 +77,7 @@ const (
 	Unavailable State = "unavailable"
 )
 
-// Gap is a group of an image's packages that the feed says nothing about.
+// Gap is a group of an image's packages whose findings may be missing.
 type Gap struct {
 	Reason   string   `json:"reason"`
 	Packages int      `json:"packages" doc:"0 if the image does not list them."`
@@ -100,6 +100,6 @@ type Report struct {
 
 	Compared   int      `json:"compared" doc:"The number of packages that were compared with the feed."`
 	Owned      int      `json:"owned,omitempty" doc:"The number of packages that are left to the advisories of the system's package that has installed them."`
-	NotCovered []Gap    `json:"not_covered" doc:"The packages that could not be compared."`
+	NotCovered []Gap    `json:"not_covered" doc:"The packages whose findings may be missing."`
 	Notes      []string `json:"notes,omitempty" doc:"OpenVEX documents that do not count, and why."`
 }

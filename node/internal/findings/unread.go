@@ -15,7 +15,7 @@ const maxUnreadExamples = 3
 // unreadGaps returns a gap for the unread files of installed software, and one for the others.
 func unreadGaps(files []packages.UnreadFile) []vulnerabilities.Gap {
 	installed := vulnerabilities.Gap{Reason: "the files that describe them could not be understood", Unread: true}
-	samples := vulnerabilities.Gap{Reason: "their files could not be understood, and seem to be templates or test data"}
+	samples := vulnerabilities.Gap{Reason: "their files could not be understood, and seem to be no installed software"}
 	for _, file := range files {
 		gap := &samples
 		if isInstalled(file.Path) {
@@ -33,14 +33,18 @@ var (
 	// npmRoot matches the package.json of an installed package, as opposed to those in its folders.
 	npmRoot = regexp.MustCompile(`/node_modules/(@[^/]+/)?[^/]+/package\.json$`)
 	// inLibrary matches what a language's package manager has installed, and libraryTests the test data there.
-	inLibrary    = regexp.MustCompile(`/(node_modules|site-packages|dist-packages|gems|vendor|pkg/mod)/`)
+	inLibrary    = regexp.MustCompile(`/(node_modules|site-packages|dist-packages|gems|vendor|pkg/mod|\.?cache)/`)
 	libraryTests = regexp.MustCompile(inLibrary.String() + `.+/(tests?|testdata|fixtures)/`)
 )
 
 // isInstalled tells the files of software that an image may run from a library's samples, which are often malformed on purpose.
 func isInstalled(path string) bool {
-	if strings.HasSuffix(path, "/package.json") {
+	switch {
+	case strings.HasPrefix(path, "/var/lib/dpkg/status.d/"): // Some tools put other files beside those of the packages.
+		return false
+	case strings.HasSuffix(path, "/package.json"):
 		return npmRoot.MatchString(path) || !inLibrary.MatchString(path)
+	default:
+		return !libraryTests.MatchString(path)
 	}
-	return !libraryTests.MatchString(path)
 }

@@ -15,6 +15,8 @@ func TestWhichUnreadFilesGatesRefuse(t *testing.T) {
 		"/app/node_modules/a/esm/package.json":            false,
 		"/app/node_modules/a/test/malformed/package.json": false,
 		"/lib/site-packages/a/tests/data/broken.egg":      false,
+		"/var/lib/dpkg/status.d/notes":                    false,
+		"/root/.bun/install/cache/a@1/test/package.json":  false,
 	} {
 		gaps := unreadGaps([]packages.UnreadFile{{Path: path}})
 		if len(gaps) != 1 || gaps[0].Unread != want || gaps[0].Examples[0] != path {
