@@ -39,6 +39,11 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Checkpoint.outages": outagesLevel,
 	"atoll.v1.Import.outages":     outagesLevel,
 
+	"atoll.v1.VulnerabilityLimit.refuse_gaps":   4,
+	"atoll.v1.VulnerabilityLimit.statements_by": 4,
+	"atoll.v1.Examination.gapless":              4,
+	"atoll.v1.Ruling.package":                   4,
+
 	"atoll.v1.Node.witness":             3,
 	"atoll.v1.Node.lost_writes_unix_ms": 3,
 	"atoll.v1.Settings.redundancy":      3,

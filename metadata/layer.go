@@ -238,3 +238,29 @@ func (s *Store) LocalLostLists(after []byte) (digests []string, next []byte, err
 	})
 	return digests, next, err
 }
+
+// LocalOutdatedLayers looks at the states that follow a digest, and returns those whose list is by a reader before a version. next is
+// the digest to go on after; empty at the end.
+func (s *Store) LocalOutdatedLayers(version uint32, after string) (layers []QueuedLayer, next string, err error) {
+	const page = 500
+	err = s.viewLayers(func(v view) error {
+		digests, more, err := v.suffixes(bucketLayers, span{after: []byte(after)}, page)
+		if err != nil {
+			return err
+		}
+		for _, digest := range digests {
+			state, err := v.layer(digest)
+			if err != nil {
+				return err
+			}
+			if list := state.GetList(); list != nil && list.GetReaderVersion() < version {
+				layers = append(layers, QueuedLayer{Digest: digest, State: state})
+			}
+		}
+		if more {
+			next = digests[len(digests)-1]
+		}
+		return nil
+	})
+	return layers, next, err
+}

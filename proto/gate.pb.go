@@ -185,8 +185,11 @@ type Examination struct {
 	// The digest of the feed.
 	Feed string `protobuf:"bytes,3,opt,name=feed,proto3" json:"feed,omitempty"`
 	// Findings were left out by exceptions for these vulnerabilities, and by statements of these signers. It counts while all still apply.
-	Exceptions    []string `protobuf:"bytes,4,rep,name=exceptions,proto3" json:"exceptions,omitempty"`
-	Statements    []*Proof `protobuf:"bytes,5,rep,name=statements,proto3" json:"statements,omitempty"`
+	// If an exception names a package, that follows after a space.
+	Exceptions []string `protobuf:"bytes,4,rep,name=exceptions,proto3" json:"exceptions,omitempty"`
+	Statements []*Proof `protobuf:"bytes,5,rep,name=statements,proto3" json:"statements,omitempty"`
+	// Level 4: a gate that refuses gaps has found none.
+	Gapless       bool `protobuf:"varint,6,opt,name=gapless,proto3" json:"gapless,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -254,6 +257,13 @@ func (x *Examination) GetStatements() []*Proof {
 		return x.Statements
 	}
 	return nil
+}
+
+func (x *Examination) GetGapless() bool {
+	if x != nil {
+		return x.Gapless
+	}
+	return false
 }
 
 // ExemptRead is an account's first read of a manifest that a gate refuses.
@@ -339,7 +349,9 @@ type Ruling struct {
 	Author        string `protobuf:"bytes,9,opt,name=author,proto3" json:"author,omitempty"`
 	CreatedUnixMs int64  `protobuf:"varint,10,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
 	// 0 for a ban without an end.
-	UntilUnixMs   int64 `protobuf:"varint,11,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	UntilUnixMs int64 `protobuf:"varint,11,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	// Level 4: if set, the exception is only for the findings in this package or source package.
+	Package       string `protobuf:"bytes,12,opt,name=package,proto3" json:"package,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -449,6 +461,13 @@ func (x *Ruling) GetUntilUnixMs() int64 {
 		return x.UntilUnixMs
 	}
 	return 0
+}
+
+func (x *Ruling) GetPackage() string {
+	if x != nil {
+		return x.Package
+	}
+	return ""
 }
 
 // Admit adds facts to admissions. The first is that of the image, and the others are those of its parts.
@@ -737,7 +756,7 @@ const file_gate_proto_rawDesc = "" +
 	"\x05Proof\x12\x16\n" +
 	"\x06signer\x18\x01 \x01(\tR\x06signer\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x06R\brevision\x12%\n" +
-	"\x0epredicate_type\x18\x03 \x01(\tR\rpredicateType\"\xa2\x01\n" +
+	"\x0epredicate_type\x18\x03 \x01(\tR\rpredicateType\"\xbc\x01\n" +
 	"\vExamination\x12\x14\n" +
 	"\x05found\x18\x01 \x01(\rR\x05found\x12\x18\n" +
 	"\afixable\x18\x02 \x01(\rR\afixable\x12\x12\n" +
@@ -747,13 +766,14 @@ const file_gate_proto_rawDesc = "" +
 	"exceptions\x12/\n" +
 	"\n" +
 	"statements\x18\x05 \x03(\v2\x0f.atoll.v1.ProofR\n" +
-	"statements\"c\n" +
+	"statements\x12\x18\n" +
+	"\agapless\x18\x06 \x01(\bR\agapless\"c\n" +
 	"\n" +
 	"ExemptRead\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12 \n" +
 	"\ftime_unix_ms\x18\x02 \x01(\x03R\n" +
 	"timeUnixMs\x12\x19\n" +
-	"\bby_right\x18\x03 \x01(\bR\abyRight\"\xb8\x02\n" +
+	"\bby_right\x18\x03 \x01(\bR\abyRight\"\xd2\x02\n" +
 	"\x06Ruling\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03ban\x18\x02 \x01(\bR\x03ban\x12\"\n" +
@@ -766,7 +786,8 @@ const file_gate_proto_rawDesc = "" +
 	"\x06author\x18\t \x01(\tR\x06author\x12&\n" +
 	"\x0fcreated_unix_ms\x18\n" +
 	" \x01(\x03R\rcreatedUnixMs\x12\"\n" +
-	"\runtil_unix_ms\x18\v \x01(\x03R\vuntilUnixMs\"<\n" +
+	"\runtil_unix_ms\x18\v \x01(\x03R\vuntilUnixMs\x12\x18\n" +
+	"\apackage\x18\f \x01(\tR\apackage\"<\n" +
 	"\x05Admit\x123\n" +
 	"\n" +
 	"admissions\x18\x01 \x03(\v2\x13.atoll.v1.AdmissionR\n" +

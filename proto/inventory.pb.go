@@ -550,7 +550,15 @@ type ListedFile struct {
 	// The variables of an os-release.
 	OsRelease map[string]string `protobuf:"bytes,5,rep,name=os_release,json=osRelease,proto3" json:"os_release,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// From the buildinfo of Red Hat's images.
-	ContentSets   []string `protobuf:"bytes,6,rep,name=content_sets,json=contentSets,proto3" json:"content_sets,omitempty"`
+	ContentSets []string `protobuf:"bytes,6,rep,name=content_sets,json=contentSets,proto3" json:"content_sets,omitempty"`
+	// "program", "archive" or "jar" if the file is one, and packages don't account for it.
+	Unidentified string `protobuf:"bytes,7,opt,name=unidentified,proto3" json:"unidentified,omitempty"`
+	// The paths of such jars within the file.
+	UnidentifiedJars []string `protobuf:"bytes,8,rep,name=unidentified_jars,json=unidentifiedJars,proto3" json:"unidentified_jars,omitempty"`
+	// The CRC-32 of a file without packages, by which a copy in a later layer keeps its owner.
+	Checksum uint32 `protobuf:"fixed32,9,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	// The owner lacks the mark of a distribution's build: Debian's changelog, or apk's commit.
+	OwnerUnmarked bool `protobuf:"varint,10,opt,name=owner_unmarked,json=ownerUnmarked,proto3" json:"owner_unmarked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -627,6 +635,34 @@ func (x *ListedFile) GetContentSets() []string {
 	return nil
 }
 
+func (x *ListedFile) GetUnidentified() string {
+	if x != nil {
+		return x.Unidentified
+	}
+	return ""
+}
+
+func (x *ListedFile) GetUnidentifiedJars() []string {
+	if x != nil {
+		return x.UnidentifiedJars
+	}
+	return nil
+}
+
+func (x *ListedFile) GetChecksum() uint32 {
+	if x != nil {
+		return x.Checksum
+	}
+	return 0
+}
+
+func (x *ListedFile) GetOwnerUnmarked() bool {
+	if x != nil {
+		return x.OwnerUnmarked
+	}
+	return false
+}
+
 // ListedPackage is a package as its file describes it.
 type ListedPackage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -640,6 +676,10 @@ type ListedPackage struct {
 	SourceVersion string `protobuf:"bytes,6,opt,name=source_version,json=sourceVersion,proto3" json:"source_version,omitempty"`
 	Architecture  string `protobuf:"bytes,7,opt,name=architecture,proto3" json:"architecture,omitempty"`
 	License       string `protobuf:"bytes,8,opt,name=license,proto3" json:"license,omitempty"`
+	// The maintainer of deb, and the vendor of rpm. It is "(none)" if there is none, and empty in lists of the first reader.
+	Vendor string `protobuf:"bytes,9,opt,name=vendor,proto3" json:"vendor,omitempty"`
+	// The module and stream of rpm, like nodejs:20.
+	Module        string `protobuf:"bytes,10,opt,name=module,proto3" json:"module,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -730,6 +770,20 @@ func (x *ListedPackage) GetLicense() string {
 	return ""
 }
 
+func (x *ListedPackage) GetVendor() string {
+	if x != nil {
+		return x.Vendor
+	}
+	return ""
+}
+
+func (x *ListedPackage) GetModule() string {
+	if x != nil {
+		return x.Module
+	}
+	return ""
+}
+
 var File_inventory_proto protoreflect.FileDescriptor
 
 const file_inventory_proto_rawDesc = "" +
@@ -770,7 +824,7 @@ const file_inventory_proto_rawDesc = "" +
 	"\x06hidden\x18\x02 \x03(\tR\x06hidden\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\tR\n" +
-	"incomplete\"\xa6\x02\n" +
+	"incomplete\"\xba\x03\n" +
 	"\n" +
 	"ListedFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
@@ -779,10 +833,15 @@ const file_inventory_proto_rawDesc = "" +
 	"\x05fault\x18\x04 \x01(\tR\x05fault\x12B\n" +
 	"\n" +
 	"os_release\x18\x05 \x03(\v2#.atoll.v1.ListedFile.OsReleaseEntryR\tosRelease\x12!\n" +
-	"\fcontent_sets\x18\x06 \x03(\tR\vcontentSets\x1a<\n" +
+	"\fcontent_sets\x18\x06 \x03(\tR\vcontentSets\x12\"\n" +
+	"\funidentified\x18\a \x01(\tR\funidentified\x12+\n" +
+	"\x11unidentified_jars\x18\b \x03(\tR\x10unidentifiedJars\x12\x1a\n" +
+	"\bchecksum\x18\t \x01(\aR\bchecksum\x12%\n" +
+	"\x0eowner_unmarked\x18\n" +
+	" \x01(\bR\rownerUnmarked\x1a<\n" +
 	"\x0eOsReleaseEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xed\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9d\x02\n" +
 	"\rListedPackage\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -792,7 +851,10 @@ const file_inventory_proto_rawDesc = "" +
 	"sourceName\x12%\n" +
 	"\x0esource_version\x18\x06 \x01(\tR\rsourceVersion\x12\"\n" +
 	"\farchitecture\x18\a \x01(\tR\farchitecture\x12\x18\n" +
-	"\alicense\x18\b \x01(\tR\alicense*\x93\x01\n" +
+	"\alicense\x18\b \x01(\tR\alicense\x12\x16\n" +
+	"\x06vendor\x18\t \x01(\tR\x06vendor\x12\x16\n" +
+	"\x06module\x18\n" +
+	" \x01(\tR\x06module*\x93\x01\n" +
 	"\n" +
 	"LayerPhase\x12\x1b\n" +
 	"\x17LAYER_PHASE_UNSPECIFIED\x10\x00\x12\x17\n" +

@@ -3616,6 +3616,10 @@ type VulnerabilityLimit struct {
 	Fixed bool `protobuf:"varint,2,opt,name=fixed,proto3" json:"fixed,omitempty"`
 	// Findings without a severity don't count.
 	IgnoreUnrated bool `protobuf:"varint,3,opt,name=ignore_unrated,json=ignoreUnrated,proto3" json:"ignore_unrated,omitempty"`
+	// Level 4: any gap keeps an image out.
+	RefuseGaps bool `protobuf:"varint,4,opt,name=refuse_gaps,json=refuseGaps,proto3" json:"refuse_gaps,omitempty"`
+	// Level 4: if set, only the OpenVEX statements of these signers take findings away.
+	StatementsBy  []string `protobuf:"bytes,5,rep,name=statements_by,json=statementsBy,proto3" json:"statements_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3669,6 +3673,20 @@ func (x *VulnerabilityLimit) GetIgnoreUnrated() bool {
 		return x.IgnoreUnrated
 	}
 	return false
+}
+
+func (x *VulnerabilityLimit) GetRefuseGaps() bool {
+	if x != nil {
+		return x.RefuseGaps
+	}
+	return false
+}
+
+func (x *VulnerabilityLimit) GetStatementsBy() []string {
+	if x != nil {
+		return x.StatementsBy
+	}
+	return nil
 }
 
 // ImmutableTags are tags that can be created, but neither moved nor deleted.
@@ -4877,11 +4895,14 @@ const file_records_proto_rawDesc = "" +
 	"\tsigned_by\x18\x02 \x03(\tR\bsignedBy\x12\"\n" +
 	"\fattestations\x18\x03 \x03(\tR\fattestations\x12F\n" +
 	"\x0fvulnerabilities\x18\x04 \x01(\v2\x1c.atoll.v1.VulnerabilityLimitR\x0fvulnerabilities\x12\x18\n" +
-	"\aenforce\x18\x05 \x01(\bR\aenforce\"m\n" +
+	"\aenforce\x18\x05 \x01(\bR\aenforce\"\xb3\x01\n" +
 	"\x12VulnerabilityLimit\x12\x1a\n" +
 	"\bseverity\x18\x01 \x01(\tR\bseverity\x12\x14\n" +
 	"\x05fixed\x18\x02 \x01(\bR\x05fixed\x12%\n" +
-	"\x0eignore_unrated\x18\x03 \x01(\bR\rignoreUnrated\"G\n" +
+	"\x0eignore_unrated\x18\x03 \x01(\bR\rignoreUnrated\x12\x1f\n" +
+	"\vrefuse_gaps\x18\x04 \x01(\bR\n" +
+	"refuseGaps\x12#\n" +
+	"\rstatements_by\x18\x05 \x03(\tR\fstatementsBy\"G\n" +
 	"\rImmutableTags\x12\"\n" +
 	"\frepositories\x18\x01 \x03(\tR\frepositories\x12\x12\n" +
 	"\x04tags\x18\x02 \x03(\tR\x04tags\"\xd8\x01\n" +
