@@ -125,6 +125,9 @@ func printGaps(w io.Writer, listing *packages.Listing) {
 	for _, file := range listing.Unread {
 		fmt.Fprintln(w, cli.OneLine(file.Path+" was not read: "+file.Reason))
 	}
+	for _, file := range listing.Unidentified {
+		fmt.Fprintln(w, cli.OneLine(file.Path+" is an unidentified "+file.Kind))
+	}
 	var others []string
 	for _, platform := range listing.Platforms {
 		if platform.Digest != listing.Digest {

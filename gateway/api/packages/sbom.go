@@ -72,6 +72,9 @@ func (s sbom) gaps() (gaps []string) {
 	for _, file := range s.Unread {
 		gaps = append(gaps, fmt.Sprintf("%s was not read: %s.", file.Path, file.Reason))
 	}
+	if files := s.Unidentified; len(files) > 0 {
+		gaps = append(gaps, fmt.Sprintf("Programs or archives were not identified (%d, such as %s).", len(files), files[0].Path))
+	}
 	return gaps
 }
 

@@ -19,6 +19,8 @@ const (
 	Cargo    Type = "cargo"
 	NuGet    Type = "nuget"
 	Composer Type = "composer"
+	// Runtime is for runtimes and servers that are known by their own files.
+	Runtime Type = "generic"
 )
 
 // OfSystem reports whether packages of the type belong to an operating system.
@@ -47,6 +49,10 @@ type Package struct {
 	// Owner is the system's package that has installed the file, if one has. Its distribution may have patched it, which Version does
 	// not show.
 	Owner string `json:"owner,omitempty"`
+	// ThirdParty says that Owner is not from the distribution, whose advisories therefore don't cover the file.
+	ThirdParty bool `json:"third_party,omitempty"`
+	// Module is rpm's module and stream, like nodejs:20.
+	Module string `json:"module,omitempty"`
 }
 
 // System is an image's operating system, from its os-release.
@@ -82,6 +88,8 @@ type Layer struct {
 	State  State  `json:"state"`
 	// Reason says why it is not examined, or why an earlier try has failed.
 	Reason string `json:"reason,omitempty"`
+	// Outdated says that an older release has read it, and it will be read again.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 // UnreadFile looks as if it described packages, but could not be understood.
@@ -89,6 +97,25 @@ type UnreadFile struct {
 	Path   string `json:"path"`
 	Layer  string `json:"layer"`
 	Reason string `json:"reason"`
+	// OfDistribution says that one of the distribution's own packages has installed it.
+	OfDistribution bool `json:"of_distribution,omitempty"`
+}
+
+// The kinds of unidentified files.
+const (
+	Program = "program"
+	Jar     = "jar"
+	Archive = "archive"
+)
+
+// UnidentifiedFile is a program or an archive that neither a listed package nor the distribution accounts for.
+type UnidentifiedFile struct {
+	// Path is like /app.war!/lib/a.jar for a jar within another.
+	Path  string `json:"path"`
+	Kind  string `json:"kind" enum:"program,jar,archive"`
+	Layer string `json:"layer"`
+	// Owner is the third party's package that has installed it, if one has.
+	Owner string `json:"owner,omitempty"`
 }
 
 // Contents are the packages of one platform's image. Unless State is Examined, packages may be missing, and later layers may have
@@ -105,6 +132,8 @@ type Contents struct {
 	Layers   []Layer      `json:"layers"`
 	Packages []Package    `json:"packages"`
 	Unread   []UnreadFile `json:"unread,omitempty"`
+
+	Unidentified []UnidentifiedFile `json:"unidentified,omitempty"`
 }
 
 // Image names one platform's image among the results of a search.

@@ -26,8 +26,9 @@ type folder struct {
 
 type foldedFile struct {
 	*proto.ListedFile
-	layer, owner string
-	packages     []foldedPackage
+	layer, owner  string
+	ownerUnmarked bool
+	packages      []foldedPackage
 }
 
 // foldedPackage is a package with the layer that brought it.
@@ -44,6 +45,10 @@ func newFolder(wanted func(*proto.ListedPackage) bool) *folder {
 func (f *folder) add(layer string, list *proto.PackageList) {
 	var added []*foldedFile
 	for _, file := range list.GetFiles() {
+		if f.wanted != nil && len(file.GetPackages()) == 0 && file.GetUnidentified() != "" {
+			delete(f.files, file.GetPath())
+			continue
+		}
 		if next := f.follow(f.files[file.GetPath()], layer, file); f.wanted == nil || len(next.packages) > 0 || strings.HasSuffix(file.GetPath(), composerInstalled) {
 			added = append(added, next)
 		} else {
@@ -75,15 +80,17 @@ func (f *folder) follow(earlier *foldedFile, layer string, file *proto.ListedFil
 			brought[identityOf(p.ListedPackage)] = p.layer
 		}
 	}
-	next, same := &foldedFile{ListedFile: file, layer: layer, owner: file.GetOwner()}, earlier != nil
+	next := &foldedFile{ListedFile: file, layer: layer, owner: file.GetOwner(), ownerUnmarked: file.GetOwnerUnmarked()}
+	same := earlier != nil && earlier.GetChecksum() == file.GetChecksum()
 	for _, p := range file.GetPackages() {
 		if f.wanted == nil || f.wanted(p) {
 			from, known := brought[identityOf(p)]
 			next.packages, same = append(next.packages, foldedPackage{p, cmp.Or(from, layer)}), same && known
 		}
 	}
-	if same { // chmod and chown copy a file into a layer, without the list that says whose it is.
-		next.owner = cmp.Or(next.owner, earlier.owner)
+	if same && next.owner == "" { // chmod and chown copy a file into a layer, without the list that says whose it is.
+		next.owner = earlier.owner
+		next.ownerUnmarked = earlier.ownerUnmarked
 	}
 	return next
 }
@@ -98,21 +105,16 @@ func hides(hidden []string, path string) bool {
 	}
 }
 
-// fill adds the system, the packages and the unread files.
+// fill adds the system, the packages and the files that are unread or unidentified.
 func (f *folder) fill(contents *packages.Contents) {
-	var contentSets []string
+	contents.System = f.system()
+	builders := f.builders(contents.System)
 	for path, file := range f.files {
 		if project, isLock := strings.CutSuffix(path, "composer.lock"); isLock && f.files[project+composerInstalled] != nil {
 			continue
 		}
-		path = "/" + path
-		for _, p := range file.packages {
-			contents.Packages = append(contents.Packages, packageOf(p, path, file.owner))
-		}
-		if file.GetFault() != "" {
-			contents.Unread = append(contents.Unread, packages.UnreadFile{Path: path, Layer: file.layer, Reason: file.GetFault()})
-		}
-		contentSets = append(contentSets, file.GetContentSets()...)
+		// A search has left out the system and the owners.
+		file.addTo(contents, file.owner != "" && (f.wanted != nil || builders.isOfDistribution(file)))
 	}
 	slices.SortFunc(contents.Packages, func(a, b packages.Package) int {
 		if order := cmp.Or(strings.Compare(string(a.Type), string(b.Type)), strings.Compare(a.Name, b.Name)); order != 0 {
@@ -121,22 +123,55 @@ func (f *folder) fill(contents *packages.Contents) {
 		return cmp.Or(strings.Compare(a.Version, b.Version), strings.Compare(a.Path, b.Path), strings.Compare(a.Architecture, b.Architecture))
 	})
 	slices.SortFunc(contents.Unread, func(a, b packages.UnreadFile) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortFunc(contents.Unidentified, func(a, b packages.UnidentifiedFile) int { return strings.Compare(a.Path, b.Path) })
+}
+
+func (file *foldedFile) addTo(contents *packages.Contents, ofDistribution bool) {
+	path := "/" + file.GetPath()
+	for _, p := range file.packages {
+		shown := packageOf(p, path, file.owner)
+		shown.ThirdParty = file.owner != "" && !ofDistribution
+		contents.Packages = append(contents.Packages, shown)
+	}
+	if file.GetFault() != "" {
+		contents.Unread = append(contents.Unread, packages.UnreadFile{Path: path, Layer: file.layer, Reason: file.GetFault(), OfDistribution: ofDistribution})
+	}
+	if ofDistribution {
+		return
+	}
+	add := func(path, kind string) {
+		contents.Unidentified = append(contents.Unidentified, packages.UnidentifiedFile{Path: path, Kind: kind, Layer: file.layer, Owner: file.owner})
+	}
+	if kind := file.GetUnidentified(); kind != "" {
+		add(path, kind)
+	}
+	for _, jar := range file.GetUnidentifiedJars() {
+		add(path+"!/"+jar, packages.Jar)
+	}
+}
+
+// system returns nil if there is no os-release.
+func (f *folder) system() *packages.System {
+	var contentSets []string
+	for _, file := range f.files {
+		contentSets = append(contentSets, file.GetContentSets()...)
+	}
 	slices.Sort(contentSets)
 	for _, path := range osReleases {
 		if file := f.files[path]; file != nil && len(file.GetOsRelease()) > 0 {
 			release := file.GetOsRelease()
-			contents.System = &packages.System{
+			return &packages.System{
 				ID: release["ID"], IDLike: release["ID_LIKE"], VersionID: release["VERSION_ID"], Codename: release["VERSION_CODENAME"],
 				Name: release["PRETTY_NAME"], Version: release["VERSION"], CPE: release["CPE_NAME"], ContentSets: slices.Compact(contentSets),
 			}
-			return
 		}
 	}
+	return nil
 }
 
 func packageOf(p foldedPackage, path, owner string) packages.Package {
 	shown := packages.Package{
-		Type: packages.Type(p.GetType()), Name: p.GetName(), Version: p.GetVersion(), Epoch: int(p.GetEpoch()),
+		Type: packages.Type(p.GetType()), Name: p.GetName(), Version: p.GetVersion(), Epoch: int(p.GetEpoch()), Module: p.GetModule(),
 		SourceName: p.GetSourceName(), Architecture: p.GetArchitecture(), License: p.GetLicense(), Path: path, Layer: p.layer, Owner: owner,
 	}
 	if shown.Type.OfSystem() {

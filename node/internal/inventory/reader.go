@@ -23,7 +23,7 @@ import (
 
 const (
 	// readerVersion is stored with each list. It rises when package unpack learns to find more.
-	readerVersion = 1
+	readerVersion = 2
 	// maxTries bounds how often nodes begin to read a layer. The pause after a try is firstPause, and four times that after each next.
 	maxTries   = 5
 	firstPause = 30 * time.Second
@@ -55,7 +55,8 @@ type Reader struct {
 	// Metrics counts its work.
 	Metrics *Metrics
 
-	child child
+	child     child
+	rereading rereading
 }
 
 // Run reads one layer after the other until ctx ends.
@@ -79,6 +80,12 @@ func (r *Reader) Run(ctx context.Context) error {
 				_ = loop.Sleep(ctx, gatherTime) // The loop sees the end.
 			}
 			if err == nil || errors.Is(err, metadata.ErrChanged) { // Another node has taken over.
+				continue
+			}
+		}
+		if err == nil {
+			var more bool
+			if more, err = r.reread(ctx); more {
 				continue
 			}
 		}

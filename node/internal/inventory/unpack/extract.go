@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"slices"
@@ -25,6 +26,7 @@ import (
 	"github.com/google/osv-scalibr/extractor/filesystem/os/dpkg"
 	"github.com/google/osv-scalibr/extractor/filesystem/os/rpm"
 	scalibrfs "github.com/google/osv-scalibr/fs"
+	"github.com/google/osv-scalibr/inventory"
 
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/proto"
@@ -39,9 +41,15 @@ const (
 	maxArchiveDepth = 8
 )
 
-// extractor is one of osv-scalibr's, with what this package has to know about it.
+// fileReader is the part of osv-scalibr's extractors that a stream needs.
+type fileReader interface {
+	FileRequired(file filesystem.FileAPI) bool
+	Extract(ctx context.Context, input *filesystem.ScanInput) (inventory.Inventory, error)
+}
+
+// extractor finds the packages of one type.
 type extractor struct {
-	filesystem.Extractor
+	fileReader
 	packageType packages.Type
 	maxBytes    int64
 	// program says that it goes by a file's mode, and reads only machine code.
@@ -54,12 +62,13 @@ func newExtractors() (all []extractor, err error) {
 	settings := &config.PluginConfig{MaxFileSizeBytes: 1 << 62, PluginSpecific: []*config.PluginSpecificConfig{
 		{Config: &config.PluginSpecificConfig_Dpkg{Dpkg: &config.DpkgConfig{IncludeNotInstalled: true}}},
 		{Config: &config.PluginSpecificConfig_JavaArchive{JavaArchive: &config.JavaArchiveConfig{
-			MaxZipDepth: maxArchiveDepth, MaxOpenedBytes: maxBinaryBytes, HashJars: new(false),
+			MaxZipDepth: maxArchiveDepth, MaxOpenedBytes: maxBinaryBytes,
+			HashJars: new(true), // Only then does it report the jars that it can't identify.
 		}}},
 	}}
 	add := func(create func(*config.PluginConfig) (filesystem.Extractor, error), e extractor) {
 		created, createErr := create(settings)
-		e.Extractor = extended(created, e.packageType)
+		e.fileReader = extended(created, e.packageType)
 		all, err = append(all, e), errors.Join(err, createErr)
 	}
 	add(dpkg.New, extractor{packageType: packages.Deb, maxBytes: 2 * maxTextBytes})
@@ -71,6 +80,7 @@ func newExtractors() (all []extractor, err error) {
 	add(gemspec.New, extractor{packageType: packages.Gem, maxBytes: maxTextBytes})
 	add(depsjson.New, extractor{packageType: packages.NuGet, maxBytes: maxTextBytes})
 	add(composerlock.New, extractor{packageType: packages.Composer, maxBytes: maxTextBytes})
+	all = append(all, extractor{fileReader: runtimeReader{}, packageType: packages.Runtime, maxBytes: maxBinaryBytes})
 	add(gobinary.New, extractor{packageType: packages.Go, maxBytes: maxBinaryBytes, program: true})
 	add(cargoauditable.New, extractor{packageType: packages.Cargo, maxBytes: maxBinaryBytes, program: true})
 	return all, err
@@ -110,29 +120,47 @@ func (w *walker) wanting(e entry) (wanting []extractor) {
 	return wanting
 }
 
-// programMagics are the first bytes of ELF, PE, WebAssembly and Mach-O.
-var programMagics = [][]byte{[]byte("\x7fELF"), []byte("MZ"), []byte("\x00asm"), {0xcf, 0xfa, 0xed, 0xfe}, {0xce, 0xfa, 0xed, 0xfe}}
-
 func (w *walker) regularFile(ctx context.Context, e entry, content io.Reader) error {
 	if describesSystem(e.path) || listsFiles(e.path) {
 		return w.systemFile(e, content)
 	}
-	wanting := w.wanting(e)
-	if len(wanting) == 0 {
-		delete(w.files, e.path)
-		return nil
+	if e.path == chiselManifest {
+		return w.chiselFile(e, content)
 	}
-	head := make([]byte, min(4, e.header.Size))
+	head := w.head[:min(headBytes, e.header.Size)]
 	if _, err := io.ReadFull(content, head); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(programMagics, func(magic []byte) bool { return bytes.HasPrefix(head, magic) }) {
-		wanting = slices.DeleteFunc(wanting, func(x extractor) bool { return x.program })
-	}
-	if len(wanting) == 0 {
-		w.put(e.path, nil)
+	kind := kindOf(e, head)
+	wanting := w.wanting(e)
+	delete(w.files, e.path)
+	if len(wanting) == 0 && kind == "" {
 		return nil
 	}
+	if kind != packages.Program {
+		wanting = slices.DeleteFunc(wanting, func(x extractor) bool { return x.program })
+	}
+	checksum := crc32.NewIEEE()
+	content = io.TeeReader(io.MultiReader(bytes.NewReader(head), content), checksum)
+	var err error
+	if len(wanting) > 0 {
+		err = w.wantedFile(ctx, e, wanting, content)
+	} else {
+		_, err = io.Copy(io.Discard, content)
+	}
+	switch file := w.files[e.path]; {
+	case file == nil && kind == "":
+		w.put(e.path, nil)
+	case file == nil:
+		w.put(e.path, &proto.ListedFile{Unidentified: kind, Checksum: checksum.Sum32()})
+	case len(file.GetPackages()) == 0:
+		file.Checksum = checksum.Sum32()
+	}
+	return err
+}
+
+// wantedFile hands a file to some extractors.
+func (w *walker) wantedFile(ctx context.Context, e entry, wanting []extractor, content io.Reader) error {
 	first := wanting[0]
 	if e.header.Size > first.maxBytes {
 		w.leaveOut(e.path, fmt.Sprintf("it has more than %d MiB", first.maxBytes>>20))
@@ -140,7 +168,6 @@ func (w *walker) regularFile(ctx context.Context, e entry, content io.Reader) er
 	}
 	// The extractors see an empty file system: a stream has no other files to offer.
 	input := filesystem.ScanInput{FS: scalibrfs.DirFS(w.spool.empty()), Path: e.path, Info: e.header.FileInfo()}
-	content = io.MultiReader(bytes.NewReader(head), content)
 	if first.packageType == packages.RPM {
 		name, err := w.spool.keep(e.path, content, e.header.Size)
 		if err != nil {
@@ -157,6 +184,9 @@ func (w *walker) regularFile(ctx context.Context, e entry, content io.Reader) er
 	}
 	defer release()
 	w.extract(ctx, e, wanting, input, held)
+	if first.packageType == packages.NuGet && len(w.files[e.path].GetPackages()) > 0 {
+		w.addAssemblies(e.path, io.NewSectionReader(held, 0, e.header.Size))
+	}
 	if first.packageType == packages.APK {
 		return w.addFileList(e, io.NewSectionReader(held, 0, e.header.Size))
 	}
@@ -171,7 +201,7 @@ func (w *walker) extract(ctx context.Context, e entry, wanting []extractor, inpu
 	file := &proto.ListedFile{}
 	for _, x := range wanting {
 		input.Reader = io.NewSectionReader(content, 0, e.header.Size)
-		found, err := x.run(ctx, input)
+		err := x.run(ctx, input, file)
 		switch {
 		case err != nil && (x.packageType.OfSystem() && !errors.Is(err, errNoStatus) || errors.Is(err, filesystem.ErrExtractorMemoryLimitExceeded)):
 			w.leaveOut(e.path, err.Error())
@@ -179,28 +209,32 @@ func (w *walker) extract(ctx context.Context, e entry, wanting []extractor, inpu
 		case err != nil && !x.program: // Most programs are in other languages.
 			file.Fault = clean(err.Error())
 		}
-		file.Packages = append(file.Packages, found...)
 	}
-	if file.Packages = sortPackages(file.GetPackages()); len(file.GetPackages()) == 0 && file.GetFault() == "" {
-		file = nil
+	file.Packages = sortPackages(file.GetPackages())
+	if len(file.GetPackages()) > 0 || file.GetFault() != "" || file.GetUnidentified() != "" {
+		w.put(e.path, file)
 	}
-	w.put(e.path, file)
 }
 
-func (x extractor) run(ctx context.Context, input filesystem.ScanInput) (found []*proto.ListedPackage, err error) {
+// run adds what the extractor finds to a file.
+func (x extractor) run(ctx context.Context, input filesystem.ScanInput, file *proto.ListedFile) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("the extractor %s has failed: %v", x.Name(), cause)
+			err = fmt.Errorf("the extractor for %s has failed: %v", x.packageType, cause)
 		}
 	}()
-	inventory, err := x.Extract(ctx, &input)
-	if err == nil && len(inventory.Packages) == 0 && input.Info.Size() > 0 && strings.HasPrefix(input.Path, "var/lib/dpkg/status.d/") {
-		return nil, errNoStatus // The extractor only logs it.
+	found, err := x.Extract(ctx, &input)
+	if err == nil && len(found.Packages) == 0 && input.Info.Size() > 0 && strings.HasPrefix(input.Path, "var/lib/dpkg/status.d/") {
+		return errNoStatus // The extractor only logs it.
 	}
-	for _, p := range inventory.Packages {
+	if x.packageType == packages.Maven {
+		addJars(file, input.Path, found.Packages)
+		return err
+	}
+	for _, p := range found.Packages {
 		if listed := listedPackage(x.packageType, p); listed != nil {
-			found = append(found, listed)
+			file.Packages = append(file.Packages, listed)
 		}
 	}
-	return found, err
+	return err
 }

@@ -26,6 +26,8 @@ type owners struct {
 	texts map[string]string
 	rpms  map[string]string
 	bytes int64
+	// chiseled has the owners by path, from Chisel's manifest.
+	chiseled map[string]string
 }
 
 // listsFiles reports whether a file is one of dpkg's lists of files. Distroless images have them beside each package's status.
@@ -59,21 +61,22 @@ func mergedPath(name string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(strings.TrimPrefix(name, "./"), "/"), "usr/")
 }
 
-// assign sets the owners of those files that have packages of a language.
+// assign sets the owners of the files, and the modules of rpm's packages.
 func (o *owners) assign(files map[string]*proto.ListedFile) {
 	wanted := map[string][]*proto.ListedFile{}
 	for name, file := range files {
-		if len(file.GetPackages()) > 0 && !packages.Type(file.GetPackages()[0].GetType()).OfSystem() {
+		if len(file.GetPackages()) == 0 || !packages.Type(file.GetPackages()[0].GetType()).OfSystem() {
 			wanted[mergedPath(name)] = append(wanted[mergedPath(name)], file)
 		}
 	}
-	if len(wanted) == 0 {
-		return
-	}
-	own := func(owner, name string) {
+	own := func(owner, name string, marked bool) {
 		for _, file := range wanted[mergedPath(name)] {
 			file.Owner = clean(owner)
+			file.OwnerUnmarked = !marked
 		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(o.chiseled)) {
+		own(o.chiseled[name], name, true)
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.texts)) {
 		if listsFiles(name) {
@@ -84,50 +87,67 @@ func (o *owners) assign(files map[string]*proto.ListedFile) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.rpms)) {
 		if len(files[name].GetPackages()) > 0 {
-			eachRPMFile(o.rpms[name], own)
+			readRPMs(o.rpms[name], files[name].GetPackages(), own)
 		}
 	}
 }
 
+// fileVisitor gets a file of a package. marked says that the package has what a distribution's build leaves in it.
+type fileVisitor func(owner, name string, marked bool)
+
 // eachDebianFile reads a list like libc6:amd64.list, which has a path in each line, or libc6.md5sums, which has a sum before each.
-func eachDebianFile(list, text string, visit func(owner, name string)) {
+func eachDebianFile(list, text string, visit fileVisitor) {
 	extension := path.Ext(list)
 	owner, _, _ := strings.Cut(strings.TrimSuffix(path.Base(list), extension), ":")
+	docs := "usr/share/doc/" + owner
+	linksDocs := strings.Contains(text, docs+"\n") && !strings.Contains(text, docs+"/")
+	marked := linksDocs || strings.Contains(text, docs+"/changelog.Debian")
 	for line := range strings.SplitSeq(text, "\n") {
 		if extension == ".md5sums" {
 			_, line, _ = strings.Cut(line, "  ")
 		}
-		visit(owner, line)
+		visit(owner, line, marked)
 	}
 }
 
-// eachAlpineFile reads apk's database, in which P: begins a package, F: a folder, and R: is a file.
-func eachAlpineFile(text string, visit func(owner, name string)) {
-	var owner, folder string
+// eachAlpineFile reads apk's database, in which P: begins a package, c: is its commit, F: a folder, and R: is a file.
+func eachAlpineFile(text string, visit fileVisitor) {
+	const commitDigits = 40
+	var owner, commit, folder string
 	for line := range strings.SplitSeq(text, "\n") {
 		switch field, value, _ := strings.Cut(line, ":"); field {
 		case "P":
-			owner, folder = value, ""
+			owner, commit, folder = value, "", ""
+		case "c":
+			commit = value
 		case "F":
 			folder = value
 		case "R":
-			visit(owner, folder+"/"+value)
+			visit(owner, folder+"/"+value, len(commit) >= commitDigits)
 		}
 	}
 }
 
-// eachRPMFile reads a database that the extractor has understood. A file that it misses has no owner, and is judged like any other.
-func eachRPMFile(database string, visit func(owner, name string)) {
+// readRPMs reads what the extractor has left out of a database: the files, and the modules of the listed packages. A file that it misses
+// has no owner, and is judged like any other.
+func readRPMs(database string, listed []*proto.ListedPackage, visit fileVisitor) {
 	db, err := rpmdb.Open(database)
 	if err != nil {
 		return
 	}
 	defer func() { _ = db.Close() }() // It was only read.
 	installed, _ := db.ListPackages()
+	modules := map[string]string{}
 	for _, p := range installed {
+		if label := strings.Split(p.Modularitylabel, ":"); len(label) >= 2 {
+			modules[p.Name] = clean(label[0] + ":" + label[1])
+		}
 		names, _ := p.InstalledFileNames()
 		for _, name := range names {
-			visit(p.Name, name)
+			visit(p.Name, name, true)
 		}
+	}
+	for _, p := range listed {
+		p.Module = modules[p.GetName()]
 	}
 }

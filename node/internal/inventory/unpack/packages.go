@@ -7,7 +7,6 @@ import (
 	"unicode"
 
 	scalibr "github.com/google/osv-scalibr/extractor"
-	jarmeta "github.com/google/osv-scalibr/extractor/filesystem/language/java/archive/metadata"
 	apkmeta "github.com/google/osv-scalibr/extractor/filesystem/os/apk/metadata"
 	dpkgmeta "github.com/google/osv-scalibr/extractor/filesystem/os/dpkg/metadata"
 	rpmmeta "github.com/google/osv-scalibr/extractor/filesystem/os/rpm/metadata"
@@ -18,6 +17,9 @@ import (
 
 // maxFieldBytes bounds each name, version and reason.
 const maxFieldBytes = 256
+
+// noVendor stands for a missing one, since lists of the first reader have none at all.
+const noVendor = "(none)"
 
 // clean makes a text from a layer short, valid and free of control characters.
 func clean(text string) string {
@@ -39,6 +41,7 @@ func listedPackage(packageType packages.Type, found *scalibr.Package) *proto.Lis
 			return nil
 		}
 		p.SourceName, p.SourceVersion, p.Architecture = about.SourceName, about.SourceVersion, about.Architecture
+		p.Vendor = cmp.Or(about.Maintainer, noVendor)
 	case *apkmeta.Metadata:
 		p.SourceName, p.Architecture = about.OriginName, about.Architecture
 	case *rpmmeta.Metadata:
@@ -47,10 +50,10 @@ func listedPackage(packageType packages.Type, found *scalibr.Package) *proto.Lis
 		}
 		p.Epoch, p.Architecture = uint32(about.Epoch), about.Architecture
 		p.SourceName, p.SourceVersion = splitSourceRPM(about.SourceRPM)
-	case *jarmeta.Metadata:
-		if !isFromPOM(found) { // Then its group is a guess.
-			p.SourceName = about.ArtifactID
-		}
+		p.Vendor = cmp.Or(about.Vendor, noVendor)
+	}
+	if packageType == packages.NuGet {
+		nameRuntimePack(p)
 	}
 	if packageType == packages.Go && p.GetName() == "go" {
 		p.Name = "stdlib"
@@ -61,19 +64,13 @@ func listedPackage(packageType packages.Type, found *scalibr.Package) *proto.Lis
 	if p.GetSourceVersion() == p.GetVersion() {
 		p.SourceVersion = ""
 	}
-	for _, field := range []*string{&p.Name, &p.Version, &p.SourceName, &p.SourceVersion, &p.Architecture, &p.License} {
+	for _, field := range []*string{&p.Name, &p.Version, &p.SourceName, &p.SourceVersion, &p.Architecture, &p.License, &p.Vendor} {
 		*field = clean(*field)
 	}
 	if p.GetName() == "" {
 		return nil
 	}
 	return p
-}
-
-// isFromPOM reports whether a package of Java was found in the file that Maven puts into a jar.
-func isFromPOM(found *scalibr.Package) bool {
-	within := found.Location.Related
-	return len(within) > 0 && strings.HasSuffix(within[len(within)-1].PathOrEmpty(), "/pom.properties")
 }
 
 // splitSourceRPM splits a file name like openssl-3.0.7-27.el9.src.rpm. It returns nothing for other names.

@@ -18,7 +18,9 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -59,9 +61,13 @@ type walker struct {
 
 	files  map[string]*proto.ListedFile
 	hidden map[string]bool
-	// listed is what counts against limits.packages.
-	listed     int
-	incomplete string
+	// parts are the files, and with a slash at the end the folders, that a package in another file accounts for.
+	parts map[string]bool
+	// listed is what counts against limits.packages, and unidentified counts against limits.hidden.
+	listed, unidentified int
+	incomplete           string
+	// head is for the first bytes of one file after the other.
+	head [headBytes]byte
 }
 
 // read lists a layer's packages. If that can't be done because of the layer, the list has only the reason. An error is the machine's
@@ -71,7 +77,10 @@ func read(ctx context.Context, layer io.Reader, spool *spool, bounds limits) (*p
 	if err != nil {
 		return nil, err
 	}
-	w := &walker{limits: bounds, extractors: extractors, spool: spool, files: map[string]*proto.ListedFile{}, hidden: map[string]bool{}}
+	w := &walker{
+		limits: bounds, extractors: extractors, spool: spool,
+		files: map[string]*proto.ListedFile{}, hidden: map[string]bool{}, parts: map[string]bool{},
+	}
 	var refused refusal
 	switch err := w.walk(ctx, layer); {
 	case errors.Is(err, errSpool):
@@ -81,6 +90,7 @@ func read(ctx context.Context, layer io.Reader, spool *spool, bounds limits) (*p
 	case err != nil:
 		return &proto.PackageList{Incomplete: clean("it is damaged, or no tar archive: " + err.Error())}, nil
 	}
+	w.dropParts()
 	w.owners.assign(w.files)
 	list := &proto.PackageList{Hidden: slices.Sorted(maps.Keys(w.hidden)), Incomplete: w.incomplete}
 	for _, name := range slices.Sorted(maps.Keys(w.files)) {
@@ -131,7 +141,7 @@ func (w *walker) walk(ctx context.Context, layer io.Reader) error {
 		switch {
 		case w.listed > w.packages:
 			return refusal(fmt.Sprintf("it has more than %d packages", w.packages))
-		case len(w.hidden) > w.limits.hidden:
+		case len(w.hidden)+w.unidentified > w.limits.hidden:
 			return refusal(fmt.Sprintf("it has more than %d whiteouts, links and programs", w.limits.hidden))
 		}
 	}
@@ -171,7 +181,12 @@ func (w *walker) put(name string, file *proto.ListedFile) {
 	}
 	file.Path = name
 	w.files[name] = file
-	w.listed += max(1, len(file.GetPackages()))
+	w.unidentified += len(file.GetUnidentifiedJars())
+	if len(file.GetPackages()) == 0 && file.GetUnidentified() != "" {
+		w.unidentified++
+	} else {
+		w.listed += max(1, len(file.GetPackages()))
+	}
 }
 
 // leaveOut notes a file without which the layer does not count as examined.
@@ -187,12 +202,16 @@ func (w *walker) hardLink(e entry, target string) {
 	wanting := w.wanting(e)
 	// The target was read as the link would be, and not only looked at for being executable.
 	knownEmpty := w.hidden[target] && (len(wanting) == 0 || wanting[0].FileRequired(entry{target, e.header}))
+	// Most programs have no packages, and neither have most files with the name of a runtime.
+	mayBeEmpty := len(wanting) == 0 || wanting[0].program || wanting[0].packageType == packages.Runtime
 	switch original := w.files[target]; {
-	case len(wanting) == 0 && !describesSystem(e.path):
+	case len(wanting) == 0 && !describesSystem(e.path) && original.GetUnidentified() == "":
 		w.put(e.path, nil)
+	case original.GetUnidentified() == packages.Archive && !mayBeEmpty: // The target was not opened.
+		w.put(e.path, &proto.ListedFile{Fault: unread})
 	case original != nil:
-		w.put(e.path, &proto.ListedFile{Packages: original.GetPackages(), Fault: original.GetFault(), OsRelease: original.GetOsRelease(), ContentSets: original.GetContentSets()})
-	case knownEmpty || len(wanting) > 0 && wanting[0].program:
+		w.put(e.path, pb.CloneOf(original))
+	case knownEmpty || len(wanting) > 0 && mayBeEmpty:
 		w.put(e.path, nil)
 	case len(wanting) > 0 && wanting[0].packageType.OfSystem():
 		w.leaveOut(e.path, unread)

@@ -1,0 +1,144 @@
+package unpack
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	scalibr "github.com/google/osv-scalibr/extractor"
+	"github.com/google/osv-scalibr/extractor/filesystem"
+	"github.com/google/osv-scalibr/inventory"
+
+	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// knownRuntime is a runtime or a server that images install without a package.
+type knownRuntime struct {
+	// name is the one in Bitnami's advisories.
+	name string
+	// file matches the name of the file that has the version.
+	file *regexp.Regexp
+	// version matches near anchor, which is much faster to find. An anchor may refer to a group of file.
+	anchor  string
+	version *regexp.Regexp
+	// parts are its other programs, from the folder above that of file. Folders end with a slash, and * is a version like 3.12.
+	parts string
+}
+
+var re = regexp.MustCompile
+
+var knownRuntimes = []knownRuntime{
+	{
+		"python", re(`^(?:lib)?python(\d\.\d+)[dmtu]*(?:\.so[.\d]*)?$`), "${1}.", re(`[^\d.](\d\.\d+\.\d+(?:(?:a|b|rc)\d+)?)\+?\x00`),
+		"bin/python* bin/python*m lib/libpython3.so lib/python*/lib-dynload/",
+	},
+	{"node", re(`^(node|nodejs|libnode\.so[.\d]*)$`), "node.js/v", re(`node\.js/v(\d+\.\d+\.\d+)`), ""},
+	{"java", re(`^release$`), "JAVA_VERSION=", re(`\bJAVA_VERSION="(\d[\d._]*)`), ""},
+	{"ruby", re(`^(ruby[.\d]*|libruby[-.\d]*\.so[.\d]*)$`), "ruby ", re(`ruby (\d+\.\d+\.\d+)\w* \(\d{4}-`), "bin/ruby lib/ruby/*.0/"},
+	{"php", re(`^(php(-fpm|-cgi|dbg)?[.\d]*|libphp[.\d]*\.so)$`), "By: PHP/", re(`X-Powered-By: PHP/(\d+\.\d+\.\d+)`), ""},
+	{"nginx", re(`^nginx(-debug)?$`), "nginx version: ", re(`nginx version: (?:nginx|openresty)/(\d+\.\d+\.\d+)`), ""},
+	{"haproxy", re(`^haproxy$`), " version ", re(` version (\d+\.\d+\.\d+)\S*(?:, released)? \d{4}/`), ""},
+	{"redis", re(`^redis-(server|sentinel|check-rdb|check-aof)$`), redisAnchor, redisBuild, "bin/redis-cli bin/redis-benchmark"},
+	{"valkey", re(`^valkey-(server|sentinel|check-rdb|check-aof)$`), redisAnchor, redisBuild, "bin/valkey-cli bin/valkey-benchmark"},
+	{"postgresql", re(`^postgres$`), "PostgreSQL ", re(`PostgreSQL (\d+(?:\.\d+){1,2}|\d+(?:beta|rc)\d+)(?: \([^)]*\))? on `), postgresParts},
+}
+
+const (
+	postgresParts = "bin/clusterdb bin/createdb bin/createuser bin/dropdb bin/dropuser bin/initdb bin/pg_basebackup bin/pg_ctl bin/pg_dump " +
+		"bin/pg_dumpall bin/pg_isready bin/pg_restore bin/pg_rewind bin/pg_upgrade bin/pgbench bin/psql bin/reindexdb bin/vacuumdb"
+	redisAnchor = "000000000\x00"
+	// searchBytes is how much of a file is searched at once, and nearBytes how far from its anchor a version may reach.
+	searchBytes = 256 << 10
+	nearBytes   = 128
+)
+
+var (
+	// redisBuild matches the id of a build: the version, the host's name and the time, with nothing between them.
+	redisBuild = re(`[^\d.](\d+\.\d+\.\d+?)(?:[0-9a-f]{12}-|[A-Za-z][\w.-]*-)?\d{10}000000000\x00`)
+	// javaHome matches a folder that has nothing but Java.
+	javaHome = re(`(?i)java|jdk|jre|jvm`)
+	series   = re(`^\d+\.\d+`)
+	// runtimePrefixes spare most files the expressions.
+	runtimePrefixes = []string{"python", "node", "release", "ruby", "php", "nginx", "haproxy", "redis", "valkey", "postgres"}
+)
+
+// runtimeAt returns the runtime whose version a file may have, or nil.
+func runtimeAt(name string) *knownRuntime {
+	base := path.Base(name)
+	if !slices.ContainsFunc(runtimePrefixes, func(prefix string) bool { return strings.HasPrefix(strings.TrimPrefix(base, "lib"), prefix) }) {
+		return nil
+	}
+	if i := slices.IndexFunc(knownRuntimes, func(r knownRuntime) bool { return r.file.MatchString(base) }); i >= 0 {
+		return &knownRuntimes[i]
+	}
+	return nil
+}
+
+// runtimeReader is the fileReader for knownRuntimes.
+type runtimeReader struct{}
+
+func (runtimeReader) FileRequired(file filesystem.FileAPI) bool { return runtimeAt(file.Path()) != nil }
+
+func (runtimeReader) Extract(_ context.Context, input *filesystem.ScanInput) (inventory.Inventory, error) {
+	known := runtimeAt(input.Path)
+	content := bufio.NewReaderSize(input.Reader, searchBytes)
+	if head, _ := content.Peek(2); string(head) == "#!" { // A wrapper or a build script may mention any version.
+		return inventory.Inventory{}, nil
+	}
+	anchor := []byte(known.file.ReplaceAllString(path.Base(input.Path), known.anchor))
+	for {
+		piece, err := content.Peek(searchBytes)
+		last := errors.Is(err, io.EOF)
+		if err != nil && !last {
+			return inventory.Inventory{}, err
+		}
+		if version := known.versionIn(piece, anchor, last); version != "" {
+			return inventory.Inventory{Packages: []*scalibr.Package{{Name: known.name, Version: version}}}, nil
+		}
+		if last {
+			return inventory.Inventory{}, nil
+		}
+		_, _ = content.Discard(searchBytes - 2*nearBytes) // They are in the buffer.
+	}
+}
+
+// versionIn searches a piece of a file. It leaves an anchor near the end to the next piece, if there is one.
+func (r *knownRuntime) versionIn(piece, anchor []byte, last bool) string {
+	for at := 0; ; at++ {
+		skipped := bytes.Index(piece[at:], anchor)
+		if at += skipped; skipped < 0 || !last && at+nearBytes > len(piece) {
+			return ""
+		}
+		from := max(0, at-nearBytes)
+		near := piece[from:min(len(piece), at+nearBytes)]
+		for _, match := range r.version.FindAllSubmatchIndex(near, -1) {
+			if from+match[0] <= at && at < from+match[1] {
+				return string(near[match[2]:match[3]])
+			}
+		}
+	}
+}
+
+// runtimeParts returns the files and folders that belong to the runtime in a file, if it has one.
+func runtimeParts(name string, file *proto.ListedFile) (parts []string) {
+	known := runtimeAt(name)
+	if known == nil || len(file.GetPackages()) != 1 || file.GetPackages()[0].GetType() != string(packages.Runtime) {
+		return nil
+	}
+	folder := path.Dir(name)
+	if known.name == "java" && javaHome.MatchString(folder) {
+		return []string{folder + "/bin/", folder + "/lib/", folder + "/jmods/", folder + "/jre/"}
+	}
+	root, _ := path.Split(folder)
+	for part := range strings.FieldsSeq(known.parts) {
+		parts = append(parts, root+strings.ReplaceAll(part, "*", series.FindString(file.GetPackages()[0].GetVersion())))
+	}
+	return parts
+}
