@@ -90,7 +90,7 @@ func (c *Compiler) AddPath(ctx context.Context, path string) error {
 			switch name := entry.Name(); {
 			case strings.HasSuffix(name, ".zip"):
 				archives = append(archives, filepath.Join(path, name))
-			case slices.Contains(Ecosystems(), name) && c.wants(name):
+			case c.wants(name) && (slices.Contains(Ecosystems(), name) || !strings.Contains(name, ":") && hasExport(filepath.Join(path, name))):
 				archives = append(archives, filepath.Join(path, name, "all.zip"))
 			}
 		}
@@ -104,6 +104,11 @@ func (c *Compiler) AddPath(ctx context.Context, path string) error {
 		}
 	}
 	return nil
+}
+
+func hasExport(folder string) bool {
+	_, err := os.Stat(filepath.Join(folder, "all.zip"))
+	return err == nil
 }
 
 func (c *Compiler) addFile(ctx context.Context, path string) error {
@@ -140,7 +145,7 @@ func (c *Compiler) Add(ctx context.Context, file io.ReaderAt, size int64) error 
 			return errors.New("there are more records than a feed can have: choose fewer ecosystems")
 		case !strings.HasSuffix(f.Name, ".json"):
 		case f.UncompressedSize64 > maxRecordBytes:
-			c.feed.Malformed++
+			c.drop(f.Name, malformed)
 		default:
 			if err := c.addRecord(f); err != nil {
 				return fmt.Errorf("record %.100q: %w", f.Name, err)
@@ -169,7 +174,7 @@ func (c *Compiler) addRecord(f *zip.File) error {
 	}
 	record := &osvRecord{}
 	if json.Unmarshal(content, record) != nil || !isName(record.ID) {
-		c.feed.Malformed++
+		c.drop(f.Name, malformed)
 		return nil
 	}
 	if _, seen := c.seen[c.hash(record.ID)]; seen {
@@ -181,46 +186,72 @@ func (c *Compiler) addRecord(f *zip.File) error {
 
 func (c *Compiler) addEntries(record *osvRecord) error {
 	general := map[bool]entry{}
-	counted, malformed := false, false
-	for _, affected := range record.Affected {
-		in := ecosystemOfTable(affected.Package.Ecosystem)
-		if in == nil || !c.wants(in.name) || in.leavesOut(affected.Package.Name) {
-			continue
-		}
-		table := c.table(affected.Package.Ecosystem, in)
-		for _, date := range []time.Time{record.Modified, record.Published} { // Also that of a withdrawal, or the feed would seem older after it.
-			if date.Before(c.latest) {
-				table.Date = later(table.Date, date.UTC().Truncate(time.Second))
-			}
-		}
-		if record.Withdrawn != "" {
-			continue
-		}
-		distribution := in.system != ""
-		if _, known := general[distribution]; !known {
-			general[distribution] = record.entry(distribution)
-			c.lend(general[distribution], record.lentSeverity())
-		}
-		name, e := in.key(affected.Package.Name), affected.entryFor(general[distribution], in)
-		line, err := encodeLine(name, e)
-		if err != nil || !isName(name) || len(line) > maxLineBytes {
-			malformed = true
-			continue
-		}
-		if err := c.spill.add(&table.piles[bucketOf(name)], line); err != nil {
+	counted := false
+	var reasons []string
+	for i := range record.Affected {
+		dropped, err := c.addEntry(record, &record.Affected[i], general)
+		if err != nil {
 			return err
 		}
-		if counted = true; table.lastID != record.ID {
-			table.Records, table.lastID = table.Records+1, record.ID
-		}
+		counted = counted || dropped == ""
+		reasons = append(reasons, dropped)
 	}
 	if counted {
 		c.feed.Records++
 	}
-	if malformed {
-		c.feed.Malformed++
+	if slices.Contains(reasons, malformed) {
+		c.drop(record.ID, malformed)
+	} else if !counted {
+		c.drop(record.ID, cmp.Or(cmp.Or(reasons...), noPackage))
 	}
 	return nil
+}
+
+// addEntry adds what a record says about one package, or returns why not. general remembers the results of record.entry.
+func (c *Compiler) addEntry(record *osvRecord, affected *osvAffected, general map[bool]entry) (dropped string, err error) {
+	tableName := tableOf(affected.Package.Ecosystem)
+	in := ecosystemOfTable(tableName)
+	switch {
+	case in == nil:
+		return whyNoTable(tableName), nil
+	case !c.wants(in.name):
+		return "their ecosystem was not chosen", nil
+	case in.leavesOut(affected.Package.Name):
+		return "they are about kernels for certain machines", nil
+	}
+	table := c.table(tableName, in)
+	for _, date := range []time.Time{record.Modified, record.Published} { // Also that of a withdrawal, or the feed would seem older after it.
+		if date.Before(c.latest) {
+			table.Date = later(table.Date, date.UTC().Truncate(time.Second))
+		}
+	}
+	if record.Withdrawn != "" {
+		return "they are withdrawn", nil
+	}
+	distribution := in.system != ""
+	if _, known := general[distribution]; !known {
+		general[distribution] = record.entry(distribution)
+		c.lend(general[distribution], record.lentSeverity())
+	}
+	name := in.key(affected.Package.Name)
+	e := affected.entryFor(general[distribution], in)
+	line, err := encodeLine(name, e)
+	if err != nil || !isName(name) || len(line) > maxLineBytes {
+		return malformed, nil //nolint:nilerr // It is the record's fault.
+	}
+	if len(e.Spans)+len(e.Versions) == 0 {
+		return "they name no version that can be compared", nil
+	}
+	if table.lastID != record.ID {
+		table.Records++
+		table.lastID = record.ID
+	}
+	if in.system == "ubuntu" {
+		if err := c.addBinaries(table, affected); err != nil {
+			return "", err
+		}
+	}
+	return "", c.spill.add(&table.piles[bucketOf(name)], line)
 }
 
 func (c *Compiler) wants(ecosystem string) bool {

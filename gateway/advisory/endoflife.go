@@ -19,7 +19,7 @@ func (f *Feed) endOfLife(e *ecosystem, system *packages.System) string {
 	}
 	major, _ := strconv.Atoi(release[1])
 	minor, _ := strconv.Atoi(release[2]) // 0 if there is none
-	last := lastSupportedMonth(e.system, major, minor)
+	last := lastSupportedMonth(system.ID, major, minor)
 	if last.IsZero() || f.Date.Before(last.AddDate(0, 1, 0)) {
 		return ""
 	}
@@ -39,6 +39,16 @@ func lastSupportedMonth(system string, major, minor int) time.Time {
 		return month(2000+major, minor+9)
 	case system == "alpine" && major == 3: // twice a year, for two years
 		return month(2026, 5+6*(minor-20))
+	case system == "sles" && major < 15:
+		return month(2024, 10)
+	case system == "sles" && major == 15 && minor >= 7:
+		return month(2031, 7)
+	case system == "opensuse-leap" && major == 15 && minor == 6:
+		return month(2026, 4)
+	case (system == "sles" || system == "opensuse-leap") && major == 15: // yearly, for a year and a half
+		return month(2019+minor, 12)
+	case (system == "sles" || system == "opensuse-leap") && major == 16: // yearly, for two years
+		return month(2027+minor, 11)
 	case system != "rhel" && system != "almalinux" && system != "rocky":
 		return time.Time{}
 	case major <= 7:

@@ -13,6 +13,8 @@ import (
 	"github.com/opencontainers/go-digest"
 	"github.com/opencontainers/image-spec/specs-go"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 )
 
 const (
@@ -37,6 +39,8 @@ type Feed struct {
 	// Records counts those in the tables, and Malformed those that could not be read.
 	Records   uint64 `json:"records"`
 	Malformed uint64 `json:"malformed,omitempty"`
+	// Dropped names the records that are in no table, or in too few.
+	Dropped []vulnerabilities.Dropped `json:"dropped,omitempty"`
 	// Tables are sorted by name.
 	Tables []Table `json:"tables"`
 }
@@ -50,6 +54,8 @@ type Table struct {
 	Date        time.Time `json:"date"`
 	Records     uint64    `json:"records"`
 	Attribution string    `json:"attribution"`
+	// Binaries says that it has the source of each binary package.
+	Binaries bool `json:"binaries,omitempty"`
 }
 
 // ParseFeed reads a feed's config. Error: ErrDamaged.

@@ -14,10 +14,10 @@ import (
 // flaws gathers what the entries of a package say about one version. One flaw can have many records, and one record many flaws.
 type flaws struct {
 	*ecosystem
-	text    string
-	version semantic.Version
-	all     []*flaw
-	byID    map[string]*flaw
+	text, module string
+	version      semantic.Version
+	all          []*flaw
+	byID         map[string]*flaw
 	// paidFor has the ids of flaws whose paid fix is installed.
 	paidFor map[string]bool
 }
@@ -55,7 +55,7 @@ func (f *flaws) add(table string, e *entry) {
 
 func (f *flaws) affects(e *entry) (affected bool, fix string) {
 	for _, s := range e.Spans {
-		if f.isIn(s) && (f.kind != packages.RPM || !ofOtherStream(f.text, s.Fixed, e.Summary)) {
+		if f.isIn(s) && (f.kind != packages.RPM || !ofOtherStream(f.text, f.module, s.Fixed, e.Summary)) {
 			affected, fix = true, f.higher(fix, s.Fixed)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 
 // Some records match a package, and yet say nothing about the security of an image.
 
-// bugErrata matches the ids of advisories for bugs and enhancements by Red Hat, AlmaLinux and Rocky Linux.
-var bugErrata = regexp.MustCompile(`^(RH|AL|RL)[BE]A-`)
+// bugErrata matches the ids of advisories for bugs and enhancements by Red Hat, AlmaLinux, Rocky Linux and SUSE.
+var bugErrata = regexp.MustCompile(`^(RH|AL|RL)[BE]A-|^(open)?SUSE-[RFO]U-`)
 
 func (e *entry) fixesOnlyBugs() bool { return len(e.Fixes) == 0 && bugErrata.MatchString(e.ID) }
 

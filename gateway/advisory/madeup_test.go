@@ -77,6 +77,8 @@ func TestMadeUpRecords(t *testing.T) {
 	}
 }
 
+var euler = &packages.System{ID: "openEuler", VersionID: "22.03", Version: "22.03 (LTS-SP3)"}
+
 var madeUpCases = []fixCase{
 	{"AlmaLinux:9", system("almalinux", "9.2"), "kelp-libs", "kelp", 0, "2.1-9.el9", "2.1-10.el9", "CVE-2099-1001", "medium"},
 	{"Alpine:v3.21", system("alpine", "3.21.2"), "kelp-utils", "kelp", 0, "2.1-r9", "2.1-r10", "CVE-2099-1002", "high"},
@@ -88,6 +90,16 @@ var madeUpCases = []fixCase{
 	{"Rocky Linux:9", system("rocky", "9.2"), "kelp-libs", "kelp", 1, "2.1-1.el9_2", "2.2-1.el9_2", "CVE-2099-1005", "low"},
 	{"Ubuntu:24.04:LTS", system("ubuntu", "24.04"), "libkelp2", "kelp", 0, "2.1-1ubuntu1", "2.1-1ubuntu1.1", "CVE-2099-1006", "medium"},
 	{"Ubuntu:Pro:18.04:LTS", system("ubuntu", "18.04"), "libkelp1", "kelp", 0, "1.4-1", "1.4-1+esm1", "CVE-2099-1006", "medium"},
+	{"Alpaquita:stream", system("alpaquita", "stream"), "libkelp", "kelp", 0, "2.1-r9", "2.1-r10", "CVE-2099-1020", "unknown"},
+	{"Azure Linux:3", system("azurelinux", "3.0"), "libkelp", "kelp", 1, "2.1-9", "2.1-10", "CVE-2099-1021", "unknown"},
+	{"Chainguard", system("chainguard", "20230214"), "libkelp", "kelp", 0, "2.1-r9", "2.1-r10", "CVE-2099-1022", "unknown"},
+	{"Mageia:9", system("mageia", "9"), "libkelp", "kelp", 1, "2.1-9", "2.1-10", "CVE-2099-1023", "unknown"},
+	{"MinimOS", system("minimos", "20241031"), "libkelp", "kelp", 0, "2.1-r9", "2.1-r10", "CVE-2099-1024", "unknown"},
+	{"openEuler:22.03-LTS-SP3", euler, "libkelp", "kelp", 1, "2.1-9", "2.1-10", "CVE-2099-1025", "unknown"},
+	{"openSUSE:Leap 15.6", system("opensuse-leap", "15.6"), "libkelp", "kelp", 1, "2.1-9", "2.1-10", "CVE-2099-1026", "unknown"},
+	{"SUSE:Linux Enterprise Server 15 SP7", system("sles", "15.7"), "libkelp", "kelp", 1, "2.1-9", "2.1-10", "CVE-2099-1027", "unknown"},
+	{"Wolfi", system("wolfi", "20230201"), "libkelp", "kelp", 0, "2.1-r9", "2.1-r10", "CVE-2099-1028", "unknown"},
+	{"Bitnami", nil, "postgresql", "", 0, "16.9", "16.10", "CVE-2099-1029", "unknown"},
 	{"Go", nil, "example.com/kelp", "", 0, "1.9.0", "1.10.0", "CVE-2099-1004", "high"}, // by Red Hat's score
 	{"Maven", nil, "com.example:kelp", "", 0, "2.1-rc1", "2.1", "CVE-2099-1007", "high"},
 	{"npm", nil, "@example/kelp", "", 0, "2.1.0-beta.1", "2.1.0", "CVE-2099-1008", "critical"},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -47,6 +48,10 @@ type question struct {
 	tables, name, version string
 	// guessed says that the group in a name of Maven may be another.
 	guessed bool
+	// chiseled says that name is that of a binary package, whose source is unknown.
+	chiseled bool
+	// module is that of rpm, and subpackage a name that records may have in place of the origin's.
+	module, subpackage string
 }
 
 type answer struct {
@@ -74,18 +79,23 @@ func (m *Matcher) Match(ctx context.Context, system *packages.System, all []pack
 	for _, p := range all {
 		if _, known := targets[p.Type]; !known {
 			targets[p.Type] = m.targetOf(p.Type, system)
+			if p.Path == chiselManifest {
+				targets[p.Type] = m.forChisel(targets[p.Type])
+			}
 			systemCovered = systemCovered || p.Type.OfSystem() && targets[p.Type].gap == ""
 		}
 	}
+	used := map[string]bool{}
 	for i := range all {
 		var gap string
 		var err error
 		switch p := &all[i]; {
-		case p.Owner != "" && systemCovered:
+		case p.Owner != "" && !p.ThirdParty && systemCovered:
 			report.Owned++
-		case p.Owner != "":
+		case p.Owner != "" && !p.ThirdParty:
 			gap = "they belong to packages of the system, which the feed does not cover"
 		default:
+			used[targets[p.Type].tables] = true
 			if gap, err = m.matchPackage(ctx, targets[p.Type], p, report); err != nil {
 				return err
 			}
@@ -94,6 +104,7 @@ func (m *Matcher) Match(ctx context.Context, system *packages.System, all []pack
 			addGap(report, gap, &all[i], all[i].Type.OfSystem() && gap == targets[all[i].Type].gap)
 		}
 	}
+	report.Tables = m.datesOf(used)
 	slices.SortStableFunc(report.Findings, func(a, b vulnerabilities.Finding) int {
 		if a.Severity != b.Severity {
 			return cmp.Compare(b.Severity.Rank(), a.Severity.Rank())
@@ -101,6 +112,18 @@ func (m *Matcher) Match(ctx context.Context, system *packages.System, all []pack
 		return cmp.Compare(a.ID, b.ID)
 	})
 	return nil
+}
+
+// datesOf returns the dates of the tables of some targets.
+func (m *Matcher) datesOf(used map[string]bool) (dates []vulnerabilities.TableDate) {
+	for _, tables := range slices.Sorted(maps.Keys(used)) {
+		for name := range strings.SplitSeq(tables, "\n") {
+			if i, found := m.find(name); found {
+				dates = append(dates, vulnerabilities.TableDate{Name: name, Date: m.Tables[i].Date})
+			}
+		}
+	}
+	return dates
 }
 
 // matchPackage adds a package's findings, and returns why they may not be all.
@@ -115,7 +138,14 @@ func (m *Matcher) matchPackage(ctx context.Context, t target, p *packages.Packag
 	if reason := whyNotCompared(p); reason != "" {
 		return cmp.Or(t.gap, reason), nil
 	}
-	found, err := m.ask(ctx, t.ecosystem, question{t.tables, name, version, p.Type == packages.Maven && p.SourceName != ""})
+	q := question{
+		tables: t.tables, name: name, version: version, module: p.Module,
+		guessed: p.Type == packages.Maven && p.SourceName != "", chiseled: p.Path == chiselManifest,
+	}
+	if p.Type == packages.APK && t.releases == nil && p.Name != name {
+		q.subpackage = p.Name
+	}
+	found, err := m.ask(ctx, t.ecosystem, q)
 	if err != nil {
 		return "", err
 	}
@@ -173,21 +203,47 @@ func (m *Matcher) lookUp(ctx context.Context, in *ecosystem, q question) (answer
 	if err != nil {
 		return answer{unreadable: true}, nil //nolint:nilerr // It is the answer.
 	}
-	all := flaws{ecosystem: in, text: text, version: version, byID: map[string]*flaw{}, paidFor: map[string]bool{}}
+	var tables []*table
 	for name := range strings.SplitSeq(q.tables, "\n") {
 		t, err := m.table(ctx, name)
 		if err != nil {
 			return answer{}, err
 		}
-		entries, err := t.entries(in.key(q.name), q.guessed)
-		if err != nil {
-			return answer{}, err
-		}
-		for i := range entries {
-			all.add(name, &entries[i])
+		tables = append(tables, t)
+	}
+	others, err := q.otherNames(tables)
+	if err != nil {
+		return answer{}, err
+	}
+	all := flaws{ecosystem: in, text: text, module: q.module, version: version, byID: map[string]*flaw{}, paidFor: map[string]bool{}}
+	for _, t := range tables {
+		for _, name := range append([]string{q.name}, others...) {
+			entries, err := t.entries(in.key(name), q.guessed && name == q.name)
+			if err != nil {
+				return answer{}, err
+			}
+			for i := range entries {
+				if name != q.name {
+					entries[i].otherName = name
+				}
+				all.add(t.name, &entries[i])
+			}
 		}
 	}
 	return answer{flaws: all.findings()}, nil
+}
+
+// otherNames returns those under which records may have the package too.
+func (q question) otherNames(tables []*table) ([]string, error) {
+	switch {
+	case q.guessed:
+		return withGroupInName(q.name), nil
+	case q.chiseled:
+		return sourcesOf(q.name, tables)
+	case q.subpackage != "":
+		return []string{q.subpackage}, nil
+	}
+	return nil, nil
 }
 
 // table returns one that the feed has.

@@ -14,3 +14,19 @@ func mayBeArtifact(named, guessed string) bool {
 	group, artifact, _ := strings.Cut(named, ":")
 	return artifact == withoutGroup(guessed) && (strings.ContainsAny(artifact, "-._") || strings.Contains(group, artifact))
 }
+
+// maxGroupSplits bounds the lookups for one jar.
+const maxGroupSplits = 10
+
+// withGroupInName returns what a jar may be if its name begins with its group. Quarkus and sbt put a dot after that, Ivy an underscore,
+// and Maven's assemblies a hyphen.
+func withGroupInName(guessed string) (names []string) {
+	artifact := withoutGroup(guessed)
+	for i, letter := range artifact {
+		endsGroup := letter == '.' || (letter == '-' || letter == '_') && strings.Contains(artifact[:i], ".")
+		if endsGroup && len(names) < maxGroupSplits {
+			names = append(names, artifact[:i]+":"+artifact[i+1:])
+		}
+	}
+	return names
+}

@@ -2,6 +2,7 @@ package advisory
 
 import (
 	"cmp"
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -41,9 +42,10 @@ type osvAffected struct {
 	Ranges   []osvRange    `json:"ranges"`
 	Versions []string      `json:"versions"`
 	Specific struct {
-		Urgency      any        `json:"urgency"`
-		Priority     any        `json:"ubuntu_priority"`
-		CustomRanges []osvRange `json:"custom_ranges"`
+		Urgency      any             `json:"urgency"`
+		Priority     any             `json:"ubuntu_priority"`
+		CustomRanges []osvRange      `json:"custom_ranges"`
+		Binaries     json.RawMessage `json:"binaries"`
 	} `json:"ecosystem_specific"`
 	Database struct {
 		LastKnown any `json:"last_known_affected_version_range"`

@@ -27,11 +27,18 @@ func (e *ecosystem) parse(text string) (semantic.Version, error) {
 	if len(text) > maxVersionBytes || !likeVersion.MatchString(text) {
 		return nil, errVersion
 	}
+	if e.kind == packages.RPM {
+		return semantic.Parse(text, "Red Hat")
+	}
 	return semantic.Parse(text, e.name)
 }
 
 // installed returns a package's version as records write it.
 func (e *ecosystem) installed(name, version string) string {
+	if e.kind == packages.Runtime && name == "java" { // 1.8.0_352 is 8.0.352, and 17.0.4.1 is no release before 17.0.4.
+		numbers := strings.Split(strings.ReplaceAll(strings.TrimPrefix(version, "1."), "_", "."), ".")
+		return strings.Join(numbers[:min(len(numbers), 3)], ".")
+	}
 	if e.kind != packages.Go || name != "stdlib" {
 		return version
 	}
@@ -135,23 +142,3 @@ func (e *ecosystem) sorted(events []osvEvent) []osvEvent {
 }
 
 func withoutEpoch(version string) string { return version[strings.Index(version, ":")+1:] }
-
-// moduleStream matches how Red Hat and its rebuilds name a module in a summary: ruby:3.3.
-var moduleStream = regexp.MustCompile(`(?:^| )[a-z][\w-]*:(\d[\d.]*)(?: |$)`)
-
-// ofOtherStream reports whether a fix for an rpm package is for another stream of a module, which has another major version beside
-// the installed one.
-func ofOtherStream(installed, fixed, summary string) bool {
-	modular := strings.Contains(fixed, ".module")
-	if fixed == "" || !modular && !strings.Contains(installed, ".module") {
-		return false
-	}
-	if modular != strings.Contains(installed, ".module") {
-		return true
-	}
-	stream := moduleStream.FindStringSubmatch(summary)
-	inStream := func(version string) bool {
-		return strings.HasPrefix(withoutEpoch(version), stream[1]+".")
-	}
-	return stream != nil && inStream(fixed) && !inStream(installed)
-}

@@ -88,9 +88,18 @@ type Status struct {
 	Malformed uint64  `json:"malformed,omitempty" doc:"The number of records that were skipped because they could not be read."`
 	Tables    []Table `json:"tables"`
 
+	Dropped []Dropped `json:"dropped,omitempty" doc:"The records of the source that the feed lacks."`
+
 	Announcing bool      `json:"announcing,omitempty" doc:"The leader is still looking for new findings in images that are in use."`
 	Schedule   *Schedule `json:"schedule,omitempty" doc:"Absent unless the setting advisories.source is set."`
 	Problems   []string  `json:"problems"`
+}
+
+// Dropped counts the records that a feed lacks for one reason.
+type Dropped struct {
+	Reason   string   `json:"reason"`
+	Records  int      `json:"records"`
+	Examples []string `json:"examples" doc:"The ids or file names of the first of them."`
 }
 
 // Table has the advisories of one ecosystem and release.

@@ -84,6 +84,13 @@ type Gap struct {
 	Examples []string `json:"examples" doc:"The names of the first of them."`
 	System   bool     `json:"system,omitempty" doc:"The feed does not cover the image's operating system."`
 	Unread   bool     `json:"unread,omitempty" doc:"These are files of installed software that could not be read. Gates refuse the image."`
+	Kind     string   `json:"kind,omitempty" doc:"What is counted, if not packages: program, jar, archive or layer."`
+}
+
+// TableDate says how recent the advisories of one ecosystem and release are.
+type TableDate struct {
+	Name string    `json:"name" example:"Debian:12"`
+	Date time.Time `json:"date" doc:"The time of its newest record."`
 }
 
 // Report has the findings of one platform's image. Unless its state is Complete, findings may be missing.
@@ -95,11 +102,13 @@ type Report struct {
 	Reason     string `json:"reason,omitempty" doc:"Why it is not complete, and what to do."`
 	Feed       *Feed  `json:"feed,omitempty" doc:"Absent if no feed is loaded."`
 
+	Tables []TableDate `json:"tables,omitempty" doc:"The parts of the feed that the image was compared with."`
+
 	Findings   []Finding `json:"findings" doc:"The most severe first."`
 	Suppressed []Finding `json:"suppressed" doc:"Findings that do not apply, according to a trusted signer."`
 
 	Compared   int      `json:"compared" doc:"The number of packages that were compared with the feed."`
 	Owned      int      `json:"owned,omitempty" doc:"The number of packages that are left to the advisories of the system's package that has installed them."`
 	NotCovered []Gap    `json:"not_covered" doc:"The packages whose findings may be missing."`
-	Notes      []string `json:"notes,omitempty" doc:"OpenVEX documents that do not count, and why."`
+	Notes      []string `json:"notes,omitempty" doc:"OpenVEX documents and statements that do not count, and why."`
 }

@@ -1,6 +1,7 @@
 package vulnerabilities
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -92,7 +93,23 @@ func (r Report) Summary() string {
 	if len(r.Suppressed) > 0 {
 		text += " " + count(len(r.Suppressed), "finding is", "findings are") + " suppressed."
 	}
-	return text
+	return text + r.olderTables()
+}
+
+// olderTables names the ecosystems whose advisories are not of the feed's day.
+func (r Report) olderTables() string {
+	var text strings.Builder
+	for _, table := range r.Tables {
+		if day := table.Date.Format(time.DateOnly); day != r.Feed.Date.Format(time.DateOnly) {
+			fmt.Fprintf(&text, " The advisories for %s are of %s.", table.Name, day)
+		}
+	}
+	return text.String()
+}
+
+// String is like "2 records, since they are withdrawn".
+func (d Dropped) String() string {
+	return Gap{Kind: "record", Packages: d.Records, Examples: d.Examples, Reason: d.Reason}.String()
 }
 
 // String is like "2 packages (curl, tar), since the feed has no advisories for Debian:13".
@@ -104,7 +121,8 @@ func (g Gap) String() string {
 	if g.Packages > len(g.Examples) {
 		examples += ", ..."
 	}
-	return fmt.Sprintf("%s (%s), since %s", count(g.Packages, "package", "packages"), examples, g.Reason)
+	kind := cmp.Or(g.Kind, "package")
+	return fmt.Sprintf("%s (%s), since %s", count(g.Packages, kind, kind+"s"), examples, g.Reason)
 }
 
 // FixedIn returns the version that fixes the finding, with a remark if that needs a subscription; empty for none.

@@ -52,6 +52,9 @@ func printStatus(w io.Writer, s *vulnerabilities.Status) error {
 	default:
 		row("refresh", fmt.Sprintf("every %s from %s; next at %s", schedule.Every, schedule.Source, schedule.Next.Local().Format(time.DateTime)))
 	}
+	for _, dropped := range s.Dropped {
+		row("dropped", dropped.String())
+	}
 	for _, problem := range s.Problems {
 		row("problem", problem)
 	}
