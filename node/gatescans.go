@@ -2,11 +2,11 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/node/internal/findings"
-	atoll "github.com/atollregistry/atoll/proto"
 )
 
 type gateScanner struct{ finder *findings.Finder }
@@ -32,6 +32,7 @@ func (s gateScanner) scan(ctx context.Context, repository, digest string) (gate.
 		scan.Feed = result.Feed.Digest
 	}
 	for _, gap := range result.NotCovered {
+		scan.Gaps = append(scan.Gaps, gap.String())
 		if gap.System && scan.Unknown == "" {
 			scan.Unknown = gap.Reason + ": use another base image, or ask an operator for such advisories or for an exception"
 		}
@@ -39,11 +40,11 @@ func (s gateScanner) scan(ctx context.Context, repository, digest string) (gate.
 			scan.Unknown = gap.Examples[0] + " could not be read ('atoll image packages' says why): repair or remove that file, or ask for an exception"
 		}
 	}
-	for _, f := range result.Findings {
-		scan.Findings = append(scan.Findings, gate.Finding{IDs: append([]string{f.ID}, f.Aliases...), Severity: string(f.Severity), Package: f.Package, Fix: f.Fix})
-	}
-	for _, signer := range result.Relied {
-		scan.Statements = append(scan.Statements, &atoll.Proof{Signer: signer.GetName(), Revision: signer.GetRevision()})
+	for _, f := range slices.Concat(result.Findings, result.Suppressed) {
+		scan.Findings = append(scan.Findings, gate.Finding{
+			IDs: append([]string{f.ID}, f.Aliases...), Severity: string(f.Severity), Package: f.Package, Source: f.Source, Fix: f.Fix,
+			Statements: result.StatementsAbout(&f),
+		})
 	}
 	return scan, nil
 }

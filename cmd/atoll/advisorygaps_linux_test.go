@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/proto"
 )
 
 func TestWhatCannotBeCompared(t *testing.T) {
@@ -72,4 +73,39 @@ func checkLostFeed(s *advised, used string) {
 		s.await("the feed is announced", func() bool { return !s.status().Announcing })
 	}
 	s.atoll("events --action vulnerabilities_found", "CVE-2026-0003")
+}
+
+func TestLayersOfAnOlderReaderAreReadAgain(t *testing.T) {
+	cluster, nodes := startReadingSite(t, 1)
+	s := &advised{site: cluster, nodes: nodes, date: time.Now().Add(-time.Hour).UTC()}
+	s.atoll("settings set inventory true")
+	s.atoll("advisories load " + s.export("CVE-2026-0001", "3.0.2-1", "high"))
+	update := debianLayer("3.0.1-1", 3)
+	s.pushLayers("prod/app", "one", debianLayer("3.0.2-1", 3), update, layerWith("srv/server", "\x7fELF"))
+	s.until("image vulnerabilities prod/app:one", "CVE-2026-0001")
+	s.until("image vulnerabilities prod/app:one", "Not covered: 1 program (/srv/server)")
+
+	// This older reader has found nothing in the second layer.
+	store := nodes[0].Metadata()
+	state, _, err := store.LocalLayer(nodetest.Digest(update))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.atoll("settings set inventory false")
+	state.List = &proto.StoredList{ReaderVersion: 1}
+	if err := store.PutLayerState(t.Context(), &proto.PutLayerState{Digest: nodetest.Digest(update), State: state}); err != nil {
+		t.Fatal(err)
+	}
+	s.until("image vulnerabilities prod/app:one", "1 layer (number 2), since an older release")
+	s.policy(`{rules: [], gates: [{repositories: [prod/app], vulnerabilities: {severity: high}, mode: enforce}]}`)
+	s.atoll("gate check prod/app:one", "admitted")
+
+	s.Members[0].Stop()
+	s.Members[0].Start()
+	s.Members[0].WaitReady()
+	s.atoll("settings set inventory true")
+	s.until("image vulnerabilities prod/app:one", "CVE-2026-0001")
+	s.atoll("gate check prod/app:one", "admitted")
+	s.policy(`{rules: [], gates: [{repositories: [prod/app], vulnerabilities: {severity: critical, gaps: refuse}}]}`)
+	s.until("gate check prod/app:one", "the gate refuses gaps [1 program (/srv/server)")
 }

@@ -26,7 +26,9 @@ type Case struct {
 func (c *Case) Ban() *proto.Ruling { return c.Rulings.Ban(c.Repository, c.Digest, c.Now) }
 
 // Exception returns an exception that lets the manifest pass a gate whatever it lacks, or nil.
-func (c *Case) Exception(g *policy.Gate) *proto.Ruling { return c.exception(g, "") }
+func (c *Case) Exception(g *policy.Gate) *proto.Ruling {
+	return c.exception(g, func(r *proto.Ruling) bool { return exceptionKey(r) == "" })
+}
 
 // Passes reports whether the manifest is admitted by a gate, or excepted from it.
 func (c *Case) Passes(g *policy.Gate) bool { return c.Admitted(g) || c.Exception(g) != nil }
@@ -52,8 +54,9 @@ func (c *Case) Examined(g *policy.Gate) bool {
 			found = e.GetFixable()
 		}
 		return policy.Severities(found)&g.Refused() == 0 &&
-			!slices.ContainsFunc(e.GetExceptions(), func(id string) bool { return c.exception(g, id) == nil }) &&
-			!slices.ContainsFunc(e.GetStatements(), func(p *proto.Proof) bool { return !c.counts(p) })
+			(e.GetGapless() || !g.GetVulnerabilities().GetRefuseGaps()) &&
+			!slices.ContainsFunc(e.GetExceptions(), func(key string) bool { return !c.stillExcepted(g, key) }) &&
+			!slices.ContainsFunc(e.GetStatements(), func(p *proto.Proof) bool { return !c.statementHolds(g, p) })
 	})
 }
 

@@ -38,7 +38,7 @@ func proofs(signer string, revision uint64, predicateTypes ...string) (e Evidenc
 }
 
 func found(severity, fix string) Evidence {
-	return Evidence{Scans: []Scan{{Digest: "d", Findings: []Finding{{[]string{"CVE-1", "GO-1"}, severity, "openssl 1", fix}}}}}
+	return Evidence{Scans: []Scan{{Digest: "d", Findings: []Finding{{IDs: []string{"CVE-1", "GO-1"}, Severity: severity, Package: "openssl 1", Fix: fix}}}}}
 }
 
 func exception(edit func(*proto.Ruling)) *proto.Ruling {

@@ -30,11 +30,13 @@ type Evidence struct {
 type Scan struct {
 	Digest, Feed string
 	Findings     []Finding
-	// Statements name the signers whose VEX statements have taken findings away.
+	// Statements name the signers whose VEX statements have taken findings away before any gate sees them.
 	Statements []*proto.Proof
 	// Unknown says why there may be more findings, and what to do; empty if there are none. Waiting says that this passes by itself.
 	Unknown string
 	Waiting bool
+	// Gaps name the parts of the image that were not compared.
+	Gaps []string
 }
 
 // Finding is a vulnerability in a package.
@@ -44,6 +46,10 @@ type Finding struct {
 	Severity string
 	// Fix is the version that fixes it; empty if there is none.
 	Package, Fix string
+	// Source is the name by which the advisory knows the package, if that is another.
+	Source string
+	// Statements has the latest first.
+	Statements []Statement
 }
 
 // Objection is a reason why a gate does not admit a manifest.
@@ -174,12 +180,15 @@ func (c *Case) judgeScans(g *policy.Gate, scans []Scan) (examinations []examined
 	if c.Examined(g) {
 		return nil, nil
 	}
-	sum := &proto.Examination{}
+	sum := &proto.Examination{Gapless: g.GetVulnerabilities().GetRefuseGaps()}
 	var refused []Finding
 	for _, scan := range scans {
 		e, found := c.examine(g, scan)
 		if refused = append(refused, found...); scan.Unknown != "" && len(objections) == 0 {
 			objections = append(objections, Objection{g, scan.Unknown, scan.Waiting})
+		}
+		if sum.Gapless && len(scan.Gaps) > 0 && len(objections) == 0 {
+			objections = append(objections, Objection{Gate: g, Reason: explainGaps(scan.Gaps)})
 		}
 		sum.Found, sum.Fixable, sum.Feed = sum.Found|e.Found, sum.Fixable|e.Fixable, e.Feed
 		sum.Exceptions, sum.Statements = append(sum.Exceptions, e.Exceptions...), append(sum.Statements, e.Statements...)
@@ -191,22 +200,25 @@ func (c *Case) judgeScans(g *policy.Gate, scans []Scan) (examinations []examined
 		objections = append(objections, Objection{Gate: g, Reason: explainFindings(g, refused)})
 	}
 	sum.Exceptions = slices.Compact(slices.Sorted(slices.Values(sum.Exceptions)))
-	slices.SortFunc(sum.Statements, func(a, b *proto.Proof) int { return strings.Compare(a.GetSigner(), b.GetSigner()) })
-	sum.Statements = slices.CompactFunc(sum.Statements, func(a, b *proto.Proof) bool { return a.GetSigner() == b.GetSigner() })
+	sum.Statements = oneForEachSigner(sum.Statements)
 	return append(examinations, examined{c.Digest, sum}), objections
 }
 
-// examine sums up a scan, and returns the findings that a gate refuses. An exception is relied on only where the gate needs it.
+// examine sums up a scan, and returns the findings that a gate refuses. It relies only on the statements and exceptions that the gate needs.
 func (c *Case) examine(g *policy.Gate, scan Scan) (e *proto.Examination, refused []Finding) {
-	e = &proto.Examination{Feed: scan.Feed, Statements: scan.Statements}
+	e = &proto.Examination{Feed: scan.Feed, Statements: slices.Clone(scan.Statements), Gapless: g.GetVulnerabilities().GetRefuseGaps()}
 	for _, finding := range scan.Findings {
 		severity := policy.SeverityOf(finding.Severity)
 		if severity&g.Refused() != 0 && (finding.Fix != "" || !g.GetVulnerabilities().GetFixed()) {
-			exception := c.exception(g, slices.DeleteFunc(slices.Clone(finding.IDs), func(id string) bool { return id == "" })...)
-			if exception == nil {
+			statement := c.suppression(g, finding)
+			exception := c.exception(g, finding.isNamedBy)
+			switch {
+			case statement != nil:
+				e.Statements = oneForEachSigner(append(e.Statements, statement))
+			case exception == nil:
 				refused = append(refused, finding)
-			} else if !slices.Contains(e.Exceptions, exception.GetVulnerability()) {
-				e.Exceptions = append(e.Exceptions, exception.GetVulnerability())
+			case !slices.Contains(e.Exceptions, exceptionKey(exception)):
+				e.Exceptions = append(e.Exceptions, exceptionKey(exception))
 			}
 			continue
 		}
@@ -215,6 +227,14 @@ func (c *Case) examine(g *policy.Gate, scan Scan) (e *proto.Examination, refused
 		}
 	}
 	return e, refused
+}
+
+func explainGaps(gaps []string) string {
+	text := gaps[0]
+	if len(gaps) > 1 {
+		text += fmt.Sprintf("; and %d more", len(gaps)-1)
+	}
+	return "it has parts that were not compared, and the gate refuses gaps [" + text + "]: remove or replace them, or ask for an exception"
 }
 
 func explainFindings(g *policy.Gate, findings []Finding) string {
@@ -231,6 +251,9 @@ func explainFindings(g *policy.Gate, findings []Finding) string {
 		text := fmt.Sprintf("%s (%s) in %s", cmp.Or(finding.IDs...), severity, finding.Package)
 		if finding.Fix != "" {
 			text += ", fixed in " + finding.Fix
+		}
+		if len(finding.Statements) > 0 && finding.Statements[0].Suppresses {
+			text += ", and this gate does not take the OpenVEX statement of " + finding.Statements[0].Signer
 		}
 		if !seen[text] && len(named) < maxNamed {
 			named = append(named, text)

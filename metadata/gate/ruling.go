@@ -68,12 +68,30 @@ func lifts(ruling *proto.Ruling, g *policy.Gate, now time.Time) bool {
 	return !ruling.GetBan() && InForce(ruling, now) && (ruling.GetProject() == "" || ruling.GetProject() == g.Project)
 }
 
-// exception returns an exception of the manifest at a gate for one of the advisories, or nil. The empty id stands for the whole gate.
-func (c *Case) exception(g *policy.Gate, advisories ...string) *proto.Ruling {
+// exceptionKey names the findings that an exception is for, as examinations record it. It is empty for one from the whole gate.
+func exceptionKey(r *proto.Ruling) string {
+	return strings.TrimSuffix(r.GetVulnerability()+" "+r.GetPackage(), " ")
+}
+
+// stillExcepted reports whether any exception covers the findings that an exceptionKey names.
+func (c *Case) stillExcepted(g *policy.Gate, key string) bool {
+	id, name, _ := strings.Cut(key, " ")
+	return c.exception(g, Finding{IDs: []string{id}, Package: name}.isNamedBy) != nil
+}
+
+// isNamedBy reports whether an exception is for some findings, and this is one of them.
+func (f Finding) isNamedBy(r *proto.Ruling) bool {
+	fits := func(wanted string, names ...string) bool {
+		return wanted == "" || slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, wanted) })
+	}
+	return exceptionKey(r) != "" && fits(r.GetVulnerability(), f.IDs...) && fits(r.GetPackage(), f.Package, f.Source)
+}
+
+// exception returns a wanted exception of the manifest at a gate, or nil.
+func (c *Case) exception(g *policy.Gate, wanted func(*proto.Ruling) bool) *proto.Ruling {
 	for _, digest := range []string{c.Digest, ""} {
 		for _, ruling := range c.Rulings.byDigest[digest] {
-			named := slices.ContainsFunc(advisories, func(id string) bool { return strings.EqualFold(id, ruling.GetVulnerability()) })
-			if named && ruling.scope.Has(c.Repository) && lifts(ruling.Ruling, g, c.Now) {
+			if wanted(ruling.Ruling) && ruling.scope.Has(c.Repository) && lifts(ruling.Ruling, g, c.Now) {
 				return ruling.Ruling
 			}
 		}
@@ -86,6 +104,9 @@ func Describe(ruling *proto.Ruling) string {
 	text := ruling.GetRepositories()
 	if ruling.GetDigest() != "" {
 		text += "@" + ruling.GetDigest()
+	}
+	if ruling.GetPackage() != "" {
+		text = "package " + ruling.GetPackage() + " in " + text
 	}
 	if ruling.GetVulnerability() != "" {
 		text = ruling.GetVulnerability() + " in " + text

@@ -20,10 +20,14 @@ const (
 	keySeverity        = "severity"
 	keyFixed           = "fixed"
 	keyIgnoreUnrated   = "ignore-unrated"
+	keyGaps            = "gaps"
+	keyStatementsBy    = "statements-by"
 	keyMode            = "mode"
 
 	modeEnforce = "enforce"
 	modeReport  = "report"
+	gapsShow    = "show"
+	gapsRefuse  = "refuse"
 
 	// maxGateListed bounds the signers of a gate, and likewise its predicate types.
 	maxGateListed = 16
@@ -140,11 +144,11 @@ func checkGate(gate *proto.Gate) error {
 	switch {
 	case len(gate.GetSignedBy())+len(gate.GetAttestations()) == 0 && limit == nil:
 		return fmt.Errorf("it requires nothing: give it %s, %s or %s", keySignedBy, keyAttestations, keyVulnerabilities)
-	case max(len(gate.GetSignedBy()), len(gate.GetAttestations())) > maxGateListed:
+	case max(len(gate.GetSignedBy()), len(gate.GetAttestations()), len(limit.GetStatementsBy())) > maxGateListed:
 		return fmt.Errorf("a gate has at most %d signers and %[1]d predicate types", maxGateListed)
 	}
 	var faults []error
-	for _, name := range gate.GetSignedBy() {
+	for _, name := range slices.Concat(gate.GetSignedBy(), limit.GetStatementsBy()) {
 		faults = append(faults, checkSigner(name))
 	}
 	for _, predicateType := range gate.GetAttestations() {
@@ -184,9 +188,11 @@ func (r *reader) gate(node *yaml.Node) *proto.Gate {
 		Enforce:      r.choice(fields, keyMode, modeReport, modeEnforce) == modeEnforce,
 	}
 	if node := fields[keyVulnerabilities]; node != nil {
-		limit := r.mapping(node, keyVulnerabilities, []string{keySeverity}, keySeverity, keyFixed, keyIgnoreUnrated)
+		limit := r.mapping(node, keyVulnerabilities, []string{keySeverity}, keySeverity, keyFixed, keyIgnoreUnrated, keyGaps, keyStatementsBy)
 		gate.Vulnerabilities = &proto.VulnerabilityLimit{
 			Severity: r.choice(limit, keySeverity, severityNames...), Fixed: r.yes(limit, keyFixed), IgnoreUnrated: r.yes(limit, keyIgnoreUnrated),
+			RefuseGaps:   r.choice(limit, keyGaps, gapsShow, gapsRefuse) == gapsRefuse,
+			StatementsBy: r.list(limit, keyStatementsBy, checkSigner),
 		}
 	}
 	return gate
@@ -217,6 +223,10 @@ func gateNode(gate *proto.Gate) *yaml.Node {
 		fields := mappingNode(keySeverity, textNode(limit.GetSeverity(), 0))
 		addValue(fields, limit.GetFixed(), keyFixed, "true")
 		addValue(fields, limit.GetIgnoreUnrated(), keyIgnoreUnrated, "true")
+		addValue(fields, limit.GetRefuseGaps(), keyGaps, gapsRefuse)
+		if signers := limit.GetStatementsBy(); len(signers) > 0 {
+			addNode(fields, keyStatementsBy, sortedNode(signers))
+		}
 		addNode(node, keyVulnerabilities, fields)
 	}
 	addValue(node, true, keyMode, (&Gate{Gate: gate}).Mode())

@@ -109,6 +109,8 @@ func gateSchema(repositories schema) schema {
 			"severity":       schema{"enum": []string{"low", "medium", "high", "critical"}, "description": "The lowest severity that keeps an image out."},
 			"fixed":          schema{"type": "boolean", "description": "Only findings count that have a fix."},
 			"ignore-unrated": schema{"type": "boolean", "description": "Findings without a severity don't count."},
+			"gaps":           schema{"enum": []string{"show", "refuse"}, "description": "Whether any gap keeps an image out. By default show."},
+			"statements-by":  texts("The only signers whose OpenVEX statements take findings away."),
 		}), "Which findings keep an image out."),
 	})
 }

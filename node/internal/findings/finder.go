@@ -22,7 +22,6 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/inventory"
 	"github.com/atollregistry/atoll/node/internal/trust"
-	"github.com/atollregistry/atoll/proto"
 )
 
 // lookPause is the time between two looks at the state by the background loops.
@@ -68,9 +67,9 @@ func New(cfg Config) *Finder {
 // Result has the findings of one platform's image.
 type Result struct {
 	vulnerabilities.Report
-	// Relied names the signers whose statements have suppressed a finding.
-	Relied []*proto.SignerRevision
 
+	// statements are by the ids of their vulnerabilities, in upper case.
+	statements map[string][]said
 	// unsettled says that the image has too much attached to be sure that there is no statement.
 	unsettled bool
 }
@@ -134,6 +133,7 @@ func addUnread(result *Result, contents *packages.Contents) {
 		result.NotCovered = append(result.NotCovered, vulnerabilities.Gap{Reason: reason, Examples: []string{}, System: true})
 	}
 	result.NotCovered = append(result.NotCovered, unreadGaps(contents.Unread)...)
+	result.NotCovered = append(result.NotCovered, unidentifiedGaps(contents)...)
 }
 
 func newResult(contents *packages.Contents) *Result {

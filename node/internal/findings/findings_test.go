@@ -12,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/inventory"
+	"github.com/atollregistry/atoll/node/internal/trust"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -124,5 +125,23 @@ func TestNestedSubcomponentsAreNotParsed(t *testing.T) {
 func TestADocumentHasBoundedValues(t *testing.T) {
 	if _, err := parseVEX(attested(`"status":"fixed","products":[` + strings.Repeat(`"",`, 250_000) + `""]`)); err == nil {
 		t.Error("it is taken")
+	}
+}
+
+func TestAnIgnoredStatementSaysWhy(t *testing.T) {
+	for fields, want := range map[string]string{
+		`"products":["pkg:oci/app"]`:      "must name the image's digest",
+		`"subcomponents":["pkg:npm/a@2"]`: "for a 1: none of its subcomponents",
+	} {
+		statements, err := parseVEX(attested(`"status":"fixed",` + fields))
+		if err != nil {
+			t.Fatal(err)
+		}
+		result := newResult(&packages.Contents{Digest: imageDigest})
+		result.Findings = []vulnerabilities.Finding{{ID: "CVE-1", Package: "a", Version: "1"}}
+		result.suppress(map[string][]said{"CVE-1": {{&statements[0], trust.Attestation{Signature: trust.Signature{Subject: imageDigest}}}}})
+		if result.explainMissed(); len(result.Notes) != 1 || !strings.Contains(result.Notes[0], want) {
+			t.Errorf("%s: got %q", fields, result.Notes)
+		}
 	}
 }

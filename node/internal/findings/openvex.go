@@ -25,6 +25,9 @@ const (
 	maxDocumentValues = 200_000
 )
 
+// vexStatuses has those first that leave a finding.
+var vexStatuses = []string{"affected", "under_investigation", "fixed", "not_affected"}
+
 // vexStatement is one of an OpenVEX document, of version 0.2 or 0.0.1.
 type vexStatement struct {
 	Vulnerability vexName      `json:"vulnerability"`
@@ -90,7 +93,7 @@ func parseVEX(attested []byte) ([]vexStatement, error) {
 	for i := range document.Statements {
 		s := &document.Statements[i]
 		switch s.Timestamp = cmp.Or(s.LastUpdated, s.Timestamp, document.Timestamp); {
-		case !slices.Contains([]string{"not_affected", "affected", "fixed", "under_investigation"}, s.Status):
+		case !slices.Contains(vexStatuses, s.Status):
 			return nil, errors.New("a statement has no known status")
 		case s.Status == "not_affected" && s.Justification == "" && s.Impact == "":
 			return nil, errors.New("a statement says not_affected without a justification")

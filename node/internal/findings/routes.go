@@ -59,6 +59,9 @@ func (r routes) image(ctx context.Context, in *vulnerabilities.GetVulnerabilitie
 	image := &vulnerabilities.Image{Repository: in.Repository, Reference: in.Reference}
 	for _, platform := range platforms {
 		result, err := r.Of(ctx, in.Repository, platform.Digest)
+		if err == nil {
+			err = r.explainIgnored(ctx, result)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,8 +14,8 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/attachment"
+	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/node/internal/trust"
-	"github.com/atollregistry/atoll/proto"
 )
 
 const (
@@ -61,9 +62,7 @@ func (f *Finder) applyStatements(ctx context.Context, result *Result) error {
 	if err != nil {
 		return err
 	}
-	attested := slices.DeleteFunc(slices.Clone(verified.Attestations), func(a trust.Attestation) bool {
-		return a.PredicateType != vexPredicate && !strings.HasPrefix(a.PredicateType, vexPredicate+"/")
-	})
+	attested := slices.DeleteFunc(slices.Clone(verified.Attestations), func(a trust.Attestation) bool { return !isVEX(a) })
 	byID, err := f.readStatements(ctx, result, attested)
 	switch {
 	case ctx.Err() != nil || errors.Is(err, metadata.ErrUnavailable):
@@ -121,29 +120,53 @@ func (f *Finder) document(ctx context.Context, repository string, a trust.Attest
 	return d, nil
 }
 
+func isVEX(a trust.Attestation) bool {
+	return a.PredicateType == vexPredicate || strings.HasPrefix(a.PredicateType, vexPredicate+"/")
+}
+
 func (r *Result) suppress(byID map[string][]said) {
+	r.statements = byID
 	kept := r.Findings[:0]
 	for _, finding := range r.Findings {
-		var latest said
-		for _, id := range idsOf(&finding) {
-			for _, s := range byID[strings.ToUpper(id)] {
-				// Of two at the same time, the one counts that leaves the finding.
-				isLater := latest.vexStatement == nil || s.Timestamp.After(latest.Timestamp) || s.Timestamp.Equal(latest.Timestamp) && finding.Suppressed()
-				if isLater && s.covers(&finding, r.Digest, s.in.Subject) {
-					latest, finding.Statement = s, s.shown(s.in.Signer)
-				}
-			}
+		if all := r.covering(&finding); len(all) > 0 {
+			finding.Statement = all[0].shown(all[0].in.Signer)
 		}
-		if !finding.Suppressed() {
+		if finding.Suppressed() {
+			r.Suppressed = append(r.Suppressed, finding)
+		} else {
 			kept = append(kept, finding)
-			continue
-		}
-		r.Suppressed = append(r.Suppressed, finding)
-		if !slices.ContainsFunc(r.Relied, func(s *proto.SignerRevision) bool { return s.GetName() == latest.in.Signer }) {
-			r.Relied = append(r.Relied, latest.in.Relied())
 		}
 	}
 	r.Findings = kept
+}
+
+// naming returns the statements about a finding's vulnerability, in whatever image or package.
+func (r *Result) naming(finding *vulnerabilities.Finding) (all []said) {
+	for _, id := range idsOf(finding) {
+		all = append(all, r.statements[strings.ToUpper(id)]...)
+	}
+	return all
+}
+
+// covering returns the statements about a finding, the latest first. Of two at the same time, that is the one that leaves the finding.
+func (r *Result) covering(finding *vulnerabilities.Finding) []said {
+	all := slices.DeleteFunc(r.naming(finding), func(s said) bool { return !s.covers(finding, r.Digest, s.in.Subject) })
+	slices.SortStableFunc(all, func(a, b said) int {
+		return cmp.Or(b.Timestamp.Compare(a.Timestamp), slices.Index(vexStatuses, a.Status)-slices.Index(vexStatuses, b.Status))
+	})
+	return all
+}
+
+// StatementsAbout returns what gates weigh, since they differ in whom they believe.
+func (r *Result) StatementsAbout(finding *vulnerabilities.Finding) (statements []gate.Statement) {
+	for _, s := range r.covering(finding) {
+		stated := vulnerabilities.Finding{Statement: s.shown(s.in.Signer)}
+		statement := gate.Statement{Signer: s.in.Signer, Revision: s.in.Revision, Suppresses: stated.Suppressed()}
+		if !slices.Contains(statements, statement) {
+			statements = append(statements, statement)
+		}
+	}
+	return statements
 }
 
 var markSeed = maphash.MakeSeed()
@@ -155,6 +178,18 @@ func (f *Finder) markOf(ctx context.Context, repository, digest string) (uint64,
 	if len(signers) == 0 {
 		return 0, nil
 	}
+	attached, err := f.attachedTo(ctx, repository, digest)
+	if len(attached) == 0 {
+		return 0, err
+	}
+	for _, signer := range signers {
+		attached = append(attached, fmt.Sprint(signer.GetName(), " ", signer.GetRevision(), signer.GetRepositories()))
+	}
+	return maphash.String(markSeed, strings.Join(attached, " ")) | 1, nil
+}
+
+// attachedTo returns the digests of what is attached to an image or to its indexes.
+func (f *Finder) attachedTo(ctx context.Context, repository, digest string) ([]string, error) {
 	var attached []string
 	for level, depth := []string{digest}, 0; len(level) > 0 && depth <= maxIndexDepth; depth++ {
 		var above []string
@@ -164,17 +199,11 @@ func (f *Finder) markOf(ctx context.Context, repository, digest string) (uint64,
 			referrers, _, referrerErr := f.Store.ReferrerDigests(ctx, repository, one, "", markedAttachments)
 			indexes, _, indexErr := f.Store.IndexesOf(ctx, repository, one, "", markedAttachments)
 			if err := errors.Join(tagErr, referrerErr, indexErr); err != nil {
-				return 0, err
+				return nil, err
 			}
 			attached, above = slices.Concat(attached, tagged, referrers), append(above, indexes...)
 		}
 		level = above
 	}
-	if len(attached) == 0 {
-		return 0, nil
-	}
-	for _, signer := range signers {
-		attached = append(attached, fmt.Sprint(signer.GetName(), " ", signer.GetRevision(), signer.GetRepositories()))
-	}
-	return maphash.String(markSeed, strings.Join(attached, " ")) | 1, nil
+	return attached, nil
 }

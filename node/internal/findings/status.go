@@ -49,6 +49,7 @@ func (f *Finder) status(ctx context.Context) (*vulnerabilities.Status, error) {
 		return status, ctx.Err()
 	}
 	status.Malformed = by.Malformed
+	status.Dropped = by.Dropped
 	for _, t := range by.Tables {
 		status.Tables = append(status.Tables, vulnerabilities.Table{Name: t.Name, Date: t.Date, Records: t.Records, Bytes: uint64(t.Size), Attribution: t.Attribution})
 	}

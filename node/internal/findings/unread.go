@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,16 +18,47 @@ func unreadGaps(files []packages.UnreadFile) []vulnerabilities.Gap {
 	installed := vulnerabilities.Gap{Reason: "the files that describe them could not be understood", Unread: true}
 	samples := vulnerabilities.Gap{Reason: "their files could not be understood, and seem to be no installed software"}
 	for _, file := range files {
+		if file.OfDistribution {
+			continue
+		}
 		gap := &samples
 		if isInstalled(file.Path) {
 			gap = &installed
 		}
-		gap.Packages++
-		if len(gap.Examples) < maxUnreadExamples {
-			gap.Examples = append(gap.Examples, file.Path)
+		addToGap(gap, file.Path)
+	}
+	return withoutEmpty(installed, samples)
+}
+
+// unidentifiedGaps returns a gap for each kind of file that no package accounts for, and one for the layers that may have more.
+func unidentifiedGaps(contents *packages.Contents) []vulnerabilities.Gap {
+	gaps := []vulnerabilities.Gap{
+		{Kind: packages.Program, Reason: "atoll does not recognize them, and they are in no package of the distribution"},
+		{Kind: packages.Jar, Reason: "they don't say which libraries they have"},
+		{Kind: packages.Archive, Reason: "atoll does not look into such archives"},
+	}
+	for _, file := range contents.Unidentified {
+		i := slices.IndexFunc(gaps, func(gap vulnerabilities.Gap) bool { return gap.Kind == file.Kind })
+		addToGap(&gaps[max(i, 0)], file.Path)
+	}
+	outdated := vulnerabilities.Gap{Kind: "layer", Reason: "an older release has read them, which found less, and they have yet to be read again"}
+	for i, layer := range contents.Layers {
+		if layer.Outdated {
+			addToGap(&outdated, fmt.Sprint("number ", i+1))
 		}
 	}
-	return slices.DeleteFunc([]vulnerabilities.Gap{installed, samples}, func(gap vulnerabilities.Gap) bool { return gap.Packages == 0 })
+	return withoutEmpty(append(gaps, outdated)...)
+}
+
+func addToGap(gap *vulnerabilities.Gap, name string) {
+	gap.Packages++
+	if len(gap.Examples) < maxUnreadExamples {
+		gap.Examples = append(gap.Examples, name)
+	}
+}
+
+func withoutEmpty(gaps ...vulnerabilities.Gap) []vulnerabilities.Gap {
+	return slices.DeleteFunc(gaps, func(gap vulnerabilities.Gap) bool { return gap.Packages == 0 })
 }
 
 var (
