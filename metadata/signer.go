@@ -106,7 +106,7 @@ func SignerRevision(signer *proto.Signer) uint64 {
 // ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutSigner(ctx context.Context, signer *proto.Signer, previous uint64) error {
 	signer.Revision = SignerRevision(signer)
-	return s.submit(ctx, &proto.PutSigner{Signer: signer, PreviousRevision: previous})
+	return s.submit(ctx, &proto.PutSigner{Signer: s.LocalNextSigner(signer), PreviousRevision: previous})
 }
 
 // DeleteSigner deletes a signer, unless it has changed since it was read. Errors: those of PutSigner.

@@ -45,8 +45,11 @@ type Signer struct {
 	// When and by whom it was last changed. Apply sets them, unless the signer comes from a backup.
 	ChangedUnixMs int64  `protobuf:"varint,9,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"`
 	ChangedBy     string `protobuf:"bytes,10,opt,name=changed_by,json=changedBy,proto3" json:"changed_by,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Revisions that accepted no signature which this one rejects, the oldest first. Their proofs still count in its repositories.
+	// The proposer sets them. From level 4 on.
+	EarlierRevisions []uint64 `protobuf:"fixed64,11,rep,packed,name=earlier_revisions,json=earlierRevisions,proto3" json:"earlier_revisions,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Signer) Reset() {
@@ -147,6 +150,13 @@ func (x *Signer) GetChangedBy() string {
 		return x.ChangedBy
 	}
 	return ""
+}
+
+func (x *Signer) GetEarlierRevisions() []uint64 {
+	if x != nil {
+		return x.EarlierRevisions
+	}
+	return nil
 }
 
 // SignerRevision names a signer as it was when a signature was verified.
@@ -313,7 +323,7 @@ var File_signer_proto protoreflect.FileDescriptor
 
 const file_signer_proto_rawDesc = "" +
 	"\n" +
-	"\fsigner.proto\x12\batoll.v1\"\xae\x02\n" +
+	"\fsigner.proto\x12\batoll.v1\"\xdb\x02\n" +
 	"\x06Signer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x06R\brevision\x12\"\n" +
@@ -326,7 +336,8 @@ const file_signer_proto_rawDesc = "" +
 	"\x0fchanged_unix_ms\x18\t \x01(\x03R\rchangedUnixMs\x12\x1d\n" +
 	"\n" +
 	"changed_by\x18\n" +
-	" \x01(\tR\tchangedBy\"@\n" +
+	" \x01(\tR\tchangedBy\x12+\n" +
+	"\x11earlier_revisions\x18\v \x03(\x06R\x10earlierRevisions\"@\n" +
 	"\x0eSignerRevision\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x06R\brevision\"b\n" +

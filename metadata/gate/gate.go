@@ -79,8 +79,13 @@ func required(g *policy.Gate) []string {
 	return append([]string{""}, g.GetAttestations()...)
 }
 
+// counts reports whether a proof's signer is unchanged, or has lost none of its trust in this repository since.
 func (c *Case) counts(proof *proto.Proof) bool {
-	return proof.GetRevision() != 0 && proof.GetRevision() == c.Signer(proof.GetSigner()).GetRevision()
+	signer := c.Signer(proof.GetSigner())
+	if proof.GetRevision() == signer.GetRevision() {
+		return proof.GetRevision() != 0
+	}
+	return slices.Contains(signer.GetEarlierRevisions(), proof.GetRevision()) && c.countsHere(proof.GetSigner())
 }
 
 func (c *Case) recordedProof(g *policy.Gate, predicateType string) *proto.Proof {
