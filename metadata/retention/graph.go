@@ -111,9 +111,11 @@ func (g *graph) manifest(digest string) (*proto.Manifest, error) {
 	return manifest, nil
 }
 
+// The walks through the graph.
+const forReasons, forTimes, forGates = 1, 2, 3
+
 // handDown keeps each node for as long as any that keeps it.
 func (g *graph) handDown() {
-	const forReasons, forTimes = 1, 2
 	all := make([]*node, len(g.nodes))
 	for i := range g.nodes {
 		if all[i] = &g.nodes[i]; !all[i].needed {

@@ -48,6 +48,8 @@ type Image struct {
 	SubjectExists bool
 	// Warm says that edges keep it.
 	Warm bool
+	// Admitted is since when the gates let it pass; zero if they don't, or if none enforces.
+	Admitted time.Time
 	Content
 }
 
@@ -103,18 +105,27 @@ func Decide(rules *policy.Retention, tags []Tag, images []Image, now time.Time) 
 
 // DecideBy is Decide for a cluster in which not all time counts. due returns when something reaches an age.
 func DecideBy(due func(since time.Time, age time.Duration) time.Time, rules *policy.Retention, tags []Tag, images []Image, now time.Time) (decisions []Decision) {
+	decisions, _ = DecideAndSpare(due, rules, tags, images, now)
+	return decisions
+}
+
+// DecideAndSpare is DecideBy, and also returns the digest of the image that stays only because gates admit no other; empty for none.
+func DecideAndSpare(
+	due func(since time.Time, age time.Duration) time.Time, rules *policy.Retention, tags []Tag, images []Image, now time.Time,
+) (decisions []Decision, spared string) {
 	g := newGraph(tags, images)
 	g.due = due
 	g.keepTags(rules, tags)
 	g.keepImages(rules, images)
 	g.handDown()
+	spared = g.spareAdmitted(len(tags), now)
 	g.raiseDoubts(len(tags), now)
 	for i := range g.nodes {
 		if decision := g.nodes[i].Decision; !decision.Since.After(now) {
 			decisions = append(decisions, decision)
 		}
 	}
-	return decisions
+	return decisions, spared
 }
 
 // keepTags gives each tag the time until which the rules keep it for its own sake.

@@ -29,6 +29,7 @@ type RepositoryPlan struct {
 	Bytes      uint64      `json:"bytes" doc:"The space that is freed once history expires, without parity, and without blobs that other repositories have, unless that would tell you what private projects have."`
 	Doubtful   int         `json:"doubtful" doc:"How many of the tags may be newer than every tag that stays."`
 	Entries    []PlanEntry `json:"entries" doc:"The tags, those with a doubt first, then the images, as many as were asked for."`
+	Kept       *KeptImage  `json:"kept,omitempty" doc:"What stays although the rules let it go."`
 }
 
 // PlanEntry is a tag or an image that the rules let go.
@@ -95,7 +96,7 @@ func (k *Keeper) plan(ctx context.Context, names []string, in *PlanRetentionInpu
 		if err != nil {
 			return nil, err
 		}
-		if len(v.decisions) > 0 {
+		if len(v.decisions) > 0 || v.spared != "" {
 			plan := v.plan(in.Entries)
 			if plan.Bytes, err = frees(ctx, v.inventory, v.references(true)); err != nil {
 				return nil, err
@@ -112,7 +113,7 @@ func (k *Keeper) plan(ctx context.Context, names []string, in *PlanRetentionInpu
 
 // plan counts all decisions, and lists the first ones.
 func (v *verdict) plan(entries int) RepositoryPlan {
-	plan := RepositoryPlan{Repository: v.inventory.Repository}
+	plan := RepositoryPlan{Repository: v.inventory.Repository, Entries: []PlanEntry{}, Kept: v.kept()}
 	rules := map[retention.Reason][]int{retention.NotKept: v.rules.TagRules, retention.Untagged: {v.rules.UntaggedRule}, retention.Expired: v.rules.ExpiryRules}
 	var doubtful, others []retention.Decision
 	for _, d := range v.decisions {

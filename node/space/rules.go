@@ -19,6 +19,8 @@ type verdict struct {
 	inventory *metadata.Inventory
 	rules     *policy.Retention
 	decisions []retention.Decision
+	// spared is the digest of the image that stays only because gates admit no other.
+	spared string
 	// inForce is since when the rules have been as they are, and notice for how long something is on show.
 	inForce time.Time
 	notice  time.Duration
@@ -57,6 +59,9 @@ func (k *Keeper) judge(ctx context.Context, repository string, doubts bool) (*ve
 	if err := k.markWarm(repository, tags, images); err != nil {
 		return nil, fmt.Errorf("find what edges keep of repository %s: %w", repository, err)
 	}
+	if err := k.markAdmitted(repository, compiled, images, found.Now); err != nil {
+		return nil, fmt.Errorf("find what gates admit of repository %s: %w", repository, err)
+	}
 	if k.store.Level() < metadata.TagOriginLevel { // Leaders of both releases must delete the same.
 		for i := range tags {
 			tags[i].Copied, tags[i].FirstPushed, tags[i].NameDecides = false, time.Time{}, true
@@ -68,11 +73,11 @@ func (k *Keeper) judge(ctx context.Context, repository string, doubts bool) (*ve
 	}
 	reader := contentReader{k, repository, v.rules}
 	if err = reader.readContent(ctx, tags, images, needed); err == nil {
-		v.decisions = retention.DecideBy(found.Outages.Due, v.rules, tags, images, found.Now)
+		v.decisions, v.spared = retention.DecideAndSpare(found.Outages.Due, v.rules, tags, images, found.Now)
 	}
 	if doubts && len(v.decisions) > 0 && v.decisions[0].Tag != "" {
 		err = reader.readContent(ctx, tags, images, func(t retention.Tag) bool { return !needed(t) })
-		v.decisions = retention.DecideBy(found.Outages.Due, v.rules, tags, images, found.Now)
+		v.decisions, v.spared = retention.DecideAndSpare(found.Outages.Due, v.rules, tags, images, found.Now)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the images of repository %s: %w", repository, err)

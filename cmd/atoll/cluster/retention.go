@@ -92,6 +92,10 @@ func printPlan(w io.Writer, plan *Plan) error {
 			}
 			fmt.Fprintf(table, "  %s\t%s\tdue %s\n", what, whyItGoes(e), e.Due.Local().Format(time.DateTime))
 		}
+		if r.Kept != nil {
+			name := cmp.Or(strings.Join(r.Kept.Tags, ", "), shortDigest(r.Kept.Digest))
+			fmt.Fprintf(table, "  the image %s stays: the gates admit it, and none of those that the rules keep\n", name)
+		}
 		if r.Doubtful > 0 {
 			fmt.Fprintf(table, "  warning: %s of %s may be newer than all that stay: check the rules\n", cli.Count(r.Doubtful, "tag"), r.Repository)
 		}
@@ -99,7 +103,7 @@ func printPlan(w io.Writer, plan *Plan) error {
 			fmt.Fprintf(table, "  and %d more: --entries lists them\n", more)
 		}
 	}
-	if len(plan.Repositories) == 0 {
+	if plan.Tags+plan.Images == 0 {
 		fmt.Fprintln(table, "the rules would delete nothing")
 	} else {
 		fmt.Fprintf(table, "%s and %s would go; 'atoll retention run --forever' frees %s\n", cli.Count(plan.Tags, "tag"), cli.Count(plan.Images, "image"), input.FormatBytes(plan.Bytes))

@@ -1,0 +1,65 @@
+package space
+
+import (
+	"slices"
+	"time"
+
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/metadata/retention"
+)
+
+// KeptImage is one that stays although the rules let it go.
+type KeptImage struct {
+	Digest string   `json:"digest"`
+	Tags   []string `json:"tags,omitempty"`
+	Reason string   `json:"reason" enum:"last_admitted" doc:"The gates admit it, and none of the images that the rules keep."`
+}
+
+// markAdmitted marks the images that all enforcing gates have admitted. Exceptions end, so those that pass by one count only if
+// there are no others.
+func (k *Keeper) markAdmitted(repository string, rules *policy.Compiled, images []retention.Image, now time.Time) error {
+	gates := slices.DeleteFunc(rules.Gates(repository), func(g *policy.Gate) bool { return !g.GetEnforce() })
+	if len(gates) == 0 {
+		return nil
+	}
+	atAllGates := func(holds func(*policy.Gate) bool) bool {
+		return !slices.ContainsFunc(gates, func(g *policy.Gate) bool { return !holds(g) })
+	}
+	var excepted []*retention.Image
+	anyAdmitted := false
+	for i := range images {
+		image := &images[i]
+		c, err := k.store.LocalCase(repository, image.Digest, func(c *gate.Case) bool { return atAllGates(c.Admitted) })
+		switch {
+		case err != nil:
+			return err
+		case c.Ban() != nil:
+		case atAllGates(c.Admitted):
+			image.Admitted = time.UnixMilli(min(c.Admission.GetAdmittedUnixMs(), now.UnixMilli()))
+			anyAdmitted = true
+		case atAllGates(c.Passes):
+			excepted = append(excepted, image)
+		}
+	}
+	if !anyAdmitted {
+		for _, image := range excepted {
+			image.Admitted = image.Pushed
+		}
+	}
+	return nil
+}
+
+// kept returns the image that stays for the gates' sake, or nil.
+func (v *verdict) kept() *KeptImage {
+	if v.spared == "" {
+		return nil
+	}
+	kept := &KeptImage{Digest: v.spared, Reason: "last_admitted"}
+	for _, tag := range v.inventory.Tags {
+		if tag.Digest == v.spared {
+			kept.Tags = append(kept.Tags, tag.Name)
+		}
+	}
+	return kept
+}
