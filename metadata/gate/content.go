@@ -32,26 +32,42 @@ var compressions = []string{"\x1f\x8b", "BZh", "\xfd7zXZ", "\x28\xb5\x2f\xfd"}
 // The types are the pusher's claim, and podman unpacks a layer of any type. So gates let the manifest pass only if IsArchive is
 // false of all its blobs, too.
 func IsEvidence(content []byte) bool {
-	var manifest struct {
-		Layers []struct {
-			MediaType   string
-			Annotations map[string]any
-		}
+	layers := parseManifest(content).Layers
+	isOther := func(layer listedLayer) bool {
+		return !slices.Contains(exemptLayers, layer.MediaType) || layer.hasTable()
 	}
+	return len(layers) > 0 && !slices.ContainsFunc(layers, isOther)
+}
+
+type listedBlobs struct {
+	Config struct {
+		MediaType, Digest string
+		Size              int64
+	}
+	Layers []listedLayer
+}
+
+type listedLayer struct {
+	MediaType, Digest string
+	Annotations       map[string]any
+}
+
+// parseManifest returns no blobs for a manifest that does not parse.
+func parseManifest(content []byte) (manifest listedBlobs) {
 	if json.Unmarshal(content, &manifest) != nil {
-		return false
+		return listedBlobs{}
 	}
-	for _, layer := range manifest.Layers {
-		if !slices.Contains(exemptLayers, layer.MediaType) {
-			return false
-		}
-		for name := range layer.Annotations {
-			if hasAnyPrefix(name, tableAnnotations) {
-				return false
-			}
+	return manifest
+}
+
+// hasTable reports whether a layer has one of tableAnnotations.
+func (l listedLayer) hasTable() bool {
+	for name := range l.Annotations {
+		if hasAnyPrefix(name, tableAnnotations) {
+			return true
 		}
 	}
-	return len(manifest.Layers) > 0
+	return false
 }
 
 // SuppliesParts reports whether an index has the bytes of a part, or another address for it. A client need not ask the registry for

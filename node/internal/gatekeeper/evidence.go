@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// knownHeads is of how many blobs a node remembers whether they are archives.
+// knownHeads is how many answers of isOfKind a node remembers.
 const knownHeads = 1 << 14
 
 // maxEvidenceBytes bounds an index and its parts together, if it is to count as evidence. Each pull of it reads them all.
@@ -44,19 +44,46 @@ func (k *Keeper) IsEvidence(ctx context.Context, repository string, top *proto.M
 	return whole, err
 }
 
-// holdsEvidence reports whether a manifest lists only evidence, and none of its blobs could be unpacked. One that is missing may.
+// holdsEvidence reports whether a manifest lists only evidence, by its types or by its blobs, and none of those could be unpacked.
 func (k *Keeper) holdsEvidence(ctx context.Context, repository string, manifest *proto.Manifest) (bool, error) {
-	if listed, err := k.checkContent(ctx, repository, manifest, gate.IsEvidence); err != nil || !listed {
+	var config string
+	var layers []string
+	listed, err := k.checkContent(ctx, repository, manifest, func(content []byte) bool {
+		config, layers = gate.ArtifactBlobs(content)
+		return gate.IsEvidence(content)
+	})
+	if err != nil || !listed && len(layers) == 0 {
 		return false, err
 	}
+	var blobs []string
 	for _, blob := range manifest.GetBlobs() {
-		archive, err := k.isArchive(ctx, repository, blob.GetDigest())
-		if metadata.IsAbsent(err) && k.fetchEvidence(ctx, repository, manifest) {
-			archive, err = k.isArchive(metadata.WithBarrier(ctx), repository, blob.GetDigest())
+		blobs = append(blobs, blob.GetDigest())
+	}
+	// After an error, nothing more is read.
+	all := func(kind blobKind, digests ...string) (holds bool) {
+		if err == nil {
+			holds, err = k.allOfKind(ctx, repository, manifest, kind, digests)
 		}
-		if archive || metadata.IsAbsent(err) {
+		return holds
+	}
+	known := listed ||
+		len(layers) <= maxDocuments && all(emptyConfig, config) && all(document, layers...) ||
+		len(layers) <= maxFeedTables && all(feedConfig, config) && all(feedTable, layers...)
+	evidence := known && all(noArchive, blobs...)
+	return evidence, err
+}
+
+// allOfKind reports whether some blobs of a manifest are all of one kind. One that is missing is of none.
+func (k *Keeper) allOfKind(ctx context.Context, repository string, manifest *proto.Manifest, kind blobKind, digests []string) (bool, error) {
+	for _, digest := range digests {
+		holds, err := k.isOfKind(ctx, repository, digest, kind)
+		if metadata.IsAbsent(err) && k.fetchEvidence(ctx, repository, manifest) {
+			holds, err = k.isOfKind(metadata.WithBarrier(ctx), repository, digest, kind)
+		}
+		if metadata.IsAbsent(err) {
 			return false, nil
-		} else if err != nil {
+		}
+		if err != nil || !holds {
 			return false, err
 		}
 	}
@@ -79,10 +106,11 @@ func (k *Keeper) checkContent(ctx context.Context, repository string, manifest *
 	return err == nil && holds(content), err
 }
 
-// isArchive is gate.IsArchive for a blob of a repository.
-func (k *Keeper) isArchive(ctx context.Context, repository, digest string) (bool, error) {
-	if archive, known := k.archives.Get(digest); known {
-		return archive, nil
+// isOfKind reads a blob of a repository, unless the answer is known.
+func (k *Keeper) isOfKind(ctx context.Context, repository, digest string, kind blobKind) (bool, error) {
+	question := kind.name + " " + digest
+	if holds, known := k.archives.Get(question); known {
+		return holds, nil
 	}
 	blob, err := k.Store.Blob(ctx, repository, digest)
 	if err != nil {
@@ -92,13 +120,12 @@ func (k *Keeper) isArchive(ctx context.Context, repository, digest string) (bool
 		return false, err
 	}
 	defer k.reading.Release(1)
-	head, err := smallblob.Head(ctx, k.Blobs, blob, gate.HeadBytes)
+	holds, err := kind.has(ctx, k.Blobs, blob)
 	if err != nil {
 		return false, err
 	}
-	archive := gate.IsArchive(head)
-	k.archives.Add(digest, archive)
-	return archive, nil
+	k.archives.Add(question, holds)
+	return holds, nil
 }
 
 // fetchEvidence reports whether it has fetched the blobs of a cached manifest.

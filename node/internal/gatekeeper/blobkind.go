@@ -1,0 +1,69 @@
+package gatekeeper
+
+import (
+	"bytes"
+	"context"
+	"io"
+
+	"github.com/atollregistry/atoll/gateway/smallblob"
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// These bound what is read of a manifest whose types don't say that it is evidence.
+const (
+	maxDocuments     = 8
+	maxDocumentBytes = 32 << 20
+	maxConfigBytes   = 1 << 20
+	maxFeedTables    = 512
+)
+
+// blobKind is something that the bytes of a blob can be.
+type blobKind struct {
+	name string
+	has  func(context.Context, smallblob.Source, *proto.Blob) (bool, error)
+}
+
+var (
+	noArchive   = blobKind{"no archive", isNoArchive}
+	emptyConfig = jsonKind("empty config", maxConfigBytes, gate.IsEmptyConfig)
+	document    = jsonKind("document", maxDocumentBytes, gate.IsDocument)
+	feedConfig  = jsonKind("feed config", maxConfigBytes, gate.IsFeedConfig)
+	feedTable   = blobKind{"feed table", isFeedTable}
+)
+
+func isNoArchive(ctx context.Context, source smallblob.Source, blob *proto.Blob) (bool, error) {
+	head, err := smallblob.Head(ctx, source, blob, gate.HeadBytes)
+	return !gate.IsArchive(head), err
+}
+
+// jsonKind returns a kind that takes a whole blob to tell. One that does not begin like an object is not read further.
+func jsonKind(name string, limit uint64, holds func([]byte) bool) blobKind {
+	return blobKind{name, func(ctx context.Context, source smallblob.Source, blob *proto.Blob) (bool, error) {
+		if blob.GetSize() > limit {
+			return false, nil
+		}
+		head, err := smallblob.Head(ctx, source, blob, gate.HeadBytes)
+		if err != nil || len(head) > 0 && !bytes.HasPrefix(bytes.TrimSpace(head), []byte("{")) {
+			return false, err
+		}
+		content, err := smallblob.Read(ctx, source, blob, limit)
+		return holds(content), err
+	}}
+}
+
+func isFeedTable(ctx context.Context, source smallblob.Source, blob *proto.Blob) (bool, error) {
+	head, err := smallblob.Head(ctx, source, blob, gate.HeadBytes)
+	if err != nil {
+		return false, err
+	}
+	length := min(blob.GetSize(), gate.TailBytes)
+	body, err := source.Read(ctx, blob.GetExtents(), blob.GetSize()-length, length)
+	if err != nil {
+		return false, err
+	}
+	defer body.Close()
+	tail := make([]byte, length)
+	_, err = io.ReadFull(body, tail)
+	return gate.IsFeedTable(head, tail, int64(blob.GetSize())), err
+}
