@@ -16,8 +16,7 @@ import (
 // A gate judges a cached image before any client has asked for its signatures or layers, so it has them fetched.
 
 const (
-	// maxAttachments bounds the manifests that are fetched for one image, and maxAttachedBytes their blobs together.
-	maxAttachments   = 32
+	// maxAttachedBytes bounds the blobs that are fetched for the attachments of one image.
 	maxAttachedBytes = 64 << 20
 	// storeTimeout bounds the wait between a blob's last byte and its record.
 	storeTimeout = time.Minute
@@ -39,14 +38,12 @@ func (u *Upstreams) FetchAttached(ctx context.Context, repository, digest string
 	if note(err); warning != "" {
 		note(errors.New(warning))
 	}
-	for _, referrer := range referrers {
-		names = append(names, referrer.Digest.String())
-	}
-	if len(names) > maxAttachments {
-		note(fmt.Errorf("the upstream has more than %d referrers for it", maxAttachments-2))
+	chosen := chooseReferrers(referrers)
+	if len(chosen) < len(referrers) {
+		note(fmt.Errorf("the upstream has %d referrers for it, of which only %d are fetched", len(referrers), len(chosen)))
 	}
 	left := uint64(maxAttachedBytes)
-	for _, name := range names[:min(len(names), maxAttachments)] {
+	for _, name := range append(names, chosen...) {
 		manifest, _, err := u.Manifest(ctx, repository, name)
 		if note(err); err != nil || !manifest.GetStoredAsBlob() && !gate.IsEvidence(manifest.GetContent()) {
 			continue
