@@ -45,20 +45,26 @@ func (m *Manager) has(right Rights, pattern *repositoryPattern) bool {
 	return covers(m.where[right], pattern) && (!m.policy.entersPrivate(pattern) || covers(m.named[right], pattern))
 }
 
-// Manages reports whether the manager may manage a robot. Whoever owns a project manages its robots. Any other robot must have rights of its own, and all of them where they have the right Admin. By rules of
-// the policy, it must have no right that they do not have themselves: whoever gets its secret can do what it can.
+// Manages reports whether the manager may manage a robot: whoever gets its secret can do what it can. Whoever owns a project manages its
+// robots, unless the policy puts one above rules that bind the owner. Any other robot must have rights of its own, and all of them where
+// they have the right Admin. By rules of the policy, it must have no right that they do not have themselves.
 func (m *Manager) Manages(robot Subject) bool {
 	if robot.Project != "" {
-		return m.policy.Owns(m.who, robot.Project)
+		return m.policy.Owns(m.who, robot.Project) && m.everyRuleOf(robot, m.hasPrivilegesOf)
 	}
 	if robot.Kind != Robot || len(robot.Own) == 0 || m.Beyond(robot.Own) != "" {
 		return false
 	}
+	return m.everyRuleOf(robot, m.hasAllOf)
+}
+
+// everyRuleOf reports whether something holds of all rules of the policy that apply to a robot.
+func (m *Manager) everyRuleOf(robot Subject, holds func(*compiledRule, principal) bool) bool {
 	robot.Own = nil
 	within := true
 	m.policy.principals(robot, func(p principal, rules []compiledRule) bool {
 		for i := range rules {
-			within = within && m.hasAllOf(&rules[i], p)
+			within = within && holds(&rules[i], p)
 		}
 		return within
 	})
@@ -67,14 +73,26 @@ func (m *Manager) Manages(robot Subject) bool {
 
 // hasAllOf reports whether the manager has every permission that a rule gives to a principal.
 func (m *Manager) hasAllOf(rule *compiledRule, to principal) bool {
-	lacksBypass := func(pattern repositoryPattern) bool { return !m.has(bypassKey, &pattern) }
-	switch {
-	case rule.operates && !m.policy.Operates(m.who):
-		return false
-	case rule.bypasses && to.kind != principalAnonymous && slices.ContainsFunc(rule.repositories, lacksBypass):
-		return false
+	return m.hasPrivilegesOf(rule, to) && m.lacks(rule.rights, rule.repositories) == ""
+}
+
+// hasPrivilegesOf is hasAllOf for the permissions that lift an operator's rules: to operate, and to bypass gates.
+func (m *Manager) hasPrivilegesOf(rule *compiledRule, to principal) bool {
+	operates := rule.operates && to.kind != principalAnonymous
+	return (!operates || m.policy.Operates(m.who)) && m.lacksBypass(rule, to) == ""
+}
+
+// lacksBypass returns a pattern in which a rule lets a principal bypass gates, and the manager may not; empty for none.
+func (m *Manager) lacksBypass(rule *compiledRule, to principal) string {
+	if !rule.bypasses || to.kind == principalAnonymous {
+		return ""
 	}
-	return m.lacks(rule.rights, rule.repositories) == ""
+	for i := range rule.repositories {
+		if !m.has(bypassKey, &rule.repositories[i]) {
+			return rule.repositories[i].String()
+		}
+	}
+	return ""
 }
 
 // HasRolesOf reports whether the manager may do all that projects let a robot do as their member. It is asked of new robots only: if
@@ -130,7 +148,9 @@ func (c *Compiled) Gain(who Subject, earlier *Compiled) (gain string) {
 			before = broad
 		}
 		for i := 0; i < len(rules) && gain == ""; i++ {
-			if pattern := before.lacks(rules[i].rights, rules[i].repositories); pattern != "" {
+			if pattern := before.lacksBypass(&rules[i], p); pattern != "" {
+				gain = RightBypass + " in " + pattern
+			} else if pattern := before.lacks(rules[i].rights, rules[i].repositories); pattern != "" {
 				gain = rules[i].rights.String() + " in " + pattern
 			}
 		}

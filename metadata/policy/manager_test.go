@@ -133,3 +133,20 @@ func BenchmarkCompileOwn(b *testing.B) {
 		CompileOwn(rules)
 	}
 }
+
+func TestOwnersGetNoPrivilegesByTheirRobots(t *testing.T) {
+	owners := []*proto.Member{{Subject: "user:lea", Role: proto.Role_ROLE_OWNER}, {Subject: "user:sam", Role: proto.Role_ROLE_OWNER}}
+	c := Compile(mustParse(t, `rules:
+- {repositories: ["**"], subjects: ["robot:pay+scanner*", "user:sam"], rights: [bypass-gates]}
+- {repositories: ["**"], subjects: ["robot:pay+root"], rights: [operate]}
+- {repositories: ["live/**"], subjects: ["robot:pay+ci"], rights: [push]}
+`)).WithProjects(Projects{}.With(CompileProject(&proto.Project{Name: "pay", Members: owners})))
+	for _, test := range []struct {
+		owner, robot string
+		want         bool
+	}{{"lea", "pay+ci", true}, {"lea", "pay+scanner-2", false}, {"sam", "pay+scanner-2", true}, {"sam", "pay+root", false}} {
+		if got := c.Manager(user(test.owner)).Manages(projectRobot(test.robot)); got != test.want {
+			t.Errorf("%s manages %s: %t", test.owner, test.robot, got)
+		}
+	}
+}

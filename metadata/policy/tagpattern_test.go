@@ -95,6 +95,7 @@ func TestGain(t *testing.T) {
 	earlier, ann := by(`subjects: ["group:a"], repositories: ["team/**"], rights: [push]`), Subject{Kind: User, Name: "ann", Groups: []string{"a"}}
 	for rule, want := range map[string]string{
 		`subjects: [authenticated], repositories: ["team/app"], rights: [pull]`: "",
+		`subjects: ["group:a"], repositories: [team], rights: [bypass-gates]`:   "bypass-gates in team",
 		`subjects: ["user:bob"], repositories: ["**"], rights: [admin]`:         "",
 		`subjects: [authenticated], repositories: ["**"], rights: [pull]`:       "pull in **",
 		`subjects: ["group:a"], repositories: ["**"], rights: [admin]`:          "operate the cluster",
