@@ -45,6 +45,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Ruling.package":                   4,
 
 	"atoll.v1.Signer.earlier_revisions": earlierRevisionsLevel,
+	"atoll.v1.Change.ruling":            trustEventsLevel,
 
 	"atoll.v1.Node.witness":             3,
 	"atoll.v1.Node.lost_writes_unix_ms": 3,

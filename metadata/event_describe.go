@@ -95,5 +95,5 @@ func accountParts(account *proto.Account) (parts []string) {
 // projectOf returns the name under which a change is listed for a project: the project that it is about, or the first element of its
 // repository.
 func projectOf(change *proto.Change) string {
-	return cmp.Or(change.GetProject(), policy.ProjectName(change.GetRepository()))
+	return cmp.Or(change.GetProject(), policy.ProjectName(ChangeScope(change)))
 }

@@ -27,7 +27,7 @@ func (c *commandTx) recordChange(what *proto.Change) error {
 		return nil
 	}
 	what.TimeUnixMs, what.Account, what.Cause, what.Forever = c.now, c.account, c.cause, c.command.GetForever()
-	what.InPrivateProject = c.policy.InPrivateProject(what.GetRepository())
+	what.InPrivateProject = c.policy.InPrivateProject(ChangeScope(what))
 	if err := c.addDetails(what); err != nil {
 		return err
 	}

@@ -113,12 +113,28 @@ func (c *commandTx) recordRuling(ruling *proto.Ruling, ofBan, ofException proto.
 	if ruling.GetBan() {
 		change.Action = ofBan
 	}
+	if c.level >= trustEventsLevel {
+		change.Ruling = pb.CloneOf(ruling)
+		change.Ruling.Parts = nil
+		if !strings.Contains(ruling.GetRepositories(), "*") {
+			change.Repository = ruling.GetRepositories()
+		}
+	}
 	return c.recordChange(change)
 }
 
 // deleteRulingsOf deletes a project's rulings, so that none gets into a later project of that name.
 func (c *commandTx) deleteRulingsOf(project string) error {
-	_, err := c.dropRulings(func(ruling *proto.Ruling) bool { return ruling.GetProject() == project })
+	all, err := c.allRulings()
+	for _, ruling := range all {
+		if ruling.GetProject() == project && c.level >= trustEventsLevel && gate.InForce(ruling, timeOf(c.now)) {
+			err = cmp.Or(err, c.recordRuling(ruling, proto.ChangeAction_CHANGE_ACTION_BAN_REMOVED, proto.ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	_, err = c.dropRulings(func(ruling *proto.Ruling) bool { return ruling.GetProject() == project })
 	return err
 }
 

@@ -75,9 +75,12 @@ func (c *commandTx) putWebhook(command *proto.PutWebhook) error {
 	return webhookTable.put(c, next)
 }
 
-// webhookLevel returns the level that a webhook's actions require: older releases would not send new findings.
+// webhookLevel returns the level that a webhook's actions require: older releases would not send their events.
 func webhookLevel(command *proto.Command) uint32 {
-	if slices.Contains(command.GetPutWebhook().GetWebhook().GetActions(), webhookActionVulnerability) {
+	switch actions := command.GetPutWebhook().GetWebhook().GetActions(); {
+	case slices.Contains(actions, TopicBan), slices.Contains(actions, TopicException), slices.Contains(actions, TopicSigner):
+		return trustEventsLevel
+	case slices.Contains(actions, webhookActionVulnerability):
 		return AdvisoriesLevel
 	}
 	return webhooksLevel

@@ -5920,8 +5920,10 @@ type Change struct {
 	Project string `protobuf:"bytes,26,opt,name=project,proto3" json:"project,omitempty"`
 	// The repository was in a private project at that time. From level 3 on.
 	InPrivateProject bool `protobuf:"varint,27,opt,name=in_private_project,json=inPrivateProject,proto3" json:"in_private_project,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The ban or exception that was added or removed, without its parts. From level 4 on.
+	Ruling        *Ruling `protobuf:"bytes,190,opt,name=ruling,proto3" json:"ruling,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Change) Reset() {
@@ -6120,6 +6122,13 @@ func (x *Change) GetInPrivateProject() bool {
 		return x.InPrivateProject
 	}
 	return false
+}
+
+func (x *Change) GetRuling() *Ruling {
+	if x != nil {
+		return x.Ruling
+	}
+	return nil
 }
 
 // RefusedEvent is an event that was set aside, since the webhook refused it. It outlives the record of changes.
@@ -6738,7 +6747,7 @@ const file_command_proto_rawDesc = "" +
 	"\x05bytes\x18\x10 \x01(\x04R\x05bytes\x12\x1f\n" +
 	"\vshard_bytes\x18\x11 \x01(\x04R\n" +
 	"shardBytes\x12\x12\n" +
-	"\x04next\x18\x12 \x01(\fR\x04next\"\x9a\x06\n" +
+	"\x04next\x18\x12 \x01(\fR\x04next\"\xc5\x06\n" +
 	"\x06Change\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12 \n" +
 	"\ftime_unix_ms\x18\x02 \x01(\x03R\n" +
@@ -6770,7 +6779,8 @@ const file_command_proto_rawDesc = "" +
 	"\arequest\x18\x18 \x01(\v2\x17.atoll.v1.ClientRequestR\arequest\x12\x18\n" +
 	"\adetails\x18\x19 \x03(\tR\adetails\x12\x18\n" +
 	"\aproject\x18\x1a \x01(\tR\aproject\x12,\n" +
-	"\x12in_private_project\x18\x1b \x01(\bR\x10inPrivateProject\"\xc3\x01\n" +
+	"\x12in_private_project\x18\x1b \x01(\bR\x10inPrivateProject\x12)\n" +
+	"\x06ruling\x18\xbe\x01 \x01(\v2\x10.atoll.v1.RulingR\x06ruling\"\xc3\x01\n" +
 	"\fRefusedEvent\x12\x1b\n" +
 	"\tlog_index\x18\x01 \x01(\x04R\blogIndex\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12(\n" +
@@ -7007,7 +7017,8 @@ var file_command_proto_goTypes = []any{
 	(*JoinTokenUse)(nil),           // 124: atoll.v1.JoinTokenUse
 	(*RegistryCertificate)(nil),    // 125: atoll.v1.RegistryCertificate
 	(*NewFindings)(nil),            // 126: atoll.v1.NewFindings
-	(*WebhookAnswer)(nil),          // 127: atoll.v1.WebhookAnswer
+	(*Ruling)(nil),                 // 127: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 128: atoll.v1.WebhookAnswer
 }
 var file_command_proto_depIdxs = []int32{
 	69,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -7152,14 +7163,15 @@ var file_command_proto_depIdxs = []int32{
 	105, // 139: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
 	126, // 140: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
 	69,  // 141: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	66,  // 142: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	127, // 143: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	67,  // 144: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	145, // [145:145] is the sub-list for method output_type
-	145, // [145:145] is the sub-list for method input_type
-	145, // [145:145] is the sub-list for extension type_name
-	145, // [145:145] is the sub-list for extension extendee
-	0,   // [0:145] is the sub-list for field type_name
+	127, // 142: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	66,  // 143: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	128, // 144: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	67,  // 145: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	146, // [146:146] is the sub-list for method output_type
+	146, // [146:146] is the sub-list for method input_type
+	146, // [146:146] is the sub-list for extension type_name
+	146, // [146:146] is the sub-list for extension extendee
+	0,   // [0:146] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/atollregistry/atoll/gateway/login"
@@ -50,6 +51,10 @@ func (a *API) ChangeFilter(ctx context.Context) func(metadata.RecordedChange) bo
 	})
 	return func(change metadata.RecordedChange) bool {
 		switch repository := change.GetRepository(); {
+		case change.GetRuling() != nil: // Its digest and reason may be about any of its repositories.
+			scope := cmp.Or(metadata.ChangeScope(change.Change), "**")
+			outlived := change.GetInPrivateProject() && !isDuring(change, a.cfg.Policy().Project(scope))
+			return operates || !outlived && a.PullsAll(ctx, scope)
 		case repository == "":
 			return operates || owns(change.GetProject()) && isDuring(change, a.cfg.Policy().Project(change.GetProject()))
 		case a.cfg.Open || who.Method == login.MethodOperator:

@@ -58,6 +58,10 @@ var (
 		"manifest_admitted": "had the gate admit", "vulnerabilities_found": "found vulnerabilities in", "layer_not_examined": "could not examine a layer of",
 		"advisories_changed": "changed the advisories to",
 	}
+	// rulingWords are for a ban or an exception in one repository.
+	rulingWords = map[string]string{
+		"ban_added": "added a ban in", "ban_removed": "lifted a ban in", "exception_added": "added an exception in", "exception_removed": "ended an exception in",
+	}
 	artifactWords = map[string]string{"signature": "a signature", "sbom": "an SBOM", "attestation": "an attestation"}
 )
 
@@ -76,6 +80,8 @@ func (l activityLine) Did() string {
 		return "deleted from"
 	case l.Kind == events.KindPushed, l.Kind == events.KindRestored:
 		return l.Kind
+	case l.Repository != "" && rulingWords[l.Action] != "":
+		return rulingWords[l.Action]
 	case actionWords[l.Action] != "":
 		return actionWords[l.Action]
 	}

@@ -38,7 +38,9 @@ const (
 var (
 	validName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
 	// actions are those that a webhook can ask for.
-	actions = []string{actionPush, actionTag, actionDelete, actionMount, actionPull, actionVulnerability}
+	actions = []string{
+		actionPush, actionTag, actionDelete, actionMount, actionPull, actionVulnerability, metadata.TopicBan, metadata.TopicException, metadata.TopicSigner,
+	}
 	// ownHeaders can't be set by a webhook.
 	ownHeaders = []string{"Host", "Connection", "Content-Length", "Transfer-Encoding", "Upgrade", headerEvent, headerSignature, headerFluxSignature}
 )
@@ -83,6 +85,9 @@ func Check(hook *proto.Webhook, guard outbound.Guard) error {
 		if !slices.Contains(actions, action) {
 			return fmt.Errorf("action %q is unknown: use %s", action, strings.Join(actions, ", "))
 		}
+	}
+	if slices.Contains(hook.GetActions(), metadata.TopicSigner) && !filterOf(hook).hasAll("**") {
+		return errors.New("the action signer is about the whole cluster: give the webhook the repositories **, or leave that action out")
 	}
 	return cmp.Or(outbound.CheckCA(hook.GetCa()), checkURL(hook.GetUrl(), guard), checkHeaders(hook.GetHeaders()))
 }

@@ -47,7 +47,7 @@ func actionOf(change *proto.Change) string {
 	case proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND:
 		return actionVulnerability
 	default:
-		return ""
+		return metadata.TrustTopic(change)
 	}
 }
 
@@ -71,10 +71,15 @@ func (f filter) has(repository string) bool {
 	return slices.ContainsFunc(f.repositories, func(r policy.Repositories) bool { return r.Has(repository) })
 }
 
+// hasAll is has for a pattern. A ban may tell of any of its repositories, so it is not enough to have some of them.
+func (f filter) hasAll(pattern string) bool {
+	return slices.ContainsFunc(f.repositories, func(r policy.Repositories) bool { return r.HasAll(pattern) })
+}
+
 func (f filter) wants(change *proto.Change) bool {
 	action := actionOf(change)
 	tagged := action == actionPush && change.GetTag() != ""
-	return (slices.Contains(f.actions, action) || tagged && slices.Contains(f.actions, actionTag)) && f.has(change.GetRepository())
+	return (slices.Contains(f.actions, action) || tagged && slices.Contains(f.actions, actionTag)) && f.hasAll(metadata.ChangeScope(change))
 }
 
 // event is what a webhook is told, in any format.
@@ -117,6 +122,37 @@ func (e event) findings() *newFindings {
 		return nil
 	}
 	return &newFindings{f.GetCount(), f.GetIds(), f.GetSeverity(), f.GetTags(), time.UnixMilli(f.GetFeedDateUnixMs()).UTC()}
+}
+
+// trustChange is what both formats say about a ban, an exception or a signer.
+type trustChange struct {
+	// Name is that of a signer, or the id of a ban or an exception.
+	Name          string    `json:"name"`
+	Removed       bool      `json:"removed"`
+	Repositories  string    `json:"repositories,omitempty"`
+	Digest        string    `json:"digest,omitempty"`
+	Vulnerability string    `json:"vulnerability,omitempty"`
+	Reason        string    `json:"reason,omitempty"`
+	Until         time.Time `json:"until,omitzero"`
+}
+
+var trustRemovals = []proto.ChangeAction{
+	proto.ChangeAction_CHANGE_ACTION_BAN_REMOVED, proto.ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED, proto.ChangeAction_CHANGE_ACTION_SIGNER_DELETED,
+}
+
+func (e event) trust() *trustChange {
+	if metadata.TrustTopic(e.Change) == "" {
+		return nil
+	}
+	r := e.GetRuling()
+	change := &trustChange{
+		Name: e.GetSubject(), Removed: slices.Contains(trustRemovals, e.GetAction()),
+		Repositories: r.GetRepositories(), Digest: r.GetDigest(), Vulnerability: r.GetVulnerability(), Reason: r.GetReason(),
+	}
+	if r.GetUntilUnixMs() != 0 {
+		change.Until = time.UnixMilli(r.GetUntilUnixMs()).UTC()
+	}
+	return change
 }
 
 func idOf(parts ...any) string { return uuid.NewSHA1(uuid.Nil, fmt.Appendln(nil, parts...)).String() }

@@ -1,6 +1,9 @@
 package policy
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // Repositories are those whose names match a pattern of the same kind as in rules, such as team/**. The zero value has
 // all.
@@ -20,6 +23,15 @@ func ParseRepositories(text string) (Repositories, error) {
 
 // Has reports whether a repository is one of them.
 func (r Repositories) Has(name string) bool { return r.text == "" || r.pattern.matches(name) }
+
+// HasAll reports whether every repository that a name or a pattern matches is one of them. An empty pattern matches all.
+func (r Repositories) HasAll(pattern string) bool {
+	if r.text == "" || pattern != "" && !strings.Contains(pattern, "*") {
+		return r.Has(pattern)
+	}
+	parsed, err := parseRepositoryPattern(cmp.Or(pattern, allRepositories))
+	return err == nil && covers([]repositoryPattern{r.pattern}, &parsed)
+}
 
 // Only returns the name of the only one that there can be; empty if there may be several.
 func (r Repositories) Only() string {

@@ -50,7 +50,10 @@ continues at another node when one stops. --json prints the cursor of each event
 }
 
 func printEvent(w io.Writer, event events.Event, _ []byte) error {
-	name, digest := event.Repository, cmp.Or(event.NewDigest, event.OldDigest)
+	name, digest := cmp.Or(event.Repository, event.Signer), cmp.Or(event.NewDigest, event.OldDigest)
+	if r := event.Ruling; r != nil {
+		name, digest = cmp.Or(r.Repositories, r.ID), r.Digest
+	}
 	if event.Tag != "" {
 		name += ":" + event.Tag
 	}

@@ -82,7 +82,7 @@ type Webhook struct {
 	Project      string           `yaml:"project,omitempty" doc:"The project that it belongs to. Its name must say the same."`
 	URL          Value            `yaml:"url,omitempty" doc:"Where events are sent."`
 	Repositories []string         `yaml:"repositories,omitempty,flow" doc:"Names, or patterns like team/**. By default all, or all of its project."`
-	Actions      []string         `yaml:"actions,omitempty,flow" enum:"push,tag,delete,mount,pull,vulnerability" doc:"What it is told of. By default push and delete."`
+	Actions      []string         `yaml:"actions,omitempty,flow" enum:"push,tag,delete,mount,pull,vulnerability,ban,exception,signer" doc:"What it is told of. By default push and delete."`
 	Format       string           `yaml:"format,omitempty" enum:"docker,cloudevents" doc:"The form of the events. By default docker."`
 	Headers      map[string]Value `yaml:"headers,omitempty" doc:"Headers to send with each request."`
 	Secret       Secret           `yaml:"secret,omitempty" doc:"The key of X-Atoll-Signature."`

@@ -84,7 +84,7 @@ func (q *ListActivityInput) trail() metadata.TrailQuery {
 // wants checks the other names.
 func (q *ListActivityInput) wants(change metadata.RecordedChange) bool {
 	return (q.Account == "" || change.GetAccount() == accountOf(q.Account)) &&
-		(q.Project == "" || change.GetProject() == q.Project || policy.ProjectName(change.GetRepository()) == q.Project)
+		(q.Project == "" || change.GetProject() == q.Project || policy.ProjectName(metadata.ChangeScope(change.Change)) == q.Project)
 }
 
 func (e *Events) listActivity(ctx context.Context, in *ListActivityInput) (list api.List[Activity], err error) {

@@ -81,7 +81,7 @@ func (r *reader) sendAll(ctx context.Context, out *stream) error {
 			return err
 		}
 		wanted := slices.DeleteFunc(slices.Clone(changes), func(change *told) bool {
-			return !r.repositories.Has(change.GetRepository()) || !r.actions.wants(change.RecordedChange)
+			return !r.actions.wants(change.RecordedChange) || !r.repositories.HasAll(metadata.ChangeScope(change.Change))
 		})
 		if len(wanted) > 0 {
 			if ctx, err = api.Renew(ctx); err != nil {

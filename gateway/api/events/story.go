@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/metadata"
@@ -89,7 +88,7 @@ func (s *story) activityOf(c *proto.Change) (a Activity, told bool, err error) {
 	}
 	a = Activity{
 		Time: time.UnixMilli(c.GetTimeUnixMs()).UTC(), Kind: a.Kind, Action: actionName(c.GetAction()), Account: c.GetAccount(), Repository: c.GetRepository(),
-		Subject: c.GetSubject(), Project: c.GetProject(), Details: strings.Join(c.GetDetails(), "\n"), Bytes: c.GetBytes(), Forever: c.GetForever(),
+		Subject: c.GetSubject(), Project: c.GetProject(), Details: detailsOf(c), Bytes: c.GetBytes(), Forever: c.GetForever(),
 		Whole: a.Kind == KindDeleted && c.GetCause() == proto.ChangeCause_CHANGE_CAUSE_REPOSITORY && !s.ofTag,
 	}
 	t := Target{Tag: c.GetTag(), OldDigest: c.GetOldDigest(), NewDigest: c.GetNewDigest()}
