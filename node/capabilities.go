@@ -4,6 +4,7 @@ import (
 	"net/url"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/node/internal/trust"
 )
 
 // openCapabilities is the one place where a capability joins the node. Each comes from a file of its own.
@@ -17,12 +18,12 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 	feed, eventCapability := openEvents(c, a)
 	hooks, webhookCapability := openWebhooks(c, feed, public)
 	space, retentionCapability := openRetention(c)
-	verifier, signerCapability := openSigners(c)
+	verifier := trust.New(c.store, c.blobs)
 	inventory, inventoryCapability := openInventory(c, p.layerReader)
 	finder, advisoryCapability := openAdvisories(c, inventory, verifier, p.operations)
 	gatekeeper, gateCapability := openGates(c, upstreams, verifier, finder)
 	p.operations.Space = space
-	p.operations.Stops = gatekeeper.Stops
+	p.operations.Previewer = gatekeeper
 
 	// The status lists problems in this order.
 	return capabilities{
@@ -41,7 +42,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		projectCapability(c, gatekeeper, p.operations),
 		permissionCapability(p.operations),
 		gateCapability,
-		signerCapability,
+		signerCapability(c, verifier, gatekeeper),
 		upstreamCapability,
 		webhookCapability,
 		mirrorCapability(c),

@@ -28,6 +28,10 @@ func openGates(c *core, cache *upstream.Upstreams, verifier *trust.Verifier, fin
 	keeper := gatekeeper.New(gatekeeper.Config{
 		Store: c.store, Blobs: c.blobs, Upstreams: cache, Log: c.component("gate"),
 		Verify: verifier.VerifyFor, Scan: gateScanner{finder}.scan, CannotScan: finder.Cannot,
+		Trusting: func(signers []*atoll.Signer) (gatekeeper.Verify, gatekeeper.Scan) {
+			other := trust.New(storeWithSigners{c.store, signers}, c.blobs)
+			return other.VerifyFor, gateScanner{finder.Trusting(other)}.scan
+		},
 		FlushPulls: func(ctx context.Context) error { return flushAllPulls(ctx, c) },
 	})
 	return keeper, capability{
@@ -44,6 +48,14 @@ func openGates(c *core, cache *upstream.Upstreams, verifier *trust.Verifier, fin
 		},
 	}
 }
+
+// storeWithSigners is what a verifier would read after a change of signers.
+type storeWithSigners struct {
+	*metadata.Store
+	signers []*atoll.Signer
+}
+
+func (s storeWithSigners) LocalSigners() []*atoll.Signer { return s.signers }
 
 func restoreRuling(ctx context.Context, store *metadata.Store, ruling *atoll.Ruling) error {
 	return store.PutRuling(metadata.FromBackup(ctx), ruling)

@@ -21,9 +21,7 @@ func projectCapability(c *core, keeper *gatekeeper.Keeper, operations *operator.
 		routes: func(a *api.API) {
 			projects.Register(a, projects.Config{
 				Store: c.store, Trail: &c.trail, Troubles: finder.Of, Doubt: operations.DoubtMembers, DoubtRules: operations.DoubtProjectRules,
-				Stops: func(ctx context.Context, next *atoll.Project) ([]string, error) {
-					return keeper.Stops(ctx, nil, next)
-				},
+				Previewer:    keeper,
 				LacksAccount: operations.LacksAccount,
 			})
 		},

@@ -5,18 +5,17 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/trust"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func openSigners(c *core) (*trust.Verifier, capability) {
-	verifier := trust.New(c.store, c.blobs)
-	return verifier, capability{
-		routes:    func(a *api.API) { signers.Register(a, c.store, trust.Describe, &c.trail) },
+func signerCapability(c *core, verifier *trust.Verifier, previewer gates.Previewer) capability {
+	return capability{
+		routes:    signers.Config{Store: c.store, Describe: trust.Describe, Trail: &c.trail, Previewer: previewer}.Register,
 		metrics:   []prometheus.Collector{verifier},
 		problems:  func(context.Context) (problems, notes []string, err error) { return verifier.Problems(), nil, nil },
 		restorers: map[string]restorer{metadata.DefinesSigner: restoreWith(c.store, restoreSigner)},

@@ -21,14 +21,20 @@ type gatesView struct {
 	Repositories, Next string
 	// Image fills in the forms, when the page of an image has led here.
 	Image string
+	// Warnings are those of the change that was just made.
+	Warnings []string
 }
 
 // Rulings has the bans, and then the exceptions.
 func (v gatesView) Rulings() []gates.Ruling { return slices.Concat(v.Bans, v.Exceptions) }
 
 func (p *Pages) showGates(w http.ResponseWriter, r *http.Request, fault error) {
+	p.showGatesAfter(w, r, outcome{}, fault)
+}
+
+func (p *Pages) showGatesAfter(w http.ResponseWriter, r *http.Request, result outcome, fault error) {
 	asked := r.URL.Query()
-	shown := gatesView{Repositories: asked.Get("repositories"), Image: asked.Get("image")}
+	shown := gatesView{Repositories: asked.Get("repositories"), Image: asked.Get("image"), Warnings: result.Warnings}
 	err := call(p, r, gates.ListGates, api.None{}, &shown.GateList)
 	if err == nil && len(shown.Gates) > 0 {
 		in := gates.ReportGatesInput{Repositories: shown.Repositories, Page: api.Page{After: asked.Get("after"), Limit: reportPage}}
@@ -37,7 +43,7 @@ func (p *Pages) showGates(w http.ResponseWriter, r *http.Request, fault error) {
 	if shown.Report.Next != "" {
 		shown.Next = query("gates", "repositories", shown.Repositories, "after", shown.Report.Next) + "#report"
 	}
-	p.showUnless(w, r, err, "gates", view{Title: "Gates", Section: "security", Page: shown}, fault)
+	p.showUnless(w, r, err, "gates", view{Title: "Gates", Section: "security", Done: done[result.done], Page: shown}, fault)
 }
 
 func (p *Pages) changeRulings(w http.ResponseWriter, r *http.Request) error {
@@ -48,16 +54,22 @@ func (p *Pages) changeRulings(w http.ResponseWriter, r *http.Request) error {
 		ruling = gates.ExceptionFor(formText(r, "image"))
 	}
 	ruling.Reason, ruling.Vulnerability, ruling.TTLSeconds = formText(r, "reason"), formText(r, "vulnerability"), int64(days)*int64(24*time.Hour/time.Second)
+	var answer gates.RulingAnswer
 	switch {
 	case err != nil:
 	case do == "ban":
-		err = call(p, r, gates.AddBan, api.WithBody(ruling), nil)
+		err = call(p, r, gates.AddBan, api.WithBody(ruling), &answer)
 	case do == "except":
-		err = call(p, r, gates.AddException, api.WithBody(ruling), nil)
+		err = call(p, r, gates.AddException, api.WithBody(ruling), &answer)
 	case do == "revoke":
-		err = call(p, r, gates.RevokeRuling, gates.RevokeRulingInput{ID: r.PostFormValue("id")}, nil)
+		err = call(p, r, gates.RevokeRuling, gates.RevokeRulingInput{ID: r.PostFormValue("id")}, &answer.Ruling)
+		answer.Warnings = answer.Revocation.GetWarnings()
 	default:
 		err = errForm
+	}
+	if len(answer.Warnings) > 0 {
+		p.showGatesAfter(w, r, outcome{done: "gate-" + do, Warnings: answer.Warnings}, nil)
+		return nil
 	}
 	return backUnless(w, err, "gates", "gate-"+do)
 }

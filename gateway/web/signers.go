@@ -16,10 +16,16 @@ type signerForm struct {
 }
 
 func (p *Pages) showSigners(w http.ResponseWriter, r *http.Request, fault error) {
+	p.showSignersAfter(w, r, outcome{}, fault)
+}
+
+func (p *Pages) showSignersAfter(w http.ResponseWriter, r *http.Request, result outcome, fault error) {
 	var page struct {
 		api.List[signers.Signer]
-		Forms []signerForm
+		Forms    []signerForm
+		Warnings []string
 	}
+	page.Warnings = result.Warnings
 	if err := call(p, r, signers.ListSigners, api.Page{}, &page.List); err != nil { // A page has as many as a cluster can.
 		p.fail(w, r, err)
 		return
@@ -36,7 +42,7 @@ func (p *Pages) showSigners(w http.ResponseWriter, r *http.Request, fault error)
 			form.NewSigner, form.Failed = typedSigner(r), true
 		}
 	}
-	p.showAfter(w, r, "signers", view{Title: "Signers", Section: "security", Page: page}, fault)
+	p.showAfter(w, r, "signers", view{Title: "Signers", Section: "security", Done: done[result.done], Page: page}, fault)
 }
 
 func typedSigner(r *http.Request) signers.NewSigner {
@@ -51,14 +57,23 @@ func typedSigner(r *http.Request) signers.NewSigner {
 }
 
 func (p *Pages) changeSigners(w http.ResponseWriter, r *http.Request) error {
+	var answer signers.Signer
+	var err error
+	what := "signer-save"
 	switch typed := typedSigner(r); r.PostFormValue("do") {
 	case "add":
-		return backUnless(w, call(p, r, signers.AddSigner, api.WithBody(typed), nil), "signers", "signer-save")
+		err = call(p, r, signers.AddSigner, api.WithBody(typed), &answer)
 	case "save":
-		in := signers.ChangeSignerInput{Name: typed.Name, Body: typed.SignerSettings}
-		return backUnless(w, call(p, r, signers.ChangeSigner, in, nil), "signers", "signer-save")
+		err = call(p, r, signers.ChangeSigner, signers.ChangeSignerInput{Name: typed.Name, Body: typed.SignerSettings}, &answer)
 	case "remove":
-		return backUnless(w, call(p, r, signers.RemoveSigner, signers.NamedSigner{Name: typed.Name}, nil), "signers", "signer-remove")
+		what = "signer-remove"
+		err = call(p, r, signers.RemoveSigner, signers.NamedSigner{Name: typed.Name}, &answer)
+	default:
+		err = errForm
 	}
-	return errForm
+	if len(answer.Warnings) > 0 {
+		p.showSignersAfter(w, r, outcome{done: what, Warnings: answer.Warnings}, nil)
+		return nil
+	}
+	return backUnless(w, err, "signers", what)
 }

@@ -18,6 +18,7 @@ func init() {
 		{"GET /image/gates", "/image/gates?repository=team/app&reference={digest}", "", pullers, ""},
 		{"POST /gates/bans", "/gates/bans", "{}", managers, ""},
 		{"POST /gates/exceptions", "/gates/exceptions", "{}", managers, ""},
+		{"GET /gates/rulings/{id}/revocation", "/gates/rulings/none/revocation", "", managers, ""},
 		{"DELETE /gates/rulings/{id}", "/gates/rulings/none", "", managers, ""},
 	}...)
 	pageRoles = slices.Concat([]roleRequest{ // The logout must stay the last row.

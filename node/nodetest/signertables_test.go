@@ -16,6 +16,7 @@ func init() {
 		{"GET /signers/{name}", "/signers/none", "", users, ""},
 		{"POST /signers", "/signers", "{}", operators, ""},
 		{"PATCH /signers/{name}", "/signers/none", "{}", operators, ""},
+		{"GET /signers/{name}/removal", "/signers/none/removal", "", operators, ""},
 		{"DELETE /signers/{name}", "/signers/none", "", operators, ""},
 	}...)
 	pageRoles = slices.Concat([]roleRequest{ // The logout must stay the last row.

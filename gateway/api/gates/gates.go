@@ -32,9 +32,10 @@ type Keeper interface {
 type Trail api.Trail
 
 type routes struct {
-	api    *api.API
-	store  *metadata.Store
-	keeper Keeper
+	api       *api.API
+	store     *metadata.Store
+	keeper    Keeper
+	previewer Previewer
 }
 
 // The routes about gates.
@@ -55,18 +56,23 @@ var (
 		Summary: "Let images pass for a time. An owner's exception lifts only the gates of their project."}
 	RevokeRuling = api.Op[RevokeRulingInput, Ruling]{ID: "revokeRuling", Method: "DELETE", Path: "/gates/rulings/{id}",
 		Needs: api.NeedsAdmin, On: api.InHandler("id"), Audit: "gate revoke", Summary: "End a ban or an exception."}
+	// PreviewRevocation is a route of its own, since an older node would ignore a parameter and end the ruling.
+	PreviewRevocation = api.Op[RevokeRulingInput, Ruling]{ID: "previewRevocation", Method: "GET", Path: "/gates/rulings/{id}/revocation",
+		Needs: api.NeedsAdmin, On: api.InHandler("id"), Summary: "Which images the end of a ban or an exception would stop or open."}
 )
 
-// Register adds the routes to the API.
+// Register adds the routes to the API. If the keeper is a Previewer, changes tell their effects.
 func Register(a *api.API, store *metadata.Store, keeper Keeper, trail Trail) {
-	r := &routes{a, store, keeper}
+	previewer, _ := keeper.(Previewer)
+	r := &routes{a, store, keeper, previewer}
 	g := api.Group{API: a, Trail: trail}
 	ListGates.HandlePointer(g, r.list)
 	ReportGates.HandlePointer(g, r.report)
 	CheckImageGates.HandlePointer(g, r.check)
 	AddBan.HandlePointer(g, r.adder(true))
 	AddException.HandlePointer(g, r.adder(false))
-	RevokeRuling.HandlePointer(g, r.revoke)
+	RevokeRuling.HandlePointer(g, r.revoker(false))
+	PreviewRevocation.HandlePointer(g, r.revoker(true))
 }
 
 // GateList has the gates, bans and exceptions that the caller may know.
@@ -245,11 +251,5 @@ func WouldStop(images []string) error {
 
 // StopWarnings returns the warnings for such a change if it is confirmed, or only tried.
 func StopWarnings(images []string) (warnings []string) {
-	for _, line := range images {
-		if !strings.HasPrefix(line, "and ") {
-			line = "the gates stop " + line
-		}
-		warnings = append(warnings, line)
-	}
-	return warnings
+	return prefixed("the gates stop ", images)
 }

@@ -42,6 +42,21 @@ type Ruling struct {
 	Author        string     `json:"author,omitempty"`
 	Created       time.Time  `json:"created"`
 	Until         *time.Time `json:"until,omitempty" doc:"Absent for a ban without an end."`
+
+	Revocation *Revocation `json:"revocation,omitempty" doc:"Only in the answer to a revocation that stops or opens images."`
+}
+
+// Revocation is what the end of a ruling does.
+type Revocation struct {
+	Warnings []string `json:"warnings"`
+}
+
+// GetWarnings returns nil for nil.
+func (r *Revocation) GetWarnings() []string {
+	if r == nil {
+		return nil
+	}
+	return r.Warnings
 }
 
 // rulingOf returns nil for nil.
@@ -63,6 +78,7 @@ type NewRuling struct {
 	Vulnerability string `json:"vulnerability,omitempty" doc:"Makes it an exception only for the vulnerability with this id or alias."`
 	Reason        string `json:"reason"`
 	TTLSeconds    int64  `json:"ttl_seconds,omitempty" minimum:"0" doc:"How long it lasts. An exception needs this."`
+	DryRun        bool   `json:"dry_run,omitempty" doc:"Say which images this would stop or open, and change nothing."`
 }
 
 // ExceptionFor begins an exception for what people write as its scope: an image, or else a repository or a pattern.
@@ -73,7 +89,7 @@ func ExceptionFor(scope string) NewRuling {
 	return NewRuling{Repositories: scope}
 }
 
-// RulingAnswer is a ban or an exception that was added.
+// RulingAnswer is a ban or an exception that was added, or would be.
 type RulingAnswer struct {
 	Ruling
 	Warnings []string `json:"warnings,omitempty" doc:"Consequences that you may have overlooked."`
@@ -95,8 +111,16 @@ func (r *routes) adder(ban bool) func(context.Context, *struct{ Body NewRuling }
 		if err != nil {
 			return nil, err
 		}
-		err = r.store.PutRuling(ctx, ruling)
-		api.Record(ctx, ruling.GetId(), gate.Describe(ruling), err)
+		effects := Tell(ctx, r.api, r.previewer, Change{Rulings: []*proto.Ruling{ruling}}, in.Body.DryRun)
+		warnings = append(warnings, effects...)
+		if in.Body.DryRun {
+			api.SettleAudit(ctx)
+			err = r.store.Precheck(&proto.Command{Body: &proto.Command_PutRuling{PutRuling: &proto.PutRuling{Ruling: ruling}}})
+			ruling.Id = ""
+		} else {
+			err = r.store.PutRuling(ctx, ruling)
+			api.Record(ctx, ruling.GetId(), gate.Describe(ruling), err)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -218,7 +242,13 @@ type RevokeRulingInput struct {
 	ID string `path:"id" maxLength:"64"`
 }
 
-func (r *routes) revoke(ctx context.Context, in *RevokeRulingInput) (*Ruling, error) {
+func (r *routes) revoker(dryRun bool) func(context.Context, *RevokeRulingInput) (*Ruling, error) {
+	return func(ctx context.Context, in *RevokeRulingInput) (*Ruling, error) {
+		return r.revoke(ctx, in, dryRun)
+	}
+}
+
+func (r *routes) revoke(ctx context.Context, in *RevokeRulingInput, dryRun bool) (*Ruling, error) {
 	if err := r.store.CatchUp(ctx); err != nil {
 		return nil, err
 	}
@@ -227,7 +257,14 @@ func (r *routes) revoke(ctx context.Context, in *RevokeRulingInput) (*Ruling, er
 		return nil, &api.Error{Status: http.StatusNotFound, Code: "ruling_unknown",
 			Message: "there is no ban or exception " + in.ID + " that you may end: see the list of gates; those of operators are ended by operators"}
 	}
+	answer := rulingOf(ruling)
+	if warnings := Tell(ctx, r.api, r.previewer, Change{RemovedRulings: []string{in.ID}}, dryRun); len(warnings) > 0 {
+		answer.Revocation = &Revocation{warnings}
+	}
+	if dryRun {
+		return answer, nil
+	}
 	err := r.store.DeleteRuling(ctx, in.ID)
 	api.Record(ctx, in.ID, kindOf(ruling)+" of "+gate.Describe(ruling), err)
-	return rulingOf(ruling), err
+	return answer, err
 }

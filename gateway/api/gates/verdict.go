@@ -44,12 +44,15 @@ type GateVerdict struct {
 	Repository string        `json:"repository"`
 	Digest     string        `json:"digest"`
 	State      string        `json:"state" enum:"ungated,exempt,admitted,excepted,would_refuse,waiting,refused,banned" doc:"Signatures, attestations and SBOMs are exempt."`
-	Served     bool          `json:"served" doc:"Whether a pull gets it."`
+	Served     bool          `json:"served" doc:"Whether a pull gets it, on each of its platforms."`
 	Ban        *Ruling       `json:"ban,omitempty"`
 	Gates      []GateOutcome `json:"gates"`
 	Admitted   *time.Time    `json:"admitted,omitempty" doc:"When it was last admitted. Absent for a part that is admitted with its index."`
 	Signers    []string      `json:"signers,omitempty" doc:"Whose signatures and attestations the admission relies on."`
 	Feed       string        `json:"feed,omitempty" doc:"The digest of the advisories by which it was admitted."`
+
+	BannedPlatform string   `json:"banned_platform,omitempty" doc:"The digest of the platform that the ban is about, if the index itself is not banned."`
+	Unexamined     []string `json:"unexamined,omitempty" doc:"The digests of parts that are examined only at their first pull, as those that a cache lacks."`
 }
 
 // Passes reports whether the image would be served even if all gates enforced.
@@ -63,9 +66,10 @@ type GateOutcome struct {
 	Exception *Ruling  `json:"exception,omitempty"`
 }
 
-// Fill adds what is on record, and the verdict, which is nil if it is not there yet.
+// Fill adds what is on record, and the verdict, which is nil if it is not there yet. The verdict on an index may object to its platforms.
 func (v *GateVerdict) Fill(c *gate.Case, gates []*policy.Gate, verdict *gate.Verdict) {
-	v.Ban, v.Signers = rulingOf(c.Ban()), c.Signers()
+	verdict = cmp.Or(verdict, &gate.Verdict{})
+	v.Ban, v.Signers = rulingOf(cmp.Or(c.Ban(), verdict.Ban)), c.Signers()
 	if v.Served = v.Ban == nil; v.Ban != nil {
 		v.State = StateBanned
 	}
@@ -77,11 +81,12 @@ func (v *GateVerdict) Fill(c *gate.Case, gates []*policy.Gate, verdict *gate.Ver
 	}
 	for _, g := range gates {
 		outcome := GateOutcome{GateRule: ruleOf(g), State: StateAdmitted}
+		objects := slices.ContainsFunc(verdict.Objections, func(o gate.Objection) bool { return o.Gate.String() == g.String() })
 		switch exception := c.Exception(g); {
 		case v.Ban != nil:
 			outcome.State = StateBanned
-		case c.Admitted(g):
-		case exception != nil:
+		case !objects && c.Admitted(g):
+		case !objects && exception != nil:
 			outcome.State, outcome.Exception = StateExcepted, rulingOf(exception)
 		default:
 			outcome.State, outcome.Reasons = objectionsOf(verdict, g)
@@ -94,7 +99,7 @@ func (v *GateVerdict) Fill(c *gate.Case, gates []*policy.Gate, verdict *gate.Ver
 // objectionsOf returns the state of an image that does not pass a gate, and the reasons.
 func objectionsOf(verdict *gate.Verdict, g *policy.Gate) (state string, reasons []string) {
 	state = StateWaiting
-	for _, objection := range cmp.Or(verdict, &gate.Verdict{}).Objections {
+	for _, objection := range verdict.Objections {
 		if objection.Gate.String() != g.String() {
 			continue
 		}

@@ -125,14 +125,14 @@ type edit struct {
 func (r *routes) edit(ctx context.Context, e edit, decide func(*policy.Compiled, standing, *proto.Project) (*proto.Project, error)) (*ProjectAnswer, error) {
 	var before, after *proto.Project
 	var caller standing
-	var stopped []string
+	var effects gates.Effects
 	err := r.Store.EditProject(ctx, e.name, func(rules *policy.Compiled, current *proto.Project) (_ metadata.ProjectEdit, err error) {
 		before, caller = pb.CloneOf(current), r.standingIn(ctx, rules, e.name)
 		if after, err = decide(rules, caller, current); err == nil {
 			err = r.checkEdit(e, before, after)
 		}
 		if err == nil {
-			stopped, err = r.checkGates(ctx, e, before, after)
+			effects, err = r.checkGates(ctx, e, before, after)
 		}
 		if e.dryRun {
 			return metadata.ProjectEdit{Next: before}, err
@@ -155,7 +155,7 @@ func (r *routes) edit(ctx context.Context, e edit, decide func(*policy.Compiled,
 	if answer.Project, err = r.describeEdited(ctx, e, after); err != nil {
 		return nil, err
 	}
-	answer.Warnings = append(r.warnings(ctx, before, after), gates.StopWarnings(stopped)...)
+	answer.Warnings = append(r.warnings(ctx, before, after), effects.Warnings()...)
 	return answer, nil
 }
 
@@ -171,15 +171,19 @@ func (r *routes) checkEdit(e edit, before, after *proto.Project) error {
 	return nil
 }
 
-// checkGates returns the images in use that an edit stops, and refuses it if that is not confirmed.
-func (r *routes) checkGates(ctx context.Context, e edit, before, after *proto.Project) (stopped []string, err error) {
-	if r.Stops == nil || pb.Equal(before.GetRules(), after.GetRules()) {
-		return nil, nil
+// checkGates returns the effects of an edit, and refuses it if it stops images in use and that is not confirmed.
+func (r *routes) checkGates(ctx context.Context, e edit, before, after *proto.Project) (effects gates.Effects, err error) {
+	switch {
+	case pb.Equal(before.GetRules(), after.GetRules()):
+	case r.Previewer != nil:
+		effects, err = r.Previewer.Preview(ctx, gates.Change{Projects: []*proto.Project{after}, Visible: gates.VisibleTo(ctx, r.api)})
+	case r.Stops != nil:
+		effects.Stopped, err = r.Stops(ctx, after)
 	}
-	if stopped, err = r.Stops(ctx, after); len(stopped) > 0 && !e.dryRun && !e.stopImages {
-		return nil, gates.WouldStop(stopped)
+	if len(effects.Stopped) > 0 && !e.dryRun && !e.stopImages {
+		return effects, gates.WouldStop(effects.Stopped)
 	}
-	return stopped, err
+	return effects, err
 }
 
 func errPublicForbidden(name string) error {

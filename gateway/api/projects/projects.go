@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -28,7 +29,11 @@ type Config struct {
 	LacksAccount func(subject string) bool
 	// DoubtRules returns warnings about patterns in a project's rules that protect less than their author probably thinks.
 	DoubtRules func(ctx context.Context, project string, rules *proto.Policy) ([]string, error)
+	// Previewer says which images a change stops or opens. It may be nil.
+	Previewer gates.Previewer
 	// Stops returns a line for each image in use that the gates of another version of a project would stop; nil for none.
+	//
+	// Deprecated: set Previewer.
 	Stops func(ctx context.Context, next *proto.Project) ([]string, error)
 }
 

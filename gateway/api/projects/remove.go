@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -18,6 +19,7 @@ import (
 type ProjectRemoval struct {
 	Robots   []string `json:"robots" doc:"The robots that go with it."`
 	Webhooks []string `json:"webhooks" doc:"The webhooks that go with it."`
+	Warnings []string `json:"warnings,omitempty" doc:"The bans that go with it, and the images that its gates and bans no longer refuse."`
 	// These are set if repositories or history stay.
 	Access       []string `json:"access,omitempty" doc:"Who has access to its images without the project."`
 	Confirmation string   `json:"confirmation,omitempty" doc:"What an operator gives as confirm to accept that."`
@@ -46,11 +48,15 @@ func (r *routes) remove(ctx context.Context, in *RemoveProjectInput) (removal *P
 			return edit, err
 		case removal.Confirmation != "" && !caller.operates:
 			return edit, conflict("project_not_empty", "project %s still has repositories, or deleted images that can be restored: delete them with --forever, or ask an operator", in.Name)
+		}
+		removal.Warnings = gates.Tell(ctx, r.api, r.Previewer, gates.Change{RemovedProjects: []string{in.Name}}, in.DryRun)
+		switch {
 		case in.DryRun:
 			return metadata.ProjectEdit{Next: current}, nil
 		case removal.Confirmation != "" && in.Confirm != removal.Confirmation:
+			consequences := strings.Join(slices.Concat(removal.Access, removal.Warnings), "; ")
 			return edit, conflict("project_not_empty", "project %s still has repositories or history, which its members, visibility and rules would no longer protect. "+
-				"Without it, %s. Delete them with --forever first, or accept this with --confirm %s", in.Name, strings.Join(removal.Access, "; "), removal.Confirmation)
+				"Without it, %s. Delete them with --forever first, or accept this with --confirm %s", in.Name, consequences, removal.Confirmation)
 		}
 		return metadata.ProjectEdit{LeavesImages: removal.Confirmation != ""}, nil
 	})

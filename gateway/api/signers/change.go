@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -32,6 +33,7 @@ type SignerSettings struct {
 	Issuer       string   `json:"issuer,omitempty" maxLength:"1000" doc:"With a root, the OIDC issuer that certificates must name."`
 	Identity     string   `json:"identity,omitempty" maxLength:"1000" doc:"With a root, the whole name in certificates, where * stands for any text. With a CA, the subject of the signing certificate, or * for any."`
 	Repositories []string `json:"repositories,omitempty" doc:"Where its signatures count: names, or patterns like team/**. By default ** for everywhere."`
+	DryRun       bool     `json:"dry_run,omitempty" doc:"Say which images this would stop or open, and change nothing."`
 }
 
 // Record returns the signer with these settings. Texts get one form, so that a key has the same revision from a file as from a page.
@@ -73,7 +75,7 @@ func (r *routes) add(ctx context.Context, in *struct{ Body NewSigner }) (Signer,
 	if r.store.LocalSigner(in.Body.Name) != nil {
 		return Signer{}, &api.Error{Status: http.StatusConflict, Code: "name_taken", Message: "there is a signer " + in.Body.Name + " already: change it, or choose another name"}
 	}
-	return r.put(ctx, in.Body.Record(in.Body.Name), nil)
+	return r.put(ctx, in.Body.Record(in.Body.Name), nil, in.Body.DryRun)
 }
 
 // ChangeSignerInput is the input of ChangeSigner.
@@ -87,10 +89,10 @@ func (r *routes) change(ctx context.Context, in *ChangeSignerInput) (Signer, err
 	if err != nil {
 		return Signer{}, err
 	}
-	return r.put(ctx, in.Body.over(old).Record(in.Name), old)
+	return r.put(ctx, in.Body.over(old).Record(in.Name), old, in.Body.DryRun)
 }
 
-func (r *routes) put(ctx context.Context, next, old *proto.Signer) (Signer, error) {
+func (r *routes) put(ctx context.Context, next, old *proto.Signer, dryRun bool) (Signer, error) {
 	summary, err := r.describe(next)
 	if err != nil {
 		return Signer{}, api.Invalid("%v", err)
@@ -99,18 +101,26 @@ func (r *routes) put(ctx context.Context, next, old *proto.Signer) (Signer, erro
 		api.SettleAudit(ctx)
 		return r.show(ctx, old), nil
 	}
-	err = r.store.PutSigner(ctx, next, old.GetRevision())
-	api.Record(ctx, next.GetName(), audited(next, summary), err)
+	warnings := gates.Tell(ctx, r.api, r.previewer, gates.Change{Signers: []*proto.Signer{next}}, dryRun)
+	if dryRun {
+		api.SettleAudit(ctx)
+		err = r.store.Precheck(&proto.Command{Body: &proto.Command_PutSigner{PutSigner: &proto.PutSigner{Signer: next}}})
+	} else {
+		err = r.store.PutSigner(ctx, next, old.GetRevision())
+		api.Record(ctx, next.GetName(), audited(next, summary), err)
+	}
 	if errors.Is(err, metadata.ErrInvalid) {
 		err = api.Invalid("%s", strings.TrimPrefix(err.Error(), metadata.ErrInvalid.Error()+": "))
 	}
-	if err == nil {
+	if err == nil && !dryRun {
 		next, err = r.find(ctx, next.GetName()) // with the time of the change
 	}
 	if err != nil {
 		return Signer{}, err
 	}
-	return r.show(ctx, next), nil
+	shown := r.show(ctx, next)
+	shown.Warnings = warnings
+	return shown, nil
 }
 
 // audited says for the audit log whom the cluster trusts.
@@ -119,12 +129,20 @@ func audited(record *proto.Signer, summary string) string {
 	return fmt.Sprintf("%s; in %s; revision %016x", strings.Join(parts, "; "), cmp.Or(strings.Join(record.GetRepositories(), ", "), everywhere), record.GetRevision())
 }
 
-func (r *routes) remove(ctx context.Context, in *NamedSigner) (Signer, error) {
+func (r *routes) remover(dryRun bool) func(context.Context, *NamedSigner) (Signer, error) {
+	return func(ctx context.Context, in *NamedSigner) (Signer, error) { return r.remove(ctx, in, dryRun) }
+}
+
+func (r *routes) remove(ctx context.Context, in *NamedSigner, dryRun bool) (Signer, error) {
 	old, err := r.find(ctx, in.Name)
 	if err != nil {
 		return Signer{}, err
 	}
 	shown := r.show(ctx, old)
+	shown.Warnings = gates.Tell(ctx, r.api, r.previewer, gates.Change{RemovedSigners: []string{in.Name}}, dryRun)
+	if dryRun {
+		return shown, nil
+	}
 	err = r.store.DeleteSigner(ctx, old)
 	api.Record(ctx, in.Name, audited(old, shown.Summary), err)
 	return shown, err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -24,10 +25,20 @@ type Trail api.Trail
 // Describe returns a line about a signer's key, trusted root or CA, or says what is wrong with the signer.
 type Describe func(*proto.Signer) (string, error)
 
+// Config is what the routes need.
+type Config struct {
+	Store    *metadata.Store
+	Describe Describe
+	Trail    Trail
+	// Previewer may be nil.
+	Previewer gates.Previewer
+}
+
 type routes struct {
-	api      *api.API
-	store    *metadata.Store
-	describe Describe
+	api       *api.API
+	store     *metadata.Store
+	describe  Describe
+	previewer gates.Previewer
 }
 
 // The kinds of signers.
@@ -52,6 +63,7 @@ type Signer struct {
 	CA           string    `json:"ca,omitempty" doc:"The certificates of its CA, in PEM."`
 	Changed      time.Time `json:"changed"`
 	ChangedBy    string    `json:"changed_by,omitempty" doc:"Only operators see it."`
+	Warnings     []string  `json:"warnings,omitempty" doc:"In the answer to a change, the images that it stops or opens."`
 }
 
 // NamedSigner has a request name a signer.
@@ -72,17 +84,21 @@ var (
 		Summary: "Replace the given parts of a signer. Its signatures are verified anew."}
 	RemoveSigner = api.Op[NamedSigner, Signer]{ID: "removeSigner", Method: "DELETE", Path: "/signers/{name}", Needs: api.NeedsOperate,
 		Audit: "signer remove", Summary: "Remove a signer. Its signatures stop counting at once, also for gates."}
+	// PreviewSignerRemoval is a route of its own, since an older node would ignore a parameter and remove the signer.
+	PreviewSignerRemoval = api.Op[NamedSigner, Signer]{ID: "previewSignerRemoval", Method: "GET", Path: "/signers/{name}/removal",
+		Needs: api.NeedsOperate, Summary: "Which images the removal of a signer would stop or open."}
 )
 
 // Register adds the routes to the API.
-func Register(a *api.API, store *metadata.Store, describe Describe, trail Trail) {
-	r := &routes{a, store, describe}
-	g := api.Group{API: a, Trail: trail}
+func (cfg Config) Register(a *api.API) {
+	r := &routes{a, cfg.Store, cfg.Describe, cfg.Previewer}
+	g := api.Group{API: a, Trail: cfg.Trail}
 	ListSigners.Handle(g, r.list)
 	GetSigner.Handle(g, r.get)
 	AddSigner.Handle(g, r.add)
 	ChangeSigner.Handle(g, r.change)
-	RemoveSigner.Handle(g, r.remove)
+	RemoveSigner.Handle(g, r.remover(false))
+	PreviewSignerRemoval.Handle(g, r.remover(true))
 }
 
 func (r *routes) list(ctx context.Context, page *api.Page) (api.List[Signer], error) {

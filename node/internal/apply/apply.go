@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -94,12 +95,13 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 	if mistakes := in.Mistakes(); len(mistakes) > 0 {
 		return nil, resultRefused, refusal(mistakes)
 	}
-	stopped, err := p.stops(ctx)
+	effects, needsConfirmation, err := p.preview(ctx)
 	if err != nil {
 		return nil, resultFailed, err
 	}
 	answer = p.describe()
-	answer.Warnings, answer.StopsImages = append(answer.Warnings, gates.StopWarnings(stopped)...), len(stopped) > 0
+	answer.Warnings = append(answer.Warnings, effects.Warnings()...)
+	answer.StopsImages = needsConfirmation
 	switch {
 	case request.DryRun:
 		return answer, "", nil
@@ -107,7 +109,7 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 		answer.Applied = true
 		return answer, resultUnchanged, nil
 	case answer.StopsImages && !request.StopImages:
-		return nil, resultRefused, gates.WouldStop(stopped)
+		return nil, resultRefused, gates.WouldStop(effects.Stopped)
 	case request.Plan != "" && request.Plan != answer.Plan:
 		return nil, resultRefused, &api.Error{Status: http.StatusConflict, Code: "changed",
 			Message: "the difference is no longer the one that was shown, so nothing was changed: look at it again"}
@@ -119,18 +121,26 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 	return answer, resultChanged, nil
 }
 
-// stops returns a line for each image in use that the planned gates would stop.
-func (p *plan) stops(ctx context.Context) ([]string, error) {
-	if p.Stops == nil {
-		return nil, nil
+// preview returns what the plan does to pulls. As with single commands, stricter gates need a confirmation and other signers don't.
+func (p *plan) preview(ctx context.Context) (effects gates.Effects, needsConfirmation bool, err error) {
+	if p.Previewer == nil {
+		return effects, false, nil
 	}
-	var changed []*proto.Project
+	ofGates := gates.Change{Policy: p.next.policy}
 	for name, next := range p.next.projects {
 		if !pb.Equal(next.GetRules(), p.old.projects[name].GetRules()) {
-			changed = append(changed, next)
+			ofGates.Projects = append(ofGates.Projects, next)
 		}
 	}
-	return p.Stops(ctx, p.next.policy, changed...)
+	whole := ofGates
+	whole.Signers, whole.RemovedSigners = p.signers, p.removedSigners
+	whole.RemovedProjects = slices.DeleteFunc(names(p.old.projects), func(name string) bool { return !p.losesProject(name) })
+	effects, err = p.Previewer.Preview(ctx, whole)
+	if err != nil || len(effects.Stopped) == 0 || len(p.signers)+len(p.removedSigners) == 0 {
+		return effects, len(effects.Stopped) > 0, err
+	}
+	byGates, err := p.Previewer.Preview(ctx, ofGates)
+	return effects, len(byGates.Stopped) > 0, err
 }
 
 // refusal lists mistakes, a line each.

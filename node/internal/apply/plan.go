@@ -47,6 +47,9 @@ type plan struct {
 	leaving map[string]bool
 	// samePassword has the names of the users who have the password that the files give them.
 	samePassword sync.Map
+	// signers are those that are added or changed.
+	signers        []*proto.Signer
+	removedSigners []string
 
 	changes  []*configfile.ConfigChange
 	warnings []string

@@ -22,7 +22,6 @@ func signerOf(record *proto.Signer) configfile.Signer {
 // planSigners adds signers before any gate names them, and removes them when none does any more, so that a run which moves the gates
 // to a new key refuses no pull on its way.
 func (p *plan) planSigners() {
-	const signerGoes = "gates stop serving at once what only these signers, as they are now, have signed: %s"
 	stored := byName(p.Store.LocalSigners())
 	for _, e := range edits(p, kindSigner, p.in.Signers, stored, signerOf) {
 		next := signers.SignerSettings{
@@ -36,12 +35,9 @@ func (p *plan) planSigners() {
 		p.in.Refuse(e.at, err)
 		p.allows(e.at, &proto.Command{Body: &proto.Command_PutSigner{PutSigner: &proto.PutSigner{Signer: next}}})
 		p.hasRoom(e.at, e.count, metadata.MaxSigners, "signers")
-		if e.old != nil && e.old.GetKey() != next.GetKey() {
-			p.warn(signerGoes, e.name)
-		}
+		p.signers = append(p.signers, next)
 		change := p.put(e.old != nil, kindSigner, e.name, configfile.Differences(signerOf(e.old), signerOf(next)))
 		p.at(stageNarrow, change, func(ctx context.Context) error { return p.Store.PutSigner(ctx, next, e.old.GetRevision()) })
 	}
-	removed := prune(p, stageRetire, kindSigner, stored, p.Store.DeleteSigner)
-	p.warn(signerGoes, removed...)
+	p.removedSigners = prune(p, stageRetire, kindSigner, stored, p.Store.DeleteSigner)
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/internal/trust"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -44,10 +43,10 @@ type Config struct {
 	Store     *metadata.Store
 	Blobs     smallblob.Source
 	Upstreams *upstream.Upstreams
-	// Verify returns what is verified of a manifest in the repository from, by the signers who count in the repository to.
-	Verify func(ctx context.Context, from, to, digest string) (trust.Result, error)
-	// Scan returns the vulnerabilities of one platform's manifest.
-	Scan func(ctx context.Context, repository, digest string) (gate.Scan, error)
+	Verify    Verify
+	Scan      Scan
+	// Trusting returns those two as they would be with other signers.
+	Trusting func(signers []*proto.Signer) (Verify, Scan)
 	// CannotScan says why no image can be scanned, and what to do; empty if they can.
 	CannotScan func() string
 	// FlushPulls puts the pulls on record that the nodes have gathered.
@@ -208,7 +207,7 @@ type verdictKey struct {
 // are under way.
 func (k *Keeper) joinVerdict(ctx context.Context, s subject) (*gate.Verdict, error) {
 	flight := k.pending.Join(verdictKey{s, k.Store.NewestPlace().LogIndex}, func(ctx context.Context) (*gate.Verdict, error) {
-		return k.judge(ctx, k.Store.LocalPolicy(), s)
+		return k.judge(ctx, k.termsInForce(), s)
 	})
 	verdict, err := flight.Wait(ctx)
 	if ctx.Err() != nil || errors.Is(err, errBusy) {

@@ -41,15 +41,12 @@ type subject struct {
 	enforcedOnly, dry bool
 }
 
-// judge works out a verdict by some rules, and records what is newly admitted. Errors: metadata.ErrManifestUnknown, and those of
+// judge works out a verdict by some terms, and records what is newly admitted. Errors: metadata.ErrManifestUnknown, and those of
 // the Store's reads and proposals.
-func (k *Keeper) judge(ctx context.Context, rules *policy.Compiled, s subject) (*gate.Verdict, error) {
-	gates := rules.Gates(s.repository)
-	if s.enforcedOnly {
-		gates = enforcing(gates)
-	}
+func (k *Keeper) judge(ctx context.Context, t terms, s subject) (*gate.Verdict, error) {
+	gates := t.gatesOf(s)
 	admitted := func(c *gate.Case) bool { return allOf(gates, c.Admitted) }
-	c, err := k.Store.LocalCase(s.repository, s.digest, admitted)
+	c, err := t.caseOf(k.Store, s, admitted)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +61,7 @@ func (k *Keeper) judge(ctx context.Context, rules *policy.Compiled, s subject) (
 	if exempt, err := k.IsEvidence(ctx, s.from, manifest); err != nil || exempt {
 		return verdict, err
 	}
-	if !rules.Cached(s.from) {
+	if !t.rules.Cached(s.from) {
 		s.fetch = fetchNothing
 	}
 	var evidence gate.Evidence
@@ -72,12 +69,12 @@ func (k *Keeper) judge(ctx context.Context, rules *policy.Compiled, s subject) (
 		evidence.Parts = append(evidence.Parts, part.GetDigest())
 	}
 	if !allOf(gates, c.Proven) {
-		if err := k.gatherProofs(ctx, s, c, &evidence); err != nil {
+		if err := k.gatherProofs(ctx, t, s, c, &evidence); err != nil {
 			return nil, err
 		}
 	}
 	if !allOf(gates, c.Examined) {
-		if evidence.Scans, err = k.gatherScans(ctx, s, manifest); err != nil {
+		if evidence.Scans, err = k.gatherScans(ctx, t, s, manifest); err != nil {
 			return nil, err
 		}
 	}
@@ -96,7 +93,7 @@ func allOf(gates []*policy.Gate, holds func(*policy.Gate) bool) bool {
 	return !slices.ContainsFunc(gates, func(g *policy.Gate) bool { return !holds(g) })
 }
 
-func (k *Keeper) gatherProofs(ctx context.Context, s subject, c *gate.Case, evidence *gate.Evidence) error {
+func (k *Keeper) gatherProofs(ctx context.Context, t terms, s subject, c *gate.Case, evidence *gate.Evidence) error {
 	if s.fetch >= fetchSignatures {
 		if err := k.Upstreams.FetchAttached(ctx, s.from, s.digest); err != nil {
 			k.Log.Warn().Err(err).Str("repository", s.from).Str("digest", s.digest).Msg("cannot fetch all signatures for a gate")
@@ -107,7 +104,7 @@ func (k *Keeper) gatherProofs(ctx context.Context, s subject, c *gate.Case, evid
 		return err
 	}
 	defer k.verifying.Release(1)
-	result, err := k.Verify(ctx, s.from, s.repository, s.digest)
+	result, err := t.verify(ctx, s.from, s.repository, s.digest)
 	if err != nil {
 		return fmt.Errorf("verify %s@%s: %w", s.from, s.digest, err)
 	}
@@ -146,7 +143,7 @@ func withoutInherited(result trust.Result, digest string) trust.Result {
 }
 
 // gatherScans returns a scan for each platform that is present.
-func (k *Keeper) gatherScans(ctx context.Context, s subject, top *proto.Manifest) (scans []gate.Scan, _ error) {
+func (k *Keeper) gatherScans(ctx context.Context, t terms, s subject, top *proto.Manifest) (scans []gate.Scan, _ error) {
 	var missing, supplied bool
 	whole, err := k.eachPart(ctx, s, top, func(manifest *proto.Manifest) error {
 		if manifest == nil {
@@ -161,7 +158,7 @@ func (k *Keeper) gatherScans(ctx context.Context, s subject, top *proto.Manifest
 		if exempt, err := k.IsEvidence(ctx, s.from, manifest); err != nil || exempt {
 			return err
 		}
-		scan, err := k.scan(ctx, s, manifest)
+		scan, err := k.scan(ctx, t, s, manifest)
 		scan.Digest = manifest.GetDigest()
 		scans = append(scans, scan)
 		return err
@@ -176,7 +173,7 @@ func (k *Keeper) gatherScans(ctx context.Context, s subject, top *proto.Manifest
 	return scans, err
 }
 
-func (k *Keeper) scan(ctx context.Context, s subject, manifest *proto.Manifest) (gate.Scan, error) {
+func (k *Keeper) scan(ctx context.Context, t terms, s subject, manifest *proto.Manifest) (gate.Scan, error) {
 	if isIndex(manifest) {
 		return gate.Scan{Unknown: "its index lists blobs, which are not examined: ask for an exception"}, nil
 	}
@@ -190,7 +187,7 @@ func (k *Keeper) scan(ctx context.Context, s subject, manifest *proto.Manifest) 
 		return gate.Scan{}, err
 	}
 	defer k.verifying.Release(1)
-	return k.Scan(ctx, s.from, manifest.GetDigest())
+	return t.scan(ctx, s.from, manifest.GetDigest())
 }
 
 // eachPart visits a manifest and all that it lists, with nil for each one that is missing. whole is false if they are too many.

@@ -166,7 +166,7 @@ func (w *worker) try(ctx context.Context, s subject) {
 	began := time.Now()
 	bounded, cancel := context.WithTimeout(ctx, leadTimeout)
 	defer cancel()
-	verdict, err := w.judge(bounded, w.Store.LocalPolicy(), s)
+	verdict, err := w.judge(bounded, w.termsInForce(), s)
 	if err != nil && !isGone(err) && ctx.Err() == nil {
 		w.Log.Warn().Err(err).Str("repository", s.repository).Str("digest", s.digest).Msg("cannot judge a manifest, a pull or the next sweep will")
 	}

@@ -1,16 +1,12 @@
 package gatekeeper
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	pb "google.golang.org/protobuf/proto"
-
-	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
@@ -19,16 +15,12 @@ import (
 )
 
 const (
-	// reportTime is about how long one page of the report takes at most, and surveyTime how long the images in use are judged
-	// before a change. What is left then counts as stopped.
+	// reportTime is about how long one page of the report takes at most.
 	reportTime = 2 * time.Second
-	surveyTime = 15 * time.Second
 	// glance is how long a page waits for a verdict.
 	glance = time.Second
-	// inUse is how long after its last pull an image counts as in use.
-	inUse = 30 * 24 * time.Hour
-	// maxStopsNamed bounds the images that a change lists.
-	maxStopsNamed = 50
+	// maxLeftRunning bounds the verdicts that go on after one check.
+	maxLeftRunning = 8
 )
 
 // Obstacle implements gates.Keeper.
@@ -48,8 +40,8 @@ func (k *Keeper) Obstacle(g *policy.Gate) string {
 // Check implements gates.Keeper.
 func (k *Keeper) Check(ctx context.Context, repository string, manifest *proto.Manifest, wait bool) (*gates.GateVerdict, error) {
 	answer := &gates.GateVerdict{Repository: repository, Digest: manifest.GetDigest(), State: gates.StateUngated, Gates: []gates.GateOutcome{}}
-	rules := k.Store.LocalPolicy()
-	all := rules.Gates(repository)
+	t := k.termsInForce()
+	all := t.rules.Gates(repository)
 	if len(all) > 0 {
 		exempt, err := k.IsEvidence(ctx, repository, manifest)
 		if err != nil {
@@ -59,12 +51,17 @@ func (k *Keeper) Check(ctx context.Context, repository string, manifest *proto.M
 			answer.State, all = gates.StateExempt, nil
 		}
 	}
-	verdict := &gate.Verdict{Ban: k.Store.LocalRulings().Ban(repository, answer.Digest, time.Now())}
+	s := subject{repository: repository, from: repository, digest: answer.Digest}
+	if wait {
+		s.fetch = fetchLayers
+	}
+	judge := k.judge
 	if len(all) > 0 {
-		var err error
-		if verdict, err = k.verdictToShow(ctx, subject{repository: repository, from: repository, digest: answer.Digest}, wait); err != nil {
-			return nil, err
-		}
+		judge = k.judgeToShow(wait)
+	}
+	verdict, err := k.judgeImage(ctx, t, s, judge)
+	if err != nil {
+		return nil, err
 	}
 	// A follower may not have applied the admission that it has just proposed.
 	if err := k.Store.CatchUpForContent(metadata.WithBarrier(ctx)); err != nil {
@@ -74,20 +71,38 @@ func (k *Keeper) Check(ctx context.Context, repository string, manifest *proto.M
 	if err != nil {
 		return nil, err
 	}
-	answer.Fill(c, all, verdict)
+	answer.Fill(c, all, &verdict.Verdict)
+	answer.BannedPlatform, answer.Unexamined = verdict.bannedPlatform, verdict.unexamined
 	return answer, nil
 }
 
-// verdictToShow returns nil if there is no verdict yet.
-func (k *Keeper) verdictToShow(ctx context.Context, s subject, wait bool) (*gate.Verdict, error) {
+// judgeToShow returns a judge by the terms in force, whose calls together wait as long as a pull does, or only for a glance.
+func (k *Keeper) judgeToShow(wait bool) judgeFunc {
+	ask, patience := k.joinVerdict, glance
 	if wait {
-		s.fetch = fetchLayers
-		return k.awaitVerdict(ctx, s)
+		ask, patience = k.awaitVerdict, verdictTimeout
 	}
-	bounded, cancel := context.WithTimeout(ctx, glance)
-	defer cancel()
-	verdict, err := k.joinVerdict(bounded, s)
-	return verdict, cmp.Or(err, ctx.Err())
+	deadline := time.Now().Add(patience)
+	leftRunning := 0
+	return func(ctx context.Context, t terms, s subject) (*gate.Verdict, error) {
+		bounded, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		if leftRunning < maxLeftRunning {
+			switch verdict, err := ask(bounded, s); {
+			case ctx.Err() != nil:
+				return nil, ctx.Err()
+			case verdict != nil:
+				return verdict, nil
+			case err != nil && bounded.Err() == nil:
+				return nil, err
+			}
+		}
+		verdict, err := k.verdictOnRecord(t, s, t.gatesOf(s), "it is being checked: look again in a minute")
+		if err == nil && verdict.Waiting() {
+			leftRunning++
+		}
+		return verdict, err
+	}
 }
 
 // image is a manifest with what the report and a survey say of it.
@@ -97,6 +112,10 @@ type image struct {
 	tags       []string
 	// isPart says that an index lists it and no tag names it, so that the index stands for it.
 	isPart bool
+}
+
+func (i image) subject() subject {
+	return subject{repository: i.repository, from: i.repository, digest: i.Digest}
 }
 
 // images returns the manifests of a repository by digest.
@@ -110,6 +129,9 @@ func (k *Keeper) images(ctx context.Context, repository string) (images []image,
 		tags[tag.Digest] = append(tags[tag.Digest], tag.Name)
 	}
 	for _, facts := range inventory.Images {
+		if len(facts.Children) > maxParts { // They are too many to be judged with it.
+			continue
+		}
 		for _, part := range facts.Children {
 			listed[part] = true
 		}
@@ -123,10 +145,10 @@ func (k *Keeper) images(ctx context.Context, repository string) (images []image,
 // Report implements gates.Keeper.
 func (k *Keeper) Report(ctx context.Context, repositories []string, after string, limit int) (*gates.GateReport, error) {
 	report := &gates.GateReport{Images: []gates.RefusedImage{}, Exemptions: []gates.Exemption{}}
-	rules, began := k.Store.LocalPolicy(), time.Now()
+	t, began := k.termsInForce(), time.Now()
 	afterName, afterDigest, _ := strings.Cut(after, "@")
 	for _, name := range repositories {
-		if name < afterName || len(rules.Gates(name)) == 0 {
+		if name < afterName || len(t.rules.Gates(name)) == 0 {
 			continue
 		}
 		ctx := metadata.WithBarrier(ctx)
@@ -141,7 +163,7 @@ func (k *Keeper) Report(ctx context.Context, repositories []string, after string
 			if report.Next != "" && (len(report.Images) == limit || time.Since(began) > reportTime) {
 				return report, nil
 			}
-			if err := k.addToReport(ctx, report, rules, image); err != nil && !isGone(err) {
+			if err := k.addToReport(ctx, report, t, image); err != nil && !isGone(err) {
 				return nil, err
 			}
 			report.Next = name + "@" + image.Digest
@@ -151,8 +173,8 @@ func (k *Keeper) Report(ctx context.Context, repositories []string, after string
 	return report, nil
 }
 
-func (k *Keeper) addToReport(ctx context.Context, report *gates.GateReport, rules *policy.Compiled, image image) error {
-	all := rules.Gates(image.repository)
+func (k *Keeper) addToReport(ctx context.Context, report *gates.GateReport, t terms, image image) error {
+	all := t.rules.Gates(image.repository)
 	c, err := k.Store.LocalCase(image.repository, image.Digest, func(c *gate.Case) bool { return image.isPart || allOf(all, c.Admitted) })
 	if err != nil {
 		return err
@@ -175,7 +197,7 @@ func (k *Keeper) addToReport(ctx context.Context, report *gates.GateReport, rule
 			return err
 		}
 	}
-	verdict, err := k.judge(ctx, rules, subject{repository: image.repository, from: image.repository, digest: image.Digest})
+	verdict, err := k.judgeImage(ctx, t, image.subject(), k.judge)
 	if err != nil {
 		return err
 	}
@@ -183,94 +205,10 @@ func (k *Keeper) addToReport(ctx context.Context, report *gates.GateReport, rule
 		report.Passed++
 		return nil
 	}
-	report.Images = append(report.Images, gates.Refused(verdict, image.tags, image.Pulled.Last))
+	refused := gates.Refused(&verdict.Verdict, image.tags, image.Pulled.Last)
+	if verdict.bannedPlatform != "" {
+		refused.Reasons[0] = onPlatform(verdict.bannedPlatform, refused.Reasons[0])
+	}
+	report.Images = append(report.Images, refused)
 	return nil
-}
-
-// Stops returns a line for each image in use that is served now, and would not be with another policy or other projects. A nil
-// policy stands for the present one. An image that can't be judged in time counts as stopped.
-func (k *Keeper) Stops(ctx context.Context, next *proto.Policy, projects ...*proto.Project) (lines []string, _ error) {
-	current := k.Store.LocalPolicy()
-	rules, all := current, current.Projects()
-	if next != nil {
-		rules = policy.Compile(next).WithUpstreams(current.Upstreams())
-	}
-	for _, project := range projects {
-		all = all.With(policy.CompileProject(project))
-	}
-	rules = rules.WithProjects(all)
-	if !slices.ContainsFunc(rules.AllGates(), func(g policy.Gate) bool { return g.GetEnforce() }) || k.Store.Level() < metadata.GatesLevel {
-		return nil, nil
-	}
-	names, err := k.Store.RepositoryNames(ctx)
-	if err != nil {
-		return nil, err
-	}
-	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !tightens(current, rules, name) })
-	used, err := k.inUse(ctx, names)
-	if err != nil {
-		return nil, err
-	}
-	survey, cancel := context.WithTimeout(metadata.WithBarrier(ctx), surveyTime)
-	defer cancel()
-	for _, image := range used {
-		verdict, err := k.judge(survey, rules, subject{repository: image.repository, from: image.repository, digest: image.Digest, enforcedOnly: true, dry: true})
-		switch {
-		case isGone(err):
-		case err != nil:
-			lines = append(lines, image.describe("it could not be judged now: let the gate report first, which admits images in the background"))
-		case len(verdict.Objections) > 0:
-			lines = append(lines, image.describe(verdict.Objections[0].Reason))
-		}
-	}
-	lines = brief.List(lines, maxStopsNamed, "and %d more, which 'atoll gate report' lists while the gate only reports")
-	return lines, ctx.Err()
-}
-
-// tightens reports whether a repository gets an enforcing gate with requirements that none of its present ones has.
-func tightens(current, next *policy.Compiled, repository string) bool {
-	present := enforcing(current.Gates(repository))
-	return !allOf(enforcing(next.Gates(repository)), func(g *policy.Gate) bool {
-		return slices.ContainsFunc(present, func(old *policy.Gate) bool {
-			return old.Project == g.Project && slices.Equal(old.GetSignedBy(), g.GetSignedBy()) &&
-				slices.Equal(old.GetAttestations(), g.GetAttestations()) && pb.Equal(old.GetVulnerabilities(), g.GetVulnerabilities())
-		})
-	})
-}
-
-// inUse returns the images that were pulled lately and are served, the last pulled first.
-func (k *Keeper) inUse(ctx context.Context, repositories []string) (used []image, _ error) {
-	if len(repositories) == 0 {
-		return nil, nil
-	}
-	if err := k.FlushPulls(ctx); err != nil {
-		return nil, err
-	}
-	ctx = metadata.WithBarrier(ctx)
-	for _, name := range repositories {
-		images, err := k.images(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		for _, image := range images {
-			if image.isPart || time.Since(image.Pulled.Last) > inUse {
-				continue
-			}
-			if _, served, err := k.Look(name, image.Digest); err != nil {
-				return nil, err
-			} else if served {
-				used = append(used, image)
-			}
-		}
-	}
-	slices.SortStableFunc(used, func(a, b image) int { return b.Pulled.Last.Compare(a.Pulled.Last) })
-	return used, nil
-}
-
-func (i image) describe(reason string) string {
-	name := i.repository + "@" + i.Digest
-	if len(i.tags) > 0 {
-		name = i.repository + ":" + i.tags[0]
-	}
-	return fmt.Sprintf("%s, last pulled %s: %s", name, i.Pulled.Last.UTC().Format("2006-01-02 15:04 MST"), reason)
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
 	"github.com/atollregistry/atoll/gateway/api/gates"
 )
 
@@ -77,8 +79,9 @@ func TestImagesThatAnEnforcedSignatureWouldStop(t *testing.T) {
 		run(t, test.name, test.policy, func(f *fixture) {
 			f.Store.CountPull("user:ann", app, "v1", f.image.Digest.String())
 			test.afterPull(f)
-			lines, err := f.keeper.Stops(f.Context(), f.Policy(requireSignature))
+			effects, err := f.keeper.Preview(f.Context(), gates.Change{Policy: f.Policy(requireSignature)})
 			f.Must(err)
+			lines := effects.Stopped
 			if test.want == "" && len(lines) > 0 {
 				f.Errorf("the change would stop %q, want nothing", lines)
 			}
@@ -86,4 +89,35 @@ func TestImagesThatAnEnforcedSignatureWouldStop(t *testing.T) {
 			f.expectAdmitted(f.image, false)
 		})
 	}
+}
+
+func TestPreview(t *testing.T) {
+	warnings := func(f *fixture, change gates.Change) string {
+		effects, err := f.keeper.Preview(f.Context(), change)
+		f.Must(err)
+		return strings.Join(effects.Warnings(), "\n")
+	}
+	run(t, "it names only what the caller may see", requireSignature, func(f *fixture) {
+		f.Image("prod/secret", "v2")
+		text := warnings(f, gates.Change{Policy: f.Policy(""), Visible: func(name string) bool { return name == app }})
+		f.expect(text, "lets clients pull prod/app:v1")
+		if strings.Contains(text, "secret") {
+			f.Errorf("the preview says %q", text)
+		}
+	})
+	run(t, "an urgent change does not wait for slow evidence", requireSignature, func(f *fixture) {
+		f.set(f.image, facts{delay: time.Hour})
+		began := time.Now()
+		f.expect(warnings(f, gates.Change{Policy: f.Policy(""), Urgent: true}), "1 of the images could not be judged")
+		if waited := time.Since(began); waited > urgentTime {
+			f.Errorf("the preview took %s", waited)
+		}
+	})
+	run(t, "a platform is in use without its index", reportSignature, func(f *fixture) {
+		platform := f.Manifest(app, v1.Manifest{})
+		f.Store.CountPull("user:ann", app, "", platform.Digest.String())
+		f.Must(f.Store.FlushPulls(f.Context()))
+		f.Index(app, platform)
+		f.expect(warnings(f, gates.Change{Policy: f.Policy(requireSignature)}), "on its platform "+platform.Digest.String())
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/directory"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
@@ -32,7 +33,11 @@ type Access struct {
 	Guesses *login.Guesses
 	// Address returns the registry's URL for callers on the socket, and whether it is only a guess; nil or empty if there is none.
 	Address func() (address string, guessed bool)
+	// Previewer says which images a change stops or opens. It may be nil.
+	Previewer gates.Previewer
 	// Stops returns a line for each image in use that the gates of another policy, or of other projects, would stop; nil for none.
+	//
+	// Deprecated: set Previewer.
 	Stops func(ctx context.Context, next *atoll.Policy, projects ...*atoll.Project) ([]string, error)
 
 	// team limits the accounts to those that somebody manages who is no operator; nil for all.

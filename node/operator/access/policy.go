@@ -150,16 +150,19 @@ func (o *Access) setPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, 
 		return nil, err
 	}
 	change.Warnings = slices.Concat(change.Warnings, idle, o.doubtRules(ctx, current, parsed), patterns)
-	if o.Stops != nil {
-		stopped, err := o.Stops(ctx, parsed)
-		if err != nil {
-			return nil, err
-		}
-		if change.StopsImages = len(stopped) > 0; change.StopsImages && !next.DryRun && !next.StopImages {
-			return nil, gates.WouldStop(stopped)
-		}
-		change.Warnings = append(change.Warnings, gates.StopWarnings(stopped)...)
+	var effects gates.Effects
+	if o.Previewer != nil {
+		effects, err = o.Previewer.Preview(ctx, gates.Change{Policy: parsed})
+	} else if o.Stops != nil {
+		effects.Stopped, err = o.Stops(ctx, parsed)
 	}
+	if err != nil {
+		return nil, err
+	}
+	if change.StopsImages = len(effects.Stopped) > 0; change.StopsImages && !next.DryRun && !next.StopImages {
+		return nil, gates.WouldStop(effects.Stopped)
+	}
+	change.Warnings = append(change.Warnings, effects.Warnings()...)
 	if next.DryRun || bytes.Equal(textOf(current), parsed.Text) {
 		return change, nil
 	}

@@ -79,7 +79,8 @@ func newCheckCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
 		Use: "check IMAGE", SuggestFor: []string{"why", "show", "explain"}, Short: "Say whether an image is admitted, and why not",
 		Long: `Ask each gate of the image's repository, and wait for the verdict as a pull does. The command
-fails if the image is refused, or would be if the gates enforced, so a pipeline can end with it.`,
+fails if the image is refused on any platform, or would be if the gates enforced, so a pipeline
+can end with it.`,
 		Example: "  atoll gate check prod/app:1.4", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			_, name := cli.CutHost(cli.Data(cmd), args[0])
@@ -102,6 +103,9 @@ fails if the image is refused, or would be if the gates enforced, so a pipeline 
 
 func printVerdict(w io.Writer, v *gates.GateVerdict) error {
 	text := fmt.Sprintf("%s@%s: %s\n", v.Repository, v.Digest, gates.StateWords(v.State))
+	if v.BannedPlatform != "" {
+		text += "  on its platform " + v.BannedPlatform + "\n"
+	}
 	if v.Ban != nil {
 		text += "  " + describeRuling("ban", v.Ban) + "\n"
 	}
@@ -113,6 +117,9 @@ func printVerdict(w io.Writer, v *gates.GateVerdict) error {
 		if g.Exception != nil {
 			text += "    " + describeRuling("exception", g.Exception) + "\n"
 		}
+	}
+	for _, digest := range v.Unexamined {
+		text += "  not examined until its first pull: " + digest + "\n"
 	}
 	if v.Admitted != nil && v.State == gates.StateAdmitted {
 		text += "  admitted " + date(v.Admitted)

@@ -3,7 +3,6 @@ package gates
 import (
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"time"
 
@@ -19,13 +18,14 @@ import (
 type rulingFlags struct {
 	data, reason string
 	ttl          input.Lifetime
+	dryRun       bool
 }
 
 func (f *rulingFlags) add(cmd *cobra.Command, ttlUsage string) *cobra.Command {
 	cli.AddDataFlag(cmd.Flags(), &f.data)
 	cmd.Flags().StringVar(&f.reason, "reason", "", "why, in a line that everybody who may pull the images can read; required")
 	cmd.Flags().Var(&f.ttl, "ttl", ttlUsage)
-	return cli.WithJSON(cmd)
+	return cli.WithJSON(WithDryRun(cmd, &f.dryRun))
 }
 
 // send adds a ruling of a kind, "ban" or "exception".
@@ -34,11 +34,13 @@ func (f *rulingFlags) send(cmd *cobra.Command, kind string, op api.Op[api.Body[g
 		return errors.New("say why, with --reason")
 	}
 	ruling.Reason, ruling.TTLSeconds = f.reason, int64(math.Ceil(time.Duration(f.ttl).Seconds()))
-	return cli.Show(cmd, op, api.WithBody(ruling), func(w io.Writer, answer *gates.RulingAnswer) error {
-		cli.PrintWarnings(cmd.ErrOrStderr(), answer.Warnings)
-		_, err := fmt.Fprintf(w, "added %s\n'atoll gate revoke %s' ends it\n", describeRuling(kind, &answer.Ruling), answer.ID)
+	ruling.DryRun = f.dryRun
+	answer, err := cli.Run(cmd, op, api.WithBody(ruling))
+	if err != nil {
 		return err
-	})
+	}
+	done := fmt.Sprintf("added %s\n'atoll gate revoke %s' ends it", describeRuling(kind, &answer.Ruling), answer.ID)
+	return PrintChange(cmd, answer, answer.Warnings, done)
 }
 
 func newBanCommand() *cobra.Command {
@@ -85,16 +87,23 @@ a project's owner lifts only the project's own gates.`,
 }
 
 func newRevokeCommand() *cobra.Command {
-	return cli.ForCluster(&cobra.Command{
+	var dryRun bool
+	cmd := &cobra.Command{
 		Use: "revoke ID", SuggestFor: []string{"unban", "remove", "lift"}, Short: "End a ban or an exception", Example: "  atoll gate revoke k3vq7tzm", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ruling, err := cli.Run(cmd, gates.RevokeRuling, gates.RevokeRulingInput{ID: args[0]})
+			op := gates.RevokeRuling
+			if dryRun {
+				op = gates.PreviewRevocation
+			}
+			answer, err := cli.Run(cmd, op, gates.RevokeRulingInput{ID: args[0]})
 			if err != nil {
 				return err
 			}
-			return cli.Printf(cmd, ruling, "ended %s, which was for %s\n", ruling.ID, cli.OneLine(scopeOf(ruling)))
+			done := fmt.Sprintf("ended %s, which was for %s", answer.ID, cli.OneLine(scopeOf(answer)))
+			return PrintChange(cmd, answer, answer.Revocation.GetWarnings(), done)
 		},
-	})
+	}
+	return cli.ForCluster(WithDryRun(cmd, &dryRun))
 }
 
 func scopeOf(r *gates.Ruling) string {

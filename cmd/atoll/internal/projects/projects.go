@@ -122,19 +122,26 @@ func newChangeCommand() *cobra.Command {
 
 func newRemoveCommand() *cobra.Command {
 	var confirm string
+	var trial projects.Trial
 	cmd := &cobra.Command{
 		Use: "remove NAME", Short: "Remove a project with its robots and webhooks; no image is deleted",
 		Long: `Remove a project with its robots and webhooks. While it has repositories or history, the
 command says who could then pull them, and an operator has to confirm that.`,
 		Example: "  atoll project remove payments", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in := projects.RemoveProjectInput{Name: args[0], Confirm: confirm}
+			in := projects.RemoveProjectInput{Name: args[0], Trial: trial, Confirm: confirm}
 			return cli.Show(cmd, projects.RemoveProject, in, func(w io.Writer, removal *projects.ProjectRemoval) error {
-				fmt.Fprintf(w, "project %s removed, with %s and %s\n", args[0], cli.Count(len(removal.Robots), "robot"), cli.Count(len(removal.Webhooks), "webhook"))
+				cli.PrintWarnings(cmd.ErrOrStderr(), removal.Warnings)
+				verb := "removed"
+				if trial.DryRun {
+					verb = "would be removed"
+				}
+				fmt.Fprintf(w, "project %s %s, with %s and %s\n", args[0], verb, cli.Count(len(removal.Robots), "robot"), cli.Count(len(removal.Webhooks), "webhook"))
 				return printList(w, "Its images stay, with this access:", removal.Access)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&confirm, "confirm", "", "`CODE` from the refusal, to accept who can pull the images that stay")
+	cmd.Flags().BoolVar(&trial.DryRun, "dry-run", false, "say what would go with it and which images would open, and change nothing")
 	return cli.ForCluster(cmd)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/gateway/textfile"
@@ -66,7 +67,7 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringVar(&f.Issuer, "issuer", "", "with --root, the `URL` of the OIDC issuer that certificates must name")
 	flags.StringVar(&f.Identity, "identity", "", "with --root, a `PATTERN` for the whole name in certificates, where * is any text; with --ca, their subject")
 	flags.StringSliceVar(&f.Repositories, "repositories", nil, "let its signatures count only in these repositories, or `PATTERNS` like team/**; ** for all")
-	return cli.ForCluster(cmd)
+	return cli.ForCluster(gates.WithDryRun(cmd, &f.DryRun))
 }
 
 // complete reads the files.
@@ -123,5 +124,5 @@ func save[In any](cmd *cobra.Command, op api.Op[In, signers.Signer], in In) erro
 	if slices.Equal(signer.Repositories, []string{"**"}) {
 		where = "in all repositories"
 	}
-	return cli.Printf(cmd, signer, "signer %s saved: its signatures count %s\n", signer.Name, where)
+	return gates.PrintChange(cmd, signer, signer.Warnings, "signer "+signer.Name+" saved: its signatures count "+where)
 }

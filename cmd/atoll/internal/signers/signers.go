@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/signers"
 )
@@ -61,17 +62,23 @@ func printSigner(w io.Writer, s *signers.Signer) error {
 }
 
 func newRemoveCommand() *cobra.Command {
-	return cli.ForCluster(&cobra.Command{
+	var dryRun bool
+	cmd := &cobra.Command{
 		Use: "remove NAME", Short: "Remove a signer, whose signatures stop counting at once",
 		Long: `Remove a signer. Its signatures stop counting at once, so gates no longer serve the images that
 they have admitted for them. No image or signature is deleted.`,
 		Example: "  atoll signer remove release", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			signer, err := cli.Run(cmd, signers.RemoveSigner, signers.NamedSigner{Name: args[0]})
+			op := signers.RemoveSigner
+			if dryRun {
+				op = signers.PreviewSignerRemoval
+			}
+			signer, err := cli.Run(cmd, op, signers.NamedSigner{Name: args[0]})
 			if err != nil {
 				return err
 			}
-			return cli.Printf(cmd, signer, "signer %s removed: its signatures no longer count\n", signer.Name)
+			return gates.PrintChange(cmd, signer, signer.Warnings, "signer "+signer.Name+" removed: its signatures no longer count")
 		},
-	})
+	}
+	return cli.ForCluster(gates.WithDryRun(cmd, &dryRun))
 }
