@@ -36,13 +36,18 @@ func init() {
 // startReadingSite starts a cluster that was founded without reading layers, as by an earlier release.
 func startReadingSite(t *testing.T, count int, configure ...func(*node.Config)) (s *site, nodes []*node.Node) {
 	s = startSite(t, count, configure...)
+	return s, s.readLayers()
+}
+
+// readLayers starts the nodes again, with a reader of layers.
+func (s *site) readLayers() (nodes []*node.Node) {
 	for _, m := range s.Members {
 		m.Stop()
 		m.Options = append(m.Options, node.WithLayerReader("/proc/self/exe", serve.ReadLayerCommand), func(n *node.Node) { nodes = append(nodes, n) })
 		m.Start()
 		m.WaitReady()
 	}
-	return s, nodes
+	return nodes
 }
 
 // layerWith makes a layer of paths and contents in turn.
