@@ -92,3 +92,23 @@ func TestEdgeWarmingMovesNoTagBack(t *testing.T) {
 	s.setCut(true)
 	e.get("", moved.tag, moved.digest, "cut off")
 }
+
+func TestEdgesKeepWhatASignerStillVouchesFor(t *testing.T) {
+	s := startEdgeSite(t, 1)
+	key := s.addRelease()
+	s.policy(edgeRights + signedGate("team/**", "enforce"))
+	s.atoll("edge group set gpu --open team/** --offline 1d")
+	e := s.newEdge("one").start()
+	admit := func(repository string) edgeImage {
+		image := s.image(repository, "v1")
+		s.admitAndUnsign(key, repository, image.digest)
+		e.pulls("", image)
+		s.await("the edge has the image", func() bool { return e.stores(image.layer) && e.stores([]byte(image.digest)) })
+		return image
+	}
+	kept, dropped := admit("team/app"), admit("team/old")
+	s.atoll("signer change release --repositories team/app")
+	s.await("the edge has dropped one image", func() bool { return !e.stores([]byte(dropped.digest)) })
+	s.setCut(true)
+	e.pulls("", kept)
+}
