@@ -30,7 +30,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		haltCapability(c, p.halts),
 		eventCapability,
 		operatorCapability(p.operations),
-		contentCapability(c, upstreams, verifier, inventory, gatekeeper),
+		contentCapability(c, upstreams, verifier, inventory, gatekeeper, finder),
 		networkCapability(p.health),
 		shortageCapability(p.shortages),
 		stateFileCapability(c, p.compactor),

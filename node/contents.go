@@ -11,12 +11,14 @@ import (
 )
 
 // contentCapability lets people browse, tag, copy and delete what the registry holds.
-func contentCapability(c *core, cache *upstream.Upstreams, verifier *trust.Verifier, layers *inventory.Inventory, keeper *gatekeeper.Keeper) capability {
+func contentCapability(
+	c *core, cache *upstream.Upstreams, verifier *trust.Verifier, layers *inventory.Inventory, keeper *gatekeeper.Keeper, finder contents.Findings,
+) capability {
 	return capability{routes: func(a *api.API) {
 		copies.Config{Registry: &c.handler, Admit: keeper.CheckCopy}.Register(a)
 		contents.RoutesConfig{
 			Store: c.store, Blobs: c.blobs, Log: c.trail.Audit, Admit: cache.Admit,
-			Verifier: verifications{verifier}, Inventory: layers, Gates: keeper,
+			Verifier: verifications{verifier}, Inventory: layers, Gates: keeper, Findings: finder,
 		}.Register(a)
 	}}
 }

@@ -2,10 +2,12 @@ package contents
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
@@ -20,10 +22,13 @@ func NewTagCommand() *cobra.Command {
 
 func newTagListCommand() *cobra.Command {
 	var order, prefix, contains string
+	var findings bool
 	orders := []string{"name", "newest", "version"}
 	cmd := &cobra.Command{
-		Use:     "list REPOSITORY",
-		Short:   "List a repository's tags, with what they point at",
+		Use:   "list REPOSITORY",
+		Short: "List a repository's tags, with what they point at",
+		Long: `List a repository's tags, with what they point at. On a terminal, or with --vulnerabilities, the
+last column counts the findings of each image, and says if some may be missing.`,
 		Example: "  atoll tag list team/app --order version",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -36,11 +41,20 @@ func newTagListCommand() *cobra.Command {
 			}
 			columns := []string{"TAG", "PUSHED", "BY", "SIZE", "PLATFORMS", "DIGEST", "SIGNATURE"}
 			in := contents.ListTagsInput{Repository: ref.Repository, Order: order, Prefix: prefix, Contains: contains}
+			if !cmd.Flags().Changed("vulnerabilities") { // Scripts may count columns from the end.
+				out, isFile := cmd.OutOrStdout().(*os.File)
+				findings = isFile && term.IsTerminal(int(out.Fd())) && !cli.WantsJSON(cmd)
+			}
+			if findings {
+				columns = append(columns, "VULNERABILITIES")
+				in.Vulnerabilities, in.Limit = true, tagsWithFindings
+			}
 			err = cli.PrintList(cmd, contents.ListTags, in, columns, func(t contents.Tag) []string {
-				return []string{
+				cells := []string{
 					t.Name, date(t.Pushed), cli.Dash(pushers(t.By, t.Origin)), input.FormatBytes(t.Bytes), cli.Dash(strings.Join(t.Platforms, ", ")), shortDigest(t.Digest),
-					cli.Dash(signedBy(t.Verification)),
+					cli.Dash(signedBy(t.Verification)), findingsOf(t),
 				}
+				return cells[:len(columns)]
 			})
 			if err != nil {
 				return fmt.Errorf("%s: %w", ref.Repository, err)
@@ -52,7 +66,21 @@ func newTagListCommand() *cobra.Command {
 	_ = cmd.RegisterFlagCompletionFunc("order", cobra.FixedCompletions(orders, cobra.ShellCompDirectiveNoFileComp)) // fails for an unknown flag
 	cmd.Flags().StringVar(&contains, "contains", "", "list only tags with this `TEXT` in their name")
 	cmd.Flags().StringVar(&prefix, "prefix", "", "list only tags that begin with this `TEXT`, in the order of names")
+	cmd.Flags().BoolVar(&findings, "vulnerabilities", false, "count the findings of each image (default on a terminal)")
 	return cli.WithJSON(cmd)
+}
+
+// tagsWithFindings is the length of a page with findings. It is short, since a node compares images only for a second per page.
+const tagsWithFindings = 100
+
+func findingsOf(t contents.Tag) string {
+	switch {
+	case t.Vulnerabilities != nil:
+		return t.Vulnerabilities.String()
+	case t.Kind == "image":
+		return "not compared"
+	}
+	return "-"
 }
 
 func newTagDeleteCommand() *cobra.Command {

@@ -13,12 +13,16 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 )
 
+// updatesPrinted is how many updates follow the findings. JSON has all.
+const updatesPrinted = 3
+
 func newImageVulnerabilitiesCommand() *cobra.Command {
 	var platform string
 	cmd := &cobra.Command{
 		Use: "vulnerabilities IMAGE", Short: "List the known vulnerabilities of an image's packages",
 		Long: `List the known vulnerabilities of an image's packages, for each of its platforms, the most
-severe first. The answer ends with the date of the advisories, and with what they don't cover.
+severe first. The answer says how many come from the base image, and which updates end the most.
+It ends with the date of the advisories, and with what they don't cover.
 
 The command fails if the list may be incomplete, as when a layer has not been examined or no
 advisories are loaded. Findings alone don't make it fail.`,
@@ -82,6 +86,12 @@ func printReport(w io.Writer, r vulnerabilities.Report) error {
 		if err := table.Flush(); err != nil {
 			return err
 		}
+	}
+	if r.Base != nil {
+		fmt.Fprintln(w, cli.OneLine(r.Base.String()+"."))
+	}
+	for _, update := range r.Updates[:min(len(r.Updates), updatesPrinted)] {
+		fmt.Fprintln(w, cli.OneLine("Updating "+update.String()+"."))
 	}
 	if r.Feed != nil {
 		fmt.Fprintln(w, r.Summary())

@@ -57,6 +57,8 @@ type Contents struct {
 	// admit is a pointer so that Contents stays comparable, as it was released.
 	admit    *Admit
 	verifier Verifier
+	// findings is nil for none.
+	findings Findings
 }
 
 // Admit runs write, which brings images to a repository, or refuses that with a *refusal.Refusal.
@@ -74,6 +76,7 @@ type RoutesConfig struct {
 	Verifier  Verifier
 	Inventory Inventory
 	Gates     Gates
+	Findings  Findings
 }
 
 // Register adds the routes to the API.
@@ -83,7 +86,7 @@ func (cfg RoutesConfig) Register(a *api.API) {
 	}
 	c := &Contents{
 		api: a, store: cfg.Store, blobs: cfg.Blobs, trail: trail{cfg.Log}, admit: &cfg.Admit,
-		verifier: cfg.Verifier, inventory: cfg.Inventory, gates: cfg.Gates, platforms: newKnownPlatforms(),
+		verifier: cfg.Verifier, inventory: cfg.Inventory, gates: cfg.Gates, findings: cfg.Findings, platforms: newKnownPlatforms(),
 		turns: semaphore.NewWeighted(atOnce), unpacking: semaphore.NewWeighted(unpackedAtOnce), unpacked: newUnpacked(),
 	}
 	g := api.Group{API: a, Trail: c.trail, Explain: explain}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/attachment"
@@ -44,6 +45,8 @@ type Tag struct {
 	Immutable bool `json:"immutable" doc:"The policy, or its project's rules, don't let it be moved or deleted."`
 	// Use is that of its image, under any name: most clients resolve the tag, and pull the digest.
 	Use
+
+	Vulnerabilities *vulnerabilities.Overview `json:"vulnerabilities,omitempty" doc:"Only on request, for images, and if there are advisories."`
 }
 
 // Origin says how a tag came here, unless by a push.
@@ -66,6 +69,8 @@ type ListTagsInput struct {
 
 	Contains   string `query:"contains" maxLength:"128" doc:"A part of the names, in any case. After 250,000 names a page ends, even if it is empty, and has a next one."`
 	Unattached bool   `query:"unattached" doc:"Leave out the tags like sha256-HEX.sig that only carry what is attached to an image of the repository."`
+
+	Vulnerabilities bool `query:"vulnerabilities" doc:"Count the findings of each image. Those that are not compared within a second are waiting."`
 }
 
 func (c *Contents) listTags(ctx context.Context, in *ListTagsInput) (list api.List[Tag], err error) {
@@ -91,6 +96,9 @@ func (c *Contents) listTags(ctx context.Context, in *ListTagsInput) (list api.Li
 	}
 	if list.Items, err = c.describeTags(ctx, in.Repository, tags); err != nil {
 		return list, err
+	}
+	if in.Vulnerabilities && c.findings != nil {
+		c.addFindings(ctx, in.Repository, tags, list.Items)
 	}
 	if list.Next = next; !byName {
 		list.Next = base64.RawURLEncoding.EncodeToString([]byte(next))

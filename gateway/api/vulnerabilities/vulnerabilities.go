@@ -37,6 +37,7 @@ type Finding struct {
 	Ecosystem string `json:"ecosystem" example:"Debian:12"`
 	Path      string `json:"path" doc:"The file that the package was found in."`
 	Layer     string `json:"layer" doc:"The digest of the layer that brought this version."`
+	InBase    bool   `json:"in_base,omitempty" doc:"That layer is one of the base image. Searches leave this out."`
 
 	Fix     string `json:"fix,omitempty" doc:"The version that fixes it. Absent if there is none."`
 	PaidFix string `json:"paid_fix,omitempty" doc:"The version that fixes it with a subscription, if no other does."`
@@ -106,6 +107,9 @@ type Report struct {
 
 	Findings   []Finding `json:"findings" doc:"The most severe first."`
 	Suppressed []Finding `json:"suppressed" doc:"Findings that do not apply, according to a trusted signer."`
+
+	Base    *Base    `json:"base,omitempty" doc:"Absent without findings, and for an image that seems to have no base."`
+	Updates []Update `json:"updates,omitempty" doc:"Those that end the most vulnerabilities come first."`
 
 	Compared   int      `json:"compared" doc:"The number of packages that were compared with the feed."`
 	Owned      int      `json:"owned,omitempty" doc:"The number of packages that are left to the advisories of the system's package that has installed them."`

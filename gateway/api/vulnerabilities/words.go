@@ -26,12 +26,7 @@ func (f Feed) String() string {
 
 // String is like "2 critical, 1 low (2 with a fix)". It is empty if there are none.
 func (c Counts) String() string {
-	var parts []string
-	for i, n := range []int{c.Critical, c.High, c.Medium, c.Low, c.Unknown} {
-		if n > 0 {
-			parts = append(parts, fmt.Sprint(n, " ", []Severity{Critical, High, Medium, Low, Unknown}[i]))
-		}
-	}
+	parts := c.phrases()
 	if len(parts) == 0 {
 		return ""
 	}

@@ -65,6 +65,9 @@ func (r routes) image(ctx context.Context, in *vulnerabilities.GetVulnerabilitie
 		if err != nil {
 			return nil, err
 		}
+		if err := r.advise(ctx, &result.Report); err != nil {
+			return nil, err
+		}
 		result.Platform = platform.Name
 		image.Platforms = append(image.Platforms, result.Report)
 	}
