@@ -19,18 +19,25 @@ type vulnerabilitiesPage struct {
 	Platforms []vulnerabilities.Report
 	Report    vulnerabilities.Report
 	Counts    vulnerabilities.Counts
-	// Filter and Fixable choose the findings that are Shown. More counts those beyond maxShownFindings.
+	// Filter, Fixable and Own choose the findings that are Shown. More counts those beyond maxShownFindings.
 	Filter  string
 	Fixable bool
+	Own     bool
 	Shown   []vulnerabilities.Finding
 	More    int
+}
+
+// Updates are those that end the most.
+func (v vulnerabilitiesPage) Updates() []vulnerabilities.Update {
+	const shown = 5
+	return v.Report.Updates[:min(len(v.Report.Updates), shown)]
 }
 
 func (p *Pages) showVulnerabilities(w http.ResponseWriter, r *http.Request) {
 	asked := r.URL.Query()
 	page := vulnerabilitiesPage{
 		Repository: asked.Get("repository"), Reference: cmp.Or(asked.Get("reference"), "latest"),
-		Filter: strings.TrimSpace(asked.Get("filter")), Fixable: asked.Get("fixable") != "",
+		Filter: strings.TrimSpace(asked.Get("filter")), Fixable: asked.Get("fixable") != "", Own: asked.Get("own") != "",
 	}
 	var image vulnerabilities.Image
 	in := vulnerabilities.GetVulnerabilitiesInput{Repository: page.Repository, Reference: page.Reference}
@@ -43,7 +50,7 @@ func (p *Pages) showVulnerabilities(w http.ResponseWriter, r *http.Request) {
 	page.Counts = vulnerabilities.CountOf(page.Report.Findings)
 	page.Shown = slices.DeleteFunc(slices.Clone(page.Report.Findings), func(f vulnerabilities.Finding) bool {
 		words := strings.Join(append([]string{f.ID, f.Package, f.Source, string(f.Severity)}, f.Aliases...), " ")
-		return page.Fixable && f.Fix == "" || !strings.Contains(strings.ToLower(words), strings.ToLower(page.Filter))
+		return page.Fixable && f.Fix == "" || page.Own && f.InBase || !strings.Contains(strings.ToLower(words), strings.ToLower(page.Filter))
 	})
 	page.More, page.Shown = max(0, len(page.Shown)-maxShownFindings), page.Shown[:min(len(page.Shown), maxShownFindings)]
 	title := page.Repository + ":" + page.Reference
