@@ -76,10 +76,11 @@ or with the same password as ben, who owns the project shop, or dana, who owns p
 `, adminName)
 	}
 	return fmt.Sprintf(`
-The demo is made up: its images can be pulled, but not run. Look at:
+The demo is made up, also its advisories. Its images can be pulled, but not run. Look at:
 
   %[1]s/ui/
   %[1]s/ui/repository?name=shop/web
+  %[1]s/ui/vulnerabilities?repository=shop/web&reference=2.4.0
   %[1]s/ui/image?repository=shop/charts/shop&reference=1.4.0
   %[1]s/ui/image?repository=ml/support-assistant&reference=q4
   %[1]s/ui/project?name=payments

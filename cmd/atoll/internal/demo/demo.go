@@ -89,6 +89,7 @@ func Fill(ctx context.Context, cluster Cluster) (publicKey []byte, err error) {
 			signer := signers.NewSigner{Name: "release", SignerSettings: signers.SignerSettings{Key: string(publicKey)}}
 			return signers.AddSigner.Request(api.WithBody(signer)).Send(ctx, f.operate, nil)
 		}},
+		{"load advisories", f.loadAdvisories},
 		{"create projects and accounts", f.configure},
 		{"push models and files", f.pushArtifacts},
 		{"push charts", f.pushCharts},
@@ -166,8 +167,8 @@ func (f *filler) describe(ctx context.Context) error {
 // pulls are how often the robot of production pulls each tag.
 var pulls = map[string]int{
 	"shop/web:2.4.1": 31, "shop/web:2.4.0": 9, "shop/api:1.9.3": 24, "shop/worker:0.9.12": 12, "shop/charts/shop:1.4.0": 7, "payments/ledger:3.2.0": 14,
-	"payments/gateway:1.0.7": 8, "platform/alpine:3.21": 18, "platform/postgres:17.2": 6, "ml/support-assistant:q4": 3, "tools/shopctl:1.8.0": 11,
-	"shop/web:2.3.5": 3, "shop/web:main-9fceb02": 1, "shop/api:1.9.2": 4, "platform/debian:12": 5, "ml/product-embeddings:2026.11": 2, "shop/sboms/till:5.1.0": 2,
+	"payments/gateway:1.0.7": 8, "platform/alpine:3.99": 18, "platform/postgres:17.2": 6, "ml/support-assistant:q4": 3, "tools/shopctl:1.8.0": 11,
+	"shop/web:2.3.5": 3, "shop/web:main-9fceb02": 1, "shop/api:1.9.2": 4, "platform/debian:99": 5, "ml/product-embeddings:2026.11": 2, "shop/sboms/till:5.1.0": 2,
 }
 
 func (f *filler) pull(ctx context.Context) error {

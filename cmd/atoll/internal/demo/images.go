@@ -35,6 +35,12 @@ var (
 	web        = program{"shop/web", "The storefront that customers see", alpine, webModules, 700, 3000, both}
 )
 
+// on returns the program as it is built on another base.
+func (p program) on(base system) program {
+	p.base = base
+	return p
+}
+
 // proof is what comes with an image.
 type proof int
 
@@ -58,16 +64,16 @@ type build struct {
 
 // builds are in the order in which they happen.
 var builds = []build{
-	{baseDebian, platformCI, signed, []string{"12", "bookworm"}},
-	{baseAlpine, platformCI, signed, []string{"3.21", "latest"}},
+	{baseDebian, platformCI, signed, []string{"99", "stable"}},
+	{baseAlpine, platformCI, signed, []string{"3.99", "latest"}},
 	{postgres, "ann", signedByTag, []string{"17.2", "17"}},
 	{ledger, paymentsCI, signed, []string{"3.1.4"}},
 	{cards, "dana", unsigned, []string{"1.0.7", "latest"}},
 	{ledger, paymentsCI, attested, []string{"3.2.0", "latest"}},
-	{web, shopCI, signed, []string{"2.3.5", "2.3"}},
+	{web.on(oldAlpine), shopCI, signed, []string{"2.3.5", "2.3"}},
 	{worker, shopCI, unsigned, []string{"0.9.12", "latest"}},
-	{shopAPI, shopCI, signed, []string{"1.9.2", "1.9", "latest"}},
-	{web, shopCI, signed, []string{"2.4.0", "2.4", "latest"}},
+	{shopAPI.on(oldAlpine), shopCI, signed, []string{"1.9.2", "1.9", "latest"}},
+	{web.on(oldAlpine), shopCI, signed, []string{"2.4.0", "2.4", "latest"}},
 	{web, "ben", unsigned, []string{"new-checkout"}},
 	{shopAPI, shopCI, attested, []string{"1.9.3", "1.9", "latest"}},
 	{web, shopCI, unsigned, []string{"main-9fceb02"}},
@@ -141,11 +147,13 @@ func (b build) image(architecture string, now time.Time) (config ocispec.Image, 
 	}
 	add("ADD "+b.base.id+"-rootfs.tar.gz /", b.base.files(architecture)...)
 	add("COPY certificates/ zoneinfo/ /usr/share/", file{"usr/share/zoneinfo/all", noise("zoneinfo", 410)})
+	config.History = append(config.History, ocispec.History{CreatedBy: `CMD ["/bin/sh"]`, EmptyLayer: true})
 	if b.kib == 0 {
 		config.Config.Cmd = []string{"/bin/sh"}
 		return config, layers
 	}
 	if len(b.modules) > 0 {
+		add("RUN apk add "+webLibrary.name, b.base.with(webLibrary).database(architecture))
 		add("RUN npm ci --omit=dev", append(moduleFiles(b.modules), file{"srv/node_modules/.cache/bundle", noise("modules", 2600)})...)
 	}
 	add("COPY build/"+name+" /usr/local/bin/", file{"usr/local/bin/" + name, noise(b.revision()+architecture, b.kib)})

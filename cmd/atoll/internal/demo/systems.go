@@ -2,6 +2,7 @@ package demo
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -28,16 +29,20 @@ const (
 )
 
 var (
-	alpine = system{"alpine", "3.21.0", "Alpine Linux v3.21", 3400, []software{
+	alpine = system{"alpine", "3.99.0", "Alpine Linux v3.99", 3400, []software{
 		{apk, "alpine-baselayout", "3.6.8-r1", "GPL-2.0-only"}, {apk, "alpine-keys", "2.5-r0", "MIT"}, {apk, "apk-tools", "2.14.6-r2", "GPL-2.0-only"},
 		{apk, "busybox", "1.37.0-r8", "GPL-2.0-only"}, {apk, "ca-certificates-bundle", "20241010-r0", "MPL-2.0"}, {apk, "libcrypto3", "3.3.2-r4", "Apache-2.0"},
 		{apk, "libssl3", "3.3.2-r4", "Apache-2.0"}, {apk, "musl", "1.2.5-r8", "MIT"}, {apk, "zlib", "1.3.1-r2", "Zlib"},
 	}}
-	debian = system{"debian", "12", "Debian GNU/Linux 12 (bookworm)", 7900, []software{
+	debian = system{"debian", "99", "Debian GNU/Linux 99", 7900, []software{
 		{deb, "base-files", "12.4+deb12u8", "GPL-2.0-or-later"}, {deb, "bash", "5.2.15-2+b7", "GPL-3.0-or-later"}, {deb, "coreutils", "9.1-1", "GPL-3.0-or-later"},
 		{deb, "curl", "7.88.1-10+deb12u8", "curl"}, {deb, "libc6", "2.36-9+deb12u9", "LGPL-2.1-or-later"}, {deb, "libssl3", "3.0.15-1~deb12u1", "Apache-2.0"},
 		{deb, "tzdata", "2024b-0+deb12u1", "LicenseRef-public-domain"}, {deb, "zlib1g", "1.2.13.dfsg-1", "Zlib"},
 	}}
+	// oldAlpine lacks some fixes.
+	oldAlpine = alpine.with(software{apk, "libssl3", "3.3.2-r1", "Apache-2.0"})
+	// webLibrary is what the shop's pages install beside their modules.
+	webLibrary = software{apk, "libwebp", "1.4.0-r0", "BSD-3-Clause"}
 	// webModules are those of the shop's pages.
 	webModules = []software{
 		{npm, "cookie", "0.7.1", "MIT"}, {npm, "express", "4.21.2", "MIT"}, {npm, "lodash", "4.17.21", "MIT"}, {npm, "pino", "9.5.0", "MIT"},
@@ -45,8 +50,15 @@ var (
 	}
 )
 
-// files are those of the system's layer, with the database of its package manager.
-func (s system) files(architecture string) []file {
+// with returns the system with another package, or with another version of one.
+func (s system) with(added software) system {
+	others := slices.DeleteFunc(slices.Clone(s.packages), func(p software) bool { return p.name == added.name })
+	s.packages = append(others, added)
+	return s
+}
+
+// database is that of the system's package manager.
+func (s system) database(architecture string) file {
 	var database strings.Builder
 	path := "var/lib/dpkg/status"
 	for _, p := range s.packages {
@@ -58,9 +70,14 @@ func (s system) files(architecture string) []file {
 			fmt.Fprintf(&database, "Package: %s\nStatus: install ok installed\nArchitecture: %s\nVersion: %s\n\n", p.name, architecture, p.version)
 		}
 	}
+	return file{path, []byte(database.String())}
+}
+
+// files are those of the system's layer.
+func (s system) files(architecture string) []file {
 	return []file{
 		{"etc/os-release", fmt.Appendf(nil, "PRETTY_NAME=%q\nID=%s\nVERSION_ID=%q\n", s.title, s.id, s.version)},
-		{path, []byte(database.String())},
+		s.database(architecture),
 		{"usr/lib/libraries", noise(s.id+architecture, s.kib)},
 	}
 }

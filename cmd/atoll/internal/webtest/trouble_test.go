@@ -32,7 +32,14 @@ func fillTroubles(t *testing.T, c *nodetest.Cluster, s *site) {
 	}))
 	t.Cleanup(export.Close)
 	s.post("settings", "do", "inventory", "value", "true")
-	s.post("advisories", "do", "load", "source", export.URL+"/Debian/all.zip")
+	c.Eventually(findingsTimeout, "the demo has findings of its own", func() error {
+		_, page := s.ask(operator, http.MethodGet, "vulnerabilities?repository=shop/web&reference=2.4.0", nil)
+		if !strings.Contains(page, "From the base image (layers 1 to 2): 1 critical, 1 high, 1 medium") {
+			return errors.New("those of the base image are missing")
+		}
+		return nil
+	})
+	s.post("advisories", "do", "load", "source", export.URL+"/Debian/all.zip", "force", "true")
 	s.post("gates", "do", "ban", "image", "payments/gateway:1.0.7", "days", "7", "reason", "It logs card numbers")
 	s.post("gates", "do", "except", "image", "shop/worker:0.9.12", "days", "7", "reason", longName(100))
 	s.post(deletedRepository, "do", "delete")
@@ -46,7 +53,7 @@ func fillTroubles(t *testing.T, c *nodetest.Cluster, s *site) {
 
 // writeAdvisories writes made-up records about the demo's Debian, as OSV's export has them.
 func writeAdvisories(archive *zip.Writer) error {
-	const record = `{"id":"DEBIAN-CVE-2099-100%d","modified":%q,"summary":%q,"affected":[{"package":{"ecosystem":"Debian:12","name":%q},
+	const record = `{"id":"DEBIAN-CVE-2099-100%d","modified":%q,"summary":%q,"affected":[{"package":{"ecosystem":"Debian:99","name":%q},
 		"ranges":[{"type":"ECOSYSTEM","events":[{"introduced":"0"},{"fixed":"99.1-1"}]}],"ecosystem_specific":{"urgency":%q}}]}`
 	for i, flaw := range []struct{ summary, source, urgency string }{
 		{"A long header overflows a buffer", "curl", "high"}, {longName(200), "bash", "medium"}, {"", "coreutils", "low"},
