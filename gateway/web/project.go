@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/projects"
+	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 )
@@ -23,6 +24,8 @@ type outcome struct {
 	Secret, Robot string
 	// Removal is what the reader is asked to confirm.
 	Removal *projects.ProjectRemoval
+	// Preview is what the form would do.
+	Preview *rulePreview
 }
 
 type projectView struct {
@@ -36,6 +39,8 @@ type projectView struct {
 	Vulnerabilities *vulnerabilities.Totals
 	Robots          []account
 	Webhooks        api.List[webhooks.Webhook]
+	GateForms       []gateForm
+	Signers         api.List[signers.Signer]
 	Trends          *trends
 	Shares          *shares
 	// Unread says why the tab's list is missing.
@@ -101,7 +106,7 @@ func (p *Pages) finish(w http.ResponseWriter, r *http.Request, name string, resu
 	switch {
 	case result.gone:
 		back(w, "projects", result.done)
-	case len(result.Warnings) > 0 || result.Secret != "" || result.Removal != nil:
+	case len(result.Warnings) > 0 || result.Secret != "" || result.Removal != nil || result.Preview != nil:
 		p.showProjectWith(w, r, name, result, nil)
 	default:
 		back(w, query("project", "name", name, "tab", projectTabOf(r)), result.done)
@@ -136,6 +141,10 @@ func (p *Pages) showProjectWith(w http.ResponseWriter, r *http.Request, name str
 	default:
 		shown.Tab, v.tabs = shown.chooseTab(projectTabOf(r))
 		p.readProjectTab(r, v.Me, &shown)
+		shown.GateForms = gateFormsOf(r, shown.Project, fault != nil || result.Preview != nil)
+	}
+	if result.Preview != nil {
+		v.form = r.PostForm
 	}
 	v.Page = shown
 	p.showAfter(w, r, "project", v, fault)

@@ -23,7 +23,12 @@ type projectForm struct {
 
 func (p *Pages) changeProject(w http.ResponseWriter, r *http.Request) error {
 	name := r.URL.Query().Get("name")
-	result, err := projectForm{p, r, name, r.PostFormValue("do")}.run()
+	act := projectForm.run
+	if do := r.PostFormValue("preview"); do != "" { // This button names the one whose effect it shows.
+		r.PostForm.Set("do", do)
+		act = projectForm.preview
+	}
+	result, err := act(projectForm{p, r, name, r.PostFormValue("do")})
 	if err != nil {
 		return err
 	}
@@ -43,7 +48,7 @@ func (f projectForm) run() (outcome, error) {
 	case "member-remove", "member-leave":
 		in := projects.RemoveMemberInput{Name: f.project, OwnerConfirmation: confirmed, Subject: member.Subject}
 		return editProject(f, projects.RemoveMember, in)
-	case "project-save", "rules-save", "immutable-add", "retention-add", "rule-remove":
+	case "project-save", "rules-save", "immutable-add", "retention-add", "gate-save", "rule-remove":
 		change, err := f.change()
 		if err != nil {
 			return outcome{}, err
@@ -79,20 +84,24 @@ func (f projectForm) change() (c projects.ProjectChange, err error) {
 	if c.Revision, err = number(f.r, "revision", 64); err != nil {
 		return c, err
 	}
+	c.StopImages = formText(f.r, "stop-images") != ""
 	switch f.do {
 	case "project-save":
 		c.ProjectSettings, err = projectSettings(f.r)
 	case "rules-save":
 		c.Rules = new(strings.ReplaceAll(f.r.PostFormValue("text"), "\r\n", "\n"))
-		c.StopImages = formText(f.r, "stop-images") != ""
 	case "immutable-add":
 		c.AddImmutable = &projects.ImmutableEntry{Repositories: words(formText(f.r, "repositories")), Tags: tagPatterns(formText(f.r, "tags"))}
 	case "retention-add":
 		c.AddRetention, err = retentionEntry(f.r)
+	case "gate-save":
+		c.EntryChange, err = gateChange(f.r)
 	case "rule-remove":
 		immutable, immutableErr := number(f.r, "immutable", 16)
 		retention, retentionErr := number(f.r, "retention", 16)
-		c.RemoveImmutable, c.RemoveRetention, err = int(immutable), int(retention), cmp.Or(immutableErr, retentionErr)
+		gate, gateErr := number(f.r, "gate", 16)
+		c.EntryChange = projects.EntryChange{RemoveImmutable: int(immutable), RemoveRetention: int(retention), RemoveGate: int(gate)}
+		err = cmp.Or(immutableErr, retentionErr, gateErr)
 	}
 	return c, err
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 	"github.com/atollregistry/atoll/gateway/web/wording"
 )
@@ -24,7 +25,7 @@ var projectTabs = []projectTab{
 	{"", "Repositories", func(projectView) bool { return true }, nil},
 	{"members", "Members", projectView.Inside, []string{"member-add", "member-role", "member-remove", "member-leave"}},
 	{"robots", "Robots", projectView.manages, []string{"robot-add", "robot-secret", "robot-disable", "robot-enable", "robot-remove"}},
-	{"rules", "Rules", projectView.Inside, []string{"immutable-add", "retention-add", "rules-save", "rule-remove"}},
+	{"rules", "Rules", projectView.Inside, []string{"immutable-add", "retention-add", "gate-save", "rules-save", "rule-remove"}},
 	{"webhooks", "Webhooks", projectView.manages, []string{"save"}},
 	{"usage", "Usage", projectView.Inside, nil},
 	{"settings", "Settings", projectView.manages, []string{"project-save", "project-ask", "project-remove"}},
@@ -66,6 +67,10 @@ func (p *Pages) readProjectTab(r *http.Request, who me, shown *projectView) {
 	case "robots":
 		err = p.ask(r, http.MethodGet, "/accounts?kind=robot", nil, &shown.Robots)
 		shown.Robots = slices.DeleteFunc(shown.Robots, func(robot account) bool { return robot.Project != shown.Name })
+	case "rules":
+		if shown.Manage {
+			_ = call(p, r, signers.ListSigners, api.Page{}, &shown.Signers) // They are only suggestions.
+		}
 	case "webhooks": // The limit is more than a project can have.
 		err = call(p, r, webhooks.ListWebhooks, webhooks.ListWebhooksInput{Project: shown.Name, Page: api.Page{Limit: 1000}}, &shown.Webhooks)
 	case "usage":

@@ -121,7 +121,7 @@ type view struct {
 	Page any
 	// tabs are those of a page that has its own.
 	tabs []menuLink
-	// form has what was typed into a form that failed.
+	// form has what was typed into a form that failed, or was previewed.
 	form url.Values
 }
 
@@ -138,6 +138,9 @@ func (v view) Sent(field string) string { return v.form.Get(field) }
 
 // Failed says whether the form that does something has failed.
 func (v view) Failed(do string) bool { return v.Fault != "" && v.form.Get("do") == do }
+
+// Unsaved says whether that form has failed, or was only previewed.
+func (v view) Unsaved(do string) bool { return v.form.Get("do") == do }
 
 // show writes a page.
 func (p *Pages) show(w http.ResponseWriter, r *http.Request, status int, name string, v view) {

@@ -166,7 +166,8 @@ func (x *projectPages) addRules() {
 
 	x.push("lea", "password of lea", "payments/api", "build-2", "build 2", "")
 	v.want(400, v.submit("retention-add"), "Say which tags the rule keeps")
-	v.want(200, v.submit("retention-add", "newest", "1", "untagged", "7"), "Rule added", "the newest 1", "after 7 days", "the retention plan shows")
+	v.want(200, v.sendIn("#retention-add", "[name=preview]", "newest", "1", "untagged", "7"), "not saved", "1 tag: build-1")
+	v.want(200, v.submit("retention-add"), "Rule added", "the newest 1", "after 7 days", "the retention plan shows")
 	v.want(200, v.press("#rules a"), "tag build-1", "no rule keeps it")
 	if text := v.text(); strings.Contains(text, "tag v1") || strings.Contains(text, "tag build-2") {
 		x.t.Errorf("the plan has the immutable tag, or the newest:\n%s", text)

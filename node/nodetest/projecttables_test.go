@@ -6,6 +6,7 @@ func init() {
 		{"GET /projects", "/projects", "", everybody, ""},
 		{"POST /projects", "/projects?dry_run=true", `{"name": "none"}`, operators, ""},
 		{"GET /projects/{name}", "/projects/none", "", everybody, ""},
+		{"POST /projects/{name}/preview", "/projects/none/preview", `{"rules": ""}`, managers, ""},
 		{"PATCH /projects/{name}", "/projects/none", `{"visibility": "public"}`, managers, ""},
 		{"DELETE /projects/{name}", "/projects/none", "", managers, ""},
 		{"GET /projects/{name}/members", "/projects/none/members", "", users, ""},

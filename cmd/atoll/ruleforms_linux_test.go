@@ -1,0 +1,52 @@
+package main
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/atollregistry/atoll/gateway/api/projects"
+)
+
+func TestRuleFormsWithPreviews(t *testing.T) {
+	s, _ := startReadingSite(t, 1, enableLogins)
+	s.atoll("project add team")
+	s.beRobot("ci", "--push team/**")
+	for _, tag := range []string{"v1", "build-1", "build-2"} {
+		s.pushLayers("team/app", tag, []byte(tag))
+	}
+	s.beRobot("lea", "--pull team/**")
+	s.atoll("project member add team robot:lea --role owner")
+	pull := func(status int) { s.http(status, "GET", "/v2/team/app/manifests/v1", "") }
+	project := func() projects.Project { return printed[projects.Project](s, "project show team") }
+	send := func(status int, form string, wants ...string) {
+		t.Helper()
+		s.has(form, s.http(status, "POST", "/ui/project?name=team", form, "Content-Type", "application/x-www-form-urlencoded"), wants...)
+	}
+	pull(200)
+	s.http(200, "PATCH", "/api/v1/projects/team", `{"rules": "# Ask lea.\nimmutable:\n  - tags: [v*]\n"}`, "Content-Type", "application/json")
+	before := project()
+
+	const gate = "gate-save&signers=release&severity=high&fixed=on"
+	send(200, "preview=immutable-add&tags=*-2", "2 tags: <code>build-2</code>, <code>v1</code>", `value="*-2"`)
+	send(200, "preview=retention-add&newest=1", `"Deleted">1 tag: <code>build-1</code>`, "!the retention plan shows what")
+	send(200, "gate=0&revision=0&preview="+gate, "If it enforced", "team/app:v1", `"high" selected`, `!"enforce" selected`)
+	send(400, "preview=gate-save", "Say what the gate requires")
+	send(400, "preview=project-remove", "This form is unknown")
+	send(409, "gate=0&revision=0&mode=enforce&do="+gate, "team/app:v1", `name="stop-images"`)
+	if after := project(); after.Revision != before.Revision {
+		t.Fatalf("a preview or a refused form has saved:\n%s", after.Rules)
+	}
+
+	send(200, "gate=0&revision=0&do="+gate, "Gate saved", "high or worse or unrated and has a fix")
+	pull(200)
+	first := fmt.Sprint("gate=1&revision=", project().Revision)
+	send(200, first+"&mode=enforce&stop-images=on&do="+gate, "Gate saved", "!Change gate 2")
+	send(200, fmt.Sprint("preview="+gate+"&gate=1&revision=", project().Revision), "not saved", "!If it enforced")
+	pull(403)
+	send(409, first+"&do=rule-remove", "Somebody has changed")
+	send(200, fmt.Sprint("do=rule-remove&gate=1&revision=", project().Revision), "Rule removed")
+	pull(200)
+	if after := project(); after.Rules != before.Rules {
+		t.Errorf("the other rules have changed:\n%s", after.Rules)
+	}
+}
