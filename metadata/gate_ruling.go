@@ -33,6 +33,7 @@ func init() {
 	declareCommand((*commandTx).putRuling, commandKind{
 		level:            GatesLevel,
 		invalidatesEdges: true,
+		precheck:         func(c *proto.Command) error { return checkRuling(c.GetPutRuling().GetRuling()) },
 		details: func(_ *Store, c *proto.Command) ([]string, error) {
 			return []string{gate.Describe(c.GetPutRuling().GetRuling())}, nil
 		},

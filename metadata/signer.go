@@ -40,6 +40,7 @@ func init() {
 		level:            SignersLevel,
 		invalidatesEdges: true,
 		action:           proto.ChangeAction_CHANGE_ACTION_SIGNER_CHANGED,
+		precheck:         func(c *proto.Command) error { return checkSigner(c.GetPutSigner().GetSigner()) },
 		subject:          func(c *proto.Command) string { return c.GetPutSigner().GetSigner().GetName() },
 	})
 	declareCommand((*commandTx).deleteSigner, commandKind{

@@ -143,7 +143,8 @@ func (w *gateWalk) loadFeed() {
 
 func (w *gateWalk) addRuling() {
 	manifest := "prod/app@" + drawn(w, drawn(w, w.images...).digests...)
-	ruling := drawn(w, "ban "+manifest, "except "+manifest, "except --vulnerability CVE-2025-1000 "+drawn(w, manifest, "prod/**"))
+	findings := drawn(w, "--vulnerability CVE-2025-1000 ", "--package musl ")
+	ruling := drawn(w, "ban "+manifest, "except "+manifest, "except "+findings+drawn(w, manifest, "prod/**"))
 	w.rulings = append(w.rulings, w.change("gate "+ruling+" --ttl 1d --reason chance"))
 }
 

@@ -26,7 +26,7 @@ func TestRuleFormsWithPreviews(t *testing.T) {
 	s.http(200, "PATCH", "/api/v1/projects/team", `{"rules": "# Ask lea.\nimmutable:\n  - tags: [v*]\n"}`, "Content-Type", "application/json")
 	before := project()
 
-	const gate = "gate-save&signers=release&severity=high&fixed=on"
+	const gate = "gate-save&signers=release&severity=high&fixed=on&gaps=on&statements-by=audit"
 	send(200, "preview=immutable-add&tags=*-2", "2 tags: <code>build-2</code>, <code>v1</code>", `value="*-2"`)
 	send(200, "preview=retention-add&newest=1", `"Deleted">1 tag: <code>build-1</code>`, "!the retention plan shows what")
 	send(200, "gate=0&revision=0&preview="+gate, "If it enforced", "team/app:v1", `"high" selected`, `!"enforce" selected`)
@@ -37,7 +37,7 @@ func TestRuleFormsWithPreviews(t *testing.T) {
 		t.Fatalf("a preview or a refused form has saved:\n%s", after.Rules)
 	}
 
-	send(200, "gate=0&revision=0&do="+gate, "Gate saved", "high or worse or unrated and has a fix")
+	send(200, "gate=0&revision=0&do="+gate, "Gate saved", "high or worse or unrated and has a fix, unless audit rules it out; no gaps")
 	pull(200)
 	first := fmt.Sprint("gate=1&revision=", project().Revision)
 	send(200, first+"&mode=enforce&stop-images=on&do="+gate, "Gate saved", "!Change gate 2")

@@ -54,6 +54,7 @@ func (p *Pages) changeRulings(w http.ResponseWriter, r *http.Request) error {
 		ruling = gates.ExceptionFor(formText(r, "image"))
 	}
 	ruling.Reason, ruling.Vulnerability, ruling.TTLSeconds = formText(r, "reason"), formText(r, "vulnerability"), int64(days)*int64(24*time.Hour/time.Second)
+	ruling.Package = formText(r, "package")
 	var answer gates.RulingAnswer
 	switch {
 	case err != nil:

@@ -80,6 +80,7 @@ func gateFormsOf(r *http.Request, project projects.Project, unsaved bool) []gate
 	for i, g := range project.Gates {
 		saved := projects.GateEntry{
 			Repositories: g.Repositories, SignedBy: g.SignedBy, Attestations: g.Attestations, Vulnerabilities: g.Vulnerabilities, Mode: g.Mode,
+			StatementsBy: g.StatementsBy,
 		}
 		forms = append(forms, gateForm{GateEntry: saved, Number: i + 1, Revision: project.Revision})
 	}
@@ -102,7 +103,10 @@ func typedGate(r *http.Request) projects.GateEntry {
 		SignedBy: words(formText(r, "signers")), Attestations: words(formText(r, "attestations")),
 	}
 	if severity := formText(r, "severity"); severity != "" {
-		entry.Vulnerabilities = &gates.GateLimit{Severity: severity, Fixed: formText(r, "fixed") != "", IgnoreUnrated: formText(r, "ignore-unrated") != ""}
+		entry.Vulnerabilities = &gates.GateLimit{
+			Severity: severity, Fixed: formText(r, "fixed") != "", IgnoreUnrated: formText(r, "ignore-unrated") != "", RefuseGaps: formText(r, "gaps") != "",
+		}
+		entry.StatementsBy = words(formText(r, "statements-by"))
 	}
 	return entry
 }

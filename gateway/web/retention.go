@@ -14,7 +14,10 @@ type repositoryPlan struct {
 	Images     int    `json:"images"`
 	Bytes      uint64 `json:"bytes"`
 	Doubtful   int    `json:"doubtful"`
-	Entries    []struct {
+	Kept       *struct {
+		Digest string `json:"digest"`
+	} `json:"kept"`
+	Entries []struct {
 		Tag          string    `json:"tag"`
 		Digest       string    `json:"digest"`
 		Reason       string    `json:"reason"`

@@ -132,6 +132,7 @@ type trustChange struct {
 	Repositories  string    `json:"repositories,omitempty"`
 	Digest        string    `json:"digest,omitempty"`
 	Vulnerability string    `json:"vulnerability,omitempty"`
+	Package       string    `json:"package,omitempty"`
 	Reason        string    `json:"reason,omitempty"`
 	Until         time.Time `json:"until,omitzero"`
 }
@@ -147,7 +148,7 @@ func (e event) trust() *trustChange {
 	r := e.GetRuling()
 	change := &trustChange{
 		Name: e.GetSubject(), Removed: slices.Contains(trustRemovals, e.GetAction()),
-		Repositories: r.GetRepositories(), Digest: r.GetDigest(), Vulnerability: r.GetVulnerability(), Reason: r.GetReason(),
+		Repositories: r.GetRepositories(), Digest: r.GetDigest(), Vulnerability: r.GetVulnerability(), Package: r.GetPackage(), Reason: r.GetReason(),
 	}
 	if r.GetUntilUnixMs() != 0 {
 		change.Until = time.UnixMilli(r.GetUntilUnixMs()).UTC()

@@ -14,18 +14,19 @@ import (
 
 // RulesEdit adds entries to a project's rules, and removes some.
 type RulesEdit struct {
-	// Add has the immutable tags and the retention rules to add.
+	// Add has the immutable tags, the retention rules and the gates to add.
 	Add *proto.Policy
-	// RemoveImmutable and RemoveRetention are numbers of entries, from 1; 0 for none.
-	RemoveImmutable, RemoveRetention int
+	// RemoveImmutable, RemoveRetention and RemoveGate are numbers of entries, from 1; 0 for none.
+	RemoveImmutable, RemoveRetention, RemoveGate int
 }
 
 // EditProjectRules returns the rules after an edit. Their text keeps its comments, except for those of a removed entry.
 func EditProjectRules(project string, rules *proto.Policy, edit RulesEdit) (*proto.Policy, error) {
 	immutable, immutableErr := editEntries(rules.GetImmutable(), edit.RemoveImmutable, edit.Add.GetImmutable(), "entry of immutable tags")
 	retention, retentionErr := editEntries(rules.GetRetention(), edit.RemoveRetention, edit.Add.GetRetention(), "retention rule")
-	wanted := &proto.Policy{Immutable: immutable, Retention: retention, Gates: rules.GetGates()}
-	if err := errors.Join(immutableErr, retentionErr, checkProjectRules(project, wanted)); err != nil {
+	gates, gateErr := editEntries(rules.GetGates(), edit.RemoveGate, edit.Add.GetGates(), "gate")
+	wanted := &proto.Policy{Immutable: immutable, Retention: retention, Gates: gates}
+	if err := errors.Join(immutableErr, retentionErr, gateErr, checkProjectRules(project, wanted)); err != nil {
 		return nil, err
 	}
 	if next, err := ParseProjectRules(project, editText(rules.GetText(), edit)); err == nil && Diff(next, wanted) == "" {
@@ -53,6 +54,7 @@ func editText(text []byte, edit RulesEdit) []byte {
 	}
 	editSection(&document, keyImmutable, edit.RemoveImmutable, edit.Add.GetImmutable(), immutableNode)
 	editSection(&document, keyRetention, edit.RemoveRetention, edit.Add.GetRetention(), retentionNode)
+	editSection(&document, keyGates, edit.RemoveGate, edit.Add.GetGates(), gateNode)
 	if len(document.Content[0].Content) == 0 {
 		return []byte(commentLines(document.HeadComment + "\n" + document.FootComment))
 	}

@@ -9,7 +9,7 @@ import (
 // spareAdmitted keeps the newest image that gates admit until another one is admitted, or the last refused one goes. It returns that
 // image's digest if that time has not come. The first nodes are the tags.
 func (g *graph) spareAdmitted(tags int, now time.Time) (spared string) {
-	admitted, othersUntil := g.admittedRoots(tags, now)
+	admitted, othersUntil := g.admittedRoots(tags)
 	var going []*node
 	until := forever
 	for _, n := range admitted {
@@ -41,7 +41,7 @@ func (g *graph) spareAdmitted(tags int, now time.Time) (spared string) {
 
 // admittedRoots returns the tags of admitted images or, if there are none, the admitted images without a tag. It also returns until when
 // some image is kept that is not admitted. Platforms and attachments count for neither.
-func (g *graph) admittedRoots(tags int, now time.Time) (admitted []*node, othersUntil time.Time) {
+func (g *graph) admittedRoots(tags int) (admitted []*node, othersUntil time.Time) {
 	var untagged []*node
 	for i := range g.nodes {
 		switch n := &g.nodes[i]; {

@@ -60,6 +60,7 @@ var PlanRetention = api.Op[PlanRetentionInput, RetentionPlan]{ID: "planRetention
 
 // Register adds the plan to the API. Everybody sees it for what they may pull: that is the notice they get.
 func (k *Keeper) Register(a *api.API) {
+	k.registerPreview(a)
 	g := api.Group{API: a}
 	PlanRetention.HandlePointer(g, func(ctx context.Context, in *PlanRetentionInput) (*RetentionPlan, error) {
 		among, err := policy.ParseRepositories(in.Repository)

@@ -47,6 +47,12 @@ func (k *Keeper) judge(ctx context.Context, repository string, doubts bool) (*ve
 	if err != nil {
 		return nil, fmt.Errorf("read repository %s: %w", repository, err)
 	}
+	return k.judgeInventory(ctx, found, doubts)
+}
+
+// judgeInventory is judge by the rules that an inventory has.
+func (k *Keeper) judgeInventory(ctx context.Context, found *metadata.Inventory, doubts bool) (_ *verdict, err error) {
+	repository := found.Repository
 	compiled := policy.Compile(found.Policy).WithUpstreams(k.store.LocalPolicy().Upstreams())
 	if found.Project != nil {
 		compiled = compiled.WithProjects(policy.Projects{}.With(policy.CompileProject(found.Project)))

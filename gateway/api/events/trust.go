@@ -16,6 +16,7 @@ type ChangedRuling struct {
 	Repositories  string    `json:"repositories,omitempty" doc:"A name, or a pattern like team/**."`
 	Digest        string    `json:"digest,omitempty"`
 	Vulnerability string    `json:"vulnerability,omitempty"`
+	Package       string    `json:"package,omitempty"`
 	Reason        string    `json:"reason,omitempty"`
 	Until         time.Time `json:"until,omitzero"`
 }
@@ -25,7 +26,10 @@ func rulingOf(change *proto.Change) *ChangedRuling {
 		return nil
 	}
 	r := change.GetRuling()
-	return &ChangedRuling{change.GetSubject(), r.GetRepositories(), r.GetDigest(), r.GetVulnerability(), r.GetReason(), api.Time(r.GetUntilUnixMs())}
+	return &ChangedRuling{
+		ID: change.GetSubject(), Repositories: r.GetRepositories(), Digest: r.GetDigest(), Vulnerability: r.GetVulnerability(), Package: r.GetPackage(),
+		Reason: r.GetReason(), Until: api.Time(r.GetUntilUnixMs()),
+	}
 }
 
 func signerOf(change *proto.Change) string {

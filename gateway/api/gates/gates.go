@@ -91,6 +91,7 @@ type GateRule struct {
 	SignedBy        []string   `json:"signed_by,omitempty" doc:"One of these must have signed an image."`
 	Attestations    []string   `json:"attestations,omitempty" doc:"Predicate types, each of which must be attested."`
 	Vulnerabilities *GateLimit `json:"vulnerabilities,omitempty"`
+	StatementsBy    []string   `json:"statements_by,omitempty" doc:"If set, only their OpenVEX statements take findings away."`
 	Obstacle        string     `json:"obstacle,omitempty" doc:"Why the gate can admit no new image."`
 }
 
@@ -99,6 +100,7 @@ type GateLimit struct {
 	Severity      string `json:"severity" doc:"Findings of this severity and above count."`
 	Fixed         bool   `json:"fixed" doc:"Only findings with a fix count."`
 	IgnoreUnrated bool   `json:"ignore_unrated" doc:"Findings without a severity don't count."`
+	RefuseGaps    bool   `json:"refuse_gaps,omitempty" doc:"Any gap keeps an image out."`
 }
 
 // Requirements says what an image needs, a phrase each.
@@ -120,7 +122,13 @@ func (g GateRule) Requirements() (phrases []string) {
 		if limit.Fixed {
 			phrase += " and has a fix"
 		}
+		if len(g.StatementsBy) > 0 {
+			phrase += ", unless " + strings.Join(g.StatementsBy, " or ") + " rules it out"
+		}
 		phrases = append(phrases, phrase)
+		if limit.RefuseGaps {
+			phrases = append(phrases, "no gaps")
+		}
 	}
 	return phrases
 }
@@ -129,7 +137,8 @@ func (g GateRule) Requirements() (phrases []string) {
 func ruleOf(g *policy.Gate) GateRule {
 	rule := GateRule{Name: g.String(), Project: g.Project, Mode: g.Mode(), SignedBy: g.GetSignedBy(), Attestations: g.GetAttestations()}
 	if limit := g.GetVulnerabilities(); limit != nil {
-		rule.Vulnerabilities = &GateLimit{limit.GetSeverity(), limit.GetFixed(), limit.GetIgnoreUnrated()}
+		rule.Vulnerabilities = &GateLimit{limit.GetSeverity(), limit.GetFixed(), limit.GetIgnoreUnrated(), limit.GetRefuseGaps()}
+		rule.StatementsBy = limit.GetStatementsBy()
 	}
 	return rule
 }

@@ -37,6 +37,7 @@ type Ruling struct {
 	Digest        string     `json:"digest,omitempty" doc:"Absent in an exception for all images."`
 	Parts         int        `json:"parts,omitempty" doc:"How many manifests the digest lists. They are included."`
 	Vulnerability string     `json:"vulnerability,omitempty" doc:"The exception is only for this vulnerability."`
+	Package       string     `json:"package,omitempty" doc:"The exception is only for the findings in this package."`
 	Project       string     `json:"project,omitempty" doc:"An owner of this project has made it. Such an exception lifts only the project's own gates."`
 	Reason        string     `json:"reason"`
 	Author        string     `json:"author,omitempty"`
@@ -67,7 +68,7 @@ func rulingOf(r *proto.Ruling) *Ruling {
 	return &Ruling{
 		ID: r.GetId(), Ban: r.GetBan(), Repositories: r.GetRepositories(), Digest: r.GetDigest(), Parts: len(r.GetParts()), Vulnerability: r.GetVulnerability(),
 		Project: r.GetProject(), Reason: r.GetReason(), Author: r.GetAuthor(), Created: time.UnixMilli(r.GetCreatedUnixMs()).UTC(),
-		Until: api.OptionalTime(r.GetUntilUnixMs()),
+		Until: api.OptionalTime(r.GetUntilUnixMs()), Package: r.GetPackage(),
 	}
 }
 
@@ -76,6 +77,7 @@ type NewRuling struct {
 	Image         string `json:"image,omitempty" maxLength:"1024" doc:"REPOSITORY:TAG, REPOSITORY@DIGEST or a digest. An exception without one is for all images in its repositories."`
 	Repositories  string `json:"repositories,omitempty" doc:"A repository or a pattern. By default an exception is for the image's repository, and a ban for all that you manage."`
 	Vulnerability string `json:"vulnerability,omitempty" doc:"Makes it an exception only for the vulnerability with this id or alias."`
+	Package       string `json:"package,omitempty" doc:"Makes it an exception only for the findings in this package or source package."`
 	Reason        string `json:"reason"`
 	TTLSeconds    int64  `json:"ttl_seconds,omitempty" minimum:"0" doc:"How long it lasts. An exception needs this."`
 	DryRun        bool   `json:"dry_run,omitempty" doc:"Say which images this would stop or open, and change nothing."`
@@ -131,7 +133,7 @@ func (r *routes) adder(ban bool) func(context.Context, *struct{ Body NewRuling }
 
 // draft returns the record for a request that the caller may make.
 func (r *routes) draft(ctx context.Context, ban bool, in NewRuling) (ruling *proto.Ruling, warnings []string, err error) {
-	ruling = &proto.Ruling{Id: strings.ToLower(rand.Text()[:idLetters]), Ban: ban, Vulnerability: in.Vulnerability, Reason: in.Reason}
+	ruling = &proto.Ruling{Id: strings.ToLower(rand.Text()[:idLetters]), Ban: ban, Vulnerability: in.Vulnerability, Package: in.Package, Reason: in.Reason}
 	switch {
 	case !ban && in.TTLSeconds > int64(maxException.Seconds()):
 		return nil, nil, api.Invalid("an exception lasts a year at most: give a shorter time, or change the gate")

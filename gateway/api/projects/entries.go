@@ -45,6 +45,8 @@ type EntryChange struct {
 	AddRetention    *RetentionEntry `json:"add_retention,omitempty"`
 	RemoveImmutable int             `json:"remove_immutable,omitempty" doc:"The number of an entry of immutable, from 1. Requires revision."`
 	RemoveRetention int             `json:"remove_retention,omitempty" doc:"The number of an entry of retention, from 1. Requires revision."`
+	AddGate         *GateEntry      `json:"add_gate,omitempty"`
+	RemoveGate      int             `json:"remove_gate,omitempty" doc:"The number of a gate, from 1. Requires revision."`
 }
 
 // applyEntries makes the change's part that is about single entries.
@@ -54,7 +56,7 @@ func (c ProjectChange) applyEntries(p *proto.Project) error {
 		return nil
 	case c.Rules != nil:
 		return api.Invalid("the change has both all rules and single entries: send one of them")
-	case c.Revision == 0 && (c.RemoveImmutable != 0 || c.RemoveRetention != 0):
+	case c.Revision == 0 && (c.RemoveImmutable != 0 || c.RemoveRetention != 0 || c.RemoveGate != 0):
 		return api.Invalid("the numbers of entries change: send the revision in which you have read them")
 	}
 	add := &proto.Policy{}
@@ -68,7 +70,11 @@ func (c ProjectChange) applyEntries(p *proto.Project) error {
 		}
 		add.Retention = []*proto.RetentionRule{rule}
 	}
-	rules, err := policy.EditProjectRules(p.GetName(), p.GetRules(), policy.RulesEdit{Add: add, RemoveImmutable: c.RemoveImmutable, RemoveRetention: c.RemoveRetention})
+	if e := c.AddGate; e != nil {
+		add.Gates = []*proto.Gate{e.record(p.GetName())}
+	}
+	entries := policy.RulesEdit{Add: add, RemoveImmutable: c.RemoveImmutable, RemoveRetention: c.RemoveRetention, RemoveGate: c.RemoveGate}
+	rules, err := policy.EditProjectRules(p.GetName(), p.GetRules(), entries)
 	if err != nil {
 		return api.Invalid("%v", err)
 	}

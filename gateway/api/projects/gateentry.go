@@ -11,13 +11,16 @@ type GateEntry struct {
 	SignedBy        []string         `json:"signed_by,omitempty" doc:"One of these must have signed an image."`
 	Attestations    []string         `json:"attestations,omitempty" doc:"Predicate types, each of which must be attested."`
 	Vulnerabilities *gates.GateLimit `json:"vulnerabilities,omitempty"`
+	StatementsBy    []string         `json:"statements_by,omitempty" doc:"With vulnerabilities: only their OpenVEX statements take findings away."`
 	Mode            string           `json:"mode,omitempty" enum:"report,enforce" doc:"By default it only reports."`
 }
 
 func (e GateEntry) record(project string) *proto.Gate {
 	gate := &proto.Gate{Repositories: orAll(project, e.Repositories), SignedBy: e.SignedBy, Attestations: e.Attestations, Enforce: e.Mode == "enforce"}
 	if limit := e.Vulnerabilities; limit != nil {
-		gate.Vulnerabilities = &proto.VulnerabilityLimit{Severity: limit.Severity, Fixed: limit.Fixed, IgnoreUnrated: limit.IgnoreUnrated}
+		gate.Vulnerabilities = &proto.VulnerabilityLimit{
+			Severity: limit.Severity, Fixed: limit.Fixed, IgnoreUnrated: limit.IgnoreUnrated, RefuseGaps: limit.RefuseGaps, StatementsBy: e.StatementsBy,
+		}
 	}
 	return gate
 }

@@ -55,6 +55,8 @@ var pageWords = []struct {
 	{regexp.MustCompile(`'atoll gate (list|report)' (shows|lists)`), "the page Gates $2"},
 	{regexp.MustCompile(` \('atoll gate check' tells more\)`), ""},
 	{regexp.MustCompile(`add one with 'atoll signer add'`), "add one on the page Signers"},
+	{regexp.MustCompile(`with 'atoll signer change --repositories'`), "on the page Signers"},
+	{regexp.MustCompile(`'atoll gate report' lists`), "the page Gates lists"},
 	{regexp.MustCompile(`confirm that with --without-owner`), "confirm that below"},
 	{regexp.MustCompile(`(elete them) with --forever`), "$1 forever"},
 	{regexp.MustCompile(`accept this with --confirm \w*`), "begin the removal again to accept this"},

@@ -55,7 +55,7 @@ type said struct {
 // applyStatements gives each finding the latest statement about it, and sets aside those that it suppresses. If a statement may be
 // missing, none counts, since that one may take the others back.
 func (f *Finder) applyStatements(ctx context.Context, result *Result) error {
-	if len(result.Findings) == 0 || len(f.Store.LocalSigners()) == 0 {
+	if len(result.Findings) == 0 || !f.Verifier.HasSigners() {
 		return nil
 	}
 	verified, err := f.Verifier.Verify(ctx, result.Repository, result.Digest)

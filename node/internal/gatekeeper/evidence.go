@@ -12,8 +12,8 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// knownHeads is how many answers of isOfKind a node remembers.
-const knownHeads = 1 << 14
+// knownKinds is how many answers of isOfKind a node remembers.
+const knownKinds = 1 << 14
 
 // maxEvidenceBytes bounds an index and its parts together, if it is to count as evidence. Each pull of it reads them all.
 const maxEvidenceBytes = manifests.MaxBytes
@@ -109,7 +109,7 @@ func (k *Keeper) checkContent(ctx context.Context, repository string, manifest *
 // isOfKind reads a blob of a repository, unless the answer is known.
 func (k *Keeper) isOfKind(ctx context.Context, repository, digest string, kind blobKind) (bool, error) {
 	question := kind.name + " " + digest
-	if holds, known := k.archives.Get(question); known {
+	if holds, known := k.kinds.Get(question); known {
 		return holds, nil
 	}
 	blob, err := k.Store.Blob(ctx, repository, digest)
@@ -124,7 +124,7 @@ func (k *Keeper) isOfKind(ctx context.Context, repository, digest string, kind b
 	if err != nil {
 		return false, err
 	}
-	k.archives.Add(question, holds)
+	k.kinds.Add(question, holds)
 	return holds, nil
 }
 

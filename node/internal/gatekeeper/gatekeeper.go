@@ -60,8 +60,8 @@ type Keeper struct {
 	metrics metrics
 	// verifying and reading bound the verdicts that are being worked out, and the blobs that are being read.
 	verifying, reading *semaphore.Weighted
-	// archives has the answers of isArchive by digest.
-	archives *lru.Cache[string, bool]
+	// kinds has the answers of isOfKind.
+	kinds *lru.Cache[string, bool]
 	// pending are the verdicts that requests have asked for.
 	pending loop.Flights[verdictKey, *gate.Verdict]
 }
@@ -75,7 +75,7 @@ func New(cfg Config) *Keeper {
 		},
 		verifying: semaphore.NewWeighted(maxVerifying), reading: semaphore.NewWeighted(maxVerifying),
 	}
-	k.archives, _ = lru.New[string, bool](knownHeads) // It fails only for a size below 1.
+	k.kinds, _ = lru.New[string, bool](knownKinds) // It fails only for a size below 1.
 	return k
 }
 

@@ -41,7 +41,7 @@ func (k *Keeper) termsAfter(t terms, change gates.Change) terms {
 	})
 	t.rulings = gate.NewRulings(append(kept, change.Rulings...))
 	if changesSigners(change) {
-		signers := signersAfter(k.Store.LocalSigners(), change)
+		signers := k.signersAfter(change)
 		byName := func(a, b *proto.Signer) int { return strings.Compare(a.GetName(), b.GetName()) }
 		t.signer = func(name string) *proto.Signer { return signers[name] }
 		t.verify, t.scan = k.Trusting(slices.SortedFunc(maps.Values(signers), byName))
@@ -68,13 +68,13 @@ func changesSigners(change gates.Change) bool {
 }
 
 // signersAfter returns the records that the store would have after a change, by name.
-func signersAfter(current []*proto.Signer, change gates.Change) map[string]*proto.Signer {
+func (k *Keeper) signersAfter(change gates.Change) map[string]*proto.Signer {
 	signers := map[string]*proto.Signer{}
-	for _, signer := range current {
+	for _, signer := range k.Store.LocalSigners() {
 		signers[signer.GetName()] = signer
 	}
 	for _, next := range change.Signers {
-		signers[next.GetName()] = next
+		signers[next.GetName()] = k.Store.LocalNextSigner(next)
 	}
 	for _, name := range change.RemovedSigners {
 		delete(signers, name)

@@ -80,6 +80,11 @@ func (i *Inventory) Each(ctx context.Context, repository string, visit func(Imag
 	}
 }
 
+// ImageOf returns the image of a manifest that the caller has read itself.
+func (i *Inventory) ImageOf(layered metadata.LayeredImage) Image {
+	return imageOf(i.newJudge(), layered, nil)
+}
+
 func imageOf(judge judge, layered metadata.LayeredImage, wished []filterKey) Image {
 	image := Image{
 		Repository: layered.Repository, Digest: layered.Manifest.GetDigest(), State: packages.Examined,

@@ -4,8 +4,6 @@ import (
 	"crypto/sha256"
 	"slices"
 	"time"
-
-	"github.com/atollregistry/atoll/proto"
 )
 
 // The formats of signatures and attestations.
@@ -35,11 +33,6 @@ type Signature struct {
 	Format          string
 	// Identity is whom its certificate names. It is empty for a key.
 	Identity string
-}
-
-// Relied returns the signer as a command or verdict that relies on the signature names it.
-func (s Signature) Relied() *proto.SignerRevision {
-	return &proto.SignerRevision{Name: s.Signer, Revision: s.Revision}
 }
 
 // Attestation is a statement that a signer has signed. It does not make the image a signed one. Verifier.Statement reads it.

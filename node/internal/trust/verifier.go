@@ -62,6 +62,9 @@ func New(store Store, blobs smallblob.Source) *Verifier {
 	return &Verifier{store: store, blobs: blobs, results: results, places: places, memory: semaphore.NewWeighted(2 * maxAttestationBytes), metrics: newMetrics()}
 }
 
+// HasSigners reports whether anything can be verified.
+func (v *Verifier) HasSigners() bool { return len(v.store.LocalSigners()) > 0 }
+
 // Verify returns what is verified of a manifest in a repository, by all that was acknowledged before the call. Errors:
 // metadata.ErrManifestUnknown, ErrRepositoryUnknown, ErrUnavailable.
 func (v *Verifier) Verify(ctx context.Context, repository, digest string) (Result, error) {

@@ -63,12 +63,12 @@ Machines that have the image already keep it.`,
 
 func newExceptCommand() *cobra.Command {
 	var flags rulingFlags
-	var vulnerability string
+	var vulnerability, packageName string
 	cmd := &cobra.Command{
 		Use: "except IMAGE|REPOSITORIES --reason TEXT --ttl TIME", SuggestFor: []string{"allow", "exception", "waive"}, Short: "Let images pass the gates for a time",
 		Long: `Let one image pass, or all in a repository or in those that match a pattern. With
---vulnerability, only that vulnerability is overlooked. No exception lifts a ban, and that of
-a project's owner lifts only the project's own gates.`,
+--vulnerability or --package, only those findings are overlooked. No exception lifts a ban, and
+that of a project's owner lifts only the project's own gates.`,
 		Example: `  atoll gate except prod/app:1.4 --ttl 2d --reason "hotfix while the signing service is down"
   atoll gate except 'prod/**' --vulnerability CVE-2024-6387 --ttl 30d --reason "no image runs sshd"`,
 		Args: cobra.ExactArgs(1),
@@ -79,10 +79,12 @@ a project's owner lifts only the project's own gates.`,
 			_, scope := cli.CutHost(flags.data, args[0])
 			ruling := gates.ExceptionFor(scope)
 			ruling.Vulnerability = vulnerability
+			ruling.Package = packageName
 			return flags.send(cmd, "exception", gates.AddException, ruling)
 		},
 	}
 	cmd.Flags().StringVar(&vulnerability, "vulnerability", "", "overlook only the vulnerability with this `ID` or alias")
+	cmd.Flags().StringVar(&packageName, "package", "", "overlook only the findings in the package or source package with this `NAME`")
 	return flags.add(cmd, "how long the exception lasts, like 12h or 30d; required")
 }
 
@@ -110,6 +112,9 @@ func scopeOf(r *gates.Ruling) string {
 	scope := r.Repositories
 	if r.Digest != "" {
 		scope = r.Digest + " in " + scope
+	}
+	if r.Package != "" {
+		scope = "package " + r.Package + " in " + scope
 	}
 	if r.Vulnerability != "" {
 		scope = r.Vulnerability + " in " + scope
