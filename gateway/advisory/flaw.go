@@ -68,6 +68,9 @@ func (f *flaws) isIn(s span) bool {
 	if f.kind == packages.RPM && !strings.Contains(f.text, ":") {
 		s = span{withoutEpoch(s.From), withoutEpoch(s.Fixed), withoutEpoch(s.Last), withoutEpoch(s.Before)}
 	}
+	if f.system == "azurelinux" {
+		s = span{From: withoutAzureTag(s.From), Fixed: withoutAzureTag(s.Fixed), Last: withoutAzureTag(s.Last)}
+	}
 	return s.has(f.version)
 }
 

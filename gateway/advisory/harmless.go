@@ -23,6 +23,8 @@ func whyNotCompared(p *packages.Package) string {
 	switch {
 	case p.Type.OfSystem() && kernelHeaders.MatchString(p.Name):
 		return "they are the kernel's headers, and a container runs on the kernel of its host"
+	case p.Type.OfSystem() && p.ThirdParty:
+		return "they are not from the distribution, so only the runtimes and libraries in them are compared"
 	case p.Type == packages.NPM && isLibraryTestData(p.Path):
 		return "they are test data of a library"
 	}

@@ -34,6 +34,7 @@ func TestFindingsThatNoUpdateEnds(t *testing.T) {
 		{pkg("npm", "vague", "9.0.0"), "T-1 unknown", 0},
 		{pkg("rpm", "tzdata", "1-1"), "", 0},
 		{pkg("rpm", "curl", "1-1"), "CVE-2026-0001 unknown 2-1", 0},
+		{packages.Package{Type: "rpm", Name: "curl", Version: "1-1.remi", ThirdParty: true}, "", 1},
 		{pkg("rpm", "kernel-headers", "1-1"), "", 1},
 		{evilIn("/app/node_modules/@a/b/test/sample"), "", 1},
 		{evilIn("/app/node_modules/b/test/sample/node_modules/evil"), "", 1},

@@ -72,3 +72,11 @@ func TestAFeedSaysWhatItLacks(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestAzureLinuxWithAndWithoutItsTag(t *testing.T) {
+	m := compile(t, record("T-1", "", affects("Azure Linux:2", "a", "introduced=0 last_affected=1-1")),
+		record("T-2", "", affects("Azure Linux:2", "a", "introduced=0 fixed=1-1.cm2"))).matcher(t)
+	if got := brief(match(t, m, system("mariner", "2.0"), pkg("rpm", "a", "1-1.cm2"))); got != "T-1 unknown" {
+		t.Errorf("got %q", got)
+	}
+}

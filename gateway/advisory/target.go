@@ -50,8 +50,11 @@ func (f *Feed) targetOf(kind packages.Type, system *packages.System) target {
 }
 
 func familyOf(system *packages.System) string {
-	if system.ID == "opensuse-leap" || system.ID == "opensuse-tumbleweed" {
+	switch system.ID {
+	case "opensuse-leap", "opensuse-tumbleweed":
 		return "opensuse"
+	case "mariner":
+		return "azurelinux"
 	}
 	return system.ID
 }

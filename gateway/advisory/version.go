@@ -35,6 +35,9 @@ func (e *ecosystem) parse(text string) (semantic.Version, error) {
 
 // installed returns a package's version as records write it.
 func (e *ecosystem) installed(name, version string) string {
+	if e.system == "azurelinux" {
+		return withoutAzureTag(version)
+	}
 	if e.kind == packages.Runtime && name == "java" { // 1.8.0_352 is 8.0.352, and 17.0.4.1 is no release before 17.0.4.
 		numbers := strings.Split(strings.ReplaceAll(strings.TrimPrefix(version, "1."), "_", "."), ".")
 		return strings.Join(numbers[:min(len(numbers), 3)], ".")
@@ -142,3 +145,8 @@ func (e *ecosystem) sorted(events []osvEvent) []osvEvent {
 }
 
 func withoutEpoch(version string) string { return version[strings.Index(version, ":")+1:] }
+
+// azureTag ends the versions of Azure Linux, but only in some of its records.
+var azureTag = regexp.MustCompile(`\.(azl|cm)\d+$`)
+
+func withoutAzureTag(version string) string { return azureTag.ReplaceAllString(version, "") }

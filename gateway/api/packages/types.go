@@ -19,6 +19,8 @@ const (
 	Cargo    Type = "cargo"
 	NuGet    Type = "nuget"
 	Composer Type = "composer"
+	// Extension is for those of VS Code, whose names are not those of npm.
+	Extension Type = "vscode-extension"
 	// Runtime is for runtimes and servers that are known by their own files.
 	Runtime Type = "generic"
 )
@@ -49,7 +51,7 @@ type Package struct {
 	// Owner is the system's package that has installed the file, if one has. Its distribution may have patched it, which Version does
 	// not show.
 	Owner string `json:"owner,omitempty"`
-	// ThirdParty says that Owner is not from the distribution, whose advisories therefore don't cover the file.
+	// ThirdParty says that Owner, or else this package of the system, is not from the distribution, whose advisories don't cover it.
 	ThirdParty bool `json:"third_party,omitempty"`
 	// Module is rpm's module and stream, like nodejs:20.
 	Module string `json:"module,omitempty"`

@@ -15,6 +15,7 @@ var (
 	vendors = map[string]*regexp.Regexp{
 		"almalinux":           regexp.MustCompile(`^(AlmaLinux|CloudLinux)`),
 		"azurelinux":          regexp.MustCompile(`^Microsoft`),
+		"mariner":             regexp.MustCompile(`^Microsoft`),
 		"mageia":              regexp.MustCompile(`^Mageia`),
 		"openEuler":           regexp.MustCompile(`(?i)openeuler`),
 		"opensuse-leap":       suse,
@@ -30,10 +31,15 @@ var (
 	// Many of Debian's maintainers use a private address, but they are persons, and number their revisions plainly.
 	organization   = regexp.MustCompile(`(?i)\b(team|authors|developers|maintainers?|packag\w+|support|info|release|inc|ltd|llc|gmbh|corp\w*)\b|^\S+( <.*)?$`)
 	debianRevision = regexp.MustCompile(`-([1-9]\d*|\d+(\.\d+)+)$`)
-	// debianRebuild ends the versions of stable updates and rebuilds, and foreignBuild is in those from other archives.
+	// debianRebuild ends the versions of stable updates and rebuilds.
 	debianRebuild = regexp.MustCompile(`([+~]deb\d+u\d+|\+b\d+)$`)
-	foreignBuild  = regexp.MustCompile(`pgdg|[~+\d]ppa|sury|\.gbp|\+maria`)
+	// foreignMarks are in the versions of well-known other archives.
+	foreignMarks = strings.Fields("pgdg PGDG ~ppa +ppa sury .gbp +maria .ngx .remi nodesource 1~bullseye 1~bookworm 1~trixie 1~forky")
 )
+
+func isForeignBuild(version string) bool {
+	return slices.ContainsFunc(foreignMarks, func(mark string) bool { return strings.Contains(version, mark) })
+}
 
 // builders tells who has built the packages of a system.
 type builders struct {
@@ -79,7 +85,7 @@ func isBuiltBy(system string, p *proto.ListedPackage, marked bool) bool {
 	switch {
 	case vendor == "": // Only the mark tells for apk and Chisel.
 		return marked
-	case foreignBuild.MatchString(version):
+	case isForeignBuild(version):
 		return false
 	case vendors[system] != nil:
 		return vendors[system].MatchString(vendor)

@@ -130,7 +130,7 @@ func (file *foldedFile) addTo(contents *packages.Contents, ofDistribution bool) 
 	path := "/" + file.GetPath()
 	for _, p := range file.packages {
 		shown := packageOf(p, path, file.owner)
-		shown.ThirdParty = file.owner != "" && !ofDistribution
+		shown.ThirdParty = file.owner != "" && !ofDistribution || shown.Type.OfSystem() && isForeignBuild(p.GetVersion())
 		contents.Packages = append(contents.Packages, shown)
 	}
 	if file.GetFault() != "" {

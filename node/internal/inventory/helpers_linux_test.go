@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -71,11 +72,13 @@ func tarOf(pairs ...string) []byte {
 	return out.Bytes()
 }
 
-func zipOf(name, content string) string {
+func zipOf(pairs ...string) string {
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)
-	file, _ := w.Create(name)
-	_, _ = io.WriteString(file, content)
+	for pair := range slices.Chunk(pairs, 2) {
+		file, _ := w.Create(pair[0])
+		_, _ = io.WriteString(file, pair[1])
+	}
 	_ = w.Close()
 	return out.String()
 }

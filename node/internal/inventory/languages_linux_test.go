@@ -1,6 +1,10 @@
 package inventory
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/atollregistry/atoll/gateway/api/packages"
+)
 
 func TestPackagesAsTheirToolsInstallThem(t *testing.T) {
 	t.Parallel()
@@ -14,7 +18,6 @@ func TestPackagesAsTheirToolsInstallThem(t *testing.T) {
 		want  string
 	}{
 		{"unusual fields of npm", []string{"package.json", "\ufeff" + `{"name":"a","version":"1","contributors":"all","author":["ann"],"dependencies":[]}`}, "a@1:1"},
-		{"an editor's extension", []string{"package.json", `{"name":"npm","version":"1","engines":{"vscode":"*"}}`}, ""},
 		{
 			"links into pnpm's store", []string{"pnpm/1f", npm("@a/b_c", "1.2.3-rc.1"), "pnpm/2f", "{}", pnpm + "package.json", "=> pnpm/1f", pnpm + "esm/package.json", "=> pnpm/2f"},
 			"@a/b_c@1.2.3-rc.1:1 unread/" + pnpm + "esm/package.json",
@@ -39,6 +42,14 @@ func TestAGuessedGroupIsMarked(t *testing.T) {
 		"b.war", zipOf("lib/spring-beans-5.3.17.jar", zipOf("META-INF/MANIFEST.MF", "Implementation-Title: spring-beans\nImplementation-Version: 5.3.17\n")),
 	)).Packages
 	if len(found) != 2 || found[0].SourceName != "" || found[1].SourceName != "spring-beans" {
+		t.Errorf("got %+v", found)
+	}
+}
+
+func TestAnEditorsExtensionIsNoPackageOfNPM(t *testing.T) {
+	t.Parallel()
+	found := fold(t, tarOf("package.json", `{"name":"npm","version":"1","engines":{"vscode":"*"}}`)).Packages
+	if len(found) != 1 || found[0].Type != packages.Extension {
 		t.Errorf("got %+v", found)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -47,6 +48,13 @@ func decodeList(packed []byte) (list, error) {
 	decoded := list{&proto.PackageList{}, len(encoded)}
 	if err := pb.Unmarshal(encoded, decoded.PackageList); err != nil {
 		return list{}, err
+	}
+	for _, file := range decoded.GetFiles() {
+		for _, p := range file.GetPackages() {
+			if p.GetType() == "chiseled" { // unpack/chisel.go says why.
+				p.Type = string(packages.Deb)
+			}
+		}
 	}
 	return decoded, nil
 }

@@ -56,7 +56,7 @@ func TestEveryProgramIsAccountedFor(t *testing.T) {
 			"lib/libpython3.12.so.1.0", elf + "3.2.0\x0013.12.9\x003.12.1\x00", "bin/python3.12", elf, "lib/python3.12/lib-dynload/a.so", elf, "bin/python3.9", elf,
 		},
 		"node@20.1.12":                  {"bin/node", elf + strings.Repeat(" ", 256<<10-20) + "node.js/v20.1.12\x00"}, // A piece ends within the version.
-		"java@1.8.0_352":                {"opt/jdk/release", `JAVA_VERSION="1.8.0_352"`, "opt/jdk/bin/java", elf, "opt/jdk/lib/rt.jar", classes},
+		"java@1.8.0_352 rt@1.8.0_352":   {"opt/jdk/release", `JAVA_VERSION="1.8.0_352"`, "opt/jdk/bin/java", elf, "opt/jdk/lib/rt.jar", classes},
 		"java@21 program/usr/bin/other": {"usr/release", `JAVA_VERSION="21"`, "usr/bin/other", elf},
 		"ruby@3.4.1":                    {"lib/libruby.so.3.4.1", elf + "ruby 3.4.1 (2024-12-25", "bin/ruby", elf, "lib/ruby/3.4.0/x/a.so", elf},
 		"php@8.2.3":                     {"sbin/php-fpm", elf + "X-Powered-By: PHP/8.2.3\x00"},
@@ -69,6 +69,11 @@ func TestEveryProgramIsAccountedFor(t *testing.T) {
 		pack + "@8.0.2 program/app/Other.dll": {
 			"app/a.deps.json", deps("runtimepack." + pack + "/8.0.2"), "app/a", elf, "app/System.dll", assembly, "app/Other.dll", assembly,
 		},
+
+		"app@1.0 jar/app-1.0.jar": {"app-1.0.jar", zipOf("com/example/A.class", "", "org/apache/logging/B.class", "")},
+		"app@1.0":                 {"app-1.0.jar", zipOf("com/example/A.class", "", "com/example/b/B.class", "")},
+		"java@8 program/jre/bin/server jar/jre/lib/ext/app.jar": {"jre/release", `JAVA_VERSION="8"`, "jre/bin/server", elf, "jre/lib/ext/app.jar", classes},
+		"A@1": {"a.deps.json", `{"targets":{"t":{"A/1":{"native":{"a":{}}},"B/1":{}}},"libraries":{"A/1":{},"B/1":{}}}`},
 
 		"kelp-core@1.2":                  {"processed_kelp-core-1.2.jar", classes},
 		"kelp-native@4.1.Final":          {"kelp-native-4.1.Final-linux-x86_64.jar", classes},

@@ -35,12 +35,11 @@ func TestAgainstSyft(t *testing.T) {
 			fates[fate]++
 			if fate == "" {
 				t.Errorf("%s: %+v is neither listed nor in a gap", name, p)
-			} else if fate == "renamed" || fate == "versionless" {
+			} else if fate == "renamed" {
 				t.Logf("%s: %+v", fate, p)
 			}
 		}
-		t.Logf("| %s | %d | %d | %d | %d | %d |", filepath.Base(name), len(theirs.Artifacts), fates["listed"], fates["renamed"], fates["gap"], fates["versionless"])
-		t.Logf("unread: %v", ours.Unread)
+		t.Logf("| %s | %d | %d | %d | %d |", filepath.Base(name), len(theirs.Artifacts), fates["listed"], fates["renamed"], fates["gap"])
 	}
 }
 
@@ -70,8 +69,6 @@ func (p syftPackage) fateIn(ours *packages.Contents) string {
 		return "gap"
 	case len(here) == 1 || slices.ContainsFunc(here, sameName) || slices.ContainsFunc(here, sameVersion):
 		return "renamed"
-	case p.Version == "" || p.Version == "UNKNOWN":
-		return "versionless"
 	}
 	return ""
 }

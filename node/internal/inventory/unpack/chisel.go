@@ -8,12 +8,14 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/proto"
 )
 
 // chiselManifest lists the packages and files of a chiseled Ubuntu, as lines of JSON that are compressed with zstd.
 const chiselManifest = "var/lib/chisel/manifest.wall"
+
+// chiseledType stands for deb. Nodes of 0.3.0 would compare such packages by the wrong names, find nothing, and admit the image.
+const chiseledType = "chiseled"
 
 func (w *walker) chiselFile(e entry, content io.Reader) error {
 	packed, err := io.ReadAll(io.LimitReader(content, maxTextBytes))
@@ -50,7 +52,7 @@ func parseChisel(packed []byte) (*proto.ListedFile, map[string]string, error) {
 		}
 		switch row.Kind {
 		case "package":
-			listed := &proto.ListedPackage{Type: string(packages.Deb), Name: clean(row.Name), Version: clean(row.Version), Architecture: clean(row.Arch)}
+			listed := &proto.ListedPackage{Type: chiseledType, Name: clean(row.Name), Version: clean(row.Version), Architecture: clean(row.Arch)}
 			file.Packages = append(file.Packages, listed)
 		case "content":
 			owners[row.Path], _, _ = strings.Cut(row.Slice, "_")

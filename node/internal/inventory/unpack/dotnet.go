@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"io"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/atollregistry/atoll/proto"
@@ -19,7 +20,7 @@ func nameRuntimePack(p *proto.ListedPackage) {
 	}
 }
 
-// addAssemblies notes the files that a deps.json accounts for.
+// addAssemblies notes the files that a deps.json accounts for, and drops its packages that ship none.
 func (w *walker) addAssemblies(name string, content io.Reader) {
 	var deps struct {
 		Targets map[string]map[string]struct {
@@ -30,22 +31,29 @@ func (w *walker) addAssemblies(name string, content io.Reader) {
 		return // They stay unidentified.
 	}
 	folder := path.Dir(name)
-	w.parts[strings.TrimSuffix(name, ".deps.json")] = true // the application's launcher
+	w.assemblies[strings.TrimSuffix(name, ".deps.json")] = true // the application's launcher
 	if root, version, shared := strings.Cut(folder, "/shared/Microsoft.NETCore.App/"); shared {
 		for _, part := range []string{folder + "/", root + "/dotnet", root + "/host/fxr/" + version + "/"} {
-			w.parts[part] = true
+			w.assemblies[part] = true
 		}
 	}
+	shipped := map[string]int{}
 	for _, target := range deps.Targets {
-		for _, library := range target {
+		for id, library := range target {
+			shipped[id] += len(library.Runtime) + len(library.Native) + len(library.Resources) + len(library.RuntimeTargets)
 			for _, files := range []map[string]struct{ Locale string }{library.Runtime, library.Native, library.Resources} {
 				for file, about := range files {
-					w.parts[path.Join(folder, about.Locale, path.Base(file))] = true
+					w.assemblies[path.Join(folder, about.Locale, path.Base(file))] = true
 				}
 			}
 			for file := range library.RuntimeTargets {
-				w.parts[path.Join(folder, file)] = true
+				w.assemblies[path.Join(folder, file)] = true
 			}
 		}
 	}
+	listed := w.files[name]
+	listed.Packages = slices.DeleteFunc(listed.Packages, func(p *proto.ListedPackage) bool {
+		files, known := shipped[p.GetName()+"/"+p.GetVersion()]
+		return known && files == 0 && !strings.Contains(p.GetName(), ".App")
+	})
 }

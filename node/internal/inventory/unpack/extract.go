@@ -228,7 +228,7 @@ func (x extractor) run(ctx context.Context, input filesystem.ScanInput, file *pr
 		return errNoStatus // The extractor only logs it.
 	}
 	if x.packageType == packages.Maven {
-		addJars(file, input.Path, found.Packages)
+		addJars(file, input, found.Packages)
 		return err
 	}
 	for _, p := range found.Packages {

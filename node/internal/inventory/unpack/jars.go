@@ -1,6 +1,8 @@
 package unpack
 
 import (
+	"archive/zip"
+	"io"
 	"maps"
 	"path"
 	"regexp"
@@ -8,6 +10,7 @@ import (
 	"strings"
 
 	scalibr "github.com/google/osv-scalibr/extractor"
+	"github.com/google/osv-scalibr/extractor/filesystem"
 	"github.com/google/osv-scalibr/extractor/filesystem/language/java/archive"
 
 	"github.com/atollregistry/atoll/gateway/api/packages"
@@ -27,7 +30,8 @@ var (
 )
 
 // addJars adds what the extractor has found in an archive of Java, and names the jars that this does not account for.
-func addJars(file *proto.ListedFile, outermost string, found []*scalibr.Package) {
+func addJars(file *proto.ListedFile, input filesystem.ScanInput, found []*scalibr.Package) {
+	outermost := input.Path
 	if len(found) == 0 { // It is no archive.
 		return
 	}
@@ -45,7 +49,7 @@ func addJars(file *proto.ListedFile, outermost string, found []*scalibr.Package)
 		listed, identified := identifyJar(jar, byJar[jar])
 		file.Packages = append(file.Packages, listed...)
 		switch {
-		case identified:
+		case identified && (jar != outermost || classRoots(input) <= len(listed)):
 		case jar == outermost:
 			file.Unidentified = packages.Jar
 		default:
@@ -54,9 +58,34 @@ func addJars(file *proto.ListedFile, outermost string, found []*scalibr.Package)
 	}
 }
 
+// classRoot matches the folder of a project's classes. Many projects share the first two names in some cases.
+var classRoot = regexp.MustCompile(`^(?:org/(?:apache|eclipse)/|(?:com|io)/(?:github|google)/|[a-z]{2,3}/)?[a-z]\w*/`)
+
+// classRoots counts the projects whose classes a jar has. More of them than packages means that it has swallowed unnamed libraries.
+func classRoots(input filesystem.ScanInput) int {
+	content, ok := input.Reader.(io.ReaderAt)
+	if !ok {
+		return 0
+	}
+	jar, err := zip.NewReader(content, input.Info.Size())
+	if err != nil {
+		return 0 // The extractor has reported it.
+	}
+	roots := map[string]bool{}
+	for _, file := range jar.File {
+		if root := classRoot.FindString(file.Name); root != "" && strings.HasSuffix(file.Name, ".class") {
+			roots[root] = true
+		}
+	}
+	return len(roots)
+}
+
 // identifyJar returns the packages of one jar, without those of the jars within it. It trusts Maven's records most, then the jar's
 // name, and then its manifest.
 func identifyJar(jar string, found []*scalibr.Package) (listed []*proto.ListedPackage, identified bool) {
+	if strings.Contains(jar, ".jar/instrumentation/") { // An agent names its plugins after the libraries that they watch.
+		return nil, false
+	}
 	stem := strings.TrimSuffix(path.Base(jar), path.Ext(jar))
 	artifact, version := splitJarName(stem)
 	identified = artifact != ""

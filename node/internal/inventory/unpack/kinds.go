@@ -2,6 +2,8 @@ package unpack
 
 import (
 	"bytes"
+	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -48,25 +50,28 @@ func isPE(head []byte) bool {
 	return bytes.HasPrefix(head, []byte("MZ")) && bytes.Contains(head, []byte("PE\x00\x00"))
 }
 
-// dropParts forgets the unidentified files that belong to a listed runtime, or to a package of .NET.
-func (w *walker) dropParts() {
-	for name, file := range w.files {
-		for _, part := range runtimeParts(name, file) {
-			w.parts[part] = true
+// identifyParts accounts for the unidentified files that belong to a listed runtime, or to a package of .NET. Java's own jars are
+// listed with its version.
+func (w *walker) identifyParts() {
+	const maxInstallations = 64
+	var installed []installation
+	for _, name := range slices.Sorted(maps.Keys(w.files)) {
+		if one, found := installationOf(name, w.files[name]); found && len(installed) < maxInstallations {
+			installed = append(installed, one)
 		}
 	}
 	for name, file := range w.files {
-		if file.GetUnidentified() != "" && w.isPart(name) {
+		if file.GetUnidentified() == "" || w.assemblies[name] || w.assemblies[path.Dir(name)+"/"] {
 			file.Unidentified = ""
+			continue
+		}
+		i := slices.IndexFunc(installed, func(one installation) bool { return one.parts.MatchString(name) })
+		if i < 0 {
+			continue
+		}
+		file.Unidentified = ""
+		if stem, isJar := strings.CutSuffix(path.Base(name), ".jar"); isJar && len(file.GetPackages()) == 0 {
+			file.Packages = append(file.Packages, guessedJar("java", stem, installed[i].version))
 		}
 	}
-}
-
-func (w *walker) isPart(name string) bool {
-	for i := range len(name) {
-		if name[i] == '/' && w.parts[name[:i+1]] {
-			return true
-		}
-	}
-	return w.parts[name]
 }

@@ -35,11 +35,19 @@ func (x lenientNPM) Extract(ctx context.Context, input *filesystem.ScanInput) (i
 	if err := json.Unmarshal(bytes.TrimPrefix(content, []byte("\ufeff")), &identity); err != nil {
 		return inventory.Inventory{}, err
 	}
+	isExtension := bytes.Contains(identity.Engines, []byte(`"vscode"`)) || bytes.HasPrefix(identity.Contributes, []byte("{"))
+	if isExtension { // The extractor would pass over it.
+		identity.Engines, identity.Contributes = nil, nil
+	}
 	if content, err = json.Marshal(identity); err != nil {
 		return inventory.Inventory{}, err
 	}
 	input.Reader = bytes.NewReader(content)
-	return x.Extractor.Extract(ctx, input)
+	found, err := x.Extractor.Extract(ctx, input)
+	if isExtension && len(found.Packages) > 0 {
+		found.Packages[0].PURLType = string(packages.Extension)
+	}
+	return found, err
 }
 
 // pnpmPath matches where pnpm installs a package from a registry: .pnpm/@scope+name@1.2.3_peers/node_modules/@scope/name.

@@ -52,6 +52,9 @@ func listedPackage(packageType packages.Type, found *scalibr.Package) *proto.Lis
 		p.SourceName, p.SourceVersion = splitSourceRPM(about.SourceRPM)
 		p.Vendor = cmp.Or(about.Vendor, noVendor)
 	}
+	if found.PURLType == string(packages.Extension) {
+		p.Type = found.PURLType
+	}
 	if packageType == packages.NuGet {
 		nameRuntimePack(p)
 	}

@@ -28,7 +28,7 @@ type knownRuntime struct {
 	// version matches near anchor, which is much faster to find. An anchor may refer to a group of file.
 	anchor  string
 	version *regexp.Regexp
-	// parts are its other programs, from the folder above that of file. Folders end with a slash, and * is a version like 3.12.
+	// parts is an expression for its other files, from the folder above bin. SERIES stands for a version like 3.12.
 	parts string
 }
 
@@ -37,22 +37,23 @@ var re = regexp.MustCompile
 var knownRuntimes = []knownRuntime{
 	{
 		"python", re(`^(?:lib)?python(\d\.\d+)[dmtu]*(?:\.so[.\d]*)?$`), "${1}.", re(`[^\d.](\d\.\d+\.\d+(?:(?:a|b|rc)\d+)?)\+?\x00`),
-		"bin/python* bin/python*m lib/libpython3.so lib/python*/lib-dynload/",
+		`bin/pythonSERIESm?|lib/libpython3\.so|lib/pythonSERIES/(lib-dynload|test)/.+`,
 	},
 	{"node", re(`^(node|nodejs|libnode\.so[.\d]*)$`), "node.js/v", re(`node\.js/v(\d+\.\d+\.\d+)`), ""},
-	{"java", re(`^release$`), "JAVA_VERSION=", re(`\bJAVA_VERSION="(\d[\d._]*)`), ""},
-	{"ruby", re(`^(ruby[.\d]*|libruby[-.\d]*\.so[.\d]*)$`), "ruby ", re(`ruby (\d+\.\d+\.\d+)\w* \(\d{4}-`), "bin/ruby lib/ruby/*.0/"},
+	{"java", re(`^release$`), "JAVA_VERSION=", re(`\bJAVA_VERSION="(\d[\d._]*)`), javaParts},
+	{"ruby", re(`^(ruby[.\d]*|libruby[-.\d]*\.so[.\d]*)$`), "ruby ", re(`ruby (\d+\.\d+\.\d+)\w* \(\d{4}-`), `bin/ruby|lib/ruby/SERIES\.0/.+`},
 	{"php", re(`^(php(-fpm|-cgi|dbg)?[.\d]*|libphp[.\d]*\.so)$`), "By: PHP/", re(`X-Powered-By: PHP/(\d+\.\d+\.\d+)`), ""},
 	{"nginx", re(`^nginx(-debug)?$`), "nginx version: ", re(`nginx version: (?:nginx|openresty)/(\d+\.\d+\.\d+)`), ""},
 	{"haproxy", re(`^haproxy$`), " version ", re(` version (\d+\.\d+\.\d+)\S*(?:, released)? \d{4}/`), ""},
-	{"redis", re(`^redis-(server|sentinel|check-rdb|check-aof)$`), redisAnchor, redisBuild, "bin/redis-cli bin/redis-benchmark"},
-	{"valkey", re(`^valkey-(server|sentinel|check-rdb|check-aof)$`), redisAnchor, redisBuild, "bin/valkey-cli bin/valkey-benchmark"},
+	{"redis", re(`^redis-(server|sentinel|check-rdb|check-aof)$`), redisAnchor, redisBuild, "bin/redis-(cli|benchmark)"},
+	{"valkey", re(`^valkey-(server|sentinel|check-rdb|check-aof)$`), redisAnchor, redisBuild, "bin/valkey-(cli|benchmark)"},
 	{"postgresql", re(`^postgres$`), "PostgreSQL ", re(`PostgreSQL (\d+(?:\.\d+){1,2}|\d+(?:beta|rc)\d+)(?: \([^)]*\))? on `), postgresParts},
 }
 
 const (
-	postgresParts = "bin/clusterdb bin/createdb bin/createuser bin/dropdb bin/dropuser bin/initdb bin/pg_basebackup bin/pg_ctl bin/pg_dump " +
-		"bin/pg_dumpall bin/pg_isready bin/pg_restore bin/pg_rewind bin/pg_upgrade bin/pgbench bin/psql bin/reindexdb bin/vacuumdb"
+	postgresParts = `bin/(pg_\w+|(cluster|create|drop|init|reindex|vacuum)db|(create|drop)user|ecpg|oid2name|pgbench|psql|vacuumlo)`
+	javaParts     = `(jre/)?(bin/(j[a-z]+|keytool|rmi[a-z]+|serialver|(un)?pack200)|jmods/.+|lib/(\w+/)*lib\w+\.so|` +
+		`lib/(jexec|jspawnhelper|ct\.sym|src\.zip|(jrt-fs|rt|jsse|jce|jfr|charsets|resources|tools|dt)\.jar))`
 	redisAnchor = "000000000\x00"
 	// searchBytes is how much of a file is searched at once, and nearBytes how far from its anchor a version may reach.
 	searchBytes = 256 << 10
@@ -126,19 +127,26 @@ func (r *knownRuntime) versionIn(piece, anchor []byte, last bool) string {
 	}
 }
 
-// runtimeParts returns the files and folders that belong to the runtime in a file, if it has one.
-func runtimeParts(name string, file *proto.ListedFile) (parts []string) {
+// installation is a runtime in a folder.
+type installation struct {
+	version string
+	// parts matches the paths of its files.
+	parts *regexp.Regexp
+}
+
+// installationOf returns the runtime in a file, if it has one with other parts.
+func installationOf(name string, file *proto.ListedFile) (_ installation, found bool) {
 	known := runtimeAt(name)
-	if known == nil || len(file.GetPackages()) != 1 || file.GetPackages()[0].GetType() != string(packages.Runtime) {
-		return nil
+	if known == nil || known.parts == "" || len(file.GetPackages()) != 1 || file.GetPackages()[0].GetType() != string(packages.Runtime) {
+		return installation{}, false
 	}
-	folder := path.Dir(name)
-	if known.name == "java" && javaHome.MatchString(folder) {
-		return []string{folder + "/bin/", folder + "/lib/", folder + "/jmods/", folder + "/jre/"}
+	root, _ := path.Split(path.Dir(name))
+	if known.name == "java" {
+		if root, _ = path.Split(name); !javaHome.MatchString(root) {
+			return installation{}, false
+		}
 	}
-	root, _ := path.Split(folder)
-	for part := range strings.FieldsSeq(known.parts) {
-		parts = append(parts, root+strings.ReplaceAll(part, "*", series.FindString(file.GetPackages()[0].GetVersion())))
-	}
-	return parts
+	version := file.GetPackages()[0].GetVersion()
+	parts, err := regexp.Compile("^" + regexp.QuoteMeta(root) + "(" + strings.ReplaceAll(known.parts, "SERIES", series.FindString(version)) + ")$")
+	return installation{version, parts}, err == nil
 }

@@ -61,8 +61,8 @@ type walker struct {
 
 	files  map[string]*proto.ListedFile
 	hidden map[string]bool
-	// parts are the files, and with a slash at the end the folders, that a package in another file accounts for.
-	parts map[string]bool
+	// assemblies are the files, and with a slash at the end the folders, that packages of .NET account for.
+	assemblies map[string]bool
 	// listed is what counts against limits.packages, and unidentified counts against limits.hidden.
 	listed, unidentified int
 	incomplete           string
@@ -79,7 +79,7 @@ func read(ctx context.Context, layer io.Reader, spool *spool, bounds limits) (*p
 	}
 	w := &walker{
 		limits: bounds, extractors: extractors, spool: spool,
-		files: map[string]*proto.ListedFile{}, hidden: map[string]bool{}, parts: map[string]bool{},
+		files: map[string]*proto.ListedFile{}, hidden: map[string]bool{}, assemblies: map[string]bool{},
 	}
 	var refused refusal
 	switch err := w.walk(ctx, layer); {
@@ -90,7 +90,7 @@ func read(ctx context.Context, layer io.Reader, spool *spool, bounds limits) (*p
 	case err != nil:
 		return &proto.PackageList{Incomplete: clean("it is damaged, or no tar archive: " + err.Error())}, nil
 	}
-	w.dropParts()
+	w.identifyParts()
 	w.owners.assign(w.files)
 	list := &proto.PackageList{Hidden: slices.Sorted(maps.Keys(w.hidden)), Incomplete: w.incomplete}
 	for _, name := range slices.Sorted(maps.Keys(w.files)) {
