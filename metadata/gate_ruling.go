@@ -81,8 +81,8 @@ func checkRuling(r *proto.Ruling) error {
 		return invalid("the index has more than %d parts: name the parts one by one", MaxRulingParts)
 	case r.GetVulnerability() != "" && !isName(r.GetVulnerability()):
 		return invalid("%.80q is not the id of a vulnerability: write one like CVE-2024-3094", r.GetVulnerability())
-	case r.GetPackage() != "" && (!isName(r.GetPackage()) || strings.ContainsAny(r.GetPackage(), "*?,")):
-		return invalid("%.80q is not the name of a package: write one name as the finding has it", r.GetPackage())
+	case r.GetPackage() != "" && !isPackageName(r.GetPackage()):
+		return invalid("%.80q is not the name of a package: write one name as the finding has it, without a version", r.GetPackage())
 	case r.GetBan() && r.GetPackage() != "":
 		return invalid("a ban is about one digest: name an image or a digest, and no package")
 	case r.GetProject() != "" && !policy.InProject(r.GetRepositories(), r.GetProject()):
@@ -95,6 +95,10 @@ func checkRuling(r *proto.Ruling) error {
 		return invalid("give a reason, in one line of at most %d bytes", maxReasonBytes)
 	}
 	return nil
+}
+
+func isPackageName(name string) bool {
+	return isName(name) && !strings.HasPrefix(name, "pkg:") && !strings.ContainsAny(strings.TrimPrefix(name, "@"), "*?,@")
 }
 
 func (c *commandTx) deleteRuling(command *proto.DeleteRuling) error {

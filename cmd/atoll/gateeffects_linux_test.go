@@ -75,6 +75,8 @@ func TestSignersAndPagesTellTheirEffects(t *testing.T) {
 	g.atoll("apply --prune --json -f "+g.file("signers: {}\nprojects: {team: {}}"), "the gates stop prod/app:v1") // It needs no --stop-images.
 	g.refused("gate check prod/app:v1", "is not admitted")
 	g.atoll(add)
+	g.refused("gate except prod/app --ttl 1d --reason x --package=", "--package is empty")
+	g.refused("gate except prod/app --ttl 1d --reason x --dry-run --package ruby@3", "without a version")
 	post := func(page, form string) string {
 		return g.http(200, "POST", "/ui/"+page, form, "Content-Type", formType)
 	}

@@ -31,6 +31,7 @@ func TestRuleFormsWithPreviews(t *testing.T) {
 	send(200, "preview=retention-add&newest=1", `"Deleted">1 tag: <code>build-1</code>`, "!the retention plan shows what")
 	send(200, "gate=0&revision=0&preview="+gate, "If it enforced", "team/app:v1", `"high" selected`, `!"enforce" selected`)
 	send(400, "preview=gate-save", "Say what the gate requires")
+	send(400, "do=gate-save&signers=release&gaps=on", "Choose a limit")
 	send(400, "preview=project-remove", "This form is unknown")
 	send(409, "gate=0&revision=0&mode=enforce&do="+gate, "team/app:v1", `name="stop-images"`)
 	if after := project(); after.Revision != before.Revision {

@@ -118,5 +118,9 @@ func gateChange(r *http.Request) (projects.EntryChange, error) {
 	if len(entry.SignedBy)+len(entry.Attestations) == 0 && entry.Vulnerabilities == nil {
 		err = &api.Error{Status: http.StatusBadRequest, Message: "Say what the gate requires: a signer, an attestation, or a limit on vulnerabilities."}
 	}
+	isSet := func(field string) bool { return formText(r, field) != "" }
+	if entry.Vulnerabilities == nil && slices.ContainsFunc([]string{"fixed", "ignore-unrated", "gaps", "statements-by"}, isSet) {
+		err = &api.Error{Status: http.StatusBadRequest, Message: "Choose a limit under Vulnerabilities, or clear the fields that depend on it."}
+	}
 	return projects.EntryChange{AddGate: &entry, RemoveGate: int(replaced)}, err
 }

@@ -35,8 +35,19 @@ func ArtifactBlobs(content []byte) (config string, layers []string) {
 // IsEmptyConfig reports whether a blob is the config of an artifact that needs none.
 func IsEmptyConfig(blob []byte) bool { return len(blob) == 0 || string(blob) == "{}" }
 
-// IsDocument reports whether a whole blob is an SBOM in JSON, or a statement of OpenVEX or in-toto.
+// IsProgram reports whether a blob begins like machine code, a script or a jar.
+func IsProgram(head []byte) bool {
+	return hasAnyPrefix(string(head), []string{"\x7fELF", "MZ", "\x00asm", "\xcf\xfa\xed\xfe", "#!", "PK\x03\x04"})
+}
+
+// textSBOM matches the beginning of SPDX as tags and values, and of CycloneDX in XML.
+var textSBOM = regexp.MustCompile(`\A\s*(SPDXVersion: SPDX-|(<\?xml[^>]*>\s*)?<bom\s[^>]*"http://cyclonedx\.org/schema/bom/)`)
+
+// IsDocument reports whether a whole blob is an SBOM, or a statement of OpenVEX or in-toto.
 func IsDocument(blob []byte) bool {
+	if textSBOM.Match(blob) {
+		return !bytes.Contains(blob, []byte{0})
+	}
 	var document struct {
 		SPDXVersion, BOMFormat string
 		Context                json.RawMessage `json:"@context"`

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/metadata/retention"
@@ -31,10 +32,13 @@ func (k *Keeper) markAdmitted(repository string, rules *policy.Compiled, images 
 	for i := range images {
 		image := &images[i]
 		c, err := k.store.LocalCase(repository, image.Digest, func(c *gate.Case) bool { return atAllGates(c.Admitted) })
-		switch {
+		if err != nil {
+			return err
+		}
+		switch served, err := k.servesPlatforms(repository, image.Children, func(c *gate.Case) bool { return atAllGates(c.Passes) }); {
 		case err != nil:
 			return err
-		case c.Ban() != nil:
+		case c.Ban() != nil || !served:
 		case atAllGates(c.Admitted):
 			image.Admitted = time.UnixMilli(min(c.Admission.GetAdmittedUnixMs(), now.UnixMilli()))
 			anyAdmitted = true
@@ -48,6 +52,25 @@ func (k *Keeper) markAdmitted(repository string, rules *policy.Compiled, images 
 		}
 	}
 	return nil
+}
+
+// servesPlatforms reports whether the parts of an index that are here are served, and some are here. It is true without parts.
+func (k *Keeper) servesPlatforms(repository string, parts []string, passes func(*gate.Case) bool) (bool, error) {
+	served := len(parts) == 0
+	for _, digest := range parts {
+		part, err := k.store.LocalLayeredImage(repository, digest)
+		if metadata.IsAbsent(err) || err == nil && gate.IsEvidence(part.Manifest.GetContent()) {
+			continue
+		} else if err != nil {
+			return false, err
+		}
+		c, err := k.store.LocalCase(repository, digest, passes)
+		if err != nil || c.Ban() != nil || part.IsImage && !passes(c) {
+			return false, err
+		}
+		served = true
+	}
+	return served, nil
 }
 
 // kept returns the image that stays for the gates' sake, or nil.

@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/retention"
 	"github.com/atollregistry/atoll/node/internal/storetest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -64,5 +65,26 @@ func TestTheLastAdmittedImageStays(t *testing.T) {
 	admit(third)
 	if since := expect("once the newest is admitted", none, "v1", "v2").decisions[0].Since; since.UnixMilli() != now.UnixMilli() {
 		t.Errorf("the notice has begun %s before the admission", now.Sub(since))
+	}
+}
+
+func TestAnIndexWithABannedPlatformIsNotAdmitted(t *testing.T) {
+	t.Parallel()
+	r := storetest.Open(t)
+	r.SetPolicy("gates: [{repositories: [app], vulnerabilities: {severity: high}, mode: enforce}]")
+	platform := r.Image("app", "v1")
+	index := retention.Image{}
+	index.Digest, index.Children = r.Index("app", platform).Digest.String(), []string{platform.Digest.String()}
+	for _, digest := range []string{index.Digest, index.Children[0]} {
+		r.Must(r.Store.Admit(t.Context(), []*proto.Admission{{Repository: "app", Digest: digest, Examinations: []*proto.Examination{{}}}}))
+	}
+	admitted := func() bool {
+		images := []retention.Image{index}
+		r.Must(New(r.Store, zerolog.Nop()).markAdmitted("app", r.Store.LocalPolicy(), images, time.Now()))
+		return !images[0].Admitted.IsZero()
+	}
+	before := admitted()
+	if r.Ban(platform); !before || admitted() {
+		t.Errorf("it is admitted before the ban: %t, and after it: %t", before, admitted())
 	}
 }

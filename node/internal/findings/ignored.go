@@ -10,6 +10,8 @@ import (
 )
 
 const (
+	// customPredicate is what cosign attests unless it is given a type.
+	customPredicate = "https://cosign.sigstore.dev/attestation/v1"
 	// maxNotes bounds those of a report, and notedAttachments the manifests that are read for them.
 	maxNotes         = 20
 	notedAttachments = 100
@@ -29,27 +31,32 @@ func (f *Finder) explainIgnored(ctx context.Context, result *Result) error {
 	if err != nil {
 		return err
 	}
+	for _, a := range verified.Attestations {
+		if a.PredicateType == customPredicate {
+			result.note("the attestation in %s has cosign's type custom: if it is OpenVEX, attest it again with the type openvex", a.Manifest)
+		}
+	}
 	for _, digest := range attached[:min(len(attached), notedAttachments)] {
 		manifest, err := f.Store.Manifest(ctx, result.Repository, digest)
 		if unlessGone(err) != nil {
 			return err
 		}
 		// Each tool says so in another field: the artifact's type, a layer's, or an annotation.
-		isDocument := bytes.Contains(manifest.GetContent(), []byte("openvex"))
+		isDocument := bytes.Contains(manifest.GetContent(), []byte("openvex")) || bytes.Contains(manifest.GetContent(), []byte("vex+json"))
 		if why := whyUnverified(verified, digest); isDocument && why != "" {
-			result.note("the OpenVEX document in %s does not count: %s", digest, why)
+			result.note("a document in %s does not count as OpenVEX: %s", digest, why)
 		}
 	}
 	return nil
 }
 
-// whyUnverified returns an empty string if a manifest has a verified OpenVEX document.
+// whyUnverified returns an empty string if a manifest has a verified OpenVEX document, and nothing that was rejected.
 func whyUnverified(verified trust.Result, manifest string) string {
-	if slices.ContainsFunc(verified.Attestations, func(a trust.Attestation) bool { return a.Manifest == manifest && isVEX(a) }) {
-		return ""
-	}
 	if i := slices.IndexFunc(verified.Rejections, func(r trust.Rejection) bool { return r.Manifest == manifest }); i >= 0 {
 		return verified.Rejections[i].Reason
+	}
+	if slices.ContainsFunc(verified.Attestations, func(a trust.Attestation) bool { return a.Manifest == manifest && isVEX(a) }) {
+		return ""
 	}
 	if verified.Incomplete {
 		return "not all that is attached to the image has been verified yet"

@@ -25,26 +25,30 @@ type blobKind struct {
 }
 
 var (
-	noArchive   = blobKind{"no archive", isNoArchive}
-	emptyConfig = jsonKind("empty config", maxConfigBytes, gate.IsEmptyConfig)
-	document    = jsonKind("document", maxDocumentBytes, gate.IsDocument)
-	feedConfig  = jsonKind("feed config", maxConfigBytes, gate.IsFeedConfig)
+	noArchive   = headKind("no archive", gate.IsArchive)
+	noProgram   = headKind("no program", gate.IsProgram)
+	emptyConfig = textKind("empty config", maxConfigBytes, gate.IsEmptyConfig)
+	document    = textKind("document", maxDocumentBytes, gate.IsDocument)
+	feedConfig  = textKind("feed config", maxConfigBytes, gate.IsFeedConfig)
 	feedTable   = blobKind{"feed table", isFeedTable}
 )
 
-func isNoArchive(ctx context.Context, source smallblob.Source, blob *proto.Blob) (bool, error) {
-	head, err := smallblob.Head(ctx, source, blob, gate.HeadBytes)
-	return !gate.IsArchive(head), err
+// headKind returns the kind of the blobs whose first bytes are not excluded.
+func headKind(name string, excluded func([]byte) bool) blobKind {
+	return blobKind{name, func(ctx context.Context, source smallblob.Source, blob *proto.Blob) (bool, error) {
+		head, err := smallblob.Head(ctx, source, blob, gate.HeadBytes)
+		return !excluded(head), err
+	}}
 }
 
-// jsonKind returns a kind that takes a whole blob to tell. One that does not begin like an object is not read further.
-func jsonKind(name string, limit uint64, holds func([]byte) bool) blobKind {
+// textKind returns a kind that takes a whole blob to tell. One that does not begin like text is not read further.
+func textKind(name string, limit uint64, holds func([]byte) bool) blobKind {
 	return blobKind{name, func(ctx context.Context, source smallblob.Source, blob *proto.Blob) (bool, error) {
 		if blob.GetSize() > limit {
 			return false, nil
 		}
 		head, err := smallblob.Head(ctx, source, blob, gate.HeadBytes)
-		if err != nil || len(head) > 0 && !bytes.HasPrefix(bytes.TrimSpace(head), []byte("{")) {
+		if err != nil || bytes.Contains(head, []byte{0}) {
 			return false, err
 		}
 		content, err := smallblob.Read(ctx, source, blob, limit)

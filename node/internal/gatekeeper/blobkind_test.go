@@ -51,6 +51,7 @@ func TestEvidenceIsKnownByItsBlobs(t *testing.T) {
 		want   bool
 	}{
 		"SBOMs":                         {"{}", []string{sbom, `{"bomFormat": "CycloneDX"}`}, true},
+		"SBOMs in other forms":          {"{}", []string{"SPDXVersion: SPDX-2.3", `<bom xmlns="http://cyclonedx.org/schema/bom/1.6"/>`}, true},
 		"other JSON":                    {"{}", []string{`{"kind": "Pod"}`}, false},
 		"a script beside an SBOM":       {"{}", []string{sbom, "#!/bin/sh"}, false},
 		"a script behind an SBOM":       {"{}", []string{sbom + "\necho"}, false},
@@ -102,5 +103,15 @@ func TestACompiledFeedIsEvidence(t *testing.T) {
 		f.Must(compiler.Add(f.Context(), archive, archive.Size()))
 		_, err = compiler.Push(f.Context(), feedJudge{f})
 		f.Must(err)
+	})
+}
+
+func TestAProgramWithTheTypeOfAnSBOM(t *testing.T) {
+	run(t, "is no evidence", requireSignature, func(f *fixture) {
+		manifest := v1.Manifest{Config: f.Blob(app, v1.MediaTypeEmptyJSON, "{}"), Layers: []v1.Descriptor{f.Blob(app, "application/spdx+json", "\x7fELF")}}
+		manifest.SchemaVersion = 2
+		content, err := json.Marshal(manifest)
+		f.Must(err)
+		f.expectEvidence(content, false)
 	})
 }

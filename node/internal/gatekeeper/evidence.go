@@ -66,7 +66,7 @@ func (k *Keeper) holdsEvidence(ctx context.Context, repository string, manifest 
 		}
 		return holds
 	}
-	known := listed ||
+	known := listed && all(noProgram, blobs...) ||
 		len(layers) <= maxDocuments && all(emptyConfig, config) && all(document, layers...) ||
 		len(layers) <= maxFeedTables && all(feedConfig, config) && all(feedTable, layers...)
 	evidence := known && all(noArchive, blobs...)

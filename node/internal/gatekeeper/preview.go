@@ -1,10 +1,10 @@
 package gatekeeper
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	pb "google.golang.org/protobuf/proto"
@@ -24,7 +24,8 @@ const (
 	// inUse is how long after its last pull an image counts as in use.
 	inUse = 30 * 24 * time.Hour
 	// maxNamed bounds each list of a preview.
-	maxNamed = 50
+	maxNamed     = 50
+	maxNamedTags = 5
 )
 
 // survey compares the verdicts before and after a change.
@@ -63,7 +64,8 @@ type candidate struct {
 	*impact
 }
 
-// Preview implements gates.Previewer. An image in use that is served now, and can't be judged in time, counts as stopped.
+// Preview implements gates.Previewer. An image in use that is served now, and can't be judged in time, counts as stopped,
+// or as unjudged once an urgent change has waited enough.
 func (k *Keeper) Preview(ctx context.Context, change gates.Change) (gates.Effects, error) {
 	if k.Store.Level() < metadata.GatesLevel {
 		return gates.Effects{}, nil
@@ -83,6 +85,10 @@ func (k *Keeper) Preview(ctx context.Context, change gates.Change) (gates.Effect
 	defer cancel()
 	ctx = metadata.WithBarrier(ctx)
 	for _, c := range candidates {
+		if change.Urgent && searching.Err() != nil {
+			v.unjudged++
+			continue
+		}
 		members := []member{{digest: c.Digest}}
 		if len(c.Children) > 0 {
 			if members, err = k.members(ctx, c.subject()); err != nil && !isGone(err) {
@@ -283,8 +289,8 @@ func (k *Keeper) judgeUnlessDecided(ctx context.Context, t terms, s subject) (*g
 }
 
 func (i image) name() string {
-	if tag := cmp.Or(i.tags...); tag != "" {
-		return i.repository + ":" + tag
+	if len(i.tags) > 0 {
+		return i.repository + ":" + strings.Join(brief.List(slices.Clone(i.tags), maxNamedTags, "%d more tags"), ", ")
 	}
 	return i.repository + "@" + i.Digest
 }

@@ -74,6 +74,13 @@ func records(s *vulnerabilities.Status) string {
 	if s.Malformed > 0 {
 		text += fmt.Sprintf("; %d more could not be read", s.Malformed)
 	}
+	dropped := -int(s.Malformed)
+	for _, d := range s.Dropped {
+		dropped += d.Records
+	}
+	if dropped > 0 {
+		text += fmt.Sprintf("; %d dropped", dropped)
+	}
 	return text
 }
 
