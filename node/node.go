@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
@@ -86,7 +87,7 @@ func New(cfg settings.Config, log zerolog.Logger, options ...Option) (*Node, err
 	n := &Node{
 		cfg:   cfg,
 		log:   log.With().Str("node", cfg.Name).Logger(),
-		dial:  (&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}).DialContext,
+		dial:  dial.With(&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}),
 		fatal: make(chan error, 1), lifetime: identity.IssuedLifetime, configFault: &operator.ConfigFault{},
 		listenTCP: settings.ListenTCP, listenOperator: socket.Listen,
 	}

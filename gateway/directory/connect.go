@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"github.com/atollregistry/atoll/consensus/dial"
 )
 
 const (
@@ -42,7 +45,7 @@ type handshakeError struct{ error }
 
 // open connects, and begins TLS unless the settings forgo it.
 func (d *Directory) open(s *server, secure *tls.Config) (*ldap.Conn, error) {
-	plain, err := (&net.Dialer{Timeout: dialTimeout}).Dial("tcp", s.address.Host)
+	plain, err := dial.Within(dialTimeout)(context.Background(), "tcp", s.address.Host)
 	if err != nil {
 		return nil, unavailable("connect", err)
 	}

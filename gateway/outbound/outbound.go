@@ -21,6 +21,8 @@ import (
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/retry"
+
+	"github.com/atollregistry/atoll/consensus/dial"
 )
 
 const (
@@ -112,7 +114,7 @@ func New(cfg Config) (*Client, error) {
 		dialer.ControlContext = cfg.Guard.Control
 	}
 	t.next = &http.Transport{ // HTTP/1.1: each blob has a connection, and a stalled one is not used again
-		Proxy: http.ProxyFromEnvironment, OnProxyConnectResponse: checkTunnel, DialContext: dialer.DialContext,
+		Proxy: http.ProxyFromEnvironment, OnProxyConnectResponse: checkTunnel, DialContext: dial.With(dialer),
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}, TLSHandshakeTimeout: connectTimeout,
 		IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: maxIdle, MaxResponseHeaderBytes: maxHeaderBytes, DisableCompression: true,
 	}

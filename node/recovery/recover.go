@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/identity"
@@ -54,8 +54,7 @@ type Recovery struct {
 // OpenRecovery opens the data folder of a stopped node, for Recover or, with rejoin, for
 // Rejoin, which works without a readable log and state.
 func OpenRecovery(cfg settings.Config, rejoin bool, log zerolog.Logger) (r *Recovery, err error) {
-	dialer := &net.Dialer{Timeout: transport.IdentifyTimeout}
-	return OpenWithDialer(cfg, rejoin, log, dialer.DialContext)
+	return OpenWithDialer(cfg, rejoin, log, dial.Within(transport.IdentifyTimeout))
 }
 
 // OpenWithDialer is OpenRecovery with another way to connect to the other nodes, for tests.

@@ -11,12 +11,12 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/headers"
 )
@@ -47,7 +47,7 @@ type identity struct {
 // NewClient returns a client without credentials. The URLs have no slash at their ends, and nil roots are the system's.
 func NewClient(urls []string, roots *x509.CertPool) *Client {
 	c := &Client{urls: urls, transport: &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext,
+		Proxy: http.ProxyFromEnvironment, DialContext: dial.Within(connectTimeout),
 		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, TLSHandshakeTimeout: connectTimeout,
 		IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: idleConnections, DisableCompression: true,
 	}}

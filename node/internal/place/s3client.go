@@ -22,6 +22,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
@@ -143,12 +144,12 @@ func newTransport(caFile string) (*http.Transport, error) {
 		}
 		config.RootCAs.AppendCertsFromPEM([]byte(ca))
 	}
-	dialer := &net.Dialer{Timeout: connectTimeout}
+	connect := dial.Within(connectTimeout)
 	return &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, TLSHandshakeTimeout: connectTimeout,
 		MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute, DisableCompression: true,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := dialer.DialContext(ctx, network, address)
+			conn, err := connect(ctx, network, address)
 			if err != nil {
 				return nil, err
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore/cache"
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/consensus/linux"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
@@ -81,7 +82,7 @@ func open(cfg Config, requireSpace func(int) error) (s *Store, err error) {
 	s = &Store{
 		cfg: cfg, bypasses: make(chan struct{}, maxBypasses), children: make(chan struct{}, maxChildren), checking: make(chan struct{}, 1),
 		neighbours: &http.Transport{
-			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: connectTimeout,
+			DialContext: dial.Within(connectTimeout), TLSHandshakeTimeout: connectTimeout,
 			TLSClientConfig: cfg.Client.PeerTLS(), DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: maxMessageBytes,
 		},
 	}

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/client"
 	"github.com/atollregistry/atoll/node/identity"
@@ -106,7 +107,7 @@ func clientFor(server, ca, authorization string) client.Client {
 
 // send trusts the CAs in a file, or those of the system.
 func send(r *http.Request, ca string) (*http.Response, error) {
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dial.Within(0), ForceAttemptHTTP2: true}
 	if ca != "" {
 		content, err := identity.ReadPEM(ca)
 		if err != nil {
