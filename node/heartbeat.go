@@ -29,6 +29,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 	}
 	p.credentials.Describe(stats)
 	stats.StateFile = p.compactor.Report()
+	stats.Addresses = p.floating.Report()
 	stats.Apply = p.machine.ApplyReport()
 	stats.LogDiskFull = p.shortages.logSpace.IsFull()
 	stats.Problems = append(stats.Problems, p.shortages.problems()...)

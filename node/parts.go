@@ -22,6 +22,7 @@ import (
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/internal/floating"
 	"github.com/atollregistry/atoll/node/internal/halt"
 	"github.com/atollregistry/atoll/node/internal/health"
 	"github.com/atollregistry/atoll/node/internal/scrape"
@@ -67,6 +68,7 @@ type parts struct {
 	upgrades  *upgrade.Tracker
 	shortages shortages
 	backups   *backup.Schedule
+	floating  *floating.Service
 	compactor *statefile.Compactor
 	// followed are the files that can be replaced while the node runs, by setting.
 	followed map[string]operator.Follower
@@ -277,6 +279,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	p.peers = peers.New(p.self.Id, p.pool, p.members, p.component("peers"))
 	p.peers.OwnHeartbeat, p.peers.OwnRoom, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.room, p.lineage, p.hear
 	p.openHealth()
+	p.openAddresses()
 	hold, err := upgrade.OpenHold(p.folder.Path)
 	if err != nil {
 		return err

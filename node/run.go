@@ -35,7 +35,8 @@ func (p *parts) run(ctx context.Context, listenOperator listenFunc) error {
 	if err != nil {
 		return fmt.Errorf("open operator's socket: %w", err)
 	}
-	adminServer := &http.Server{Handler: debug.Handler(p.operations.Handler(), p.shown, p.metrics), ReadHeaderTimeout: headerTimeout, ConnContext: operatorContext}
+	admin := p.floating.Handler(debug.Handler(p.operations.Handler(), p.shown, p.metrics))
+	adminServer := &http.Server{Handler: admin, ReadHeaderTimeout: headerTimeout, ConnContext: operatorContext}
 
 	group.Go(func() error { return p.peerAuth.Run(work) })
 	group.Go(func() error { return p.cluster.Run(work) })
@@ -86,6 +87,7 @@ func (p *parts) serveClients(work context.Context, group *errgroup.Group) *conne
 	}
 	listener := p.clientListener()
 	clients := connection.NewFarewell(p.registry, listener)
+	group.Go(func() error { return p.floating.Run(work, clients) })
 	if p.certificates == nil {
 		group.Go(func() error { return serveUntilClosed(p.registry.Serve(listener)) })
 		return clients

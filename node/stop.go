@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/connection"
+	"github.com/atollregistry/atoll/node/internal/floating"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -46,8 +47,10 @@ func (p *parts) stop(work context.Context, cancel context.CancelFunc, clients *c
 	p.flushPulls(work)
 	p.handOver(ctx)
 	if clients != nil {
+		p.floating.HandOver(work, p.cfg.ShutdownTimeout/2)
 		p.awaitRedirected(work, since)
 		p.partFrom(ctx, work, clients, quiet, since.Add(p.cfg.ShutdownTimeout/acceptShare))
+		p.floating.HandOver(work, floating.MoveTimeout) // These are the addresses that long transfers have kept here.
 	}
 	cancel()
 	operations.Close()

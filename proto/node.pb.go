@@ -460,6 +460,7 @@ type HeartbeatResponse struct {
 	LogDiskFull bool `protobuf:"varint,136,opt,name=log_disk_full,json=logDiskFull,proto3" json:"log_disk_full,omitempty"`
 	// Missing from 0.3.0 and before.
 	StateFile     *StateFileReport `protobuf:"bytes,148,opt,name=state_file,json=stateFile,proto3" json:"state_file,omitempty"`
+	Addresses     *AddressReport   `protobuf:"bytes,300,opt,name=addresses,proto3" json:"addresses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -728,6 +729,13 @@ func (x *HeartbeatResponse) GetLogDiskFull() bool {
 func (x *HeartbeatResponse) GetStateFile() *StateFileReport {
 	if x != nil {
 		return x.StateFile
+	}
+	return nil
+}
+
+func (x *HeartbeatResponse) GetAddresses() *AddressReport {
+	if x != nil {
+		return x.Addresses
 	}
 	return nil
 }
@@ -2549,7 +2557,7 @@ var File_node_proto protoreflect.FileDescriptor
 const file_node_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"node.proto\x12\batoll.v1\x1a\n" +
+	"node.proto\x12\batoll.v1\x1a\raddress.proto\x1a\n" +
 	"halt.proto\x1a\rrecords.proto\x1a\x0fstatefile.proto\"'\n" +
 	"\x0fIdentifyRequest\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\x06R\x05nonce\"\x91\x02\n" +
@@ -2579,7 +2587,7 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\xb9\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xf1\n" +
 	"\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
@@ -2620,7 +2628,8 @@ const file_node_proto_rawDesc = "" +
 	"\x06backup\x18\x87\x01 \x01(\v2\x16.atoll.v1.BackupReportR\x06backup\x12#\n" +
 	"\rlog_disk_full\x18\x88\x01 \x01(\bR\vlogDiskFull\x129\n" +
 	"\n" +
-	"state_file\x18\x94\x01 \x01(\v2\x19.atoll.v1.StateFileReportR\tstateFile\"\xe1\x02\n" +
+	"state_file\x18\x94\x01 \x01(\v2\x19.atoll.v1.StateFileReportR\tstateFile\x126\n" +
+	"\taddresses\x18\xac\x02 \x01(\v2\x17.atoll.v1.AddressReportR\taddresses\"\xe1\x02\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +
@@ -2844,6 +2853,7 @@ var file_node_proto_goTypes = []any{
 	(*ApplyReport)(nil),            // 41: atoll.v1.ApplyReport
 	(*Node)(nil),                   // 42: atoll.v1.Node
 	(*StateFileReport)(nil),        // 43: atoll.v1.StateFileReport
+	(*AddressReport)(nil),          // 44: atoll.v1.AddressReport
 }
 var file_node_proto_depIdxs = []int32{
 	40, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
@@ -2858,43 +2868,44 @@ var file_node_proto_depIdxs = []int32{
 	41, // 9: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
 	14, // 10: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
 	43, // 11: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
-	36, // 12: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
-	37, // 13: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
-	0,  // 14: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
-	19, // 15: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	19, // 16: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	38, // 17: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
-	39, // 18: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
-	32, // 19: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
-	33, // 20: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
-	8,  // 21: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
-	1,  // 22: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
-	3,  // 23: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
-	5,  // 24: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
-	17, // 25: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
-	24, // 26: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
-	26, // 27: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
-	28, // 28: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
-	30, // 29: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
-	9,  // 30: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
-	10, // 31: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
-	12, // 32: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
-	2,  // 33: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
-	4,  // 34: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
-	6,  // 35: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
-	18, // 36: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
-	25, // 37: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
-	27, // 38: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
-	29, // 39: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
-	31, // 40: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
-	9,  // 41: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
-	11, // 42: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
-	13, // 43: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
-	33, // [33:44] is the sub-list for method output_type
-	22, // [22:33] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	44, // 12: atoll.v1.HeartbeatResponse.addresses:type_name -> atoll.v1.AddressReport
+	36, // 13: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
+	37, // 14: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
+	0,  // 15: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
+	19, // 16: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	19, // 17: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	38, // 18: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
+	39, // 19: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
+	32, // 20: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
+	33, // 21: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
+	8,  // 22: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
+	1,  // 23: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
+	3,  // 24: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
+	5,  // 25: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
+	17, // 26: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
+	24, // 27: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
+	26, // 28: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
+	28, // 29: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
+	30, // 30: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
+	9,  // 31: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
+	10, // 32: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
+	12, // 33: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
+	2,  // 34: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
+	4,  // 35: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
+	6,  // 36: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
+	18, // 37: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
+	25, // 38: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
+	27, // 39: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
+	29, // 40: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
+	31, // 41: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
+	9,  // 42: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
+	11, // 43: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
+	13, // 44: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
+	34, // [34:45] is the sub-list for method output_type
+	23, // [23:34] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -2902,6 +2913,7 @@ func file_node_proto_init() {
 	if File_node_proto != nil {
 		return
 	}
+	file_address_proto_init()
 	file_halt_proto_init()
 	file_records_proto_init()
 	file_statefile_proto_init()

@@ -22,6 +22,8 @@ contents:
   - {src: deploy/atoll-edge.service, dst: /lib/systemd/system/atoll-edge.service, packager: deb}
   - {src: deploy/atoll-edge.service, dst: /usr/lib/systemd/system/atoll-edge.service, packager: rpm}
   - {src: deploy/package/edge-settings, dst: /etc/default/atoll-edge, type: config|noreplace}
+  - {src: deploy/atoll-address.service, dst: /lib/systemd/system/atoll-address.service, packager: deb}
+  - {src: deploy/atoll-address.service, dst: /usr/lib/systemd/system/atoll-address.service, packager: rpm}
   - {src: atoll.yaml, dst: /etc/atoll.yaml, type: config|noreplace, file_info: {group: atoll, mode: 0640}}
   - {dst: /etc/atoll, type: dir}
   - {src: deploy/package/logrotate, dst: /etc/logrotate.d/atoll, type: config|noreplace}

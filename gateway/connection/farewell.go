@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,21 +26,25 @@ const (
 type Farewell struct {
 	listener net.Listener
 	begun    atomic.Bool
+	// vacating is the size of leaving, so that requests need no lock while it is empty.
+	vacating atomic.Int32
 
 	mu sync.Mutex // guards the fields below
 	// conns are the open connections, with the start of the current request; zero if idle.
 	conns map[net.Conn]time.Time
 	// moved is when a connection was last opened or closed, or a request began or ended; zero for never.
 	moved time.Time
+	// leaving has the local addresses that are being vacated.
+	leaving map[netip.Addr]*departure
 }
 
 // NewFarewell prepares the shutdown of a server that is not serving yet. The listener is the one it will serve, without
 // TLS.
 func NewFarewell(server *http.Server, listener net.Listener) *Farewell {
-	f := &Farewell{listener: listener, conns: make(map[net.Conn]time.Time)}
+	f := &Farewell{listener: listener, conns: make(map[net.Conn]time.Time), leaving: make(map[netip.Addr]*departure)}
 	next := server.Handler
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if f.begun.Load() {
+		if f.begun.Load() || f.isLeaving(r) {
 			w.Header().Set("Connection", "close") // net/http turns this into a GOAWAY for HTTP/2
 		}
 		next.ServeHTTP(w, r)
@@ -53,6 +58,9 @@ func (f *Farewell) note(conn net.Conn, state http.ConnState) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.moved = time.Now()
+	if len(f.leaving) > 0 {
+		f.noteLeaving(conn)
+	}
 	switch state {
 	case http.StateActive:
 		f.conns[conn] = f.moved

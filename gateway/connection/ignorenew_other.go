@@ -2,7 +2,13 @@
 
 package connection
 
-import "errors"
+import (
+	"errors"
+	"net/netip"
+)
 
-// ignoreNew is for Linux only.
 func (l *boundListener) ignoreNew() error { return errors.ErrUnsupported }
+
+func (l *boundListener) ignoreNewTo([]netip.Addr) error { return errors.ErrUnsupported }
+
+func isSending(netip.Addr) bool { return false }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/web/wording"
 )
 
@@ -114,6 +115,8 @@ type status struct {
 	} `json:"backups"`
 	Problems []string `json:"problems"`
 	Notes    []string `json:"notes"`
+
+	Addresses []addresses.FloatingAddress `json:"addresses"`
 }
 
 // headings begin the sentences of the conditions whose word would not do.

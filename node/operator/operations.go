@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/proxies"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
@@ -75,6 +76,8 @@ type Operations struct {
 	MeasureLink func(ctx context.Context, id string) *atoll.MeasureLinkResponse
 	// Counted are the last counts of what takes long to count; nil to count whenever somebody asks.
 	Counted *Counts
+	// Addresses describes the floating addresses; nil for none.
+	Addresses func() ([]addresses.FloatingAddress, error)
 }
 
 // Status gathers what this node knows. It needs no quorum: operators need it most when
@@ -133,6 +136,11 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 		status.worsen(HealthDegraded, "%s", problem)
 	}
 	status.Backups, _ = backupsOf(status.Nodes, o.heartbeats())
+	if o.Addresses != nil {
+		if status.Addresses, err = o.Addresses(); err != nil {
+			return nil, err
+		}
+	}
 	status.judgeConfig(o.ConfigFault)
 	status.judgeOwn(o.Warnings(), o.Followed, o.Certificates, record)
 	status.judgeLogins(o.Logins)

@@ -2,6 +2,8 @@ package operator
 
 import (
 	"time"
+
+	"github.com/atollregistry/atoll/gateway/api/addresses"
 )
 
 // Health is the cluster's state in one word.
@@ -70,6 +72,8 @@ type Status struct {
 	clockFaults []string
 	// Notes are worth knowing, but don't affect the health.
 	Notes []string `json:"notes,omitempty"`
+	// Addresses are the floating addresses.
+	Addresses []addresses.FloatingAddress `json:"addresses,omitempty"`
 }
 
 // Works says what works at the node that answered. Pulls by digest always do, except for the blobs that can't be read.

@@ -154,6 +154,9 @@ func printStatus(w io.Writer, s *node.Status) error {
 	for _, b := range s.Backups {
 		line("backup", backupLine(b))
 	}
+	for _, a := range s.Addresses {
+		line("address", a.Address+" on "+cmp.Or(strings.Join(a.Holders, " and "), "no node that answers"))
+	}
 	line("cluster", fmt.Sprintf("%s, as %s sees it", s.Cluster, s.Node))
 	for _, problem := range s.Problems {
 		line("problem", problem)

@@ -1,0 +1,54 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/node/internal/floating"
+	"github.com/atollregistry/atoll/node/internal/scrape"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// openAddresses comes before the first heartbeat.
+func (p *parts) openAddresses() {
+	p.floating = &floating.Service{
+		Store: p.store, Peers: p.peers, Log: p.component("addresses"),
+		Unready: p.unreadyForAddresses, Confirmed: p.ready.isCurrent, Closing: p.ready.closing.Load,
+	}
+}
+
+// unreadyForAddresses returns why this node should take no floating address. A full node keeps them, since a move would break its transfers.
+func (p *parts) unreadyForAddresses() error {
+	if err := p.ready.forPulls(); err != nil {
+		return err
+	}
+	if listens, ok := p.listeners.registry.Addr().(*net.TCPAddr); !ok || !listens.IP.IsUnspecified() {
+		return errors.New("registry.listen names one address, and must name only a port")
+	}
+	if err := p.ready.forWrites(); err != nil {
+		return err
+	}
+	return p.ready.impaired()
+}
+
+// isCurrent reports whether the node has had a quorum so lately that the leader can't have given it up as silent.
+func (r *readiness) isCurrent() bool {
+	last := r.lastRead.Load()
+	return last != nil && time.Since(*last) < 2*readinessInterval
+}
+
+func addressCapability(c *core, service *floating.Service) capability {
+	return capability{
+		routes:   func(a *api.API) { service.Register(api.Group{API: a, Trail: &c.trail}) },
+		rpc:      func(server *grpc.Server) { atoll.RegisterAddressesServer(server, service) },
+		metrics:  []prometheus.Collector{scrape.Func(service.Export)},
+		problems: service.Problems,
+		lead:     []func(context.Context){service.Lead},
+	}
+}

@@ -1,0 +1,105 @@
+package floating
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/connection"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// MoveTimeout bounds the wait for the leader to move an address that has no connections.
+const MoveTimeout = 5 * time.Second
+
+// Lead assigns the addresses until ctx ends. It writes only changes.
+func (s *Service) Lead(ctx context.Context) {
+	var unfitSince map[[2]string]time.Time
+	for now := range loop.Ticks(ctx, interval) {
+		current, err := s.Store.LocalFloatingAddresses()
+		if err != nil || len(current.Addresses) == 0 { // A damaged state ends the node.
+			continue
+		}
+		nodes := s.members()
+		lost := map[string]bool{}
+		stillUnfit := map[[2]string]time.Time{}
+		for _, record := range current.Addresses {
+			if nodes.byID(record.NodeId).mayKeep(record.Address) {
+				continue
+			}
+			key := [2]string{record.Address, record.NodeId}
+			since, known := unfitSince[key]
+			if !known {
+				since = now
+			}
+			stillUnfit[key] = since
+			lost[record.Address] = now.Sub(since) >= grace
+		}
+		unfitSince = stillUnfit
+		if next := assign(current, nodes, lost); !pb.Equal(current, next) {
+			s.save(ctx, current, next, nodes)
+		}
+	}
+}
+
+func (s *Service) save(ctx context.Context, current, next *proto.FloatingAddresses, nodes members) {
+	if err := s.Store.PutFloatingAddresses(ctx, next); err != nil {
+		s.Log.Info().Err(err).Msg("could not assign the floating addresses; the leader tries again")
+		return
+	}
+	for i, record := range next.Addresses {
+		if before := current.Addresses[i].NodeId; before != record.NodeId {
+			s.Log.Info().Str("address", record.Address).Str("from", nodes.byID(before).name).Str("to", nodes.byID(record.NodeId).name).
+				Msg("floating address assigned")
+		}
+	}
+}
+
+// Run vacates the addresses that are to leave this node, until ctx ends.
+func (s *Service) Run(ctx context.Context, clients *connection.Farewell) error {
+	loop.ForEach(ctx, s.reported.Next, s.leaving, func(ctx context.Context, address netip.Addr) {
+		resume := clients.Vacate(ctx, address)
+		defer resume()
+		if ctx.Err() == nil {
+			s.setVacated(address.String(), true)
+			<-ctx.Done()
+			s.setVacated(address.String(), false)
+		}
+	})
+	return nil
+}
+
+func (s *Service) setVacated(address string, vacated bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.vacated = slices.DeleteFunc(s.vacated, func(other string) bool { return other == address })
+	if vacated {
+		s.vacated = append(s.vacated, address)
+	}
+}
+
+// leaving returns the addresses that this machine holds and should give to another. Without a quorum, none can move.
+func (s *Service) leaving() map[string]netip.Addr {
+	self := member{id: s.Peers.Self(), report: s.Report()}
+	current, err := s.Store.LocalFloatingAddresses()
+	if err != nil || self.report == nil || !s.Confirmed() {
+		return nil
+	}
+	leaving := map[string]netip.Addr{}
+	for _, record := range current.Addresses {
+		goes := record.Leaving || record.NodeId != self.id || s.Closing()
+		if goes && self.holds(record.Address) && len(s.members().eligible(record.Address, self.id)) > 0 {
+			leaving[record.Address] = netip.MustParseAddr(record.Address) // Apply has checked it.
+		}
+	}
+	return leaving
+}
+
+// HandOver waits until a node that stops holds no address that another could take.
+func (s *Service) HandOver(ctx context.Context, timeout time.Duration) {
+	await(ctx, timeout, func() bool { return len(s.leaving()) == 0 })
+}
