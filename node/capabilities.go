@@ -22,6 +22,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 	inventory, inventoryCapability := openInventory(c, p.layerReader)
 	finder, advisoryCapability := openAdvisories(c, inventory, verifier, p.operations)
 	gatekeeper, gateCapability := openGates(c, upstreams, verifier, finder)
+	p.operations.Addresses = p.floating.Local
 	p.operations.Space = space
 	p.operations.Previewer = gatekeeper
 
@@ -32,6 +33,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		operatorCapability(p.operations),
 		contentCapability(c, upstreams, verifier, inventory, gatekeeper, finder),
 		networkCapability(p.health),
+		addressCapability(c, p.floating),
 		shortageCapability(p.shortages),
 		stateFileCapability(c, p.compactor),
 		backupCapability(p.backups, p.operations),

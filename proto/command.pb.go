@@ -523,6 +523,7 @@ type Command struct {
 	//	*Command_PutProject
 	//	*Command_DeleteProject
 	//	*Command_RecordAccountUse
+	//	*Command_PutFloatingAddresses
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1344,6 +1345,15 @@ func (x *Command) GetRecordAccountUse() *RecordAccountUse {
 	return nil
 }
 
+func (x *Command) GetPutFloatingAddresses() *PutFloatingAddresses {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutFloatingAddresses); ok {
+			return x.PutFloatingAddresses
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1660,6 +1670,10 @@ type Command_RecordAccountUse struct {
 	RecordAccountUse *RecordAccountUse `protobuf:"bytes,135,opt,name=record_account_use,json=recordAccountUse,proto3,oneof"`
 }
 
+type Command_PutFloatingAddresses struct {
+	PutFloatingAddresses *PutFloatingAddresses `protobuf:"bytes,300,opt,name=put_floating_addresses,json=putFloatingAddresses,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_PutNode) isCommand_Body() {}
@@ -1815,6 +1829,8 @@ func (*Command_PutProject) isCommand_Body() {}
 func (*Command_DeleteProject) isCommand_Body() {}
 
 func (*Command_RecordAccountUse) isCommand_Body() {}
+
+func (*Command_PutFloatingAddresses) isCommand_Body() {}
 
 // InitCluster gives the cluster its id. It is refused if the cluster has another one.
 type InitCluster struct {
@@ -6285,10 +6301,10 @@ var File_command_proto protoreflect.FileDescriptor
 
 const file_command_proto_rawDesc = "" +
 	"\n" +
-	"\rcommand.proto\x12\batoll.v1\x1a\x0eadvisory.proto\x1a\vclock.proto\x1a\n" +
+	"\rcommand.proto\x12\batoll.v1\x1a\raddress.proto\x1a\x0eadvisory.proto\x1a\vclock.proto\x1a\n" +
 	"edge.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
-	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xae)\n" +
+	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x87*\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -6405,7 +6421,8 @@ const file_command_proto_rawDesc = "" +
 	"\vput_project\x18\x82\x01 \x01(\v2\x14.atoll.v1.PutProjectH\x00R\n" +
 	"putProject\x12A\n" +
 	"\x0edelete_project\x18\x83\x01 \x01(\v2\x17.atoll.v1.DeleteProjectH\x00R\rdeleteProject\x12K\n" +
-	"\x12record_account_use\x18\x87\x01 \x01(\v2\x1a.atoll.v1.RecordAccountUseH\x00R\x10recordAccountUseB\x06\n" +
+	"\x12record_account_use\x18\x87\x01 \x01(\v2\x1a.atoll.v1.RecordAccountUseH\x00R\x10recordAccountUse\x12W\n" +
+	"\x16put_floating_addresses\x18\xac\x02 \x01(\v2\x1e.atoll.v1.PutFloatingAddressesH\x00R\x14putFloatingAddressesB\x06\n" +
 	"\x04bodyJ\x04\b\x14\x10\x15\"a\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -6987,38 +7004,39 @@ var file_command_proto_goTypes = []any{
 	(*DeleteUpstream)(nil),         // 94: atoll.v1.DeleteUpstream
 	(*PutProject)(nil),             // 95: atoll.v1.PutProject
 	(*DeleteProject)(nil),          // 96: atoll.v1.DeleteProject
-	(*Recovery)(nil),               // 97: atoll.v1.Recovery
-	(*Node)(nil),                   // 98: atoll.v1.Node
-	(NodeState)(0),                 // 99: atoll.v1.NodeState
-	(*Extent)(nil),                 // 100: atoll.v1.Extent
-	(*HashState)(nil),              // 101: atoll.v1.HashState
-	(*Manifest)(nil),               // 102: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 103: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 104: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 105: atoll.v1.Tag
-	(*Settings)(nil),               // 106: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 107: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 108: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 109: atoll.v1.Outage
-	(*Activity)(nil),               // 110: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 111: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 112: atoll.v1.Usage
-	(*SigningKey)(nil),             // 113: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 114: atoll.v1.ShardRef
-	(Liveness)(0),                  // 115: atoll.v1.Liveness
-	(*Account)(nil),                // 116: atoll.v1.Account
-	(*AccountUse)(nil),             // 117: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 118: atoll.v1.Policy
-	(*Session)(nil),                // 119: atoll.v1.Session
-	(*LoginRecord)(nil),            // 120: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 121: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 122: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 123: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 124: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 125: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 126: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 127: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 128: atoll.v1.WebhookAnswer
+	(*PutFloatingAddresses)(nil),   // 97: atoll.v1.PutFloatingAddresses
+	(*Recovery)(nil),               // 98: atoll.v1.Recovery
+	(*Node)(nil),                   // 99: atoll.v1.Node
+	(NodeState)(0),                 // 100: atoll.v1.NodeState
+	(*Extent)(nil),                 // 101: atoll.v1.Extent
+	(*HashState)(nil),              // 102: atoll.v1.HashState
+	(*Manifest)(nil),               // 103: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 104: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 105: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 106: atoll.v1.Tag
+	(*Settings)(nil),               // 107: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 108: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 109: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 110: atoll.v1.Outage
+	(*Activity)(nil),               // 111: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 112: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 113: atoll.v1.Usage
+	(*SigningKey)(nil),             // 114: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 115: atoll.v1.ShardRef
+	(Liveness)(0),                  // 116: atoll.v1.Liveness
+	(*Account)(nil),                // 117: atoll.v1.Account
+	(*AccountUse)(nil),             // 118: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 119: atoll.v1.Policy
+	(*Session)(nil),                // 120: atoll.v1.Session
+	(*LoginRecord)(nil),            // 121: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 122: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 123: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 124: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 125: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 126: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 127: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 128: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 129: atoll.v1.WebhookAnswer
 }
 var file_command_proto_depIdxs = []int32{
 	69,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -7100,78 +7118,79 @@ var file_command_proto_depIdxs = []int32{
 	95,  // 76: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
 	96,  // 77: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
 	51,  // 78: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	97,  // 79: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	98,  // 80: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	99,  // 81: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	100, // 82: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	101, // 83: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 84: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	100, // 85: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 86: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	102, // 87: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	100, // 88: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 89: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 90: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	103, // 91: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 92: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	104, // 93: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 94: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 95: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 96: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 97: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	105, // 98: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	105, // 99: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 100: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 101: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 102: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 103: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	66,  // 104: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 105: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	39,  // 106: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	106, // 107: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	107, // 108: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	108, // 109: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	109, // 110: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 111: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	110, // 112: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	111, // 113: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	112, // 114: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	113, // 115: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	42,  // 116: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	100, // 117: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	114, // 118: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	115, // 119: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	106, // 120: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	106, // 121: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	116, // 122: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	116, // 123: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	116, // 124: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	117, // 125: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	118, // 126: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	119, // 127: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	120, // 128: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	121, // 129: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	122, // 130: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	123, // 131: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	124, // 132: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	125, // 133: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	109, // 134: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 135: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	64,  // 136: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 137: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 138: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	105, // 139: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	126, // 140: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	69,  // 141: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	127, // 142: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	66,  // 143: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	128, // 144: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	67,  // 145: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	146, // [146:146] is the sub-list for method output_type
-	146, // [146:146] is the sub-list for method input_type
-	146, // [146:146] is the sub-list for extension type_name
-	146, // [146:146] is the sub-list for extension extendee
-	0,   // [0:146] is the sub-list for field type_name
+	97,  // 79: atoll.v1.Command.put_floating_addresses:type_name -> atoll.v1.PutFloatingAddresses
+	98,  // 80: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	99,  // 81: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	100, // 82: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	101, // 83: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	102, // 84: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 85: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	101, // 86: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 87: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	103, // 88: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	101, // 89: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 90: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 91: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	104, // 92: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 93: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	105, // 94: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 95: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 96: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 97: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 98: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	106, // 99: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	106, // 100: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 101: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 102: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 103: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 104: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	66,  // 105: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 106: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	39,  // 107: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	107, // 108: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	108, // 109: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	109, // 110: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	110, // 111: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 112: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	111, // 113: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	112, // 114: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	113, // 115: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	114, // 116: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	42,  // 117: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	101, // 118: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	115, // 119: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	116, // 120: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	107, // 121: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	107, // 122: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	117, // 123: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	117, // 124: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	117, // 125: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	118, // 126: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	119, // 127: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	120, // 128: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	121, // 129: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	122, // 130: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	123, // 131: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	124, // 132: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	125, // 133: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	126, // 134: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	110, // 135: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 136: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	64,  // 137: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 138: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 139: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	106, // 140: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	127, // 141: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	69,  // 142: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	128, // 143: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	66,  // 144: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	129, // 145: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	67,  // 146: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	147, // [147:147] is the sub-list for method output_type
+	147, // [147:147] is the sub-list for method input_type
+	147, // [147:147] is the sub-list for extension type_name
+	147, // [147:147] is the sub-list for extension extendee
+	0,   // [0:147] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7179,6 +7198,7 @@ func file_command_proto_init() {
 	if File_command_proto != nil {
 		return
 	}
+	file_address_proto_init()
 	file_advisory_proto_init()
 	file_clock_proto_init()
 	file_edge_proto_init()
@@ -7271,6 +7291,7 @@ func file_command_proto_init() {
 		(*Command_PutProject)(nil),
 		(*Command_DeleteProject)(nil),
 		(*Command_RecordAccountUse)(nil),
+		(*Command_PutFloatingAddresses)(nil),
 	}
 	file_command_proto_msgTypes[23].OneofWrappers = []any{}
 	file_command_proto_msgTypes[42].OneofWrappers = []any{}

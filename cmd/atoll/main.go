@@ -23,6 +23,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/contents"
 	"github.com/atollregistry/atoll/cmd/atoll/debug"
 	"github.com/atollregistry/atoll/cmd/atoll/events"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/addresses"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/advisories"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/apply"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/edges"
@@ -104,7 +105,7 @@ func newRootCommand() *cobra.Command {
 			cluster.NewStatusCommand(), cluster.NewUpgradeCommand(), cluster.NewBackupCommand(), cluster.NewRestoreCommand(), cluster.NewSettingsCommand(),
 			apply.NewDumpCommand(), apply.NewCommand(),
 			cluster.NewVerifyCommand(), cluster.NewScrubCommand(), cluster.NewCollectCommand(), cluster.NewTaskCommand(), debug.NewCommand(),
-			refuse.NewCommand(),
+			refuse.NewCommand(), addresses.NewCommand(),
 		}},
 		cli.Section{Title: "Add and remove nodes", Commands: []*cobra.Command{
 			cluster.NewTokenCommand(), cluster.NewDrainCommand(), cluster.NewRemoveCommand(), cluster.NewRepairCommand(), cluster.NewRebalanceCommand(),
