@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -41,6 +42,17 @@ func (p *parts) unreadyForAddresses() error {
 func (r *readiness) isCurrent() bool {
 	last := r.lastRead.Load()
 	return last != nil && time.Since(*last) < 2*readinessInterval
+}
+
+// floatingPorts returns where the cluster answers at its floating addresses, if all nodes have this one's ports.
+func (p *parts) floatingPorts() (hostPorts []string) {
+	current, _ := p.store.LocalFloatingAddresses() // A damaged state ends the node.
+	for _, record := range current.GetAddresses() {
+		for _, own := range p.guard.Own {
+			hostPorts = append(hostPorts, net.JoinHostPort(record.Address, strconv.Itoa(int(own.Port()))))
+		}
+	}
+	return hostPorts
 }
 
 func addressCapability(c *core, service *floating.Service) capability {

@@ -21,7 +21,7 @@ func (p *parts) newGuard(public *url.URL) *outbound.Guard {
 				}
 			}
 		}
-		return addresses
+		return append(addresses, p.floatingPorts()...)
 	}}
 	for _, listener := range []net.Listener{p.listeners.registry, p.listeners.cluster, p.listeners.operations} {
 		if listener != nil { // A witness has no registry port.

@@ -270,7 +270,9 @@ type AddressMachine struct {
 	// By address, why the helper has lately failed to take it.
 	Faults map[string]string `protobuf:"bytes,6,rep,name=faults,proto3" json:"faults,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The results of the probes that the node is waiting for, by their ids.
-	Probed        map[uint64]*AddressProbeResult `protobuf:"bytes,7,rep,name=probed,proto3" json:"probed,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Probed map[uint64]*AddressProbeResult `protobuf:"bytes,7,rep,name=probed,proto3" json:"probed,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The addresses whose new connections get no answer.
+	Paused        []string `protobuf:"bytes,8,rep,name=paused,proto3" json:"paused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -354,6 +356,13 @@ func (x *AddressMachine) GetProbed() map[uint64]*AddressProbeResult {
 	return nil
 }
 
+func (x *AddressMachine) GetPaused() []string {
+	if x != nil {
+		return x.Paused
+	}
+	return nil
+}
+
 // AddressOrders is the node's answer to the helper.
 type AddressOrders struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -361,7 +370,9 @@ type AddressOrders struct {
 	// False if the node has no quorum, so that hold may be out of date.
 	Confirmed bool `protobuf:"varint,2,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	// The addresses to look for on the network, by the id of the probe.
-	Probes        map[uint64]string `protobuf:"bytes,3,rep,name=probes,proto3" json:"probes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Probes map[uint64]string `protobuf:"bytes,3,rep,name=probes,proto3" json:"probes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The addresses of hold whose new connections are to get no answer.
+	Pause         []string `protobuf:"bytes,4,rep,name=pause,proto3" json:"pause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -413,6 +424,13 @@ func (x *AddressOrders) GetConfirmed() bool {
 func (x *AddressOrders) GetProbes() map[uint64]string {
 	if x != nil {
 		return x.Probes
+	}
+	return nil
+}
+
+func (x *AddressOrders) GetPause() []string {
+	if x != nil {
+		return x.Pause
 	}
 	return nil
 }
@@ -532,7 +550,7 @@ const file_address_proto_rawDesc = "" +
 	"\amachine\x18\x01 \x01(\v2\x18.atoll.v1.AddressMachineR\amachine\x12\x18\n" +
 	"\aunready\x18\x02 \x01(\tR\aunready\x12\x18\n" +
 	"\asettled\x18\x03 \x01(\bR\asettled\x12\x18\n" +
-	"\avacated\x18\x04 \x03(\tR\avacated\"\xf3\x03\n" +
+	"\avacated\x18\x04 \x03(\tR\avacated\"\x8b\x04\n" +
 	"\x0eAddressMachine\x12\x18\n" +
 	"\aallowed\x18\x01 \x03(\tR\aallowed\x12\x18\n" +
 	"\asubnets\x18\x02 \x03(\tR\asubnets\x12\x10\n" +
@@ -540,7 +558,8 @@ const file_address_proto_rawDesc = "" +
 	"\x04held\x18\x04 \x03(\tR\x04held\x12<\n" +
 	"\x06rivals\x18\x05 \x03(\v2$.atoll.v1.AddressMachine.RivalsEntryR\x06rivals\x12<\n" +
 	"\x06faults\x18\x06 \x03(\v2$.atoll.v1.AddressMachine.FaultsEntryR\x06faults\x12<\n" +
-	"\x06probed\x18\a \x03(\v2$.atoll.v1.AddressMachine.ProbedEntryR\x06probed\x1a9\n" +
+	"\x06probed\x18\a \x03(\v2$.atoll.v1.AddressMachine.ProbedEntryR\x06probed\x12\x16\n" +
+	"\x06paused\x18\b \x03(\tR\x06paused\x1a9\n" +
 	"\vRivalsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
@@ -549,11 +568,12 @@ const file_address_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aW\n" +
 	"\vProbedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x122\n" +
-	"\x05value\x18\x02 \x01(\v2\x1c.atoll.v1.AddressProbeResultR\x05value:\x028\x01\"\xb9\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.atoll.v1.AddressProbeResultR\x05value:\x028\x01\"\xcf\x01\n" +
 	"\rAddressOrders\x12\x12\n" +
 	"\x04hold\x18\x01 \x03(\tR\x04hold\x12\x1c\n" +
 	"\tconfirmed\x18\x02 \x01(\bR\tconfirmed\x12;\n" +
-	"\x06probes\x18\x03 \x03(\v2#.atoll.v1.AddressOrders.ProbesEntryR\x06probes\x1a9\n" +
+	"\x06probes\x18\x03 \x03(\v2#.atoll.v1.AddressOrders.ProbesEntryR\x06probes\x12\x14\n" +
+	"\x05pause\x18\x04 \x03(\tR\x05pause\x1a9\n" +
 	"\vProbesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"(\n" +

@@ -416,6 +416,24 @@ groups:
           description: Their logs say why. Their hosts pull from the cluster meanwhile.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/edge-hosts.md#alerts
 
+      - alert: AtollAddressUnheld
+        expr: max by (namespace, job, address) (atoll_address_holders) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Floating address {{ $labels.address }} has no holder.
+          description: "'atoll address list' says why no node takes it."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/addresses.md#failures
+
+      - alert: AtollAddressContested
+        expr: max by (namespace, job, address) (atoll_address_holders) > 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Floating address {{ $labels.address }} has several holders.
+          description: "'atoll address list' names them. Take it off the machine that is not a node."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/addresses.md#failures
+
       - alert: AtollQuotaNearlyUsed
         expr: max by (namespace, job) (atoll_quota_warnings and on (namespace, job, instance) atoll_ready == 1) > 0
         for: 30m

@@ -543,6 +543,30 @@ tests:
         eval_time: 25m
         exp_samples: [{labels: 'ALERTS{alertname="AtollEdgeRequestsFailing",alertstate="firing",severity="warning",job="atoll-edges"}', value: 1}]
 
+  - name: AtollAddressUnheld
+    interval: 1m
+    input_series:
+      - {series: 'atoll_address_holders{job="atoll",instance="n1",address="10.0.0.11"}', values: 1x9 0x2}
+      - {series: 'atoll_address_holders{job="atoll",instance="cut-off",address="10.0.0.11"}', values: 0x12}
+    alert_rule_test:
+      - {alertname: AtollAddressUnheld, eval_time: 10m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollAddressUnheld"}
+        eval_time: 11m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollAddressUnheld",alertstate="firing",severity="critical",job="atoll",address="10.0.0.11"}', value: 1}]
+
+  - name: AtollAddressContested
+    interval: 1m
+    input_series:
+      - {series: 'atoll_address_holders{job="atoll",instance="n1",address="10.0.0.11"}', values: 1x9 2x2}
+      - {series: 'atoll_address_holders{job="atoll",instance="cut-off",address="10.0.0.11"}', values: 0x12}
+    alert_rule_test:
+      - {alertname: AtollAddressContested, eval_time: 10m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollAddressContested"}
+        eval_time: 11m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollAddressContested",alertstate="firing",severity="warning",job="atoll",address="10.0.0.11"}', value: 1}]
+
   - name: AtollQuotaNearlyUsed
     interval: 1m
     input_series:

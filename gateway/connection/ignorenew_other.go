@@ -2,13 +2,7 @@
 
 package connection
 
-import (
-	"errors"
-	"net/netip"
-)
+import "errors"
 
+// ignoreNew is for Linux only.
 func (l *boundListener) ignoreNew() error { return errors.ErrUnsupported }
-
-func (l *boundListener) ignoreNewTo([]netip.Addr) error { return errors.ErrUnsupported }
-
-func isSending(netip.Addr) bool { return false }

@@ -2,6 +2,7 @@ package connection
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
 	"net/netip"
@@ -12,11 +13,13 @@ import (
 
 const (
 	// vacateQuiet is how long the connections to an address must be silent before they are closed.
-	vacateQuiet = time.Second
+	vacateQuiet = 3 * time.Second
 	// longRequest is the age from which a request is not expected to end soon.
 	longRequest = 3 * time.Second
 	// maxPause bounds how long new connections wait while the server goes on. Clients still retry after it.
 	maxPause = 10 * time.Second
+	// pauseRest is the time between two such pauses.
+	pauseRest = 30 * time.Second
 	// vacatePatience is how long requests can keep an address at a server that goes on. Some never end.
 	vacatePatience = 5 * time.Minute
 )
@@ -29,19 +32,25 @@ type departure struct {
 	paused bool
 }
 
-// Vacate ends the connections to one local address, so that it can move to another machine. New ones get no answer, so their clients
-// retry until they reach that machine. It returns when none is left or ctx ends. The caller must then call resume, after the move.
-func (f *Farewell) Vacate(ctx context.Context, address netip.Addr) (resume func()) {
+// Vacate ends the connections to one local address, so that it can move to another machine. It returns when none is left or ctx ends.
+// holdBack sets whether new ones go unanswered, so that their clients retry until they reach that machine, and reports its success.
+// The caller must undo that after the move.
+func (f *Farewell) Vacate(ctx context.Context, address netip.Addr, holdBack func(bool) bool) {
 	f.vacating.Add(1)
+	defer f.vacating.Add(-1)
+	defer f.setDeparture(address, nil)
 	patient, done := context.WithTimeout(ctx, vacatePatience)
 	defer done()
-	for vacant := false; !vacant && patient.Err() == nil; {
+	for earliest := time.Now(); ; earliest = time.Now().Add(pauseRest) {
 		f.setDeparture(address, &departure{})
 		f.await(patient, func() bool {
 			_, running, _ := f.activityAt(address)
-			return running < longRequest || f.begun.Load()
+			return f.begun.Load() || running < longRequest && !time.Now().Before(earliest)
 		})
-		vacant = f.pause(ctx, address)
+		if holdBack(true) && f.drain(ctx, address) || patient.Err() != nil {
+			break
+		}
+		holdBack(false)
 	}
 	if ctx.Err() == nil {
 		conns, _, _ := f.activityAt(address)
@@ -49,18 +58,16 @@ func (f *Farewell) Vacate(ctx context.Context, address netip.Addr) (resume func(
 			conn.Close()
 		}
 	}
-	return func() {
-		f.setDeparture(address, nil)
-		f.vacating.Add(-1)
-	}
 }
 
-// pause holds new connections back, and reports whether the others have fallen silent. A server that stops waits as long as it takes.
-func (f *Farewell) pause(ctx context.Context, address netip.Addr) bool {
+// drain reports whether the connections have fallen silent within maxPause. A server that stops waits as long as it takes.
+func (f *Farewell) drain(ctx context.Context, address netip.Addr) bool {
 	began := time.Now()
 	f.setDeparture(address, &departure{moved: began, paused: true})
 	for loop.Sleep(ctx, handshakeTime) == nil {
-		if _, _, silent := f.activityAt(address); silent >= vacateQuiet && !isSending(address) {
+		sending := isSending(address, f.listener.Addr().(*net.TCPAddr).Port)
+		conns, _, silent := f.activityAt(address)
+		if (len(conns) == 0 && silent >= handshakeTime || silent >= vacateQuiet) && !sending {
 			return true
 		}
 		if time.Since(began) > maxPause && !f.begun.Load() {
@@ -70,22 +77,13 @@ func (f *Farewell) pause(ctx context.Context, address netip.Addr) bool {
 	return false
 }
 
-// setDeparture changes the state of an address, and the listener's filter with it. With nil the address is served as usual.
+// setDeparture changes the state of an address. With nil the address is served as usual.
 func (f *Farewell) setDeparture(address netip.Addr, next *departure) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.leaving[address] = next
 	if next == nil {
 		delete(f.leaving, address)
-	}
-	var paused []netip.Addr
-	for other, state := range f.leaving {
-		if state.paused {
-			paused = append(paused, other)
-		}
-	}
-	if l, ok := f.listener.(*boundListener); ok {
-		_ = l.ignoreNewTo(paused) // Without a filter, the address moves when its clients happen to be silent.
 	}
 }
 
@@ -95,7 +93,7 @@ func (f *Farewell) activityAt(address netip.Addr) (conns []net.Conn, running, si
 	defer f.mu.Unlock()
 	silent = time.Since(f.leaving[address].moved)
 	for conn, began := range f.conns {
-		if ipOf(conn.LocalAddr()) != address {
+		if localIP(conn) != address {
 			continue
 		}
 		conns = append(conns, conn)
@@ -108,7 +106,7 @@ func (f *Farewell) activityAt(address netip.Addr) (conns []net.Conn, running, si
 
 // noteLeaving records that something has happened on a connection. The caller holds the lock.
 func (f *Farewell) noteLeaving(conn net.Conn) {
-	if state := f.leaving[ipOf(conn.LocalAddr())]; state != nil {
+	if state := f.leaving[localIP(conn)]; state != nil {
 		state.moved = f.moved
 	}
 }
@@ -123,6 +121,17 @@ func (f *Farewell) isLeaving(r *http.Request) bool {
 	defer f.mu.Unlock()
 	state := f.leaving[ipOf(local)]
 	return state != nil && state.paused
+}
+
+// localIP returns the socket's own address, whatever a PROXY header says.
+func localIP(conn net.Conn) netip.Addr {
+	if secured, ok := conn.(*tls.Conn); ok {
+		conn = secured.NetConn()
+	}
+	if bound, ok := conn.(*boundConn); ok {
+		conn = bound.TCPConn
+	}
+	return ipOf(conn.LocalAddr())
 }
 
 func ipOf(address net.Addr) netip.Addr {

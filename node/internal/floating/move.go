@@ -62,23 +62,31 @@ func (s *Service) save(ctx context.Context, current, next *proto.FloatingAddress
 // Run vacates the addresses that are to leave this node, until ctx ends.
 func (s *Service) Run(ctx context.Context, clients *connection.Farewell) error {
 	loop.ForEach(ctx, s.reported.Next, s.leaving, func(ctx context.Context, address netip.Addr) {
-		resume := clients.Vacate(ctx, address)
-		defer resume()
-		if ctx.Err() == nil {
-			s.setVacated(address.String(), true)
-			<-ctx.Done()
-			s.setVacated(address.String(), false)
-		}
+		text := address.String()
+		clients.Vacate(ctx, address, func(paused bool) bool { return s.pause(ctx, text, paused) })
+		s.mark(&s.vacated, text, ctx.Err() == nil)
+		<-ctx.Done()
+		s.mark(&s.vacated, text, false)
+		s.mark(&s.paused, text, false)
 	})
 	return nil
 }
 
-func (s *Service) setVacated(address string, vacated bool) {
+// pause has the helper begin or cease to hold new connections back, and reports whether it has done so.
+func (s *Service) pause(ctx context.Context, address string, paused bool) bool {
+	s.mark(&s.paused, address, paused)
+	done := func() bool { return slices.Contains(s.Report().GetMachine().GetPaused(), address) == paused }
+	await(ctx, silentAfter, done)
+	return done()
+}
+
+// mark puts an address on one of the service's lists, or takes it off.
+func (s *Service) mark(list *[]string, address string, listed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.vacated = slices.DeleteFunc(s.vacated, func(other string) bool { return other == address })
-	if vacated {
-		s.vacated = append(s.vacated, address)
+	*list = slices.DeleteFunc(*list, func(other string) bool { return other == address })
+	if listed {
+		*list = append(*list, address)
 	}
 }
 

@@ -52,8 +52,9 @@ type Service struct {
 	machine    *proto.AddressMachine
 	heard      time.Time
 	readySince time.Time
-	vacated    []string
-	probes     map[uint64]string
+	// paused are the addresses whose new connections the helper is to hold back.
+	paused, vacated []string
+	probes          map[uint64]string
 }
 
 // Report describes this node for its heartbeat; nil if it has no helper.
@@ -133,6 +134,7 @@ func (s *Service) exchange(body io.Reader) ([]byte, error) {
 	}
 	s.machine, s.heard = machine, time.Now()
 	s.reported.Raise()
+	orders.Pause = s.paused
 	orders.Probes = maps.Clone(s.probes)
 	return pb.Marshal(orders)
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -41,6 +42,10 @@ type helper struct {
 	// probes are those that the node has asked for, by id.
 	probes  map[uint64]*probe
 	running sync.WaitGroup
+
+	// paused has the addresses in the helper's table of nftables, if pauseKnown is set.
+	paused                  []netip.Addr
+	pauseKnown, pauseFailed bool
 }
 
 type fault struct {
@@ -55,6 +60,7 @@ func Run(ctx context.Context, data string, allowed []netip.Prefix, log zerolog.L
 	}
 	h := &helper{data: data, allowed: allowed, log: log, claims: map[netip.Addr]*claim{}, faults: map[string]fault{}, probes: map[uint64]*probe{}}
 	defer h.running.Wait()
+	defer h.pause(nil)
 	first, failed := true, false
 	for range loop.Ticks(ctx, askInterval) {
 		err := h.round(ctx)
@@ -79,10 +85,16 @@ func (h *helper) round(ctx context.Context) error {
 		return err
 	}
 	wanted := map[netip.Addr]int{}
+	var paused []netip.Addr
 	for _, text := range orders.Hold {
-		if p, err := m.place(text); err == nil { // Otherwise the report has shown the node why not.
-			wanted[p.address] = p.link.Index
-			h.noteFault(p.address, h.keep(m, p, orders.Confirmed))
+		p, err := m.place(text)
+		if err != nil { // The report has shown the node why.
+			continue
+		}
+		wanted[p.address] = p.link.Index
+		h.noteFault(p.address, h.keep(m, p, orders.Confirmed))
+		if slices.Contains(orders.Pause, text) {
+			paused = append(paused, p.address)
 		}
 	}
 	for address, index := range m.held {
@@ -90,6 +102,7 @@ func (h *helper) round(ctx context.Context) error {
 			h.noteFault(address, h.release(address, index))
 		}
 	}
+	h.pause(paused) // This comes after the release, so that no connection begins in between.
 	maps.DeleteFunc(h.claims, func(address netip.Addr, _ *claim) bool { return wanted[address] == 0 })
 	maps.DeleteFunc(h.faults, func(_ string, f fault) bool { return time.Since(f.time) > faultMemory })
 	maps.DeleteFunc(h.probes, func(id uint64, _ *probe) bool { return orders.Probes[id] == "" })
@@ -174,6 +187,9 @@ func (h *helper) startProbe(m *machine, address string, questions int) *probe {
 
 func (h *helper) report(m *machine) *proto.AddressMachine {
 	report := m.describe()
+	for _, address := range h.paused {
+		report.Paused = append(report.Paused, address.String())
+	}
 	report.Rivals = map[string]string{}
 	for address, c := range h.claims {
 		if c.rival != "" {
