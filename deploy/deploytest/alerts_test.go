@@ -27,15 +27,20 @@ import (
 	"testing"
 	"time"
 
+	pb "google.golang.org/protobuf/proto"
+
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/edge"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -269,8 +274,11 @@ func TestAlertsOfANode(t *testing.T) {
 	}
 	p.expectAnswers("the mirror has run", []string{"atoll_mirror_tags_total == 2"})
 	p.expect("all is well, and clients make mistakes")
-	needsEdges := func(metric string) bool { return strings.HasPrefix(metric, "atoll_edge") } // TestAlertsOfEdges has those.
-	p.expectAnswers("all metrics of rules and dashboard exist", slices.DeleteFunc(metricName.FindAllString(read(t, rulesFile)+read(t, dashboardFile), -1), needsEdges))
+	// TestAlertsOfEdges and TestAlertsOfAddresses have those.
+	elsewhere := func(metric string) bool {
+		return strings.HasPrefix(metric, "atoll_edge") || metric == "atoll_address_holders"
+	}
+	p.expectAnswers("all metrics of rules and dashboard exist", slices.DeleteFunc(metricName.FindAllString(read(t, rulesFile)+read(t, dashboardFile), -1), elsewhere))
 	p.expectAnswers("all panels show something", dashboardQueries(t))
 
 	check(t, os.RemoveAll(filepath.Dir(sound.Audit.File)))
@@ -417,6 +425,33 @@ func TestAlertOfAHalt(t *testing.T) {
 		t.Fatal("the push was acknowledged")
 	}
 	p.expect("a push meets a bug", "AtollHalted", "AtollNoQuorum")
+}
+
+func TestAlertsOfAddresses(t *testing.T) {
+	runsNodes(t)
+	needPromtool(t)
+	const address = "192.0.2.11"
+	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity = capacity })
+	m, stores := c.Members[0], make(chan *metadata.Store, 1)
+	m.Stop()
+	m.Options = append(m.Options, node.WithSeams(node.Seams{Catalog: func(catalog blobstore.Catalog) blobstore.Catalog {
+		stores <- catalog.(*metadata.Store)
+		return catalog
+	}}))
+	m.Start()
+	m.WaitReady()
+	p, store := watch(t, c), <-stores
+	check(t, store.PutFloatingAddresses(t.Context(), &proto.FloatingAddresses{Addresses: []*proto.FloatingAddress{{Address: address}}}))
+	p.expect("no helper runs", "AtollAddressUnheld")
+
+	report, err := pb.Marshal(&proto.AddressMachine{Held: []string{address}, Rivals: map[string]string{address: "02:00:00:00:00:01"}})
+	check(t, err)
+	p.clients = func() {
+		orders, err := socket.Open(t.Context(), m.Config.Home(), http.MethodPost, addresses.HelperPath, bytes.NewReader(report))
+		check(t, err)
+		orders.Close()
+	}
+	p.expect("a helper reports a rival", "AtollAddressContested")
 }
 
 func TestAlertOfAnUnfinishedRestore(t *testing.T) {

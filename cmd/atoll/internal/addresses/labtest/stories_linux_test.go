@@ -80,12 +80,13 @@ func TestRefusalsAndNoQuorum(t *testing.T) {
 			}
 		}
 		l.sh("! $LAB_PROGRAM address list --data n1 | grep 10.0.0.50")
-		l.sh("$LAB_PROGRAM webhook add self http://10.0.0.12:5200/ --data n1 2>&1 | tee webhook.log | grep 'does not connect'")
+		l.sh("$LAB_PROGRAM upstream add self.test https://10.0.0.12 --data n1 2>&1 | tee upstream.log | grep 'does not connect'")
 		l.sh("ip -n n1 route get 10.1.0.1 | grep 'src 10.0.0.1 '; ip -n n1 route get fd00::12 | grep 'src fd00::1 '")
 
 		l.sh("ip -n router address add 10.0.0.12/32 dev switch")
 		l.until("$LAB_PROGRAM status --data n1 | grep 'held by n2 and 02:00:00:00:00:fe'")
 		l.until(`curl -s n1:5200/metrics | grep -F 'atoll_address_holders{address="10.0.0.12"} 2'`)
+		l.sh("curl -sS --cacert tls/ca.crt https://four1.test/ui/cluster | tee page.log | grep contested")
 		l.sh("ip -n router address del 10.0.0.12/32 dev switch")
 
 		digest := "sha256:" + l.sh("echo layer | tee layer | sha256sum | cut -c -64")
