@@ -35,7 +35,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/registrytest"
-	"github.com/atollregistry/atoll/metadata"
+	state "github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/edge"
 	"github.com/atollregistry/atoll/node/nodetest"
@@ -432,10 +432,10 @@ func TestAlertsOfAddresses(t *testing.T) {
 	needPromtool(t)
 	const address = "192.0.2.11"
 	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity = capacity })
-	m, stores := c.Members[0], make(chan *metadata.Store, 1)
+	m, stores := c.Members[0], make(chan *state.Store, 1)
 	m.Stop()
 	m.Options = append(m.Options, node.WithSeams(node.Seams{Catalog: func(catalog blobstore.Catalog) blobstore.Catalog {
-		stores <- catalog.(*metadata.Store)
+		stores <- catalog.(*state.Store)
 		return catalog
 	}}))
 	m.Start()

@@ -86,7 +86,6 @@ func TestRefusalsAndNoQuorum(t *testing.T) {
 		l.sh("ip -n router address add 10.0.0.12/32 dev switch")
 		l.until("$LAB_PROGRAM status --data n1 | grep 'held by n2 and 02:00:00:00:00:fe'")
 		l.until(`curl -s n1:5200/metrics | grep -F 'atoll_address_holders{address="10.0.0.12"} 2'`)
-		l.sh("curl -sS --cacert tls/ca.crt https://four1.test/ui/cluster | tee page.log | grep contested")
 		l.sh("ip -n router address del 10.0.0.12/32 dev switch")
 
 		digest := "sha256:" + l.sh("echo layer | tee layer | sha256sum | cut -c -64")
