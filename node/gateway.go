@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/proxies"
 	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/gateway/web"
+	"github.com/atollregistry/atoll/node/internal/registryca"
 	"github.com/atollregistry/atoll/node/upgrade"
 )
 
@@ -30,6 +31,8 @@ type registryPort struct {
 	clientAuthority *gateway.ClientAuthority
 	// acme is certificates if an ACME authority signs them; else nil.
 	acme *gateway.ACME
+	// issuer is certificates if the cluster signs them; else nil.
+	issuer *registryca.Issuer
 }
 
 // openGateway opens the capabilities, and the server for clients.
@@ -76,7 +79,7 @@ func (p *parts) openGateway(seam func(http.Handler) http.Handler) (err error) {
 	cfg := gateway.Config{
 		API: a, Pages: pages, Usage: p.store, Logger: logger, Metrics: p.metrics,
 		MaxConcurrentUploads: p.cfg.Limits.Uploads, MaxConcurrentPulls: p.cfg.Limits.Pulls, Places: &p.places,
-		Homes:   homes{p.self.Id, p.peers.Nodes, p.members, p.peers.ServesClients, p.blobs.AtHand, p.blobs.Keeps, p.peers.Conn},
+		Homes:   homes{p.self.Id, p.peers.Nodes, p.members, p.takesRedirects, p.blobs.AtHand, p.blobs.Keeps, p.peers.Conn},
 		Backlog: &p.backlog, Redirect: gateway.RedirectMode(p.cfg.Registry.Redirect),
 		RedirectMinBytes: p.cfg.Registry.RedirectMinBytes, RedirectTTL: p.cfg.Registry.RedirectTTL, PublicURL: public, TrustedProxies: p.proxies, ProxyNotes: &p.proxyNotes,
 		RequestsPerSecond: p.cfg.Limits.RequestsPerSecond, RequestBurst: p.cfg.Limits.RequestBurst, RequestsPerClient: p.cfg.Limits.RequestsPerClient,

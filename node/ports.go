@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -57,7 +58,7 @@ func (p *parts) registryAddress() (address string, guessed bool) {
 	if own, _, err := net.SplitHostPort(p.self.ClusterAddress); err == nil && listens.IP.IsUnspecified() {
 		host = own
 	}
-	if domains := p.cfg.Registry.TLS.ACME.Domains; len(domains) > 0 {
+	if domains := slices.Concat(p.cfg.Registry.TLS.ACME.Domains, p.cfg.Registry.TLS.Issue); len(domains) > 0 {
 		host = domains[0]
 	}
 	u := url.URL{Scheme: "https", Host: net.JoinHostPort(host, strconv.Itoa(listens.Port))}

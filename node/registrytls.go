@@ -7,6 +7,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/node/internal/registryca"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -16,12 +17,16 @@ func (p *parts) clientTLS(logger zerolog.Logger) (_ *tls.Config, err error) {
 		return nil, nil
 	}
 	settings := p.cfg.Registry.TLS
-	if len(settings.ACME.Domains) > 0 {
+	switch {
+	case len(settings.Issue) > 0:
+		p.issuer = &registryca.Issuer{Names: settings.Issue, URL: p.cfg.Registry.URL, Records: p.store, Members: p.members, Now: p.now, Log: logger}
+		p.certificates = p.issuer
+	case len(settings.ACME.Domains) > 0:
 		if p.acme, err = openACME(settings.ACME, p.store, logger); err != nil {
 			return nil, err
 		}
 		p.certificates = p.acme
-	} else {
+	default:
 		certificate, err := gateway.OpenCertificate(settings.Cert, settings.Key, logger)
 		if err != nil {
 			return nil, err

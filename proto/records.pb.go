@@ -4414,8 +4414,11 @@ type RegistryCertificate struct {
 	AttemptedUnixMs int64  `protobuf:"varint,7,opt,name=attempted_unix_ms,json=attemptedUnixMs,proto3" json:"attempted_unix_ms,omitempty"`
 	Failures        uint32 `protobuf:"varint,8,opt,name=failures,proto3" json:"failures,omitempty"`
 	Problem         string `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The CA with which nodes issue their own certificates for clients, X.509, and its key, PKCS #8. From level 4 on.
+	Ca            []byte `protobuf:"bytes,310,opt,name=ca,proto3" json:"ca,omitempty"`
+	CaKey         []byte `protobuf:"bytes,311,opt,name=ca_key,json=caKey,proto3" json:"ca_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegistryCertificate) Reset() {
@@ -4509,6 +4512,20 @@ func (x *RegistryCertificate) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *RegistryCertificate) GetCa() []byte {
+	if x != nil {
+		return x.Ca
+	}
+	return nil
+}
+
+func (x *RegistryCertificate) GetCaKey() []byte {
+	if x != nil {
+		return x.CaKey
+	}
+	return nil
 }
 
 // ACMEChallenge is a TLS-ALPN-01 challenge (RFC 8737), which any node can answer.
@@ -4954,7 +4971,7 @@ const file_records_proto_rawDesc = "" +
 	"\n" +
 	"key_sha256\x18\x03 \x01(\fR\tkeySha256\x12 \n" +
 	"\fused_unix_ms\x18\x04 \x01(\x03R\n" +
-	"usedUnixMs\"\xb3\x02\n" +
+	"usedUnixMs\"\xdc\x02\n" +
 	"\x13RegistryCertificate\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x1f\n" +
@@ -4967,7 +4984,9 @@ const file_records_proto_rawDesc = "" +
 	"challenges\x12*\n" +
 	"\x11attempted_unix_ms\x18\a \x01(\x03R\x0fattemptedUnixMs\x12\x1a\n" +
 	"\bfailures\x18\b \x01(\rR\bfailures\x12\x18\n" +
-	"\aproblem\x18\t \x01(\tR\aproblem\"=\n" +
+	"\aproblem\x18\t \x01(\tR\aproblem\x12\x0f\n" +
+	"\x02ca\x18\xb6\x02 \x01(\fR\x02ca\x12\x16\n" +
+	"\x06ca_key\x18\xb7\x02 \x01(\fR\x05caKey\"=\n" +
 	"\rACMEChallenge\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token*o\n" +

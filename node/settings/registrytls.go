@@ -3,6 +3,7 @@ package settings
 import (
 	"crypto/x509"
 	"fmt"
+	"net"
 	"net/netip"
 	"net/url"
 	"strings"
@@ -10,8 +11,8 @@ import (
 	"github.com/atollregistry/atoll/node/identity"
 )
 
-// RegistryTLSConfig is about the certificate that clients see: from files, or from an ACME
-// authority.
+// RegistryTLSConfig is about the certificate that clients see: from files, from an ACME
+// authority, or from the cluster itself.
 type RegistryTLSConfig struct {
 	// Cert is the file with the certificate and its chain, PEM. All files here may be replaced
 	// while the node runs: it checks them every 10 s.
@@ -21,6 +22,9 @@ type RegistryTLSConfig struct {
 	// ClientCA is the file with the authorities whose certificates clients can log in with;
 	// without it no client is asked for one.
 	ClientCA string `koanf:"client-ca"`
+	// Issue has the host names and addresses for which the cluster issues the certificate itself.
+	// The host of the node's URL is added.
+	Issue []string `koanf:"issue"`
 	// ACME gets the certificate from an authority.
 	ACME ACMEConfig `koanf:"acme"`
 }
@@ -46,14 +50,17 @@ const maxACMEDomains = 100
 func (c *RegistryConfig) validateTLS() (faults []error) {
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
 	files, asked := c.TLS.Cert != "" || c.TLS.Key != "", len(c.TLS.ACME.Domains) > 0
+	issued := len(c.TLS.Issue) > 0
 	switch {
-	case c.PlainHTTP && (files || asked):
+	case c.PlainHTTP && (files || asked || issued):
 		fault("registry.plain-http: a certificate is configured as well: remove either registry.plain-http or registry.tls")
 	case files && asked:
 		fault("registry.tls: both certificate files and ACME domains are set: remove either registry.tls.cert and registry.tls.key, or registry.tls.acme")
-	case !c.PlainHTTP && !files && !asked:
+	case issued && (files || asked):
+		fault("registry.tls.issue: another certificate is configured as well: remove either registry.tls.issue, or the files and ACME domains")
+	case !c.PlainHTTP && !files && !asked && !issued:
 		fault("registry.tls: no certificate given; without one anybody on the way can read and change what clients send: " +
-			"set registry.tls.cert and registry.tls.key, or registry.tls.acme.domains, " +
+			"set registry.tls.cert and registry.tls.key, or registry.tls.acme.domains, or registry.tls.issue, " +
 			"or registry.plain-http: true if a balancer terminates TLS or only this machine can reach the port")
 	}
 	if c.PlainHTTP && c.TLS.ClientCA != "" {
@@ -64,6 +71,11 @@ func (c *RegistryConfig) validateTLS() (faults []error) {
 	}
 	if c.TLS.Key != "" && c.TLS.Cert == "" {
 		fault("registry.tls.cert: no file given for the certificate of registry.tls.key")
+	}
+	for _, name := range c.TLS.Issue {
+		if net.ParseIP(name) == nil && !isDomain(name) && !identity.IsNodeName(name) {
+			fault("registry.tls.issue: %q is not an address or a host name like registry.example.net, in lower case, without port and wildcards", name)
+		}
 	}
 	return append(faults, c.TLS.ACME.validate()...)
 }

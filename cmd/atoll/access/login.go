@@ -51,7 +51,7 @@ you can open on any machine. Log in there, and paste the code that you get.`,
 			}
 			login, err := logIn(cmd, server, ca, user, passwordStdin)
 			if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
-				return fmt.Errorf("%w: give this CA's certificate with --ca", err)
+				return fmt.Errorf("%w: give this CA's certificate with --ca, or install it with 'atoll trust'", err)
 			}
 			if err != nil {
 				return err

@@ -23,7 +23,7 @@ func NewAuthorityCommand() *cobra.Command {
 	return cli.WithData(cli.NewGroup("ca", "Show or replace the cluster's certificate authority",
 		`Show or replace the certificate authority that signs the nodes' certificates, by which
 they trust each other.`,
-		newAuthorityStatusCommand(), newAuthorityRotateCommand(),
+		newAuthorityStatusCommand(), newAuthorityRotateCommand(), newRegistryCACommand(),
 	))
 }
 

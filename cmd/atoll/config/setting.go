@@ -48,6 +48,7 @@ func Settings() []Setting {
 		{"registry.tls.cert", input.File, "certificate file for clients, with its chain"},
 		{"registry.tls.key", input.File, "private key file of that certificate"},
 		{"registry.tls.client-ca", input.File, "file with the CAs of client certificates; clients without one can use a password"},
+		{"registry.tls.issue", input.List, "host names and addresses for which the cluster issues the certificate itself; the host of registry.url is added"},
 		{"registry.tls.acme.domains", input.List, "host names for which to get a certificate by ACME, which accepts the CA's terms of service; port 443 of each must lead to the nodes' registry port"},
 		{"registry.tls.acme.email", input.Text, "contact address for the ACME CA"},
 		{"registry.tls.acme.directory", input.Text, "URL of the ACME directory (default: Let's Encrypt)"},

@@ -1,21 +1,25 @@
 package remote
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/atollregistry/atoll/node/identity"
 )
 
-// Credentials returns the header Authorization for a registry, and the authorities in PEM that its login trusts. Both are empty
-// for who has not logged in there.
+// Credentials returns the header Authorization for a registry, and the authorities in PEM that its login trusts or that are installed
+// for it. The header is empty for who has not logged in there.
 func Credentials(server string) (authorization, ca string, err error) {
 	login, err := find(server)
-	if errors.Is(err, ErrNoLogin) {
-		return "", "", nil
+	if err == nil {
+		authorization = "Bearer " + login.Secret
+	} else if !errors.Is(err, ErrNoLogin) {
+		return "", "", err
 	}
-	var content []byte
-	if err == nil && login.CA != "" {
-		content, err = identity.ReadPEM(login.CA)
+	path := cmp.Or(login.CA, installedCA(server))
+	if path == "" {
+		return authorization, "", nil
 	}
-	return "Bearer " + login.Secret, string(content), err
+	content, err := identity.ReadPEM(path)
+	return authorization, string(content), err
 }

@@ -1,0 +1,57 @@
+package node
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/node/internal/registryca"
+	"github.com/atollregistry/atoll/node/operator"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// registryCACapability shows and replaces the registry's CA. issuer is nil unless registry.tls.issue is set.
+func registryCACapability(c *core, issuer *registryca.Issuer) capability {
+	showAfter := func(step func(context.Context) error) func(context.Context, *api.None) (operator.RegistryCA, error) {
+		return func(ctx context.Context, _ *api.None) (operator.RegistryCA, error) {
+			if issuer == nil {
+				return operator.RegistryCA{}, &api.Error{
+					Status: http.StatusConflict, Code: "registry_ca_unused",
+					Message: "this node does not issue its certificate for clients: ask a node that has registry.tls.issue set",
+				}
+			}
+			if err := step(ctx); err != nil {
+				return operator.RegistryCA{}, err
+			}
+			return operator.DescribeRegistryCA(issuer.CA()), nil
+		}
+	}
+	routes := func(a *api.API) {
+		g := api.Group{API: a, Trail: &c.trail}
+		operator.GetRegistryCAOp.Handle(g, showAfter(issuer.Ensure))
+		operator.ReplaceRegistryCAOp.Handle(g, showAfter(issuer.Replace))
+	}
+	if issuer == nil {
+		return capability{routes: routes}
+	}
+	expiry := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "atoll_gateway_ca_expiry_timestamp_seconds", Help: "When the CA of registry.tls.issue expires; 0 if there is none yet.",
+	}, func() float64 {
+		if ca := issuer.CA(); ca != nil {
+			return float64(ca.NotAfter.Unix())
+		}
+		return 0
+	})
+	return capability{
+		routes:   routes,
+		metrics:  []prometheus.Collector{expiry},
+		problems: func(context.Context) (problems, notes []string, err error) { return issuer.Problems(), nil, nil },
+	}
+}
+
+// takesRedirects reports whether a client that is sent to another node would trust it, and be served there.
+func (p *parts) takesRedirects(member *atoll.Node) bool {
+	return p.peers.ServesClients(member) && (p.issuer == nil || p.issuer.Covers(member))
+}
