@@ -44,6 +44,9 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Examination.gapless":              4,
 	"atoll.v1.Ruling.package":                   4,
 
+	"atoll.v1.RegistryCertificate.ca":     4,
+	"atoll.v1.RegistryCertificate.ca_key": 4,
+
 	"atoll.v1.Signer.earlier_revisions": earlierRevisionsLevel,
 	"atoll.v1.Change.ruling":            trustEventsLevel,
 

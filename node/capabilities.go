@@ -37,6 +37,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		backupCapability(p.backups, p.operations),
 		retentionCapability,
 		clockCapability(c),
+		registryCACapability(c, p.issuer),
 		listingCapability(c),
 		trendCapability(c),
 		projectCapability(c, gatekeeper, p.operations),

@@ -31,6 +31,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/pull"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/refuse"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/signers"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/trust"
 	"github.com/atollregistry/atoll/cmd/atoll/manual"
 	"github.com/atollregistry/atoll/cmd/atoll/mirrors"
 	"github.com/atollregistry/atoll/cmd/atoll/moving"
@@ -118,7 +119,7 @@ func newRootCommand() *cobra.Command {
 		cli.Section{Title: "Bring images close to hosts", Commands: []*cobra.Command{edges.NewCommand(), edges.NewWarmCommand()}},
 		cli.Section{Title: "Follow changes", Commands: []*cobra.Command{events.NewLogCommand(), events.NewCommand(), events.NewWebhookCommand()}},
 		cli.Section{Title: "Control access", Commands: []*cobra.Command{
-			access.NewLoginCommand(), access.NewLogoutCommand(), access.NewPasswdCommand(), access.NewSecretCommand(),
+			trust.NewCommand(), access.NewLoginCommand(), access.NewLogoutCommand(), access.NewPasswdCommand(), access.NewSecretCommand(),
 			access.NewWhoamiCommand(), access.NewAccessCommand(), access.NewGroupCommand(),
 			projects.NewCommand(),
 			access.NewUserCommand(), access.NewRobotCommand(), access.NewPolicyCommand(), access.NewKeysCommand(),

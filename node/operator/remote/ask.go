@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -94,7 +95,7 @@ func clientFor(server, ca, authorization string) client.Client {
 			if authorization != "" {
 				r.Header.Set("Authorization", authorization)
 			}
-			response, err := send(r, ca)
+			response, err := send(r, cmp.Or(ca, installedCA(server)))
 			if err != nil {
 				return nil, fmt.Errorf("ask %s: %w", server, withoutURL(err))
 			}
