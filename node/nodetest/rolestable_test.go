@@ -140,6 +140,8 @@ var apiRoles = []roleRequest{
 	{"POST /tokens", "/tokens", "", operators, ""},
 	{"DELETE /tokens/{id}", "/tokens/none", "", operators, ""},
 	{"GET /ca", "/ca", "", operators, ""},
+	{"GET /ca/registry", "/ca/registry", "", operators, ""},
+	{"POST /ca/registry/replace", "/ca/registry/replace", "", operators, ""},
 	{"POST /ca/rotate", "/ca/rotate", "", operators, ""},
 	{"POST /keys/rotate", "/keys/rotate", "", operators, ""},
 	{"GET /upgrade", "/upgrade", "", operators, ""},

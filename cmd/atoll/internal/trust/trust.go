@@ -100,7 +100,9 @@ func fetch(ctx context.Context, address *url.URL, fingerprint string) (operator.
 // findCA returns the CA with a fingerprint, if it has signed the chain for the host.
 // Its errors don't show the chain's fingerprints, so that nobody copies one unchecked.
 func findCA(chain []*x509.Certificate, host, fingerprint string) (operator.RegistryCA, error) {
-	at := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return c.IsCA && operator.DescribeRegistryCA(c).Fingerprint == fingerprint })
+	at := slices.IndexFunc(chain, func(c *x509.Certificate) bool {
+		return c.IsCA && operator.DescribeRegistryCA(c).Fingerprint == fingerprint
+	})
 	if at < 0 {
 		return operator.RegistryCA{}, errors.New("the server shows no CA with this fingerprint: " +
 			"compare it with 'atoll ca registry' on a node, and check that the name leads to the nodes")
