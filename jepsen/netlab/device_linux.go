@@ -17,7 +17,7 @@ const (
 	deviceHeader = 10
 	// deviceMTU is the largest packet, in bytes. Larger ones carry more a second.
 	deviceMTU = 9000
-	maxPacket = deviceHeader + deviceMTU
+	maxPacket = payloadOffset + deviceMTU
 	// deviceQueue is how many packets wait in the kernel for the switch. The kernel drops what
 	// does not fit.
 	deviceQueue = 4096
@@ -58,7 +58,7 @@ func configure(tun int, address netip.Prefix) error {
 		device    string
 		parameter func(*unix.Ifreq) error
 	}{
-		{"make interface", tun, unix.TUNSETIFF, deviceName, short(unix.IFF_TUN | unix.IFF_NO_PI | unix.IFF_VNET_HDR)},
+		{"make interface", tun, unix.TUNSETIFF, deviceName, short(unix.IFF_TAP | unix.IFF_NO_PI | unix.IFF_VNET_HDR)},
 		{"set the MTU of", control, unix.SIOCSIFMTU, deviceName, long(deviceMTU)},
 		{"set the queue of", control, unix.SIOCSIFTXQLEN, deviceName, long(deviceQueue)},
 		{"set the address of", control, unix.SIOCSIFADDR, deviceName, inet(address.Addr())},
@@ -77,6 +77,9 @@ func configure(tun int, address netip.Prefix) error {
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", step.what, step.device, err)
 		}
+	}
+	if err := setHardwareAddress(address.Addr()); err != nil {
+		return fmt.Errorf("set the MAC address of %s: %w", deviceName, err)
 	}
 	if err := unix.IoctlSetInt(tun, unix.TUNSETOFFLOAD, unix.TUN_F_CSUM); err != nil {
 		return fmt.Errorf("leave out the checksums of %s: %w", deviceName, err)

@@ -2,17 +2,28 @@ package netlab
 
 import (
 	"context"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"sync/atomic"
 )
 
-// Offsets in a packet that a device hands over: its own header, then one of IPv4.
+// Offsets in a packet that a device hands over: its own header, then that of Ethernet.
 const (
-	versionOffset     = deviceHeader
-	destinationOffset = deviceHeader + 16
-	minPacket         = deviceHeader + 20
+	// numberOffset is that of the last byte of the destination's MAC address.
+	numberOffset  = deviceHeader + 5
+	typeOffset    = deviceHeader + 12
+	payloadOffset = deviceHeader + 14
+	minPacket     = payloadOffset + 20
+)
+
+const (
+	typeIPv4 = 0x0800
+	typeARP  = 0x0806
+	// broadcast is the number that stands for all hosts.
+	broadcast = 0xff
 )
 
 // Host is a network namespace with one address. Its methods may be called at the same time.
@@ -20,7 +31,6 @@ type Host struct {
 	name      string
 	address   netip.Addr
 	number    byte // the last byte of the address
-	prefix    [3]byte
 	namespace *namespace
 	device    *device
 	wires     [256]atomic.Pointer[wire] // by the number of the destination
@@ -28,7 +38,7 @@ type Host struct {
 
 func newHost(name string, subnet netip.Prefix, number byte, home *namespace) (*Host, error) {
 	bytes := subnet.Addr().As4()
-	h := &Host{name: name, number: number, prefix: [3]byte(bytes[:3])}
+	h := &Host{name: name, number: number}
 	bytes[3] = number
 	h.address = netip.AddrFrom4(bytes)
 	var err error
@@ -49,16 +59,32 @@ func (h *Host) Name() string { return h.name }
 // Address returns the address of the host.
 func (h *Host) Address() netip.Addr { return h.address }
 
-// route finds the wire to the destination of a packet, nil if it is not for another host.
-func (h *Host) route(packet []byte) *wire {
-	if len(packet) < minPacket || packet[versionOffset]>>4 != 4 {
-		return nil // IPv6 looks for routers
+// meet tells this host and the others each other's MAC addresses. Only addresses that are added later need ARP.
+func (h *Host) meet(others []*Host) (err error) {
+	for _, other := range others {
+		err = errors.Join(err, h.Do(func() error { return addNeighbour(other.address) }))
+		err = errors.Join(err, other.Do(func() error { return addNeighbour(h.address) }))
 	}
-	if [3]byte(packet[destinationOffset:]) != h.prefix {
-		return nil
-	}
-	return h.wires[packet[destinationOffset+3]].Load()
+	return err
 }
+
+// forward puts a packet on the wire to its destination, or on all wires if it is a broadcast.
+func (h *Host) forward(packet []byte, held *post) {
+	if len(packet) < minPacket || etherType(packet) != typeIPv4 && etherType(packet) != typeARP {
+		return // IPv6 looks for routers.
+	}
+	wires := h.wires[:]
+	if number := packet[numberOffset]; number != broadcast {
+		wires = wires[number : number+1]
+	}
+	for i := range wires {
+		if w := wires[i].Load(); w != nil {
+			w.carry(packet, held)
+		}
+	}
+}
+
+func etherType(packet []byte) uint16 { return binary.BigEndian.Uint16(packet[typeOffset:]) }
 
 // Do calls f on a thread that is in the namespace of the host: sockets that f makes and
 // processes that it starts are there, goroutines that it starts are not. Do returns the error

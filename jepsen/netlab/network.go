@@ -64,6 +64,11 @@ func (n *Network) Add(name string) (*Host, error) {
 	if err != nil {
 		return nil, fmt.Errorf("add host %s: %w", name, err)
 	}
+	if err := h.meet(n.hosts); err != nil {
+		h.device.close()
+		h.namespace.close()
+		return nil, fmt.Errorf("add host %s: %w", name, err)
+	}
 	for _, other := range n.hosts {
 		n.join(h, other)
 		n.join(other, h)
@@ -89,9 +94,7 @@ func (n *Network) read(h *Host) {
 			n.readerEnded(h, err)
 			return
 		}
-		if w := h.route(buffer[:size]); w != nil {
-			w.carry(buffer[:size], n.held)
-		}
+		h.forward(buffer[:size], n.held)
 	}
 }
 

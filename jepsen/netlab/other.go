@@ -31,6 +31,8 @@ type device struct{}
 
 func newDevice(netip.Prefix) (*device, error) { return nil, errLinuxOnly }
 
+func addNeighbour(netip.Addr) error { return errLinuxOnly }
+
 func (*device) read([]byte) (int, error) { return 0, errLinuxOnly }
 
 func (*device) write([]byte) bool { return false }

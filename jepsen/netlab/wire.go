@@ -44,7 +44,7 @@ func (w *wire) carry(packet []byte, held *post) {
 		w.deliver(packet)
 		return
 	}
-	if link.filters(packet[deviceHeader:]) {
+	if etherType(packet) == typeIPv4 && link.filters(packet[payloadOffset:]) {
 		w.drop(packet)
 		return
 	}
