@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/atollregistry/atoll/consensus/durable"
@@ -54,6 +55,7 @@ func (in installation) install(out io.Writer, host, certificate string) error {
 			return withAdvice(err)
 		}
 	}
+	in.warnOfHidden(out, host, paths)
 	for _, path := range paths {
 		switch {
 		case present[path] == certificate:
@@ -107,6 +109,24 @@ func warnOfHostsFile(out io.Writer, path string) {
 	hosts := filepath.Join(folder, "hosts.toml")
 	if content, err := os.ReadFile(hosts); err == nil && !strings.Contains(string(content), name) {
 		fmt.Fprintf(out, "warning: containerd trusts only the CAs that %s names: add ca = %q at its top\n", hosts, name)
+	}
+}
+
+// warnOfHidden names the files that a client has fallen back on, and will ignore once it has a folder for the registry.
+func (in installation) warnOfHidden(out io.Writer, host string, paths []string) {
+	settings := filepath.Join(in.root, "etc")
+	for _, client := range []struct{ name, own, fallback string }{
+		{"podman", remote.TrustFile(settings, "containers", host), remote.TrustFile(settings, "docker", host)},
+		{"containerd", remote.TrustFile(settings, "containerd", host), remote.TrustFile(settings, "containerd", "_default")},
+	} {
+		own := filepath.Dir(client.own)
+		if _, err := os.Stat(own); err == nil || !slices.Contains(paths, client.own) {
+			continue
+		}
+		fallback := filepath.Dir(client.fallback)
+		if files, _ := os.ReadDir(fallback); len(files) > 0 {
+			fmt.Fprintf(out, "warning: %s will read %s instead of %s: copy what this registry still needs\n", client.name, own, fallback)
+		}
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
@@ -88,7 +89,8 @@ func fetch(ctx context.Context, address *url.URL, fingerprint string) (operator.
 		return operator.RegistryCA{}, err
 	}
 	// The request has no secrets, and findCA verifies the chain.
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dial.Within(0), DisableKeepAlives: true}
+	transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return operator.RegistryCA{}, err

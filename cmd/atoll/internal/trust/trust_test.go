@@ -34,6 +34,7 @@ func TestTrust(t *testing.T) {
 		"path":              {host: host + "/team", says: "not the name of a registry"},
 		"foreign file":      {file: "atoll-ca.crt", content: ca.Certificate, says: "somebody else"},
 		"edited file":       {file: "atoll-ca.crt", content: marker + ca.Certificate + ca.Certificate, says: "somebody else"},
+		"default hosts":     {file: "../_default/hosts.toml", says: "warning: containerd will read", installed: 4},
 		"hosts file":        {file: "hosts.toml", says: "warning: containerd", installed: 4},
 	} {
 		t.Run(name, func(t *testing.T) {
