@@ -30,6 +30,7 @@ type options struct {
 	previous  string
 	mutant    string
 	two       bool
+	floating  bool
 	loopback  bool
 	keep      bool
 	// nodesGiven is true if --nodes is on the command line.
@@ -71,6 +72,7 @@ func parse(command string, args []string) (*options, error) {
 	flags.StringVar(&o.previous, "previous", mutant.LastRelease, "commit of the release that forms the cluster if mixed-versions is among the nemeses; none for no upgrade")
 	flags.StringVar(&o.mutant, "mutant", "", "test this tree with a known bug; for the command mutants, only these, separated by commas")
 	flags.BoolVar(&o.two, "two", false, "inject two faults of different kinds at a time")
+	flags.BoolVar(&o.floating, "floating", false, "give clients only floating addresses; implies --previous none")
 	flags.BoolVar(&o.loopback, "loopback", false, "run plain processes on 127.77.0.0/24, which needs no root, but has no faults of networks and disks")
 	flags.BoolVar(&o.keep, "keep", false, "keep the nodes' data even if no anomaly was found")
 	if err := flags.Parse(args); err != nil {
@@ -119,6 +121,12 @@ func (o *options) complete() error {
 	}
 	if os.Getuid() != 0 {
 		o.loopback = true
+	}
+	if o.floating && o.loopback {
+		return errors.New("--floating needs network namespaces: run it as root, without --loopback")
+	}
+	if o.floating {
+		o.previous = none // The previous release has no floating addresses.
 	}
 	var err error
 	if o.out, err = filepath.Abs(o.out); err != nil {

@@ -24,6 +24,7 @@ type Record struct {
 	Mutant    string        `json:"mutant,omitempty"`
 	Workloads string        `json:"workloads"`
 	Nemesis   string        `json:"nemesis"`
+	Floating  bool          `json:"floating,omitempty"`
 	Two       bool          `json:"two,omitempty"`
 	Seed      uint64        `json:"seed"`
 	Nodes     int           `json:"nodes"`
@@ -51,7 +52,7 @@ type Record struct {
 func (v *Verdict) record() Record {
 	r := Record{
 		Began: v.Began.UTC().Truncate(time.Second), Program: v.Program, Previous: v.Previous, Mutant: v.Mutant, Workloads: v.Workloads, Nemesis: v.Nemesis, Two: v.Two,
-		Seed: v.Seed, Nodes: v.Nodes, Topology: v.Topology, Time: v.Time, Operations: v.Operations,
+		Seed: v.Seed, Nodes: v.Nodes, Topology: v.Topology, Floating: v.Floating, Time: v.Time, Operations: v.Operations,
 		Anomalies: len(v.Anomalies), Caught: kinds(v.Anomalies), Settled: v.Settled,
 	}
 	for kind, count := range v.Faults {

@@ -61,6 +61,9 @@ func runName(o *options) string {
 	if o.topology != bySeed && o.topology != flat {
 		name = o.topology + "-" + name
 	}
+	if o.floating {
+		name = "floating-" + name
+	}
 	if o.two {
 		name = "two-" + name
 	}
@@ -107,7 +110,7 @@ func newRun(o *options, program, previous string) (*run, error) {
 	}
 	r.verdict = &Verdict{
 		Program: hash, Workloads: o.workloads, Nemesis: o.nemesis, Two: o.two, Seed: o.seed, Time: o.time, Mutant: o.mutant, Began: r.began,
-		Nodes: r.topology.founders(o), Topology: r.topology.name,
+		Nodes: r.topology.founders(o), Topology: r.topology.name, Floating: o.floating,
 	}
 	if r.previous != "" {
 		r.verdict.Previous = filepath.Base(r.previous)
@@ -168,6 +171,9 @@ func (r *run) clusterConfig(place *lab, images string) cluster.Config {
 		Host: place.host, Client: place.client, Log: r.say,
 		Started: func(node, program string) { r.history.BeginPhase(node, filepath.Base(program)) },
 	}
+	if r.options.floating {
+		config.Settings = append([]string{cluster.ListenEverywhere}, settings...)
+	}
 	if r.ownBuild() {
 		config.Env = []string{mutant.ClockVariable + "=" + r.clockFile("{node}")}
 	}
@@ -203,6 +209,13 @@ func (r *run) inCluster(ctx context.Context, place *lab, c *cluster.Cluster) err
 	}
 	if err := r.dropMissing(field); err != nil {
 		return err
+	}
+	if r.options.floating {
+		helpers, stop := context.WithCancel(ctx)
+		defer stop()
+		if err := r.float(helpers, c, env); err != nil {
+			return err
+		}
 	}
 	begin := r.history.Now()
 	err := r.work(ctx, env, field)
@@ -335,6 +348,9 @@ func (r *run) close(ctx context.Context, c *cluster.Cluster, place *lab) {
 	}
 	if r.previous != "" {
 		steps = append(steps, step{"the upgrade is finished", func() error { return c.WaitUpgraded(ctx) }})
+	}
+	if r.options.floating {
+		steps = append(steps, step{"each floating address has one holder", func() error { return c.WaitHeld(ctx, r.floatingAddresses()) }})
 	}
 	var took []string
 	for _, step := range steps {

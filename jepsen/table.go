@@ -47,6 +47,9 @@ func table(w io.Writer, files []string) error {
 		if r.Topology != "" && r.Topology != flat {
 			name += ", " + r.Topology
 		}
+		if r.Floating {
+			name += ", floating addresses"
+		}
 		if r.Two {
 			name += ", two at a time"
 		}

@@ -52,6 +52,7 @@ type Counts struct {
 type Verdict struct {
 	Workloads string        `json:"workloads"`
 	Nemesis   string        `json:"nemesis"`
+	Floating  bool          `json:"floating,omitempty"`
 	Two       bool          `json:"two"`
 	Mutant    string        `json:"mutant,omitempty"`
 	Seed      uint64        `json:"seed"`

@@ -81,6 +81,7 @@ func (f *findings) judgeDigest(reads []history.Op, faults []history.Fault, nodes
 			}
 		case op.Outcome == history.OK:
 			f.add(absenceKind(reads[i+1:], op.Node), "%s %s, acknowledged before, was answered 404 (%s, %s)", op.Kind, op.Input, op.Node, seconds(op.Return))
+		case slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == op.Node && n.Floating }): // A move breaks connections.
 		case seen && op.Kind == kindDigest && isNoAnswer(op) && !model.IsExcused(op.Node, before, op, faults, nodeNames(nodes)) && !model.IsSlow(op, faults):
 			f.add(Refused, "manifest %s was answered %d (0: not at all) by %s at %s, asked at %s, which had it at %s; nothing but the network was broken between: %s",
 				op.Input, op.Status, op.Node, seconds(op.Return), seconds(op.Call), seconds(before.Return), op.Error)

@@ -67,6 +67,8 @@ type Node struct {
 	Name string
 	// URL is that of its registry port, without a final slash.
 	URL string
+	// Floating is true for a floating address, which stands for whichever node holds it.
+	Floating bool
 }
 
 // Env is the environment of a workload.
