@@ -195,6 +195,7 @@ func (r *run) judgeExits(faults []history.Fault) {
 var deaths = []string{"kill", "kill-leader", "rolling", "mixed-versions", "clone", "lose-zone"}
 
 // judgeFailures finds failed requests of balanced clients at times without a fault, or with only another node's process down.
+// Any floating address may have been on the node that is down.
 func (r *run) judgeFailures(ops []history.Op, faults []history.Fault) {
 	for _, op := range ops {
 		if !op.Balanced || op.Outcome == history.OK || op.Status != 0 && op.Status < http.StatusInternalServerError {
@@ -202,7 +203,7 @@ func (r *run) judgeFailures(ops []history.Op, faults []history.Fault) {
 		}
 		excused := slices.ContainsFunc(faults, func(fault history.Fault) bool {
 			around := fault.Begin <= op.Return && (fault.End == 0 || op.Call <= fault.End+history.Settling)
-			return around && (!slices.Contains(deaths, fault.Kind) || fault.Names(op.Node))
+			return around && (!slices.Contains(deaths, fault.Kind) || fault.Names(op.Node) || r.verdict.Floating)
 		})
 		if !excused {
 			r.verdict.anomaly(workload.Refused, "%s %s of %s failed on %s at %s without a fault: status %d, %s",
