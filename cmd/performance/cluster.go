@@ -21,6 +21,8 @@ type cluster struct {
 	at     place
 	nodes  []*node
 	memory memoryWatch
+	// helpers hold the floating addresses.
+	helpers []*process
 }
 
 // node is one of them.
@@ -58,8 +60,7 @@ func (c *cluster) newNode(ctx context.Context, name string, h host) (*node, erro
 	certs, data := filepath.Join(c.folder, "certs"), filepath.Join(c.folder, name)
 	n := &node{name: name, url: h.url(), data: data, operations: "http://" + h.operations, log: data + ".log"}
 	n.argv = []string{
-		c.program, "serve", "--name=" + name, "--data=" + data,
-		"--registry-listen=" + h.registry, "--registry-url=" + n.url, "--registry-tls-cert=" + c.certFile, "--registry-tls-key=" + c.keyFile,
+		c.program, "serve", "--name=" + name, "--data=" + data, "--registry-url=" + n.url,
 		"--cluster-listen=" + h.cluster, "--cluster-address=" + h.cluster,
 		"--cluster-ca=" + filepath.Join(certs, name, "ca.crt"),
 		"--cluster-cert=" + filepath.Join(certs, name, "node.crt"), "--cluster-key=" + filepath.Join(certs, name, "node.key"),
@@ -72,7 +73,7 @@ func (c *cluster) newNode(ctx context.Context, name string, h host) (*node, erro
 	for _, other := range c.hosts {
 		n.argv = append(n.argv, "--join="+other.cluster)
 	}
-	n.argv = slices.Concat(h.enter, n.argv, c.flags)
+	n.argv = slices.Concat(h.enter, n.argv, c.registryFlags(h), c.flags)
 	return n, runCommand(exec.CommandContext(ctx, c.program, "certs", "--dir="+certs, name))
 }
 
@@ -118,13 +119,18 @@ func (c *cluster) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if founding && c.floating {
+		if err := c.float(ctx); err != nil {
+			return err
+		}
+	}
 	return c.at.writePIDs(c.processes())
 }
 
 // addUser makes the clients' account.
 func (c *cluster) addUser(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, c.program, "user", "add", userName, "--group=admins", "--password-stdin", "--data="+c.nodes[0].data)
-	cmd.Env, cmd.Stdin = environment(cmd.Environ()), strings.NewReader(c.password)
+	cmd := c.onFirstNode(ctx, "user", "add", userName, "--group=admins", "--password-stdin")
+	cmd.Stdin = strings.NewReader(c.password)
 	return runCommand(cmd)
 }
 
@@ -150,6 +156,9 @@ func (c *cluster) living() (living []*node) {
 // stop has all nodes end at once.
 func (c *cluster) stop() error {
 	var group errgroup.Group
+	for _, helper := range c.helpers {
+		group.Go(helper.stop)
+	}
 	for _, n := range c.nodes {
 		if n.process != nil {
 			group.Go(n.process.stop)
@@ -168,6 +177,11 @@ func (c *cluster) killLast() error {
 func (c *cluster) registry() bench.Registry {
 	r := c.anonymous(c.at)
 	r.User, r.Password = userName, c.password
+	if c.floating {
+		for i, address := range c.floatingAddresses() {
+			r.URLs[i] = "https://" + address + floatingPort
+		}
+	}
 	return r
 }
 

@@ -85,13 +85,13 @@ func parseOptions(args []string) (*options, error) {
 	flags.BoolVar(&o.write, "write", false, "write docs/performance.md and its plot from all reports in --out, including those of earlier runs")
 	flags.DurationVar(&o.faultTime, "fault-time", time.Hour, "elections: how long faults go on")
 	flags.IntVar(&o.nodes, "nodes", 10, "roll-out: number of nodes; strain rows: 3, or 5 if given")
-	flags.IntVar(&o.linkMbit, "link-mbit", 1000, "roll-out: Mbit/s of each node's link, each way; strain rows: 40 unless given")
+	flags.IntVar(&o.linkMbit, "link-mbit", 1000, "roll-out, floating: Mbit/s of each node's link, each way; strain rows: 40 unless given")
 	flags.IntVar(&o.clients, "clients", 500, "roll-out: number of clients")
 	flags.IntVar(&o.imageMB, "image-mb", 1000, "roll-out: size of the image in MB")
 	flags.IntVar(&o.fleetHosts, "fleet-hosts", 10, "rows with and without edges: number of hosts")
 	flags.IntVar(&o.fleetMbit, "fleet-mbit", 20, "rows with and without edges: Mbit/s of each host's and node's link, each way")
 	flags.IntVar(&o.fleetMiB, "fleet-mib", 96, "rows with and without edges: size of the image in MiB")
-	flags.StringVar(&o.distribution, "distribution", "", "strain rows: path of distribution, or none to leave it out (default: a build of "+distributionVersion+")")
+	flags.StringVar(&o.distribution, "distribution", "", "strain rows, floating: path of distribution, or none to leave it out (default: a build of "+distributionVersion+")")
 	o.strain.declare(flags)
 	if err := flags.Parse(args); err != nil {
 		return nil, err
@@ -131,8 +131,11 @@ func (o *options) validate() error {
 	if o.duration <= 0 || o.duration > maxDuration {
 		wrong = append(wrong, fmt.Errorf("--duration: %s is not between 0 and %s", o.duration, maxDuration))
 	}
-	if o.distribution != "" && slices.ContainsFunc(o.rows, func(r row) bool { return r.cases == nil }) {
-		wrong = append(wrong, errors.New("--distribution is for strain rows: leave it out, or name only those with --only"))
+	if o.distribution != "" && slices.ContainsFunc(o.rows, func(r row) bool { return r.cases == nil && !r.floating }) {
+		wrong = append(wrong, errors.New("--distribution is for strain rows and floating: leave it out, or name only those with --only"))
+	}
+	if o.distribution == noDistribution && slices.ContainsFunc(o.rows, func(r row) bool { return r.floating }) {
+		wrong = append(wrong, errors.New("--distribution: the row floating needs it: give its path, or leave the flag out"))
 	}
 	if o.write && o.out == "" {
 		wrong = append(wrong, errors.New("--write needs --out, the folder with the reports of all rows"))

@@ -16,6 +16,8 @@ type row struct {
 	dead  bool
 	// linkMbit, unless 0, puts each node and each peer behind a link of that speed.
 	linkMbit int
+	// floating gives the nodes floating addresses and a CA of their own.
+	floating bool
 	// env is added to the environment of all servers.
 	env []string
 	// long rows run only if --only names them, and are not written to the page.

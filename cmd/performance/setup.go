@@ -22,6 +22,8 @@ type setup struct {
 	flags []string
 	// links adds further hosts to a row with limited links.
 	links *network
+	// floating is as in row.
+	floating bool
 }
 
 // startServer starts one of the server's processes.
@@ -55,6 +57,7 @@ func (s *stage) open(ctx context.Context, l *lab, r row, folder string) error {
 	free := ports{next: l.options.firstPort}
 	for _, name := range l.programs.serversOf(r) {
 		given := setup{credentials: l.credentials, name: name, program: l.programs[name], folder: filepath.Join(folder, string(name)), env: r.env, links: &s.links}
+		given.floating = r.floating
 		err := os.Mkdir(given.folder, 0o700)
 		if err != nil {
 			return err
