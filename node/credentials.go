@@ -36,3 +36,16 @@ func (n *Node) isAccepted(ctx context.Context, own *identity.TLS) bool {
 	}
 	return false
 }
+
+// givenSettings returns the settings that don't have their defaults, for a machine that is about to join.
+func (n *Node) givenSettings() map[string]string {
+	given := map[string]string{}
+	if shown := n.shown.Load(); shown != nil {
+		for _, setting := range *shown {
+			if setting.Source != "default" {
+				given[setting.Key] = setting.Value
+			}
+		}
+	}
+	return given
+}

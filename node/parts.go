@@ -328,7 +328,9 @@ func (p *parts) openServices(n *Node) (err error) {
 		atoll.RegisterNetworkServer(server, networkService{health: p.health, backlog: &p.backlog})
 	}
 	if p.credentials.ByToken() {
-		p.cluster.Enroll = identity.NewEnroller(p.store, p.clusterID, p.lifetime, p.component("enrolment")).Serve
+		enroller := identity.NewEnroller(p.store, p.clusterID, p.lifetime, p.component("enrolment"))
+		enroller.Settings, enroller.Dial = n.givenSettings, n.dial
+		p.cluster.Enroll = enroller.Serve
 	}
 	return p.openGateway(n.seams.Handler)
 }

@@ -1568,7 +1568,11 @@ type EnrollRequest struct {
 	// PKCS #10, DER.
 	SigningRequest []byte `protobuf:"bytes,5,opt,name=signing_request,json=signingRequest,proto3" json:"signing_request,omitempty"`
 	// The cluster of the node's data folder; empty for a new one.
-	ClusterId     string `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// Asks for a Preflight instead of a certificate, which takes no use from the token.
+	Preflight bool `protobuf:"varint,7,opt,name=preflight,proto3" json:"preflight,omitempty"`
+	// For a preflight: HOST:PORT of the asking machine's ports, to which the member tries to connect.
+	CallBack      []string `protobuf:"bytes,8,rep,name=call_back,json=callBack,proto3" json:"call_back,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1645,6 +1649,110 @@ func (x *EnrollRequest) GetClusterId() string {
 	return ""
 }
 
+func (x *EnrollRequest) GetPreflight() bool {
+	if x != nil {
+		return x.Preflight
+	}
+	return false
+}
+
+func (x *EnrollRequest) GetCallBack() []string {
+	if x != nil {
+		return x.CallBack
+	}
+	return nil
+}
+
+// Preflight is what a machine learns about a cluster before it joins.
+type Preflight struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// True if the token is used up or has expired. The fields below are then empty.
+	TokenEnded bool `protobuf:"varint,2,opt,name=token_ended,json=tokenEnded,proto3" json:"token_ended,omitempty"`
+	// The member's clock.
+	NowUnixMs int64 `protobuf:"varint,3,opt,name=now_unix_ms,json=nowUnixMs,proto3" json:"now_unix_ms,omitempty"`
+	// The settings that the member was given, by key, as YAML and without secrets.
+	Settings map[string]string `protobuf:"bytes,4,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The nodes that are not removed.
+	Nodes []*Node `protobuf:"bytes,5,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// Why the member could not connect, by the address in call_back.
+	Unreachable   map[string]string `protobuf:"bytes,6,rep,name=unreachable,proto3" json:"unreachable,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Preflight) Reset() {
+	*x = Preflight{}
+	mi := &file_node_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Preflight) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Preflight) ProtoMessage() {}
+
+func (x *Preflight) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Preflight.ProtoReflect.Descriptor instead.
+func (*Preflight) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Preflight) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *Preflight) GetTokenEnded() bool {
+	if x != nil {
+		return x.TokenEnded
+	}
+	return false
+}
+
+func (x *Preflight) GetNowUnixMs() int64 {
+	if x != nil {
+		return x.NowUnixMs
+	}
+	return 0
+}
+
+func (x *Preflight) GetSettings() map[string]string {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *Preflight) GetNodes() []*Node {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *Preflight) GetUnreachable() map[string]string {
+	if x != nil {
+		return x.Unreachable
+	}
+	return nil
+}
+
 // EnrollResponse answers an EnrollRequest, in the same form.
 type EnrollResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1652,14 +1760,15 @@ type EnrollResponse struct {
 	// For people: why there is no certificate.
 	Refusal string `protobuf:"bytes,2,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// True if there is no point in asking again.
-	Final         bool `protobuf:"varint,3,opt,name=final,proto3" json:"final,omitempty"`
+	Final         bool       `protobuf:"varint,3,opt,name=final,proto3" json:"final,omitempty"`
+	Preflight     *Preflight `protobuf:"bytes,4,opt,name=preflight,proto3" json:"preflight,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EnrollResponse) Reset() {
 	*x = EnrollResponse{}
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1780,7 @@ func (x *EnrollResponse) String() string {
 func (*EnrollResponse) ProtoMessage() {}
 
 func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1793,7 @@ func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollResponse.ProtoReflect.Descriptor instead.
 func (*EnrollResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{20}
+	return file_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *EnrollResponse) GetIssued() *IssuedCertificate {
@@ -1708,6 +1817,13 @@ func (x *EnrollResponse) GetFinal() bool {
 	return false
 }
 
+func (x *EnrollResponse) GetPreflight() *Preflight {
+	if x != nil {
+		return x.Preflight
+	}
+	return nil
+}
+
 // DiskReport is the status of one of a node's shard folders.
 type DiskReport struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1723,7 +1839,7 @@ type DiskReport struct {
 
 func (x *DiskReport) Reset() {
 	*x = DiskReport{}
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +1851,7 @@ func (x *DiskReport) String() string {
 func (*DiskReport) ProtoMessage() {}
 
 func (x *DiskReport) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +1864,7 @@ func (x *DiskReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReport.ProtoReflect.Descriptor instead.
 func (*DiskReport) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{21}
+	return file_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DiskReport) GetFolder() string {
@@ -1798,7 +1914,7 @@ type RepairProgress struct {
 
 func (x *RepairProgress) Reset() {
 	*x = RepairProgress{}
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1810,7 +1926,7 @@ func (x *RepairProgress) String() string {
 func (*RepairProgress) ProtoMessage() {}
 
 func (x *RepairProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1823,7 +1939,7 @@ func (x *RepairProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairProgress.ProtoReflect.Descriptor instead.
 func (*RepairProgress) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{22}
+	return file_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RepairProgress) GetRunning() map[string]uint32 {
@@ -1876,7 +1992,7 @@ type CheckStopRequest struct {
 
 func (x *CheckStopRequest) Reset() {
 	*x = CheckStopRequest{}
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +2004,7 @@ func (x *CheckStopRequest) String() string {
 func (*CheckStopRequest) ProtoMessage() {}
 
 func (x *CheckStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +2017,7 @@ func (x *CheckStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStopRequest.ProtoReflect.Descriptor instead.
 func (*CheckStopRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{23}
+	return file_node_proto_rawDescGZIP(), []int{24}
 }
 
 type CheckStopResponse struct {
@@ -1914,7 +2030,7 @@ type CheckStopResponse struct {
 
 func (x *CheckStopResponse) Reset() {
 	*x = CheckStopResponse{}
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1926,7 +2042,7 @@ func (x *CheckStopResponse) String() string {
 func (*CheckStopResponse) ProtoMessage() {}
 
 func (x *CheckStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1939,7 +2055,7 @@ func (x *CheckStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStopResponse.ProtoReflect.Descriptor instead.
 func (*CheckStopResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{24}
+	return file_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CheckStopResponse) GetReasons() []string {
@@ -1957,7 +2073,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +2085,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +2098,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{25}
+	return file_node_proto_rawDescGZIP(), []int{26}
 }
 
 type ListTasksResponse struct {
@@ -1994,7 +2110,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2006,7 +2122,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2019,7 +2135,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{26}
+	return file_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -2041,7 +2157,7 @@ type ListTaskFaultsRequest struct {
 
 func (x *ListTaskFaultsRequest) Reset() {
 	*x = ListTaskFaultsRequest{}
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2169,7 @@ func (x *ListTaskFaultsRequest) String() string {
 func (*ListTaskFaultsRequest) ProtoMessage() {}
 
 func (x *ListTaskFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2182,7 @@ func (x *ListTaskFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListTaskFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{27}
+	return file_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListTaskFaultsRequest) GetId() string {
@@ -2100,7 +2216,7 @@ type ListTaskFaultsResponse struct {
 
 func (x *ListTaskFaultsResponse) Reset() {
 	*x = ListTaskFaultsResponse{}
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2112,7 +2228,7 @@ func (x *ListTaskFaultsResponse) String() string {
 func (*ListTaskFaultsResponse) ProtoMessage() {}
 
 func (x *ListTaskFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2125,7 +2241,7 @@ func (x *ListTaskFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListTaskFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{28}
+	return file_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListTaskFaultsResponse) GetFaults() []*TaskFault {
@@ -2151,7 +2267,7 @@ type EndTaskRequest struct {
 
 func (x *EndTaskRequest) Reset() {
 	*x = EndTaskRequest{}
-	mi := &file_node_proto_msgTypes[29]
+	mi := &file_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2163,7 +2279,7 @@ func (x *EndTaskRequest) String() string {
 func (*EndTaskRequest) ProtoMessage() {}
 
 func (x *EndTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[29]
+	mi := &file_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2176,7 +2292,7 @@ func (x *EndTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTaskRequest.ProtoReflect.Descriptor instead.
 func (*EndTaskRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{29}
+	return file_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *EndTaskRequest) GetId() string {
@@ -2194,7 +2310,7 @@ type EndTaskResponse struct {
 
 func (x *EndTaskResponse) Reset() {
 	*x = EndTaskResponse{}
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2206,7 +2322,7 @@ func (x *EndTaskResponse) String() string {
 func (*EndTaskResponse) ProtoMessage() {}
 
 func (x *EndTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2219,7 +2335,7 @@ func (x *EndTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTaskResponse.ProtoReflect.Descriptor instead.
 func (*EndTaskResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{30}
+	return file_node_proto_rawDescGZIP(), []int{31}
 }
 
 // Task is long work that a node does for an operator.
@@ -2251,7 +2367,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2379,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2392,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{31}
+	return file_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Task) GetId() string {
@@ -2379,7 +2495,7 @@ type TaskFault struct {
 
 func (x *TaskFault) Reset() {
 	*x = TaskFault{}
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2391,7 +2507,7 @@ func (x *TaskFault) String() string {
 func (*TaskFault) ProtoMessage() {}
 
 func (x *TaskFault) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2404,7 +2520,7 @@ func (x *TaskFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFault.ProtoReflect.Descriptor instead.
 func (*TaskFault) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{32}
+	return file_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TaskFault) GetKind() string {
@@ -2448,7 +2564,7 @@ type LineCall struct {
 
 func (x *LineCall) Reset() {
 	*x = LineCall{}
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2576,7 @@ func (x *LineCall) String() string {
 func (*LineCall) ProtoMessage() {}
 
 func (x *LineCall) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2589,7 @@ func (x *LineCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LineCall.ProtoReflect.Descriptor instead.
 func (*LineCall) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{33}
+	return file_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LineCall) GetMethod() string {
@@ -2502,7 +2618,7 @@ type LineAnswer struct {
 
 func (x *LineAnswer) Reset() {
 	*x = LineAnswer{}
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2514,7 +2630,7 @@ func (x *LineAnswer) String() string {
 func (*LineAnswer) ProtoMessage() {}
 
 func (x *LineAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2527,7 +2643,7 @@ func (x *LineAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LineAnswer.ProtoReflect.Descriptor instead.
 func (*LineAnswer) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{34}
+	return file_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LineAnswer) GetCode() uint32 {
@@ -2690,7 +2806,7 @@ const file_node_proto_rawDesc = "" +
 	"\x11IssuedCertificate\x12\x14\n" +
 	"\x05chain\x18\x01 \x03(\fR\x05chain\x12\x18\n" +
 	"\atrusted\x18\x02 \x03(\fR\atrusted\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"\xc0\x01\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\"\xfb\x01\n" +
 	"\rEnrollRequest\x12\x19\n" +
 	"\btoken_id\x18\x01 \x01(\tR\atokenId\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x17\n" +
@@ -2698,11 +2814,29 @@ const file_node_proto_rawDesc = "" +
 	"\tnode_name\x18\x04 \x01(\tR\bnodeName\x12'\n" +
 	"\x0fsigning_request\x18\x05 \x01(\fR\x0esigningRequest\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x06 \x01(\tR\tclusterId\"u\n" +
+	"cluster_id\x18\x06 \x01(\tR\tclusterId\x12\x1c\n" +
+	"\tpreflight\x18\a \x01(\bR\tpreflight\x12\x1b\n" +
+	"\tcall_back\x18\b \x03(\tR\bcallBack\"\x95\x03\n" +
+	"\tPreflight\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1f\n" +
+	"\vtoken_ended\x18\x02 \x01(\bR\n" +
+	"tokenEnded\x12\x1e\n" +
+	"\vnow_unix_ms\x18\x03 \x01(\x03R\tnowUnixMs\x12=\n" +
+	"\bsettings\x18\x04 \x03(\v2!.atoll.v1.Preflight.SettingsEntryR\bsettings\x12$\n" +
+	"\x05nodes\x18\x05 \x03(\v2\x0e.atoll.v1.NodeR\x05nodes\x12F\n" +
+	"\vunreachable\x18\x06 \x03(\v2$.atoll.v1.Preflight.UnreachableEntryR\vunreachable\x1a;\n" +
+	"\rSettingsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
+	"\x10UnreachableEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x01\n" +
 	"\x0eEnrollResponse\x123\n" +
 	"\x06issued\x18\x01 \x01(\v2\x1b.atoll.v1.IssuedCertificateR\x06issued\x12\x18\n" +
 	"\arefusal\x18\x02 \x01(\tR\arefusal\x12\x14\n" +
-	"\x05final\x18\x03 \x01(\bR\x05final\"\x80\x01\n" +
+	"\x05final\x18\x03 \x01(\bR\x05final\x121\n" +
+	"\tpreflight\x18\x04 \x01(\v2\x13.atoll.v1.PreflightR\tpreflight\"\x80\x01\n" +
 	"\n" +
 	"DiskReport\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x1d\n" +
@@ -2798,7 +2932,7 @@ func file_node_proto_rawDescGZIP() []byte {
 }
 
 var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_node_proto_goTypes = []any{
 	(LinkFault_Kind)(0),            // 0: atoll.v1.LinkFault.Kind
 	(*IdentifyRequest)(nil),        // 1: atoll.v1.IdentifyRequest
@@ -2821,80 +2955,87 @@ var file_node_proto_goTypes = []any{
 	(*RenewResponse)(nil),          // 18: atoll.v1.RenewResponse
 	(*IssuedCertificate)(nil),      // 19: atoll.v1.IssuedCertificate
 	(*EnrollRequest)(nil),          // 20: atoll.v1.EnrollRequest
-	(*EnrollResponse)(nil),         // 21: atoll.v1.EnrollResponse
-	(*DiskReport)(nil),             // 22: atoll.v1.DiskReport
-	(*RepairProgress)(nil),         // 23: atoll.v1.RepairProgress
-	(*CheckStopRequest)(nil),       // 24: atoll.v1.CheckStopRequest
-	(*CheckStopResponse)(nil),      // 25: atoll.v1.CheckStopResponse
-	(*ListTasksRequest)(nil),       // 26: atoll.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),      // 27: atoll.v1.ListTasksResponse
-	(*ListTaskFaultsRequest)(nil),  // 28: atoll.v1.ListTaskFaultsRequest
-	(*ListTaskFaultsResponse)(nil), // 29: atoll.v1.ListTaskFaultsResponse
-	(*EndTaskRequest)(nil),         // 30: atoll.v1.EndTaskRequest
-	(*EndTaskResponse)(nil),        // 31: atoll.v1.EndTaskResponse
-	(*Task)(nil),                   // 32: atoll.v1.Task
-	(*TaskFault)(nil),              // 33: atoll.v1.TaskFault
-	(*LineCall)(nil),               // 34: atoll.v1.LineCall
-	(*LineAnswer)(nil),             // 35: atoll.v1.LineAnswer
-	nil,                            // 36: atoll.v1.Links.SilentMsEntry
-	nil,                            // 37: atoll.v1.Links.FaultsEntry
-	nil,                            // 38: atoll.v1.RepairProgress.RunningEntry
-	nil,                            // 39: atoll.v1.RepairProgress.WaitingEntry
-	(*Recovery)(nil),               // 40: atoll.v1.Recovery
-	(*ApplyReport)(nil),            // 41: atoll.v1.ApplyReport
-	(*Node)(nil),                   // 42: atoll.v1.Node
-	(*StateFileReport)(nil),        // 43: atoll.v1.StateFileReport
+	(*Preflight)(nil),              // 21: atoll.v1.Preflight
+	(*EnrollResponse)(nil),         // 22: atoll.v1.EnrollResponse
+	(*DiskReport)(nil),             // 23: atoll.v1.DiskReport
+	(*RepairProgress)(nil),         // 24: atoll.v1.RepairProgress
+	(*CheckStopRequest)(nil),       // 25: atoll.v1.CheckStopRequest
+	(*CheckStopResponse)(nil),      // 26: atoll.v1.CheckStopResponse
+	(*ListTasksRequest)(nil),       // 27: atoll.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),      // 28: atoll.v1.ListTasksResponse
+	(*ListTaskFaultsRequest)(nil),  // 29: atoll.v1.ListTaskFaultsRequest
+	(*ListTaskFaultsResponse)(nil), // 30: atoll.v1.ListTaskFaultsResponse
+	(*EndTaskRequest)(nil),         // 31: atoll.v1.EndTaskRequest
+	(*EndTaskResponse)(nil),        // 32: atoll.v1.EndTaskResponse
+	(*Task)(nil),                   // 33: atoll.v1.Task
+	(*TaskFault)(nil),              // 34: atoll.v1.TaskFault
+	(*LineCall)(nil),               // 35: atoll.v1.LineCall
+	(*LineAnswer)(nil),             // 36: atoll.v1.LineAnswer
+	nil,                            // 37: atoll.v1.Links.SilentMsEntry
+	nil,                            // 38: atoll.v1.Links.FaultsEntry
+	nil,                            // 39: atoll.v1.Preflight.SettingsEntry
+	nil,                            // 40: atoll.v1.Preflight.UnreachableEntry
+	nil,                            // 41: atoll.v1.RepairProgress.RunningEntry
+	nil,                            // 42: atoll.v1.RepairProgress.WaitingEntry
+	(*Recovery)(nil),               // 43: atoll.v1.Recovery
+	(*ApplyReport)(nil),            // 44: atoll.v1.ApplyReport
+	(*Node)(nil),                   // 45: atoll.v1.Node
+	(*StateFileReport)(nil),        // 46: atoll.v1.StateFileReport
 }
 var file_node_proto_depIdxs = []int32{
-	40, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
-	41, // 1: atoll.v1.IdentifyResponse.apply:type_name -> atoll.v1.ApplyReport
-	42, // 2: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
+	43, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
+	44, // 1: atoll.v1.IdentifyResponse.apply:type_name -> atoll.v1.ApplyReport
+	45, // 2: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
 	7,  // 3: atoll.v1.HeartbeatRequest.links:type_name -> atoll.v1.Links
-	23, // 4: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
-	22, // 5: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
+	24, // 4: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
+	23, // 5: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
 	16, // 6: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
 	15, // 7: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
 	7,  // 8: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
-	41, // 9: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
+	44, // 9: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
 	14, // 10: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
-	43, // 11: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
-	36, // 12: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
-	37, // 13: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
+	46, // 11: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
+	37, // 12: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
+	38, // 13: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
 	0,  // 14: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
 	19, // 15: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	19, // 16: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	38, // 17: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
-	39, // 18: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
-	32, // 19: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
-	33, // 20: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
-	8,  // 21: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
-	1,  // 22: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
-	3,  // 23: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
-	5,  // 24: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
-	17, // 25: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
-	24, // 26: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
-	26, // 27: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
-	28, // 28: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
-	30, // 29: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
-	9,  // 30: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
-	10, // 31: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
-	12, // 32: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
-	2,  // 33: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
-	4,  // 34: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
-	6,  // 35: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
-	18, // 36: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
-	25, // 37: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
-	27, // 38: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
-	29, // 39: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
-	31, // 40: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
-	9,  // 41: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
-	11, // 42: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
-	13, // 43: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
-	33, // [33:44] is the sub-list for method output_type
-	22, // [22:33] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	39, // 16: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
+	45, // 17: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
+	40, // 18: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
+	19, // 19: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	21, // 20: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
+	41, // 21: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
+	42, // 22: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
+	33, // 23: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
+	34, // 24: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
+	8,  // 25: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
+	1,  // 26: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
+	3,  // 27: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
+	5,  // 28: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
+	17, // 29: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
+	25, // 30: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
+	27, // 31: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
+	29, // 32: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
+	31, // 33: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
+	9,  // 34: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
+	10, // 35: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
+	12, // 36: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
+	2,  // 37: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
+	4,  // 38: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
+	6,  // 39: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
+	18, // 40: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
+	26, // 41: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
+	28, // 42: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
+	30, // 43: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
+	32, // 44: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
+	9,  // 45: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
+	11, // 46: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
+	13, // 47: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
+	37, // [37:48] is the sub-list for method output_type
+	26, // [26:37] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -2911,7 +3052,7 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   39,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

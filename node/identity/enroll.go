@@ -126,15 +126,21 @@ func (e *enrollment) askAll(ctx context.Context) (*atoll.IssuedCertificate, erro
 	return nil, errors.Join(faults...)
 }
 
-// ask sends the request to one node. It writes nothing before the handshake is complete, which
-// checks the server's certificate.
+// ask asks one node for the certificate.
 func (e *enrollment) ask(ctx context.Context, address string) (*atoll.IssuedCertificate, error) {
-	ctx, cancel := context.WithTimeout(ctx, enrollAskTimeout)
-	defer cancel()
 	request, err := makeRequest(e.key)
 	if err != nil {
 		return nil, err
 	}
+	answer, err := e.exchange(ctx, address, &atoll.EnrollRequest{NodeId: e.node.ID, NodeName: e.node.Name, SigningRequest: request, ClusterId: e.clusterID})
+	return answer.GetIssued(), err
+}
+
+// exchange sends a question with the token to one node. It writes nothing before the handshake is complete, which
+// checks the server's certificate.
+func (e *enrollment) exchange(ctx context.Context, address string, question *atoll.EnrollRequest) (*atoll.EnrollResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, enrollAskTimeout)
+	defer cancel()
 	tcp, err := e.dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
@@ -149,9 +155,7 @@ func (e *enrollment) ask(ctx context.Context, address string) (*atoll.IssuedCert
 	if conn.ConnectionState().NegotiatedProtocol != ProtocolEnroll {
 		return nil, errStranger
 	}
-	question := &atoll.EnrollRequest{
-		TokenId: e.token.ID, Secret: e.token.secret, NodeId: e.node.ID, NodeName: e.node.Name, SigningRequest: request, ClusterId: e.clusterID,
-	}
+	question.TokenId, question.Secret = e.token.ID, e.token.secret
 	if err := writeMessage(conn, question); err != nil {
 		return nil, err
 	}
@@ -160,8 +164,8 @@ func (e *enrollment) ask(ctx context.Context, address string) (*atoll.IssuedCert
 		return nil, fmt.Errorf("read answer: %w", err)
 	}
 	switch {
-	case answer.GetIssued() != nil:
-		return answer.GetIssued(), nil
+	case answer.GetIssued() != nil, question.GetPreflight() && answer.GetPreflight() != nil:
+		return answer, nil
 	case answer.GetFinal():
 		return nil, fmt.Errorf("%w: %s", errRefused, answer.GetRefusal())
 	default:

@@ -111,6 +111,8 @@ func startMember(t *testing.T) *testMember {
 	}
 	m.address = port.Addr().String()
 	e := NewEnroller(m.store, m.store.ClusterID, IssuedLifetime, zerolog.New(zerolog.SyncWriter(m.logged)))
+	e.Settings = func() map[string]string { return map[string]string{"parity": "1"} }
+	e.Dial = new(net.Dialer).DialContext
 	var serving sync.WaitGroup
 	serving.Go(func() { // ends with Close, below
 		for conn, err := port.Accept(); err == nil; conn, err = port.Accept() {

@@ -39,6 +39,10 @@ var ErrRemoved = errors.New("this node was removed from the cluster, and its dat
 
 // Enroller issues first certificates to nodes with a join token.
 type Enroller struct {
+	// Settings returns the settings for a preflight, and Dial makes its calls back. Both are set before Serve.
+	Settings func() map[string]string
+	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
+
 	store *metadata.Store
 	// clusterID returns the id of this node's cluster; empty while it has none.
 	clusterID func() string
@@ -79,10 +83,12 @@ func (e *Enroller) Serve(conn net.Conn, host netip.Addr, begin func() bool) {
 }
 
 func (e *Enroller) answer(ctx context.Context, host netip.Addr, request *atoll.EnrollRequest) *atoll.EnrollResponse {
-	issued, err := e.enroll(ctx, host, request)
-	if err == nil {
+	answer, err := e.enroll(ctx, host, request)
+	if answer.GetIssued() != nil {
 		e.log.Info().Str("name", request.GetNodeName()).Str("id", request.GetNodeId()).Str("token", request.GetTokenId()).Stringer("host", host).Msg("node enrolled")
-		return &atoll.EnrollResponse{Issued: issued}
+	}
+	if err == nil {
+		return answer
 	}
 	var final finalRefusal
 	isFinal := errors.As(err, &final)
@@ -99,8 +105,8 @@ type finalRefusal string
 
 func (r finalRefusal) Error() string { return string(r) }
 
-// enroll checks a request and issues the certificate. Without the secret a caller learns only that it is wrong.
-func (e *Enroller) enroll(ctx context.Context, host netip.Addr, request *atoll.EnrollRequest) (*atoll.IssuedCertificate, error) {
+// enroll checks a request and issues the certificate, or answers a preflight. Without the secret a caller learns only that it is wrong.
+func (e *Enroller) enroll(ctx context.Context, host netip.Addr, request *atoll.EnrollRequest) (*atoll.EnrollResponse, error) {
 	sum := sha256.Sum256(request.GetSecret())
 	known, err := e.store.KnowsJoinToken(ctx, request.GetTokenId(), sum[:])
 	if err != nil {
@@ -109,6 +115,10 @@ func (e *Enroller) enroll(ctx context.Context, host netip.Addr, request *atoll.E
 	if !known {
 		e.wasWrong(host)
 		return nil, finalRefusal("the cluster does not know this join token: it was revoked, expired long ago, or belongs to another cluster: create a new one with 'atoll token create'")
+	}
+	if request.GetPreflight() {
+		preflight, err := e.preflight(ctx, request)
+		return &atoll.EnrollResponse{Preflight: preflight}, err
 	}
 	node := Certified{Name: request.GetNodeName(), ID: request.GetNodeId()}
 	if !IsNodeName(node.Name) || !isNodeID(node.ID) {
@@ -139,7 +149,8 @@ func (e *Enroller) enroll(ctx context.Context, host netip.Addr, request *atoll.E
 	if err != nil {
 		return nil, err
 	}
-	return authority.Issue(node, min(e.lifetime, enrolledLifetime), key)
+	issued, err := authority.Issue(node, min(e.lifetime, enrolledLifetime), key)
+	return &atoll.EnrollResponse{Issued: issued}, err
 }
 
 // remedy returns the command that creates a suitable token for a node.
