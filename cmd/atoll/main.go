@@ -89,7 +89,8 @@ const introduction = `A replicated container registry
 
 Begin with these commands:
   atoll dev           Try a cluster on this machine
-  atoll serve         Run a node of a real cluster
+  atoll init          Set up the first machine of a real cluster
+  atoll join          Add this machine to it
   atoll login         Log in to a cluster, for the commands below
   atoll status        Check the cluster's health
   atoll project add   Make a place for a team's images

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/setup"
 	"github.com/atollregistry/atoll/cmd/atoll/serve"
 	"github.com/atollregistry/atoll/node"
 )
@@ -21,5 +22,8 @@ func runProcess(ctx context.Context, args []string) error {
 
 // nodeCommands returns the commands that run nodes, or work on their machines.
 func nodeCommands() []*cobra.Command {
-	return []*cobra.Command{serve.NewCommand(), serve.NewConfigCommand(), serve.NewHealthCommand(), serve.NewRecoverCommand(), serve.NewRescueCommand(), dev.NewCommand()}
+	return []*cobra.Command{
+		setup.NewInitCommand(), setup.NewJoinCommand(),
+		serve.NewCommand(), serve.NewConfigCommand(), serve.NewHealthCommand(), serve.NewRecoverCommand(), serve.NewRescueCommand(), dev.NewCommand(),
+	}
 }

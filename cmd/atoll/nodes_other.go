@@ -18,7 +18,7 @@ func runProcess(ctx context.Context, args []string) error {
 
 // nodeCommands returns commands that say why they don't work here.
 func nodeCommands() (commands []*cobra.Command) {
-	for _, name := range []string{"serve", "config", "health", "recover", "rescue", "dev"} {
+	for _, name := range []string{"init", "join", "serve", "config", "health", "recover", "rescue", "dev"} {
 		commands = append(commands, &cobra.Command{
 			Use: name, Short: "Needs Linux", Args: cobra.ArbitraryArgs, DisableFlagParsing: true,
 			RunE: func(*cobra.Command, []string) error {
