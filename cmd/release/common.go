@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"path/filepath"
 	"slices"
 )
@@ -12,6 +14,9 @@ var shipped = []string{
 	"deploy/atoll.service", "deploy/atoll-edge.service", "deploy/compose-production.yaml", "deploy/package", "deploy/prometheus", "deploy/grafana",
 	"deploy/haproxy-tcp.cfg", "deploy/haproxy-tls.cfg", "deploy/nginx.conf", "deploy/Caddyfile", "deploy/traefik.yaml", "deploy/traefik-atoll.yaml",
 }
+
+// sealFormat is that of cmd/atoll/internal/setup, which replaces only a configuration file that nobody has edited.
+const sealFormat = "# You may edit this file. 'atoll init' and 'atoll join' then keep it, since this checksum differs: %.8x\n%s"
 
 // commonFiles returns what comes with the program on all platforms.
 func (r *release) commonFiles(ctx context.Context) (tree, error) {
@@ -33,6 +38,7 @@ func (r *release) commonFiles(ctx context.Context) (tree, error) {
 		}
 	}
 	files["atoll.yaml"] = slices.Concat(files["deploy/package/settings-head.yaml"], files["atoll.yaml"])
+	files["atoll.yaml"] = fmt.Appendf(nil, sealFormat, sha256.Sum256(files["atoll.yaml"]), files["atoll.yaml"])
 
 	if _, err := output(ctx, r.work, nil, r.native, "manual", filepath.Join(r.work, "man")); err != nil {
 		return nil, err

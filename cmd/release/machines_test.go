@@ -13,9 +13,9 @@ import (
 // debian writes a root file system, whose machines let each other in by ssh. They reach no mirror, so it has what the
 // pages install.
 const debian = `mmdebstrap --quiet --variant=minbase \
-	--include=systemd,dbus,openssh-server,curl,logrotate,haproxy,prometheus,skopeo,rpm \
+	--include=systemd,dbus,openssh-server,curl,logrotate,haproxy,prometheus,skopeo,rpm,docker.io,iproute2 \
 	--customize-hook='chroot "$1" sh -ec "
-		systemctl disable haproxy prometheus
+		systemctl disable haproxy prometheus docker docker.socket containerd
 		systemctl mask systemd-sysctl systemd-binfmt proc-sys-fs-binfmt_misc.automount timers.target getty.target
 		rm /etc/apt/sources.list
 		ssh-keygen -q -t ed25519 -N \"\" -f /root/.ssh/id_ed25519
@@ -35,10 +35,23 @@ type site struct {
 	machines map[string]shell
 	// addresses has pairs: one of the manual, and the real one.
 	addresses []string
+	// printed has all output of the steps so far.
+	printed string
 }
 
 // newSite boots machines, with these flags of docker for their disks. Their image stays for the next run.
 func newSite(t *testing.T, mounts string, names ...string) *site {
+	t.Helper()
+	return bootSite(t, false, mounts, names)
+}
+
+// newFloatingSite is newSite with three spare addresses, to which the registry's name resolves.
+func newFloatingSite(t *testing.T, mounts string, names ...string) *site {
+	t.Helper()
+	return bootSite(t, true, mounts, names)
+}
+
+func bootSite(t *testing.T, floating bool, flags string, names []string) *site {
 	t.Helper()
 	if !*withMachines {
 		t.Skip("takes minutes: run it with -machines")
@@ -49,18 +62,27 @@ func newSite(t *testing.T, mounts string, names ...string) *site {
 	s.host.build(`docker image inspect ` + image + ` || { ` + debian + ` > root.tar; docker import root.tar ` + image + `; }`)
 	s.host.run(`docker network create --internal ` + s.network)
 	t.Cleanup(func() { s.host.run(`docker network rm ` + s.network) })
+	if floating {
+		subnet := s.host.run(`docker network inspect --format '{{(index .IPAM.Config 0).Subnet}}' ` + s.network)
+		flags += " --cap-add NET_ADMIN"
+		for _, end := range []string{".11", ".12", ".13"} {
+			address := subnet[:strings.LastIndex(subnet, ".")] + end
+			s.addresses = append(s.addresses, "10.0.0"+end, address)
+			flags += " --add-host registry.example.net:" + address
+		}
+	}
 	for i, name := range names {
 		aliases := fmt.Sprintf("--network-alias %s --network-alias %[1]s.example.net", name)
-		if name != "admin" {
+		if name != "admin" && !floating {
 			aliases += " --network-alias registry.example.net"
 		}
 		// SYS_ADMIN lets systemd make the unit's mounts. The name server is none, so that no question leaves.
 		s.host.run(fmt.Sprintf(`docker run --detach --name %s --hostname %s --network %s %s --dns 127.0.0.1 --env container=docker \
-			--cgroupns private --cap-add SYS_ADMIN --tmpfs /run --volume $DIST:/dist:ro %s %s sh -c '%s'`, s.container(name), name, s.network, aliases, mounts, image, boot))
+			--cgroupns private --cap-add SYS_ADMIN --tmpfs /run --volume $DIST:/dist:ro %s %s sh -c '%s'`, s.container(name), name, s.network, aliases, flags, image, boot))
 		m := shell{t, []string{"docker", "exec", "--workdir=/root", "--env=DEBIAN_FRONTEND=noninteractive", s.container(name)}}
 		t.Cleanup(func() {
 			if t.Failed() {
-				t.Log(m.try(`journalctl --lines 30 --unit atoll --unit atoll-edge --unit haproxy`))
+				t.Log(m.try(`journalctl --lines 30 --unit atoll --unit atoll-address --unit atoll-edge --unit haproxy`))
 			}
 			s.host.run(`docker rm --force --volumes ` + s.container(name))
 		})
@@ -101,7 +123,27 @@ func (s *site) follow(steps ...step) {
 	s.host.t.Helper()
 	for _, step := range steps {
 		for _, name := range step.machines {
-			s.host.t.Logf("%s:\n%s", name, s.machines[name].run("exec 2>&1\n"+strings.NewReplacer(s.addresses...).Replace(step.script)))
+			output := s.machines[name].run("exec 2>&1\n" + s.paste(strings.NewReplacer(s.addresses...).Replace(step.script)))
+			s.host.t.Logf("%s:\n%s", name, output)
+			s.printed += output + "\n"
 		}
 	}
+}
+
+var (
+	initOutput      = regexp.MustCompile(`(?s)(atoll1\.\S+).*?--fingerprint (\w+).*?shown only now: (\S+)`)
+	asksForToken    = regexp.MustCompile(`(?m)^atoll join .*--token-file -`)
+	asksForPassword = regexp.MustCompile(`(?m)^\w+ login .*--username admin`)
+)
+
+// paste does what a person does with the output of 'atoll init': it fills in the fingerprint, and answers questions on a terminal.
+func (s *site) paste(script string) string {
+	printed := initOutput.FindStringSubmatch(s.printed)
+	if printed == nil {
+		return script
+	}
+	const onTerminal = `script --quiet --return --command '$0' /dev/null <<< `
+	script = asksForToken.ReplaceAllString(script, onTerminal+printed[1])
+	script = asksForPassword.ReplaceAllString(script, onTerminal+printed[3])
+	return strings.ReplaceAll(script, "FINGERPRINT", printed[2])
 }

@@ -91,17 +91,37 @@ func TestInstall(t *testing.T) {
 	n3.run(`rpm --erase atoll; ls /var/lib/atoll/node.json; `+state, "ActiveState=inactive")
 }
 
-// docs/production.md leads to a registry that is backed up, serves without a machine, and reports its loss.
+const productionDisks = "--volume /var/lib/atoll --volume $PWD/backup:/mnt/backup"
+
 func TestProduction(t *testing.T) {
-	s := newSite(t, "--volume /var/lib/atoll --volume $PWD/backup:/mnt/backup", "n1", "n2", "n3", "admin")
+	s := newFloatingSite(t, productionDisks, "n1", "n2", "n3", "admin")
+	followGuide(t, s, "admin", steps(t, "production.md"))
+	s.machines["n2"].run(`ls /mnt/backup/atoll/encrypted.age`)
+}
+
+func TestProductionWithHAProxy(t *testing.T) {
+	s := newSite(t, productionDisks, "n1", "n2", "n3", "admin")
+	shared := steps(t, "production.md")
+	followGuide(t, s, "alice", append(steps(t, "production-haproxy.md"), shared[len(shared)-2:]...)) // Those are monitoring and the upgrade.
+
+	t.Log("HAProxy prefers its own node, and does without it")
+	const ask = `for i in {1..6}; do curl --silent --insecure https://n2/v2/own/tags/list; done`
+	n2 := s.machines["n2"]
+	const answered = `$(curl --silent n3:5200/metrics | grep '_total.*"401"')`
+	n2.run(`curl --silent --insecure https://n3/v2/; before=`+answered+`; `+ask+`; [ "$before" = "`+answered+`" ]`, "UNAUTHORIZED")
+	n2.run(`systemctl kill --signal KILL atoll; `+ask, "errors")
+}
+
+// followGuide checks that a guide leads to a registry that is backed up, serves without a machine, and reports its loss.
+func followGuide(t *testing.T, s *site, user string, guide []step) {
 	admin := s.machines["admin"]
 	admin.run(`cp /dist/*.deb /dist/*_oci.tar .`)
-	s.follow(steps(t, "production.md")...)
+	s.follow(guide...)
 
 	admin.await(`atoll status --check` + hasThreeVoters)
 	s.machines["n3"].run(`journalctl --unit atoll | grep -c 'atoll starts' | grep -x 2`) // the upgrade's loop has reached its end
 	admin.refuse(`skopeo inspect --no-creds docker://registry.example.net/atoll`, "unauthorized")
-	admin.run(`for node in n1 n2 n3; do ssh $node cat /var/log/atoll/audit.log; done | grep '"push"'`, "user:alice", `"client":"`+admin.run(`hostname -i`))
+	admin.run(`for node in n1 n2 n3; do ssh $node cat /var/log/atoll/audit.log; done | grep '"push"'`, "user:"+user, `"client":"`+admin.run(`hostname -i`))
 	awaitSeries := func(query string) {
 		t.Helper()
 		admin.await(`curl --silent 127.0.0.1:9090/api/v1/query --data-urlencode 'query=` + query + `' | grep '"value"'`)

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -178,8 +179,8 @@ func TestFiles(t *testing.T) {
 	}
 
 	// The short form of TestInstall and TestProduction: the pages' files, commands and flags exist.
-	sh.run(`for file in $(grep -oh '/usr/share/[a-z/.-]*' $TOP/docs/{install,production}.md); do ls deb$file; done`, "haproxy-tcp.cfg")
-	for _, step := range append(steps(t, "install.md"), steps(t, "production.md")...) {
+	sh.run(`for file in $(grep -oh '/usr/share/[a-z/.-]*' $TOP/docs/{install,production*}.md); do ls deb$file; done`, "haproxy-tcp.cfg")
+	for _, step := range slices.Concat(steps(t, "install.md"), steps(t, "production.md"), steps(t, "production-haproxy.md")) {
 		for _, command := range atollCommand.FindAllStringSubmatch(step.script, -1) {
 			sh.run("deb/usr/bin/"+command[1]+" --help", "Usage:\n  atoll "+strings.Fields(command[1])[1])
 		}

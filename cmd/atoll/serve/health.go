@@ -53,7 +53,7 @@ status is 0 if the node passes, and otherwise 1. For the whole cluster, use
 			if err != nil { // The node runs on with its old settings, and must not count as sick for that.
 				fmt.Fprintln(cmd.ErrOrStderr(), "atoll: the settings have errors, so the port may be another: run 'atoll config check'")
 			}
-			if err := awaitProbe(cmd.Context(), cfg.Operations.Listen, probePaths[kind], wait); err != nil {
+			if err := AwaitProbe(cmd.Context(), cfg.Operations.Listen, probePaths[kind], wait); err != nil {
 				return err
 			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), "ok")
@@ -67,7 +67,8 @@ status is 0 if the node passes, and otherwise 1. For the whole cluster, use
 	return cmd
 }
 
-func awaitProbe(ctx context.Context, address, path string, wait time.Duration) error {
+// AwaitProbe asks the operations port at an address until the probe at a path passes, or the time is over.
+func AwaitProbe(ctx context.Context, address, path string, wait time.Duration) error {
 	for deadline := time.Now().Add(wait); ; {
 		err := probe(ctx, address, path)
 		if err == nil || time.Until(deadline) <= 0 {

@@ -1,0 +1,15 @@
+package config
+
+import "github.com/atollregistry/atoll/node"
+
+// Given returns the settings that have a source, by key, each as one line of YAML.
+func Given(cfg node.Config, sources Sources) map[string]string {
+	given := map[string]string{}
+	values := Values(cfg)
+	for _, s := range Settings() {
+		if sources[s.Key] != "" {
+			given[s.Key] = s.write(values[s.Key])
+		}
+	}
+	return given
+}
