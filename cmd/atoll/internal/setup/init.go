@@ -72,7 +72,11 @@ func (f *founder) run(cmd *cobra.Command, _ []string) (err error) {
 	if err != nil || f.dryRun {
 		return err
 	}
-	if serves, err := f.start(ctx, f.clusterID == ""); !serves {
+	serves, err := f.start(ctx, f.clusterID == "")
+	if err != nil {
+		return err
+	}
+	if err := f.startHelper(ctx, f.floating); err != nil || !serves {
 		return err
 	}
 	if err := f.finish(ctx); err != nil {
@@ -117,7 +121,7 @@ func (f *founder) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	f.checkHost(ctx, resolved)
-	if err := f.checkFloating(f.floating); err != nil {
+	if err := f.checkFloating(); err != nil {
 		return err
 	}
 	err = f.withOpenPorts(func(addresses []string) error {
@@ -154,7 +158,7 @@ func (f *founder) checkHost(ctx context.Context, resolved []netip.Addr) {
 
 // finish adds what the cluster lacks, and says what comes next.
 func (f *founder) finish(ctx context.Context) error {
-	if err := f.addFloating(ctx, f.floating); err != nil {
+	if err := f.addFloating(ctx); err != nil {
 		return err
 	}
 	if err := f.inviteMachines(ctx); err != nil {
