@@ -460,6 +460,7 @@ type HeartbeatResponse struct {
 	LogDiskFull bool `protobuf:"varint,136,opt,name=log_disk_full,json=logDiskFull,proto3" json:"log_disk_full,omitempty"`
 	// Missing from 0.3.0 and before.
 	StateFile     *StateFileReport `protobuf:"bytes,148,opt,name=state_file,json=stateFile,proto3" json:"state_file,omitempty"`
+	Addresses     *AddressReport   `protobuf:"bytes,300,opt,name=addresses,proto3" json:"addresses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -728,6 +729,13 @@ func (x *HeartbeatResponse) GetLogDiskFull() bool {
 func (x *HeartbeatResponse) GetStateFile() *StateFileReport {
 	if x != nil {
 		return x.StateFile
+	}
+	return nil
+}
+
+func (x *HeartbeatResponse) GetAddresses() *AddressReport {
+	if x != nil {
+		return x.Addresses
 	}
 	return nil
 }
@@ -2665,7 +2673,7 @@ var File_node_proto protoreflect.FileDescriptor
 const file_node_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"node.proto\x12\batoll.v1\x1a\n" +
+	"node.proto\x12\batoll.v1\x1a\raddress.proto\x1a\n" +
 	"halt.proto\x1a\rrecords.proto\x1a\x0fstatefile.proto\"'\n" +
 	"\x0fIdentifyRequest\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\x06R\x05nonce\"\x91\x02\n" +
@@ -2695,7 +2703,7 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\xb9\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xf1\n" +
 	"\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
@@ -2736,7 +2744,8 @@ const file_node_proto_rawDesc = "" +
 	"\x06backup\x18\x87\x01 \x01(\v2\x16.atoll.v1.BackupReportR\x06backup\x12#\n" +
 	"\rlog_disk_full\x18\x88\x01 \x01(\bR\vlogDiskFull\x129\n" +
 	"\n" +
-	"state_file\x18\x94\x01 \x01(\v2\x19.atoll.v1.StateFileReportR\tstateFile\"\xe1\x02\n" +
+	"state_file\x18\x94\x01 \x01(\v2\x19.atoll.v1.StateFileReportR\tstateFile\x126\n" +
+	"\taddresses\x18\xac\x02 \x01(\v2\x17.atoll.v1.AddressReportR\taddresses\"\xe1\x02\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +
@@ -2981,6 +2990,7 @@ var file_node_proto_goTypes = []any{
 	(*ApplyReport)(nil),            // 44: atoll.v1.ApplyReport
 	(*Node)(nil),                   // 45: atoll.v1.Node
 	(*StateFileReport)(nil),        // 46: atoll.v1.StateFileReport
+	(*AddressReport)(nil),          // 47: atoll.v1.AddressReport
 }
 var file_node_proto_depIdxs = []int32{
 	43, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
@@ -2995,47 +3005,48 @@ var file_node_proto_depIdxs = []int32{
 	44, // 9: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
 	14, // 10: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
 	46, // 11: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
-	37, // 12: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
-	38, // 13: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
-	0,  // 14: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
-	19, // 15: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	39, // 16: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
-	45, // 17: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
-	40, // 18: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
-	19, // 19: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	21, // 20: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
-	41, // 21: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
-	42, // 22: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
-	33, // 23: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
-	34, // 24: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
-	8,  // 25: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
-	1,  // 26: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
-	3,  // 27: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
-	5,  // 28: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
-	17, // 29: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
-	25, // 30: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
-	27, // 31: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
-	29, // 32: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
-	31, // 33: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
-	9,  // 34: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
-	10, // 35: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
-	12, // 36: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
-	2,  // 37: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
-	4,  // 38: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
-	6,  // 39: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
-	18, // 40: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
-	26, // 41: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
-	28, // 42: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
-	30, // 43: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
-	32, // 44: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
-	9,  // 45: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
-	11, // 46: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
-	13, // 47: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
-	37, // [37:48] is the sub-list for method output_type
-	26, // [26:37] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	47, // 12: atoll.v1.HeartbeatResponse.addresses:type_name -> atoll.v1.AddressReport
+	37, // 13: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
+	38, // 14: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
+	0,  // 15: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
+	19, // 16: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	39, // 17: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
+	45, // 18: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
+	40, // 19: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
+	19, // 20: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	21, // 21: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
+	41, // 22: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
+	42, // 23: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
+	33, // 24: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
+	34, // 25: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
+	8,  // 26: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
+	1,  // 27: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
+	3,  // 28: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
+	5,  // 29: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
+	17, // 30: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
+	25, // 31: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
+	27, // 32: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
+	29, // 33: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
+	31, // 34: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
+	9,  // 35: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
+	10, // 36: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
+	12, // 37: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
+	2,  // 38: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
+	4,  // 39: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
+	6,  // 40: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
+	18, // 41: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
+	26, // 42: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
+	28, // 43: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
+	30, // 44: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
+	32, // 45: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
+	9,  // 46: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
+	11, // 47: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
+	13, // 48: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
+	38, // [38:49] is the sub-list for method output_type
+	27, // [27:38] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -3043,6 +3054,7 @@ func file_node_proto_init() {
 	if File_node_proto != nil {
 		return
 	}
+	file_address_proto_init()
 	file_halt_proto_init()
 	file_records_proto_init()
 	file_statefile_proto_init()
