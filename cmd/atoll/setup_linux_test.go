@@ -20,8 +20,8 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 	dir := t.TempDir()
 	local := func() string { return fmt.Sprint("127.0.0.1:", proctest.FreePort(t)) }
 	flags := func(name string) string {
-		return fmt.Sprintf(" --name %s --config %s/%[1]s.yaml --data %[2]s/%[1]s --node-host localhost --registry-listen %s --cluster-listen %s --operations-listen %s",
-			name, dir, local(), local(), local())
+		return fmt.Sprintf(" --name %s --config %s/%[1]s.yaml --data %[2]s/%[1]s --node-host localhost", name, dir) +
+			fmt.Sprintf(" --registry-listen %s --cluster-listen %s --operations-listen %s", local(), local(), local())
 	}
 	expect := func(line, pattern string) []string {
 		t.Helper()

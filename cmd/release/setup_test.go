@@ -57,7 +57,8 @@ func TestReadme(t *testing.T) {
 	n1.run(`systemctl kill --signal KILL atoll; systemctl stop atoll; find /var/lib/atoll -mindepth 1 -delete`)
 	n1.await(`! ip address | grep /32`)
 	client.await(strings.NewReplacer(s.addresses...).Replace(`for address in 10.0.0.11 10.0.0.12 10.0.0.13; do
-		curl --max-time 2 --cacert /etc/docker/certs.d/registry.example.net/*.crt --resolve registry.example.net:443:$address https://registry.example.net/v2/; done`))
+		curl --max-time 2 --cacert /etc/docker/certs.d/registry.example.net/*.crt \
+			--resolve registry.example.net:443:$address https://registry.example.net/v2/; done`))
 	client.run(pull)
 	n1.refuse(`atoll init --host registry.example.net`, "a cluster answers")
 	n1.await(`ssh n2 atoll token create | atoll join n2.example.net --token-file -`)

@@ -192,7 +192,8 @@ func (f *founder) inviteMachines(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.say("\nOn each other machine, run this and paste the token. It admits %s until %s.\n", cli.Count(missing, "node"), token.Expires.Local().Format(time.DateTime))
+	until := token.Expires.Local().Format(time.DateTime)
+	f.say("\nOn each other machine, run this and paste the token. It admits %s until %s.\n", cli.Count(missing, "node"), until)
 	f.say("  atoll join %s --token-file -", strings.TrimSuffix(f.cfg.Cluster.Address, ":"+clusterPort))
 	f.say("  %s", token.Token)
 	return nil

@@ -193,7 +193,8 @@ func (j *joiner) checkCallBack(ctx context.Context, addresses []string) error {
 	}
 	for _, address := range addresses {
 		if reason := answer.Unreachable[address]; reason != "" {
-			j.judge(true, address == j.cfg.Cluster.Address, "the member can't reach "+address, "open the port in the firewalls, or set --node-host ("+reason+")")
+			remedy := "open the port in the firewalls, or set --node-host (" + reason + ")"
+			j.judge(true, address == j.cfg.Cluster.Address, "the member can't reach "+address, remedy)
 		} else {
 			j.report(passed, "the member reaches %s", address)
 		}

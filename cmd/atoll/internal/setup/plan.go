@@ -47,7 +47,8 @@ func (p plan) String() string {
 
 // ownKeys describe one machine, so a new node does not take them from a member.
 var ownKeys = []string{
-	"name", "data", "join", "bootstrap", "token", "token-file", "zone", "witness", "capacity", "reserve-bytes", "cache-bytes", "registry.url", "cluster.address",
+	"name", "data", "join", "bootstrap", "token", "token-file", "zone", "witness",
+	"capacity", "reserve-bytes", "cache-bytes", "registry.url", "cluster.address",
 }
 
 // inherit adds a member's settings. It returns the keys that it can't take, because the member hides their values.
