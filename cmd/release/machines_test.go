@@ -103,7 +103,7 @@ type step struct {
 
 var (
 	stepBlock    = regexp.MustCompile("(?s)```sh\n# on ([^\n]+)\n(.*?)```")
-	atollCommand = regexp.MustCompile(`(?m)(?:^ *|; |\.net )(atoll [^\n<>|&#)]+)`)
+	atollCommand = regexp.MustCompile(`(?m)(?:^ *|; |\.net )(atoll [^\n\\<>|&#)]+)`)
 )
 
 func steps(t *testing.T, page string) (all []step) {
