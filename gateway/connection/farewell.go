@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,14 +37,20 @@ type Farewell struct {
 	moved time.Time
 	// leaving has the local addresses that are being vacated.
 	leaving map[netip.Addr]*departure
+	// transfers counts the running requests for blobs by local address.
+	transfers map[netip.Addr]int
 }
 
 // NewFarewell prepares the shutdown of a server that is not serving yet. The listener is the one it will serve, without
 // TLS.
 func NewFarewell(server *http.Server, listener net.Listener) *Farewell {
-	f := &Farewell{listener: listener, conns: make(map[net.Conn]time.Time), leaving: make(map[netip.Addr]*departure)}
+	f := &Farewell{listener: listener, conns: make(map[net.Conn]time.Time), leaving: make(map[netip.Addr]*departure), transfers: map[netip.Addr]int{}}
 	next := server.Handler
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "/blobs/") {
+			f.countTransfers(requestIP(r), 1)
+			defer f.countTransfers(requestIP(r), -1)
+		}
 		if f.begun.Load() || f.isLeaving(r) {
 			w.Header().Set("Connection", "close") // net/http turns this into a GOAWAY for HTTP/2
 		}

@@ -20,7 +20,7 @@ const (
 	maxPause = 10 * time.Second
 	// pauseRest is the time between two such pauses.
 	pauseRest = 30 * time.Second
-	// vacatePatience is how long requests can keep an address at a server that goes on. Some never end.
+	// vacatePatience is how long requests other than transfers can keep an address at a server that goes on. Some never end.
 	vacatePatience = 5 * time.Minute
 )
 
@@ -39,15 +39,15 @@ func (f *Farewell) Vacate(ctx context.Context, address netip.Addr, holdBack func
 	f.vacating.Add(1)
 	defer f.vacating.Add(-1)
 	defer f.setDeparture(address, nil)
-	patient, done := context.WithTimeout(ctx, vacatePatience)
-	defer done()
+	began := time.Now()
+	mayCut := func() bool { return time.Since(began) > vacatePatience && f.countTransfers(address, 0) == 0 }
 	for earliest := time.Now(); ; earliest = time.Now().Add(pauseRest) {
 		f.setDeparture(address, &departure{})
-		f.await(patient, func() bool {
+		f.await(ctx, func() bool {
 			_, running, _ := f.activityAt(address)
-			return f.begun.Load() || running < longRequest && !time.Now().Before(earliest)
+			return f.begun.Load() || (running < longRequest || mayCut()) && !time.Now().Before(earliest)
 		})
-		if holdBack(true) && f.drain(ctx, address) || patient.Err() != nil {
+		if holdBack(true) && f.drain(ctx, address) || mayCut() || ctx.Err() != nil {
 			break
 		}
 		holdBack(false)
@@ -116,11 +116,25 @@ func (f *Farewell) isLeaving(r *http.Request) bool {
 	if f.vacating.Load() == 0 {
 		return false
 	}
-	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	state := f.leaving[ipOf(local)]
+	state := f.leaving[requestIP(r)]
 	return state != nil && state.paused
+}
+
+// countTransfers changes the number of running requests for blobs at an address, and returns it.
+func (f *Farewell) countTransfers(address netip.Addr, change int) int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.transfers[address] += change; f.transfers[address] == 0 {
+		delete(f.transfers, address)
+	}
+	return f.transfers[address]
+}
+
+func requestIP(r *http.Request) netip.Addr {
+	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	return ipOf(local)
 }
 
 // localIP returns the socket's own address, whatever a PROXY header says.

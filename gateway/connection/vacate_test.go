@@ -19,15 +19,14 @@ func TestVacateWaitsForRequestsToItsAddress(t *testing.T) {
 	answered := make(chan error, 1)
 	go func() {
 		client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-		response, err := client.Post(url, "", body)
+		response, err := client.Post(url+"/v2/app/blobs/uploads/", "", body)
 		if err == nil {
 			response.Body.Close()
 		}
 		answered <- err
 	}()
 	waittest.For(t, time.Minute, "the request runs", func() bool {
-		_, running, _ := farewell.activity()
-		return running > 0
+		return farewell.countTransfers(netip.MustParseAddr("127.0.0.1"), 0) == 1
 	})
 	vacated := make(chan bool, 1)
 	go func() {
