@@ -37,7 +37,7 @@ func (m member) obstacle(address string) string {
 	case machine == nil:
 		return "the service atoll-address does not run there"
 	case !within(machine.Allowed, address):
-		return "its helper allows only " + strings.Join(machine.Allowed, ", ")
+		return "its helper allows only " + strings.Join(machine.Allowed, ", ") + ", so change ALLOW in /etc/default/atoll-address and restart it"
 	case !within(machine.Subnets, address):
 		return "no subnet of its working interfaces contains the address"
 	case slices.Contains(machine.Own, address):
@@ -71,6 +71,12 @@ func (all members) byID(id string) member {
 		return all[i]
 	}
 	return member{}
+}
+
+// hearsNobody reports whether all other nodes seem silent. A leader has followers, so the fault is then in its own network.
+func (all members) hearsNobody() bool {
+	heard := slices.DeleteFunc(slices.Clone(all), func(m member) bool { return m.silent })
+	return len(all) > 2 && len(heard) < 2
 }
 
 // eligible returns the nodes that can take an address, apart from the one with that id.

@@ -77,3 +77,12 @@ func TestDescribeCountsHolders(t *testing.T) {
 		nodes[i].report.Machine.Held = []string{first}
 	}
 }
+
+func TestALeaderThatHearsNobodyDoubtsItself(t *testing.T) {
+	nodes := threeNodes()
+	for i, want := range []bool{false, true} {
+		if nodes[i].silent = true; nodes.hearsNobody() != want {
+			t.Errorf("wrong with %d silent nodes", i+1)
+		}
+	}
+}

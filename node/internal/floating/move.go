@@ -25,6 +25,10 @@ func (s *Service) Lead(ctx context.Context) {
 			continue
 		}
 		nodes := s.members()
+		if nodes.hearsNobody() {
+			unfitSince = nil
+			continue
+		}
 		lost := map[string]bool{}
 		stillUnfit := map[[2]string]time.Time{}
 		for _, record := range current.Addresses {

@@ -2,10 +2,12 @@ package helper
 
 import (
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"os"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/mdlayher/arp"
@@ -26,7 +28,7 @@ type neighbours interface {
 	// read returns the sender of the next packet if it says that it has the address, or else nil.
 	read() (net.HardwareAddr, error)
 	SetDeadline(time.Time) error
-	Close() error
+	io.Closer
 }
 
 func (p place) dial() (neighbours, error) {
@@ -34,7 +36,9 @@ func (p place) dial() (neighbours, error) {
 		client, err := arp.Dial(p.link)
 		return byARP{client, p}, err
 	}
-	conn, _, err := ndp.Listen(p.link, ndp.LinkLocal)
+	link := *p.link
+	link.Name = strconv.Itoa(link.Index) // Package net remembers the index of a name, also after the interface was made anew.
+	conn, _, err := ndp.Listen(&link, ndp.LinkLocal)
 	return byNDP{conn, p}, err
 }
 
