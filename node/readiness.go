@@ -36,6 +36,8 @@ type readiness struct {
 	impaired func() error
 	// halted returns at which log entry this node has halted; nil for never.
 	halted func() error
+	// uncertified reports whether the node has yet to issue its certificate for clients; nil for never.
+	uncertified func() bool
 	// witness is set on a node that serves no clients. It is ready while it is a member with a quorum.
 	witness bool
 
@@ -103,6 +105,8 @@ func (r *readiness) forReads() error {
 		return fmt.Errorf("shutting down")
 	case !r.joined.Load():
 		return fmt.Errorf("not a member of a cluster yet")
+	case r.uncertified != nil && r.uncertified():
+		return errors.New("the cluster has no CA for registry.tls.issue yet: finish its upgrade, or use another certificate")
 	default:
 		return nil
 	}

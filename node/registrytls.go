@@ -21,6 +21,7 @@ func (p *parts) clientTLS(logger zerolog.Logger) (_ *tls.Config, err error) {
 	case len(settings.Issue) > 0:
 		p.issuer = &registryca.Issuer{Names: settings.Issue, URL: p.cfg.Registry.URL, Records: p.store, Members: p.members, Now: p.now, Log: logger}
 		p.certificates = p.issuer
+		p.ready.uncertified = func() bool { return p.issuer.CA() == nil }
 	case len(settings.ACME.Domains) > 0:
 		if p.acme, err = openACME(settings.ACME, p.store, logger); err != nil {
 			return nil, err
