@@ -1684,9 +1684,11 @@ type Preflight struct {
 	// The nodes that are not removed.
 	Nodes []*Node `protobuf:"bytes,5,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	// Why the member could not connect, by the address in call_back.
-	Unreachable   map[string]string `protobuf:"bytes,6,rep,name=unreachable,proto3" json:"unreachable,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Unreachable map[string]string `protobuf:"bytes,6,rep,name=unreachable,proto3" json:"unreachable,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The domains that the registry's CA covers, if there is one.
+	RegistryDomains []string `protobuf:"bytes,7,rep,name=registry_domains,json=registryDomains,proto3" json:"registry_domains,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Preflight) Reset() {
@@ -1757,6 +1759,13 @@ func (x *Preflight) GetNodes() []*Node {
 func (x *Preflight) GetUnreachable() map[string]string {
 	if x != nil {
 		return x.Unreachable
+	}
+	return nil
+}
+
+func (x *Preflight) GetRegistryDomains() []string {
+	if x != nil {
+		return x.RegistryDomains
 	}
 	return nil
 }
@@ -2825,7 +2834,7 @@ const file_node_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\x06 \x01(\tR\tclusterId\x12\x1c\n" +
 	"\tpreflight\x18\a \x01(\bR\tpreflight\x12\x1b\n" +
-	"\tcall_back\x18\b \x03(\tR\bcallBack\"\x95\x03\n" +
+	"\tcall_back\x18\b \x03(\tR\bcallBack\"\xc0\x03\n" +
 	"\tPreflight\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1f\n" +
@@ -2834,7 +2843,8 @@ const file_node_proto_rawDesc = "" +
 	"\vnow_unix_ms\x18\x03 \x01(\x03R\tnowUnixMs\x12=\n" +
 	"\bsettings\x18\x04 \x03(\v2!.atoll.v1.Preflight.SettingsEntryR\bsettings\x12$\n" +
 	"\x05nodes\x18\x05 \x03(\v2\x0e.atoll.v1.NodeR\x05nodes\x12F\n" +
-	"\vunreachable\x18\x06 \x03(\v2$.atoll.v1.Preflight.UnreachableEntryR\vunreachable\x1a;\n" +
+	"\vunreachable\x18\x06 \x03(\v2$.atoll.v1.Preflight.UnreachableEntryR\vunreachable\x12)\n" +
+	"\x10registry_domains\x18\a \x03(\tR\x0fregistryDomains\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

@@ -71,6 +71,7 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 	expect(second+" --cluster-address "+local(), `(?s)FAILED +the member can't reach.*nothing was changed`)
 	expect(second+" --dry-run", "backup.keep: 3")
 	expect(second+" --dry-run --witness", "witness: true")
+	expect(second+" --dry-run --node-host n2.invalid --registry-listen "+taken, "certificate is not for n2.invalid")
 	start(second)
 	expect(second, "The cluster has 2 nodes")
 }

@@ -1,4 +1,5 @@
-# Add one line on the first node, and take it out again once that runs:
+# 'atoll init' and 'atoll join' write this file for you, unless you have edited it.
+# Or, by hand, add one line on the first node, and take it out again once that runs:
 #     bootstrap: true
 # Add two on every other node, with the output of 'atoll token create' in that file:
 #     join: [FIRST-NODE:5100]

@@ -2,6 +2,7 @@ package identity
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"slices"
 	"time"
@@ -44,6 +45,14 @@ func (e *Enroller) preflight(ctx context.Context, request *atoll.EnrollRequest) 
 			answer.Nodes = append(answer.Nodes, node)
 		}
 	}
+	record, err := e.store.RegistryCertificate()
+	if err != nil {
+		return nil, err
+	}
+	if ca, err := x509.ParseCertificate(record.GetCa()); err == nil {
+		answer.RegistryDomains = ca.PermittedDNSDomains
+	}
+	e.log.Info().Str("token", request.GetTokenId()).Strs("ports", request.GetCallBack()).Msg("checking a machine that is about to join")
 	for _, address := range request.GetCallBack() {
 		if err := e.callBack(ctx, address); err != nil {
 			answer.Unreachable[address] = err.Error()

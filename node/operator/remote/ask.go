@@ -96,7 +96,7 @@ func clientFor(server, ca, authorization string) client.Client {
 			if authorization != "" {
 				r.Header.Set("Authorization", authorization)
 			}
-			response, err := send(r, cmp.Or(ca, installedCA(server)))
+			response, err := send(r, ca, installedCA(server))
 			if err != nil {
 				return nil, fmt.Errorf("ask %s: %w", server, withoutURL(err))
 			}
@@ -106,15 +106,18 @@ func clientFor(server, ca, authorization string) client.Client {
 	}
 }
 
-// send trusts the CAs in a file, or those of the system.
-func send(r *http.Request, ca string) (*http.Response, error) {
+// send trusts the CAs in a file, or else those of the system and of the installed file.
+func send(r *http.Request, given, installed string) (*http.Response, error) {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dial.Within(0), ForceAttemptHTTP2: true}
-	if ca != "" {
+	if ca := cmp.Or(given, installed); ca != "" {
 		content, err := identity.ReadPEM(ca)
 		if err != nil {
 			return nil, err
 		}
-		roots := x509.NewCertPool()
+		roots, err := x509.SystemCertPool()
+		if err != nil || given != "" {
+			roots = x509.NewCertPool()
+		}
 		if !roots.AppendCertsFromPEM(content) {
 			return nil, fmt.Errorf("%s has no certificate", ca)
 		}

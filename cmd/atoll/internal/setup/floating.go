@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"net/netip"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
@@ -35,7 +39,7 @@ func subnetOf(own []netip.Prefix, floating netip.Addr) (string, error) {
 	return "", fmt.Errorf("%s is in no subnet of this machine", floating)
 }
 
-func (f *founder) checkFloating() error {
+func (f *founder) checkFloating(ctx context.Context) error {
 	if len(f.floating) == 0 {
 		f.report(warning, "there are no floating addresses, so clients wait when a machine is down: add --address, or use a load balancer")
 	}
@@ -47,8 +51,22 @@ func (f *founder) checkFloating() error {
 		if _, err := subnetOf(own, address); err != nil {
 			return fmt.Errorf("--address: %w: choose an unused address in the nodes' subnet", err)
 		}
+		if isInUse(ctx, net.JoinHostPort(address.String(), portOf(f.cfg.Registry.Listen))) {
+			f.report(failed, "a machine answers at %s: choose an unused address, or use 'atoll join' if that is your cluster", address)
+		}
 	}
 	return nil
+}
+
+// isInUse reports whether a machine in the subnet accepts or refuses a connection. The cluster later finds silent ones too.
+func isInUse(ctx context.Context, address string) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	conn, err := connect(ctx, "tcp", address)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil || errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // floatingAddresses returns those that the cluster has.
@@ -85,11 +103,14 @@ func (m *machine) startHelper(ctx context.Context, floating []netip.Addr) error 
 		return nil
 	}
 	line := "ALLOW=" + allow + "\n"
+	if m.cfg.Home() != installedData {
+		line += "DATA=" + strconv.Quote(m.cfg.Home()) + "\n"
+	}
 	present, err := os.ReadFile(helperFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = m.writeFile(helperFile, line)
 	} else if string(present) != line {
-		m.report(warning, "%s stays as it is: make sure that it allows %s", helperFile, allow)
+		m.report(warning, "%s stays as it is: make sure that it has %s", helperFile, strings.Join(strings.Fields(line), " "))
 	}
 	if err != nil {
 		return err

@@ -65,7 +65,7 @@ func (f *founder) run(cmd *cobra.Command, _ []string) (err error) {
 	case f.clusterID == "":
 		err = f.prepare(ctx)
 	case hostOf(f.cfg.Registry.PublicURL) != f.host:
-		err = fmt.Errorf("this machine is set up already, and not for %s: see registry.public-url in %s", f.host, f.path)
+		err = f.otherName()
 	default:
 		err = f.keepFile()
 	}
@@ -83,6 +83,11 @@ func (f *founder) run(cmd *cobra.Command, _ []string) (err error) {
 		return fmt.Errorf("%w\nthe node runs: correct this, and repeat the command to finish", err)
 	}
 	return nil
+}
+
+func (f *founder) otherName() error {
+	return fmt.Errorf("this machine is set up already, and not for %s: to rename the registry, change registry.public-url and registry.tls in %s, "+
+		"restart the node, and run 'atoll ca registry --replace' if the cluster issues the certificate", f.host, f.path)
 }
 
 func (f *founder) parseFlags(cmd *cobra.Command) error {
@@ -121,7 +126,7 @@ func (f *founder) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	f.checkHost(ctx, resolved)
-	if err := f.checkFloating(); err != nil {
+	if err := f.checkFloating(ctx); err != nil {
 		return err
 	}
 	err = f.withOpenPorts(func(addresses []string) error {
@@ -171,6 +176,9 @@ func (f *founder) finish(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if !slices.Contains(f.cfg.Registry.TLS.Issue, f.host) || !isAddress(f.host) && !isWithin(f.host, ca.Names) {
+			return f.otherName()
+		}
 		f.say("  atoll trust %s --fingerprint %s", registry, ca.Fingerprint)
 	}
 	f.say("  docker login %s --username %s", registry, firstUser)
@@ -183,7 +191,8 @@ func (f *founder) inviteMachines(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	missing := max(minNodes, len(f.floating)) - len(status.Nodes)
+	ipv4 := len(slices.DeleteFunc(slices.Clone(f.floating), netip.Addr.Is6))
+	missing := max(minNodes, ipv4, len(f.floating)-ipv4) - len(status.Nodes)
 	if missing <= 0 {
 		f.say("\nThe cluster has %d nodes. For another one, 'atoll token create' prints a token.", len(status.Nodes))
 		return nil

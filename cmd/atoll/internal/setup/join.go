@@ -107,7 +107,7 @@ func readToken(cmd *cobra.Command) (string, error) {
 func (j *joiner) ask(ctx context.Context, callBack ...string) (*atoll.Preflight, error) {
 	answer, err := identity.Preflight(ctx, connect, j.member, j.token, callBack...)
 	if err != nil {
-		return nil, fmt.Errorf("ask the member at %s, which must run this release and have that port open: %w", j.member, err)
+		return nil, fmt.Errorf("ask the member at %s, which must run this release and have that port open, also for large packets: %w", j.member, err)
 	}
 	if answer.TokenEnded && j.clusterID == "" {
 		return nil, errTokenEnded
@@ -136,6 +136,7 @@ func (j *joiner) prepare(ctx context.Context) error {
 	if cluster.Settings["witness"] == "true" {
 		return fmt.Errorf("%s is a witness, which lacks the registry's settings: name another member", j.member)
 	}
+	j.caDomains = cluster.RegistryDomains
 	j.checkSkew(time.UnixMilli(cluster.NowUnixMs))
 	for _, key := range j.plan.inherit(cluster.Settings) {
 		j.report(warning, "the member's %s may be secret, and is not copied: add it to %s", key, j.path)

@@ -47,6 +47,8 @@ type machine struct {
 	cfg  node.Config
 	// clusterID is empty unless the data folder belongs to a cluster.
 	clusterID string
+	// caDomains are those that the registry's CA covers, if the cluster has one already.
+	caDomains []string
 	// hasSystemd says that systemd runs the node.
 	hasSystemd bool
 	// failed counts the checks that have failed.

@@ -32,10 +32,11 @@ func (m *machine) planAddresses(ctx context.Context, member string, neighbours [
 	switch {
 	case m.cfg.Witness || m.cfg.Registry.URL != "" || m.cfg.Registry.PlainHTTP:
 	case isAddress(m.nodeHost):
-		m.report(warning, "redirects to this node stay off: clients follow them only to a host name, and %s has none that resolves: "+
+		m.report(warning, "redirects to this node stay off: clients follow them only to a host name, and %s has none of its own that resolves: "+
 			"add one to DNS, and give it with --node-host", m.nodeHost)
 	case !m.isCertified(m.nodeHost):
-		m.report(warning, "redirects to this node stay off: the registry's certificate is not for %s: add that name, and set registry.url", m.nodeHost)
+		m.report(warning, "redirects to this node stay off: the registry's certificate is not for %s: choose another --node-host, "+
+			"or replace the certificate and set registry.url", m.nodeHost)
 	default:
 		m.plan["registry.url"] = strconv.Quote(httpsURL(m.nodeHost, m.cfg.Registry.Listen))
 		m.report(passed, "redirects lead to %s, which all clients must be able to resolve and reach", m.nodeHost)
@@ -117,11 +118,17 @@ func (m *machine) isCertified(host string) bool {
 	switch {
 	case source.Cert != "":
 		pair, err := tls.LoadX509KeyPair(source.Cert, source.Key)
-		return err == nil && pair.Leaf.VerifyHostname(host) == nil
+		return err != nil || pair.Leaf.VerifyHostname(host) == nil // checkPlan explains the error.
 	case len(source.ACME.Domains) > 0:
 		return slices.Contains(source.ACME.Domains, host)
+	case len(m.caDomains) > 0:
+		return isWithin(host, m.caDomains)
 	}
 	return true
+}
+
+func isWithin(host string, domains []string) bool {
+	return slices.ContainsFunc(domains, func(domain string) bool { return strings.HasSuffix("."+strings.ToLower(host), "."+domain) })
 }
 
 func isAddress(host string) bool { return net.ParseIP(host) != nil }

@@ -59,6 +59,8 @@ func (p plan) inherit(member map[string]string) (hidden []string) {
 		case p[key] != "" || slices.Contains(ownKeys, key):
 		case p["witness"] == "true" && !strings.HasPrefix(key, "cluster.") && !strings.HasPrefix(key, "operations."):
 		case hasCertificate && strings.HasPrefix(key, "registry.tls.") && key != "registry.tls.client-ca":
+		case key == "registry.listen" && !isOnEveryMachine(value): // Clients expect one port at all nodes.
+			p[key] = strconv.Quote(":" + portOf(strings.Trim(value, `"`)))
 		case strings.HasSuffix(key, ".listen") && !isOnEveryMachine(value):
 		case strings.Contains(value, debug.Hidden):
 			hidden = append(hidden, key)

@@ -14,7 +14,7 @@ import (
 func TestANewNodeInheritsOnlyWhatIsShared(t *testing.T) {
 	member := plan{
 		"name": "n1", "bootstrap": "true", "registry.url": "https://n1", "cluster.listen": `"192.0.2.1:5100"`, "registry.headers": debug.Hidden,
-		"registry.listen": `":443"`, "registry.tls.issue": "[r]",
+		"registry.listen": `"192.0.2.1:443"`, "registry.tls.issue": "[r]",
 	}
 	for _, c := range []struct{ given, want plan }{
 		{plan{}, plan{"registry.listen": `":443"`, "registry.tls.issue": "[r]"}},

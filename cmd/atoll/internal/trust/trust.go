@@ -58,6 +58,7 @@ stay as they are, and so does every file that this command has not written.`,
 			if err != nil {
 				return fmt.Errorf("fetch the CA of %s: %w", address.Host, err)
 			}
+			fmt.Fprintln(cmd.OutOrStdout(), "this CA can sign for", strings.Join(ca.Names, ", "), "and all names below")
 			return where.install(cmd.OutOrStdout(), address.Host, ca.Certificate)
 		},
 	}
