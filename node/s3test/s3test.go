@@ -45,7 +45,8 @@ type Server struct {
 	// Folder has a folder for each bucket, with a file for each object.
 	Folder string
 
-	fault atomic.Pointer[Fault]
+	client *minio.Client
+	fault  atomic.Pointer[Fault]
 }
 
 // Fault answers a request at FaultyEndpoint. next passes it on to the server.
@@ -88,7 +89,16 @@ func Start(t *testing.T) *Server {
 	check(t, client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{}))
 	check(t, client.MakeBucket(ctx, LockedBucket, minio.MakeBucketOptions{ObjectLocking: true}))
 	check(t, client.SetObjectLockConfig(ctx, LockedBucket, new(minio.Compliance), new(uint(1)), new(minio.Days)))
+	s.client = client
 	return s
+}
+
+// DeleteAll deletes every object of a bucket by its name. In LockedBucket, that adds delete markers.
+func (s *Server) DeleteAll(t *testing.T, bucket string) {
+	for object := range s.client.ListObjectsIter(t.Context(), bucket, minio.ListObjectsOptions{Recursive: true}) {
+		check(t, object.Err)
+		check(t, s.client.RemoveObject(t.Context(), bucket, object.Key, minio.RemoveObjectOptions{}))
+	}
 }
 
 func (s *Server) writeFiles(t *testing.T, dir string, certificate tls.Certificate) {

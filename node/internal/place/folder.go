@@ -31,7 +31,7 @@ func (f folder) path(name string) string { return filepath.Join(string(f), filep
 func (f folder) open(_ context.Context, name string) (io.ReadCloser, int64, error) {
 	file, err := os.Open(f.path(name))
 	if err != nil {
-		return nil, 0, err
+		return nil, 0, f.blame(err)
 	}
 	info, err := file.Stat()
 	if err != nil {
@@ -44,9 +44,20 @@ func (f folder) open(_ context.Context, name string) (io.ReadCloser, int64, erro
 func (f folder) stat(_ context.Context, name string) (File, error) {
 	info, err := os.Stat(f.path(name))
 	if err != nil {
-		return File{}, err
+		return File{}, f.blame(err)
 	}
 	return File{Name: name, Size: info.Size(), Modified: info.ModTime()}, nil
+}
+
+// blame marks a failure to get at a file as that file's own, if the folder works.
+func (f folder) blame(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if _, listErr := os.ReadDir(string(f)); listErr != nil {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrUnreadable, err)
 }
 
 func (f folder) write(_ context.Context, name string, _ int64, content io.Reader) error {

@@ -137,6 +137,9 @@ func (k *key) decrypt(name string, encrypted io.ReadCloser, size int64) (io.Read
 	}{content, encrypted}, k.plainSize(size), nil
 }
 
+// HasKey reports whether the place encrypts its files.
+func (p *Place) HasKey() bool { return p.key != nil }
+
 // IsEncrypted reports whether a file that begins so is an encrypted one.
 func IsEncrypted(head []byte) bool { return bytes.HasPrefix(head, []byte(ageMagic)) }
 
@@ -174,7 +177,7 @@ func (p *Place) CheckKey(ctx context.Context, other string) error {
 		return markErr
 	}
 	switch err := p.CheckKeyOf(ctx, other); {
-	case !errors.Is(err, fs.ErrNotExist):
+	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrUnreadable):
 		return err
 	case !errors.Is(markErr, fs.ErrNotExist):
 		return markErr
@@ -199,12 +202,12 @@ func (p *Place) CheckWritable(ctx context.Context, other string) error {
 	return nil
 }
 
-// Mark marks an encrypted place as such, after CheckWritable and before its first file.
+// Mark marks an encrypted place as such, after CheckWritable and before its first file. It replaces a damaged mark.
 func (p *Place) Mark(ctx context.Context) error {
 	if p.key == nil {
 		return nil
 	}
-	if marked, err := p.has(ctx, markFile); err != nil || marked {
+	if err := p.CheckKeyOf(ctx, markFile); err == nil || errors.Is(err, ErrUnreachable) {
 		return err
 	}
 	return p.Write(ctx, markFile, int64(len(markText)), strings.NewReader(markText))

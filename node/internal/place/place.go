@@ -20,6 +20,8 @@ type Config struct {
 	// KeyFile has the key of an encrypted place; empty for a plain one.
 	KeyFile string
 	S3      S3Config
+	// At, if set, reads a bucket with versioning as it was at that time. Such a place is not for writing.
+	At time.Time
 }
 
 // Errors of a place. A file that is missing is fs.ErrNotExist.
@@ -28,6 +30,8 @@ var (
 	ErrWrite = errors.New("write backup")
 	// ErrUnreachable says that the place does not answer, or refuses access.
 	ErrUnreachable = errors.New("S3")
+	// ErrUnreadable says that one file can't be read in a place that works.
+	ErrUnreadable = errors.New("the backup can be listed, but this file can't be read")
 	// ErrRetained says that object lock protects a file.
 	ErrRetained = errors.New("object lock protects it")
 	// ErrBusy says that the place has a writer.
@@ -45,6 +49,8 @@ type File struct {
 	retainedUntil time.Time
 	retention     string
 	held          bool
+	// mayBeArchived says that only a download tells whether it can be read.
+	mayBeArchived bool
 }
 
 // Retained reports whether object lock protects a file that Stat has described.
@@ -100,11 +106,13 @@ func Open(cfg Config) (p *Place, err error) {
 	}
 	switch scheme, _, isURL := strings.Cut(cfg.Location, "://"); {
 	case IsS3(cfg.Location):
-		if p.store, err = openBucket(cfg.Location, cfg.S3); err != nil {
+		if p.store, err = openBucket(cfg.Location, cfg.S3, cfg.At); err != nil {
 			return nil, err
 		}
 	case isURL && !strings.Contains(scheme, "/"), strings.HasPrefix(strings.ToLower(cfg.Location), "s3:"):
 		return nil, errors.New("backups are kept in a folder or at s3://BUCKET/PREFIX; the URL of the S3 server is given apart, as its endpoint")
+	case !cfg.At.IsZero():
+		return nil, errors.New("only a bucket with versioning can be read as it was earlier: leave out --at, and name an older metadata file in the folder")
 	default:
 		p.Folder, p.store = cfg.Location, folder(cfg.Location)
 	}
@@ -133,6 +141,18 @@ func (p *Place) Stat(ctx context.Context, name string) (File, error) {
 		file.Size = p.key.plainSize(file.Size)
 	}
 	return file, err
+}
+
+// CheckAvailable fails if a file that Stat has described was moved to an archive, where a restore can't read it.
+func (p *Place) CheckAvailable(ctx context.Context, file File) error {
+	if !file.mayBeArchived {
+		return nil
+	}
+	content, _, err := p.store.open(ctx, file.Name)
+	if err != nil {
+		return err
+	}
+	return content.Close()
 }
 
 // Write replaces a file by content of this size, or leaves it as it is. An error of content is returned as it is, and any other
@@ -196,12 +216,16 @@ func (p *Place) Lock(ctx context.Context) (Lock, error) { return p.store.lock(ct
 const holderFile = ".holder"
 
 // IsScheduled reports whether the place has ever been locked, as only a schedule does first.
-func (p *Place) IsScheduled(ctx context.Context) (bool, error) { return p.has(ctx, holderFile) }
+func (p *Place) IsScheduled(ctx context.Context) (bool, error) { return p.Has(ctx, holderFile) }
 
-func (p *Place) has(ctx context.Context, name string) (bool, error) {
+// Has reports whether a file is there, readable or not.
+func (p *Place) Has(ctx context.Context, name string) (bool, error) {
 	_, err := p.store.stat(ctx, name)
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
+	}
+	if errors.Is(err, ErrUnreadable) {
+		return true, nil
 	}
 	return err == nil, err
 }

@@ -23,8 +23,6 @@ const (
 	// partBytes is how much of a file is in memory and sent at a time, unless that would take more than maxParts.
 	partBytes = 16 << 20
 	maxParts  = 10_000
-	// maxBreaks is how often in a row a download may break without having brought a byte.
-	maxBreaks = 8
 	// cleanUpTimeout bounds a request that tidies up after a failure or an interruption.
 	cleanUpTimeout = 2 * time.Second
 )
@@ -35,6 +33,8 @@ type bucket struct {
 	transport *http.Transport
 	// prefix is empty, or ends with a slash.
 	name, prefix string
+	// at is Config.At.
+	at time.Time
 	// partBytes is the constant, less in tests.
 	partBytes int64
 	// answered is set once the server has answered anything.
@@ -49,88 +49,6 @@ func (b *bucket) close() { b.transport.CloseIdleConnections() }
 
 // sync has nothing to do: what S3 has acknowledged is durable.
 func (b *bucket) sync() error { return nil }
-
-func (b *bucket) stat(ctx context.Context, name string) (File, error) {
-	var info minio.ObjectInfo
-	err := b.retry(ctx, "look at "+name, func() (err error) {
-		info, err = b.client.StatObject(ctx, b.name, b.prefix+name, minio.StatObjectOptions{})
-		return err
-	})
-	until, _ := time.Parse(time.RFC3339, info.Metadata.Get("X-Amz-Object-Lock-Retain-Until-Date")) // zero if there is none
-	if err == nil && until.IsZero() {
-		until, err = b.retainedByDefault(ctx, info.LastModified)
-	}
-	return File{
-		Name: name, Size: info.Size, Modified: info.LastModified,
-		retainedUntil: until, retention: info.Metadata.Get("X-Amz-Object-Lock-Mode"), held: info.Metadata.Get("X-Amz-Object-Lock-Legal-Hold") == "ON",
-	}, err
-}
-
-func (b *bucket) open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
-	d := &download{}
-	d.connect = func() error {
-		return b.retry(ctx, "read "+name, func() error {
-			var options minio.GetObjectOptions
-			if d.offset > 0 {
-				if err := errors.Join(options.SetRange(d.offset, 0), options.SetMatchETag(d.first.ETag)); err != nil {
-					return err
-				}
-			}
-			body, info, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, options)
-			if err != nil {
-				return err
-			}
-			if d.body = body; d.offset == 0 {
-				d.first = info
-			}
-			return nil
-		})
-	}
-	d.explain = func(err error) error { return errors.Join(ctx.Err(), b.explain("read "+name, err)) }
-	if err := d.connect(); err != nil {
-		return nil, 0, err
-	}
-	return d, d.first.Size, nil
-}
-
-// download reads an object. After a break it goes on where it was.
-type download struct {
-	connect func() error
-	explain func(error) error
-	// body is nil after a break.
-	body   io.ReadCloser
-	first  minio.ObjectInfo
-	offset int64
-}
-
-func (d *download) Read(p []byte) (int, error) {
-	for breaks := 1; d.offset < d.first.Size; breaks++ {
-		if d.body == nil {
-			if err := d.connect(); err != nil {
-				return 0, err
-			}
-		}
-		n, err := d.body.Read(p)
-		if d.offset += int64(n); err != nil {
-			_ = d.Close() // only read
-		}
-		if n > 0 || err == nil {
-			return n, nil
-		}
-		if breaks == maxBreaks {
-			return 0, d.explain(err)
-		}
-	}
-	return 0, io.EOF
-}
-
-func (d *download) Close() error {
-	if d.body != nil {
-		d.body.Close()
-		d.body = nil
-	}
-	return nil
-}
 
 // write sends parts from memory, so that a request can be repeated without the source, and the last one only after the source has
 // ended well. Each has its MD5, which object lock requires.
@@ -211,7 +129,7 @@ func (b *bucket) writePart(ctx context.Context, name, upload string, number int,
 // complete ends an upload. If the answer to that is lost, the upload is unknown the next time, and a new object is there.
 func (b *bucket) complete(ctx context.Context, name, upload string, parts []minio.CompletePart, size int64) error {
 	replaced, err := b.stat(ctx, name) // A damaged blob has the same size.
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, ErrUnreachable) {
 		return err
 	}
 	err = b.retry(ctx, "write "+name, func() error {
@@ -267,7 +185,12 @@ func (b *bucket) listAll(ctx context.Context, folder string) (files []File, err 
 	return slices.CompactFunc(files, func(a, b File) bool { return a.Name == b.Name }), err
 }
 
-func (b *bucket) top(ctx context.Context) ([]File, error) { return b.listAll(ctx, "") }
+func (b *bucket) top(ctx context.Context) ([]File, error) {
+	if !b.at.IsZero() {
+		return b.earlierTop(ctx)
+	}
+	return b.listAll(ctx, "")
+}
 
 func (b *bucket) walk(ctx context.Context, folder string, visit func(name string) error) error {
 	return b.list(ctx, folder+"/", true, func(file File) error { return visit(file.Name) })

@@ -76,7 +76,7 @@ func parseS3(location string, cfg S3Config) (bucket, prefix string, endpoint *ur
 	return bucket, prefix, endpoint, err
 }
 
-func openBucket(location string, cfg S3Config) (*bucket, error) {
+func openBucket(location string, cfg S3Config, at time.Time) (*bucket, error) {
 	name, prefix, endpoint, err := parseS3(location, cfg)
 	if err != nil {
 		return nil, err
@@ -96,7 +96,9 @@ func openBucket(location string, cfg S3Config) (*bucket, error) {
 	if err != nil {
 		return nil, fmt.Errorf("S3 endpoint %s: %w", endpoint, err)
 	}
-	return &bucket{client: client, transport: transport, name: name, prefix: prefix, partBytes: partBytes}, nil
+	// For Amazon, the library would otherwise call another host than the given one, which a firewall or a VPC endpoint may not allow.
+	client.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack."))
+	return &bucket{client: client, transport: transport, name: name, prefix: prefix, at: at, partBytes: partBytes}, nil
 }
 
 var trailingComment = regexp.MustCompile(`\s[#;]\s.*`)
@@ -216,7 +218,9 @@ func (b *bucket) explain(what string, err error) error {
 	answer, advice := answerOf(err), "check the endpoint, and that the server runs"
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
-	case answer.Code == minio.NoSuchKey:
+	case errors.Is(err, ErrUnreadable):
+		return fmt.Errorf("%s: %w", what, err)
+	case isMissing(err):
 		return fmt.Errorf("%s: %w", what, fs.ErrNotExist)
 	case untrusted:
 		advice = "give the server's CA with --s3-ca, or as backup.s3.ca for the schedule"
@@ -224,7 +228,7 @@ func (b *bucket) explain(what string, err error) error {
 		advice = "create the bucket " + b.name + ", or correct its name"
 	case answer.Code == "RequestTimeTooSkewed":
 		advice = "set this machine's clock"
-	case answer.Code == minio.AuthorizationHeaderMalformed:
+	case answer.Code == minio.AuthorizationHeaderMalformed || answer.StatusCode == http.StatusMovedPermanently:
 		advice = "give the bucket's region with --s3-region, or as backup.s3.region for the schedule"
 	case answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized:
 		advice = "check the credentials file, what its key may do in the bucket, and the bucket's quota"
