@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -39,19 +40,51 @@ func OpenArchive(dir string, snapshot io.Reader) (*Archive, error) {
 	return ArchiveOf(machine), nil
 }
 
-// ReceiveArchive is OpenArchive for the output of Machine.SendState. It calls checkRoom before it writes each few MiB.
-func ReceiveArchive(dir string, state io.Reader, checkRoom func() error) (*Archive, error) {
-	machine, err := OpenMachine(MachineConfig{Dir: dir, Logger: zerolog.Nop(), CheckRoom: checkRoom})
+// ArchiveConfig says how to make the copy of a state that a backup stores. It lacks the keys that a restore does not need.
+type ArchiveConfig struct {
+	// Dir should be empty, and is created if missing.
+	Dir string
+	// Encrypted says that the backup will be, so that it may have the registry's CA.
+	Encrypted bool
+	// CheckRoom is called before each few MiB are written. It may be nil.
+	CheckRoom func() error
+}
+
+// Receive makes the copy from the output of Machine.SendState.
+func (cfg ArchiveConfig) Receive(state io.Reader) (*Archive, error) {
+	return cfg.build(func(take func(*proto.StateSlice) error) error { return readSlices(bufio.NewReader(state), take) })
+}
+
+// Copy makes the copy from another archive.
+func (cfg ArchiveConfig) Copy(ctx context.Context, whole *Archive) (*Archive, error) {
+	w := whole.machine.beginWalk()
+	defer w.end()
+	return cfg.build(func(take func(*proto.StateSlice) error) error { return w.run(ctx, take) })
+}
+
+func (cfg ArchiveConfig) build(eachSlice func(take func(*proto.StateSlice) error) error) (*Archive, error) {
+	machine, err := OpenMachine(MachineConfig{Dir: cfg.Dir, Logger: zerolog.Nop()})
 	if err != nil {
 		return nil, err
 	}
-	received, err := machine.ReceiveState(state)
-	if err == nil {
-		err = received.Install()
-		received.Discard()
-	}
+	copied, err := newStateCopy(cfg.Dir)
 	if err != nil {
 		return nil, errors.Join(err, machine.Close())
+	}
+	defer copied.Discard()
+	copied.checkRoom = cfg.CheckRoom
+	keys := newCensor(cfg.Encrypted)
+	err = eachSlice(func(slice *proto.StateSlice) error {
+		if err := keys.editSlice(slice); err != nil {
+			return err
+		}
+		return copied.add(slice)
+	})
+	if err == nil {
+		err = receivedState{copied, machine}.Install()
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("copy state: %w", err), machine.Close())
 	}
 	return ArchiveOf(machine), nil
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/atollregistry/atoll/proto"
 )
@@ -81,7 +82,23 @@ func (a *Archive) ExportTimes(ctx context.Context, send func(*proto.Import) erro
 	if err != nil {
 		return err
 	}
-	return a.exportDescriptions(ctx, send)
+	return a.ExportDescriptions(ctx, send)
+}
+
+// ExportTimeOf returns the times and counts of one tag, or of one manifest if the reference is a digest.
+func (a *Archive) ExportTimeOf(repository, reference string) (*proto.Import, error) {
+	b, key := bucketTags, keyOf(repository, reference)
+	if strings.Contains(reference, ":") {
+		b = bucketManifests
+	}
+	return readLocal(a.Store, func(v view) (*proto.Import, error) {
+		value, _, err := v.value(b, key)
+		if err != nil {
+			return nil, err
+		}
+		record, err := a.exportLive(v, b, string(key), value)
+		return &proto.Import{Records: []*proto.ImportedRecord{record}}, err
+	})
 }
 
 func (a *Archive) exportLive(v view, b bucket, key string, value []byte) (*proto.ImportedRecord, error) {

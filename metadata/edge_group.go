@@ -38,16 +38,21 @@ var edgeGroupTable = declareTable(&table[*proto.EdgeGroup]{
 	noun:    "group",
 	plural:  "groups of edges",
 	limit:   MaxEdgeGroups,
-	backup:  restored("revision", "seed", "tokens", "last_token", "removals", "epoch"),
+	backup:  censored(restored("revision", "seed", "tokens", "last_token", "removals", "epoch"), edgeGroupSettings),
 	dump:    "edge-groups",
 	defines: DefinesEdges,
 	definition: func(_ *Store, g *proto.EdgeGroup) (pb.Message, error) {
-		return &proto.EdgeGroup{
-			Name: g.GetName(), Open: g.GetOpen(), OfflineMs: g.GetOfflineMs(),
-			Warmers: g.GetWarmers(), Rules: g.GetRules(), Images: g.GetImages(),
-		}, nil
+		return edgeGroupSettings(g, false), nil // Backups up to 0.3.0 have the key.
 	},
 })
+
+// edgeGroupSettings returns a group without its keys and tokens, as every backup has it.
+func edgeGroupSettings(g *proto.EdgeGroup, _ bool) *proto.EdgeGroup {
+	return &proto.EdgeGroup{
+		Name: g.GetName(), Open: g.GetOpen(), OfflineMs: g.GetOfflineMs(),
+		Warmers: g.GetWarmers(), Rules: g.GetRules(), Images: g.GetImages(),
+	}
+}
 
 // keyEdgeReviews is a counter: see invalidateEdgeCaches.
 var keyEdgeReviews = declareRawKey("edge-reviews", EdgesLevel, leftOut(ofLog))

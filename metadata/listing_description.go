@@ -127,8 +127,8 @@ func (c *commandTx) importDescription(imported *proto.ImportedDescription) error
 	return errors.Join(c.put(bucketDeletedDescriptions, keyOf(repository), imported.GetDescription()), c.releaseDescription(repository))
 }
 
-// exportDescriptions sends them in parts that fit into a command.
-func (a *Archive) exportDescriptions(ctx context.Context, send func(*proto.Import) error) error {
+// ExportDescriptions sends the descriptions of repositories, in parts that fit into a command.
+func (a *Archive) ExportDescriptions(ctx context.Context, send func(*proto.Import) error) error {
 	if a.Level() < listingsLevel {
 		return nil
 	}

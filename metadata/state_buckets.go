@@ -16,7 +16,6 @@ const (
 const (
 	ofShards  = "the new cluster stores blobs in its own layout, on its own nodes"
 	ofUploads = "clients begin their uploads again"
-	ofLogins  = "a stolen session or key must not outlive the cluster"
 	ofLog     = "it is about the old cluster's log"
 	ofIndexes = "the new cluster builds its own indexes"
 	ofLayers  = "the new cluster reads the layers again"
@@ -68,14 +67,14 @@ var (
 
 	bucketAccounts = declareBucket("accounts", OldestLevel, &proto.Account{},
 		restored("generation", "created_unix_ms", "updated_unix_ms"), "users robots")
-	bucketSigningKeys       = declareBucket("signing-keys", OldestLevel, &proto.SigningKey{}, leftOut(ofLogins), NotDumped)
-	bucketTokenKeys         = declareBucket("token-keys", OldestLevel, &proto.TokenKey{}, leftOut(ofLogins), NotDumped)
-	bucketJoinTokens        = declareBucket("join-tokens", OldestLevel, &proto.JoinToken{}, leftOut(ofLogins), NotDumped)
-	bucketSessions          = declareBucket("sessions", sessionsLevel, &proto.Session{}, leftOut(ofLogins), NotDumped)
-	bucketSessionsByTime    = declareRawBucket("sessions-by-time", sessionsLevel, leftOut(ofLogins))
-	bucketSessionsBySubject = declareRawBucket("sessions-by-subject", sessionsLevel, leftOut(ofLogins))
-	bucketLogins            = declareBucket("logins", loginsLevel, &proto.LoginRecord{}, leftOut(ofLogins), NotDumped)
-	bucketLoginsByTime      = declareRawBucket("logins-by-time", loginsLevel, leftOut(ofLogins))
+	bucketSigningKeys       = declareBucket("signing-keys", OldestLevel, &proto.SigningKey{}, neverBackedUp, NotDumped)
+	bucketTokenKeys         = declareBucket("token-keys", OldestLevel, &proto.TokenKey{}, neverBackedUp, NotDumped)
+	bucketJoinTokens        = declareBucket("join-tokens", OldestLevel, &proto.JoinToken{}, neverBackedUp, NotDumped)
+	bucketSessions          = declareBucket("sessions", sessionsLevel, &proto.Session{}, neverBackedUp, NotDumped)
+	bucketSessionsByTime    = declareRawBucket("sessions-by-time", sessionsLevel, neverBackedUp)
+	bucketSessionsBySubject = declareRawBucket("sessions-by-subject", sessionsLevel, neverBackedUp)
+	bucketLogins            = declareBucket("logins", loginsLevel, &proto.LoginRecord{}, neverBackedUp, NotDumped)
+	bucketLoginsByTime      = declareRawBucket("logins-by-time", loginsLevel, neverBackedUp)
 
 	bucketDeleted          = declareBucket("deleted-manifests", historyLevel, &proto.DeletedManifest{}, restored(), NotDumped)
 	bucketDeletedByTime    = declareRawBucket("deleted-by-time", historyLevel, restored())
@@ -105,11 +104,12 @@ var (
 	keyEra        = declareRawKey("era", OldestLevel, leftOut(ofShards))
 	keyDaysSince  = declareRawKey("days-since", daysLevel, restored())
 	keyRecoveries = declareKey("recoveries", OldestLevel, &proto.Recoveries{}, leftOut(ofLog), NotDumped)
-	keyAuthority  = declareKey("authority", OldestLevel, &proto.ClusterAuthority{}, leftOut(ofLogins), NotDumped)
+	keyAuthority  = declareKey("authority", OldestLevel, &proto.ClusterAuthority{}, neverBackedUp, NotDumped)
 	keySettings   = declareKey("settings", OldestLevel, &proto.Settings{}, restored("restore", "retention_paused"), "settings")
 	keyPolicy     = declareKey("policy", OldestLevel, &proto.Policy{},
 		restored("revision", "updated_unix_ms", "retention_changed_unix_ms"), "policy")
-	keyRegistryCertificate = declareKey("registry-certificate", OldestLevel, &proto.RegistryCertificate{}, leftOut(ofLogins), NotDumped)
+	keyRegistryCertificate = declareKey("registry-certificate", OldestLevel, &proto.RegistryCertificate{},
+		censored(leftOut("only an encrypted backup has its CA"), registryCAOf), NotDumped)
 
 	// How far backfills have come.
 	keyTagTimes        = declareRawKey("tag-times", tagTimesLevel, leftOut(ofIndexes))

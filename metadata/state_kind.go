@@ -19,13 +19,15 @@ type RecordKind struct {
 	Dump    DumpFate
 }
 
-// BackupFate says what becomes of records when a backup is restored. The backup itself has the whole state.
+// BackupFate says what becomes of records when a backup is restored. The backup itself has all records but the keys.
 type BackupFate struct {
 	Mode RestoreMode
 	// NewFields are the fields of the message that the new cluster sets by itself.
 	NewFields []string
 	// Reason says why the records are NotRestored.
 	Reason string
+	// censor is nil for records that a backup stores as they are.
+	censor censorFunc
 }
 
 // RestoreMode says how much of a record a restore brings back.

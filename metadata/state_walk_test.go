@@ -60,6 +60,9 @@ func TestTransferOfAChangingState(t *testing.T) {
 			}
 			return sent.Write(p)
 		})))
+		backedUp, err := ArchiveConfig{Dir: t.TempDir()}.Receive(bytes.NewReader(sent.Bytes()))
+		noError(t, err)
+		noError(t, errors.Join(backedUp.machine.Verify(), backedUp.Close()))
 		follower := openMachine(t, t.TempDir())
 		received, err := follower.ReceiveState(&sent)
 		noError(t, err)
@@ -203,7 +206,7 @@ func TestMapGrowsUnderAStalledTransfer(t *testing.T) {
 		})
 		return sent.Write(p)
 	})))
-	archive, err := ReceiveArchive(t.TempDir(), &sent, nil)
+	archive, err := ArchiveConfig{Dir: t.TempDir()}.Receive(&sent)
 	noError(t, err)
 	if size := m.Size().FileBytes; size < 4<<20 || archive.LogIndex() != log.last {
 		t.Errorf("the state has %d bytes, and its copy log index %d of %d", size, archive.LogIndex(), log.last)

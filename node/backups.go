@@ -17,6 +17,7 @@ func (p *parts) openBackups() {
 }
 
 func backupCapability(schedule *backup.Schedule, operations *operator.Operations) capability {
+	operations.BackupFacts = schedule.ServeFacts
 	return capability{
 		metrics: schedule.Metrics(),
 		problems: func(context.Context) (problems, notes []string, err error) {

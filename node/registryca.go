@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/registryca"
 	"github.com/atollregistry/atoll/node/operator"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -33,8 +34,15 @@ func registryCACapability(c *core, issuer *registryca.Issuer) capability {
 		operator.GetRegistryCAOp.Handle(g, showAfter(issuer.Ensure))
 		operator.ReplaceRegistryCAOp.Handle(g, showAfter(issuer.Replace))
 	}
+	restore := func(ctx context.Context, _ *metadata.Store, backedUp *atoll.RegistryCertificate) error {
+		if issuer == nil {
+			return nil
+		}
+		return issuer.Restore(ctx, backedUp)
+	}
+	restorers := map[string]restorer{metadata.DefinesRegistryCA: restoreWith(c.store, restore)}
 	if issuer == nil {
-		return capability{routes: routes}
+		return capability{routes: routes, restorers: restorers}
 	}
 	expiry := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "atoll_gateway_ca_expiry_timestamp_seconds", Help: "When the CA of registry.tls.issue expires; 0 if there is none yet.",
@@ -45,9 +53,10 @@ func registryCACapability(c *core, issuer *registryca.Issuer) capability {
 		return 0
 	})
 	return capability{
-		routes:   routes,
-		metrics:  []prometheus.Collector{expiry},
-		problems: func(context.Context) (problems, notes []string, err error) { return issuer.Problems(), nil, nil },
+		routes:    routes,
+		restorers: restorers,
+		metrics:   []prometheus.Collector{expiry},
+		problems:  func(context.Context) (problems, notes []string, err error) { return issuer.Problems(), nil, nil },
 	}
 }
 

@@ -1188,7 +1188,9 @@ type BackupReport struct {
 	// Why the last attempt failed; empty if it did not.
 	Fault string `protobuf:"bytes,8,opt,name=fault,proto3" json:"fault,omitempty"`
 	// True if the folder is on the file system of one of the node's data folders.
-	BesideData    bool `protobuf:"varint,9,opt,name=beside_data,json=besideData,proto3" json:"beside_data,omitempty"`
+	BesideData bool `protobuf:"varint,9,opt,name=beside_data,json=besideData,proto3" json:"beside_data,omitempty"`
+	// True if the node has no backup.key-file. Releases up to 0.3.0 do not say.
+	Unencrypted   bool `protobuf:"varint,10,opt,name=unencrypted,proto3" json:"unencrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1282,6 +1284,13 @@ func (x *BackupReport) GetFault() string {
 func (x *BackupReport) GetBesideData() bool {
 	if x != nil {
 		return x.BesideData
+	}
+	return false
+}
+
+func (x *BackupReport) GetUnencrypted() bool {
+	if x != nil {
+		return x.Unencrypted
 	}
 	return false
 }
@@ -2792,7 +2801,7 @@ const file_node_proto_rawDesc = "" +
 	"\x12large_packets_pass\x18\x02 \x01(\bR\x10largePacketsPass\x12,\n" +
 	"\x12large_packets_lost\x18\x03 \x01(\bR\x10largePacketsLost\x12(\n" +
 	"\x10bytes_per_second\x18\x04 \x01(\x04R\x0ebytesPerSecond\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error\"\xff\x01\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\"\xa1\x02\n" +
 	"\fBackupReport\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12 \n" +
 	"\flast_unix_ms\x18\x02 \x01(\x03R\n" +
@@ -2805,7 +2814,9 @@ const file_node_proto_rawDesc = "" +
 	"\aoverdue\x18\a \x01(\bR\aoverdue\x12\x14\n" +
 	"\x05fault\x18\b \x01(\tR\x05fault\x12\x1f\n" +
 	"\vbeside_data\x18\t \x01(\bR\n" +
-	"besideData\"\x8b\x01\n" +
+	"besideData\x12 \n" +
+	"\vunencrypted\x18\n" +
+	" \x01(\bR\vunencrypted\"\x8b\x01\n" +
 	"\x0fCollectSettings\x12\x19\n" +
 	"\bgrace_ms\x18\x01 \x01(\x03R\agraceMs\x12\x1f\n" +
 	"\vuntagged_ms\x18\x02 \x01(\x03R\n" +

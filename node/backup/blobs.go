@@ -38,9 +38,13 @@ func (b *backup) blob(ctx context.Context, digest string, size uint64) error {
 		return b.fault(digest, err)
 	}
 	file, err := b.place.Stat(ctx, name)
-	had := err == nil
-	if had && uint64(file.Size) == size && b.reread(digest) {
+	had := err == nil || errors.Is(err, place.ErrUnreadable)
+	switch {
+	case err != nil || uint64(file.Size) != size:
+	case b.reread(digest):
 		err = checkBlob(ctx, b.place, digest)
+	default:
+		err = b.place.CheckAvailable(ctx, file)
 	}
 	switch {
 	case errors.Is(err, place.ErrUnreachable):
@@ -50,7 +54,7 @@ func (b *backup) blob(ctx context.Context, digest string, size uint64) error {
 		return b.place.Keep(ctx, file)
 	}
 	defer b.writing.Add(-size)
-	if err := b.mayWrite(b.place.Folder, b.writing.Add(size)); err != nil {
+	if err := b.checkWrite(b.place.Folder, b.writing.Add(size)); err != nil {
 		return err
 	}
 	switch err = b.fetch(ctx, name, digest, size); {
@@ -64,6 +68,7 @@ func (b *backup) blob(ctx context.Context, digest string, size uint64) error {
 		})
 	case errors.Is(err, errDeleted):
 		b.count(func(s *BackupSummary) { s.Deleted++ })
+		return b.fault(digest, err)
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, place.ErrWrite):
@@ -75,7 +80,7 @@ func (b *backup) blob(ctx context.Context, digest string, size uint64) error {
 }
 
 // errDeleted says that the cluster no longer has a blob.
-var errDeleted = errors.New("deleted")
+var errDeleted = errors.New("it was deleted before it was copied")
 
 // fetch copies a blob, or fails with errDeleted. It does
 // not ask a repository, which may have dropped a blob that another one still has.
@@ -107,7 +112,7 @@ func (b *backup) fetch(ctx context.Context, name, digest string, size uint64) er
 func (b *backup) count(change func(*BackupSummary)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	change(b.summary)
+	change(&b.summary)
 }
 
 func (b *backup) fault(digest string, err error) error {

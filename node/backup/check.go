@@ -31,6 +31,8 @@ type CheckSummary struct {
 	// Faults lists the first thousand of FaultCount blobs and manifests that a restore would fail on.
 	FaultCount uint64   `json:"fault_count"`
 	Faults     []string `json:"faults,omitempty"`
+	// Notes say why this backup was taken, if another might be expected.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Check reads all that a restore from the location would read, and compares it with its digests. It needs no cluster, and changes
@@ -41,7 +43,7 @@ func (l Location) Check(ctx context.Context) (*CheckSummary, error) {
 		return nil, fmt.Errorf("check %s: %w", l.Path, err)
 	}
 	defer func() { _ = o.close() }() // only read
-	c := &check{opened: o, summary: CheckSummary{Cluster: o.archive.ClusterID(), LogIndex: o.archive.LogIndex(), Metadata: o.name}}
+	c := &check{opened: o, summary: CheckSummary{Cluster: o.archive.ClusterID(), LogIndex: o.archive.LogIndex(), Metadata: o.name, Notes: o.notes}}
 	c.summary.Projects = uint64(o.archive.LocalPolicy().Projects().Len())
 	if err = c.blobs(ctx); err == nil {
 		err = eachRepository(ctx, o.archive.Store, func(repository string) error {

@@ -126,4 +126,4 @@ func currentSummary(ctx context.Context, p *place.Place) (BackupSummary, error) 
 }
 
 // isGood reports whether a backup has all that a restore needs.
-func (s BackupSummary) isGood() bool { return s.WithBlobs && s.FaultCount == 0 }
+func (s BackupSummary) isGood() bool { return s.WithBlobs && s.FaultCount == 0 && s.Deleted == 0 }

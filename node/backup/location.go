@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/settings"
@@ -22,6 +23,8 @@ type Location struct {
 	// KeyFile has the key of encrypted backups; empty for plain ones.
 	KeyFile string
 	S3      settings.S3Config
+	// At, if set, reads a bucket with versioning as it was at that time.
+	At time.Time
 }
 
 // NewKey writes a new key for Location.KeyFile to a file that does not exist yet.
@@ -45,7 +48,7 @@ func (l Location) IsFolder() bool {
 }
 
 func (l Location) open() (*place.Place, error) {
-	return place.Open(place.Config{Location: l.Path, KeyFile: l.KeyFile, S3: place.S3Config(l.S3)})
+	return place.Open(place.Config{Location: l.Path, KeyFile: l.KeyFile, S3: place.S3Config(l.S3), At: l.At})
 }
 
 // openAbove opens the place that a location is a file in.
@@ -60,44 +63,10 @@ func (l Location) openAbove() (p *place.Place, name string, err error) {
 	return p, name, err
 }
 
-// openState opens a place for reading, and returns the name of the state that the location stands for: the one that it names, or
-// else that of the newest complete backup.
-func (l Location) openState(ctx context.Context) (p *place.Place, name string, err error) {
-	if l.IsFolder() {
-		if p, err = l.open(); err == nil {
-			name, err = currentState(ctx, p)
-		}
-	} else if p, name, err = l.openAbove(); err == nil {
-		err = p.CheckKeyOf(ctx, name)
-	}
-	if err != nil && p != nil {
-		p.Close()
-	}
-	return p, name, err
-}
-
-func currentState(ctx context.Context, p *place.Place) (string, error) {
-	if err := p.CheckKey(ctx, backupFile); err != nil {
-		return "", err
-	}
-	summary, err := readSummary(ctx, p)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return "", fmt.Errorf("no complete backup found: %w", err)
-	case errors.Is(err, errSummary):
-		return "", fmt.Errorf("%w: name one of the metadata files that 'atoll backup list' shows", err)
-	case err != nil:
-		return "", err
-	case summary.Format != backupFormat:
-		return "", fmt.Errorf("%s: format %d is not supported, only %d: use the release that made the backup", backupFile, summary.Format, backupFormat)
-	}
-	return filepath.Base(summary.Metadata), nil
-}
-
 // maxSummaryBytes is more than a summary with all its faults has.
 const maxSummaryBytes = 16 << 20
 
-var errSummary = errors.New(backupFile + " is damaged")
+var errSummary = errors.New(backupFile + " is damaged or unreadable")
 
 // readSummary reads backup.json. Errors: fs.ErrNotExist, errSummary, and those of a place that can't be read.
 func readSummary(ctx context.Context, p *place.Place) (summary BackupSummary, err error) {
@@ -106,7 +75,7 @@ func readSummary(ctx context.Context, p *place.Place) (summary BackupSummary, er
 		defer content.Close()
 		err = json.NewDecoder(io.LimitReader(content, maxSummaryBytes)).Decode(&summary)
 	}
-	if err != nil && isDamage(ctx, err) {
+	if errors.Is(err, place.ErrUnreadable) || err != nil && isDamage(ctx, err) {
 		return BackupSummary{}, fmt.Errorf("%w: %w", errSummary, err)
 	}
 	return summary, err

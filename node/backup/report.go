@@ -42,7 +42,8 @@ func (s *Schedule) Report() *atoll.BackupReport {
 	return &atoll.BackupReport{
 		Folder: strings.ToValidUTF8(s.cfg.To, ""), LastUnixMs: max(seen.Last.UnixMilli(), 0), NextUnixMs: max(seen.next.UnixMilli(), 0),
 		Bytes: seen.bytes, Kept: seen.kept, Running: seen.running, Fault: seen.fault, BesideData: seen.beside,
-		Overdue: time.Since(cmp.Or(seen.Last, seen.Since)) > overdueIntervals*s.cfg.Every,
+		Unencrypted: s.cfg.KeyFile == "",
+		Overdue:     time.Since(cmp.Or(seen.Last, seen.Since)) > overdueIntervals*s.cfg.Every,
 	}
 }
 

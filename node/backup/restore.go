@@ -40,6 +40,8 @@ type RestoreSummary struct {
 	// Projects counts those in the backup. ProjectWarnings are about projects that the cluster had, and that stay as they are.
 	Projects        uint64   `json:"projects,omitempty"`
 	ProjectWarnings []string `json:"project_warnings,omitempty"`
+	// RegistryCA says that the cluster now has the backup's CA for clients.
+	RegistryCA bool `json:"registry_ca,omitempty"`
 	// Webhooks counts those in the backup. The ones that the cluster lacked are paused.
 	Webhooks uint64 `json:"webhooks,omitempty"`
 	// Mirrors is the same for mirrors.
@@ -75,6 +77,8 @@ func Restore(ctx context.Context, dataDir, from string, resume bool) (*RestoreSu
 type RestoreOptions struct {
 	// Resume continues an interrupted restore.
 	Resume bool
+	// Project, if set, is the one project that comes back. The cluster need not be empty then, and keeps all that it has.
+	Project string
 	// Warn, if set, gets each of the summary's Warnings and ProjectWarnings before the first account or image is restored.
 	Warn func(warning string)
 }
@@ -86,8 +90,15 @@ func (l Location) Restore(ctx context.Context, dataDir string, options RestoreOp
 		return nil, fmt.Errorf("restore from %s: %w", l.Path, err)
 	}
 	defer func() { _ = o.close() }() // only read
-	r := &restore{opened: o, dataDir: dataDir, client: socket.Client(dataDir)}
-	if err := r.begin(ctx, options); err != nil {
+	r := &restore{opened: o, dataDir: dataDir, client: socket.Client(dataDir), options: options}
+	r.warn(o.notes...)
+	if options.Project != "" {
+		if err := r.oneProject(ctx); err != nil {
+			return nil, fmt.Errorf("restore project %s from %s: %w", options.Project, l.Path, err)
+		}
+		return &r.summary, nil
+	}
+	if err := r.begin(ctx); err != nil {
 		return nil, fmt.Errorf("restore from %s: %w", l.Path, err)
 	}
 	if err := r.run(ctx); err != nil {
@@ -134,11 +145,20 @@ type restore struct {
 	*opened
 	dataDir string
 	client  *http.Client
+	options RestoreOptions
 	// complete says that the restore which is resumed had ended, as when only its last answer was lost.
 	complete bool
 
 	mu      sync.Mutex // guards summary while blobs are sent
 	summary RestoreSummary
+}
+
+func (r *restore) warn(warnings ...string) {
+	for _, warning := range warnings {
+		if r.options.Warn != nil {
+			r.options.Warn(warning)
+		}
+	}
 }
 
 // sizedReader is a request's body with its length.
@@ -171,7 +191,9 @@ func (r *restore) do(ctx context.Context, method, path string, header http.Heade
 		return nil, nil, err
 	}
 	maps.Copy(request.Header, header)
-	request.Header.Set(access.RestoreHeader, "true")
+	if r.options.Project == "" { // In a running cluster, pushes belong in the log and the events.
+		request.Header.Set(access.RestoreHeader, "true")
+	}
 	if sized, ok := body.(sizedReader); ok {
 		if request.ContentLength = sized.size; sized.size == 0 {
 			request.Body = http.NoBody

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"net/http"
 
@@ -83,9 +84,25 @@ func (r *restore) definitions(ctx context.Context, all []metadata.Definition) er
 			r.summary.Mirrors++
 		case metadata.DefinesWebhook:
 			r.summary.Webhooks++
+		case metadata.DefinesRegistryCA:
+			r.compareRegistryCA(ctx)
 		}
 	}
 	return nil
+}
+
+// compareRegistryCA finds out whether the cluster has taken the backup's CA for clients.
+func (r *restore) compareRegistryCA(ctx context.Context) {
+	var own operator.RegistryCA
+	backedUp, err := r.archive.RegistryCertificate()
+	if err == nil {
+		err = r.get(ctx, operator.GetRegistryCAOp.Path, &own)
+	}
+	r.summary.RegistryCA = err == nil && own.Fingerprint == fmt.Sprintf("%x", sha256.Sum256(backedUp.GetCa()))
+	if !r.summary.RegistryCA {
+		r.warn("the registry's CA is not restored, since this node does not have the old cluster's names in registry.tls.issue: " +
+			"clients must trust this cluster's certificate anew")
+	}
 }
 
 func (r *restore) sendAccess(ctx context.Context, part access.RestoredAccess) error {
@@ -121,15 +138,12 @@ func (r *restore) compareRights(ctx context.Context) error {
 		}
 	}
 	compare(policy.Subject{})
-	for after, more := "", true; more; {
-		var accounts []*atoll.Account
-		if accounts, more, err = r.archive.Accounts(ctx, after, listPage); err != nil {
-			return err
-		}
-		for _, account := range accounts {
-			after = account.GetName()
-			compare(metadata.SubjectOf(account))
-		}
+	err = eachAccount(ctx, r.archive.Store, func(account *atoll.Account) error {
+		compare(metadata.SubjectOf(account))
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	gains = brief.List(gains, maxGainsNamed, "%d more accounts gain permissions in that way")
 	if len(gains) > 0 {
@@ -147,4 +161,22 @@ func (r *restore) compareRights(ctx context.Context) error {
 	}
 	r.summary.Warnings = gains
 	return nil
+}
+
+func eachAccount(ctx context.Context, store *metadata.Store, visit func(*atoll.Account) error) error {
+	for after := ""; ; {
+		accounts, more, err := store.Accounts(ctx, after, listPage)
+		if err != nil {
+			return err
+		}
+		for _, account := range accounts {
+			after = account.GetName()
+			if err := visit(account); err != nil {
+				return err
+			}
+		}
+		if !more {
+			return nil
+		}
+	}
 }

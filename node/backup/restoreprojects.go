@@ -103,7 +103,7 @@ func (r *restore) checkProject(ctx context.Context, name string) (warning string
 	}
 	warning, objection := own.compare(theirs)
 	if objection != "" {
-		return "", fmt.Errorf("the cluster's own project %s would get the backup's images, and %s: remove it first, with 'atoll project remove %[1]s'", name, objection)
+		return "", fmt.Errorf("the cluster's own project %s would get the backup's images, and %s: change that, or remove it first, with 'atoll project remove %[1]s'", name, objection)
 	}
 	return warning, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/atollregistry/atoll/metadata"
@@ -22,9 +23,9 @@ import (
 var ErrNotCutOff = errors.New("no restore of this backup was interrupted here")
 
 // begin checks that the restore may start or resume, and records it in the cluster.
-func (r *restore) begin(ctx context.Context, options RestoreOptions) error {
+func (r *restore) begin(ctx context.Context) error {
 	check := r.requireEmpty
-	if options.Resume {
+	if r.options.Resume {
 		check = r.requireCutOff
 	}
 	if err := check(ctx); err != nil || r.complete {
@@ -39,29 +40,28 @@ func (r *restore) begin(ctx context.Context, options RestoreOptions) error {
 	if err := r.compareRights(ctx); err != nil {
 		return fmt.Errorf("compare the cluster's policy with the backup's: %w", err)
 	}
-	for _, warning := range slices.Concat(r.summary.Warnings, r.summary.ProjectWarnings) {
-		if options.Warn != nil {
-			options.Warn(warning)
-		}
-	}
+	r.warn(r.summary.Warnings...)
+	r.warn(r.summary.ProjectWarnings...)
 	return r.note(ctx, false)
 }
 
 // requireCutOff checks the cluster's state as a whole: separate requests would see different moments.
 func (r *restore) requireCutOff(ctx context.Context) error {
-	dir, err := os.MkdirTemp(r.work, "cluster-")
+	cluster, release, err := r.clusterState(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // now, not after the restore: it is secret and large
-	cluster, err := newBackup(r.dataDir, nil, false).fetchState(ctx, dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = cluster.Close() }() // only read
+	defer release() // now, not after the restore: it is secret and large
 	last := cluster.LocalSettings().GetRestore()
 	r.complete = last.GetComplete() && last.GetClusterId() == r.archive.ClusterID() && last.GetLogIndex() == r.archive.LogIndex()
 	return checkCutOff(ctx, r.archive, cluster)
+}
+
+// clusterState opens a copy of the state of the cluster that is restored into.
+func (r *restore) clusterState(ctx context.Context) (cluster *metadata.Archive, release func(), err error) {
+	dir := filepath.Join(r.work, "cluster")
+	cluster, err = fetchState(ctx, r.client, r.dataDir, metadata.ArchiveConfig{Dir: dir})
+	return cluster, func() { _ = errors.Join(cluster.Close(), os.RemoveAll(dir)) }, err // only read
 }
 
 // checkCutOff returns ErrNotCutOff unless a restore of the backup can be resumed in the cluster.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,16 +11,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/atollregistry/atoll/blobstore/disk"
-	"github.com/atollregistry/atoll/consensus/linux"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
-
-// maxPasses bounds how often a backup begins again because blobs of its state were deleted before their turn. A further pass has
-// little to copy.
-const maxPasses = 3
 
 // errPartial says that a backup lacks blobs.
 var errPartial = errors.New("the backup is partial")
@@ -27,22 +22,23 @@ var errPartial = errors.New("the backup is partial")
 // round is one scheduled backup, with the removal of old ones.
 type round struct {
 	*backup
-	cfg  ScheduleConfig
-	lock place.Lock
-	now  time.Time
+	cfg ScheduleConfig
+	now time.Time
 	// previous was the place's current backup when the round began.
 	previous BackupSummary
 }
 
 // newRound begins one in a locked place that has these backups.
-func newRound(cfg ScheduleConfig, p *place.Place, lock place.Lock, all []Listed, current BackupSummary) *round {
+func (s *Schedule) newRound(p *place.Place, lock place.Lock, all []Listed, current BackupSummary) *round {
+	cfg := s.cfg
 	home, last := cfg.Data[0], lastRound(all, cfg.Now())
-	r := &round{cfg: cfg, lock: lock, now: cfg.Now().UTC(), previous: current}
+	r := &round{cfg: cfg, now: cfg.Now().UTC(), previous: current}
 	r.backup = &backup{
-		dataDir: home, place: p, scheduled: true, client: socket.Client(home), mayWrite: r.checkWrite,
+		dataDir: home, client: socket.Client(home), place: p, lock: lock, node: s.facts(),
+		expires: true, withBlobs: true, clock: cfg.Now,
 		// An open state is mapped into memory: on a mount that fails, it would take the node along.
 		scratch: filepath.Join(home, datafolder.ScheduleDir, "work"),
-		reread:  func(digest string) bool { return hasTurn(digest, cfg.Reread, last, r.now) },
+		reread:  func(digest string) bool { return hasTurn(digest, cfg.Reread, last, r.summary.Time) },
 	}
 	return r
 }
@@ -71,7 +67,11 @@ func hasTurn(digest string, period time.Duration, last, now time.Time) bool {
 func (r *round) run(ctx context.Context) error {
 	defer func() { _ = errors.Join(r.close(), os.RemoveAll(r.scratch)) }() // The next round removes leftovers.
 	began := time.Now()
-	err := r.write(ctx)
+	err := r.removeLeftovers(ctx)
+	if err == nil {
+		err = r.write(ctx)
+	}
+	r.now = cmp.Or(r.summary.Time, r.now)
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		err = fmt.Errorf("the disk is full: make room, or lower backup.keep and backup.keep-for: %w", err)
 		if r.previous.Cluster == r.cfg.ClusterID() { // What has expired already may make room for the next attempt.
@@ -96,77 +96,10 @@ func (r *round) run(ctx context.Context) error {
 	return err
 }
 
-// write copies the state and its blobs. The state gets its name last, so that a backup that is cut off is none.
-func (r *round) write(ctx context.Context) error {
-	for range maxPasses {
-		if err := r.pass(ctx); err != nil {
-			return err
-		}
-		if r.summary.Deleted == 0 {
-			break
-		}
-	}
-	if err := r.lock.Check(); err != nil {
-		return err
-	}
-	r.summary.Metadata = scheduledName(stateName(r.archive, r.summary.LogIndex), r.summary)
-	if err := r.storeState(ctx, r.summary.Metadata); err != nil {
-		return err
-	}
-	return r.writeSummary(ctx)
-}
-
-// pass fetches the state as it is now, and the blobs that the place lacks.
-func (r *round) pass(ctx context.Context) (err error) {
-	if err := errors.Join(r.close(), r.removeLeftovers(ctx)); err != nil {
-		return err
-	}
-	if r.summary, err = r.receiveState(ctx); err != nil {
-		return err
-	}
-	if err := r.claimPlace(ctx); err != nil {
-		return err
-	}
-	r.now = r.cfg.Now().UTC()
-	r.summary.Time, r.summary.WithBlobs = r.now, true
-	return r.blobs(ctx)
-}
-
 // removeLeftovers removes the temporary files of backups that were killed.
 func (r *round) removeLeftovers(ctx context.Context) error {
 	if err := r.lock.Check(); err != nil {
 		return err
 	}
 	return errors.Join(r.place.Tidy(ctx), os.RemoveAll(r.scratch))
-}
-
-// checkWrite refuses to go on without the lock, or to take the room that Raft's log needs.
-func (r *round) checkWrite(dir string, bytes uint64) error {
-	if err := r.lock.Check(); err != nil || !isBeside(dir, r.cfg.Data) {
-		return err
-	}
-	free, total, err := linux.Space(dir)
-	var state uint64
-	if r.cfg.StateBytes != nil && isBeside(dir, r.cfg.Data[:1]) {
-		state = r.cfg.StateBytes()
-	}
-	reserve := disk.Reserve(total, r.cfg.ReserveBytes, state)
-	if err == nil && free < reserve+bytes {
-		err = fmt.Errorf("%s has no room for %d bytes beside the node's reserve: %w", dir, bytes, syscall.ENOSPC)
-	}
-	return err
-}
-
-// isBeside reports whether a folder is on the file system of one of the others.
-func isBeside(dir string, others []string) bool {
-	own, err := os.Stat(dir)
-	if err != nil {
-		return false
-	}
-	for _, path := range others {
-		if other, err := os.Stat(path); err == nil && linux.SameFileSystem(own, other) {
-			return true
-		}
-	}
-	return false
 }

@@ -27,7 +27,7 @@ func TestCopyOfTheStateLeavesTheReserve(t *testing.T) {
 	defer lock.Release()
 	for size, want := range map[uint64]string{1: "<nil>", disk.Blocks * uint64(disk.Bsize): "the node's reserve"} {
 		cfg.StateBytes = func() uint64 { return size }
-		if err := newRound(cfg, p, lock, nil, BackupSummary{}).mayWrite(home, receiveStepBytes); !strings.Contains(fmt.Sprint(err), want) {
+		if err := NewSchedule(cfg).newRound(p, lock, nil, BackupSummary{}).checkWrite(home, receiveStepBytes); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("a state of %d bytes: %v, want %s", size, err, want)
 		}
 	}

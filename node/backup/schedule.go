@@ -5,8 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -178,14 +176,11 @@ func (s *Schedule) checkPlace(ctx context.Context, p *place.Place) error {
 	if err := p.CheckWritable(ctx, backupFile); err != nil {
 		return err
 	}
-	if used, err := p.IsScheduled(ctx); err != nil || used {
+	if unused, err := isUnused(ctx, p); err != nil || !unused {
 		return err
 	}
-	if _, err := p.Stat(ctx, backupFile); !errors.Is(err, fs.ErrNotExist) {
+	if err := s.facts().checkScheduledPlace(ctx, s.cfg.To, p); err != nil {
 		return err
-	}
-	if known, _ := s.recall(); !known.Last.IsZero() {
-		return fmt.Errorf("it had backups, and has none now: mount the folder, or check the bucket; to begin anew there, remove %s", s.memoryFile())
 	}
 	s.change(func(seen *seen) { seen.Last, seen.bytes = time.Time{}, 0 })
 	return nil
@@ -209,7 +204,7 @@ func (s *Schedule) attempt(ctx context.Context, p *place.Place) error {
 	}
 	s.change(func(seen *seen) { seen.running = true })
 	defer s.change(func(seen *seen) { seen.running = false })
-	failed := newRound(s.cfg, p, lock, found.all, found.current).run(ctx)
+	failed := s.newRound(p, lock, found.all, found.current).run(ctx)
 	_, err = s.look(ctx, p)
 	err = errors.Join(err, s.remember())
 	if s.failed = failed; failed != nil {

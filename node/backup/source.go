@@ -9,7 +9,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/place"
@@ -65,6 +68,33 @@ func allPages(list func(after string) ([]string, bool, error)) (names []string, 
 // Repositories returns the names of all.
 func (s *Source) Repositories(ctx context.Context) ([]string, error) {
 	return allPages(func(after string) ([]string, bool, error) { return s.archive.Repositories(ctx, after, listPage) })
+}
+
+// IsPrivate reports whether a repository was in a private project.
+func (s *Source) IsPrivate(_ context.Context, repository string) (bool, error) {
+	return s.archive.LocalPolicy().InPrivateProject(repository), nil
+}
+
+// Warnings say which backup this is, if another might be expected, and which of its bans and gates an import leaves behind.
+func (s *Source) Warnings(ctx context.Context, selections []transfer.Selection) []string {
+	warnings := slices.Clone(s.notes)
+	var gated []string
+	for _, selection := range selections {
+		for _, ruling := range s.archive.LocalRulings().All() {
+			if s.bansImageIn(ctx, ruling, selection.From) {
+				warnings = append(warnings, fmt.Sprintf("%s@%s is banned in the backup (%s), and an import brings no bans: "+
+					"unless 'atoll gate list' shows one, run 'atoll gate ban %[2]s'", selection.From, ruling.GetDigest(), ruling.GetReason()))
+			}
+		}
+		if len(s.archive.LocalPolicy().Gates(selection.From)) > 0 {
+			gated = append(gated, selection.From)
+		}
+	}
+	if len(gated) > 0 {
+		warnings = append(warnings, fmt.Sprintf("the backup has gates for %s, and an import brings none: check 'atoll gate list'",
+			strings.Join(brief.List(gated, maxProjectsNamed, "%d more"), ", ")))
+	}
+	return warnings
 }
 
 // Tags returns a repository's tags.

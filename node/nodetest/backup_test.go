@@ -243,7 +243,7 @@ func TestBackupWhileARepositoryDropsABlob(t *testing.T) {
 		}
 	})
 	folder := interposed(t, m, func(path string) {
-		if path != "/backup" { // The metadata is there by now.
+		if strings.HasPrefix(path, "/blobs/") { // The metadata is there by now.
 			drop()
 		}
 	})

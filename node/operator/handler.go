@@ -19,6 +19,9 @@ func (o *Operations) Handler() http.Handler {
 
 	mux.HandleFunc("POST /verify", o.serveVerify)
 	mux.HandleFunc("GET /backup", o.serveBackup)
+	if o.BackupFacts != nil {
+		mux.Handle("GET /backup/facts", o.BackupFacts)
+	}
 	mux.HandleFunc("GET /blobs/{digest}", o.serveBlob)
 	mux.HandleFunc("POST /access", answerTo(o.RestoreAccess))
 	mux.HandleFunc("POST /restore/import", answerTo(o.Import))

@@ -74,6 +74,8 @@ type Operations struct {
 	Logins []LoginSource
 	// MeasureLink measures the network from this node to the one with that id.
 	MeasureLink func(ctx context.Context, id string) *atoll.MeasureLinkResponse
+	// BackupFacts tells a backup by hand about the node's folders and its schedule. It may be nil.
+	BackupFacts http.HandlerFunc
 	// Counted are the last counts of what takes long to count; nil to count whenever somebody asks.
 	Counted *Counts
 	// Addresses describes the floating addresses; nil for none.

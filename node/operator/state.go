@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
-	atoll "github.com/atollregistry/atoll/proto"
-
 	"github.com/atollregistry/atoll/gateway/api"
+	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // LogIndexHeader names the header with the log index of the state that is sent.
@@ -70,6 +70,7 @@ func backupsOf(nodes []NodeStatus, heartbeats map[string]*atoll.HeartbeatRespons
 		}
 		b := &backups[places[seen]]
 		b.Nodes, b.Running, b.Overdue = append(b.Nodes, n.ID), b.Running || r.Running, b.Overdue || r.Overdue
+		b.Unencrypted = b.Unencrypted || r.Unencrypted
 		if r.BesideData {
 			beside = append(beside, n.ID)
 		}
@@ -88,6 +89,10 @@ func (o *Operations) BackupProblems() (problems, notes []string) {
 			problems = append(problems, fmt.Sprintf("%s on %s has had no good backup for twice backup.every: "+
 				"check whether its disk or server hangs, or is too slow for that", b.Folder, nodes))
 		}
+	}
+	if i := slices.IndexFunc(backups, func(b BackupStatus) bool { return b.Unencrypted }); i >= 0 {
+		notes = append(notes, fmt.Sprintf("the backups in %s are not encrypted, so whoever reads them has all images, the password hashes and the passwords "+
+			"for other servers: run 'atoll backup keygen', and set backup.key-file and a new backup.to", backups[i].Folder))
 	}
 	if len(beside) > 0 {
 		notes = append(notes, fmt.Sprintf("on %s, backup.to is on the file system of the data, and would be lost with it: "+

@@ -217,6 +217,8 @@ type BackupStatus struct {
 	Kept    uint32     `json:"kept"`
 	Next    *time.Time `json:"next,omitempty"`
 	Running bool       `json:"running"`
+	// Unencrypted says that one of these nodes has no backup.key-file.
+	Unencrypted bool `json:"unencrypted,omitempty"`
 	// Overdue says that there has been no good backup for two intervals, Fault why the last attempt failed.
 	Overdue bool   `json:"overdue"`
 	Fault   string `json:"fault,omitempty"`

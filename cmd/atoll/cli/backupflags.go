@@ -15,6 +15,7 @@ import (
 // BackupFlags say how to get at backups.
 type BackupFlags struct {
 	given backup.Location
+	at    input.Moment
 	flags *pflag.FlagSet
 }
 
@@ -28,13 +29,20 @@ func (f *BackupFlags) Add(flags *pflag.FlagSet) {
 	f.flags = flags
 }
 
+// AddForReading is Add for a command that only reads backups.
+func (f *BackupFlags) AddForReading(flags *pflag.FlagSet) {
+	f.Add(flags)
+	flags.Var(&f.at, "at", "read a bucket with versioning as it was at this `TIME`, or so long ago")
+}
+
 // Given reports whether any of the flags has a value.
-func (f *BackupFlags) Given() bool { return f.given != backup.Location{} }
+func (f *BackupFlags) Given() bool { return f.given != backup.Location{} || !f.at.IsZero() }
 
 // Location returns the location of a path. For a bucket, the variables of the settings backup.s3.* stand in for flags that are missing.
 func (f *BackupFlags) Location(path string) (backup.Location, error) {
 	l := f.given
 	l.Path = path
+	l.At = f.at.Time
 	switch {
 	case f.flags.Changed("key-file") && l.KeyFile == "": // A script's variable is not set, and the backup would be plain.
 		return l, errors.New("--key-file is empty: name the file, or leave the flag out for a backup that is not encrypted")

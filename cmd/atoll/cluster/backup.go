@@ -22,8 +22,8 @@ func NewBackupCommand() *cobra.Command {
 		Use:   "backup --to PLACE|FILE",
 		Short: "Back up a running cluster: its metadata and, if wanted, its blobs",
 		Long: `Write the cluster's current metadata to a file: repositories, tags, manifests, accounts
-and the placement of blobs. The file contains secrets of the cluster: protect it like a
-private key.
+and the placement of blobs. The file contains password hashes, and the passwords for other
+servers: protect it like a private key.
 
 With --blobs, copy all blobs too, to a PLACE: a folder, or s3://BUCKET/PREFIX. Blobs from
 earlier backups are not copied again. Give each cluster its own place. 'atoll restore'
@@ -49,7 +49,7 @@ Nodes make such backups by themselves, and remove old ones, with the setting bac
 			return backup(cmd, data, location, blobs, reread)
 		},
 	}
-	cli.AddNodeFlag(cmd.Flags(), &data, "a backup contains all keys of the cluster, which are never sent over the registry port: run 'atoll backup' on a node's machine, with --data")
+	cli.AddNodeFlag(cmd.Flags(), &data, "a backup contains the cluster's secrets, which are never sent over the registry port: run 'atoll backup' on a node's machine, with --data")
 	cmd.Flags().StringVar(&to, "to", "", "a folder, s3://BUCKET/PREFIX or, without --blobs, a file")
 	access.Add(cmd.Flags())
 	cmd.Flags().BoolVar(&blobs, "blobs", false, "copy the blobs, too")
@@ -78,9 +78,6 @@ func printBackup(w io.Writer, summary *node.BackupSummary, blobs bool) error {
 	}
 	if summary.Replaced > 0 {
 		fmt.Fprintf(w, "%d blobs in the backup were damaged, and are replaced\n", summary.Replaced)
-	}
-	if summary.Deleted > 0 {
-		fmt.Fprintf(w, "%d blobs were deleted from the cluster before they were copied\n", summary.Deleted)
 	}
 	return faultsOf("copied", summary.FaultCount, summary.Faults)
 }
@@ -141,7 +138,8 @@ which the current backup is checked, or one of the metadata files there.`,
 			if err != nil {
 				return err
 			}
-			return cli.Print(cmd, summary, func(w io.Writer) error { return printCheck(w, summary) })
+			cli.PrintWarnings(cmd.ErrOrStderr(), summary.Notes)
+			return cli.Print(cmd, summary, func(w io.Writer) error { return adviseEarlier(from, printCheck(w, summary)) })
 		},
 	}
 	source.addFlags(cmd, "`PLACE` of the backup, or one of its metadata files")
@@ -166,6 +164,14 @@ func printCheck(w io.Writer, s *backups.CheckSummary) error {
 		errors.New("a restore would leave out the images that need them: make a new backup with --blobs --reread, or check an older one"))
 }
 
+// adviseEarlier adds to the faults of a backup in a bucket that its objects may have earlier versions.
+func adviseEarlier(from backups.Location, faults error) error {
+	if faults == nil || !from.IsS3() || !from.At.IsZero() {
+		return faults
+	}
+	return errors.Join(faults, errors.New("if objects were deleted or overwritten in a bucket with versioning, --at TIME reads it as it was before"))
+}
+
 // backupSource has the flags of a command that reads backups.
 type backupSource struct {
 	from   string
@@ -174,7 +180,7 @@ type backupSource struct {
 
 func (s *backupSource) addFlags(cmd *cobra.Command, usage string) {
 	cmd.Flags().StringVar(&s.from, "from", "", usage)
-	s.access.Add(cmd.Flags())
+	s.access.AddForReading(cmd.Flags())
 }
 
 func (s *backupSource) location() (backups.Location, error) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	backups "github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -34,6 +33,9 @@ by 'atoll backup'. 'atoll restore' uses the current backup, unless you name anot
 			all, err := from.List(cmd.Context())
 			if err != nil {
 				return fmt.Errorf("list backups: %w", err)
+			}
+			if len(all) == 0 && from.IsS3() && from.At.IsZero() {
+				return cli.Printf(cmd, all, "%s has no backups; in a bucket with versioning, --at TIME shows those that it had\n", from.Path)
 			}
 			if len(all) == 0 {
 				return cli.Printf(cmd, all, "%s has no backups\n", from.Path)
@@ -72,21 +74,4 @@ func backupLine(b operator.BackupStatus) string {
 		line += "; next " + b.Next.Format(backupTime)
 	}
 	return line
-}
-
-// noteNewerPartial tells who restores a folder of a backup that is newer than the current one.
-func noteNewerPartial(cmd *cobra.Command, from backups.Location) {
-	if !from.IsFolder() {
-		return
-	}
-	all, _ := from.List(cmd.Context()) // The restore says what is wrong.
-	for _, one := range all {
-		if one.Current {
-			return
-		}
-		if one.Kind == backups.KindPartial {
-			fmt.Fprintf(cmd.ErrOrStderr(), "this takes the last good backup; %s is newer, but lacks some blobs: name it with --from to take that\n", one.Metadata)
-			return
-		}
-	}
 }

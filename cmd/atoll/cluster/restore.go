@@ -22,7 +22,7 @@ func NewRestoreCommand() *cobra.Command {
 	var options backups.RestoreOptions
 	cmd := &cobra.Command{
 		Use:   "restore --from PLACE",
-		Short: "Load a backup into an empty cluster",
+		Short: "Load a backup into an empty cluster, or one project into any cluster",
 		Long: `Push everything in a backup to an empty cluster of any size: projects, policy and accounts,
 then the blobs, manifests and tags of all repositories. Accounts and projects that the cluster
 already has stay as they are. Uploads in progress are not part of a backup.
@@ -30,14 +30,21 @@ already has stay as they are. Uploads in progress are not part of a backup.
 PLACE is a folder or s3://BUCKET/PREFIX that 'atoll backup --blobs' or a schedule has written;
 its newest complete backup is used. For an older one, name its metadata file there. Continue an
 interrupted restore with --resume and the same backup. A cluster with other data is refused,
-since a restore would bring back deleted images.`,
+since a restore would bring back deleted images.
+
+With --project, bring one project back into a running cluster, with its visibility, members,
+rules, admissions and bans. Only what the cluster lacks is added, so the command can be repeated.`,
+		Example: `  atoll restore --from /mnt/backup/registry --key-file backup.key
+  atoll restore --from /mnt/backup/registry --key-file backup.key --project payroll`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			from, err := source.location()
 			if err != nil {
 				return err
 			}
-			noteNewerPartial(cmd, from)
+			if cmd.Flags().Changed("project") && options.Project == "" {
+				return errors.New("--project is empty: name one, or leave the flag out to restore everything")
+			}
 			options.Warn = func(warning string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning) }
 			summary, err := cli.AskNode(data, func(folder string) (*node.RestoreSummary, error) {
 				return from.Restore(cmd.Context(), folder, options)
@@ -45,12 +52,17 @@ since a restore would bring back deleted images.`,
 			if err != nil {
 				return err
 			}
-			return cli.Print(cmd, summary, func(w io.Writer) error { return printRestore(w, summary) })
+			tell := printRestore
+			if options.Project != "" {
+				tell = printProjectRestore
+			}
+			return cli.Print(cmd, summary, func(w io.Writer) error { return adviseEarlier(from, tell(w, summary)) })
 		},
 	}
 	cli.AddNodeFlag(cmd.Flags(), &data, "a restore brings back accounts with their passwords, which the registry port never accepts: run 'atoll restore' on a node's machine, with --data")
 	source.addFlags(cmd, "`PLACE` of the backup, or one of its metadata files")
 	cmd.Flags().BoolVar(&options.Resume, "resume", false, "continue an interrupted restore")
+	cmd.Flags().StringVar(&options.Project, "project", "", "restore only the project with this `NAME`, into a cluster that may have other data")
 	cmd.AddCommand(newAbandonCommand())
 	return cli.WithJSON(cmd)
 }
@@ -92,6 +104,9 @@ func printRestore(w io.Writer, summary *node.RestoreSummary) error {
 	if len(summary.ProjectWarnings) > 0 {
 		fmt.Fprintln(w, "projects that the cluster had stay as they were, and differ from the backup: see the warnings above")
 	}
+	if summary.RegistryCA {
+		fmt.Fprintln(w, "restored the registry's CA: the old cluster's clients trust this one, and others must repeat 'atoll trust'")
+	}
 	if summary.Mirrors > 0 {
 		fmt.Fprintf(w, "restored %s, paused until 'atoll mirror resume'\n", cli.Count(summary.Mirrors, "mirror"))
 	}
@@ -110,4 +125,22 @@ func printRestore(w io.Writer, summary *node.RestoreSummary) error {
 	}
 	return errors.Join(faultsOf("restored", summary.FaultCount, summary.Faults),
 		errors.New("the restore is unfinished: repair the backup and continue with --resume, or give up the missing items with 'atoll restore abandon'"))
+}
+
+func printProjectRestore(w io.Writer, summary *node.RestoreSummary) error {
+	if summary.Projects > 0 {
+		fmt.Fprintf(w, "restored the project with its visibility, members, rules and %s\n", cli.Count(summary.Accounts, "robot"))
+	}
+	if summary.Webhooks > 0 {
+		fmt.Fprintf(w, "restored %s, paused until 'atoll webhook resume'\n", cli.Count(summary.Webhooks, "webhook"))
+	}
+	fmt.Fprintf(w, "restored %s and %s that the cluster lacked; sent %s, %s\n", cli.Count(summary.Manifests, "manifest"),
+		cli.Count(summary.Tags, "tag"), cli.Count(summary.Blobs, "blob"), input.FormatBytes(summary.BlobBytes))
+	if summary.KeptTags > 0 {
+		fmt.Fprintf(w, "kept %s with another image than in the backup: 'atoll import --overwrite' moves tags back\n", cli.Count(summary.KeptTags, "tag"))
+	}
+	if summary.FaultCount == 0 {
+		return nil
+	}
+	return errors.Join(faultsOf("restored", summary.FaultCount, summary.Faults), errors.New("fix the causes, and run the same command again"))
 }

@@ -74,7 +74,7 @@ copies Harbor's images with their push and pull times.`,
 	flags.StringVar(&f.login.user, "user", "", "`NAME` to log in with at the other registry")
 	flags.StringVar(&f.login.passwordFile, "password-file", "", "`FILE` with that user's password or token")
 	flags.StringVar(&f.login.caFile, "ca", "", "trust the CA in `FILE` for the other registry's certificate")
-	f.backup.Add(flags)
+	f.backup.AddForReading(flags)
 	f.harbor.add(flags)
 	flags.BoolVar(&f.wait, "wait", true, "copy in this process; with --wait=false a node imports from a registry, as a task")
 	flags.StringVar(&f.settings, "settings", "", "print atoll's settings for docker-registry's `FILE` and variables REGISTRY_*, and import nothing")
@@ -106,7 +106,10 @@ func (f *importFlags) choose(cmd *cobra.Command, args []string) error {
 		return f.run(cmd, f.harbor.address)
 	case f.harbor.address != "":
 		return f.printHarbor(cmd)
-	case !f.wait:
+	case f.login.user != "" && remote.IsServer(args[0]):
+		cli.PrintWarnings(cmd.ErrOrStderr(), []string{loginWarning})
+	}
+	if !f.wait {
 		return f.startTask(cmd, args[0])
 	}
 	return f.run(cmd, args[0])
@@ -172,6 +175,9 @@ func (f *importFlags) run(cmd *cobra.Command, from string) error {
 		return err
 	}
 	defer release()
+	if err := f.warnOfRestrictions(cmd, source, selections); err != nil {
+		return err
+	}
 	if _, dated := source.(transfer.UseSource); dated {
 		target = target.KeepingUse()
 	}

@@ -27,6 +27,8 @@ type Images struct {
 	client   *Client
 	tell     func(note string)
 	listings *lru.Cache[string, *listing]
+	// projects is nil until IsPrivate has read them.
+	projects []project
 }
 
 var (
@@ -57,7 +59,7 @@ func (c *Client) Images(ctx context.Context, tell func(note string)) (*Images, e
 	}
 	source, err := live.New(c.base.String(), c)
 	listings, _ := lru.New[string, *listing](maxListings) // fails only without a size
-	return &Images{source, c, tell, listings}, err
+	return &Images{Source: source, client: c, tell: tell, listings: listings}, err
 }
 
 func (c *Client) isAdmin(ctx context.Context) bool {
@@ -72,6 +74,15 @@ func (c *Client) wrongLogin() error {
 		advice += "; a CLI secret reads images but no settings, so use the local user admin"
 	}
 	return fmt.Errorf("%s refuses the login of %s: %s", c.base.Host, c.user, advice)
+}
+
+// IsPrivate reports whether a repository is in a project that is not public.
+func (s *Images) IsPrivate(ctx context.Context, repository string) (_ bool, err error) {
+	if s.projects == nil {
+		s.projects, err = list[project](ctx, s.client, "/projects")
+	}
+	name, _, _ := strings.Cut(repository, "/")
+	return slices.ContainsFunc(s.projects, func(p project) bool { return p.Name == name && !p.isPublic() }), err
 }
 
 // Repositories returns those of all projects but the proxy caches.

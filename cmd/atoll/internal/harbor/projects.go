@@ -29,7 +29,7 @@ func (t *translation) addProjects() {
 			continue
 		}
 		made := configfile.Project{Visibility: "private", Quota: t.quota(p, quotas[p.ID]), Members: t.members(p), Rules: t.rules(p)}
-		if public := strings.ToLower(p.Metadata["public"]); public == "true" || public == "1" {
+		if p.isPublic() {
 			made.Visibility = "public"
 		}
 		put(&t.file.Projects, p.Name, made)
@@ -150,4 +150,9 @@ func (t *translation) noteTheRest() {
 		t.note("Harbor", "it forwards its audit log: set up that of each node instead")
 	}
 	t.note("Harbor", "its logs, scan results, pull counts, schedules of its own jobs and settings of its web UI stay behind")
+}
+
+func (p project) isPublic() bool {
+	public := strings.ToLower(p.Metadata["public"])
+	return public == "true" || public == "1"
 }

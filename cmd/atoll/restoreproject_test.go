@@ -1,0 +1,88 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/atollregistry/atoll/node/s3test"
+)
+
+// warnings runs a command, and returns what it has written to the standard error.
+func (s *site) warnings(line string) string {
+	s.t.Helper()
+	var warnings bytes.Buffer
+	if err := run(s.t.Context(), append(strings.Fields(line), "--data", s.Members[0].Config.Home()), io.Discard, &warnings); err != nil {
+		s.t.Fatalf("atoll %s: %v", line, err)
+	}
+	return warnings.String()
+}
+
+func TestRestoreOfOneProject(t *testing.T) {
+	s, folder := startSite(t, 1), t.TempDir()
+	key := s.addRelease()
+	s.atoll("project add pay")
+	s.atoll("project member add pay group:payroll --role developer")
+	s.atoll("robot add pay+ci --push pay/**")
+	s.setProjectRules("pay", signedGate("pay/gated", "enforce")+"retention: [{repositories: [pay/app], keep: {newest: 9}}]")
+	s.admitAndUnsign(key, "pay/gated", s.push("pay/gated", "v1"))
+	first := s.push("pay/app", "v1")
+	s.push("pay/app", "v2")
+	s.push("pay/app", "bad")
+	s.push("shop/app", "v1")
+	s.atoll("gate ban pay/app:bad --reason backdoor")
+	s.atoll("backup --blobs --to " + folder)
+
+	next, restore := s.another(), "restore --project pay --from "+folder
+	next.push("other/app", "v1")
+	next.refused("restore --project play --from "+folder, "it has pay")
+	next.has("the import", next.warnings("import --dry-run "+folder), "project pay is private", "is banned", "gates for pay/gated")
+	next.atoll("project add pay --visibility public")
+	next.refused(restore, "it is public")
+	next.atoll("project remove pay")
+	next.has("the restore", next.warnings(restore), "signer release", "robot:pay+ci", "retention is now paused")
+	next.atoll("signer add release --key " + (&gatedSite{site: next}).file(key.PEM))
+	next.atoll("project show pay", "private", "group:payroll")
+	next.atoll("robot list", "pay+ci")
+	next.atoll("log", "pay/app:v1")
+	next.serves("pay/app", "v1", first)
+	next.http(200, "GET", "/v2/pay/gated/manifests/v1", "")
+	next.http(403, "GET", "/v2/pay/app/manifests/bad", "")
+	next.http(404, "GET", "/v2/shop/app/manifests/v1", "")
+	next.atoll(restore, "0 manifests and 0 tags")
+	if warnings := next.warnings("import --dry-run " + folder); strings.Contains(warnings, "is private") {
+		t.Errorf("an import into the private project warns: %s", warnings)
+	}
+
+	// In its own cluster, what was deleted comes back, and what was decided since stays.
+	s.atoll("delete pay/app:v1 --forever")
+	s.atoll("robot remove pay+ci")
+	moved := s.push("pay/app", "v2")
+	s.atoll(restore, "1 manifest and 1 tag", "kept 1 tag")
+	s.serves("pay/app", "v1", first)
+	s.serves("pay/app", "v2", moved)
+	if robots := s.atoll("robot list"); strings.Contains(robots, "pay+ci") {
+		t.Errorf("a removed robot is back: %s", robots)
+	}
+}
+
+func TestRestoreFromBehindDeleteMarkers(t *testing.T) {
+	s, server := startSite(t, 1), s3test.Start(t)
+	place := fmt.Sprintf("s3://%s/prod --s3-endpoint %s --s3-ca %s --s3-credentials-file %s",
+		s3test.LockedBucket, server.Endpoint, server.CA, server.CredentialsFile)
+	image := s.push("app", "v1")
+	s.atoll("backup --blobs --to " + place)
+	server.DeleteAll(t, s3test.LockedBucket)
+
+	next := s.emptySite()
+	_, err := next.try("restore --from " + place)
+	advice := regexp.MustCompile(` --at \S+`).FindString(fmt.Sprint(err))
+	s.alone("backup check --from "+place+advice, "a restore would succeed")
+	s.alone("backup check --at 1d --from "+place, "no complete backup")
+	s.alone("backup check --at 1d --from "+t.TempDir(), "only a bucket")
+	next.atoll("restore --from " + place + advice)
+	next.serves("app", "v1", image)
+}

@@ -1,0 +1,24 @@
+package metadata
+
+import "github.com/atollregistry/atoll/proto"
+
+// DefinesRegistryCA is the kind of definition whose record is a proto.RegistryCertificate with only the CA that clients trust.
+const DefinesRegistryCA = "registry CA"
+
+func init() { declareDefinitions(DefinesRegistryCA, (*Store).defineRegistryCA) }
+
+// registryCAOf returns what a backup has of the registry's certificate. Whoever has the CA's key can pass for the registry.
+func registryCAOf(record *proto.RegistryCertificate, encrypted bool) *proto.RegistryCertificate {
+	if !encrypted {
+		return nil
+	}
+	return &proto.RegistryCertificate{Ca: record.GetCa(), CaKey: record.GetCaKey()}
+}
+
+func (s *Store) defineRegistryCA(define defineFunc) error {
+	record, err := s.RegistryCertificate()
+	if len(record.GetCaKey()) > 0 {
+		define("for clients", registryCAOf(record, true))
+	}
+	return err
+}

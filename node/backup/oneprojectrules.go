@@ -1,0 +1,235 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strings"
+	"time"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/operator/access"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// isNew reports whether the cluster lacks the project. If it has it, whatever grants access there stays as it is today: a member,
+// a robot or an exception may have been removed on purpose.
+func (p *projectRestore) isNew() bool {
+	return p.cluster.LocalPolicy().Project(p.project.GetName()) == nil
+}
+
+// check refuses a restore that would open images, and warns of what the cluster treats differently. It changes nothing.
+func (p *projectRestore) check(ctx context.Context) (err error) {
+	switch level := p.cluster.Level(); {
+	case level < metadata.ProjectsLevel:
+		return p.checkProjectsAt(ctx, level)
+	case p.isNew():
+		err = p.checkNewProject()
+	default:
+		err = p.checkOwnProject(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	p.comparePolicies()
+	return p.eachRepository(ctx, p.checkRepository)
+}
+
+func (p *projectRestore) checkNewProject() error {
+	name, visibility := p.project.GetName(), p.project.GetVisibility()
+	p.rules = p.rules.WithProjects(p.rules.Projects().With(policy.CompileProject(p.project)))
+	if used, err := p.cluster.LocalHasImagesIn(name); err != nil || !used {
+		return err
+	}
+	if !p.rules.InPrivateProject(name) {
+		return fmt.Errorf("the cluster has images in %s without a project, and the backup's project would make them %s: "+
+			"create the project first, with 'atoll project add %[1]s'", name, policy.VisibilityName(visibility))
+	}
+	p.warnf("the images that the cluster already has in %s become part of the private project", name)
+	return nil
+}
+
+func (p *projectRestore) checkOwnProject(ctx context.Context) error {
+	name := p.project.GetName()
+	if _, err := p.checkProject(ctx, name); err != nil {
+		return err
+	}
+	own, err := p.cluster.LocalProject(name)
+	if err != nil {
+		return err
+	}
+	if changes := policy.DiffProjects(p.project, own); len(changes) > 0 {
+		changes = brief.List(changes, maxProjectsNamed, "%d more")
+		p.warnf("the cluster's project %s stays as it is, and differs from the backup's: %s", name, strings.Join(changes, "; "))
+	}
+	return nil
+}
+
+// comparePolicies names the subjects that the cluster's policy lets into the project, and the backup's did not.
+func (p *projectRestore) comparePolicies() {
+	name := p.project.GetName()
+	before := p.archive.LocalPolicy().Reaching(name)
+	for _, rule := range p.rules.Reaching(name) {
+		for _, subject := range rule.Subjects {
+			had := func(old policy.Reach) bool {
+				return slices.Contains(old.Subjects, subject) && old.Rights.Has(rule.Rights) && slices.Equal(old.Repositories, rule.Repositories)
+			}
+			if !slices.ContainsFunc(before, had) {
+				p.warnf("rule %d of the cluster's policy gives %s the right to %s in %s, and the backup had no such rule", rule.Rule, subject, rule.Rights, name)
+			}
+		}
+	}
+}
+
+// checkRepository compares what only operators decide. A signer or a gate of the policy is about other projects too, so none is added.
+func (p *projectRestore) checkRepository(repository string) error {
+	if p.rules.Cached(repository) {
+		return fmt.Errorf("the backup's repository %s would be a cached one here: remove the upstream first, with 'atoll upstream remove'", repository)
+	}
+	gates := p.rules.Gates(repository)
+	for _, old := range p.archive.LocalPolicy().Gates(repository) {
+		if !slices.ContainsFunc(gates, func(g *policy.Gate) bool { return pb.Equal(g.Gate, old.Gate) }) {
+			p.warnf("the cluster lacks the backup's %s, so images that were refused may be served: check them with 'atoll gate list'", old)
+		}
+	}
+	for _, g := range gates {
+		for _, signer := range g.GetSignedBy() {
+			if p.cluster.LocalSigner(signer) == nil {
+				p.warnf("%s requires the signer %s, which the cluster lacks: add it with 'atoll signer add'", g, signer)
+			}
+		}
+	}
+	return nil
+}
+
+// restoreRules restores the project, and all that belongs to it apart from its images.
+func (p *projectRestore) restoreRules(ctx context.Context) error {
+	if p.isNew() {
+		if err := p.restoreRecord(ctx); err != nil {
+			return err
+		}
+	}
+	for _, ruling := range p.archive.LocalRulings().All() {
+		if err := p.restoreRuling(ctx, ruling); err != nil {
+			return err
+		}
+	}
+	return p.restoreAdmissions(ctx)
+}
+
+func (p *projectRestore) restoreRecord(ctx context.Context) error {
+	if err := p.define(ctx, metadata.DefinesProject, p.project.GetName(), p.project); err != nil {
+		return err
+	}
+	for _, hook := range p.archive.LocalWebhooks() {
+		if hook.GetProject() != p.project.GetName() {
+			continue
+		}
+		if err := p.define(ctx, metadata.DefinesWebhook, hook.GetName(), hook); err != nil {
+			return err
+		}
+	}
+	return eachAccount(ctx, p.archive.Store, func(account *atoll.Account) error { return p.restoreAccount(ctx, account) })
+}
+
+// restoreAccount restores the project's own robots. Of its other members, it names those that the cluster lacks.
+func (p *projectRestore) restoreAccount(ctx context.Context, account *atoll.Account) error {
+	if here, _ := p.cluster.LocalAccount(account.GetName()); here != nil {
+		return nil
+	}
+	subject := metadata.SubjectOf(account).String()
+	if account.GetProject() != p.project.GetName() {
+		if slices.ContainsFunc(p.project.GetMembers(), func(m *atoll.Member) bool { return m.GetSubject() == subject }) {
+			p.warnf("the member %s has no account in the cluster, and whoever gets that name has its role: add the account, or remove the member", subject)
+		}
+		return nil
+	}
+	encoded, err := pb.Marshal(account)
+	if err != nil {
+		return err
+	}
+	p.warnf("%s comes back with the secrets that it had in the backup: replace any that have leaked since", subject)
+	return p.sendAccess(ctx, access.RestoredAccess{Accounts: [][]byte{encoded}})
+}
+
+// restoreRuling restores a ban or an exception of the project. One for more repositories must not reach other projects: such a ban
+// comes back for each repository of the project that has the image, and such an exception does not.
+func (p *projectRestore) restoreRuling(ctx context.Context, ruling *atoll.Ruling) error {
+	switch {
+	case !gate.InForce(ruling, time.Now()) || p.cluster.LocalRulings().Find(ruling.GetId()) != nil:
+		return nil
+	case !ruling.GetBan() && p.isNew() && p.has(ruling.GetRepositories()):
+		return p.define(ctx, metadata.DefinesRuling, ruling.GetId(), ruling)
+	case !ruling.GetBan():
+		return nil
+	case p.has(ruling.GetRepositories()):
+		p.warnf("the backup's ban %s of %s in %s comes back", ruling.GetId(), ruling.GetDigest(), ruling.GetRepositories())
+		return p.define(ctx, metadata.DefinesRuling, ruling.GetId(), ruling)
+	}
+	return p.eachRepository(ctx, func(repository string) error {
+		if !p.bansImageIn(ctx, ruling, repository) {
+			return nil
+		}
+		narrowed := pb.CloneOf(ruling)
+		narrowed.Id = fmt.Sprintf("%s%08x", ruling.GetId(), crc32.ChecksumIEEE([]byte(repository)))
+		narrowed.Repositories = repository
+		return p.restoreRuling(ctx, narrowed)
+	})
+}
+
+// bansImageIn reports whether a ruling stops an image that the backup has in a repository.
+func (o *opened) bansImageIn(ctx context.Context, ruling *atoll.Ruling, repository string) bool {
+	if gate.NewRulings([]*atoll.Ruling{ruling}).Ban(repository, ruling.GetDigest(), time.Now()) == nil {
+		return false
+	}
+	return slices.ContainsFunc(append([]string{ruling.GetDigest()}, ruling.GetParts()...), func(digest string) bool {
+		_, err := o.archive.Manifest(ctx, repository, digest)
+		return !metadata.IsAbsent(err)
+	})
+}
+
+// restoreAdmissions restores those of the images that come back.
+func (p *projectRestore) restoreAdmissions(ctx context.Context) error {
+	definitions, err := p.archive.Definitions()
+	if err != nil {
+		return err
+	}
+	isOther := func(admission *atoll.Admission) bool {
+		if !p.has(admission.GetRepository()) {
+			return true
+		}
+		_, thereErr := p.archive.Manifest(ctx, admission.GetRepository(), admission.GetDigest())
+		_, hereErr := p.cluster.Manifest(ctx, admission.GetRepository(), admission.GetDigest())
+		return thereErr != nil || hereErr == nil
+	}
+	for _, definition := range definitions {
+		if definition.Kind != metadata.DefinesAdmissions {
+			continue
+		}
+		batch := &atoll.Admit{}
+		if err := pb.Unmarshal(definition.Record, batch); err != nil {
+			return err
+		}
+		if batch.Admissions = slices.DeleteFunc(batch.Admissions, isOther); len(batch.Admissions) == 0 {
+			continue
+		}
+		if err := p.define(ctx, definition.Kind, definition.Name, batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *projectRestore) define(ctx context.Context, kind, name string, record pb.Message) error {
+	encoded, err := pb.Marshal(record)
+	if err != nil {
+		return err
+	}
+	return p.definitions(ctx, []metadata.Definition{{Kind: kind, Name: name, Record: encoded}})
+}

@@ -1,0 +1,35 @@
+package registryca
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"fmt"
+	"slices"
+
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// Restore takes over the CA of a backup, which clients already trust, if it covers the registry's names. Otherwise it does nothing.
+func (i *Issuer) Restore(ctx context.Context, backedUp *proto.RegistryCertificate) error {
+	ca, err := x509.ParseCertificate(backedUp.GetCa())
+	if err != nil {
+		return fmt.Errorf("%w: the backup's CA for clients can't be read: %w", metadata.ErrInvalid, err)
+	}
+	if slices.ContainsFunc(i.Names, func(name string) bool { return !permits(ca, name) }) {
+		return nil
+	}
+	if err := i.Ensure(ctx); err != nil { // Afterwards no node creates one at the same time.
+		return err
+	}
+	record, err := i.Records.RegistryCertificate()
+	if err != nil || bytes.Equal(record.GetCa(), ca.Raw) {
+		return err
+	}
+	record.Ca, record.CaKey = backedUp.GetCa(), backedUp.GetCaKey()
+	if err := i.Records.PutRegistryCertificate(ctx, record); err != nil {
+		return fmt.Errorf("store the registry's CA: %w", err)
+	}
+	return i.Records.CatchUp(ctx)
+}

@@ -1,0 +1,82 @@
+package nodetest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
+)
+
+func TestBackupByHandBesideDeletions(t *testing.T) {
+	t.Parallel()
+	c, to := Start(t, 1), backup.Location{Path: t.TempDir()}
+	n := newNights(t, c)
+	// doomed pushes a blob, and returns the function that deletes it for good.
+	doomed := func() func() {
+		_, drop := n.blob(10)
+		return func() {
+			drop()
+			_, err := operator.CollectNowOp.Call(t.Context(), remote.Sender(c.Members[0].Config.Home()), operator.CollectNowInput{Spare: "0s"})
+			n.must(err)
+		}
+	}
+	n.meanwhile.Store(new(doomed()))
+	whole, err := to.Backup(t.Context(), n.cfg.Data[0], true, false)
+	n.must(err)
+
+	drops := make(chan func(), 1)
+	drops <- doomed()
+	restless := interposed(t, c.Members[0], func(path string) {
+		if strings.HasPrefix(path, "/blobs/") {
+			(<-drops)()
+			drops <- doomed()
+		}
+	})
+	if partial, err := to.Backup(t.Context(), restless, true, false); err != nil || partial.FaultCount != 1 {
+		t.Errorf("a backup that loses a blob in every pass: %+v, %v", partial, err)
+	}
+	_, err = to.Backup(t.Context(), restless, false, false)
+	n.must(err)
+	checked, err := to.Check(t.Context())
+	if err != nil || !checked.Restorable || checked.Metadata != whole.Metadata || !strings.Contains(fmt.Sprint(checked.Notes), "is newer") {
+		t.Errorf("after a partial backup and one without blobs: %+v, %v", checked, err)
+	}
+}
+
+func TestBackupByHandHasTheGuardsOfTheSchedule(t *testing.T) {
+	t.Parallel()
+	mount := filepath.Join(t.TempDir(), "atoll")
+	mustSucceed(t, os.Mkdir(mount, 0o700))
+	c := Start(t, 1, func(cfg *node.Config) { cfg.Backup.To = mount })
+	m := c.Members[0]
+	c.Eventually(FormTimeout, "the status shows an unencrypted backup", func() error {
+		status, err := m.Status()
+		if err == nil && (!strings.Contains(fmt.Sprint(status.Notes), "are not encrypted") || status.Backups[0].Last == nil || status.Backups[0].Running) {
+			return fmt.Errorf("it has %+v and %q", status.Backups, status.Notes)
+		}
+		return err
+	})
+	refused := func(folder, why string) {
+		t.Helper()
+		if _, err := node.Backup(t.Context(), m.Config.Home(), folder, true, false); !strings.Contains(fmt.Sprint(err), why) {
+			t.Errorf("a backup to %s: %v, want %q", folder, err, why)
+		}
+	}
+	mustSucceed(t, os.Rename(mount, mount+".away"))
+	refused(mount, "mount it")
+	refused(mount+"/below", "mount it")
+	mustSucceed(t, os.Mkdir(mount, 0o700))
+	refused(mount, "had backups, and has none now")
+
+	m.Stop()
+	m.Config.ReserveBytes = 1 << 60
+	m.Start()
+	c.Leader()
+	refused(t.TempDir(), "the node's reserve")
+}
