@@ -47,6 +47,9 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.RegistryCertificate.ca":     4,
 	"atoll.v1.RegistryCertificate.ca_key": 4,
 
+	"atoll.v1.EdgeGroup.key_created_unix_ms": edgeKeysLevel,
+	"atoll.v1.EdgeGroup.retired_keys":        edgeKeysLevel,
+
 	"atoll.v1.Signer.earlier_revisions": earlierRevisionsLevel,
 	"atoll.v1.Change.ruling":            trustEventsLevel,
 

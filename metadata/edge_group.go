@@ -3,7 +3,6 @@ package metadata
 import (
 	"context"
 	"crypto/ed25519"
-	"crypto/rand"
 	"regexp"
 	"slices"
 	"time"
@@ -38,7 +37,7 @@ var edgeGroupTable = declareTable(&table[*proto.EdgeGroup]{
 	noun:    "group",
 	plural:  "groups of edges",
 	limit:   MaxEdgeGroups,
-	backup:  restored("revision", "seed", "tokens", "last_token", "removals", "epoch"),
+	backup:  restored("revision", "seed", "tokens", "last_token", "removals", "epoch", "key_created_unix_ms", "retired_keys"),
 	dump:    "edge-groups",
 	defines: DefinesEdges,
 	definition: func(_ *Store, g *proto.EdgeGroup) (pb.Message, error) {
@@ -113,7 +112,7 @@ func checkEdgeGroup(g *proto.EdgeGroup) error {
 			return invalid("%.80q can't be a warmer: name a user:NAME, a robot:NAME or a group:NAME", warmer)
 		}
 	}
-	return nil
+	return checkRetiredEdgeKeys(g)
 }
 
 func (c *commandTx) deleteEdgeGroup(command *proto.DeleteEdgeGroup) error {
@@ -163,9 +162,7 @@ func (s *Store) EdgesChanged() <-chan struct{} { return edgeGroupTable.changed(s
 
 // NewEdgeGroup returns the record of a group with a new key.
 func NewEdgeGroup(name string) *proto.EdgeGroup {
-	seed := make([]byte, ed25519.SeedSize)
-	_, _ = rand.Read(seed) // It never fails.
-	return &proto.EdgeGroup{Name: name, Seed: seed}
+	return &proto.EdgeGroup{Name: name, Seed: newEdgeSeed()}
 }
 
 // EditEdgeGroup changes a group, or makes it: then edit gets one with revision 0. What has expired is dropped first. edit may run
@@ -175,9 +172,11 @@ func (s *Store) EditEdgeGroup(ctx context.Context, name string, edit func(*proto
 		if err := s.CatchUp(ctx); err != nil {
 			return err
 		}
-		old, next, now := s.LocalEdgeGroup(name), NewEdgeGroup(name), s.cfg.Now().UnixMilli()
-		if old != nil {
-			next = pb.CloneOf(old)
+		old, now := s.LocalEdgeGroup(name), s.cfg.Now().UnixMilli()
+		next := pb.CloneOf(old)
+		if old == nil {
+			next = &proto.EdgeGroup{Name: name}
+			s.ResetEdgeKey(next)
 		}
 		next.Tokens = slices.DeleteFunc(next.Tokens, func(t *proto.EdgeToken) bool { return t.GetExpiresUnixMs() <= now })
 		next.Images = slices.DeleteFunc(next.Images, func(i *proto.WarmImage) bool { return i.GetUntilUnixMs() <= now })

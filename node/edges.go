@@ -38,6 +38,6 @@ func edgeCapability(c *core, keeper *gatekeeper.Keeper) capability {
 // restoreEdgeGroup adds a group with a new key: one that was stolen must not outlive its cluster.
 func restoreEdgeGroup(ctx context.Context, store *metadata.Store, group *atoll.EdgeGroup) error {
 	group.Revision = 0
-	group.Seed = metadata.NewEdgeGroup(group.GetName()).GetSeed()
+	store.ResetEdgeKey(group)
 	return store.PutEdgeGroup(ctx, group)
 }

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: edge.proto
 
-// Records and commands about edges. All are of level 3. Which edges there are is not in the state.
+// Records and commands about edges. They begin at level 3. Which edges there are is not in the state.
 
 package proto
 
@@ -43,8 +43,12 @@ type EdgeGroup struct {
 	// The serial number of the last token that was made.
 	LastToken uint64         `protobuf:"varint,10,opt,name=last_token,json=lastToken,proto3" json:"last_token,omitempty"`
 	Removals  []*EdgeRemoval `protobuf:"bytes,11,rep,name=removals,proto3" json:"removals,omitempty"`
-	// Rises with each removal. Edges take no ticket of an earlier epoch, so they need no list of those that were removed.
-	Epoch         uint64 `protobuf:"varint,12,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// Rises with each removal and each new key. Edges take no ticket of an earlier epoch, so they need no list of removed ones.
+	Epoch uint64 `protobuf:"varint,12,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// When the seed was made; 0 if that was below level 4.
+	KeyCreatedUnixMs int64 `protobuf:"varint,13,opt,name=key_created_unix_ms,json=keyCreatedUnixMs,proto3" json:"key_created_unix_ms,omitempty"`
+	// The keys that it had before, newest first. From level 4 on.
+	RetiredKeys   []*RetiredEdgeKey `protobuf:"bytes,14,rep,name=retired_keys,json=retiredKeys,proto3" json:"retired_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -163,6 +167,74 @@ func (x *EdgeGroup) GetEpoch() uint64 {
 	return 0
 }
 
+func (x *EdgeGroup) GetKeyCreatedUnixMs() int64 {
+	if x != nil {
+		return x.KeyCreatedUnixMs
+	}
+	return 0
+}
+
+func (x *EdgeGroup) GetRetiredKeys() []*RetiredEdgeKey {
+	if x != nil {
+		return x.RetiredKeys
+	}
+	return nil
+}
+
+// RetiredEdgeKey is a key that was replaced, but not revoked.
+type RetiredEdgeKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Seed  []byte                 `protobuf:"bytes,1,opt,name=seed,proto3" json:"seed,omitempty"`
+	// Nodes accept its passes until then. Afterwards it only vouches for the frames that edges have cached.
+	UntilUnixMs   int64 `protobuf:"varint,2,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetiredEdgeKey) Reset() {
+	*x = RetiredEdgeKey{}
+	mi := &file_edge_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetiredEdgeKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetiredEdgeKey) ProtoMessage() {}
+
+func (x *RetiredEdgeKey) ProtoReflect() protoreflect.Message {
+	mi := &file_edge_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetiredEdgeKey.ProtoReflect.Descriptor instead.
+func (*RetiredEdgeKey) Descriptor() ([]byte, []int) {
+	return file_edge_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RetiredEdgeKey) GetSeed() []byte {
+	if x != nil {
+		return x.Seed
+	}
+	return nil
+}
+
+func (x *RetiredEdgeKey) GetUntilUnixMs() int64 {
+	if x != nil {
+		return x.UntilUnixMs
+	}
+	return 0
+}
+
 // WarmRule keeps the tags warm that were pushed last to each of some repositories.
 type WarmRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -176,7 +248,7 @@ type WarmRule struct {
 
 func (x *WarmRule) Reset() {
 	*x = WarmRule{}
-	mi := &file_edge_proto_msgTypes[1]
+	mi := &file_edge_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -188,7 +260,7 @@ func (x *WarmRule) String() string {
 func (*WarmRule) ProtoMessage() {}
 
 func (x *WarmRule) ProtoReflect() protoreflect.Message {
-	mi := &file_edge_proto_msgTypes[1]
+	mi := &file_edge_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -201,7 +273,7 @@ func (x *WarmRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WarmRule.ProtoReflect.Descriptor instead.
 func (*WarmRule) Descriptor() ([]byte, []int) {
-	return file_edge_proto_rawDescGZIP(), []int{1}
+	return file_edge_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *WarmRule) GetRepositories() string {
@@ -239,7 +311,7 @@ type WarmImage struct {
 
 func (x *WarmImage) Reset() {
 	*x = WarmImage{}
-	mi := &file_edge_proto_msgTypes[2]
+	mi := &file_edge_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -251,7 +323,7 @@ func (x *WarmImage) String() string {
 func (*WarmImage) ProtoMessage() {}
 
 func (x *WarmImage) ProtoReflect() protoreflect.Message {
-	mi := &file_edge_proto_msgTypes[2]
+	mi := &file_edge_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -264,7 +336,7 @@ func (x *WarmImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WarmImage.ProtoReflect.Descriptor instead.
 func (*WarmImage) Descriptor() ([]byte, []int) {
-	return file_edge_proto_rawDescGZIP(), []int{2}
+	return file_edge_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *WarmImage) GetRepository() string {
@@ -309,7 +381,7 @@ type EdgeToken struct {
 
 func (x *EdgeToken) Reset() {
 	*x = EdgeToken{}
-	mi := &file_edge_proto_msgTypes[3]
+	mi := &file_edge_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -321,7 +393,7 @@ func (x *EdgeToken) String() string {
 func (*EdgeToken) ProtoMessage() {}
 
 func (x *EdgeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_edge_proto_msgTypes[3]
+	mi := &file_edge_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -334,7 +406,7 @@ func (x *EdgeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeToken.ProtoReflect.Descriptor instead.
 func (*EdgeToken) Descriptor() ([]byte, []int) {
-	return file_edge_proto_rawDescGZIP(), []int{3}
+	return file_edge_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *EdgeToken) GetSerial() uint64 {
@@ -387,7 +459,7 @@ type EdgeRemoval struct {
 
 func (x *EdgeRemoval) Reset() {
 	*x = EdgeRemoval{}
-	mi := &file_edge_proto_msgTypes[4]
+	mi := &file_edge_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -399,7 +471,7 @@ func (x *EdgeRemoval) String() string {
 func (*EdgeRemoval) ProtoMessage() {}
 
 func (x *EdgeRemoval) ProtoReflect() protoreflect.Message {
-	mi := &file_edge_proto_msgTypes[4]
+	mi := &file_edge_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -412,7 +484,7 @@ func (x *EdgeRemoval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeRemoval.ProtoReflect.Descriptor instead.
 func (*EdgeRemoval) Descriptor() ([]byte, []int) {
-	return file_edge_proto_rawDescGZIP(), []int{4}
+	return file_edge_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *EdgeRemoval) GetName() string {
@@ -446,7 +518,7 @@ type PutEdgeGroup struct {
 
 func (x *PutEdgeGroup) Reset() {
 	*x = PutEdgeGroup{}
-	mi := &file_edge_proto_msgTypes[5]
+	mi := &file_edge_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -458,7 +530,7 @@ func (x *PutEdgeGroup) String() string {
 func (*PutEdgeGroup) ProtoMessage() {}
 
 func (x *PutEdgeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_edge_proto_msgTypes[5]
+	mi := &file_edge_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -471,7 +543,7 @@ func (x *PutEdgeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutEdgeGroup.ProtoReflect.Descriptor instead.
 func (*PutEdgeGroup) Descriptor() ([]byte, []int) {
-	return file_edge_proto_rawDescGZIP(), []int{5}
+	return file_edge_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PutEdgeGroup) GetGroup() *EdgeGroup {
@@ -492,7 +564,7 @@ type DeleteEdgeGroup struct {
 
 func (x *DeleteEdgeGroup) Reset() {
 	*x = DeleteEdgeGroup{}
-	mi := &file_edge_proto_msgTypes[6]
+	mi := &file_edge_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +576,7 @@ func (x *DeleteEdgeGroup) String() string {
 func (*DeleteEdgeGroup) ProtoMessage() {}
 
 func (x *DeleteEdgeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_edge_proto_msgTypes[6]
+	mi := &file_edge_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,7 +589,7 @@ func (x *DeleteEdgeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteEdgeGroup.ProtoReflect.Descriptor instead.
 func (*DeleteEdgeGroup) Descriptor() ([]byte, []int) {
-	return file_edge_proto_rawDescGZIP(), []int{6}
+	return file_edge_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DeleteEdgeGroup) GetName() string {
@@ -545,7 +617,7 @@ type AskEdgesRequest struct {
 
 func (x *AskEdgesRequest) Reset() {
 	*x = AskEdgesRequest{}
-	mi := &file_edge_proto_msgTypes[7]
+	mi := &file_edge_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -557,7 +629,7 @@ func (x *AskEdgesRequest) String() string {
 func (*AskEdgesRequest) ProtoMessage() {}
 
 func (x *AskEdgesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_edge_proto_msgTypes[7]
+	mi := &file_edge_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -570,7 +642,7 @@ func (x *AskEdgesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskEdgesRequest.ProtoReflect.Descriptor instead.
 func (*AskEdgesRequest) Descriptor() ([]byte, []int) {
-	return file_edge_proto_rawDescGZIP(), []int{7}
+	return file_edge_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AskEdgesRequest) GetTopic() string {
@@ -596,7 +668,7 @@ type AskEdgesResponse struct {
 
 func (x *AskEdgesResponse) Reset() {
 	*x = AskEdgesResponse{}
-	mi := &file_edge_proto_msgTypes[8]
+	mi := &file_edge_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -608,7 +680,7 @@ func (x *AskEdgesResponse) String() string {
 func (*AskEdgesResponse) ProtoMessage() {}
 
 func (x *AskEdgesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_edge_proto_msgTypes[8]
+	mi := &file_edge_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -621,7 +693,7 @@ func (x *AskEdgesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskEdgesResponse.ProtoReflect.Descriptor instead.
 func (*AskEdgesResponse) Descriptor() ([]byte, []int) {
-	return file_edge_proto_rawDescGZIP(), []int{8}
+	return file_edge_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AskEdgesResponse) GetMessage() []byte {
@@ -636,7 +708,7 @@ var File_edge_proto protoreflect.FileDescriptor
 const file_edge_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"edge.proto\x12\batoll.v1\"\x88\x03\n" +
+	"edge.proto\x12\batoll.v1\"\xf4\x03\n" +
 	"\tEdgeGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x12\n" +
@@ -652,7 +724,12 @@ const file_edge_proto_rawDesc = "" +
 	"last_token\x18\n" +
 	" \x01(\x04R\tlastToken\x121\n" +
 	"\bremovals\x18\v \x03(\v2\x15.atoll.v1.EdgeRemovalR\bremovals\x12\x14\n" +
-	"\x05epoch\x18\f \x01(\x04R\x05epoch\"Z\n" +
+	"\x05epoch\x18\f \x01(\x04R\x05epoch\x12-\n" +
+	"\x13key_created_unix_ms\x18\r \x01(\x03R\x10keyCreatedUnixMs\x12;\n" +
+	"\fretired_keys\x18\x0e \x03(\v2\x18.atoll.v1.RetiredEdgeKeyR\vretiredKeys\"H\n" +
+	"\x0eRetiredEdgeKey\x12\x12\n" +
+	"\x04seed\x18\x01 \x01(\fR\x04seed\x12\"\n" +
+	"\runtil_unix_ms\x18\x02 \x01(\x03R\vuntilUnixMs\"Z\n" +
 	"\bWarmRule\x12\"\n" +
 	"\frepositories\x18\x01 \x01(\tR\frepositories\x12\x12\n" +
 	"\x04tags\x18\x02 \x01(\tR\x04tags\x12\x16\n" +
@@ -700,31 +777,33 @@ func file_edge_proto_rawDescGZIP() []byte {
 	return file_edge_proto_rawDescData
 }
 
-var file_edge_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_edge_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_edge_proto_goTypes = []any{
 	(*EdgeGroup)(nil),        // 0: atoll.v1.EdgeGroup
-	(*WarmRule)(nil),         // 1: atoll.v1.WarmRule
-	(*WarmImage)(nil),        // 2: atoll.v1.WarmImage
-	(*EdgeToken)(nil),        // 3: atoll.v1.EdgeToken
-	(*EdgeRemoval)(nil),      // 4: atoll.v1.EdgeRemoval
-	(*PutEdgeGroup)(nil),     // 5: atoll.v1.PutEdgeGroup
-	(*DeleteEdgeGroup)(nil),  // 6: atoll.v1.DeleteEdgeGroup
-	(*AskEdgesRequest)(nil),  // 7: atoll.v1.AskEdgesRequest
-	(*AskEdgesResponse)(nil), // 8: atoll.v1.AskEdgesResponse
+	(*RetiredEdgeKey)(nil),   // 1: atoll.v1.RetiredEdgeKey
+	(*WarmRule)(nil),         // 2: atoll.v1.WarmRule
+	(*WarmImage)(nil),        // 3: atoll.v1.WarmImage
+	(*EdgeToken)(nil),        // 4: atoll.v1.EdgeToken
+	(*EdgeRemoval)(nil),      // 5: atoll.v1.EdgeRemoval
+	(*PutEdgeGroup)(nil),     // 6: atoll.v1.PutEdgeGroup
+	(*DeleteEdgeGroup)(nil),  // 7: atoll.v1.DeleteEdgeGroup
+	(*AskEdgesRequest)(nil),  // 8: atoll.v1.AskEdgesRequest
+	(*AskEdgesResponse)(nil), // 9: atoll.v1.AskEdgesResponse
 }
 var file_edge_proto_depIdxs = []int32{
-	1, // 0: atoll.v1.EdgeGroup.rules:type_name -> atoll.v1.WarmRule
-	2, // 1: atoll.v1.EdgeGroup.images:type_name -> atoll.v1.WarmImage
-	3, // 2: atoll.v1.EdgeGroup.tokens:type_name -> atoll.v1.EdgeToken
-	4, // 3: atoll.v1.EdgeGroup.removals:type_name -> atoll.v1.EdgeRemoval
-	0, // 4: atoll.v1.PutEdgeGroup.group:type_name -> atoll.v1.EdgeGroup
-	7, // 5: atoll.v1.Edges.Ask:input_type -> atoll.v1.AskEdgesRequest
-	8, // 6: atoll.v1.Edges.Ask:output_type -> atoll.v1.AskEdgesResponse
-	6, // [6:7] is the sub-list for method output_type
-	5, // [5:6] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	2, // 0: atoll.v1.EdgeGroup.rules:type_name -> atoll.v1.WarmRule
+	3, // 1: atoll.v1.EdgeGroup.images:type_name -> atoll.v1.WarmImage
+	4, // 2: atoll.v1.EdgeGroup.tokens:type_name -> atoll.v1.EdgeToken
+	5, // 3: atoll.v1.EdgeGroup.removals:type_name -> atoll.v1.EdgeRemoval
+	1, // 4: atoll.v1.EdgeGroup.retired_keys:type_name -> atoll.v1.RetiredEdgeKey
+	0, // 5: atoll.v1.PutEdgeGroup.group:type_name -> atoll.v1.EdgeGroup
+	8, // 6: atoll.v1.Edges.Ask:input_type -> atoll.v1.AskEdgesRequest
+	9, // 7: atoll.v1.Edges.Ask:output_type -> atoll.v1.AskEdgesResponse
+	7, // [7:8] is the sub-list for method output_type
+	6, // [6:7] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_edge_proto_init() }
@@ -738,7 +817,7 @@ func file_edge_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_edge_proto_rawDesc), len(file_edge_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -4,7 +4,7 @@
 // - protoc             v3.21.12
 // source: edge.proto
 
-// Records and commands about edges. All are of level 3. Which edges there are is not in the state.
+// Records and commands about edges. They begin at level 3. Which edges there are is not in the state.
 
 package proto
 

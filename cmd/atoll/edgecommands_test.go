@@ -7,6 +7,7 @@ func init() {
 		{command: "edge token", args: "--group gpu"},
 		{command: "edge tokens", args: "--group gpu"},
 		{command: "edge group set", args: "gpu --open app --offline 7d"},
+		{command: "edge group rotate", args: "gpu"},
 		{command: "edge group list"},
 		{command: "edge list"},
 		{command: "warm", args: "{host}/app:one --group gpu"},

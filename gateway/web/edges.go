@@ -79,6 +79,8 @@ func (p *Pages) sendEdgeForm(r *http.Request, do, group string, made *edges.Edge
 			Body:  edges.EdgeGroupSettings{Open: new(formWords(r, "open")), OfflineSeconds: &seconds, Warmers: new(formWords(r, "warmers"))},
 		}
 		return call(p, r, edges.SetEdgeGroup, in, nil)
+	case "rotate":
+		return call(p, r, edges.RotateEdgeGroup, edges.RotateEdgeGroupInput{Group: group, Revoke: text("revoke") == "true"}, nil)
 	case "remove-group":
 		return call(p, r, edges.RemoveEdgeGroup, edges.NamedGroup{Group: group}, nil)
 	case "remove":

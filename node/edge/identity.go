@@ -23,8 +23,10 @@ const (
 
 var retries = loop.Backoff{First: 250 * time.Millisecond, Max: 15 * time.Second}
 
-// pause sleeps for between half of a time and all of it, so that edges which have failed together don't come back together.
-func pause(ctx context.Context, d time.Duration) error { return loop.Sleep(ctx, d/2+rand.N(d/2)) }
+// jitter returns between half of a time and all of it, so that edges which have failed together don't come back together.
+func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2) }
+
+func pause(ctx context.Context, d time.Duration) error { return loop.Sleep(ctx, jitter(d)) }
 
 // identity is the edge's key, with what the cluster has issued for it.
 type identity struct {
@@ -110,21 +112,35 @@ func (p *process) call(ctx context.Context, timeout time.Duration, path string, 
 	return p.client.Call(ctx, path, in, out)
 }
 
-// keepRenewed renews the credentials every day, so that they have most of their life left when the site is cut off.
+// keepRenewed renews the credentials when the group has a new key, and every day, so that they have most of their life left when the
+// site is cut off.
 func (s *session) keepRenewed(ctx context.Context) {
-	for ended := ctx.Err(); ended == nil; ended = pause(ctx, renewEvery) {
-		if time.Since(s.client.Issued()) < renewAfter {
-			continue
+	for ordered := false; ctx.Err() == nil; {
+		if ordered || time.Since(s.client.Issued()) >= renewAfter {
+			if err := s.renew(ctx); err != nil && ctx.Err() == nil {
+				s.cfg.Log.Warn().Err(err).Msg("the edge can't renew its credentials, and tries again within an hour")
+			}
 		}
-		who, err := s.certify(ctx, edgewire.PathRenew, s.identity.Load().Key, "")
-		if err == nil {
-			err = s.client.Use(who.Key, who.Credentials)
-		}
-		if err == nil {
-			s.identity.Store(who)
-			s.recorder.changed()
-		} else if ctx.Err() == nil {
-			s.cfg.Log.Warn().Err(err).Msg("the edge can't renew its credentials, and tries again within an hour")
+		select {
+		case <-s.renewalDue:
+			ordered = true
+		case <-time.After(jitter(renewEvery)):
+			ordered = false
+		case <-ctx.Done():
 		}
 	}
+}
+
+func (s *session) renew(ctx context.Context) error {
+	who, err := s.certify(ctx, edgewire.PathRenew, s.identity.Load().Key, "")
+	if err != nil {
+		return err
+	}
+	if err := s.client.Use(who.Key, who.Credentials); err != nil {
+		return err
+	}
+	s.identity.Store(who)
+	s.recorder.changed()
+	s.cfg.Log.Info().Msg("the edge has renewed its credentials")
+	return nil
 }

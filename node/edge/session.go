@@ -47,8 +47,8 @@ type session struct {
 	connected, cutOff atomic.Bool
 	// inDoubt says that the cluster has not answered a client's request. That may be the request's fault, so a report decides.
 	inDoubt atomic.Bool
-	// reviewDue has a value while a review is wanted.
-	reviewDue chan struct{}
+	// reviewDue has a value while a review is wanted, and renewalDue while new credentials are.
+	reviewDue, renewalDue chan struct{}
 	// doomed has the blobs that the last review has named, until their deletion begins.
 	doomed chan []string
 
@@ -61,6 +61,7 @@ type session struct {
 // runSession serves until ctx ends, the edge is removed, or it has had to enrol again. Only then it returns an identity.
 func (p *process) runSession(ctx context.Context, who *identity) (next *identity, err error) {
 	s := &session{process: p, reviewDue: make(chan struct{}, 1), doomed: make(chan []string, 1), stopWarming: func() {}}
+	s.renewalDue = make(chan struct{}, 1)
 	s.grants, _ = lru.New[grantKey, recentGrant](maxRecentGrants) // The size is positive.
 	if s.recorder, err = openRecorder(p.folder, p.cfg.Log); err != nil {
 		return nil, err
@@ -183,6 +184,9 @@ func (s *session) follow(ctx context.Context, orders edgewire.Orders) {
 		s.orders = orders
 	}
 	s.blobs.SetEpoch(s.orders.Epoch)
+	if s.orders.Issuer != "" && s.orders.Issuer != s.identity.Load().Issuer {
+		wake(s.renewalDue)
+	}
 	s.lease.renew(time.Duration(s.orders.OfflineSeconds) * time.Second)
 	s.cutOff.Store(false)
 	returned := !s.connected.Swap(true)

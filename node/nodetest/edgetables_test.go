@@ -19,6 +19,7 @@ func init() {
 		{"PATCH" + route, none, "{}", operators, ""},
 		{"DELETE" + route, none, "", operators, ""},
 		{"DELETE" + route + "/edges/{name}", none + "/edges/host", "", operators, ""},
+		{"POST" + route + "/rotate", none + "/rotate", "", operators, ""},
 		{"POST" + route + "/tokens", none + "/tokens", "{}", operators, ""},
 		{"DELETE" + route + "/tokens/{id}", none + "/tokens/1", "", operators, ""},
 		{"GET" + route + "/warm", none + "/warm", "", operators, ""},
@@ -38,6 +39,7 @@ func init() {
 			group.Open, group.Rules = []string{"models/**"}, []*atoll.WarmRule{{Repositories: "models/**", Tags: "*", Newest: 1}}
 			metadata.AddEdgeToken(group, "operator", time.Now(), time.Hour)
 			metadata.AddEdgeRemoval(group, "stolen", 1, time.Now())
+			store.RotateEdgeKey(group)
 			return nil
 		})
 	})

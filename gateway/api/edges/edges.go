@@ -112,6 +112,8 @@ var (
 		Needs: api.NeedsOperate, Audit: "edge group set", Summary: "Change the given settings of a group, which is made if need be."}
 	RemoveEdgeGroup = api.Op[NamedGroup, EdgeGroup]{ID: "removeEdgeGroup", Method: "DELETE", Path: "/edge-groups/{group}",
 		Needs: api.NeedsOperate, Audit: "edge group remove", Summary: "Remove a group with its tokens and all of its edges."}
+	RotateEdgeGroup = api.Op[RotateEdgeGroupInput, EdgeGroup]{ID: "rotateEdgeGroup", Method: "POST", Path: "/edge-groups/{group}/rotate",
+		Needs: api.NeedsOperate, Audit: "edge group rotate", Summary: "Replace the key of a group. Its edges move to the new one by themselves."}
 	CreateEdgeToken = api.Op[CreateEdgeTokenInput, EdgeToken]{ID: "createEdgeToken", Method: "POST", Path: "/edge-groups/{group}/tokens",
 		Needs: api.NeedsOperate, Audit: "edge token", Summary: "Make a token for the edges of a group, which is made if need be."}
 	RevokeEdgeToken = api.Op[RevokeEdgeTokenInput, EdgeGroup]{ID: "revokeEdgeToken", Method: "DELETE",
@@ -147,6 +149,7 @@ func Register(a *api.API, store *metadata.Store, fleet Fleet, trail Trail) {
 	GetEdgeGroup.Handle(g, r.getGroup)
 	SetEdgeGroup.Handle(g, r.setGroup)
 	RemoveEdgeGroup.Handle(g, r.removeGroup)
+	RotateEdgeGroup.Handle(g, r.rotateGroup)
 	CreateEdgeToken.Handle(g, r.createToken)
 	RevokeEdgeToken.Handle(g, r.revokeToken)
 	ListWarm.Handle(g, r.listWarm)

@@ -23,6 +23,7 @@ type EdgeGroup struct {
 	Warmers        []string    `json:"warmers"`
 	Rules          []WarmRule  `json:"rules"`
 	Tokens         []EdgeToken `json:"tokens" doc:"Those that are valid."`
+	KeyCreated     time.Time   `json:"key_created,omitzero" doc:"When its key was made. It is missing for a key from before level 4."`
 }
 
 // Offline returns for how long its edges serve without the cluster.
@@ -57,6 +58,9 @@ func showGroup(g *proto.EdgeGroup) EdgeGroup {
 	shown := EdgeGroup{
 		Name: g.GetName(), Open: append([]string{}, g.GetOpen()...), OfflineSeconds: g.GetOfflineMs() / 1000,
 		Warmers: append([]string{}, g.GetWarmers()...), Rules: []WarmRule{}, Tokens: []EdgeToken{},
+	}
+	if created := g.GetKeyCreatedUnixMs(); created != 0 {
+		shown.KeyCreated = time.UnixMilli(created).UTC()
 	}
 	for _, rule := range g.GetRules() {
 		shown.Rules = append(shown.Rules, showRule(rule))
@@ -115,6 +119,25 @@ func (r *routes) removeGroup(ctx context.Context, in *NamedGroup) (EdgeGroup, er
 	err = r.store.DeleteEdgeGroup(ctx, group)
 	api.Record(ctx, in.Group, "", err)
 	return showGroup(group), err
+}
+
+// RotateEdgeGroupInput is the input of RotateEdgeGroup.
+type RotateEdgeGroupInput struct {
+	Group  string `path:"group" maxLength:"64"`
+	Revoke bool   `query:"revoke" doc:"After a theft: end all earlier keys and all tokens at once. Every edge then needs a new token."`
+}
+
+func (r *routes) rotateGroup(ctx context.Context, in *RotateEdgeGroupInput) (shown EdgeGroup, err error) {
+	replace, what := r.store.RotateEdgeKey, "new key"
+	if in.Revoke {
+		replace, what = r.store.ResetEdgeKey, "new key; earlier keys and all tokens revoked"
+	}
+	err = r.edit(ctx, in.Group, false, func(group *proto.EdgeGroup) (string, error) {
+		replace(group)
+		shown = showGroup(group)
+		return what, nil
+	})
+	return shown, err
 }
 
 // CreateEdgeTokenInput is the input of CreateEdgeToken.

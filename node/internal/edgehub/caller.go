@@ -1,7 +1,6 @@
 package edgehub
 
 import (
-	"bytes"
 	"context"
 	"net/http"
 	"time"
@@ -24,8 +23,9 @@ const (
 // Caller is the edge behind a request. It implements gateway.Edge.
 type Caller struct {
 	edgewire.Edge
-	// Authority is that of its group.
+	// Authority has the key that has signed its pass, since the edge may know no newer one.
 	Authority *edgewire.Authority
+	pass      verifiedPass
 	group     *proto.EdgeGroup
 	policy    *policy.Compiled
 }
@@ -38,7 +38,7 @@ type verifiedPass struct {
 }
 
 var (
-	errUnknown = refuse(http.StatusForbidden, edgewire.CodeUnknown, "this edge's credentials have expired, or its group was removed or restored from a backup: it has to enrol again")
+	errUnknown = refuse(http.StatusForbidden, edgewire.CodeUnknown, "this edge's credentials have expired or were revoked, or its group was removed or restored from a backup: it has to enrol again")
 	errNoPass  = refuse(http.StatusForbidden, "denied", "the request has no header %s: check that no proxy drops it", headers.EdgePass)
 )
 
@@ -81,24 +81,33 @@ func (h *Hub) identifyLocally(pass string) (*Caller, error) {
 	known, found := h.passes.Get(pass)
 	if !found {
 		name, until := edgewire.Peek(pass)
-		group := h.cfg.Store.LocalEdgeGroup(name)
-		if group == nil {
+		known.until = until
+		known.seed = verifySigned(h.cfg.Store.LocalEdgeGroup(name), edgewire.PurposePass, pass, &known.edge)
+		if known.seed == nil || known.edge.Group != name {
 			return nil, errUnknown
 		}
-		known = verifiedPass{until: until, seed: group.GetSeed(), authority: edgewire.NewAuthority(name, group.GetSeed())}
-		if known.authority.Verify(edgewire.PurposePass, pass, &known.edge) != nil || known.edge.Group != name {
-			return nil, errUnknown
-		}
+		known.authority = edgewire.NewAuthority(name, known.seed)
 		h.passes.Add(pass, known)
 	}
+	return h.admit(known)
+}
+
+// admit judges a pass by this node's state.
+func (h *Hub) admit(known verifiedPass) (*Caller, error) {
 	switch group := h.cfg.Store.LocalEdgeGroup(known.edge.Group); {
-	case !bytes.Equal(group.GetSeed(), known.seed) || time.Now().After(known.until):
+	case !acceptsSeed(group, known.seed) || time.Now().After(known.until):
 		return nil, errUnknown
 	case metadata.IsEdgeRemoved(group, known.edge.Name, known.edge.Token):
 		return nil, removed(known.edge)
 	default:
-		return &Caller{known.edge, known.authority, group, h.cfg.Store.LocalPolicy()}, nil
+		return &Caller{known.edge, known.authority, known, group, h.cfg.Store.LocalPolicy()}, nil
 	}
+}
+
+// StillAdmits reports whether the pass of a running request is still valid, by this node's state.
+func (h *Hub) StillAdmits(c *Caller) bool {
+	_, err := h.admit(c.pass)
+	return err == nil
 }
 
 // Admits reports whether an edge still belongs to its group, by this node's state.
@@ -135,7 +144,7 @@ func (c *Caller) grantAfter(ahead uint64, repository, digest string, size uint64
 // Granted returns the blob of a grant for this edge, if its repository still has it.
 func (h *Hub) Granted(ctx context.Context, c *Caller, signed string) (*proto.Blob, error) {
 	var grant edgewire.Grant
-	if err := c.Authority.Verify(edgewire.PurposeGrant, signed, &grant); err != nil || grant.Edge != c.ID {
+	if verifySigned(c.group, edgewire.PurposeGrant, signed, &grant) == nil || grant.Edge != c.ID {
 		return nil, refuse(http.StatusForbidden, "denied", "the grant has expired, or is not for edge %s: pull again", c)
 	}
 	return h.cfg.Store.Blob(ctx, grant.Repository, grant.Digest)

@@ -31,6 +31,16 @@ func TestWhoIsAccepted(t *testing.T) {
 		{"the token is revoked", func(f *fixture) { f.edit(func(g *proto.EdgeGroup) { g.Tokens = nil }) }, accepted, accepted, badToken},
 		{"the token expires", func(*fixture) { time.Sleep(89 * day) }, accepted, accepted, badToken},
 		{"the pass expires", func(*fixture) { time.Sleep(91 * day) }, unknown, unknown, badToken},
+		{"the key is replaced twice while the edge is off", func(f *fixture) {
+			f.edit(f.Store.RotateEdgeKey)
+			f.edit(f.Store.RotateEdgeKey)
+			time.Sleep(29 * day)
+		}, accepted, accepted, accepted},
+		{"a new key brings no removed edge back", func(f *fixture) {
+			f.remove("e1")
+			f.edit(f.Store.RotateEdgeKey)
+		}, gone, gone, gone},
+		{"the key is revoked", func(f *fixture) { f.edit(f.Store.ResetEdgeKey) }, unknown, unknown, badToken},
 		{"the group is removed", (*fixture).removeGroup, unknown, unknown, badToken},
 		{"another group takes the name", func(f *fixture) {
 			f.removeGroup()

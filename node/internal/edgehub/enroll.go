@@ -10,6 +10,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // Anybody can try to enrol, so a node refuses and records only so many attempts. Valid ones are not limited.
@@ -58,24 +59,30 @@ func (h *Hub) redeem(in edgewire.Enrollment) (edgewire.Credentials, error) {
 	if !h.Admits(edge) {
 		return edgewire.Credentials{}, removed(edge)
 	}
-	return issue(edgewire.NewAuthority(edge.Group, group.GetSeed()), edge, in.Request)
+	return h.issue(group, edge, in.Request)
 }
 
-// renew needs a quorum, so that no pass outlives the record of its removal.
+// renew needs a quorum, so that no pass outlives the record of its removal, or a key that was revoked.
 func (h *Hub) renew(ctx context.Context, c *Caller, in edgewire.Enrollment) (edgewire.Credentials, error) {
 	if err := h.cfg.Store.CatchUp(ctx); err != nil {
 		return edgewire.Credentials{}, err
 	}
-	if !h.Admits(c.Edge) {
-		return edgewire.Credentials{}, removed(c.Edge)
+	current, err := h.admit(c.pass)
+	if err != nil {
+		return edgewire.Credentials{}, err
 	}
-	return issue(c.Authority, c.Edge, in.Request)
+	return h.issue(current.group, c.Edge, in.Request)
 }
 
-func issue(authority *edgewire.Authority, edge edgewire.Edge, request []byte) (edgewire.Credentials, error) {
+func (h *Hub) issue(group *proto.EdgeGroup, edge edgewire.Edge, request []byte) (edgewire.Credentials, error) {
+	authority := edgewire.NewAuthority(group.GetName(), group.GetSeed())
 	credentials, err := authority.Issue(edge, request, time.Now().Add(metadata.EdgePassLife))
 	if err != nil {
 		return credentials, api.Invalid("edge %s gets no credentials: %v", edge.Name, err)
+	}
+	credentials.Issuer = issuerOf(h.cfg.Store, group)
+	for _, key := range group.GetRetiredKeys() {
+		credentials.Retired = append(credentials.Retired, edgewire.NewAuthority(group.GetName(), key.GetSeed()).PublicKey())
 	}
 	return credentials, nil
 }

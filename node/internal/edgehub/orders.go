@@ -92,6 +92,7 @@ func (p *plan) fill(ctx context.Context, store *metadata.Store, group *proto.Edg
 	p.cutShort = len(records) > maxWarm
 	open := versionOf(group.GetOpen(), group.GetOfflineMs())
 	p.orders = edgewire.Orders{OfflineSeconds: group.GetOfflineMs() / 1000, Epoch: group.GetEpoch(), Open: open, Review: versionOf(p.basis.reviews, open)}
+	p.orders.Issuer = issuerOf(store, group)
 	for _, record := range records[:min(len(records), maxWarm)] {
 		image := edges.ShowImage(record)
 		p.images = append(p.images, image)

@@ -1,7 +1,6 @@
 package edgehub
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -106,7 +105,7 @@ func (p *presence) page(groups []*proto.EdgeGroup, query edges.Query, now time.T
 			continue
 		}
 		for _, s := range p.groups[group.GetName()] {
-			if s.key > query.After && bytes.Equal(s.seed, group.GetSeed()) {
+			if s.key > query.After && acceptsSeed(group, s.seed) {
 				found = append(found, s)
 			}
 		}

@@ -24,7 +24,7 @@ const (
 const (
 	// clockSkew is how far the clock of an edge may be from those of the nodes.
 	clockSkew = 5 * time.Minute
-	// peerName is in the certificate of every edge, so that crypto/tls verifies neighbours as it does any server.
+	// peerName is in the certificate of every edge, so that crypto/x509 verifies neighbours as it does any server.
 	peerName = "edge.atoll.invalid"
 	idBytes  = 16
 )
@@ -39,6 +39,9 @@ type Authority struct {
 func NewAuthority(group string, seed []byte) *Authority {
 	return &Authority{group, ed25519.NewKeyFromSeed(seed)}
 }
+
+// PublicKey returns the key with which edges check what it signs.
+func (a *Authority) PublicKey() ed25519.PublicKey { return ed25519.PublicKey(a.key[ed25519.SeedSize:]) }
 
 type envelope struct {
 	jwt.RegisteredClaims
@@ -86,7 +89,7 @@ func (a *Authority) Issue(edge Edge, request []byte, until time.Time) (Credentia
 		return Credentials{}, errors.New("the certificate request is for another key than the pass")
 	}
 	edge.ID, edge.Group = id, a.group
-	// The authority's certificate follows from its key, and lasts as long as the group (RFC 5280, section 4.1.2.5).
+	// The authority's certificate follows from its key, and lasts as long as that (RFC 5280, section 4.1.2.5).
 	root := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: a.group, Organization: []string{"atoll edges"}},
 		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),

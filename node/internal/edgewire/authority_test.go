@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"testing"
 	"time"
@@ -59,7 +60,7 @@ func TestOnlyOneGroupConnects(t *testing.T) {
 	for group, admitted := range map[string]bool{"gpu": true, "ship": false} {
 		child := enrolled(t, authorityOf(group))
 		config := child.PeerTLS()
-		config.RootCAs = parent.PeerTLS().RootCAs // The parent has to refuse, whatever the child trusts.
+		config.VerifyConnection = nil // The parent has to refuse, whatever the child trusts.
 		go func() {
 			if conn, err := tls.Dial("tcp", listener.Addr().String(), config); err == nil {
 				_, _ = conn.Read(make([]byte, 1))
@@ -76,5 +77,38 @@ func TestOnlyOneGroupConnects(t *testing.T) {
 			t.Errorf("an edge of %s: %q, %v", group, id, err)
 		}
 		conn.Close()
+	}
+}
+
+func TestWhatAnEdgeTakesFromAnEarlierKey(t *testing.T) {
+	old, next := authorityOf("gpu"), authorityOf("next")
+	grant, err := old.Sign(PurposeGrant, Grant{}, time.Now().Add(time.Hour))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, retired := range [][]ed25519.PublicKey{nil, {old.PublicKey()}} {
+		c := enrolled(t, old)
+		config := c.PeerTLS()
+		credentials := enrolled(t, next).identity.Load().Credentials
+		credentials.Retired = retired
+		if err := c.Use(nil, credentials); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.ReadGrant(grant); (err == nil) != (retired != nil) {
+			t.Errorf("a grant, with %d retired keys: %v", len(retired), err)
+		}
+		if signed := c.IsSigned("frame", nil, old.SignDetached("frame", nil)); signed != (retired != nil) {
+			t.Errorf("a frame, with %d retired keys: %v", len(retired), signed)
+		}
+		if c.Verify(PurposeGrant, grant, &Grant{}) == nil {
+			t.Error("a neighbour can show what the old key has signed")
+		}
+		for _, issuer := range []*Authority{old, next} {
+			leaf := enrolled(t, issuer).identity.Load().certificate.Leaf
+			err := config.VerifyConnection(tls.ConnectionState{PeerCertificates: []*x509.Certificate{leaf}})
+			if (err == nil) != (issuer == next) {
+				t.Errorf("a certificate from %s: %v", issuer.group, err)
+			}
+		}
 	}
 }

@@ -3,7 +3,6 @@ package edgewire
 import (
 	"bytes"
 	"context"
-	"crypto/ed25519"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -38,12 +37,6 @@ type Client struct {
 	identity atomic.Pointer[identity]
 }
 
-type identity struct {
-	Credentials
-	certificate tls.Certificate
-	authority   *x509.Certificate
-}
-
 // NewClient returns a client without credentials. The URLs have no slash at their ends, and nil roots are the system's.
 func NewClient(urls []string, roots *x509.CertPool) *Client {
 	c := &Client{urls: urls, transport: &http.Transport{
@@ -54,23 +47,6 @@ func NewClient(urls []string, roots *x509.CertPool) *Client {
 	c.turn.Store(rand.Uint32N(uint32(len(urls))))
 	return c
 }
-
-// Use sets or replaces the credentials. Until then, the client can only enrol.
-func (c *Client) Use(key ed25519.PrivateKey, credentials Credentials) error {
-	authority, rootErr := x509.ParseCertificate(credentials.Authority)
-	leaf, err := x509.ParseCertificate(credentials.Certificate)
-	if err = errors.Join(rootErr, err); err != nil {
-		return fmt.Errorf("read the edge's certificate: %w", err)
-	}
-	c.identity.Store(&identity{credentials, tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}, authority})
-	return nil
-}
-
-// Self returns who this edge is.
-func (c *Client) Self() Edge { return c.identity.Load().Edge }
-
-// Issued returns about when its credentials were made.
-func (c *Client) Issued() time.Time { return c.identity.Load().certificate.Leaf.NotBefore }
 
 // Close closes the connections that are not in use.
 func (c *Client) Close() { c.transport.CloseIdleConnections() }
@@ -129,37 +105,4 @@ func (c *Client) Call(ctx context.Context, path string, in, out any) error {
 		return fmt.Errorf("read the answer of %s: %w", r.URL, err)
 	}
 	return nil
-}
-
-// Verify reads what the group's authority has signed into claims, which is a pointer, unless it has expired.
-func (c *Client) Verify(purpose, signed string, claims any) error {
-	return verify(c.identity.Load().authority.PublicKey, purpose, signed, claims, clockSkew)
-}
-
-// ReadGrant verifies a grant.
-func (c *Client) ReadGrant(signed string) (Grant, error) {
-	grant := Grant{Signed: signed}
-	err := c.Verify(PurposeGrant, signed, &grant)
-	return grant, err
-}
-
-// PeerTLS returns the configuration for both ends of a connection between edges of one group. It follows renewals.
-func (c *Client) PeerTLS() *tls.Config {
-	roots := x509.NewCertPool()
-	roots.AddCert(c.identity.Load().authority)
-	return &tls.Config{
-		MinVersion: tls.VersionTLS13, ServerName: peerName, RootCAs: roots, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &c.identity.Load().certificate, nil },
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			return &c.identity.Load().certificate, nil
-		},
-	}
-}
-
-// PeerID returns the ID of the edge at the other end of a connection; empty if there is none.
-func PeerID(state *tls.ConnectionState) string {
-	if state == nil || len(state.VerifiedChains) == 0 {
-		return ""
-	}
-	return state.PeerCertificates[0].Subject.CommonName
 }

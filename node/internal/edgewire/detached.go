@@ -15,8 +15,13 @@ func (a *Authority) SignDetached(purpose string, message []byte) []byte {
 	return ed25519.Sign(a.key, detached(purpose, message))
 }
 
-// IsSigned reports whether the group's authority has made a detached signature.
+// IsSigned reports whether the group's key, or a retired one, has made a detached signature.
 func (c *Client) IsSigned(purpose string, message, signature []byte) bool {
-	key, ok := c.identity.Load().authority.PublicKey.(ed25519.PublicKey)
-	return ok && ed25519.Verify(key, detached(purpose, message), signature)
+	covered := detached(purpose, message)
+	for _, key := range c.identity.Load().keys {
+		if ed25519.Verify(key, covered, signature) {
+			return true
+		}
+	}
+	return false
 }

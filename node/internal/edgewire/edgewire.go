@@ -5,6 +5,7 @@
 package edgewire
 
 import (
+	"crypto/ed25519"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -44,7 +45,7 @@ const (
 	// CodeRemoved and CodeToken end the edge.
 	CodeRemoved = "edge_removed"
 	CodeToken   = "edge_token_refused"
-	// CodeUnknown says that the pass has expired, or that its group is gone. The edge enrols again.
+	// CodeUnknown says that the pass has expired, or that its key is gone. The edge enrols again.
 	CodeUnknown = "edge_unknown"
 )
 
@@ -83,6 +84,10 @@ type Credentials struct {
 	// Certificate and Authority are in DER.
 	Certificate []byte `json:"certificate"`
 	Authority   []byte `json:"authority"`
+	// Retired has the public keys that the group had before, newest first. Caches still have frames that they have signed.
+	Retired []ed25519.PublicKey `json:"retired,omitempty"`
+	// Issuer stands for the cluster and the key that have made them.
+	Issuer string `json:"issuer,omitempty"`
 }
 
 // Report is what an edge says of itself.
@@ -124,7 +129,9 @@ type Progress struct {
 type Orders struct {
 	Version        string `json:"version"`
 	OfflineSeconds int64  `json:"offline_seconds,omitempty"`
-	// Epoch rises when an edge of the group is removed. That ends all tickets of earlier epochs.
+	// Issuer is that of new credentials. An edge whose own have another renews them.
+	Issuer string `json:"issuer,omitempty"`
+	// Epoch rises when an edge of the group is removed, or its key is replaced. That ends all tickets of earlier epochs.
 	Epoch uint64 `json:"epoch,omitempty"`
 	// Open changes with what the group opens offline.
 	Open string `json:"open,omitempty"`

@@ -18,7 +18,7 @@ import (
 func newGroupCommand() *cobra.Command {
 	return cli.NewGroup("group", "Say what the edges of a group open, and who may warm them",
 		"The edges of a group share their settings and their warm images, and feed each other.",
-		newGroupListCommand(), newGroupSetCommand(), newGroupRemoveCommand())
+		newGroupListCommand(), newGroupSetCommand(), newGroupRotateCommand(), newGroupRemoveCommand())
 }
 
 var groupColumns = []string{"NAME", "OPEN", "OFFLINE", "WARMERS", "RULES", "TOKENS"}
@@ -87,6 +87,34 @@ func trimmed(list []string) []string {
 		words[i] = strings.TrimSpace(word)
 	}
 	return words
+}
+
+func newGroupRotateCommand() *cobra.Command {
+	var t target
+	var revoke bool
+	cmd := &cobra.Command{
+		Use: "rotate GROUP", Short: "Replace the key of a group", Args: cobra.ExactArgs(1),
+		Long: `Give a group a new key. Its edges move to it by themselves and keep their caches, and pulls go on.
+The old key is accepted for 90 more days, for edges that are switched off or cut off.
+
+After a node's folder was stolen, add --revoke. Every edge then needs a new token in its file,
+and fills its cache anew. Until then, clients that use it as a mirror pull from the cluster.`,
+		Example: "  atoll edge group rotate gpu",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			group, err := ask(cmd, target{t.data, args[0]}, edges.RotateEdgeGroup, edges.RotateEdgeGroupInput{Group: args[0], Revoke: revoke})
+			if err != nil {
+				return err
+			}
+			if revoke {
+				return cli.Printf(cmd, group, "group %s has a new key, and its earlier keys and tokens are revoked: "+
+					"its edges serve nothing until they get a token from 'atoll edge token --group %[1]s'\n", group.Name)
+			}
+			return cli.Printf(cmd, group, "group %s has a new key, to which its edges move by themselves\n"+
+				"the old key is accepted for 90 more days: if it was stolen, repeat this with --revoke\n", group.Name)
+		},
+	}
+	cmd.Flags().BoolVar(&revoke, "revoke", false, "end all earlier keys and all tokens of the group at once")
+	return t.addTo(cmd)
 }
 
 func newGroupRemoveCommand() *cobra.Command {
