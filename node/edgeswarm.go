@@ -41,6 +41,9 @@ func serveSwarms(c *core, hub *edgehub.Hub) {
 		if err != nil {
 			return err
 		}
+		if caller.HasRetiredKey() {
+			return edgewire.WriteJSON(w, swarm.Assignment{}) // It reads from the cluster.
+		}
 		assignment, err := tracker.Assign(r.Context(), caller.Authority, caller.Edge, caller.Epoch(), swarmBlob(blob), progress.Report)
 		if err != nil {
 			return err
@@ -83,7 +86,7 @@ func seed(c *core, hub *edgehub.Hub, w http.ResponseWriter, r *http.Request, cal
 	open := func(offset, length uint64) (io.ReadCloser, error) {
 		return c.blobs.Pull(r.Context(), blob.GetDigest(), blob.GetExtents(), offset, length, false)
 	}
-	err = swarm.Seed(w, caller.Authority, swarmBlob(blob), want.From, open, func() bool { return hub.Admits(caller.Edge) })
+	err = swarm.Seed(w, caller.Authority, swarmBlob(blob), want.From, open, func() bool { return hub.StillAdmits(caller) })
 	if err != nil && r.Context().Err() == nil {
 		log := c.component("edges")
 		log.Warn().Err(err).Str("blob", blob.GetDigest()).Stringer("edge", caller).Msg("cannot send a blob to an edge")
