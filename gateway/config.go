@@ -75,6 +75,8 @@ type Config struct {
 	Gates Gates
 	// Edges knows the edges; nil for none.
 	Edges Edges
+	// EdgeCluster returns the name by which edges tell this cluster from others; nil for none.
+	EdgeCluster func() string
 	// Usage counts pulls; nil for not.
 	Usage Usage
 	// Audit is the audit log; nil for none. AuditPulls records pulls too.

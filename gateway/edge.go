@@ -54,6 +54,9 @@ func (g *gateway) identifyEdge(ctx context.Context, x *exchange) (err error) {
 		return nil
 	}
 	x.w.Header().Add("Vary", headers.EdgePass) // No proxy may give others what is open only through this edge.
+	if g.cfg.EdgeCluster != nil {
+		x.w.Header().Set(headers.EdgeCluster, g.cfg.EdgeCluster())
+	}
 	x.edge, err = g.cfg.Edges.Identify(ctx, pass)
 	if refused := api.ErrorOf(err); refused != nil && refused.Status == http.StatusForbidden {
 		x.w.Header().Set(headers.EdgeRefused, refused.Code)

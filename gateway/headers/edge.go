@@ -10,4 +10,6 @@ const (
 	EdgeOpen = "Atoll-Edge-Open"
 	// EdgeRefused says that a refusal is about the edge, and not about its client.
 	EdgeRefused = "Atoll-Edge-Refused"
+	// EdgeCluster says which cluster answers, so that an edge takes no other one's word.
+	EdgeCluster = "Atoll-Edge-Cluster"
 )
