@@ -24,7 +24,7 @@ func edgeCapability(c *core, keeper *gatekeeper.Keeper) capability {
 	serveSwarms(c, hub)
 	return capability{
 		rpc:        func(server *grpc.Server) { atoll.RegisterEdgesServer(server, hub.Service()) },
-		gateway:    func(cfg *gateway.Config) { cfg.Edges = hub },
+		gateway:    func(cfg *gateway.Config) { cfg.Edges, cfg.EdgeCluster = hub, hub.Cluster },
 		endStreams: hub.End,
 		routes:     func(a *api.API) { edges.Register(a, c.store, hub, &c.trail) },
 		metrics:    []prometheus.Collector{scrape.Func(hub.Export)},

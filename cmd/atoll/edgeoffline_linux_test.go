@@ -2,8 +2,12 @@ package main
 
 import (
 	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/node/nodetest"
 )
 
 func TestEdgeThatIsCutOff(t *testing.T) {
@@ -52,6 +56,26 @@ func startShip(t *testing.T) (*edgeSite, *testEdge) {
 	s := startEdgeSite(t, 1)
 	s.atoll("edge group set gpu --open apps/** --offline 1d")
 	return s, s.newEdge("ship").start()
+}
+
+func TestEdgeServesBesideAnEmptyCluster(t *testing.T) {
+	s, e := startShip(t)
+	image := s.image("apps/web", "v1")
+	e.pulls("", image)
+	empty := nodetest.Start(t, 1)
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: empty.Members[0].Config.Registry.Listen})
+	proxy.Transport = &http.Transport{DisableKeepAlives: true}
+	s.fault.Store(new(func(w http.ResponseWriter, r *http.Request) bool {
+		proxy.ServeHTTP(w, r)
+		return true
+	}))
+	e.pulls("", image, "cut off")
+	e.awaitLog("does not know this edge")
+	e.restart().pulls("", image, "cut off")
+
+	s.atoll("edge group remove gpu")
+	s.fault.Store(nil)
+	s.await("its own cluster has ended the time offline", func() bool { return strings.Contains(e.send("", "GET", image.tag), "status 503") })
 }
 
 func TestEdgeIsNotCutOffByOneRequest(t *testing.T) {

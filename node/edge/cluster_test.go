@@ -24,6 +24,8 @@ const (
 	cached  = "docker.io/library/nginx"
 	private = "secret/db"
 	login   = "Bearer ann"
+
+	clusterName = "own"
 )
 
 var (
@@ -65,6 +67,7 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer c.mu.Unlock()
 	path, isCall := strings.CutPrefix(r.URL.Path, edgewire.Prefix)
 	c.calls[path]++
+	w.Header().Set(headers.EdgeCluster, clusterName)
 	switch {
 	case c.interrupt != nil:
 		c.interrupt(w, r)
@@ -132,6 +135,7 @@ func (c *cluster) answerCall(w http.ResponseWriter, r *http.Request, path string
 			return nil
 		}
 		credentials, err := authority.Issue(edgewire.Edge{Name: in.Name}, in.Request, nextYear)
+		credentials.Cluster = clusterName
 		c.edge = credentials.Edge
 		c.refusal = ""
 		return cmp.Or(err, edgewire.WriteJSON(w, credentials))

@@ -2,7 +2,6 @@ package edge
 
 import (
 	"cmp"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -11,11 +10,11 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
+	"time"
 
 	"github.com/containerd/platforms"
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
@@ -44,7 +43,11 @@ type Config struct {
 	PeerListen, PeerAddress string
 	// MetricsListen is where it serves metrics; empty for nowhere.
 	MetricsListen string
-	Log           zerolog.Logger
+	// ShutdownTimeout is how long running pulls may take once the edge is told to stop; 0 for DefaultShutdownTimeout.
+	ShutdownTimeout time.Duration
+	// Reload has the edge read its CA and its certificate at once, which it also does by itself; nil for never.
+	Reload <-chan os.Signal
+	Log    zerolog.Logger
 	// Listening is told the address for clients once they can connect; nil for nobody.
 	Listening func(net.Addr)
 }
@@ -61,6 +64,7 @@ func (c *Config) complete() error {
 	}
 	host, _ := os.Hostname() // Without one, the name is refused below.
 	c.Name, c.Platform = cmp.Or(c.Name, host), cmp.Or(c.Platform, runtime.GOOS+"/"+runtime.GOARCH)
+	c.ShutdownTimeout = cmp.Or(c.ShutdownTimeout, DefaultShutdownTimeout)
 	_, platformErr := platforms.Parse(c.Platform)
 	_, _, addressErr := net.SplitHostPort(c.PeerAddress)
 	need(len(c.Join) > 0, "--join is missing: give the registry's URL, like https://registry.example.net")
@@ -88,20 +92,4 @@ func (c *Config) complete() error {
 		c.Join = append(c.Join, u.String())
 	}
 	return errors.Join(mistakes...)
-}
-
-// roots returns nil for the system's.
-func (c *Config) roots() (*x509.CertPool, error) {
-	if c.CAFile == "" {
-		return nil, nil
-	}
-	text, err := textfile.ReadCA(c.CAFile)
-	if err != nil {
-		return nil, fmt.Errorf("--ca-file: %w", err)
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM([]byte(text)) {
-		return nil, fmt.Errorf("--ca-file %s has no certificate: give a file in PEM", c.CAFile)
-	}
-	return roots, nil
 }

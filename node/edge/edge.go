@@ -11,31 +11,34 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
-	"time"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/gateway/connection"
+	"github.com/atollregistry/atoll/gateway/follow"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
 // ErrRefused ends an edge that was removed, or whose token the cluster does not accept. Starting it again does not help.
 var ErrRefused = errors.New("the cluster refuses this edge")
 
-const (
-	// maxConnections bounds the connections of clients.
-	maxConnections = 1024
-	// stopTimeout is how long running pulls may take once the edge is told to stop.
-	stopTimeout = 5 * time.Second
-)
+// maxConnections bounds the connections of clients.
+const maxConnections = 1024
 
 // process is what lasts as long as an edge runs.
 type process struct {
-	cfg     Config
-	folder  folder
-	client  *edgewire.Client
-	metrics *metrics
+	cfg      Config
+	folder   folder
+	client   *edgewire.Client
+	metrics  *metrics
+	activity activity
+	// followed are the files that may be replaced while it runs.
+	followed []*follow.Files
 	// session is nil while the edge has no credentials.
 	session atomic.Pointer[session]
+	// refusedToken is the last that the cluster has refused, and refusal says why.
+	refusedToken string
+	refusal      error
 }
 
 // Run runs an edge until ctx ends, and returns nil then. It waits for a cluster that is away.
@@ -47,6 +50,7 @@ func Run(ctx context.Context, cfg Config) error {
 	p := &process{cfg: cfg, folder: folder(cfg.Data), client: edgewire.NewClient(cfg.Join, roots)}
 	defer p.client.Close()
 	p.metrics = newMetrics(&p.session)
+	p.followed = append(p.followed, p.caFile(roots))
 	lock, err := p.folder.lock()
 	if err != nil {
 		return err
@@ -61,6 +65,7 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	defer stop()
+	defer loop.Start(work, p.followFiles)()
 	defer context.AfterFunc(ctx, func() { stop(); end(nil) })()
 	if err = p.work(work); ctx.Err() != nil {
 		return nil
@@ -70,24 +75,24 @@ func Run(ctx context.Context, cfg Config) error {
 
 // work runs one session for each identity that the edge gets.
 func (p *process) work(ctx context.Context) error {
-	var who *identity
-	if !p.folder.load(identityFile, &who) || !who.isFor(p.cfg.Name) || p.client.Use(who.Key, who.Credentials) != nil {
-		who = nil
-	}
-	var next *identity
-	for sessions := 1; ctx.Err() == nil; sessions, who = sessions+1, nil {
-		var err error
-		if who == nil {
-			if who, err = p.startAnew(ctx, next); err != nil {
+	who, err := p.findIdentity(ctx)
+	for sessions := 1; err == nil; sessions++ {
+		next, ended := p.runSession(ctx, who)
+		switch {
+		case errors.Is(ended, errRemoved):
+			if err := p.folder.wipe(); err != nil {
 				return err
 			}
+			next, err = p.findIdentity(ctx)
+		case next == nil:
+			return ended
+		case !next.Continue(who.Credentials):
+			err = p.folder.wipe()
 		}
-		if next, err = p.runSession(ctx, who); err != nil {
-			return err
-		}
+		who = next
 		_ = pause(ctx, retries.After(sessions)) // A balancer that leads to two clusters would end one after the other.
 	}
-	return nil
+	return err
 }
 
 // listen starts the servers. stop may be called several times, and returns when they have ended.
@@ -95,13 +100,7 @@ func (p *process) listen(fail func(error)) (stop func(), err error) {
 	var servers []*http.Server
 	var serving sync.WaitGroup
 	stop = sync.OnceFunc(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
-		defer cancel()
-		for _, server := range servers {
-			if server.Shutdown(ctx) != nil {
-				server.Close()
-			}
-		}
+		p.shutDown(servers)
 		serving.Wait()
 	})
 	start := func(flag, address string, handler http.Handler, secure *tls.Config) (net.Addr, error) {
@@ -130,9 +129,10 @@ func (p *process) listen(fail func(error)) (stop func(), err error) {
 		if err != nil {
 			return nil, fmt.Errorf("--tls-cert: %w", err)
 		}
+		p.followed = append(p.followed, own.Files)
 		secure = certificate.TLSConfig(own, nil)
 	}
-	address, err := start("--listen", p.cfg.Listen, http.HandlerFunc(p.servePull), secure)
+	address, err := start("--listen", p.cfg.Listen, p.activity.watch(p.servePull), secure)
 	if err == nil && p.cfg.MetricsListen != "" {
 		_, err = start("--metrics-listen", p.cfg.MetricsListen, p.metrics.handler(), nil)
 	}
@@ -147,6 +147,8 @@ func (p *process) withProbes(next http.Handler) http.Handler {
 		switch s := p.session.Load(); {
 		case r.URL.Path != "/livez" && r.URL.Path != "/readyz":
 			next.ServeHTTP(w, r)
+		case r.URL.Path == "/readyz" && p.activity.stopping.Load():
+			http.Error(w, "this edge is shutting down", http.StatusServiceUnavailable)
 		case r.URL.Path == "/livez" || s != nil && (s.connected.Load() || s.lease.holds()):
 			fmt.Fprintln(w, "ok")
 		default:

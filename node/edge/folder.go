@@ -41,11 +41,19 @@ func (f folder) lock() (*os.File, error) {
 	return file, nil
 }
 
-// load reports whether a file could be read. One that is damaged counts as missing.
-func (f folder) load(name string, into any) bool {
+func (f folder) read(name string, into any) error {
 	content, err := os.ReadFile(f.path(name))
-	return err == nil && json.Unmarshal(content, into) == nil
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(content, into); err != nil {
+		return fmt.Errorf("file %s is damaged: %w", f.path(name), err)
+	}
+	return nil
 }
+
+// load reports whether a file could be read.
+func (f folder) load(name string, into any) bool { return f.read(name, into) == nil }
 
 func (f folder) lacks(name string) bool {
 	_, err := os.Stat(f.path(name))
@@ -75,4 +83,9 @@ func (f folder) delete(names ...string) (err error) {
 }
 
 // wipe deletes all that the edge has got from its cluster.
-func (f folder) wipe() error { return f.delete(leaseFile, manifestsFolder, blobsFolder, identityFile) }
+func (f folder) wipe() error {
+	if err := f.delete(leaseFile, manifestsFolder, blobsFolder, identityFile); err != nil {
+		return fmt.Errorf("empty the cache: %w", err)
+	}
+	return nil
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
@@ -34,9 +35,15 @@ type identity struct {
 	edgewire.Credentials
 }
 
-// isFor is false on a host that was cloned with the folder, which has to enrol under its own name.
-func (i *identity) isFor(name string) bool {
-	return i != nil && len(i.Key) == ed25519.PrivateKeySize && i.Edge.Name == name
+func (p *process) storedIdentity() (*identity, error) {
+	who := new(identity)
+	if err := p.folder.read(identityFile, who); err != nil {
+		return nil, err
+	}
+	if len(who.Key) != ed25519.PrivateKeySize || who.Check() != nil {
+		return nil, fmt.Errorf("file %s is damaged: it has no key or no certificate", p.folder.path(identityFile))
+	}
+	return who, nil
 }
 
 func hasCode(err error, code string) bool {
@@ -44,26 +51,34 @@ func hasCode(err error, code string) bool {
 	return ok && refused.Code == code
 }
 
-// startAnew empties the folder, and takes an identity into use. If it is given none, it enrols.
-func (p *process) startAnew(ctx context.Context, who *identity) (*identity, error) {
-	if err := p.folder.wipe(); err != nil {
-		return nil, fmt.Errorf("empty the cache: %w", err)
-	}
-	for failures := 1; who == nil; failures++ {
-		token, err := p.token()
-		if err != nil {
-			return nil, err
+// findIdentity reads the edge's identity or enrols, whichever works first. Only an enrolment empties the folder, since nothing says
+// whose cache that is.
+func (p *process) findIdentity(ctx context.Context) (*identity, error) {
+	for failures := 1; ; failures++ {
+		who, unread := p.storedIdentity()
+		if unread == nil {
+			return who, nil
 		}
-		if who, err = p.enroll(ctx, token); errors.Is(err, ErrRefused) {
+		token, tokenErr := p.token()
+		err := tokenErr
+		if err == nil {
+			who, err = p.enroll(ctx, token)
+		}
+		switch {
+		case err == nil:
+			return who, p.folder.wipe()
+		case !errors.Is(unread, os.ErrNotExist):
+			p.cfg.Log.Error().Err(errors.Join(unread, err)).
+				Msg("the edge can neither read its credentials nor enrol, and tries again: repair the file, or give it a new token")
+		case tokenErr != nil, errors.Is(err, ErrRefused):
 			return nil, err
-		} else if err != nil {
+		default:
 			p.cfg.Log.Warn().Err(err).Msg("the edge can't enrol yet, and tries again")
-			if err := pause(ctx, retries.After(failures)); err != nil {
-				return nil, err
-			}
+		}
+		if err := pause(ctx, retries.After(failures)); err != nil {
+			return nil, err
 		}
 	}
-	return who, p.client.Use(who.Key, who.Credentials)
 }
 
 func (p *process) token() (string, error) {
@@ -81,7 +96,11 @@ func (p *process) token() (string, error) {
 	return token, nil
 }
 
+// enroll does not send a token again that the cluster has refused. It is for one goroutine.
 func (p *process) enroll(ctx context.Context, token string) (*identity, error) {
+	if token == p.refusedToken {
+		return nil, p.refusal
+	}
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return nil, err
@@ -89,8 +108,34 @@ func (p *process) enroll(ctx context.Context, token string) (*identity, error) {
 	who, err := p.certify(ctx, edgewire.PathEnroll, key, token)
 	if hasCode(err, edgewire.CodeToken) || hasCode(err, edgewire.CodeRemoved) {
 		err = fmt.Errorf("%w: %w", ErrRefused, err)
+		p.refusedToken, p.refusal = token, err
 	}
 	return who, err
+}
+
+// enrollAgain tries the token in the file, and logs advice whenever that fails for a new reason.
+func (s *session) enrollAgain(ctx context.Context, advice string) (next *identity, err error) {
+	token, err := s.token()
+	if err == nil {
+		next, err = s.enroll(ctx, token)
+	}
+	if err != nil && ctx.Err() == nil && err.Error() != s.enrollProblem {
+		s.enrollProblem = err.Error()
+		s.cfg.Log.Error().Err(err).Str("name", s.client.Self().Name).Msg(advice)
+	}
+	return next, err
+}
+
+// followName enrols an edge whose host was renamed, or cloned with the folder. It fails only if the new name was removed.
+func (s *session) followName(ctx context.Context) (*identity, error) {
+	if s.client.Self().Name == s.cfg.Name {
+		return nil, nil
+	}
+	next, err := s.enrollAgain(ctx, "the edge keeps its old name until it can enrol under the new one: give it a valid token, or that name with --name")
+	if hasCode(err, edgewire.CodeRemoved) {
+		return nil, err
+	}
+	return next, nil
 }
 
 // certify asks for credentials for a key.
@@ -102,6 +147,9 @@ func (p *process) certify(ctx context.Context, path string, key ed25519.PrivateK
 	who := &identity{Key: key}
 	if err := p.call(ctx, callTimeout, path, edgewire.Enrollment{Token: token, Name: p.cfg.Name, Request: request}, &who.Credentials); err != nil {
 		return nil, err
+	}
+	if err := who.Check(); err != nil {
+		return nil, fmt.Errorf("%w: check that --join leads to the registry", err)
 	}
 	return who, nil
 }

@@ -27,7 +27,7 @@ func TestIdentity(t *testing.T) {
 			f.equal(name+" is gone", f.process.folder.lacks(name), true)
 		}
 	})
-	run(t, "an unknown edge serves nothing, and keeps its cache until it has a new token", func(f *fixture) {
+	run(t, "an unknown edge serves nothing until it has a new token, and keeps its cache in the same group", func(f *fixture) {
 		f.pull(open, "v1", f.v1)
 		f.revoke(edgewire.CodeUnknown)
 		f.expectCalls(edgewire.PathEnroll, 2)
@@ -38,18 +38,30 @@ func TestIdentity(t *testing.T) {
 		f.write(f.cfg.TokenFile, "second")
 		f.interrupt(nil)
 		f.settle()
-		f.equal("it still holds the blob", f.holds(f.v1), false)
+		f.equal("it still holds the blob", f.holds(f.v1), true)
 		f.pull(open, "v1", f.v1)
 	})
-	run(t, "a clone with another name waits for the cluster, and enrols", func(f *fixture) {
+	run(t, "under another name it goes on serving, and enrols once it can", func(f *fixture) {
 		f.pull(open, "v1", f.v1)
 		f.cfg.Name = "e2"
 		f.cutOff()
 		f.restart()
-		f.get(manifestPath(open, "v1"), unavailable)
+		f.pull(open, "v1", f.v1)
 		f.interrupt(nil)
 		f.settle()
 		f.equal("its name", f.process.client.Self().Name, "e2")
+		f.cutOff()
+		f.restart()
+		f.pull(open, "v1", f.v1)
+	})
+	run(t, "without a valid token it keeps its old name", func(f *fixture) {
+		f.with(func(c *cluster) { c.token = "second" })
+		f.cfg.Name = "e2"
+		f.restart()
+		f.settle()
+		f.pull(open, "v1", f.v1)
+		f.equal("its name", f.process.client.Self().Name, "e1")
+		f.expectCalls(edgewire.PathEnroll, 2)
 	})
 	run(t, "credentials are renewed after a day, without a token", func(f *fixture) {
 		for renewals := range 2 {

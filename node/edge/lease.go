@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -13,19 +14,34 @@ type lease struct {
 	// recorded is the end that the file should have. It is never after until.
 	until, recorded atomic.Pointer[time.Time]
 	files           *recorder
+	// changing is held while the ends change.
+	changing sync.Mutex
 }
 
 func newLease(files *recorder) *lease {
-	l, until := &lease{files: files}, files.stored.until
-	l.until.Store(&until)
-	l.recorded.Store(&until)
+	l := &lease{files: files}
+	l.adopt(files.stored.until)
 	return l
+}
+
+// adopt takes the end from the file, unless the lease has a later one or the cluster has been heard.
+func (l *lease) adopt(until time.Time) {
+	l.changing.Lock()
+	defer l.changing.Unlock()
+	if old := l.until.Load(); old == nil || until.After(*old) && !l.files.heard.Load() {
+		l.until.Store(&until)
+		l.recorded.Store(&until)
+	}
 }
 
 func (l *lease) holds() bool { return time.Now().Before(*l.until.Load()) }
 
-// renew is for one goroutine. A lease that gets shorter is recorded at once.
+// renew records a lease at once if it gets shorter.
 func (l *lease) renew(length time.Duration) {
+	l.files.hear()
+	defer l.files.flush()
+	l.changing.Lock()
+	defer l.changing.Unlock()
 	var until time.Time
 	if length > 0 {
 		until = time.Now().Add(length).Round(0) // By the wall clock, so that the time counts in which the host sleeps.
@@ -34,6 +50,5 @@ func (l *lease) renew(length time.Duration) {
 	if gain := until.Sub(*l.recorded.Load()); gain < 0 || gain > min(leaseSaveEvery, length/10) {
 		l.recorded.Store(&until)
 		l.files.changed()
-		l.files.flush()
 	}
 }

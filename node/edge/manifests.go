@@ -73,12 +73,19 @@ func newManifestStore(files *recorder) *manifestStore {
 		s.bytes -= len(m.Content)
 		files.changed()
 	})
-	for _, m := range files.stored.manifests {
-		if m != nil {
+	s.adopt(files.stored.manifests)
+	return s
+}
+
+// adopt adds the manifests from the files, unless the cluster may have said something newer.
+func (s *manifestStore) adopt(stored map[string]*keptManifest) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, m := range stored {
+		if m != nil && !s.all.Contains(key) && !s.files.heard.Load() {
 			s.add(m)
 		}
 	}
-	return s
 }
 
 // snapshot returns all manifests by their keys. Their exported fields never change.
@@ -101,6 +108,7 @@ func (s *manifestStore) add(m *keptManifest) {
 
 // keep records a manifest's tag if it has one, and its content if it has that.
 func (s *manifestStore) keep(m keptManifest) {
+	s.files.hear()
 	tagged, whole := m, m
 	tagged.Content, whole.Tag = nil, ""
 	if m.Content != nil {
@@ -124,6 +132,7 @@ func (s *manifestStore) put(m *keptManifest) {
 }
 
 func (s *manifestStore) forget(name, reference string) {
+	s.files.hear()
 	s.mu.Lock()
 	s.all.Remove(keyOf(name, reference))
 	s.mu.Unlock()
@@ -177,6 +186,7 @@ func (s *manifestStore) held() (held []edgewire.HeldManifest) {
 
 // reviewed acts on the cluster's answer about some of held. A tag that has moved meanwhile stays.
 func (s *manifestStore) reviewed(told, drop []edgewire.HeldManifest) {
+	s.files.hear()
 	defer s.files.flush()
 	s.mu.Lock()
 	defer s.mu.Unlock()

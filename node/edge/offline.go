@@ -22,8 +22,7 @@ func (x *pull) alias() string { return x.repository + " of " + x.r.URL.Query().G
 func (x *pull) relayManifest(answer *http.Response) error {
 	kept := keptManifest{Name: x.repository, Repository: answer.Header.Get(headers.EdgeOpen), Size: answer.ContentLength}
 	if answer.StatusCode == http.StatusNotFound {
-		x.manifests.forget(x.alias(), x.reference)
-		x.manifests.forget(x.repository, x.reference)
+		x.forgetDeleted(answer)
 	}
 	notModified := answer.StatusCode == http.StatusNotModified
 	if answer.StatusCode != http.StatusOK && !notModified || kept.Repository == "" {
@@ -53,6 +52,17 @@ func (x *pull) relayManifest(answer *http.Response) error {
 	}
 	x.manifests.keep(kept)
 	return x.relay(answer, bytes.NewReader(kept.Content))
+}
+
+// forgetDeleted drops what a 404 is about. If that may be from another registry, a report and a review decide.
+func (x *pull) forgetDeleted(answer *http.Response) {
+	if x.client.IsOwnCluster(answer) {
+		x.manifests.forget(x.alias(), x.reference)
+		x.manifests.forget(x.repository, x.reference)
+	} else if x.offlineAnswer() != nil {
+		x.inDoubt.Store(true)
+		x.wantReview()
+	}
 }
 
 // forgetMoved drops the request's tag if it is kept with another digest than the current one, which could downgrade a host.

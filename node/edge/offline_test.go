@@ -76,6 +76,11 @@ func TestWhatEndsATagOffline(t *testing.T) {
 			f.stop()
 			f.write(f.process.folder.path(leaseFile), "{")
 			f.start()
+		}, http.StatusOK},
+		{"the lease is deleted, and then renewed", func(f *fixture) {
+			f.stop()
+			f.equal("the error", f.process.folder.delete(leaseFile), nil)
+			f.start()
 		}, unavailable},
 		{"the stored manifest is damaged", func(f *fixture) {
 			f.stop()

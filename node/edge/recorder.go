@@ -1,11 +1,13 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"os"
 	"reflect"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,6 +41,11 @@ type recorder struct {
 	log               zerolog.Logger
 	// stored is what the files have. It belongs to the goroutine.
 	stored record
+	// leaseUnread says that stored lacks the end of the lease, whose file may yet be readable. It belongs to the goroutine.
+	leaseUnread bool
+	// heard is set before the edge first acts on its cluster's word. Until then, files that can't be read stay, and each round tries
+	// them again. Afterwards they may be outdated, and count as damaged.
+	heard atomic.Bool
 	// due has a value while a round is wanted.
 	due chan struct{}
 	// failing is set from a round that has failed until one has stored everything.
@@ -50,26 +57,46 @@ type recorder struct {
 	next, owed, overdue chan struct{}
 }
 
-// openRecorder reads the record that an earlier process has left. Manifests without a lease may be outdated, and count as damaged.
+// openRecorder reads the record that an earlier process has left.
 func openRecorder(f folder, log zerolog.Logger) (*recorder, error) {
 	r := &recorder{folder: f, manifests: folder(f.path(manifestsFolder)), log: log, due: make(chan struct{}, 1), next: make(chan struct{})}
 	r.owed, r.overdue = r.next, make(chan struct{})
 	close(r.overdue)
 	f.load(identityFile, &r.stored.identity)
-	leased := f.load(leaseFile, &r.stored.until)
+	r.leaseUnread = true
 	files, err := os.ReadDir(string(r.manifests))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
 	r.stored.manifests = map[string]*keptManifest{}
 	for _, file := range files {
-		m := new(keptManifest)
-		if !leased || !r.manifests.load(file.Name(), m) || m.key() != file.Name() || !m.check() {
-			m = nil
-		}
-		r.stored.manifests[file.Name()] = m
+		r.stored.manifests[file.Name()] = nil
 	}
+	_ = r.readFiles() // The first round tries again, and reports it.
 	return r, nil
+}
+
+// readFiles reads what stored lacks. If the lease is missing, the manifests may be outdated, and it reads none.
+func (r *recorder) readFiles() (err error) {
+	if r.leaseUnread {
+		err = r.folder.read(leaseFile, &r.stored.until)
+		r.leaseUnread = err != nil
+	}
+	if r.folder.lacks(leaseFile) {
+		return nil
+	}
+	for key, known := range r.stored.manifests {
+		if known != nil || strings.HasSuffix(key, durable.NewSuffix) {
+			continue
+		}
+		m := new(keptManifest)
+		if failed := r.manifests.read(key, m); failed != nil {
+			err = cmp.Or(err, failed)
+		} else if m.key() == key && m.check() {
+			r.stored.manifests[key] = m
+		}
+	}
+	return err
 }
 
 // changed follows each change in memory. It never waits.
@@ -78,6 +105,13 @@ func (r *recorder) changed() {
 	defer r.mu.Unlock()
 	r.owed = r.next
 	wake(r.due)
+}
+
+// hear precedes each change that the cluster has caused.
+func (r *recorder) hear() {
+	if !r.heard.Swap(true) {
+		r.changed()
+	}
 }
 
 // flush returns when the files have all changes so far, or when the disk has failed or is too slow.
@@ -110,16 +144,16 @@ func (r *recorder) isOverdue() bool {
 }
 
 // run writes a round at its start, for each change, from time to time, and once more when ctx has ended.
-func (r *recorder) run(ctx context.Context, current func() record) {
+func (r *recorder) run(ctx context.Context, current func() record, adopt func(record)) {
 	for failures, last := 0, false; !last; {
 		last = ctx.Err() != nil
 		rest := roundEvery
-		if err := r.round(current); errors.Is(err, errUnfinished) {
+		if err := r.round(current, adopt); errors.Is(err, errUnfinished) {
 			last = false
 			continue
 		} else if err != nil {
 			if failures++; !r.failing.Swap(true) {
-				r.log.Warn().Err(err).Msg("the edge can't store what it needs to start without its cluster, and keeps trying: check its disk")
+				r.log.Warn().Err(err).Msg("the edge can't read or store what it needs to start without its cluster, and keeps trying: check its disk")
 			}
 			rest = retries.After(failures)
 		} else if r.failing.Swap(false) {
@@ -136,22 +170,28 @@ func (r *recorder) run(ctx context.Context, current func() record) {
 
 // round deletes first: that makes room, and if a write fails, no older answer stays on the disk. Without the lease, a manifest that
 // can't be deleted is not served after a restart.
-func (r *recorder) round(current func() record) error {
+func (r *recorder) round(current func() record, adopt func(record)) error {
 	r.mu.Lock()
 	defer close(r.next)
 	r.next = make(chan struct{})
 	r.mu.Unlock()
 
+	var unread error
+	if !r.heard.Load() {
+		unread = r.readFiles()
+		adopt(r.stored)
+	}
 	wanted := current()
+	heard := r.heard.Load()
 	r.forgetMissing(wanted)
-	err := r.deleteManifests(wanted)
-	if err != nil || wanted.until.Before(r.stored.until) {
+	err := r.deleteManifests(wanted, heard)
+	if err != nil || wanted.until.Before(r.stored.until) || heard && r.leaseUnread {
 		err = errors.Join(err, r.deleteLease())
 	}
 	if err == nil {
 		err = errors.Join(r.saveLease(wanted), r.saveManifests(wanted))
 	}
-	return errors.Join(err, r.saveIdentity(wanted))
+	return errors.Join(unread, err, r.saveIdentity(wanted))
 }
 
 // forgetMissing has the round store again what somebody has deleted. What is outdated stays, until its deletion is synced.
@@ -165,10 +205,10 @@ func (r *recorder) forgetMissing(wanted record) {
 	maps.DeleteFunc(r.stored.manifests, func(key string, m *keptManifest) bool { return m == wanted.manifests[key] && r.manifests.lacks(key) })
 }
 
-func (r *recorder) deleteManifests(wanted record) error {
+func (r *recorder) deleteManifests(wanted record, heard bool) error {
 	var stale []string
 	for key, m := range r.stored.manifests {
-		if m == nil || m != wanted.manifests[key] {
+		if m == nil && heard || m != wanted.manifests[key] {
 			stale = append(stale, key)
 		}
 	}
@@ -204,6 +244,7 @@ func (r *recorder) deleteLease() error {
 		return err
 	}
 	r.stored.until = time.Time{}
+	r.leaseUnread = false
 	return nil
 }
 

@@ -31,7 +31,11 @@ const (
 // busyReports are the pauses between reports while each has news.
 var busyReports = loop.Backoff{First: 200 * time.Millisecond, Max: 4 * time.Second}
 
-var errNews = errors.New("the edge has something new to report")
+var (
+	errNews     = errors.New("the edge has something new to report")
+	errRemoved  = errors.New("the edge was removed")
+	errNoOrders = errors.New("the answer to a report has no orders: check that --join leads to the registry")
+)
 
 // session is an edge with one identity, and all that it has got under that.
 type session struct {
@@ -53,13 +57,16 @@ type session struct {
 	doomed chan []string
 
 	// These belong to the goroutine that reports.
-	orders       edgewire.Orders
-	stopWarming  func()
-	refusedToken string
+	orders        edgewire.Orders
+	stopWarming   func()
+	enrollProblem string
 }
 
 // runSession serves until ctx ends, the edge is removed, or it has had to enrol again. Only then it returns an identity.
 func (p *process) runSession(ctx context.Context, who *identity) (next *identity, err error) {
+	if err := p.client.Use(who.Key, who.Credentials); err != nil {
+		return nil, err
+	}
 	s := &session{process: p, reviewDue: make(chan struct{}, 1), doomed: make(chan []string, 1), stopWarming: func() {}}
 	s.renewalDue = make(chan struct{}, 1)
 	s.grants, _ = lru.New[grantKey, recentGrant](maxRecentGrants) // The size is positive.
@@ -68,7 +75,7 @@ func (p *process) runSession(ctx context.Context, who *identity) (next *identity
 	}
 	s.identity.Store(who)
 	s.lease, s.manifests = newLease(s.recorder), newManifestStore(s.recorder)
-	defer loop.Start(context.WithoutCancel(ctx), func(ctx context.Context) { s.recorder.run(ctx, s.record) })()
+	defer loop.Start(context.WithoutCancel(ctx), func(ctx context.Context) { s.recorder.run(ctx, s.record, s.adopt) })()
 	s.recorder.flush()
 	var closeBlobs func()
 	if s.blobs, closeBlobs, err = p.openBlobs(ctx); err != nil {
@@ -84,7 +91,7 @@ func (p *process) runSession(ctx context.Context, who *identity) (next *identity
 	workers.Go(func() { s.keepRenewed(background) })
 	workers.Go(func() { s.keepDropping(background) })
 	workers.Go(func() { s.keepReviewed(background) })
-	next = s.stayInTouch(ctx)
+	next, err = s.stayInTouch(ctx)
 	p.session.Store(nil) // What follows may hang in the disk.
 	cancel()
 	s.stopWarming()
@@ -94,11 +101,17 @@ func (p *process) runSession(ctx context.Context, who *identity) (next *identity
 		last.Stopping, last.Prompt = true, true
 		_ = s.call(context.WithoutCancel(ctx), farewellTimeout, edgewire.PathReport, last, nil) // Otherwise it is listed as away.
 	}
-	return next, nil
+	return next, err
 }
 
 func (s *session) record() record {
 	return record{identity: s.identity.Load(), until: *s.lease.recorded.Load(), manifests: s.manifests.snapshot()}
+}
+
+// adopt takes into use what the recorder could not read at first.
+func (s *session) adopt(found record) {
+	s.manifests.adopt(found.manifests)
+	s.lease.adopt(found.until)
 }
 
 func (s *session) report() edgewire.Report {
@@ -115,9 +128,12 @@ func (s *session) report() edgewire.Report {
 }
 
 // stayInTouch reports and takes orders for as long as the session lasts.
-func (s *session) stayInTouch(ctx context.Context) (next *identity) {
+func (s *session) stayInTouch(ctx context.Context) (next *identity, err error) {
 	var last edgewire.Report
 	for failures, busy := 0, 0; ctx.Err() == nil; {
+		if next, err := s.followName(ctx); next != nil || err != nil {
+			return next, err
+		}
 		report, doubted := s.report(), s.inDoubt.Swap(false)
 		if busy++; failures == 0 && !doubted && reflect.DeepEqual(report, last) {
 			busy = 0
@@ -127,6 +143,9 @@ func (s *session) stayInTouch(ctx context.Context) (next *identity) {
 			timeout = doubtTimeout
 		}
 		orders, err := s.send(ctx, report, busy > 0, timeout)
+		if err == nil && orders.Version == "" {
+			err = errNoOrders
+		}
 		switch {
 		case ctx.Err() != nil, errors.Is(err, errNews):
 		case err == nil:
@@ -140,20 +159,25 @@ func (s *session) stayInTouch(ctx context.Context) (next *identity) {
 			_ = pause(ctx, rest)
 		case hasCode(err, edgewire.CodeRemoved):
 			s.cfg.Log.Warn().Err(err).Msg("the edge deletes its cache")
-			return nil
+			return nil, errRemoved
 		default:
-			if hasCode(err, edgewire.CodeUnknown) {
-				if next = s.enrollAgain(ctx); next != nil {
-					return next
-				}
+			disowned := hasCode(err, edgewire.CodeUnknown)
+			if disowned {
+				s.lease.renew(0)
+				s.grants.Purge()
 			}
 			if failures++; failures >= cutOffAfter || doubted {
 				s.loseTouch(err)
 			}
+			if disowned || errors.Is(err, edgewire.ErrOtherCluster) && failures >= cutOffAfter {
+				if next, err := s.enrollAgain(ctx, "the cluster does not know this edge: put a new token into its file"); err == nil {
+					return next, nil
+				}
+			}
 			_ = pause(ctx, retries.After(failures))
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // send sends a report. Unless it is prompt, the cluster answers only when there are new orders, and news end the wait with errNews.
@@ -207,21 +231,4 @@ func (s *session) loseTouch(err error) {
 	if s.connected.Store(false); !s.cutOff.Swap(true) {
 		s.cfg.Log.Warn().Err(err).Bool("serves_offline", s.lease.holds()).Msg("the edge has lost touch with its cluster, and keeps trying")
 	}
-}
-
-// enrollAgain tries each new token once, for an edge whose credentials the cluster does not know. Until that works, the edge serves
-// nothing but keeps its cache: a wrong address in a balancer must not end a whole fleet.
-func (s *session) enrollAgain(ctx context.Context) (next *identity) {
-	s.lease.renew(0)
-	s.grants.Purge()
-	token, err := s.token()
-	if err == nil && token != s.refusedToken {
-		if next, err = s.enroll(ctx, token); errors.Is(err, ErrRefused) {
-			s.refusedToken = token
-		}
-	}
-	if err != nil {
-		s.cfg.Log.Error().Err(err).Msg("the cluster does not know this edge any more: put a new token into its file")
-	}
-	return next
 }

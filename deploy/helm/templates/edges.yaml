@@ -50,7 +50,8 @@ spec:
       dnsPolicy: Default
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 10
+      # Running pulls get 30 s of this.
+      terminationGracePeriodSeconds: 45
       # The host's folders belong to root.
       securityContext: {runAsUser: 0, runAsGroup: 0, seccompProfile: {type: RuntimeDefault}}
       {{- range $key, $value := pick $edges "priorityClassName" "serviceAccountName" "nodeSelector" "tolerations" }}

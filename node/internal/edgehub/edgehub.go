@@ -77,6 +77,9 @@ func New(cfg Config) *Hub {
 	return h
 }
 
+// Cluster returns the name by which edges tell this cluster from others, such as one that a backup was restored into.
+func (h *Hub) Cluster() string { return versionOf(h.cfg.Store.ClusterID()) }
+
 // ServeHTTP implements http.Handler.
 func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.mux.ServeHTTP(w, r) }
 
@@ -95,6 +98,7 @@ func (h *Hub) Handle(pattern string, handle func(http.ResponseWriter, *http.Requ
 func (h *Hub) route(pattern string, handle func(http.ResponseWriter, *http.Request) error) {
 	h.mux.HandleFunc(strings.Replace(pattern, " ", " "+edgewire.Prefix, 1), func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
+		w.Header().Set(headers.EdgeCluster, h.Cluster())
 		err := handle(w, r)
 		if err == nil || r.Context().Err() != nil {
 			return
@@ -103,6 +107,9 @@ func (h *Hub) route(pattern string, handle func(http.ResponseWriter, *http.Reque
 		if refused == nil {
 			h.cfg.Log.Warn().Err(err).Str("route", pattern).Msg("an edge's request failed")
 			refused = refuse(http.StatusServiceUnavailable, "unavailable", "the node could not answer: its log says why")
+		}
+		if refused.Code == edgewire.CodeUnknown {
+			w.Header().Set(headers.EdgeRefused, refused.Code)
 		}
 		refused.Write(w)
 	})

@@ -80,6 +80,7 @@ func (h *Hub) issue(group *proto.EdgeGroup, edge edgewire.Edge, request []byte) 
 	if err != nil {
 		return credentials, api.Invalid("edge %s gets no credentials: %v", edge.Name, err)
 	}
+	credentials.Cluster = h.Cluster()
 	credentials.Issuer = issuerOf(h.cfg.Store, group)
 	for _, key := range group.GetRetiredKeys() {
 		credentials.Retired = append(credentials.Retired, edgewire.NewAuthority(group.GetName(), key.GetSeed()).PublicKey())

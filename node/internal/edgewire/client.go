@@ -28,10 +28,13 @@ const (
 	idleConnections = 8
 )
 
+// ErrOtherCluster means that a cluster has answered which has not enrolled the edge. That counts as no answer.
+var ErrOtherCluster = errors.New("another cluster than the edge's own answers: check --join, or after a restore put a new token into the edge's file")
+
 // Client is how an edge talks to its cluster. Callers bound their requests by contexts.
 type Client struct {
 	urls      []string
-	transport *http.Transport
+	transport atomic.Pointer[http.Transport]
 	// turn selects the URL. It moves on when that one fails.
 	turn     atomic.Uint32
 	identity atomic.Pointer[identity]
@@ -39,17 +42,26 @@ type Client struct {
 
 // NewClient returns a client without credentials. The URLs have no slash at their ends, and nil roots are the system's.
 func NewClient(urls []string, roots *x509.CertPool) *Client {
-	c := &Client{urls: urls, transport: &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: dial.Within(connectTimeout),
-		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, TLSHandshakeTimeout: connectTimeout,
-		IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: idleConnections, DisableCompression: true,
-	}}
+	c := &Client{urls: urls}
 	c.turn.Store(rand.Uint32N(uint32(len(urls))))
+	c.Trust(roots)
 	return c
 }
 
+// Trust replaces the roots for later requests. Running ones go on.
+func (c *Client) Trust(roots *x509.CertPool) {
+	old := c.transport.Swap(&http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: dial.Within(connectTimeout),
+		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, TLSHandshakeTimeout: connectTimeout,
+		IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: idleConnections, DisableCompression: true,
+	})
+	if old != nil {
+		old.CloseIdleConnections()
+	}
+}
+
 // Close closes the connections that are not in use.
-func (c *Client) Close() { c.transport.CloseIdleConnections() }
+func (c *Client) Close() { c.transport.Load().CloseIdleConnections() }
 
 func (c *Client) url(turn uint32) string { return c.urls[turn%uint32(len(c.urls))] }
 
@@ -64,13 +76,28 @@ func (c *Client) NewRequest(ctx context.Context, method, path string, body io.Re
 
 // Do sends a request, and follows no redirect. If the node fails or does not answer in time, later requests go to the next URL.
 func (c *Client) Do(r *http.Request) (*http.Response, error) {
-	answer, err := c.transport.RoundTrip(r)
+	answer, err := c.transport.Load().RoundTrip(r)
+	if err == nil && c.isStrangerTo(answer, answer.Header.Get(headers.EdgeRefused)) {
+		answer.Body.Close()
+		answer, err = nil, ErrOtherCluster
+	}
 	if err != nil && !errors.Is(context.Cause(r.Context()), context.Canceled) || err == nil && answer.StatusCode >= http.StatusBadGateway {
 		if turn := c.turn.Load(); strings.HasPrefix(r.URL.String(), c.url(turn)+"/") {
 			c.turn.CompareAndSwap(turn, turn+1)
 		}
 	}
 	return answer, err
+}
+
+// IsOwnCluster reports whether an answer is from the cluster that has issued the edge's credentials.
+func (c *Client) IsOwnCluster(answer *http.Response) bool {
+	own := c.identity.Load()
+	return own != nil && answer.Header.Get(headers.EdgeCluster) == own.Cluster
+}
+
+// isStrangerTo reports whether a refusal only says that the edge has reached another cluster.
+func (c *Client) isStrangerTo(answer *http.Response, code string) bool {
+	return code == CodeUnknown && !c.IsOwnCluster(answer)
 }
 
 // Call sends a message to a path below Prefix, and reads the answer into out unless that is nil. A refusal is an *Error.
@@ -94,6 +121,9 @@ func (c *Client) Call(ctx context.Context, path string, in, out any) error {
 	content, err = io.ReadAll(io.LimitReader(answer.Body, maxAnswerBytes))
 	if answer.StatusCode >= http.StatusMultipleChoices {
 		if refused := api.ReadError(content); refused != nil {
+			if c.isStrangerTo(answer, refused.Code) { // Earlier releases have the code only in the body.
+				return fmt.Errorf("ask %s: %w", r.URL, ErrOtherCluster)
+			}
 			return refused
 		}
 		return fmt.Errorf("%s answers %s: check the scheme and path of --join, that the cluster runs a release with edges, and that its balancer passes this path on", r.URL, answer.Status)

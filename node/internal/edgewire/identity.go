@@ -37,6 +37,22 @@ func (c Credentials) parse() (*identity, error) {
 	return &identity{c, tls.Certificate{Certificate: [][]byte{leaf.Raw}, Leaf: leaf}, pool, keys}, nil
 }
 
+// Check returns why the credentials can't be used, if so.
+func (c Credentials) Check() error {
+	_, err := c.parse()
+	return err
+}
+
+// Continue reports whether the credentials are of the same group as earlier ones, whose key was not revoked.
+func (c Credentials) Continue(earlier Credentials) bool {
+	current, currentErr := c.parse()
+	old, err := earlier.parse()
+	if err != nil || currentErr != nil {
+		return false
+	}
+	return slices.ContainsFunc(current.keys, func(key ed25519.PublicKey) bool { return key.Equal(old.keys[0]) })
+}
+
 // Use sets or replaces the credentials. Until then, the client can only enrol.
 func (c *Client) Use(key ed25519.PrivateKey, credentials Credentials) error {
 	own, err := credentials.parse()

@@ -1,14 +1,17 @@
 package edges
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"os/signal"
 	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
@@ -41,6 +44,7 @@ func newServeCommand() *cobra.Command {
 		Use: "serve", Short: "Run an edge", Args: cobra.NoArgs,
 		Long: `Run an edge until it is interrupted. It enrols with the token at its first start, and deleting its
 folder loses nothing. Each flag can also be given as a variable, such as ATOLL_EDGE_TOKEN_FILE.
+It follows its CA, certificate and key when their files are replaced, and at once on SIGHUP.
 The exit status is 3 if the edge was removed, or its token is refused.`,
 		Example: "  atoll edge serve --join https://registry.example.net --token-file edge.token --data /var/cache/atoll --zone site1/rack7",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
@@ -61,6 +65,7 @@ The exit status is 3 if the edge was removed, or its token is refused.`,
 	flags.StringVar(&f.PeerListen, "peer-listen", ":5300", "the `address` on which it feeds other edges, or off")
 	flags.StringVar(&f.PeerAddress, "peer-address", "", "the `address` by which other edges reach that (default this host's towards the cluster)")
 	flags.StringVar(&f.MetricsListen, "metrics-listen", "", "an `address` for /metrics, /livez and /readyz")
+	flags.Var(input.NewDurationFlag(&f.ShutdownTimeout, edge.DefaultShutdownTimeout), "shutdown-timeout", "time for running pulls to finish when the edge stops")
 	flags.StringVar(&f.level, "log-level", "info", "the lowest `level` that is logged: debug, info, warn or error")
 	return cmd
 }
@@ -79,6 +84,9 @@ func (f *serveFlags) run(cmd *cobra.Command) error {
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, f.level) {
 		return fmt.Errorf("--log-level %q is unknown: choose debug, info, warn or error", f.level)
 	}
+	if f.ShutdownTimeout <= 0 {
+		return errors.New("--shutdown-timeout is too short: give a time like 1s or 5m")
+	}
 	if f.PeerListen == "off" {
 		f.PeerListen = ""
 	}
@@ -91,7 +99,11 @@ func (f *serveFlags) run(cmd *cobra.Command) error {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(garbagePercent)
 	}
-	defer loop.Start(cmd.Context(), feedWatchdog)()
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
+	f.Reload = hangups
+	defer loop.Start(context.WithoutCancel(cmd.Context()), feedWatchdog)() // Also while the last pulls finish.
 	return edge.Run(cmd.Context(), f.Config)
 }
 
