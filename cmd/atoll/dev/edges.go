@@ -70,6 +70,7 @@ func (p clusterPlan) edgePortFaults() (faults []error) {
 func (p clusterPlan) edgeArgv(executable string, e edgePlan) []string {
 	argv := []string{
 		executable, "edge", "serve", "--name=" + e.name, "--data=" + e.data, "--max-size=" + edgeSize,
+		"--shutdown-timeout=" + (stopMargin / 2).String(),
 		"--join=" + p.url, "--token-file=" + filepath.Join(p.dir, edgeTokenFile),
 		"--listen=" + e.registry, "--peer-listen=" + e.peers, "--metrics-listen=" + e.operations,
 	}
