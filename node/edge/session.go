@@ -208,7 +208,7 @@ func (s *session) follow(ctx context.Context, orders edgewire.Orders) {
 		s.orders = orders
 	}
 	s.blobs.SetEpoch(s.orders.Epoch)
-	if s.orders.Issuer != "" && s.orders.Issuer != s.identity.Load().Issuer {
+	if orders.Issuer != "" && orders.Issuer != s.identity.Load().Issuer {
 		wake(s.renewalDue)
 	}
 	s.lease.renew(time.Duration(s.orders.OfflineSeconds) * time.Second)

@@ -180,7 +180,7 @@ func (h *Hub) report(w http.ResponseWriter, r *http.Request) error {
 			h.presence.hungUp(seen, time.Now())
 			return ctx.Err()
 		}
-		return edgewire.WriteJSON(w, edgewire.Orders{Version: in.Orders})
+		return edgewire.WriteJSON(w, edgewire.Orders{Version: in.Orders, Issuer: last.orders.Issuer})
 	}
 	current, err := h.plan(ctx, caller.Group)
 	if err != nil {

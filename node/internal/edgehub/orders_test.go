@@ -49,7 +49,7 @@ func TestReportIsHeldUntilOrdersChange(t *testing.T) {
 				f.equal("the warm tag", next.Warm[0].Tag, test.warm)
 				f.equal("a review is due", next.Review != old.Review, test.review)
 			} else if test.code == accepted {
-				f.equal("orders", next, edgewire.Orders{Version: old.Version})
+				f.equal("orders", next, edgewire.Orders{Version: old.Version, Issuer: f.e1.Issuer})
 			}
 		})
 	}

@@ -127,7 +127,7 @@ type Progress struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// Orders are what the edges of a group have to do. If a report has their version already, they have nothing else.
+// Orders are what the edges of a group have to do. If a report has their version already, they have only that and Issuer.
 type Orders struct {
 	Version        string `json:"version"`
 	OfflineSeconds int64  `json:"offline_seconds,omitempty"`
