@@ -186,6 +186,9 @@ func (a *certificateAuthority) nodeCertificate(name string) (NodeCertificate, er
 	}
 	// The same checks as when the node starts.
 	identity, err := LoadFiles(Files{CA: files.CA, Cert: files.Cert, Key: files.Key}, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return files, fmt.Errorf("%w: delete %s too, to get a new key with its certificate", err, files.Cert)
+	}
 	if err != nil {
 		return files, err
 	}
@@ -205,21 +208,29 @@ func (a *certificateAuthority) ensureCopy(path string) error {
 		return err
 	}
 	if !bytes.Equal(content, a.certPEM) {
-		return fmt.Errorf("%s and %s are different CAs", path, filepath.Join(a.dir, authorityCertFile))
+		return fmt.Errorf("%s and %s are different CAs: give a new CA a new folder", path, filepath.Join(a.dir, authorityCertFile))
 	}
 	return nil
 }
 
-// sign creates the node's certificate, and its key if there is none. Nothing else needs the
-// authority's key, which may otherwise be kept elsewhere.
-func (a *certificateAuthority) sign(name string, files NodeCertificate) error {
-	authorityKeyPath := filepath.Join(a.dir, authorityKeyFile)
-	authorityKey, err := readKey(authorityKeyPath)
+// signingKey reads the authority's key. Only signing needs it, so it may otherwise be kept elsewhere.
+func (a *certificateAuthority) signingKey() (*ecdsa.PrivateKey, error) {
+	path := filepath.Join(a.dir, authorityKeyFile)
+	key, err := readKey(path)
 	if err != nil {
-		return fmt.Errorf("signing requires the CA's key: %w", err)
+		return nil, fmt.Errorf("signing requires the CA's key: %w: put it back, or create a new CA in a new folder", err)
 	}
-	if !authorityKey.PublicKey.Equal(a.cert.PublicKey) {
-		return fmt.Errorf("%s is not the key of %s", authorityKeyPath, authorityCertFile)
+	if !key.PublicKey.Equal(a.cert.PublicKey) {
+		return nil, fmt.Errorf("%s is not the key of %s", path, authorityCertFile)
+	}
+	return key, nil
+}
+
+// sign creates the node's certificate, and its key if there is none.
+func (a *certificateAuthority) sign(name string, files NodeCertificate) error {
+	authorityKey, err := a.signingKey()
+	if err != nil {
+		return err
 	}
 	key, err := ensureKey(files.Key)
 	if err != nil {

@@ -3,6 +3,7 @@ package identity
 import (
 	"bytes"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -35,8 +36,8 @@ type RegistryCertificate struct {
 }
 
 // MakeRegistryCertificate creates an authority in a folder, and a certificate for clients that
-// use these host names and addresses, unless there is one that covers them and does not expire
-// soon. The authority stays, so that clients have to trust it only once.
+// use these host names and addresses, unless there is one that covers them, has its key and does not
+// expire soon. The authority stays, so that clients have to trust it only once.
 func MakeRegistryCertificate(dir string, hosts []string) (RegistryCertificate, error) {
 	files := RegistryCertificate{
 		CA: filepath.Join(dir, trustDir, authorityCertFile), Cert: filepath.Join(dir, registryCertFile), Key: filepath.Join(dir, registryKeyFile),
@@ -51,11 +52,8 @@ func MakeRegistryCertificate(dir string, hosts []string) (RegistryCertificate, e
 	if err := authority.ensureCopy(files.CA); err != nil {
 		return files, err
 	}
-	if certifies(files.Cert, authority.cert, hosts) {
+	if certifies(files, authority.cert, hosts) {
 		return files, nil
-	}
-	if err := os.Remove(files.Cert); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return files, fmt.Errorf("replace the registry's certificate: %w", err)
 	}
 	if err := authority.signRegistry(files, hosts); err != nil {
 		return files, fmt.Errorf("make the registry's certificate: %w", err)
@@ -63,14 +61,14 @@ func MakeRegistryCertificate(dir string, hosts []string) (RegistryCertificate, e
 	return files, nil
 }
 
-// certifies reports whether a file has a certificate that can still be used.
-func certifies(file string, authority *x509.Certificate, hosts []string) bool {
-	content, err := os.ReadFile(file)
+// certifies reports whether the files have a certificate that can still be used, and its key.
+func certifies(files RegistryCertificate, authority *x509.Certificate, hosts []string) bool {
+	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	if err != nil {
 		return false
 	}
-	certificate, err := parseCertificate(content)
-	if err != nil || bytes.Equal(certificate.RawSubject, certificate.RawIssuer) || certificate.CheckSignatureFrom(authority) != nil || time.Until(certificate.NotAfter) < registryRenewal {
+	certificate := pair.Leaf
+	if bytes.Equal(certificate.RawSubject, certificate.RawIssuer) || certificate.CheckSignatureFrom(authority) != nil || time.Until(certificate.NotAfter) < registryRenewal {
 		return false
 	}
 	for _, host := range hosts {
@@ -82,13 +80,13 @@ func certifies(file string, authority *x509.Certificate, hosts []string) bool {
 }
 
 func (a *certificateAuthority) signRegistry(files RegistryCertificate, hosts []string) error {
-	authorityKey, err := readKey(filepath.Join(a.dir, authorityKeyFile))
+	authorityKey, err := a.signingKey()
 	if err != nil {
 		return err
 	}
 	key, err := ensureKey(files.Key)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w: delete that file to get a new key", err)
 	}
 	template, err := certificateTemplate(registryCertificateName, registryLifetime)
 	if err != nil {
@@ -109,6 +107,9 @@ func (a *certificateAuthority) signRegistry(files RegistryCertificate, hosts []s
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), authorityKey)
 	if err != nil {
 		return fmt.Errorf("sign %s: %w", files.Cert, err)
+	}
+	if err := os.Remove(files.Cert); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	return createFile(files.Cert, certificatePEM(der), 0o644)
 }

@@ -5,6 +5,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -52,4 +54,39 @@ func TestRegistryCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	verify("127.0.0.1")
+
+	key := filepath.Join(dir, registryKeyFile)
+	os.Remove(key)
+	verify("127.0.0.1")
+
+	// A crash can leave a new key beside the old certificate.
+	os.Remove(key)
+	if _, err := ensureKey(key); err != nil {
+		t.Fatal(err)
+	}
+	_, last := verify("127.0.0.1")
+
+	os.Remove(filepath.Join(dir, authorityKeyFile))
+	if _, err := MakeRegistryCertificate(dir, []string{"other.example"}); err == nil {
+		t.Error("a certificate was made without the CA's key")
+	}
+	if _, kept := verify("127.0.0.1"); kept != last {
+		t.Error("a failure has changed the certificate")
+	}
+}
+
+func TestDeletedNodeKeyHasARemedy(t *testing.T) {
+	cfg := CertificatesConfig{Dir: t.TempDir(), Nodes: []string{"n1"}}
+	made, err := MakeCertificates(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	os.Remove(made[0].Key)
+	if _, err := MakeCertificates(cfg); err == nil || !strings.Contains(err.Error(), "delete "+made[0].Cert) {
+		t.Errorf("without the key: %v", err)
+	}
+	os.Remove(made[0].Cert)
+	if _, err := MakeCertificates(cfg); err != nil {
+		t.Error(err)
+	}
 }

@@ -31,7 +31,9 @@ Existing files are checked and never overwritten, so that you can add nodes late
 With --registry it creates the certificate that clients see, for a site without its own
 CA: registry.crt and registry.key for the host names and addresses given, and
 ca.crt for clients to trust. It is valid for 397 days. The same command renews the
-certificate in its last 30 days, or when you add names. The CA stays the same.`,
+certificate in its last 30 days, or when you add names. For a new key, delete registry.key
+first. The CA stays the same, so clients accept the old certificate until it expires:
+after a theft, use a new DIR.`,
 		Example: "  atoll certs --dir ./certs n1 n2 n3\n  atoll certs --dir ./tls --registry registry.example.net n1.example.net",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, names []string) error {
