@@ -3,6 +3,7 @@ package certificate
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -325,6 +326,30 @@ func TestACMEOrdersAnew(t *testing.T) {
 	if string(record.GetAccountKey()) == string(old.GetAccountKey()) || string(record.GetKey()) == string(old.GetKey()) ||
 		c.serial(node, "registry.example", authority) == first {
 		t.Errorf("the keys are the old ones: %s", c.log.String())
+	}
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: authority.ServerRoots}}
+	for works, account := range map[bool]*proto.RegistryCertificate{false: old, true: record} {
+		key, err := parseKey(account.GetAccountKey())
+		if err != nil {
+			t.Fatal(err)
+		}
+		client := &acme.Client{Key: key, DirectoryURL: authority.Directory, HTTPClient: &http.Client{Transport: transport}}
+		if _, err := client.AuthorizeOrder(t.Context(), acme.DomainIDs("registry.example")); (err == nil) != works {
+			t.Errorf("only the new account may order; new: %v, error: %v", works, err)
+		}
+	}
+
+	record.Directory = ""
+	if err := node.records.PutRegistryCertificate(t.Context(), record); err != nil {
+		t.Fatal(err)
+	}
+	node.cfg.Roots = x509.NewCertPool()
+	node.keepOnce(t.Context())
+	node.cfg.Roots = authority.ServerRoots
+	node.now = func() time.Time { return time.Now().Add(firstOrderPause) }
+	node.keepOnce(t.Context())
+	if string(c.shared.get().GetKey()) == string(record.GetKey()) {
+		t.Error("a replacement that has failed once is not tried again")
 	}
 }
 

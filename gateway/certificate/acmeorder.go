@@ -58,8 +58,8 @@ func (a *ACME) keepOnce(ctx context.Context) {
 	a.refresh()
 }
 
-// isDue reports whether to get a certificate: the current one has other names or another authority, or two thirds of its
-// life are over.
+// isDue reports whether to get a certificate: the current one has other names or another authority, two thirds of its
+// life are over, or its replacement has begun and failed.
 func (a *ACME) isDue(record *proto.RegistryCertificate) bool {
 	now := a.now()
 	sameDirectory := record.GetDirectory() == a.cfg.Directory
@@ -67,7 +67,7 @@ func (a *ACME) isDue(record *proto.RegistryCertificate) bool {
 		return false
 	}
 	pair, err := parsePair(record)
-	if err != nil || pair == nil || !sameDirectory || verifyNames(pair.Leaf, a.cfg.Domains) != nil {
+	if err != nil || pair == nil || !sameDirectory || record.GetFailures() > 0 || verifyNames(pair.Leaf, a.cfg.Domains) != nil {
 		return true
 	}
 	life := pair.Leaf.NotAfter.Sub(pair.Leaf.NotBefore)
@@ -91,6 +91,10 @@ func verifyNames(leaf *x509.Certificate, domains []string) error {
 // order gets a certificate and stores it. An attempt counts as failed until it has succeeded, so that a node that dies
 // on the way does not cause endless attempts.
 func (a *ACME) order(ctx context.Context, record *proto.RegistryCertificate) error {
+	var retiredKey []byte
+	if record.GetDirectory() == "" { // An operator has asked for new keys.
+		retiredKey = record.GetAccountKey()
+	}
 	if err := a.begin(ctx, record); err != nil {
 		return fmt.Errorf("begin: %w", err)
 	}
@@ -106,6 +110,9 @@ func (a *ACME) order(ctx context.Context, record *proto.RegistryCertificate) err
 	client := &acme.Client{
 		Key: accountKey, DirectoryURL: a.cfg.Directory, UserAgent: "atoll",
 		HTTPClient: &http.Client{Transport: transport, Timeout: orderRequestTimeout},
+	}
+	if err := deactivate(ctx, client, retiredKey); err != nil {
+		a.cfg.Logger.Warn().Err(err).Msg("cannot deactivate the previous ACME account: if its key was stolen, ask the CA to do so")
 	}
 	account := &acme.Account{}
 	if a.cfg.Email != "" {
@@ -125,6 +132,20 @@ func (a *ACME) order(ctx context.Context, record *proto.RegistryCertificate) err
 		return fmt.Errorf("wait for the order: %w", err)
 	}
 	return a.finish(ctx, client, order, record)
+}
+
+// deactivate ends the account with a key, if there is one, at a client's authority. The authority remembers that the account has
+// proved its names, so whoever has the key could go on ordering certificates.
+func deactivate(ctx context.Context, at *acme.Client, encodedKey []byte) error {
+	if len(encodedKey) == 0 {
+		return nil
+	}
+	key, err := parseKey(encodedKey)
+	if err != nil {
+		return err
+	}
+	client := &acme.Client{Key: key, DirectoryURL: at.DirectoryURL, UserAgent: at.UserAgent, HTTPClient: at.HTTPClient}
+	return client.DeactivateReg(ctx)
 }
 
 // begin records the attempt, with a new account key if there is none for this authority. The key is stored before it is
