@@ -47,6 +47,9 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.RegistryCertificate.ca":     4,
 	"atoll.v1.RegistryCertificate.ca_key": 4,
 
+	"atoll.v1.RegistryCertificate.ca_cross_certificates":   4,
+	"atoll.v1.RegistryCertificate.account_created_unix_ms": accountKeyAgeLevel,
+
 	"atoll.v1.Signer.earlier_revisions": earlierRevisionsLevel,
 	"atoll.v1.Change.ruling":            trustEventsLevel,
 

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"bytes"
 	"context"
 
 	pb "google.golang.org/protobuf/proto"
@@ -14,6 +15,9 @@ import (
 
 // maxRegistryCertificateBytes bounds the record. A chain has a few KiB, a challenge less than 300 bytes.
 const maxRegistryCertificateBytes = 128 << 10
+
+// accountKeyAgeLevel is the level from which the record says when the ACME account's key was stored.
+const accountKeyAgeLevel = 4
 
 func init() { declareCommand((*commandTx).putRegistryCertificate, commandKind{}) }
 
@@ -35,6 +39,9 @@ func (c *commandTx) putRegistryCertificate(command *proto.PutRegistryCertificate
 	next := &proto.RegistryCertificate{}
 	pb.Merge(next, command.GetCertificate())
 	next.Revision = current.GetRevision() + 1
+	if c.level >= accountKeyAgeLevel && !bytes.Equal(next.GetAccountKey(), current.GetAccountKey()) {
+		next.AccountCreatedUnixMs = c.now
+	}
 	return c.put(bucketCluster, []byte(keyRegistryCertificate), next)
 }
 
