@@ -25,7 +25,10 @@ func registryCACapability(c *core, issuer *registryca.Issuer) capability {
 			if err := step(ctx); err != nil {
 				return operator.RegistryCA{}, err
 			}
-			return operator.DescribeRegistryCA(issuer.CA()), nil
+			record, err := c.store.RegistryCertificate()
+			ca := operator.DescribeRegistryCA(issuer.CA())
+			ca.CrossSigned = len(record.GetCaCrossCertificates()) > 0
+			return ca, err
 		}
 	}
 	routes := func(a *api.API) {

@@ -16,6 +16,7 @@ type RegistryCA struct {
 	Names       []string  `json:"names" doc:"The addresses and domains that it may sign for. A domain includes all names below it."`
 	Expires     time.Time `json:"expires"`
 	Certificate string    `json:"certificate" doc:"In PEM."`
+	CrossSigned bool      `json:"cross_signed" doc:"The previous CA has signed it, so clients that trust that one can still connect."`
 }
 
 // The routes about the registry's CA.
@@ -23,7 +24,7 @@ var (
 	GetRegistryCAOp = api.Op[api.None, RegistryCA]{ID: "getRegistryCA", Method: "GET", Path: "/ca/registry", Needs: api.NeedsOperate,
 		Summary: "The CA that clients must trust, if the cluster issues the registry's certificate."}
 	ReplaceRegistryCAOp = api.Op[api.None, RegistryCA]{ID: "replaceRegistryCA", Method: "POST", Path: "/ca/registry/replace", Needs: api.NeedsOperate,
-		Audit: "ca registry replace", Summary: "Replace the registry's CA. Clients can't connect until they trust the new one."}
+		Audit: "ca registry replace", Summary: "Replace the registry's CA. Clients with the old one keep working, unless there are new names."}
 )
 
 // DescribeRegistryCA gives a CA the form of the API.

@@ -21,8 +21,9 @@ func newRegistryCACommand() *cobra.Command {
 		Long: `Show the CA from which nodes with registry.tls.issue make their certificates for clients.
 It is not the nodes' CA. Clients install it with 'atoll trust' and its fingerprint.
 
-Replace it if its key was stolen, or to cover new names. Clients then can't connect until
-they have run 'atoll trust' with the new fingerprint.`,
+Replace it if its key was stolen, or to cover new names. Then run 'atoll trust' with the
+new fingerprint on every client, which ends its trust in the old key. Until then clients
+keep working, unless the registry or a node has a name that the old CA does not cover.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			op := operator.GetRegistryCAOp
@@ -32,6 +33,9 @@ they have run 'atoll trust' with the new fingerprint.`,
 			return cli.Show(cmd, op, api.None{}, func(w io.Writer, ca *operator.RegistryCA) error {
 				if replace {
 					fmt.Fprintln(w, "replaced the registry's CA: run 'atoll trust' on every client now")
+				}
+				if replace && !ca.CrossSigned {
+					fmt.Fprintln(w, "warning: clients may fail until then, since the old CA can't vouch for all of today's names")
 				}
 				fmt.Fprintf(w, "fingerprint  %s\n", ca.Fingerprint)
 				fmt.Fprintf(w, "covers       %s\n", strings.Join(ca.Names, ", "))

@@ -107,7 +107,6 @@ func newCA(names, nodeHosts []string, now time.Time) (certificate, encodedKey []
 	ca.NotAfter = now.Add(caLifetime)
 	ca.BasicConstraintsValid = true
 	ca.IsCA = true
-	ca.MaxPathLenZero = true
 	ca.KeyUsage = x509.KeyUsageCertSign
 	ca.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	certificate, err = x509.CreateCertificate(rand.Reader, ca, ca, key.Public(), key)
@@ -150,3 +149,6 @@ func issue(ca *x509.Certificate, encodedCAKey []byte, names []string, now time.T
 	leaf, err := x509.ParseCertificate(encoded)
 	return &tls.Certificate{Certificate: [][]byte{encoded, ca.Raw}, PrivateKey: key, Leaf: leaf}, err
 }
+
+// Created returns when a CA, or a certificate from it, was made.
+func Created(certificate *x509.Certificate) time.Time { return certificate.NotBefore.Add(backdating) }

@@ -118,10 +118,16 @@ func (i *Issuer) create(ctx context.Context, replace bool) error {
 	if len(record.GetCa()) > 0 && !replace {
 		return i.refresh()
 	}
-	record.Ca, record.CaKey, err = newCA(i.Names, i.nodeHosts(), i.Now())
+	ca, key, err := newCA(i.Names, i.nodeHosts(), i.Now())
 	if err != nil {
 		return fmt.Errorf("create the registry's CA: %w", err)
 	}
+	record.CaCrossCertificates, err = crossSign(record, ca, slices.Concat(i.Names, i.nodeHosts()))
+	if err != nil {
+		return fmt.Errorf("sign the registry's new CA with the old one: %w", err)
+	}
+	record.Ca = ca
+	record.CaKey = key
 	if err := i.Records.PutRegistryCertificate(ctx, record); err != nil {
 		return fmt.Errorf("store the registry's CA: %w", err)
 	}
@@ -158,6 +164,8 @@ func (i *Issuer) refresh() error {
 	if err != nil {
 		return err
 	}
+	// They precede the CA, since OpenSSL follows only the first issuer that it finds.
+	issued.Certificate = slices.Insert(issued.Certificate, 1, record.GetCaCrossCertificates()...)
 	i.ca.Store(ca)
 	i.current.Store(issued)
 	i.Log.Info().Strs("names", issued.Leaf.DNSNames).Time("until", issued.Leaf.NotAfter).Msg("issued certificate for clients")
