@@ -40,6 +40,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		retentionCapability,
 		clockCapability(c),
 		registryCACapability(c, p.issuer),
+		keyCapability(c, p.issuer),
 		listingCapability(c),
 		trendCapability(c),
 		projectCapability(c, gatekeeper, p.operations),

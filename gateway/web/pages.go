@@ -40,7 +40,7 @@ func (p *Pages) addPages() {
 		"activity.csv": p.sendActivity, "history.csv": p.sendActivity, // Scripts may not follow a redirect.
 		"policy": p.showPolicy, "check": p.showCheck, "access-to": p.showAccess, "groups": p.showGroups, "departure": p.serveDeparture,
 		"login": p.offerLogin, "sso": p.goToIssuer, Callback: p.comeBack, "code": p.offerCode,
-		"apply": p.showApply, "dump": p.sendDump,
+		"apply": p.showApply, "dump": p.sendDump, "keys": p.showKeys,
 	} {
 		p.handle(http.MethodGet, name, show)
 	}
@@ -63,6 +63,7 @@ var menuSections = []menuSection{
 		{"gates", "Gates", toUsers},
 		{"advisories", "Advisories", toOperators},
 		{"inventory", "Inventory", toOperators},
+		{"keys", "Keys", toOperators},
 	}},
 	{"cluster", "Cluster", []tab{
 		{"cluster", "Nodes", toOperators}, {"edges", "Edges", toOperators}, {"upgrade", "Upgrade", toOperators}, {"garbage", "Garbage", toOperators}, {"tokens", "Join tokens", toOperators},
