@@ -38,7 +38,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 	auth := &gateway.AuthConfig{
 		Accounts: p.store, Sessions: p.store, Service: cfg.Service, Realm: cfg.Realm, TokenLife: cfg.TokenLife, RefreshLife: cfg.RefreshLife, LoginLife: cfg.LoginLife,
 		Recorder: login.NewRecorder(p.store, p.store.LocalPolicy, p.component("gateway"), p.now), Log: p.component("gateway"),
-		Used: p.store.NoteAccountUse, Guesses: &p.logins.guesses,
+		Used: p.store.NoteAccountUse, Guesses: &p.logins.guesses, NoOperateByPassword: cfg.NoOperateByPassword,
 	}
 	p.logins.recorder = auth.Recorder
 	p.logins.sources = append(p.logins.sources, operator.LoginSource{Fault: func() string { return "" }, Findings: p.logins.recorder.Findings})

@@ -79,7 +79,7 @@ func remoteCommands() []remoteCommand {
 		{command: "upstream add", args: "hub {endpoint}"}, {command: "upstream change", args: "hub --ttl 1d"}, {command: "upstream list"},
 		{command: "upstream check", args: "hub app", refused: "no registry answers"}, {command: "upstream remove", args: "hub"},
 		{command: "secret add", keeps: "own"}, {command: "secret list"}, {command: "secret revoke", args: "{own}"}, {command: "passwd", refused: "two lines"},
-		{command: "keys rotate"},
+		{command: "keys list"}, {command: "keys rotate"},
 	})
 }
 
@@ -157,7 +157,10 @@ func TestCommandsWorkRemotely(t *testing.T) {
 		t.Error(err)
 	}
 	withStdin(t, strings.TrimSpace(password)+"\r\na new password\r\n")
-	_, changed := runCommand(t, "passwd", "--server", server)
+	said, changed := runCommand(t, "passwd", "--server", server)
+	if !strings.Contains(said, "warning: the password is easy to guess") {
+		t.Errorf("a weak password gets no warning: %s", said)
+	}
 	withStdin(t, "a new password")
 	if _, err := runCommand(t, "login", server, "-u", "root", "--password-stdin", "--ca", n.authority); changed != nil || err != nil {
 		t.Errorf("change the password: %v; log in with it: %v", changed, err)

@@ -227,6 +227,8 @@ func (a *API) check(ctx context.Context, need Need) *Error {
 		return nil
 	case need == NeedsAdmin:
 		return &Error{Status: http.StatusForbidden, Code: "denied", Message: who.Explained(who.Name() + " administers no repository: that requires the admin permission in the policy, or the role owner in a project")}
+	case a.withholdsOperate(who.Subject):
+		return &Error{Status: http.StatusForbidden, Code: "denied", Message: operateWithheld}
 	}
 	return &Error{Status: http.StatusForbidden, Code: "denied",
 		Message: who.Explained(who.Name() + " may not operate the cluster: that requires the operate permission in the policy, or admin for all repositories")}
@@ -301,6 +303,25 @@ func ClientOf(ctx context.Context) Client {
 func (a *API) Operates(ctx context.Context) bool {
 	who := CallerOf(ctx)
 	return who.Method == login.MethodOperator || a.isOpenTo(ctx) || !a.cfg.Open && a.cfg.Policy().Operates(who.Subject)
+}
+
+const operateWithheld = "a login by password or personal secret may not operate this cluster (auth.no-operate-by-password): " +
+	"log in by single sign-on, or run the command on a node"
+
+// withholdsOperate reports whether only the kind of login keeps a subject from operating the cluster.
+func (a *API) withholdsOperate(who policy.Subject) bool {
+	denied := who.OperateDenied
+	who.OperateDenied = false
+	return denied && a.cfg.Policy().Operates(who)
+}
+
+// Remark says why the caller may lack groups or permissions that they expect; empty if nothing suggests that.
+func (a *API) Remark(ctx context.Context) string {
+	who := CallerOf(ctx)
+	if a.withholdsOperate(who.Subject) {
+		return who.Explained(operateWithheld)
+	}
+	return who.Remark
 }
 
 // Administers reports whether the caller administers any repository, owns a project, or may operate the cluster.

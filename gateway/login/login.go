@@ -68,6 +68,8 @@ type AuthConfig struct {
 	// LoginLife is the shortest life of an issuer's token, counted from when it was issued: CI jobs get tokens for
 	// minutes, log in once, and push at the end. 0 for the token's own expiry.
 	LoginLife time.Duration
+	// NoOperateByPassword denies the right to operate to every login that a password is enough for.
+	NoOperateByPassword bool
 	// Recorder keeps the groups of those who come from an issuer or the directory. By default there is one without a store.
 	Recorder *Recorder
 	// Used is told the account of each request, and must not wait; nil for nobody.
@@ -108,6 +110,12 @@ const (
 	// MethodOperator is the operator's socket. No token can claim it.
 	MethodOperator Method = "operator"
 )
+
+// restsOnPassword reports whether a password is enough to log in so. It is enough to make a personal secret.
+// Sessions and tokens have the method of the login that began them.
+func (m Method) restsOnPassword() bool {
+	return m == MethodPassword || m == MethodHtpasswd || m == MethodDirectory || m == MethodSecret
+}
 
 // Identity is an authenticated client.
 type Identity struct {
@@ -233,6 +241,12 @@ func New(cfg AuthConfig, logins, failed limit.Metrics, now func() time.Time) *Lo
 // Authenticate identifies the client of a request. It fails with ErrUnauthenticated if the credentials are wrong;
 // without credentials, the identity is anonymous. The caller must have caught up with Accounts.
 func (a *Logins) Authenticate(ctx context.Context, try *Attempt) (Identity, error) {
+	who, err := a.identify(ctx, try)
+	who.Subject.OperateDenied = a.NoOperateByPassword && who.Method.restsOnPassword()
+	return who, err
+}
+
+func (a *Logins) identify(ctx context.Context, try *Attempt) (Identity, error) {
 	if try.Several {
 		return Identity{}, refusal.New(ErrUnauthenticated, "the request has several Authorization headers", nil)
 	}

@@ -19,12 +19,14 @@ func (p *Pages) acceptInvitation(w http.ResponseWriter, r *http.Request) error {
 		return &api.Error{Status: http.StatusBadRequest, Message: "The two passwords differ. Type them again."}
 	}
 	var accepted struct {
-		Name string `json:"name"`
+		Name    string `json:"name"`
+		Warning string `json:"warning"`
 	}
 	sent := map[string]string{"invitation": r.PostFormValue("invitation"), "password": password}
 	if err := p.ask(r, http.MethodPost, "/invitations/accept", sent, &accepted); err != nil {
 		return err
 	}
-	p.show(w, r, http.StatusOK, "login", view{Title: "Log in", Done: "Your password is set. Log in with it.", Page: loginForm{Name: accepted.Name}})
+	form := loginForm{Name: accepted.Name, Warning: accepted.Warning}
+	p.show(w, r, http.StatusOK, "login", view{Title: "Log in", Done: "Your password is set. Log in with it.", Page: form})
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/atollregistry/atoll/gateway/login"
 )
 
 type session struct {
@@ -42,7 +44,11 @@ func (p *Pages) changeOwn(w http.ResponseWriter, r *http.Request) error {
 		}
 		present := basic(who.Name, r.PostFormValue("present")) // The API wants the present password itself.
 		err := ask(p.registry, r, http.MethodPut, "/me/password", present, map[string]string{"password": r.PostFormValue("password")}, nil)
-		return backUnless(w, err, "login", "password") // All sessions have ended with the old one.
+		next := "login" // All sessions have ended with the old one.
+		if login.IsWeakPassword(who.Name, r.PostFormValue("password")) {
+			next += "?weak=1"
+		}
+		return backUnless(w, err, next, "password")
 	case "create-secret":
 		var made credential
 		days, _ := strconv.Atoi(r.PostFormValue("days")) // the API refuses what is none

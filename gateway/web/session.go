@@ -30,6 +30,8 @@ type loginForm struct {
 	// Back is the page to go on to, below Prefix.
 	Back string
 	Name string
+	// Warning is about the password that was just set.
+	Warning string
 	// Offers are other ways to log in.
 	Offers []issuerOffer
 }
@@ -41,7 +43,11 @@ func (p *Pages) showLogin(w http.ResponseWriter, r *http.Request, status int, fo
 }
 
 func (p *Pages) offerLogin(w http.ResponseWriter, r *http.Request) {
-	p.showLogin(w, r, http.StatusOK, loginForm{Back: r.URL.Query().Get("back")}, "")
+	form := loginForm{Back: r.URL.Query().Get("back")}
+	if r.URL.Query().Has("weak") {
+		form.Warning = login.WeakPasswordWarning
+	}
+	p.showLogin(w, r, http.StatusOK, form, "")
 }
 
 // logIn begins a session for who knows the password.

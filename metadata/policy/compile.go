@@ -137,6 +137,9 @@ func (c *Compiled) Administers(who Subject) (found bool) {
 
 // Operates reports whether the subject has the right Operate. Rules for everybody, logged in or not, don't give it.
 func (c *Compiled) Operates(who Subject) (operates bool) {
+	if who.OperateDenied {
+		return false
+	}
 	c.principals(who, func(p principal, rules []compiledRule) bool {
 		for i := range rules {
 			operates = operates || p.kind != principalAnonymous && rules[i].operates

@@ -34,6 +34,8 @@ type Subject struct {
 	IgnoresCase bool
 	// Project is the one that a robot belongs to; empty for none.
 	Project string
+	// OperateDenied withholds the right Operate whatever the rules say, because of how the subject has logged in.
+	OperateDenied bool
 }
 
 // Compared returns the subject like String, but in the form in which rules are compared with it.

@@ -20,6 +20,8 @@ type AuthConfig struct {
 	// EverybodyOperates lets everybody operate the cluster, too. It is for a cluster that
 	// somebody tries on their own machine: see Config.validateOpen.
 	EverybodyOperates bool `koanf:"everybody-operates"`
+	// NoOperateByPassword denies the operate permission to logins by password. It must be the same on all nodes.
+	NoOperateByPassword bool `koanf:"no-operate-by-password"`
 	// Service is the registry's name in tokens. It must be the same on all nodes.
 	Service string `koanf:"service"`
 	// Realm is the URL of the token service as clients reach it; empty for /token on the

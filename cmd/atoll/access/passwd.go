@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
@@ -38,6 +39,9 @@ password and the new one.`,
 			}
 			if err := remote.ChangePassword(cmd.Context(), server, current, next); err != nil {
 				return err
+			}
+			if login.IsWeakPassword(remote.User(server), next) {
+				cli.PrintWarnings(cmd.OutOrStdout(), []string{login.WeakPasswordWarning})
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "password changed: log in again with 'atoll login %s'\n", server)
 			return err

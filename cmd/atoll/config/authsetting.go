@@ -7,6 +7,7 @@ func authSettings() []Setting {
 	return []Setting{
 		{"auth.enabled", input.Bool, "require login, and enforce the cluster's policy; without it, everyone may do everything"},
 		{"auth.everybody-operates", input.Bool, "without login, let everyone on this machine operate the cluster, too; only if registry.listen is a loopback address"},
+		{"auth.no-operate-by-password", input.Bool, "deny the operate permission to logins by password or personal secret, so that operators need an issuer's second factor or a node's socket; set it on all nodes"},
 		{"auth.service", input.Text, "the registry's name in tokens, the same on all nodes"},
 		{"auth.realm", input.Text, "URL of the token service as clients reach it (default: /token on the requested host)"},
 		{"auth.token-life", input.Duration, "lifetime of tokens"},

@@ -13,7 +13,7 @@ type OwnPermissions struct {
 	Method   string        `json:"method" doc:"How you have logged in."`
 	Session  bool          `json:"session" doc:"You have asked with a session that began with that login."`
 	Groups   []string      `json:"groups"`
-	Remark   string        `json:"remark,omitempty" doc:"Why groups from an issuer or a directory may be missing."`
+	Remark   string        `json:"remark,omitempty" doc:"Why groups from an issuer or a directory, or the operate permission, may be missing."`
 	Project  string        `json:"project,omitempty" doc:"The project that you belong to, as a robot."`
 	Projects []ProjectRole `json:"projects" doc:"The projects in which you are a member."`
 	Rules    []OwnRule     `json:"rules" doc:"The rules that apply to you. Those for everybody don't count in private projects."`
@@ -54,7 +54,7 @@ func (r *routes) whoami(ctx context.Context, _ *struct{}) (*OwnPermissions, erro
 	who := api.CallerOf(ctx)
 	own := &OwnPermissions{
 		Subject: who.Subject.String(), Method: string(who.Method), Session: who.Session != "", Groups: append([]string{}, who.Subject.Groups...),
-		Remark: who.Remark, Project: who.Subject.Project, Projects: []ProjectRole{}, Rules: []OwnRule{},
+		Remark: r.api.Remark(ctx), Project: who.Subject.Project, Projects: []ProjectRole{}, Rules: []OwnRule{},
 		Unrestricted: r.api.Open() || who.Method == login.MethodOperator,
 	}
 	if who.Method == login.MethodOperator {

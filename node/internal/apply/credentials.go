@@ -11,6 +11,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/metadata/yamltext"
@@ -50,6 +51,9 @@ func (p *plan) wantPassword(e *accountEdit, given configfile.Secret) {
 	password := supplied(given)
 	if password == "" || p.in.Refuse(e.at.To("password"), metadata.CheckPassword(password)) {
 		return
+	}
+	if login.IsWeakPassword(e.next.GetName(), password) {
+		p.warn("for %s, "+login.WeakPasswordWarning, e.next.GetName())
 	}
 	e.details = append(e.details, "new password")
 	if len(e.old.GetSecrets()) > 0 {

@@ -40,7 +40,8 @@ type Acceptance struct {
 
 // Accepted is an invitation that was used.
 type Accepted struct {
-	Name string `json:"name" doc:"The name to log in with."`
+	Name    string `json:"name" doc:"The name to log in with."`
+	Warning string `json:"warning,omitempty" doc:"Set if the password is weak."`
 }
 
 func (i Invite) life() time.Duration { return cmp.Or(i.TTL, defaultInvitationLife) }
@@ -126,7 +127,7 @@ func (o *Access) accept(ctx context.Context, sent Acceptance) (*Accepted, error)
 	if err != nil {
 		return nil, err
 	}
-	return &Accepted{Name: name}, nil
+	return &Accepted{Name: name, Warning: strings.Join(doubtPassword(name, sent.Password), "; ")}, nil
 }
 
 // redeem is the change of accept. shown says that the code was the user's.

@@ -87,6 +87,7 @@ func (o *Access) createAccount(ctx context.Context, made NewAccount) (*AccountAn
 		record.Kind = atoll.AccountKind_ACCOUNT_KIND_USER
 		if made.Invite == nil || made.Password != "" {
 			answer.Secret, err = setPassword(record, made.Password)
+			answer.Warnings = doubtPassword(made.Name, made.Password)
 		}
 	case KindRobot:
 		record.Kind = atoll.AccountKind_ACCOUNT_KIND_ROBOT
@@ -173,6 +174,9 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 	}
 	if err != nil {
 		return nil, explainAccess(err)
+	}
+	if change.Password != nil {
+		answer.Warnings = append(answer.Warnings, doubtPassword(name, *change.Password)...)
 	}
 	if change.Disabled != nil && !*change.Disabled {
 		answer.Warnings = append(answer.Warnings, o.doubtSeenSecrets(sent)...)

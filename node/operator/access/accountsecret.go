@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/operator/trail"
@@ -27,6 +28,14 @@ func setPassword(record *atoll.Account, chosen Secret) (made Secret, err error) 
 	}
 	record.PasswordHash, record.Secrets, record.Invitation = hash, nil, nil
 	return made, nil
+}
+
+// doubtPassword returns a warning if a user's new password is weak.
+func doubtPassword(name string, chosen Secret) []string {
+	if login.IsWeakPassword(name, string(chosen)) {
+		return []string{login.WeakPasswordWarning}
+	}
+	return nil
 }
 
 // addSecret adds a secret to a robot, valid for ttl, or for ever if that is 0. Expired

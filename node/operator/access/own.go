@@ -26,7 +26,7 @@ type Me struct {
 	Kind   string   `json:"kind"`
 	Groups []string `json:"groups"`
 	// Remark says why groups may be missing.
-	Remark string `json:"remark,omitempty" doc:"Why groups from an issuer or a directory may be missing."`
+	Remark string `json:"remark,omitempty" doc:"Why groups from an issuer or a directory, or the operate permission, may be missing."`
 	// Method is how the caller has logged in.
 	Method string `json:"method"`
 	// Operates says that the caller may operate the cluster.
@@ -98,7 +98,7 @@ func (o *Access) RegisterOwn(a *api.API) {
 func me(ctx context.Context, a *api.API) Me {
 	who := api.CallerOf(ctx)
 	m := Me{Groups: append([]string{}, who.Subject.Groups...), Method: string(who.Method), Operates: a.Operates(ctx), Administers: a.Administers(ctx), Account: hasAccount(who), Open: a.Open(), Registry: api.ClientOf(ctx).Registry()}
-	m.Remark = who.Remark
+	m.Remark = a.Remark(ctx)
 	switch who.Subject.Kind {
 	case policy.User:
 		m.Name, m.Kind = who.Subject.Name, KindUser

@@ -38,7 +38,9 @@ var managesKind = api.Require("kind", func(ctx context.Context, g api.Group, kin
 	if kind == KindRobot || g.API.Operates(ctx) {
 		return nil
 	}
-	return api.Denied("%s may manage robots only: managing other accounts requires the operate permission", api.CallerOf(ctx).Name())
+	who := api.CallerOf(ctx)
+	who.Remark = g.API.Remark(ctx)
+	return api.Denied("%s", who.Explained(who.Name()+" may manage robots only: managing other accounts requires the operate permission"))
 })
 
 // accountsFor returns an Access that reaches only the accounts which the caller manages.

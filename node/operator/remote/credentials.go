@@ -23,3 +23,9 @@ func Credentials(server string) (authorization, ca string, err error) {
 	content, err := identity.ReadPEM(path)
 	return authorization, string(content), err
 }
+
+// User returns the name of whoever has logged in to a registry; empty for nobody.
+func User(server string) string {
+	login, _ := find(server) // Without a login there is no name.
+	return login.User
+}
