@@ -21,11 +21,15 @@ monitoring:
   labels: {release: kube-prometheus-stack}
 
 # The claim is yours: ReadWriteMany, writable by user 65532, on other storage than the nodes' volumes.
-# Backups have the cluster's keys, so share it with nobody. While it can't be mounted no pod can start:
+# Create the key first, and keep a copy elsewhere, since no backup can be restored without it:
+#   atoll backup keygen backup.key && kubectl create secret generic atoll-backup-key --from-file=backup.key
+# While the claim or the Secret can't be mounted no pod can start:
 # then upgrade without these lines, and delete the pods that wait.
 config:
-  backup: {to: /backup}
+  backup: {to: /backup, key-file: /backup-key/backup.key}
 extraVolumes:
   - {name: backup, persistentVolumeClaim: {claimName: atoll-backup}}
+  - {name: backup-key, secret: {secretName: atoll-backup-key}}
 extraVolumeMounts:
   - {name: backup, mountPath: /backup}
+  - {name: backup-key, mountPath: /backup-key, readOnly: true}
