@@ -25,6 +25,9 @@ func TestKeysAreListed(t *testing.T) {
 	})
 	s.atoll("keys rotate")
 	s.atoll("keys list", "backup.key-file "+file+" n1 3 days run 'atoll backup keygen", "cluster.key", "token 4 all", "redirect", "!node-ca")
+	s.atoll("edge token --group gpu")
+	s.atoll("edge group rotate gpu")
+	s.atoll("keys list", "edge-group gpu", "edge-group-retired gpu all unknown atoll edge group rotate gpu --revoke")
 	s.has("the page", s.http(200, "GET", "/ui/keys", ""), file, "3 days ago", "atoll keys rotate")
 	s.has("the first key", s.http(200, "GET", "/api/v1/keys?limit=1", ""), `"next":"backup.key-file`, "!cluster.key")
 }

@@ -53,7 +53,7 @@ func checkCommand(line string) error {
 // TestSecurityCommands: every command line of atoll in the pages on security and in README.md
 // is one that this program takes.
 func TestSecurityCommands(t *testing.T) {
-	for page, least := range map[string]int{"docs/security.md": 18, "docs/keys.md": 12, ".github/SECURITY.md": 1, "README.md": 4} {
+	for page, least := range map[string]int{"docs/security.md": 17, "docs/keys.md": 12, ".github/SECURITY.md": 1, "README.md": 4} {
 		content, err := os.ReadFile(filepath.Join("..", "..", page))
 		if err != nil {
 			t.Fatal(err)

@@ -80,8 +80,8 @@ func TestPasswordsDoNotOperate(t *testing.T) {
 	for _, login := range logins {
 		want(http.StatusForbidden, setting, login, "GET /api/v1/keys", "")
 		want(http.StatusOK, `"operates":false`, login, "GET /api/v1/me", "")
-		want(http.StatusUnauthorized, "", m.pushToken(login), "GET /api/v1/keys", "")
 	}
+	want(http.StatusUnauthorized, "a token for images", m.pushToken(root), "GET /api/v1/keys", "")
 	m.wantPush(http.StatusAccepted, "", logins)
 	want(http.StatusForbidden, setting, logins["account session"], "GET /ui/keys", "")
 	want(http.StatusOK, setting, logins["account session"], "GET /ui/me", "")

@@ -125,7 +125,11 @@ func (s Sources) registryKeys() (found []keys.Key, err error) {
 
 func (s Sources) edgeKeys() (found []keys.Key) {
 	for _, group := range s.Store.LocalEdgeGroups() {
-		found = append(found, keys.Key{Kind: "edge-group", Name: group.GetName(), Replace: "atoll edge group rotate " + group.GetName()})
+		rotate := "atoll edge group rotate " + group.GetName()
+		found = append(found, keys.Key{Kind: "edge-group", Name: group.GetName(), Created: timeOf(group.GetKeyCreatedUnixMs()), Replace: rotate})
+		if len(group.GetRetiredKeys()) > 0 {
+			found = append(found, keys.Key{Kind: "edge-group-retired", Name: group.GetName(), Replace: rotate + " --revoke"})
+		}
 	}
 	return found
 }
