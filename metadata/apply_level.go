@@ -47,7 +47,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.RegistryCertificate.ca":     4,
 	"atoll.v1.RegistryCertificate.ca_key": 4,
 
-	"atoll.v1.RegistryCertificate.ca_cross_certificates":   4,
+	"atoll.v1.RegistryCertificate.ca_cross_certificate":    4,
 	"atoll.v1.RegistryCertificate.account_created_unix_ms": accountKeyAgeLevel,
 
 	"atoll.v1.EdgeGroup.key_created_unix_ms": edgeKeysLevel,

@@ -27,7 +27,7 @@ func registryCACapability(c *core, issuer *registryca.Issuer) capability {
 			}
 			record, err := c.store.RegistryCertificate()
 			ca := operator.DescribeRegistryCA(issuer.CA())
-			ca.CrossSigned = len(record.GetCaCrossCertificates()) > 0
+			ca.CrossSigned = len(record.GetCaCrossCertificate()) > 0
 			return ca, err
 		}
 	}

@@ -4417,8 +4417,8 @@ type RegistryCertificate struct {
 	// The CA with which nodes issue their own certificates for clients, X.509, and its key, PKCS #8. From level 4 on.
 	Ca    []byte `protobuf:"bytes,310,opt,name=ca,proto3" json:"ca,omitempty"`
 	CaKey []byte `protobuf:"bytes,311,opt,name=ca_key,json=caKey,proto3" json:"ca_key,omitempty"`
-	// That CA as signed by its predecessor, then the predecessor as signed by its own, and so on. X.509. From level 4 on.
-	CaCrossCertificates [][]byte `protobuf:"bytes,312,rep,name=ca_cross_certificates,json=caCrossCertificates,proto3" json:"ca_cross_certificates,omitempty"`
+	// That CA as signed by its predecessor, X.509; empty for none. From level 4 on.
+	CaCrossCertificate []byte `protobuf:"bytes,312,opt,name=ca_cross_certificate,json=caCrossCertificate,proto3" json:"ca_cross_certificate,omitempty"`
 	// When account_key was stored; 0 if that was below level 4. Apply sets it.
 	AccountCreatedUnixMs int64 `protobuf:"varint,313,opt,name=account_created_unix_ms,json=accountCreatedUnixMs,proto3" json:"account_created_unix_ms,omitempty"`
 	unknownFields        protoimpl.UnknownFields
@@ -4532,9 +4532,9 @@ func (x *RegistryCertificate) GetCaKey() []byte {
 	return nil
 }
 
-func (x *RegistryCertificate) GetCaCrossCertificates() [][]byte {
+func (x *RegistryCertificate) GetCaCrossCertificate() []byte {
 	if x != nil {
-		return x.CaCrossCertificates
+		return x.CaCrossCertificate
 	}
 	return nil
 }
@@ -4989,7 +4989,7 @@ const file_records_proto_rawDesc = "" +
 	"\n" +
 	"key_sha256\x18\x03 \x01(\fR\tkeySha256\x12 \n" +
 	"\fused_unix_ms\x18\x04 \x01(\x03R\n" +
-	"usedUnixMs\"\xc9\x03\n" +
+	"usedUnixMs\"\xc7\x03\n" +
 	"\x13RegistryCertificate\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x1f\n" +
@@ -5004,8 +5004,8 @@ const file_records_proto_rawDesc = "" +
 	"\bfailures\x18\b \x01(\rR\bfailures\x12\x18\n" +
 	"\aproblem\x18\t \x01(\tR\aproblem\x12\x0f\n" +
 	"\x02ca\x18\xb6\x02 \x01(\fR\x02ca\x12\x16\n" +
-	"\x06ca_key\x18\xb7\x02 \x01(\fR\x05caKey\x123\n" +
-	"\x15ca_cross_certificates\x18\xb8\x02 \x03(\fR\x13caCrossCertificates\x126\n" +
+	"\x06ca_key\x18\xb7\x02 \x01(\fR\x05caKey\x121\n" +
+	"\x14ca_cross_certificate\x18\xb8\x02 \x01(\fR\x12caCrossCertificate\x126\n" +
 	"\x17account_created_unix_ms\x18\xb9\x02 \x01(\x03R\x14accountCreatedUnixMs\"=\n" +
 	"\rACMEChallenge\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x14\n" +

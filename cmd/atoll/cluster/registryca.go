@@ -23,7 +23,8 @@ It is not the nodes' CA. Clients install it with 'atoll trust' and its fingerpri
 
 Replace it if its key was stolen, or to cover new names. Then run 'atoll trust' with the
 new fingerprint on every client, which ends its trust in the old key. Until then clients
-keep working, unless the registry or a node has a name that the old CA does not cover.`,
+keep working, unless the registry or a node has a name that the old CA does not cover.
+A second replacement shuts out the clients that have missed the first.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			op := operator.GetRegistryCAOp

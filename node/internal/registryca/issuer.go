@@ -122,7 +122,7 @@ func (i *Issuer) create(ctx context.Context, replace bool) error {
 	if err != nil {
 		return fmt.Errorf("create the registry's CA: %w", err)
 	}
-	record.CaCrossCertificates, err = crossSign(record, ca, slices.Concat(i.Names, i.nodeHosts()))
+	record.CaCrossCertificate, err = crossSign(record, ca, slices.Concat(i.Names, i.nodeHosts()))
 	if err != nil {
 		return fmt.Errorf("sign the registry's new CA with the old one: %w", err)
 	}
@@ -164,8 +164,10 @@ func (i *Issuer) refresh() error {
 	if err != nil {
 		return err
 	}
-	// They precede the CA, since OpenSSL follows only the first issuer that it finds.
-	issued.Certificate = slices.Insert(issued.Certificate, 1, record.GetCaCrossCertificates()...)
+	if cross := record.GetCaCrossCertificate(); len(cross) > 0 {
+		// It precedes the CA, since OpenSSL follows only the first issuer that it finds.
+		issued.Certificate = slices.Insert(issued.Certificate, 1, cross)
+	}
 	i.ca.Store(ca)
 	i.current.Store(issued)
 	i.Log.Info().Strs("names", issued.Leaf.DNSNames).Time("until", issued.Leaf.NotAfter).Msg("issued certificate for clients")

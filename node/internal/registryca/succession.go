@@ -11,13 +11,11 @@ import (
 
 // A CA signs its successor, and nodes send that cross-certificate along, so clients keep working until they install the new CA.
 // Trust never leads the other way: a client with the new CA accepts nothing that an earlier key has signed.
+// Only the last cross-certificate is kept. With two in a chain, GnuTLS refuses it for a client that has the newest CA.
 
-// maxCrossCertificates is how many replacements a client may miss.
-const maxCrossCertificates = 3
-
-// crossSign returns the cross-certificates for the successor of a record's CA. There are none if clients with the old CA would
+// crossSign returns the cross-certificate for the successor of a record's CA. There is none if clients with the old CA would
 // reject the certificates for these hosts anyway.
-func crossSign(record *proto.RegistryCertificate, successor []byte, hosts []string) ([][]byte, error) {
+func crossSign(record *proto.RegistryCertificate, successor []byte, hosts []string) ([]byte, error) {
 	if len(record.GetCa()) == 0 {
 		return nil, nil
 	}
@@ -36,10 +34,5 @@ func crossSign(record *proto.RegistryCertificate, successor []byte, hosts []stri
 	if err != nil {
 		return nil, err
 	}
-	signed, err := x509.CreateCertificate(rand.Reader, template, old, template.PublicKey, oldKey)
-	if err != nil {
-		return nil, err
-	}
-	chain := append([][]byte{signed}, record.GetCaCrossCertificates()...)
-	return chain[:min(len(chain), maxCrossCertificates)], nil
+	return x509.CreateCertificate(rand.Reader, template, old, template.PublicKey, oldKey)
 }

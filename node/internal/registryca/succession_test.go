@@ -16,7 +16,7 @@ func TestClientsOutliveAReplacement(t *testing.T) {
 	issuer := &Issuer{Names: []string{name}, Records: state, Members: func() []*proto.Node { return nil }, Now: time.Now}
 	var authorities []*x509.Certificate
 	var served []*tls.Certificate
-	for range maxCrossCertificates + 2 {
+	for range 3 {
 		must(t, issuer.Replace(t.Context()))
 		authorities = append(authorities, issuer.CA())
 		served = append(served, issuer.current.Load())
@@ -32,14 +32,14 @@ func TestClientsOutliveAReplacement(t *testing.T) {
 				options.Intermediates.AddCert(link)
 			}
 			_, err = certificate.Leaf.Verify(options)
-			if want := client <= server && server <= client+maxCrossCertificates; (err == nil) != want {
+			if want := client <= server && server <= client+1; (err == nil) != want {
 				t.Errorf("a client with CA %d should accept a certificate of CA %d: %v; it says: %v", client, server, want, err)
 			}
 		}
 	}
 	issuer.Names = append(issuer.Names, "other.example")
 	must(t, issuer.Replace(t.Context()))
-	if len(state.record.GetCaCrossCertificates()) > 0 {
+	if len(state.record.GetCaCrossCertificate()) > 0 {
 		t.Error("a CA for new names counts as cross-signed")
 	}
 }
