@@ -118,10 +118,16 @@ func (i *Issuer) create(ctx context.Context, replace bool) error {
 	if len(record.GetCa()) > 0 && !replace {
 		return i.refresh()
 	}
-	record.Ca, record.CaKey, err = newCA(i.Names, i.nodeHosts(), i.Now())
+	ca, key, err := newCA(i.Names, i.nodeHosts(), i.Now())
 	if err != nil {
 		return fmt.Errorf("create the registry's CA: %w", err)
 	}
+	record.CaCrossCertificate, err = crossSign(record, ca, slices.Concat(i.Names, i.nodeHosts()))
+	if err != nil {
+		return fmt.Errorf("sign the registry's new CA with the old one: %w", err)
+	}
+	record.Ca = ca
+	record.CaKey = key
 	if err := i.Records.PutRegistryCertificate(ctx, record); err != nil {
 		return fmt.Errorf("store the registry's CA: %w", err)
 	}
@@ -157,6 +163,10 @@ func (i *Issuer) refresh() error {
 	issued, err := issue(ca, record.GetCaKey(), names, now)
 	if err != nil {
 		return err
+	}
+	if cross := record.GetCaCrossCertificate(); len(cross) > 0 {
+		// It precedes the CA, since OpenSSL follows only the first issuer that it finds.
+		issued.Certificate = slices.Insert(issued.Certificate, 1, cross)
 	}
 	i.ca.Store(ca)
 	i.current.Store(issued)
