@@ -12,7 +12,7 @@ func registryCAOf(record *proto.RegistryCertificate, encrypted bool) *proto.Regi
 	if !encrypted {
 		return nil
 	}
-	return &proto.RegistryCertificate{Ca: record.GetCa(), CaKey: record.GetCaKey()}
+	return &proto.RegistryCertificate{Ca: record.GetCa(), CaKey: record.GetCaKey(), CaCrossCertificate: record.GetCaCrossCertificate()}
 }
 
 func (s *Store) defineRegistryCA(define defineFunc) error {

@@ -27,7 +27,9 @@ func (i *Issuer) Restore(ctx context.Context, backedUp *proto.RegistryCertificat
 	if err != nil || bytes.Equal(record.GetCa(), ca.Raw) {
 		return err
 	}
-	record.Ca, record.CaKey = backedUp.GetCa(), backedUp.GetCaKey()
+	record.Ca = backedUp.GetCa()
+	record.CaKey = backedUp.GetCaKey()
+	record.CaCrossCertificate = backedUp.GetCaCrossCertificate()
 	if err := i.Records.PutRegistryCertificate(ctx, record); err != nil {
 		return fmt.Errorf("store the registry's CA: %w", err)
 	}
