@@ -43,6 +43,7 @@ type session struct {
 	lease     *lease
 	warmer    *warmer
 	grants    *lru.Cache[grantKey, recentGrant]
+	logins    loginWatch
 	// connected says that the cluster takes its reports, and cutOff that the cluster does not answer. At first neither is known.
 	connected, cutOff atomic.Bool
 	// inDoubt says that the cluster has not answered a client's request. That may be the request's fault, so a report decides.
@@ -110,6 +111,8 @@ func (s *session) report() edgewire.Report {
 		},
 	}
 	report.Warm, report.Warming = s.warmer.progress()
+	report.Unreachable = s.blobs.Unreachable()
+	report.NoLogin = s.logins.isMissing()
 	return report
 }
 

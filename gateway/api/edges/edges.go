@@ -58,6 +58,9 @@ type Edge struct {
 	Token    uint64      `json:"token" doc:"The id of the token with which it has enrolled."`
 	Usage    EdgeUsage   `json:"usage"`
 	Warming  EdgeWarming `json:"warming"`
+
+	ID      string       `json:"id,omitempty" doc:"What its neighbours know it by."`
+	Trouble *EdgeTrouble `json:"trouble,omitempty"`
 }
 
 // Key returns its place in lists.

@@ -99,6 +99,10 @@ type Report struct {
 	// Warm has the ID of each image that it was ordered to warm, and has. Warming has the others that it has begun.
 	Warm    []string   `json:"warm,omitempty"`
 	Warming []Progress `json:"warming,omitempty"`
+	// Unreachable has neighbours that don't answer it.
+	Unreachable []Neighbour `json:"unreachable,omitempty"`
+	// NoLogin says that a client was refused a repository for want of a login, and that none has pulled it since.
+	NoLogin bool `json:"no_login,omitempty"`
 }
 
 // Usage is what an edge holds, and how many bytes it has moved since its start.
