@@ -14,7 +14,7 @@ const (
 	// hopSeconds is what an edge needs to verify, store and pass on a frame, apart from the time on the wire.
 	hopSeconds = 0.0005
 	// noticeSeconds is how long an edge takes to give up a parent that has fallen silent.
-	noticeSeconds = 3
+	noticeSeconds = 2
 	// slowShare is the part of its link that a slow host has.
 	slowShare = 0.1
 	// edgeNodes is the size of the cluster.

@@ -23,7 +23,7 @@ const (
 
 var (
 	// A sender may be silent for so long. Each time that one was, the feed becomes more patient: the cause may be the network.
-	neighbourPatience = loop.Backoff{First: 3 * time.Second, Max: 12 * time.Second}
+	neighbourPatience = loop.Backoff{First: 2 * time.Second, Max: 8 * time.Second}
 	clusterPatience   = loop.Backoff{First: 10 * time.Second, Max: 40 * time.Second}
 
 	retryPause = loop.Backoff{First: 100 * time.Millisecond, Max: 2 * time.Second}
@@ -56,13 +56,15 @@ func (f *feed) read(ctx context.Context, index uint64) ([]byte, error) {
 	frame := f.buffer[:blobOf(f.grant).frameSize(index)]
 	if f.guide != nil {
 		f.guide.advance(ctx, index)
+		defer f.guide.awaited.Store(nil)
 	}
 	began := time.Now()
 	for streams, attempts := 1, 0; ; streams++ {
 		if f.stream == nil || f.stream.next != index {
 			f.open(ctx, index)
 		}
-		parent, err := f.stream.from.Parent, f.stream.read(frame)
+		parent := f.stream.from.Parent
+		err := f.readStream(frame)
 		if err == nil {
 			return frame, nil
 		}
@@ -78,11 +80,11 @@ func (f *feed) read(ctx context.Context, index uint64) ([]byte, error) {
 		case f.guide != nil && (streams >= maxStreams || time.Since(began) >= starveTime):
 			f.store.cfg.Log.Warn().Err(err).Str("blob", f.grant.Digest).Msg("no neighbour delivers; fetching the rest from the cluster")
 			f.close()
-		case errors.Is(err, errReassigned):
+		case errors.Is(err, errReassigned), errors.Is(err, errDetour):
 		case errors.Is(err, errExpired):
 			f.guide.ask(ctx, parent, "")
 		case parent.ID != "":
-			f.replace(ctx, parent, err)
+			f.guide.replace(ctx, parent, err)
 		default:
 			if attempts++; attempts == clusterAttempts {
 				return nil, fmt.Errorf("%w: %w", errNoCluster, err)
@@ -90,6 +92,29 @@ func (f *feed) read(ctx context.Context, index uint64) ([]byte, error) {
 			_ = loop.Sleep(ctx, retryPause.After(attempts)) // The next attempt notices if ctx has ended.
 		}
 	}
+}
+
+// readStream reads the next frame, and records what that shows about the sender.
+func (f *feed) readStream(frame []byte) error {
+	s := f.stream
+	if f.guide != nil {
+		f.guide.awaited.Store(s)
+	}
+	err := s.read(frame)
+	switch {
+	case !s.isFromNeighbour(), errors.Is(err, errReassigned):
+	case err == nil:
+		f.guide.answering.Store(s.from.Parent)
+	default:
+		f.guide.answering.Store(chain.Parent{})
+		if !errors.Is(err, errDetour) {
+			f.store.detours.arrived.Add(-s.unverified)
+		}
+		if !s.accepted {
+			f.store.noteUnreachable(s.from.Parent)
+		}
+	}
+	return err
 }
 
 // isRefusal reports whether the cluster has said that this edge may not have the blob.
@@ -111,17 +136,6 @@ func (f *feed) open(ctx context.Context, index uint64) {
 		patience = neighbourPatience
 	}
 	go f.stream.watch(patience.After(f.silences + 1)) // It ends when the stream is cut.
-}
-
-// replace asks for another parent in place of one that has failed.
-func (f *feed) replace(ctx context.Context, parent chain.Parent, why error) {
-	f.store.replaced.Add(1)
-	f.store.cfg.Log.Warn().Err(why).Str("blob", f.grant.Digest).Str("neighbour", parent.Address).Msg("replacing a neighbour")
-	fault := chain.Gone
-	if errors.Is(why, errWrong) {
-		fault = chain.Wrong
-	}
-	f.guide.ask(ctx, parent, fault)
 }
 
 func (f *feed) closeStream() {

@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,10 +31,15 @@ type guide struct {
 	grant  edgewire.Grant
 	offset atomic.Uint64
 	stop   func()
+	// awaited is the stream from which the feed needs a frame, or that has just failed. It is nil between reads.
+	awaited atomic.Pointer[stream]
+	// answering has the chain.Parent that has last sent a frame or answered a greeting.
+	answering atomic.Value
+	// current changes only under the lock.
+	current atomic.Pointer[Assignment]
 
-	mu      sync.Mutex // guards what follows, and is held during a report, so that answers take effect in order
-	current Assignment
-	cut     context.CancelCauseFunc
+	mu  sync.Mutex // guards what follows, and is held during a report, so that answers take effect in order
+	cut context.CancelCauseFunc
 	// received is the store's count at the time of the last report.
 	received uint64
 	reported time.Time
@@ -51,35 +57,81 @@ func (g *guide) advance(ctx context.Context, index uint64) {
 		g.received = g.store.received.Load()
 		g.ask(ctx, chain.Parent{}, "")
 		g.stop = loop.Start(ctx, g.run)
+		g.store.detours.add(g)
 	}
 }
 
-// direct returns whom a new stream should read from. cut is called when that changes.
+// direct returns whom a new stream should read from. Unless that is a detour, cut is called when the parent changes.
 func (g *guide) direct(cut context.CancelCauseFunc) Assignment {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	assigned := *g.current.Load()
+	if assigned.Parent.ID != "" && !g.trustsParent() {
+		g.cut = nil
+		return Assignment{}
+	}
 	g.cut = cut
-	return g.current
+	return assigned
+}
+
+// trustsParent reports whether the feed should read from a neighbour.
+func (g *guide) trustsParent() bool {
+	parent := g.current.Load().Parent
+	level := trust(g.store.detours.trust.Load())
+	return parent.ID != "" && (level == trustAll || level == trustAnswering && g.answering.Load() == parent)
+}
+
+// checkParent finds out during a detour whether the parent answers, so that no client waits for that.
+func (g *guide) checkParent(ctx context.Context) {
+	parent := g.current.Load().Parent
+	if parent.ID == "" || g.trustsParent() || g.answering.Load() == parent {
+		return
+	}
+	if err := g.store.greet(ctx, parent); err == nil {
+		g.answering.Store(parent)
+	} else if ctx.Err() == nil {
+		g.store.noteUnreachable(parent)
+		g.replace(ctx, parent, err)
+	}
+}
+
+// replace asks for another parent in place of one that has failed.
+func (g *guide) replace(ctx context.Context, parent chain.Parent, why error) {
+	g.store.replaced.Add(1)
+	g.store.cfg.Log.Warn().Err(why).Str("blob", g.grant.Digest).Str("neighbour", parent.Address).Msg("replacing a neighbour")
+	fault := chain.Gone
+	if errors.Is(why, errWrong) {
+		fault = chain.Wrong
+	}
+	g.ask(ctx, parent, fault)
 }
 
 // ask gets a parent for a feed that has none, or whose parent has failed. Without a fault, it renews the ticket.
 func (g *guide) ask(ctx context.Context, parent chain.Parent, fault chain.Fault) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.current, _ = g.store.track(ctx, g.grant, g.report(parent, fault)) // Without an answer, that is the cluster.
+	next, _ := g.store.track(ctx, g.grant, g.report(parent, fault)) // Without an answer, that is the cluster.
+	g.follow(next)
+}
+
+// follow puts an answer of the tracker into effect. The caller holds the lock.
+func (g *guide) follow(next Assignment) {
+	last := g.current.Swap(&next)
+	if g.cut != nil && next.Parent != last.Parent {
+		g.cut(errReassigned)
+	}
 }
 
 // run reports regularly. While no tracker answers, the stream goes on.
 func (g *guide) run(ctx context.Context) {
 	for pause := minInterval; loop.Sleep(ctx, pause) == nil; {
 		g.mu.Lock()
-		if next, err := g.store.track(ctx, g.grant, g.report(g.current.Parent, "")); err == nil || isRefusal(err) {
-			if next.Parent != g.current.Parent && g.cut != nil {
-				g.cut(errReassigned) // After a refusal the feed turns to the cluster, which refuses it too.
-			}
-			g.current, pause = next, max(minInterval, time.Duration(next.IntervalMS)*time.Millisecond)
+		if next, err := g.store.track(ctx, g.grant, g.report(g.current.Load().Parent, "")); err == nil || isRefusal(err) {
+			g.follow(next) // After a refusal the feed turns to the cluster, which refuses it too.
+			pause = max(minInterval, time.Duration(next.IntervalMS)*time.Millisecond)
 		}
 		g.mu.Unlock()
+		g.checkParent(ctx)
 	}
 }
 
@@ -93,6 +145,7 @@ func (g *guide) report(parent chain.Parent, fault chain.Fault) chain.Report {
 
 func (g *guide) close() {
 	if g.stop != nil {
+		g.store.detours.remove(g)
 		g.stop()
 	}
 }

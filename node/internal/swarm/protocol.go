@@ -59,6 +59,7 @@ type Assignment struct {
 	Parent     chain.Parent `json:"parent,omitzero"`
 	Ticket     string       `json:"ticket,omitempty"`
 	IntervalMS int64        `json:"interval_ms"`
+	chain.Expectation
 }
 
 // ticket allows one edge to read one blob from one other.

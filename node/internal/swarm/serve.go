@@ -87,7 +87,7 @@ func (s *Store) checkTicket(r *http.Request, signed string) (ticket, error) {
 
 // awaitForChild returns when the cache has a frame, and shows the child meanwhile that this edge is alive.
 func (s *Store) awaitForChild(w http.ResponseWriter, b Blob, index uint64) error {
-	alive := time.NewTicker(waitingInterval)
+	alive := time.NewTimer(sampleInterval)
 	defer alive.Stop()
 	for {
 		moved, err := s.expect(b, index)
@@ -97,6 +97,7 @@ func (s *Store) awaitForChild(w http.ResponseWriter, b Blob, index uint64) error
 		select {
 		case <-moved:
 		case <-alive.C:
+			alive.Reset(waitingInterval)
 			if err := send(w, markWaiting, nil); err != nil {
 				return err
 			}

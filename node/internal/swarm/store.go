@@ -17,6 +17,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/cache"
 	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/node/edge/chain"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
@@ -48,6 +49,7 @@ type Store struct {
 	cfg        Config
 	cache      *cache.Cache
 	neighbours *http.Transport
+	detours    detours
 	// ctx ends all background work, and work waits for it.
 	ctx  context.Context
 	stop context.CancelFunc
@@ -71,6 +73,8 @@ type Store struct {
 	downloads []*download
 	// offered says when the tracker was last told that a blob is here.
 	offered *simplelru.LRU[string, time.Time]
+	// unreachable has neighbours that don't answer, each with the function that ends the attempts to reach it.
+	unreachable *simplelru.LRU[chain.Parent, context.CancelFunc]
 }
 
 // Open opens a store with what an earlier process has left, and serves neighbours until it is closed.
@@ -87,6 +91,8 @@ func open(cfg Config, requireSpace func(int) error) (s *Store, err error) {
 		},
 	}
 	s.SetAddress(cfg.Address)
+	s.detours.store = s
+	s.unreachable, _ = simplelru.NewLRU(edgewire.MaxUnreachable, func(_ chain.Parent, stop context.CancelFunc) { stop() }) // The size is valid.
 	if s.offered, err = simplelru.NewLRU[string, time.Time](maxOffered, nil); err != nil {
 		return nil, err
 	}

@@ -41,6 +41,16 @@ type stream struct {
 	// since the last frame.
 	reading        atomic.Bool
 	quiet, starved atomic.Int64
+	// promised is set while the sender's last word is that it waits for the frame itself.
+	promised atomic.Bool
+	// accepted is set once the sender has begun its answer, and unverified counts the bytes since the last good frame.
+	accepted   bool
+	unverified int64
+}
+
+// isHeldUp reports whether the sender is alive, and waits for the frame itself.
+func (s *stream) isHeldUp() bool {
+	return s.promised.Load() && s.quiet.Load() <= int64(waitingInterval/watchInterval)+1
 }
 
 func (s *stream) isFromNeighbour() bool { return s.from.Parent.ID != "" }
@@ -69,6 +79,7 @@ func (s *stream) read(frame []byte) error {
 		s.store.wrong.Add(1)
 		return fmt.Errorf("frame %d: %w", s.next, errWrong)
 	}
+	s.unverified = 0
 	if s.next++; s.isFromNeighbour() {
 		s.store.fromNeighbours.Add(uint64(len(content)))
 	} else {
@@ -87,6 +98,7 @@ func (s *stream) receive(frame []byte) (err error) {
 	mark := []byte{markWaiting}
 	for err == nil && mark[0] == markWaiting {
 		_, err = io.ReadFull(s.body, mark)
+		s.promised.Store(err == nil && mark[0] == markWaiting)
 		s.quiet.Store(0)
 	}
 	if mark[0] == markExpired && s.isFromNeighbour() {
@@ -98,6 +110,8 @@ func (s *stream) receive(frame []byte) (err error) {
 		frame = frame[n:]
 		s.quiet.Store(0)
 		s.store.received.Add(uint64(n))
+		s.store.detours.arrived.Add(int64(n))
+		s.unverified += int64(n)
 	}
 	switch {
 	case len(frame) == 0:
@@ -114,6 +128,7 @@ func (s *stream) connect() error {
 		return err
 	}
 	if s.body = answer.Body; answer.StatusCode == http.StatusOK {
+		s.accepted = true
 		s.quiet.Store(0)
 		return nil
 	}

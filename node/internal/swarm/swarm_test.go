@@ -120,19 +120,21 @@ func TestANeighbourThatOnlyPromisesIsReplaced(t *testing.T) {
 func TestASlowLinkIsNotSilent(t *testing.T) {
 	r := newRig(t)
 	s, g := r.edge(roomy), r.blob(mib)
-	stream := r.stream(g)
+	answer := r.stream(g)
 	r.pretend(g, func(w http.ResponseWriter, _ *http.Request) {
 		pace := time.Tick(neighbourPatience.First / 20) // So the first frame takes longer than any silence may.
-		for part := range slices.Chunk(stream[:frameBytes], frameBytes/32) {
+		for part := range slices.Chunk(answer[:frameBytes], frameBytes/32) {
 			w.Write(part)
 			<-pace
 		}
-		w.Write(stream[frameBytes:])
+		w.Write(answer[frameBytes:])
 	})
-	r.must(r.pull(s, g))
-	if got := s.Stats(); got.FromNeighbours != g.Size {
-		t.Errorf("the edge says %+v", got)
-	}
+	slow := &stream{store: s, grant: g}
+	r.must(s.cfg.Client.Call(t.Context(), PathTrack, Progress{g.Signed, chain.Report{Address: s.cfg.Address}}, &slow.from))
+	slow.ctx, slow.cut = context.WithCancelCause(t.Context())
+	defer slow.close()
+	go slow.watch(neighbourPatience.First)
+	r.must(slow.read(make([]byte, frameBytes)))
 }
 
 func TestARemovedEdgeStopsFetching(t *testing.T) {

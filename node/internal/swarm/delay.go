@@ -1,0 +1,101 @@
+package swarm
+
+import "time"
+
+const (
+	// sampleInterval is how often an edge looks at what its downloads are waiting for.
+	sampleInterval = 50 * time.Millisecond
+	// Once neighbours have cost waryDelay, the edge reads only from those that have answered, and after maxDelay from none.
+	waryDelay = 1500 * time.Millisecond
+	maxDelay  = 2200 * time.Millisecond
+	// The cluster's rate is measured over firstTrial, and then over each laterTrial while no neighbour is trusted.
+	firstTrial = time.Second
+	laterTrial = 10 * time.Second
+	// maxReserve bounds the time that a roll-out saves up for failures.
+	maxReserve = 10 * time.Second
+)
+
+// trust says which neighbours an edge reads from.
+type trust int32
+
+const (
+	trustAll trust = iota
+	trustAnswering
+	trustNone
+)
+
+// sample is what the downloads of an edge did during one sampleInterval.
+type sample struct {
+	// bytes have arrived, from all senders. Those of a frame that has failed are taken off again.
+	bytes float64
+	// These say whom downloads are waiting for.
+	cluster, neighbour bool
+	// inChain is set if one of the neighbours passes a roll-out on. It should bring minRate, unless it is heldUp itself.
+	inChain, heldUp bool
+	minRate         float64
+}
+
+// transfer is a time of waiting, and the bytes that it has brought.
+type transfer struct {
+	waited time.Duration
+	bytes  float64
+}
+
+func (t *transfer) add(s sample) {
+	t.waited += sampleInterval
+	t.bytes = max(0, t.bytes+s.bytes)
+}
+
+// delayAccount works out how much longer an edge has waited for its neighbours than the cluster would have taken.
+// It has no clock, and its zero value is a new account.
+type delayAccount struct {
+	neighbours, trial transfer
+	// clusterRate is in bytes a second, and 0 until it has been measured.
+	clusterRate float64
+	// reserve is the time for which a roll-out has gone well. It pays for pauses, since the cluster could not feed all.
+	reserve time.Duration
+}
+
+func (a *delayAccount) add(s sample) {
+	switch {
+	case !s.neighbour:
+		a.measureCluster(s)
+	case !s.inChain:
+		a.neighbours.add(s)
+	case s.bytes > s.minRate*sampleInterval.Seconds():
+		if s.minRate > 0 && !s.cluster {
+			a.reserve = min(maxReserve, a.reserve+sampleInterval)
+		}
+	case s.heldUp: // The edge that is next to the cause deals with it.
+	case a.reserve > 0:
+		a.reserve -= sampleInterval
+	default:
+		a.neighbours.add(s)
+	}
+}
+
+func (a *delayAccount) measureCluster(s sample) {
+	if a.trust() != trustNone {
+		return
+	}
+	a.trial.add(s)
+	if a.trial.waited >= laterTrial || a.trial.waited >= firstTrial && a.clusterRate == 0 {
+		a.clusterRate = max(1, a.trial.bytes/a.trial.waited.Seconds())
+		a.trial = transfer{}
+	}
+}
+
+// trust counts all waiting as a delay until the cluster's rate is known.
+func (a *delayAccount) trust() trust {
+	delay := a.neighbours.waited.Seconds()
+	if a.clusterRate > 0 {
+		delay -= a.neighbours.bytes / a.clusterRate
+	}
+	switch {
+	case delay < waryDelay.Seconds():
+		return trustAll
+	case delay < maxDelay.Seconds() && a.clusterRate > 0:
+		return trustAnswering
+	}
+	return trustNone
+}
