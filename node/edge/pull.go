@@ -114,6 +114,7 @@ func (x *pull) serve() error {
 	case x.kind == "blobs" && answer.StatusCode == http.StatusNoContent:
 		return x.sendGranted(answer)
 	case x.kind == "manifests" && !isOutage(answer):
+		x.logins.note(x.r, x.repository, answer.StatusCode)
 		return x.relayManifest(answer)
 	}
 	return x.relay(answer, answer.Body)

@@ -59,6 +59,10 @@ func (p *presence) note(c *Caller, address string, report edgewire.Report, now t
 	for _, progress := range report.Warming {
 		text += len(progress.ID) + len(progress.Problem)
 	}
+	report.Unreachable = slices.Clone(report.Unreachable[:min(len(report.Unreachable), edgewire.MaxUnreachable)])
+	for _, neighbour := range report.Unreachable {
+		text += len(neighbour.ID) + len(neighbour.Address)
+	}
 	if text > maxReportText || len(report.Warm)+len(report.Warming) > maxWarm {
 		return nil, api.Invalid("the report of edge %s has more than %d bytes of text, or more than %d images", c, maxReportText, maxWarm)
 	}
@@ -128,6 +132,13 @@ func (s *sighting) show(image string, now time.Time) edges.Edge {
 		shown.State = edges.Stopped
 	} else if now.After(s.due) {
 		shown.State = edges.Away
+	}
+	shown.ID = s.edge.ID
+	if s.report.NoLogin || len(s.report.Unreachable) > 0 {
+		shown.Trouble = &edges.EdgeTrouble{NoLogin: s.report.NoLogin}
+	}
+	for _, neighbour := range s.report.Unreachable {
+		shown.Trouble.Unreachable = append(shown.Trouble.Unreachable, edges.EdgeNeighbour{ID: clip(neighbour.ID), Address: clip(neighbour.Address)})
 	}
 	w := &shown.Warming
 	for _, id := range s.report.Warm {

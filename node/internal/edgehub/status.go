@@ -23,6 +23,8 @@ type tally struct {
 	group  *proto.EdgeGroup
 	states map[string]int
 	failed int
+	// brokenLinks has a phrase for each edge that can't reach another, and noLogin names those that get no logins.
+	brokenLinks, noLogin []string
 }
 
 func (h *Hub) tally(ctx context.Context) map[string]*tally {
@@ -30,11 +32,17 @@ func (h *Hub) tally(ctx context.Context) map[string]*tally {
 	for _, group := range h.cfg.Store.LocalEdgeGroups() {
 		tallies[group.GetName()] = &tally{group: group, states: map[string]int{edges.Online: 0, edges.Away: 0, edges.Stopped: 0}}
 	}
-	for _, edge := range h.All(ctx, edges.Query{}).Items {
+	all := h.All(ctx, edges.Query{}).Items
+	links := brokenLinks(all)
+	for _, edge := range all {
 		if t := tallies[edge.Group]; t != nil {
 			if t.states[edge.State]++; edge.State == edges.Online && edge.Warming.Problem != "" {
 				t.failed++
 			}
+			if edge.State == edges.Online && edge.Trouble != nil && edge.Trouble.NoLogin {
+				t.noLogin = append(t.noLogin, edge.Name)
+			}
+			t.brokenLinks = links[edge.Group]
 		}
 	}
 	return tallies
@@ -62,6 +70,14 @@ func (h *Hub) Problems(ctx context.Context) (problems, notes []string, err error
 		}
 		if t.failed > 0 {
 			notes = append(notes, fmt.Sprintf("warming fails on %d of %d edges of group %s: 'atoll edge list --group %[3]s' says why", t.failed, online, name))
+		}
+		if len(t.brokenLinks) > 0 {
+			notes = append(notes, fmt.Sprintf("%d of %d edges of group %s can't reach a neighbour, so the cluster sends more copies (%s): "+
+				"open that port between the hosts, or correct --peer-address", len(t.brokenLinks), online, name, t.brokenLinks[0]))
+		}
+		if len(t.noLogin) > 0 {
+			notes = append(notes, fmt.Sprintf("private pulls may bypass %d of %d edges of group %s, such as %s, whose clients send no login: "+
+				"if containerd's or k3s's configuration has credentials for the registry, repeat them for the edge's address", len(t.noLogin), online, name, t.noLogin[0]))
 		}
 		if end := time.UnixMilli(t.lastToken()); online > 0 && time.Until(end).Abs() < tokenNotice {
 			notes = append(notes, fmt.Sprintf("no new edge can join group %s after %s: make a token with 'atoll edge token --group %[1]s'", name, end.UTC().Format(time.DateOnly)))
@@ -100,6 +116,10 @@ func (h *Hub) Export(out scrape.Output) {
 		"Edges that have reported within the last hour, by their state. Only the leader has it.", "group", "state")
 	failed := out.Gauge("atoll_edges_warm_failed",
 		"Edges that can't get an image which they should keep warm. Only the leader has it.", "group")
+	apart := out.Gauge("atoll_edges_neighbour_unreachable",
+		"Edges that can't reach a neighbour which is online. Only the leader has it.", "group")
+	noLogin := out.Gauge("atoll_edges_without_login",
+		"Edges whose clients ask for private images without a login. Only the leader has it.", "group")
 	expiry := out.Gauge("atoll_edges_token_expiry_timestamp_seconds",
 		"When the last token of a group expires, Unix time. Only the leader has it.", "group")
 	for name, t := range *tallies {
@@ -107,6 +127,8 @@ func (h *Hub) Export(out scrape.Output) {
 			counts.Set(float64(count), name, state)
 		}
 		failed.Set(float64(t.failed), name)
+		apart.Set(float64(len(t.brokenLinks)), name)
+		noLogin.Set(float64(len(t.noLogin)), name)
 		if last := t.lastToken(); last > 0 {
 			expiry.SetTime(time.UnixMilli(last), name)
 		}
