@@ -40,7 +40,7 @@ disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.nri.v1.nri",
 [plugins."io.containerd.grpc.v1.cri".cni]
   conf_dir = "DIR/cni"
 [plugins."io.containerd.grpc.v1.cri".registry]
-  config_path = "DIR/certs.d"
+  config_path = "DIR/certs.d:DIR/second.d"
 `
 
 // startUntilTheEnd runs a process until the test ends.
@@ -61,13 +61,13 @@ func startUntilTheEnd(t *testing.T, env []string, argv ...string) *os.Process {
 }
 
 // startContainerd returns the kubelet's interface to a daemon of the test's own, and its folder.
-func startContainerd(t *testing.T) (cri.ImageServiceClient, string) {
+func startContainerd(t *testing.T, moreSettings ...string) (cri.ImageServiceClient, string) {
 	t.Helper()
 	needtest.Programs(t, "containerd")
 	needtest.Root(t)
 	dir := t.TempDir()
 	settings := filepath.Join(dir, "config.toml")
-	if err := os.WriteFile(settings, []byte(strings.ReplaceAll(containerdSettings, "DIR", dir)), 0o600); err != nil {
+	if err := os.WriteFile(settings, []byte(strings.ReplaceAll(containerdSettings, "DIR", dir)+strings.Join(moreSettings, "")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	startUntilTheEnd(t, nil, "containerd", "--config", settings)

@@ -5,16 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/hostsfile"
 	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/textfile"
@@ -22,10 +21,8 @@ import (
 
 const (
 	// These files are in containerd's folder for a registry. formerHostsFile is one that somebody else had written.
-	hostsFile, formerHostsFile = "hosts.toml", "hosts.toml.before-atoll"
+	formerHostsFile            = "hosts.toml.before-atoll"
 	registryCAFile, edgeCAFile = "atoll-registry-ca.pem", "atoll-edge-ca.pem"
-	// hostsMark begins every file that may be replaced without asking.
-	hostsMark = "# Written by 'atoll edge containerd'"
 )
 
 const hostPattern = `([a-z0-9][a-z0-9.-]*|\[[0-9a-f:]+\])(:[0-9]{1,5})?`
@@ -43,7 +40,7 @@ func newContainerdCommand() *cobra.Command {
 		Use: "containerd HOST", Short: "Have this machine's containerd pull through an edge", Args: cobra.ExactArgs(1),
 		Long: `Write containerd's hosts.toml for the registry whose images begin with HOST, so that it asks the
 edge first, and the registry if the edge fails. containerd reads the file at each pull, if its
-config_path for registries names the folder.`,
+config_path for registries names the folder. The CAs that containerd has for the registry stay valid.`,
 		Example: "  atoll edge containerd registry.example.net",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !hostForm.MatchString(args[0]) {
@@ -52,19 +49,11 @@ config_path for registries names the folder.`,
 			if f.registry == "" && args[0] != "docker.io" { // containerd knows Docker Hub's, but would take plain HTTP for this machine.
 				f.registry = "https://" + args[0]
 			}
-			dir, change, done := f.folder(args[0]), f.write, "has containerd ask "+f.edge+" first"
-			if f.remove {
-				change, done = removeHosts, "names no edge any more"
-			}
-			if err := change(dir); err != nil {
-				return err
-			}
-			fmt.Fprintln(cmd.OutOrStdout(), dir, done)
-			return nil
+			return f.run(cmd, args[0])
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.dir, "dir", "/etc/containerd/certs.d", "the `folder` that containerd's config_path names")
+	flags.StringVar(&f.dir, "dir", "/etc/containerd/certs.d", "the `folder` that containerd's config_path names, or all of them with colons between")
 	flags.StringVar(&f.edge, "edge", "http://127.0.0.1:5000", "the edge's `URL`")
 	flags.StringVar(&f.edgeCA, "edge-ca-file", "", "the `file` with the CA of the edge's certificate")
 	flags.StringVar(&f.registry, "registry", "", "the registry's `URL` (default https://HOST)")
@@ -74,17 +63,50 @@ config_path for registries names the folder.`,
 	return cmd
 }
 
-// folder returns the one that containerd reads for a host. It prefers the spelling NAME_PORT_ where that exists.
-func (f *containerdFlags) folder(host string) string {
-	if _, port, err := net.SplitHostPort(host); err == nil {
-		if dir := filepath.Join(f.dir, strings.TrimSuffix(host, ":"+port)+"_"+port+"_"); input.Exists(dir) {
-			return dir
-		}
+func (f *containerdFlags) run(cmd *cobra.Command, host string) error {
+	config, err := readContainerdConfig(f.dir, host)
+	if err != nil {
+		return err
 	}
-	return filepath.Join(f.dir, host)
+	dir := config.ownFolder()
+	if f.remove {
+		if err := removeHosts(dir); err != nil {
+			return err
+		}
+		fmt.Fprintln(cmd.OutOrStdout(), dir, "names no edge any more")
+		return nil
+	}
+	inherited, err := f.inherit(config)
+	if err != nil {
+		return err
+	}
+	if err := f.write(dir, inherited); err != nil {
+		return err
+	}
+	fmt.Fprintln(cmd.OutOrStdout(), dir, "has containerd ask", f.edge, "first")
+	for _, ca := range inherited {
+		fmt.Fprintf(cmd.OutOrStdout(), "it names the CA in %s: run this again if you remove that file\n", ca)
+	}
+	config.warnOfCredentials(cmd.ErrOrStderr(), f.registry, f.edge)
+	return nil
 }
 
-func (f *containerdFlags) write(dir string) error {
+// inherit returns the CAs that the registry has on this host. It fails if the new file would be hidden, or hide others.
+func (f *containerdFlags) inherit(config containerdConfig) ([]string, error) {
+	if earlier := config.existingFolders(config.roots[:config.own]); len(earlier) > 0 {
+		return nil, fmt.Errorf("containerd reads %s instead of %s: give --dir %s", earlier[0], config.ownFolder(), filepath.Dir(earlier[0]))
+	}
+	cas, lost, err := config.inherit()
+	for _, path := range lost {
+		hasSubstitute := f.registryCA != "" && filepath.Base(filepath.Dir(path)) == defaultFolder
+		if !f.replace && !hasSubstitute {
+			return nil, fmt.Errorf("%s would no longer apply: carry its settings over with --registry and --ca-file, and add --replace", path)
+		}
+	}
+	return cas, err
+}
+
+func (f *containerdFlags) write(dir string, inherited []string) error {
 	if !urlForm.MatchString(f.edge) || f.registry != "" && !urlForm.MatchString(f.registry) {
 		return errors.New("--edge and --registry take URLs like http://127.0.0.1:5000 and https://registry.example.net")
 	}
@@ -96,17 +118,24 @@ func (f *containerdFlags) write(dir string) error {
 	if err := cmp.Or(err, edgeErr); err != nil {
 		return err
 	}
-	if err := f.takeOver(dir); err != nil {
+	if err := takeOver(dir); err != nil {
 		return err
 	}
-	for _, file := range []struct{ name, content string }{{registryCAFile, registryCA}, {edgeCAFile, edgeCA}, {hostsFile, f.hosts()}} {
+	for _, file := range []struct{ name, content string }{{registryCAFile, registryCA}, {edgeCAFile, edgeCA}} {
 		if path := filepath.Join(dir, file.name); file.content != "" {
 			if err := cmp.Or(durable.WriteFile(path, []byte(file.content)), os.Chmod(path, 0o644)); err != nil {
 				return err
 			}
 		}
 	}
-	return nil
+	hosts := hostsfile.File{Registry: f.registry, Edge: f.edge, RegistryCAs: inherited}
+	if registryCA != "" {
+		hosts.RegistryCAs = append(hosts.RegistryCAs, registryCAFile)
+	}
+	if edgeCA != "" {
+		hosts.EdgeCAs = []string{edgeCAFile}
+	}
+	return hosts.Write(dir)
 }
 
 // readCA checks the file, since containerd fails every pull for a CA that it can't load.
@@ -121,58 +150,25 @@ func readCA(flag, file string) (string, error) {
 	return ca, nil
 }
 
-func isOwn(dir string) bool {
-	content, err := os.ReadFile(filepath.Join(dir, hostsFile))
-	return err == nil && strings.HasPrefix(string(content), hostsMark)
-}
-
-// takeOver makes the folder, and saves others' settings in it. Certificates count too: containerd ignores them beside a hosts.toml.
-func (f *containerdFlags) takeOver(dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil || isOwn(dir) {
+// takeOver makes the folder, and saves somebody else's hosts.toml in it.
+func takeOver(dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil || hostsfile.IsOwn(dir) {
 		return err
 	}
-	entries, err := os.ReadDir(dir)
-	for _, entry := range entries {
-		switch name := entry.Name(); {
-		case name != hostsFile && filepath.Ext(name) != ".crt" && filepath.Ext(name) != ".cert":
-		case !f.replace:
-			return fmt.Errorf("%s would no longer apply: carry its settings over with --registry and --ca-file, and add --replace", filepath.Join(dir, name))
-		case name == hostsFile:
-			former, err := os.ReadFile(filepath.Join(dir, name))
-			if err != nil {
-				return err
-			}
-			return durable.WriteFile(filepath.Join(dir, formerHostsFile), former)
-		}
+	former, err := os.ReadFile(filepath.Join(dir, hostsfile.Name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
 	}
-	return err
-}
-
-func (f *containerdFlags) hosts() string {
-	text := hostsMark + ", which replaces it.\n"
-	if f.registry != "" {
-		text += fmt.Sprintf("server = %q\n", f.registry)
-	}
-	var trusted []string
-	if f.registryCA != "" {
-		text += fmt.Sprintf("ca = %q\n", registryCAFile)
-		trusted = append(trusted, strconv.Quote(registryCAFile)) // containerd asks the registry for tokens with the edge's settings.
-	}
-	if f.edgeCA != "" {
-		trusted = append(trusted, strconv.Quote(edgeCAFile))
-	}
-	text += fmt.Sprintf("\n[host.%q]\n  capabilities = [\"pull\", \"resolve\"]\n  dial_timeout = \"1s\"\n", f.edge)
-	if len(trusted) > 0 {
-		text += "  ca = [" + strings.Join(trusted, ", ") + "]\n"
-	}
-	return text
+	return durable.WriteFile(filepath.Join(dir, formerHostsFile), former)
 }
 
 func removeHosts(dir string) error {
-	hosts := filepath.Join(dir, hostsFile)
+	hosts := filepath.Join(dir, hostsfile.Name)
 	if !input.Exists(hosts) {
 		return nil
-	} else if !isOwn(dir) {
+	} else if !hostsfile.IsOwn(dir) {
 		return fmt.Errorf("%s was not written by this command: edit it yourself", hosts)
 	}
 	err := os.Rename(filepath.Join(dir, formerHostsFile), hosts)

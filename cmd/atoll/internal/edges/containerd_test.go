@@ -1,13 +1,17 @@
 package edges
 
 import (
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/cmd/atoll/internal/hostsfile"
 )
 
 // That containerd understands the file is shown in cmd/atoll/systemtest.
@@ -50,5 +54,43 @@ func TestContainerdKeepsTheSettingsOfOthers(t *testing.T) {
 	}
 	if left, err := os.ReadDir(dir); len(left) != 2 {
 		t.Errorf("the folders are %v, %v", left, err)
+	}
+}
+
+func TestContainerdKeepsTheCAs(t *testing.T) {
+	server := httptest.NewTLSServer(nil)
+	server.Close()
+	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
+	const own = "containerd/certs.d/a.example/"
+	for _, c := range []struct{ file, content, configPath, names, says string }{
+		{file: own + "atoll-ca.crt", content: ca, names: "atoll-ca.crt"},
+		{file: "docker/certs.d/a.example/ca.crt", content: ca, names: "docker/certs.d/a.example/ca.crt"},
+		{file: "other/_default/ca.crt", content: ca, configPath: "containerd/certs.d:other", names: "_default/ca.crt"},
+		{file: "other/a.example/ca.crt", content: ca, configPath: "other:containerd/certs.d", says: "instead of"},
+		{file: "docker/certs.d/a.example/hosts.toml", says: "no longer apply"},
+		{file: "docker/certs.d/a.example/client.cert", says: "no longer apply"},
+		{file: "containerd/certs.d/_default/hosts.toml", content: `ca = "x"`, says: "no longer apply"},
+		{file: "containerd/certs.d/_default/hosts.toml", content: `[host."http://mirror"]`, names: "atoll-ca.crt"},
+	} {
+		t.Chdir(t.TempDir())
+		for name, content := range map[string]string{c.file: c.content, "containerd/config.toml": "config_path = '" + c.configPath + "'"} {
+			if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		cmd := newContainerdCommand()
+		cmd.SetArgs([]string{"a.example", "--dir=containerd/certs.d"})
+		cmd.SetOut(io.Discard)
+		cmd.SetErr(io.Discard)
+		err := errors.Join(cmd.Execute(), cmd.Execute(), hostsfile.AddCA(own+"atoll-ca.crt")) // The last is what 'atoll trust' does.
+		if (err == nil) != (c.says == "") || !strings.Contains(fmt.Sprint(err), c.says) {
+			t.Errorf("%s: %v, want %q", c.file, err, c.says)
+		}
+		hosts, _ := os.ReadFile(own + hostsfile.Name)
+		for _, want := range []string{"ca = [", c.names, "atoll-ca.crt"} {
+			if err == nil && strings.Count(string(hosts), want) != 2 {
+				t.Errorf("%s: the registry and the edge don't both have %s:\n%s", c.file, want, hosts)
+			}
+		}
 	}
 }
