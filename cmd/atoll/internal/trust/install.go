@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/atollregistry/atoll/cmd/atoll/internal/hostsfile"
 	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
@@ -68,6 +69,11 @@ func (in installation) install(out io.Writer, host, certificate string) error {
 			}
 			fmt.Fprintln(out, "wrote", path)
 		}
+		if !in.dryRun {
+			if err := hostsfile.AddCA(path); err != nil {
+				return withAdvice(err)
+			}
+		}
 		warnOfHostsFile(out, path)
 	}
 	return nil
@@ -107,7 +113,7 @@ func writePublic(path, content string) error {
 func warnOfHostsFile(out io.Writer, path string) {
 	folder, name := filepath.Split(path)
 	hosts := filepath.Join(folder, "hosts.toml")
-	if content, err := os.ReadFile(hosts); err == nil && !strings.Contains(string(content), name) {
+	if content, err := os.ReadFile(hosts); err == nil && !hostsfile.IsOwn(folder) && !strings.Contains(string(content), name) {
 		fmt.Fprintf(out, "warning: containerd trusts only the CAs that %s names: add ca = %q at its top\n", hosts, name)
 	}
 }
