@@ -67,10 +67,20 @@ func (p clusterPlan) edgePortFaults() (faults []error) {
 	return faults
 }
 
+// edgeJoinURL is also where the edges send their clients for tokens. It has a name in place of a loopback address,
+// since crane takes no token service at a private address other than its registry's.
+func (p clusterPlan) edgeJoinURL() string {
+	host, port, _ := net.SplitHostPort(p.host()) // planCluster has joined them.
+	if p.auth && (host == localhost || host == "::1") {
+		return "https://localhost:" + port
+	}
+	return p.url
+}
+
 func (p clusterPlan) edgeArgv(executable string, e edgePlan) []string {
 	argv := []string{
 		executable, "edge", "serve", "--name=" + e.name, "--data=" + e.data, "--max-size=" + edgeSize,
-		"--join=" + p.url, "--token-file=" + filepath.Join(p.dir, edgeTokenFile),
+		"--join=" + p.edgeJoinURL(), "--token-file=" + filepath.Join(p.dir, edgeTokenFile),
 		"--listen=" + e.registry, "--peer-listen=" + e.peers, "--metrics-listen=" + e.operations,
 	}
 	if p.auth {
