@@ -17,6 +17,7 @@ import (
 const (
 	// A fleet has fleetNodes nodes, and no more hosts than fit into the subnet.
 	fleetNodes, maxFleetHosts = 3, 200
+	maxFleetLayers            = 127
 	// rackHosts is how many hosts share a rack.
 	rackHosts = 10
 	// edgeMirror is where each host's client reaches its edge.
@@ -63,7 +64,7 @@ func onFleet(measure func(*fleet, context.Context) ([]finding, error)) trial {
 		for i, h := range hosts {
 			f.hosts = append(f.hosts, &fleetHost{host: h, rack: i / rackHosts, data: filepath.Join(c.folder, fmt.Sprint("edge", i))})
 		}
-		err = errors.Join(c.links.reshape(ctx, pushLink), f.image.push(ctx, f.bytes), c.links.reshape(ctx, fmt.Sprintf(fleetLink, c.links.mbit)))
+		err = errors.Join(c.links.reshape(ctx, pushLink), f.image.push(ctx, f.bytes, l.options.fleetLayers), c.links.reshape(ctx, fmt.Sprintf(fleetLink, c.links.mbit)))
 		if err != nil {
 			return nil, fmt.Errorf("push the image: %w", err)
 		}

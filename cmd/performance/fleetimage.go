@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"os"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -148,16 +149,21 @@ func (l *arrivingLayer) Write(p []byte) (int, error) {
 }
 
 // push makes an image of random bytes, with layers in the proportions of docs/scale.md.
-func (i *fleetImage) push(ctx context.Context, size int64) error {
+func (i *fleetImage) push(ctx context.Context, size int64, layers int) error {
 	registry := i.cluster.nodes[0].url
 	manifest := ocispec.Manifest{MediaType: ocispec.MediaTypeImageManifest, ArtifactType: "application/x.fleet", Config: ocispec.DescriptorEmptyJSON}
 	manifest.SchemaVersion = 2
 	upload := func(blob digest.Digest, content io.Reader) error {
 		return i.call(ctx, os.Getpid(), http.MethodPost, registry, "/blobs/uploads/?digest="+blob.String(), content, io.Discard)
 	}
-	for _, percent := range layerPercents {
-		length := (size*percent + 99) / 100
-		content := func() io.Reader { return io.LimitReader(rand.NewChaCha8([32]byte{byte(percent)}), length) }
+	shares := slices.Repeat(layerPercents, layers)[:layers]
+	var whole int64
+	for _, share := range shares {
+		whole += share
+	}
+	for number, share := range shares {
+		length := (size*share + whole - 1) / whole
+		content := func() io.Reader { return io.LimitReader(rand.NewChaCha8([32]byte{byte(number)}), length) }
 		layer, err := digest.FromReader(content())
 		if err := errors.Join(err, upload(layer, content())); err != nil {
 			return err

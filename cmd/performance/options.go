@@ -36,7 +36,7 @@ type options struct {
 	// The size of the roll-out.
 	nodes, linkMbit, clients, imageMB int
 	// The size of the rows with and without edges.
-	fleetHosts, fleetMbit, fleetMiB int
+	fleetHosts, fleetMbit, fleetMiB, fleetLayers int
 	// distribution is its path, noDistribution, or empty for a build.
 	distribution string
 	strain       strainOptions
@@ -90,6 +90,7 @@ func parseOptions(args []string) (*options, error) {
 	flags.IntVar(&o.imageMB, "image-mb", 1000, "roll-out: size of the image in MB")
 	flags.IntVar(&o.fleetHosts, "fleet-hosts", 10, "rows with and without edges: number of hosts")
 	flags.IntVar(&o.fleetMbit, "fleet-mbit", 20, "rows with and without edges: Mbit/s of each host's and node's link, each way")
+	flags.IntVar(&o.fleetLayers, "fleet-layers", len(layerPercents), "rows with and without edges: number of layers, whose sizes repeat after six")
 	flags.IntVar(&o.fleetMiB, "fleet-mib", 96, "rows with and without edges: size of the image in MiB")
 	flags.StringVar(&o.distribution, "distribution", "", "strain rows, floating: path of distribution, or none to leave it out (default: a build of "+distributionVersion+")")
 	o.strain.declare(flags)
@@ -119,6 +120,7 @@ func (o *options) validate() error {
 	within("link-mbit", o.linkMbit, maxLinkMbit)
 	within("fleet-hosts", o.fleetHosts, maxFleetHosts)
 	within("fleet-mbit", o.fleetMbit, maxLinkMbit)
+	within("fleet-layers", o.fleetLayers, maxFleetLayers)
 	within("fleet-mib", o.fleetMiB, maxImageMB)
 	within("clients", o.clients, bench.MaxClients)
 	within("image-mb", o.imageMB, maxImageMB)
