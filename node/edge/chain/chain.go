@@ -40,6 +40,8 @@ type Report struct {
 	// Offset is how far the edge has come, and Done says that it has the whole blob.
 	Offset uint64 `json:"offset"`
 	Done   bool   `json:"done,omitempty"`
+	// Size is that of the blob. Earlier releases leave it out.
+	Size uint64 `json:"size,omitempty"`
 	// Rate is how many bytes a second it receives, of all blobs together.
 	Rate uint64 `json:"rate"`
 	// Parent is the edge that it was last told to read from. Fault is set if that has failed.

@@ -192,3 +192,27 @@ func TestNoReportsMakeACycle(t *testing.T) {
 		}
 	}
 }
+
+func TestNobodyChangesPlacesNearTheEnd(t *testing.T) {
+	s := begin(t, "a1 a2 a3")
+	s.now = s.now.Add(compareAfter)
+	s.say("a1 a2 a3", Report{Offset: far, Size: far + fast, Rate: fast})
+	s.expect("a1 a2 a3")
+}
+
+func TestFewEdgesCompareTheirParentWithTheCluster(t *testing.T) {
+	s := begin(t, "a1 a2 a3")
+	expect := func(want string) {
+		t.Helper()
+		for id := range s.byID {
+			if got := s.Expectation(id); got.Compare != strings.Contains(want, id) {
+				t.Errorf("%s gets %+v, but only %q should compare", id, got, want)
+			}
+		}
+	}
+	expect("a2 a3")
+	s.say("a4 a5", Report{})
+	expect("")
+	s.say("a1", Report{Offset: far, Done: true})
+	expect("a2")
+}

@@ -3,10 +3,13 @@ package chain
 // minShare is the part of its parent's rate that an edge in a chain should get at least.
 const minShare = 4
 
+// shortChain is how many edges the smallest cluster with redundancy could feed at full speed.
+const shortChain = 3
+
 // Expectation tells an edge how to judge its parent.
 type Expectation struct {
-	// Compare says that the edge is one of the first two of its chain that fetch. It should read from the cluster if
-	// that is faster. The others gain by that too, and would overrun the cluster if they all tried.
+	// Compare says that the edge should read from the cluster if that is faster. It is not for the edges within a long
+	// chain, which would overrun the cluster.
 	Compare bool `json:"compare,omitempty"`
 	// MinRate is for the others. With fewer bytes a second, the stream from the parent is what holds the edge up.
 	MinRate uint64 `json:"min_rate,omitempty"`
@@ -18,8 +21,20 @@ func (s *Swarm) Expectation(id string) Expectation {
 	if m == nil || m.parent == nil {
 		return Expectation{}
 	}
-	if source := m.parent.parent; source == nil || source.Done {
+	if m.parent.Done || m.isInShortChain() {
 		return Expectation{Compare: true}
 	}
 	return Expectation{MinRate: m.parent.Rate / minShare}
+}
+
+// isInShortChain counts the edges of m's chain that are still fetching.
+func (m *member) isInShortChain() bool {
+	count := 1
+	for p := m.parent; p != nil && !p.Done && count <= shortChain; p = p.parent {
+		count++
+	}
+	for c := m.child; c != nil && count <= shortChain; c = c.child {
+		count++
+	}
+	return count <= shortChain
 }

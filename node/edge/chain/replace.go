@@ -93,6 +93,9 @@ func (s *Swarm) compare(m *member, now time.Time) {
 	if now.Sub(first.began) < compareAfter || first.Offset > m.Offset+leadBytes {
 		return
 	}
+	if m.Size > 0 && m.Size < m.Offset+m.Rate*uint64(compareAfter.Seconds()) { // A new stream would cost more than it could save.
+		return
+	}
 	s.compared = true
 	m.follow(nil)
 	if m.child != nil {

@@ -11,7 +11,10 @@ const (
 	// The cluster's rate is measured over firstTrial, and then over each laterTrial while no neighbour is trusted.
 	firstTrial = time.Second
 	laterTrial = 10 * time.Second
-	// maxReserve bounds the time that a roll-out saves up for failures.
+	// maxStartup is how long that waits for the first bytes, for which a node may have to fetch shards.
+	maxStartup = 5 * time.Second
+	// minReserve covers the gaps between frames, and maxReserve bounds the time that a roll-out saves up for failures.
+	minReserve = 250 * time.Millisecond
 	maxReserve = 10 * time.Second
 )
 
@@ -30,7 +33,7 @@ type sample struct {
 	bytes float64
 	// These say whom downloads are waiting for.
 	cluster, neighbour bool
-	// inChain is set if one of the neighbours passes a roll-out on. It should bring minRate, unless it is heldUp itself.
+	// inChain is set if one of the neighbours passes a roll-out on, and should bring minRate. heldUp is set if one waits itself.
 	inChain, heldUp bool
 	minRate         float64
 }
@@ -50,6 +53,8 @@ func (t *transfer) add(s sample) {
 // It has no clock, and its zero value is a new account.
 type delayAccount struct {
 	neighbours, trial transfer
+	// startup is how long trials have waited for their first bytes.
+	startup time.Duration
 	// clusterRate is in bytes a second, and 0 until it has been measured.
 	clusterRate float64
 	// reserve is the time for which a roll-out has gone well. It pays for pauses, since the cluster could not feed all.
@@ -60,14 +65,14 @@ func (a *delayAccount) add(s sample) {
 	switch {
 	case !s.neighbour:
 		a.measureCluster(s)
-	case !s.inChain:
-		a.neighbours.add(s)
-	case s.bytes > s.minRate*sampleInterval.Seconds():
+	case s.inChain && s.bytes > s.minRate*sampleInterval.Seconds():
+		a.reserve = max(a.reserve, minReserve)
 		if s.minRate > 0 && !s.cluster {
 			a.reserve = min(maxReserve, a.reserve+sampleInterval)
 		}
-	case s.heldUp: // The edge that is next to the cause deals with it.
-	case a.reserve > 0:
+	case s.inChain && s.heldUp: // The edge that is next to the cause deals with it.
+	case s.heldUp && s.cluster && s.bytes == 0: // The cluster is no faster.
+	case (s.heldUp || s.inChain) && a.reserve > 0:
 		a.reserve -= sampleInterval
 	default:
 		a.neighbours.add(s)
@@ -76,6 +81,10 @@ func (a *delayAccount) add(s sample) {
 
 func (a *delayAccount) measureCluster(s sample) {
 	if a.trust() != trustNone {
+		return
+	}
+	if s.bytes == 0 && a.trial.waited <= sampleInterval && a.startup < maxStartup { // The first sample may have a neighbour's bytes.
+		a.startup += sampleInterval
 		return
 	}
 	a.trial.add(s)

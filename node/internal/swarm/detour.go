@@ -15,7 +15,7 @@ const (
 	accountLife = 10 * time.Minute
 )
 
-var errDetour = errors.New("the edge changes between its neighbour and the cluster")
+var errDetour = errors.New("the edge has waited too long for its neighbours")
 
 // detours has an edge's downloads read from the cluster while their parents would delay them. They keep their places
 // in their chains meanwhile, and go on feeding their children.
@@ -89,8 +89,8 @@ func (d *detours) step(account *delayAccount) bool {
 			Msg("reading from the cluster for as long as that is faster than the neighbours")
 	}
 	for _, g := range d.guides {
-		if s := g.awaited.Load(); s != nil && s.isFromNeighbour() != g.trustsParent() {
-			s.cut(errDetour)
+		if s := g.awaited.Load(); s != nil {
+			g.cutIfOutdated(s)
 		}
 	}
 	return true
@@ -108,9 +108,9 @@ func (d *detours) sample() (s sample) {
 			continue
 		}
 		s.neighbour = true
+		s.heldUp = s.heldUp || awaited.isHeldUp()
 		if assigned := g.current.Load(); !assigned.Compare {
 			s.inChain = true
-			s.heldUp = s.heldUp || awaited.isHeldUp()
 			s.minRate = max(s.minRate, float64(assigned.MinRate))
 		}
 	}

@@ -99,6 +99,7 @@ func (f *feed) readStream(frame []byte) error {
 	s := f.stream
 	if f.guide != nil {
 		f.guide.awaited.Store(s)
+		f.guide.cutIfOutdated(s)
 	}
 	err := s.read(frame)
 	switch {
@@ -129,7 +130,7 @@ func (f *feed) open(ctx context.Context, index uint64) {
 	f.stream = &stream{store: f.store, grant: f.grant, next: index}
 	f.stream.ctx, f.stream.cut = context.WithCancelCause(ctx)
 	if f.guide != nil {
-		f.stream.from = f.guide.direct(f.stream.cut)
+		f.stream.from = f.guide.sender()
 	}
 	patience := clusterPatience
 	if f.stream.isFromNeighbour() {

@@ -14,18 +14,20 @@ import (
 
 const (
 	// Blobs below minSharedBytes come from the cluster, for which a report would be about as much work.
-	minSharedBytes = 1 << 20
+	minSharedBytes = 128 << 10
 	// An edge that needs a parent tries trackAttempts times to reach the tracker, and then reads from the cluster.
 	trackAttempts = 3
 	trackTimeout  = 5 * time.Second
 	// minInterval is the shortest time between regular reports, and over which a rate is measured.
 	minInterval = time.Second
+	// earlyReport is when the first edges of a chain ask whether a roll-out has formed behind them.
+	earlyReport = 300 * time.Millisecond
 	// A blob that is in use is offered again after offerInterval, since trackers forget. The store remembers maxOffered.
 	offerInterval = 10 * time.Minute
 	maxOffered    = 1024
 )
 
-// guide reports a feed's progress to the tracker, and cuts its stream when the tracker names another parent.
+// guide reports a feed's progress to the tracker, and knows whom it should read from.
 type guide struct {
 	store  *Store
 	grant  edgewire.Grant
@@ -38,8 +40,7 @@ type guide struct {
 	// current changes only under the lock.
 	current atomic.Pointer[Assignment]
 
-	mu  sync.Mutex // guards what follows, and is held during a report, so that answers take effect in order
-	cut context.CancelCauseFunc
+	mu sync.Mutex // guards what follows, and is held during a report, so that answers take effect in order
 	// received is the store's count at the time of the last report.
 	received uint64
 	reported time.Time
@@ -61,30 +62,31 @@ func (g *guide) advance(ctx context.Context, index uint64) {
 	}
 }
 
-// direct returns whom a new stream should read from. Unless that is a detour, cut is called when the parent changes.
-func (g *guide) direct(cut context.CancelCauseFunc) Assignment {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// sender returns whom the feed should read from: its parent, or the cluster if that is not trusted.
+func (g *guide) sender() Assignment {
 	assigned := *g.current.Load()
-	if assigned.Parent.ID != "" && !g.trustsParent() {
-		g.cut = nil
-		return Assignment{}
+	level := trust(g.store.detours.trust.Load())
+	if level == trustAll || level == trustAnswering && g.answering.Load() == assigned.Parent {
+		return assigned
 	}
-	g.cut = cut
-	return assigned
+	return Assignment{}
 }
 
-// trustsParent reports whether the feed should read from a neighbour.
-func (g *guide) trustsParent() bool {
-	parent := g.current.Load().Parent
-	level := trust(g.store.detours.trust.Load())
-	return parent.ID != "" && (level == trustAll || level == trustAnswering && g.answering.Load() == parent)
+// cutIfOutdated ends a stream that has another sender than the feed should have.
+func (g *guide) cutIfOutdated(s *stream) {
+	switch s.from.Parent {
+	case g.sender().Parent:
+	case g.current.Load().Parent:
+		s.cut(errDetour)
+	default:
+		s.cut(errReassigned)
+	}
 }
 
 // checkParent finds out during a detour whether the parent answers, so that no client waits for that.
 func (g *guide) checkParent(ctx context.Context) {
 	parent := g.current.Load().Parent
-	if parent.ID == "" || g.trustsParent() || g.answering.Load() == parent {
+	if g.sender().Parent == parent || g.answering.Load() == parent {
 		return
 	}
 	if err := g.store.greet(ctx, parent); err == nil {
@@ -111,23 +113,20 @@ func (g *guide) ask(ctx context.Context, parent chain.Parent, fault chain.Fault)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	next, _ := g.store.track(ctx, g.grant, g.report(parent, fault)) // Without an answer, that is the cluster.
-	g.follow(next)
-}
-
-// follow puts an answer of the tracker into effect. The caller holds the lock.
-func (g *guide) follow(next Assignment) {
-	last := g.current.Swap(&next)
-	if g.cut != nil && next.Parent != last.Parent {
-		g.cut(errReassigned)
-	}
+	g.current.Store(&next)
 }
 
 // run reports regularly. While no tracker answers, the stream goes on.
 func (g *guide) run(ctx context.Context) {
-	for pause := minInterval; loop.Sleep(ctx, pause) == nil; {
+	pause := minInterval
+	if g.current.Load().Compare {
+		pause = earlyReport
+	}
+	for loop.Sleep(ctx, pause) == nil {
+		pause = max(pause, minInterval)
 		g.mu.Lock()
 		if next, err := g.store.track(ctx, g.grant, g.report(g.current.Load().Parent, "")); err == nil || isRefusal(err) {
-			g.follow(next) // After a refusal the feed turns to the cluster, which refuses it too.
+			g.current.Store(&next) // After a refusal the feed turns to the cluster, which refuses it too.
 			pause = max(minInterval, time.Duration(next.IntervalMS)*time.Millisecond)
 		}
 		g.mu.Unlock()
@@ -140,7 +139,7 @@ func (g *guide) report(parent chain.Parent, fault chain.Fault) chain.Report {
 	received := g.store.received.Load()
 	rate := float64(received-g.received) / max(minInterval, time.Since(g.reported)).Seconds()
 	g.received, g.reported = received, time.Now()
-	return chain.Report{Offset: g.offset.Load(), Rate: uint64(rate), Parent: parent, Fault: fault}
+	return chain.Report{Offset: g.offset.Load(), Size: g.grant.Size, Rate: uint64(rate), Parent: parent, Fault: fault}
 }
 
 func (g *guide) close() {

@@ -20,6 +20,9 @@ import (
 // watchInterval is how often a stream is checked for silence.
 const watchInterval = 250 * time.Millisecond
 
+// readBytes is the size of a TLS record. A larger read would hide progress: net/http fills all of it from a chunk.
+const readBytes = 16 << 10
+
 var (
 	errSilent     = errors.New("the sender has fallen silent")
 	errStarved    = errors.New("the sender is alive, but brings no frame")
@@ -106,7 +109,7 @@ func (s *stream) receive(frame []byte) (err error) {
 	}
 	for err == nil && len(frame) > 0 {
 		var n int
-		n, err = s.body.Read(frame)
+		n, err = s.body.Read(frame[:min(len(frame), readBytes)])
 		frame = frame[n:]
 		s.quiet.Store(0)
 		s.store.received.Add(uint64(n))
