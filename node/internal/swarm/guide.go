@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,27 +14,33 @@ import (
 
 const (
 	// Blobs below minSharedBytes come from the cluster, for which a report would be about as much work.
-	minSharedBytes = 1 << 20
+	minSharedBytes = 128 << 10
 	// An edge that needs a parent tries trackAttempts times to reach the tracker, and then reads from the cluster.
 	trackAttempts = 3
 	trackTimeout  = 5 * time.Second
 	// minInterval is the shortest time between regular reports, and over which a rate is measured.
 	minInterval = time.Second
+	// earlyReport is when the first edges of a chain ask whether a roll-out has formed behind them.
+	earlyReport = 300 * time.Millisecond
 	// A blob that is in use is offered again after offerInterval, since trackers forget. The store remembers maxOffered.
 	offerInterval = 10 * time.Minute
 	maxOffered    = 1024
 )
 
-// guide reports a feed's progress to the tracker, and cuts its stream when the tracker names another parent.
+// guide reports a feed's progress to the tracker, and knows whom it should read from.
 type guide struct {
 	store  *Store
 	grant  edgewire.Grant
 	offset atomic.Uint64
 	stop   func()
+	// awaited is the stream from which the feed needs a frame, or that has just failed. It is nil between reads.
+	awaited atomic.Pointer[stream]
+	// answering has the chain.Parent that has last sent a frame or answered a greeting.
+	answering atomic.Value
+	// current changes only under the lock.
+	current atomic.Pointer[Assignment]
 
-	mu      sync.Mutex // guards what follows, and is held during a report, so that answers take effect in order
-	current Assignment
-	cut     context.CancelCauseFunc
+	mu sync.Mutex // guards what follows, and is held during a report, so that answers take effect in order
 	// received is the store's count at the time of the last report.
 	received uint64
 	reported time.Time
@@ -51,35 +58,79 @@ func (g *guide) advance(ctx context.Context, index uint64) {
 		g.received = g.store.received.Load()
 		g.ask(ctx, chain.Parent{}, "")
 		g.stop = loop.Start(ctx, g.run)
+		g.store.detours.add(g)
 	}
 }
 
-// direct returns whom a new stream should read from. cut is called when that changes.
-func (g *guide) direct(cut context.CancelCauseFunc) Assignment {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.cut = cut
-	return g.current
+// sender returns whom the feed should read from: its parent, or the cluster if that is not trusted.
+func (g *guide) sender() Assignment {
+	assigned := *g.current.Load()
+	level := trust(g.store.detours.trust.Load())
+	if level == trustAll || level == trustAnswering && g.answering.Load() == assigned.Parent {
+		return assigned
+	}
+	return Assignment{}
+}
+
+// cutIfOutdated ends a stream that has another sender than the feed should have.
+func (g *guide) cutIfOutdated(s *stream) {
+	switch s.from.Parent {
+	case g.sender().Parent:
+	case g.current.Load().Parent:
+		s.cut(errDetour)
+	default:
+		s.cut(errReassigned)
+	}
+}
+
+// checkParent finds out during a detour whether the parent answers, so that no client waits for that.
+func (g *guide) checkParent(ctx context.Context) {
+	parent := g.current.Load().Parent
+	if g.sender().Parent == parent || g.answering.Load() == parent {
+		return
+	}
+	if err := g.store.greet(ctx, parent); err == nil {
+		g.answering.Store(parent)
+	} else if ctx.Err() == nil {
+		g.store.noteUnreachable(parent)
+		g.replace(ctx, parent, err)
+	}
+}
+
+// replace asks for another parent in place of one that has failed.
+func (g *guide) replace(ctx context.Context, parent chain.Parent, why error) {
+	g.store.replaced.Add(1)
+	g.store.cfg.Log.Warn().Err(why).Str("blob", g.grant.Digest).Str("neighbour", parent.Address).Msg("replacing a neighbour")
+	fault := chain.Gone
+	if errors.Is(why, errWrong) {
+		fault = chain.Wrong
+	}
+	g.ask(ctx, parent, fault)
 }
 
 // ask gets a parent for a feed that has none, or whose parent has failed. Without a fault, it renews the ticket.
 func (g *guide) ask(ctx context.Context, parent chain.Parent, fault chain.Fault) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.current, _ = g.store.track(ctx, g.grant, g.report(parent, fault)) // Without an answer, that is the cluster.
+	next, _ := g.store.track(ctx, g.grant, g.report(parent, fault)) // Without an answer, that is the cluster.
+	g.current.Store(&next)
 }
 
 // run reports regularly. While no tracker answers, the stream goes on.
 func (g *guide) run(ctx context.Context) {
-	for pause := minInterval; loop.Sleep(ctx, pause) == nil; {
+	pause := minInterval
+	if g.current.Load().Compare {
+		pause = earlyReport
+	}
+	for loop.Sleep(ctx, pause) == nil {
+		pause = max(pause, minInterval)
 		g.mu.Lock()
-		if next, err := g.store.track(ctx, g.grant, g.report(g.current.Parent, "")); err == nil || isRefusal(err) {
-			if next.Parent != g.current.Parent && g.cut != nil {
-				g.cut(errReassigned) // After a refusal the feed turns to the cluster, which refuses it too.
-			}
-			g.current, pause = next, max(minInterval, time.Duration(next.IntervalMS)*time.Millisecond)
+		if next, err := g.store.track(ctx, g.grant, g.report(g.current.Load().Parent, "")); err == nil || isRefusal(err) {
+			g.current.Store(&next) // After a refusal the feed turns to the cluster, which refuses it too.
+			pause = max(minInterval, time.Duration(next.IntervalMS)*time.Millisecond)
 		}
 		g.mu.Unlock()
+		g.checkParent(ctx)
 	}
 }
 
@@ -88,11 +139,12 @@ func (g *guide) report(parent chain.Parent, fault chain.Fault) chain.Report {
 	received := g.store.received.Load()
 	rate := float64(received-g.received) / max(minInterval, time.Since(g.reported)).Seconds()
 	g.received, g.reported = received, time.Now()
-	return chain.Report{Offset: g.offset.Load(), Rate: uint64(rate), Parent: parent, Fault: fault}
+	return chain.Report{Offset: g.offset.Load(), Size: g.grant.Size, Rate: uint64(rate), Parent: parent, Fault: fault}
 }
 
 func (g *guide) close() {
 	if g.stop != nil {
+		g.store.detours.remove(g)
 		g.stop()
 	}
 }
