@@ -4,9 +4,14 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
+
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/node/s3test"
 )
@@ -61,7 +66,11 @@ func TestRestoreOfOneProject(t *testing.T) {
 	s.atoll("delete pay/app:v1 --forever")
 	s.atoll("robot remove pay+ci")
 	moved := s.push("pay/app", "v2")
+	s.atoll("project change pay --visibility public")
+	s.refused(restore, "the project is public now")
+	s.atoll("project change pay --visibility private")
 	s.atoll(restore, "1 manifest and 1 tag", "kept 1 tag")
+	s.has("the restore", s.warnings(restore), "robot:pay+ci is left out")
 	s.serves("pay/app", "v1", first)
 	s.serves("pay/app", "v2", moved)
 	if robots := s.atoll("robot list"); strings.Contains(robots, "pay+ci") {
@@ -75,7 +84,11 @@ func TestRestoreFromBehindDeleteMarkers(t *testing.T) {
 		s3test.LockedBucket, server.Endpoint, server.CA, server.CredentialsFile)
 	image := s.push("app", "v1")
 	s.atoll("backup --blobs --to " + place)
+	before := time.Now()
+	s.await("the server's next second", func() bool { return time.Since(before) > 1100*time.Millisecond })
 	server.DeleteAll(t, s3test.LockedBucket)
+	s.alone("backup check --from "+place+" --at "+before.Format(time.RFC3339), "a restore would succeed")
+	s.alone("backup list --from "+place+" --at "+before.Format(time.RFC3339), "metadata-")
 
 	next := s.emptySite()
 	_, err := next.try("restore --from " + place)
@@ -85,4 +98,20 @@ func TestRestoreFromBehindDeleteMarkers(t *testing.T) {
 	s.alone("backup check --at 1d --from "+t.TempDir(), "only a bucket")
 	next.atoll("restore --from " + place + advice)
 	next.serves("app", "v1", image)
+}
+
+func TestIndexWithoutAnImageIsNamed(t *testing.T) {
+	s, folder := startSite(t, 1), t.TempDir()
+	s.atoll("project add pay")
+	image := s.push("pay/app", "amd64")
+	size := len(s.http(200, "GET", "/v2/pay/app/manifests/amd64", ""))
+	index := fmt.Sprintf(`{"schemaVersion":2,"manifests":[{"mediaType":%q,"digest":%q,"size":%d}]}`, ocispec.MediaTypeImageManifest, image, size)
+	s.http(201, "PUT", "/v2/pay/app/manifests/all", index, "Content-Type", ocispec.MediaTypeImageIndex)
+	s.atoll("backup --blobs --to " + folder)
+	if err := os.RemoveAll(filepath.Join(folder, "blobs")); err != nil {
+		t.Fatal(err)
+	}
+	s.alone("backup check --from "+folder+"/backup.json", "pay/app:all would be missing or incomplete")
+	s.emptySite().refused("restore --from "+folder, "pay/app:all: the index lacks its image "+image)
+	s.emptySite().refused("restore --project pay --from "+folder, "pay/app:all: the index lacks its image "+image)
 }

@@ -57,7 +57,11 @@ func (b *backup) blob(ctx context.Context, digest string, size uint64) error {
 	if err := b.checkWrite(b.place.Folder, b.writing.Add(size)); err != nil {
 		return err
 	}
-	switch err = b.fetch(ctx, name, digest, size); {
+	err = b.fetch(ctx, name, digest, size)
+	if err == nil && had {
+		err = checkBlob(ctx, b.place, digest) // What kept the old file from being read may hold for the new one.
+	}
+	switch {
 	case err == nil:
 		b.count(func(s *BackupSummary) {
 			s.Blobs, s.BlobBytes = s.Blobs+1, s.BlobBytes+size
@@ -71,7 +75,7 @@ func (b *backup) blob(ctx context.Context, digest string, size uint64) error {
 		return b.fault(digest, err)
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, place.ErrWrite):
+	case errors.Is(err, place.ErrWrite), errors.Is(err, place.ErrUnreachable):
 		return err
 	default:
 		return b.fault(digest, err)

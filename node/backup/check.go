@@ -31,6 +31,8 @@ type CheckSummary struct {
 	// Faults lists the first thousand of FaultCount blobs and manifests that a restore would fail on.
 	FaultCount uint64   `json:"fault_count"`
 	Faults     []string `json:"faults,omitempty"`
+	// LostTags lists the first thousand tags that need one of them.
+	LostTags []string `json:"lost_tags,omitempty"`
 	// Notes say why this backup was taken, if another might be expected.
 	Notes []string `json:"notes,omitempty"`
 }
@@ -44,12 +46,10 @@ func (l Location) Check(ctx context.Context) (*CheckSummary, error) {
 	}
 	defer func() { _ = o.close() }() // only read
 	c := &check{opened: o, summary: CheckSummary{Cluster: o.archive.ClusterID(), LogIndex: o.archive.LogIndex(), Metadata: o.name, Notes: o.notes}}
+	c.lostBlobs = map[string]bool{}
 	c.summary.Projects = uint64(o.archive.LocalPolicy().Projects().Len())
 	if err = c.blobs(ctx); err == nil {
-		err = eachRepository(ctx, o.archive.Store, func(repository string) error {
-			c.summary.Repositories++
-			return eachManifest(ctx, o.archive.Store, repository, func(manifest *atoll.Manifest) error { return c.manifest(ctx, repository, manifest) })
-		})
+		err = eachRepository(ctx, o.archive.Store, func(repository string) error { return c.repository(ctx, repository) })
 	}
 	if err != nil {
 		return nil, fmt.Errorf("check %s: %w", l.Path, err)
@@ -61,8 +61,9 @@ func (l Location) Check(ctx context.Context) (*CheckSummary, error) {
 // check is a check in progress.
 type check struct {
 	*opened
-	mu      sync.Mutex // guards summary while blobs are read
-	summary CheckSummary
+	mu        sync.Mutex // guards the rest while blobs are read
+	lostBlobs map[string]bool
+	summary   CheckSummary
 }
 
 func (c *check) blobs(ctx context.Context) error {
@@ -79,7 +80,10 @@ func (c *check) blob(ctx context.Context, digest string, size uint64) error {
 	if errors.Is(err, place.ErrUnreachable) || ctx.Err() != nil {
 		return cmp.Or(err, ctx.Err())
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if err != nil {
+		c.lostBlobs[digest] = true
 		repositories, _, listErr := c.archive.BlobRepositories(ctx, digest, "", 1)
 		if len(repositories) > 0 {
 			digest = repositories[0] + "@" + digest
@@ -87,10 +91,40 @@ func (c *check) blob(ctx context.Context, digest string, size uint64) error {
 		c.fault(digest, err)
 		return listErr
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.summary.Blobs, c.summary.BlobBytes = c.summary.Blobs+1, c.summary.BlobBytes+size
 	return nil
+}
+
+// repository checks the manifests, and names the tags that need anything faulty.
+func (c *check) repository(ctx context.Context, name string) error {
+	c.summary.Repositories++
+	lost := losses{}
+	err := eachManifest(ctx, c.archive.Store, name, func(manifest *atoll.Manifest) error {
+		faults := c.summary.FaultCount
+		err := c.manifest(ctx, name, manifest)
+		if c.summary.FaultCount > faults || c.needsLostBlob(manifest) || lost.within(manifest) != nil {
+			lost[manifest.GetDigest()] = true
+		}
+		return err
+	})
+	if err != nil || len(lost) == 0 {
+		return err
+	}
+	return eachTag(ctx, c.archive.Store, name, func(tag string, manifest *atoll.Manifest) error {
+		if lost[manifest.GetDigest()] && len(c.summary.LostTags) < maxBackupFaults {
+			c.summary.LostTags = append(c.summary.LostTags, name+":"+tag)
+		}
+		return nil
+	})
+}
+
+func (c *check) needsLostBlob(manifest *atoll.Manifest) bool {
+	for _, blob := range manifest.GetBlobs() {
+		if c.lostBlobs[blob.GetDigest()] {
+			return true
+		}
+	}
+	return c.lostBlobs[manifest.GetDigest()]
 }
 
 // manifest finds what a cluster would refuse. The bytes of one that is stored as a blob have been read with the blobs.
@@ -117,8 +151,6 @@ func (c *check) manifest(ctx context.Context, repository string, manifest *atoll
 }
 
 func (c *check) fault(what string, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	if c.summary.FaultCount++; len(c.summary.Faults) < maxBackupFaults {
 		c.summary.Faults = append(c.summary.Faults, fmt.Sprintf("%s: %v", what, err))
 	}

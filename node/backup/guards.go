@@ -51,9 +51,20 @@ func (s *Schedule) ServeFacts(w http.ResponseWriter, _ *http.Request) {
 // fullName returns a location in the form in which two processes can compare it.
 func fullName(location string) string {
 	if absolute, err := filepath.Abs(location); err == nil && location != "" && !place.IsS3(location) {
-		return absolute
+		return withoutLinks(absolute)
 	}
 	return strings.TrimRight(location, "/")
+}
+
+// withoutLinks resolves the symbolic links in the part of an absolute path that exists.
+func withoutLinks(path string) string {
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(withoutLinks(parent), filepath.Base(path))
+	}
+	return path
 }
 
 // checkScheduledFolder refuses a location that would take the place of the schedule's missing folder, which may be on a lost mount.
@@ -61,8 +72,12 @@ func (n nodeFacts) checkScheduledFolder(location string) error {
 	if n.To == "" || place.IsS3(n.To) || !strings.HasPrefix(fullName(location)+"/", n.To+"/") {
 		return nil
 	}
-	if _, err := os.Stat(n.To); errors.Is(err, fs.ErrNotExist) {
+	entries, err := os.ReadDir(n.To)
+	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s is the folder of the scheduled backups, and does not exist: mount it, or create it for the node's user", n.To)
+	}
+	if err == nil && len(entries) == 0 {
+		return n.checkNeverUsed()
 	}
 	return nil
 }
@@ -75,10 +90,17 @@ func (n nodeFacts) checkScheduledPlace(ctx context.Context, location string, p *
 	if n.Encrypted && !p.HasKey() {
 		return errors.New("the scheduled backups there are encrypted: give their key with --key-file")
 	}
-	if empty, err := isUnused(ctx, p); err != nil || !empty || n.Memory == "" {
+	if empty, err := isUnused(ctx, p); err != nil || !empty {
 		return err
 	}
-	return fmt.Errorf("it had backups, and has none now: mount the folder, or check the bucket; to begin anew there, remove %s", n.Memory)
+	return n.checkNeverUsed()
+}
+
+func (n nodeFacts) checkNeverUsed() error {
+	if n.Memory == "" {
+		return nil
+	}
+	return fmt.Errorf("%s had backups, and has none now: mount the folder, or check the bucket; to begin anew there, remove %s", n.To, n.Memory)
 }
 
 // isUnused reports whether a place shows no sign of a schedule or of a complete backup.

@@ -96,14 +96,17 @@ func (p *projectRestore) run(ctx context.Context) error {
 
 func (p *projectRestore) restoreImages(ctx context.Context, repository string) error {
 	p.summary.Repositories++
+	lost := losses{}
 	err := eachManifest(ctx, p.archive.Store, repository, func(manifest *atoll.Manifest) error {
-		return p.faultOf(ctx, repository+"@"+manifest.GetDigest(), p.restoreManifest(ctx, repository, manifest))
+		err := p.restoreManifest(ctx, repository, manifest)
+		return p.faultOf(ctx, repository+"@"+manifest.GetDigest(), lost.add(manifest, err))
 	})
 	if err != nil {
 		return err
 	}
 	return eachTag(ctx, p.archive.Store, repository, func(tag string, manifest *atoll.Manifest) error {
-		return p.faultOf(ctx, repository+":"+tag, p.restoreTag(ctx, repository, tag, manifest))
+		err := p.restoreTag(ctx, repository, tag, manifest)
+		return p.faultOf(ctx, repository+":"+tag, lost.add(manifest, err))
 	})
 }
 

@@ -64,6 +64,10 @@ func (p *projectRestore) checkOwnProject(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if own.GetVisibility() > p.project.GetVisibility() {
+		return fmt.Errorf("the project is %s now, and the backup's images were %s: run 'atoll project change %s --visibility %[2]s' first, "+
+			"or choose single images with 'atoll import'", policy.VisibilityName(own.GetVisibility()), policy.VisibilityName(p.project.GetVisibility()), name)
+	}
 	if changes := policy.DiffProjects(p.project, own); len(changes) > 0 {
 		changes = brief.List(changes, maxProjectsNamed, "%d more")
 		p.warnf("the cluster's project %s stays as it is, and differs from the backup's: %s", name, strings.Join(changes, "; "))
@@ -111,9 +115,15 @@ func (p *projectRestore) checkRepository(repository string) error {
 // restoreRules restores the project, and all that belongs to it apart from its images.
 func (p *projectRestore) restoreRules(ctx context.Context) error {
 	if p.isNew() {
-		if err := p.restoreRecord(ctx); err != nil {
+		if err := p.define(ctx, metadata.DefinesProject, p.project.GetName(), p.project); err != nil {
 			return err
 		}
+	}
+	if err := p.restoreWebhooks(ctx); err != nil {
+		return err
+	}
+	if err := eachAccount(ctx, p.archive.Store, func(account *atoll.Account) error { return p.restoreAccount(ctx, account) }); err != nil {
+		return err
 	}
 	for _, ruling := range p.archive.LocalRulings().All() {
 		if err := p.restoreRuling(ctx, ruling); err != nil {
@@ -123,31 +133,48 @@ func (p *projectRestore) restoreRules(ctx context.Context) error {
 	return p.restoreAdmissions(ctx)
 }
 
-func (p *projectRestore) restoreRecord(ctx context.Context) error {
-	if err := p.define(ctx, metadata.DefinesProject, p.project.GetName(), p.project); err != nil {
-		return err
+// leavesOut reports whether a robot, a webhook or an exception that the cluster lacks stays away, and warns of that.
+func (p *projectRestore) leavesOut(what string) bool {
+	if p.isNew() {
+		return false
 	}
+	p.warnf("%s is left out, since the cluster has the project: add it again, unless it was removed on purpose", what)
+	return true
+}
+
+func (p *projectRestore) restoreWebhooks(ctx context.Context) error {
 	for _, hook := range p.archive.LocalWebhooks() {
-		if hook.GetProject() != p.project.GetName() {
+		isHere := slices.ContainsFunc(p.cluster.LocalWebhooks(), func(here *atoll.Webhook) bool { return here.GetName() == hook.GetName() })
+		if hook.GetProject() != p.project.GetName() || isHere || p.leavesOut("the webhook "+hook.GetName()) {
 			continue
 		}
 		if err := p.define(ctx, metadata.DefinesWebhook, hook.GetName(), hook); err != nil {
 			return err
 		}
 	}
-	return eachAccount(ctx, p.archive.Store, func(account *atoll.Account) error { return p.restoreAccount(ctx, account) })
+	return nil
 }
 
-// restoreAccount restores the project's own robots. Of its other members, it names those that the cluster lacks.
+// checkMember warns if a restored role may go to somebody else. here is the cluster's account of that name, or nil.
+func (p *projectRestore) checkMember(account, here *atoll.Account) {
+	subject := metadata.SubjectOf(account).String()
+	switch {
+	case !p.isNew() || !slices.ContainsFunc(p.project.GetMembers(), func(m *atoll.Member) bool { return m.GetSubject() == subject }):
+	case here == nil:
+		p.warnf("the member %s has no account in the cluster, and whoever gets that name has its role: add the account, or remove the member", subject)
+	case here.GetCreatedUnixMs() != account.GetCreatedUnixMs():
+		p.warnf("the member %s gets its role, but its account is not the backup's: remove the member if that is somebody else", subject)
+	}
+}
+
+// restoreAccount restores the project's own robots.
 func (p *projectRestore) restoreAccount(ctx context.Context, account *atoll.Account) error {
-	if here, _ := p.cluster.LocalAccount(account.GetName()); here != nil {
+	if here, _ := p.cluster.LocalAccount(account.GetName()); here != nil || account.GetProject() != p.project.GetName() {
+		p.checkMember(account, here)
 		return nil
 	}
 	subject := metadata.SubjectOf(account).String()
-	if account.GetProject() != p.project.GetName() {
-		if slices.ContainsFunc(p.project.GetMembers(), func(m *atoll.Member) bool { return m.GetSubject() == subject }) {
-			p.warnf("the member %s has no account in the cluster, and whoever gets that name has its role: add the account, or remove the member", subject)
-		}
+	if p.leavesOut(subject) {
 		return nil
 	}
 	encoded, err := pb.Marshal(account)
@@ -164,7 +191,7 @@ func (p *projectRestore) restoreRuling(ctx context.Context, ruling *atoll.Ruling
 	switch {
 	case !gate.InForce(ruling, time.Now()) || p.cluster.LocalRulings().Find(ruling.GetId()) != nil:
 		return nil
-	case !ruling.GetBan() && p.isNew() && p.has(ruling.GetRepositories()):
+	case !ruling.GetBan() && p.has(ruling.GetRepositories()) && !p.leavesOut("the exception "+ruling.GetId()):
 		return p.define(ctx, metadata.DefinesRuling, ruling.GetId(), ruling)
 	case !ruling.GetBan():
 		return nil

@@ -41,7 +41,7 @@ func (l Location) openBackup(ctx context.Context) (*opened, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := o.openState(ctx); err != nil {
+	if err := o.openState(ctx, l.At); err != nil {
 		err = l.adviseOnVersions(ctx, o.place, cmp.Or(o.name, backupFile), err)
 		o.place.Close()
 		return nil, errors.Join(err, os.RemoveAll(o.work))
@@ -49,28 +49,32 @@ func (l Location) openBackup(ctx context.Context) (*opened, error) {
 	return o, nil
 }
 
-func (o *opened) openState(ctx context.Context) (err error) {
-	if o.name == "" {
-		if err := o.chooseState(ctx); err != nil {
+func (o *opened) openState(ctx context.Context, at time.Time) (err error) {
+	if o.name == "" || o.name == backupFile {
+		if err := o.chooseState(ctx, at); err != nil {
 			return err
 		}
 	}
 	if o.work, err = os.MkdirTemp("", "atoll-restore-"); err != nil {
 		return err
 	}
-	if err = o.place.CheckKeyOf(ctx, o.name); err == nil {
+	err = o.place.CheckKeyOf(ctx, o.name)
+	unusable := errors.Is(err, place.ErrUnreadable) || errors.Is(err, fs.ErrNotExist)
+	if err == nil {
 		o.archive, err = openArchive(ctx, o.place, o.name, filepath.Join(o.work, "state"))
+		unusable = err != nil && isDamage(ctx, err)
 	}
-	if errors.Is(err, metadata.ErrCorrupt) || errors.Is(err, place.ErrUnreadable) || errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: %s", err, nameAnother)
+	if unusable {
+		return fmt.Errorf("%w: %w", err, errNameAnother)
 	}
 	return err
 }
 
-const nameAnother = "name one of the metadata files that 'atoll backup list' shows"
+// errNameAnother is the advice for a backup that can't be used.
+var errNameAnother = errors.New("name one of the metadata files that 'atoll backup list' shows")
 
 // chooseState finds the newest complete backup. Without backup.json, it takes one only if no other can be better.
-func (o *opened) chooseState(ctx context.Context) error {
+func (o *opened) chooseState(ctx context.Context, at time.Time) error {
 	var summary BackupSummary
 	err := o.place.CheckKey(ctx, backupFile)
 	if err == nil {
@@ -84,6 +88,8 @@ func (o *opened) chooseState(ctx context.Context) error {
 	switch {
 	case err == nil && summary.Format != backupFormat:
 		return fmt.Errorf("%s: format %d is not supported, only %d: use the release that made the backup", backupFile, summary.Format, backupFormat)
+	case err == nil && !at.IsZero() && len(all) == 0 && summary.Time.After(at):
+		return fmt.Errorf("no complete backup found at that time: the first is from %s", summary.Time.Format(time.RFC3339))
 	case err == nil:
 		o.name = filepath.Base(summary.Metadata)
 		o.noteChoice(summary, all)
@@ -93,7 +99,7 @@ func (o *opened) chooseState(ctx context.Context) error {
 		o.notes = append(o.notes, fmt.Sprintf("this takes the newest backup, %s, since %s can't be read: %v", o.name, backupFile, err))
 		return nil
 	case len(all) > 1 && errors.Is(err, fs.ErrNotExist), errors.Is(err, errSummary):
-		return fmt.Errorf("%w: %s", err, nameAnother)
+		return fmt.Errorf("%w: %w", err, errNameAnother)
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("no complete backup found: %w", err)
 	}
@@ -104,15 +110,20 @@ func (o *opened) chooseState(ctx context.Context) error {
 func (o *opened) noteChoice(current BackupSummary, all []Listed) {
 	switch {
 	case !current.WithBlobs:
-		o.notes = append(o.notes, fmt.Sprintf("%s was made without --blobs, so images may be missing: for another backup, %s", o.name, nameAnother))
+		o.notes = append(o.notes, fmt.Sprintf("%s was made without --blobs, so images may be missing: for another backup, %s", o.name, errNameAnother))
 	case len(all) > 0 && all[0].Metadata > o.name:
-		o.notes = append(o.notes, fmt.Sprintf("this takes the last good backup; %s is newer, but lacks some blobs: name it with --from to take that", all[0].Metadata))
+		o.notes = append(o.notes, fmt.Sprintf("this takes the last good backup; %s is newer, but may lack blobs: name it with --from to take that", all[0].Metadata))
 	}
 }
 
-// adviseOnVersions adds to the error about a missing file how to read it from behind a delete marker.
+// adviseOnVersions adds to the error about a missing or damaged file how to read an earlier version.
 func (l Location) adviseOnVersions(ctx context.Context, p *place.Place, name string, err error) error {
-	if !l.IsS3() || !errors.Is(err, fs.ErrNotExist) {
+	switch {
+	case !l.IsS3() || !l.At.IsZero():
+		return err
+	case errors.Is(err, errNameAnother) && !errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%w\nif it was overwritten in a bucket with versioning, --at TIME reads it as it was before", err)
+	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
 	_, listErr := p.LastWritten(ctx, name)

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/gateway/errcode"
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -208,6 +208,16 @@ func (r *restore) do(ctx context.Context, method, path string, header http.Heade
 	return response, content, err
 }
 
+// refusalOf puts an error of the registry into words.
+func refusalOf(response *http.Response, answer []byte) error {
+	text := strings.TrimSpace(string(answer))
+	var body errcode.Body
+	if json.Unmarshal(answer, &body) == nil && len(body.Errors) > 0 {
+		text = body.Errors[0].Message
+	}
+	return fmt.Errorf("the node answered %s: %s", response.Status, text)
+}
+
 // repository restores a repository: blobs before the manifests that name them, manifests
 // before the image indexes that list them, and tags last.
 func (r *restore) repository(ctx context.Context, name string) error {
@@ -221,56 +231,20 @@ func (r *restore) repository(ctx context.Context, name string) error {
 	if err := cmp.Or(group.Wait(), err); err != nil {
 		return err
 	}
+	lost := losses{}
 	err = eachManifest(ctx, r.archive.Store, name, func(manifest *atoll.Manifest) error {
 		err := r.put(ctx, name, manifest.GetDigest(), manifest, nil)
 		if err == nil {
 			r.summary.Manifests++
 		}
-		return r.faultOf(ctx, name+"@"+manifest.GetDigest(), err)
+		return r.faultOf(ctx, name+"@"+manifest.GetDigest(), lost.add(manifest, err))
 	})
 	if err != nil {
 		return err
 	}
 	return eachTag(ctx, r.archive.Store, name, func(tag string, manifest *atoll.Manifest) error {
-		return r.faultOf(ctx, name+":"+tag, r.tag(ctx, name, tag, manifest))
-	})
-}
-
-// eachManifest calls visit for a repository's manifests, the children of an image index before it.
-func eachManifest(ctx context.Context, store *metadata.Store, repository string, visit func(*atoll.Manifest) error) error {
-	done := make(map[string]bool)
-	var manifest func(digest string) error
-	manifest = func(digest string) error {
-		if done[digest] {
-			return nil
-		}
-		done[digest] = true
-		found, err := store.Manifest(ctx, repository, digest)
-		if errors.Is(err, metadata.ErrManifestUnknown) {
-			return nil // an image index may list missing manifests
-		}
-		if err != nil {
-			return err
-		}
-		for _, child := range found.GetManifests() {
-			if err := manifest(child.GetDigest()); err != nil {
-				return err
-			}
-		}
-		return visit(found)
-	}
-	return verify.EachPage(func(after string) ([]string, bool, error) { return store.Manifests(ctx, repository, after, listPage) }, manifest)
-}
-
-// eachTag calls visit for the tags of a repository.
-func eachTag(ctx context.Context, store *metadata.Store, repository string, visit func(tag string, manifest *atoll.Manifest) error) error {
-	tags := func(after string) ([]string, bool, error) { return store.Tags(ctx, repository, after, listPage) }
-	return verify.EachPage(tags, func(tag string) error {
-		manifest, err := store.ManifestByTag(ctx, repository, tag)
-		if err != nil {
-			return err
-		}
-		return visit(tag, manifest)
+		err := r.tag(ctx, name, tag, manifest)
+		return r.faultOf(ctx, name+":"+tag, lost.add(manifest, err))
 	})
 }
 
@@ -303,7 +277,7 @@ func (r *restore) blob(ctx context.Context, repository, digest string) error {
 		return nil
 	}
 	if response.StatusCode != http.StatusAccepted {
-		return fmt.Errorf("begin upload: the node answered %s: %s", response.Status, answer)
+		return fmt.Errorf("begin upload: %w", refusalOf(response, answer))
 	}
 	file, size, err := readBlob(ctx, r.place, digest)
 	if err != nil {
@@ -322,7 +296,7 @@ func (r *restore) blob(ctx context.Context, repository, digest string) error {
 		return err
 	}
 	if response.StatusCode != http.StatusCreated {
-		return fmt.Errorf("the node answered %s: %s", response.Status, strings.TrimSpace(string(answer)))
+		return refusalOf(response, answer)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -367,7 +341,7 @@ func (r *restore) put(ctx context.Context, repository, reference string, manifes
 	case response.StatusCode == http.StatusPreconditionFailed:
 		return errThere
 	case response.StatusCode != http.StatusCreated:
-		return fmt.Errorf("the node answered %s: %s", response.Status, strings.TrimSpace(string(answer)))
+		return refusalOf(response, answer)
 	}
 	return nil
 }

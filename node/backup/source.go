@@ -29,8 +29,9 @@ func Is(path string) bool {
 		head, _ := io.ReadAll(io.LimitReader(file, 100)) // What can't be read is none.
 		return metadata.IsSnapshot(bytes.NewReader(head)) || place.IsEncrypted(head)
 	}
+	states, _ := fs.Glob(os.DirFS(path), statePrefix+"*"+stateSuffix) // The pattern is valid.
 	_, err := os.Stat(filepath.Join(path, backupFile))
-	return err == nil || place.IsS3(path)
+	return err == nil || len(states) > 0 || place.IsS3(path)
 }
 
 // OpenSource opens the newest complete backup in a folder, or the one of a metadata file. That is copied to a temporary folder.
@@ -83,7 +84,7 @@ func (s *Source) Warnings(ctx context.Context, selections []transfer.Selection) 
 		for _, ruling := range s.archive.LocalRulings().All() {
 			if s.bansImageIn(ctx, ruling, selection.From) {
 				warnings = append(warnings, fmt.Sprintf("%s@%s is banned in the backup (%s), and an import brings no bans: "+
-					"unless 'atoll gate list' shows one, run 'atoll gate ban %[2]s'", selection.From, ruling.GetDigest(), ruling.GetReason()))
+					"unless 'atoll gate list' shows one, run 'atoll gate ban %[2]s --reason TEXT'", selection.From, ruling.GetDigest(), ruling.GetReason()))
 			}
 		}
 		if len(s.archive.LocalPolicy().Gates(selection.From)) > 0 {

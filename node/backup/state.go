@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/place"
@@ -34,7 +35,11 @@ func (b *backup) receiveState(ctx context.Context) (err error) {
 	}
 	cfg := metadata.ArchiveConfig{Dir: filepath.Join(cmp.Or(b.scratch, b.work), "state"), Encrypted: b.place.HasKey()}
 	cfg.CheckRoom = func() error { return b.checkWrite(cfg.Dir, receiveStepBytes) }
-	if b.archive, err = fetchState(ctx, b.client, b.dataDir, cfg); err != nil {
+	b.archive, err = fetchState(ctx, b.client, b.dataDir, cfg)
+	if errors.Is(err, syscall.ENOSPC) && b.scratch == "" && !b.place.IsPlainFolder() {
+		return fmt.Errorf("%w: set TMPDIR to a folder with room for the metadata", err)
+	}
+	if err != nil {
 		return err
 	}
 	earlier := b.summary

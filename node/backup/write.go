@@ -7,6 +7,8 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -82,13 +84,24 @@ func (b *backup) pass(ctx context.Context) error {
 	return b.blobs(ctx)
 }
 
-// writeSummary makes the backup the one that a restore of the place takes, unless the current one has more of its blobs.
+// mayHideBetter reports whether the place may have a backup with more of its blobs than this one.
+func (b *backup) mayHideBetter(ctx context.Context) (bool, error) {
+	if b.summary.isGood() {
+		return false, nil
+	}
+	all, current, err := list(ctx, b.place)
+	if current.Metadata == "" { // backup.json is missing or damaged.
+		return slices.ContainsFunc(all, func(one Listed) bool {
+			return strings.HasPrefix(one.Metadata, statePrefix) && one.Metadata != b.summary.Metadata && one.Kind != KindPartial
+		}), err
+	}
+	return current.isGood() || current.WithBlobs && !b.withBlobs, err
+}
+
+// writeSummary makes the backup the one that a restore of the place takes, unless that may hide a better one.
 func (b *backup) writeSummary(ctx context.Context) error {
-	if !b.summary.isGood() {
-		current, err := currentSummary(ctx, b.place)
-		if err != nil || current.isGood() || current.WithBlobs && !b.withBlobs {
-			return err
-		}
+	if hides, err := b.mayHideBetter(ctx); err != nil || hides {
+		return err
 	}
 	encoded, err := json.MarshalIndent(b.summary, "", "  ")
 	if err != nil {

@@ -47,6 +47,12 @@ func TestBackupByHandBesideDeletions(t *testing.T) {
 	if err != nil || !checked.Restorable || checked.Metadata != whole.Metadata || !strings.Contains(fmt.Sprint(checked.Notes), "is newer") {
 		t.Errorf("after a partial backup and one without blobs: %+v, %v", checked, err)
 	}
+	n.must(os.Truncate(filepath.Join(to.Path, "backup.json"), 5))
+	_, err = to.Backup(t.Context(), restless, false, false)
+	n.must(err)
+	if checked, err := to.Check(t.Context()); !strings.Contains(fmt.Sprint(err), "name one of the metadata files") {
+		t.Errorf("a backup without blobs has replaced a damaged summary: %+v, %v", checked, err)
+	}
 }
 
 func TestBackupByHandHasTheGuardsOfTheSchedule(t *testing.T) {
@@ -73,6 +79,9 @@ func TestBackupByHandHasTheGuardsOfTheSchedule(t *testing.T) {
 	refused(mount+"/below", "mount it")
 	mustSucceed(t, os.Mkdir(mount, 0o700))
 	refused(mount, "had backups, and has none now")
+	link := filepath.Join(t.TempDir(), "link")
+	mustSucceed(t, os.Symlink(mount, link))
+	refused(link+"/below", "had backups, and has none now")
 
 	m.Stop()
 	m.Config.ReserveBytes = 1 << 60

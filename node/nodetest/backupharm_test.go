@@ -17,6 +17,8 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/s3test"
 )
 
@@ -122,7 +124,8 @@ func restoreHarmed(t *testing.T, c *Cluster, to backup.Location, folder string, 
 	ctx, random := t.Context(), rand.New(rand.NewPCG(seed, 0))
 	_, err := to.Backup(ctx, c.Members[0].Config.Home(), true, false)
 	mustSucceed(t, err)
-	harmed := harmFiles(t, c, place.Config{Location: folder, KeyFile: to.KeyFile}, random, append(harmsOfFiles(random), refusals...))
+	harms := append(harmsOfFiles(random), refusals...)
+	harmed := harmFiles(t, c, place.Config{Location: folder, KeyFile: to.KeyFile}, random, harms)
 	if checked, err := to.Check(ctx); err != nil || len(checked.Faults) != len(harmed) {
 		t.Fatalf("the check of %d harmed blobs: %+v, %v", len(harmed), checked, err)
 	}
@@ -145,5 +148,43 @@ func restoreHarmed(t *testing.T, c *Cluster, to backup.Location, folder string, 
 	}
 	if checked, err := to.Check(ctx); err != nil || !checked.Restorable || len(checked.Notes) > 0 {
 		t.Errorf("its check: %+v, %v", checked, err)
+	}
+	harmState(t, c, to, folder, harms[random.IntN(len(harms))])
+}
+
+// harmState harms the metadata file of a further backup, which leaves the one before it.
+func harmState(t *testing.T, c *Cluster, to backup.Location, folder string, do harm) {
+	ctx, home := t.Context(), c.Members[0].Config.Home()
+	_, err := operator.SetSettingOp.Call(ctx, remote.Sender(home), operator.SetSettingInput{Name: "retention.paused", Value: "true"})
+	mustSucceed(t, err)
+	last, err := to.Backup(ctx, home, true, false)
+	mustSucceed(t, err)
+	mustSucceed(t, do(filepath.Join(folder, last.Metadata)))
+	if _, err := to.Check(ctx); !strings.Contains(fmt.Sprint(err), "'atoll backup list'") {
+		t.Errorf("the check of a harmed metadata file: %v", err)
+	}
+	all, err := to.List(ctx)
+	mustSucceed(t, err)
+	to.Path += "/" + all[len(all)-1].Metadata
+	if checked, err := to.Check(ctx); err != nil || !checked.Restorable {
+		t.Errorf("the check of the backup before it: %+v, %v", checked, err)
+	}
+}
+
+func TestBlobThatStaysUnreadableFailsTheBackup(t *testing.T) {
+	t.Parallel()
+	c, server := Start(t, 1), s3test.Start(t)
+	newNights(t, c).blob(10)
+	to := backup.Location{Path: "s3://" + s3test.Bucket}
+	to.S3.Endpoint, to.S3.CA, to.S3.CredentialsFile = server.FaultyEndpoint, server.CA, server.CredentialsFile
+	server.SetFault(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.Method != http.MethodPut && strings.Contains(r.URL.Path, "/blobs/") {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+	if summary, err := to.Backup(t.Context(), c.Members[0].Config.Home(), true, false); err != nil || summary.FaultCount != 1 {
+		t.Errorf("the backup: %+v, %v", summary, err)
 	}
 }

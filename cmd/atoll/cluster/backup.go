@@ -68,6 +68,9 @@ func backup(cmd *cobra.Command, data string, to backups.Location, blobs, reread 
 	if err != nil {
 		return err
 	}
+	if !blobs && to.IsFolder() {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: only the metadata was copied: add --blobs for a backup that restores the images")
+	}
 	return cli.Print(cmd, summary, func(w io.Writer) error { return printBackup(w, summary, blobs) })
 }
 
@@ -159,6 +162,9 @@ func printCheck(w io.Writer, s *backups.CheckSummary) error {
 	if s.Restorable {
 		fmt.Fprintln(w, "a restore would succeed")
 		return nil
+	}
+	for _, tag := range s.LostTags {
+		fmt.Fprintf(w, "%s would be missing or incomplete\n", tag)
 	}
 	return errors.Join(faultsOf("restored from this backup", s.FaultCount, s.Faults),
 		errors.New("a restore would leave out the images that need them: make a new backup with --blobs --reread, or check an older one"))

@@ -161,7 +161,7 @@ func (b *bucket) askForObject(ctx context.Context, what string, request func() e
 
 // works reports whether the server lists the place for this access key.
 func (b *bucket) works(ctx context.Context) bool {
-	next, stop := iter.Pull(b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix, MaxKeys: 1}))
+	next, stop := iter.Pull(b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix}))
 	defer stop()
 	if first, _ := next(); first.Err != nil {
 		return false

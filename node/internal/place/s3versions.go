@@ -28,55 +28,60 @@ func (b *bucket) version(ctx context.Context, name string) (string, error) {
 }
 
 // find returns the last version that was written up to a time, or the current object for the zero time. It ignores delete markers,
-// so a time in the middle of a deletion loses nothing. Error: fs.ErrNotExist.
-func (b *bucket) find(ctx context.Context, name string, at time.Time) (found minio.ObjectInfo, err error) {
-	err = b.eachVersion(ctx, name, at, func(version minio.ObjectInfo) {
-		if version.Key == b.prefix+name && !version.IsDeleteMarker && supersedes(version, found) {
-			found = version
+// so a time in the middle of a deletion loses nothing. If all versions are later it returns the first, because some servers date a
+// version by when it was replaced. Error: fs.ErrNotExist.
+func (b *bucket) find(ctx context.Context, name string, at time.Time) (minio.ObjectInfo, error) {
+	var last, first minio.ObjectInfo
+	err := b.eachVersion(ctx, name, !at.IsZero(), func(version minio.ObjectInfo) {
+		if version.Key != b.prefix+name || version.IsDeleteMarker {
+			return
+		}
+		first = version
+		if isUpTo(version, at) && version.LastModified.After(last.LastModified) {
+			last = version
 		}
 	})
-	if err == nil && found.Key == "" {
-		err = fmt.Errorf("find %s: %w", name, fs.ErrNotExist)
+	switch {
+	case err != nil || last.Key != "":
+		return last, err
+	case first.Key == "":
+		return first, fmt.Errorf("find %s: %w", name, fs.ErrNotExist)
 	}
-	return found, err
+	return first, nil
 }
 
-// earlierTop lists the files that were at the top at the bucket's time.
+func isUpTo(version minio.ObjectInfo, at time.Time) bool {
+	return !version.LastModified.Truncate(time.Second).After(at)
+}
+
+// earlierTop lists the files at the top that were written up to the bucket's time, and of which find gets a version.
 func (b *bucket) earlierTop(ctx context.Context) (files []File, err error) {
-	last := map[string]minio.ObjectInfo{}
-	err = b.eachVersion(ctx, "", b.at, func(version minio.ObjectInfo) {
-		if supersedes(version, last[version.Key]) {
-			last[version.Key] = version
+	written, readable := map[string]time.Time{}, map[string]bool{}
+	err = b.eachVersion(ctx, "", true, func(version minio.ObjectInfo) {
+		if isUpTo(version, b.at) {
+			written[version.Key] = version.LastModified
+		}
+		if !version.IsDeleteMarker {
+			readable[version.Key] = true
 		}
 	})
-	for _, key := range slices.Sorted(maps.Keys(last)) {
-		if !last[key].IsDeleteMarker {
-			files = append(files, File{Name: strings.TrimPrefix(key, b.prefix), Modified: last[key].LastModified})
+	for _, key := range slices.Sorted(maps.Keys(written)) {
+		if readable[key] {
+			files = append(files, File{Name: strings.TrimPrefix(key, b.prefix), Modified: written[key]})
 		}
 	}
 	return files, err
 }
 
-// supersedes compares a version with one that was listed before it. Times may be whole seconds, and servers list the newest first.
-func supersedes(version, listed minio.ObjectInfo) bool {
-	if version.LastModified.Equal(listed.LastModified) {
-		return listed.Key == "" || listed.IsDeleteMarker
-	}
-	return version.LastModified.After(listed.LastModified)
-}
-
-// eachVersion visits the versions up to a time whose names have a beginning, or the current objects for the zero time. It may
-// visit one twice.
-func (b *bucket) eachVersion(ctx context.Context, beginning string, at time.Time, visit func(minio.ObjectInfo)) error {
-	options := minio.ListObjectsOptions{Prefix: b.prefix + beginning, WithVersions: !at.IsZero()}
+// eachVersion visits the objects whose names have a beginning, or all their versions, newest first. After a failure it begins again.
+func (b *bucket) eachVersion(ctx context.Context, beginning string, all bool, visit func(minio.ObjectInfo)) error {
+	options := minio.ListObjectsOptions{Prefix: b.prefix + beginning, WithVersions: all}
 	return b.retry(ctx, "list the versions of "+options.Prefix, func() error {
 		for version := range b.client.ListObjectsIter(ctx, b.name, options) {
 			if version.Err != nil {
 				return version.Err
 			}
-			if at.IsZero() || !version.LastModified.Truncate(time.Second).After(at) {
-				visit(version)
-			}
+			visit(version)
 		}
 		return nil
 	})
