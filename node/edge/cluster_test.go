@@ -54,6 +54,8 @@ type cluster struct {
 	doomed map[string]bool
 	// refusal is the code with which it refuses the edge, until that enrols with the token.
 	refusal string
+	// nameless makes it issue credentials as release 0.3.0 does.
+	nameless bool
 	// interrupt answers all requests in its place, unless it is nil.
 	interrupt http.HandlerFunc
 
@@ -135,7 +137,9 @@ func (c *cluster) answerCall(w http.ResponseWriter, r *http.Request, path string
 			return nil
 		}
 		credentials, err := authority.Issue(edgewire.Edge{Name: in.Name}, in.Request, nextYear)
-		credentials.Cluster = clusterName
+		if !c.nameless {
+			credentials.Cluster = clusterName
+		}
 		c.edge = credentials.Edge
 		c.refusal = ""
 		return cmp.Or(err, edgewire.WriteJSON(w, credentials))

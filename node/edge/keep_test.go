@@ -45,6 +45,19 @@ func TestStrangersTakeNothingAway(t *testing.T) {
 	}
 }
 
+func TestCredentialsWithoutACluster(t *testing.T) {
+	run(t, "a revocation ends the time offline", func(f *fixture) {
+		f.with(func(c *cluster) { c.nameless = true })
+		f.cfg.Name = "e2"
+		f.restart()
+		f.settle()
+		f.pull(open, "v1", f.v1)
+		f.interrupt(func(w http.ResponseWriter, _ *http.Request) { refuseEdge(w, edgewire.CodeUnknown) })
+		f.settle()
+		f.get(manifestPath(open, "v1"), unavailable)
+	})
+}
+
 // spoil restarts the edge while it can't read a file. Unless that is deleted meanwhile, it is back when mend has been called.
 func (f *fixture) spoil(name string) (mend func()) {
 	f.stop()

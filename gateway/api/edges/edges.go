@@ -59,7 +59,7 @@ type Edge struct {
 	Usage    EdgeUsage   `json:"usage"`
 	Warming  EdgeWarming `json:"warming"`
 
-	ID      string       `json:"id,omitempty" doc:"What its neighbours know it by."`
+	ID      string       `json:"id" doc:"What its neighbours know it by; empty if it reports to a node of an earlier release."`
 	Trouble *EdgeTrouble `json:"trouble,omitempty"`
 }
 

@@ -84,6 +84,8 @@ func (h *Hub) Problems(ctx context.Context) (problems, notes []string, err error
 		}
 		if group.GetLastToken() == 0 {
 			notes = append(notes, fmt.Sprintf("no edge can serve in group %s, which is new or restored: give its edges a token from 'atoll edge token --group %[1]s'", name))
+		} else if online == 0 && t.lastToken() == 0 {
+			notes = append(notes, fmt.Sprintf("group %s has neither an edge online nor a token: if its key was revoked, give its edges one from 'atoll edge token --group %[1]s'", name))
 		}
 		if p := h.lastPlan(name); p != nil && p.cutShort {
 			notes = append(notes, fmt.Sprintf("the rules of group %s match more than %d images, and only the first are kept warm: narrow them", name, maxWarm))

@@ -89,10 +89,11 @@ func (c *Client) Do(r *http.Request) (*http.Response, error) {
 	return answer, err
 }
 
-// IsOwnCluster reports whether an answer is from the cluster that has issued the edge's credentials.
+// IsOwnCluster reports whether an answer is from the cluster that has issued the edge's credentials. Those of release 0.3.0
+// name no cluster. Every answer counts then, so that no revocation is ignored.
 func (c *Client) IsOwnCluster(answer *http.Response) bool {
 	own := c.identity.Load()
-	return own != nil && answer.Header.Get(headers.EdgeCluster) == own.Cluster
+	return own != nil && (own.Cluster == "" || answer.Header.Get(headers.EdgeCluster) == own.Cluster)
 }
 
 // isStrangerTo reports whether a refusal only says that the edge has reached another cluster.
