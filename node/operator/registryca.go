@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -30,6 +31,7 @@ var (
 // DescribeRegistryCA gives a CA the form of the API.
 func DescribeRegistryCA(ca *x509.Certificate) RegistryCA {
 	names := append([]string{}, ca.PermittedDNSDomains...)
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "invalid" }) // It stands for no domain.
 	for _, permitted := range ca.PermittedIPRanges {
 		names = append(names, permitted.String())
 	}
