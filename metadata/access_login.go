@@ -26,7 +26,7 @@ const (
 // ErrLoginUnknown says that there is no such record of a login.
 var ErrLoginUnknown = errors.New("the login is not on record")
 
-func init() { declareCommand((*commandTx).putLogin, commandKind{level: loginsLevel}) }
+func init() { declareCommand((*commandTx).putLogin, commandKind{level: loginsLevel, atStandby: true}) }
 
 func (c *commandTx) putLogin(command *proto.PutLogin) error {
 	login := command.GetLogin()

@@ -31,8 +31,8 @@ const (
 var ErrSessionUnknown = errors.New("the session has ended")
 
 func init() {
-	declareCommand((*commandTx).putSession, commandKind{level: sessionsLevel})
-	declareCommand((*commandTx).deleteSession, commandKind{level: sessionsLevel})
+	declareCommand((*commandTx).putSession, commandKind{level: sessionsLevel, atStandby: true})
+	declareCommand((*commandTx).deleteSession, commandKind{level: sessionsLevel, atStandby: true})
 }
 
 // NewSessionSecret returns a session's secret and the hash to keep of it.

@@ -22,7 +22,7 @@ const (
 	signingKeyAge = 30 * 24 * time.Hour
 )
 
-func init() { declareCommand((*commandTx).putSigningKey, commandKind{}) }
+func init() { declareCommand((*commandTx).putSigningKey, commandKind{atStandby: true}) }
 
 // putSigningKey adds the successor of the newest key.
 func (c *commandTx) putSigningKey(command *proto.PutSigningKey) error {

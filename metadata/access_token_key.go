@@ -24,7 +24,7 @@ const (
 	TokenKeyLife = (tokenKeysKept - 1) * tokenKeyAge
 )
 
-func init() { declareCommand((*commandTx).putTokenKey, commandKind{}) }
+func init() { declareCommand((*commandTx).putTokenKey, commandKind{atStandby: true}) }
 
 // putTokenKey adds the successor of the newest key.
 func (c *commandTx) putTokenKey(command *proto.PutTokenKey) error {

@@ -103,6 +103,9 @@ func (s *Store) FlushAccountUse(ctx context.Context) error {
 
 // RecordAccountUse moves the last use of accounts forward. Errors: ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) RecordAccountUse(ctx context.Context, batch *proto.RecordAccountUse) error {
+	if s.forwardsUse() {
+		return s.forwardUse(ctx, &proto.SiteUse{Accounts: batch})
+	}
 	return s.submit(ctx, batch)
 }
 

@@ -96,5 +96,8 @@ func (c *commandTx) admit(command *proto.Command) error {
 	if err := checkLevel(command, c.level); err != nil {
 		return invalid("%v", err)
 	}
+	if err := c.checkRole(command); err != nil {
+		return err
+	}
 	return c.checkCached(command)
 }

@@ -36,6 +36,8 @@ type commandKind struct {
 	deletesInBulk bool
 	// invalidatesEdges marks commands after which edges may hold something that they must drop.
 	invalidatesEdges bool
+	// atStandby marks commands about what each site has for itself. A standby refuses all others.
+	atStandby bool
 }
 
 // declaredCommand is a kind of command with its field in proto.Command and its code.

@@ -158,6 +158,9 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Expire.changes_before_unix_ms":  changesLevel,
 	"atoll.v1.Expire.sessions_before_unix_ms": sessionsLevel,
 	"atoll.v1.Settings.upgrade_held":          HoldLevel,
+	"atoll.v1.Command.from_primary":           StandbyLevel,
+	"atoll.v1.DeletedManifest.stranded":       StandbyLevel,
+	"atoll.v1.REFUSAL_STANDBY":                StandbyLevel,
 	"atoll.v1.Settings.restore":               2,
 	"atoll.v1.Checkpoint.clock_unix_ms":       clockLevel,
 	"atoll.v1.ExtendUpload.rewritten_bytes":   uploadExtentsLevel,
@@ -171,7 +174,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.DeleteAccount.policy_revision":  ownRulesLevel,
 }
 
-func init() { declareCommand((*commandTx).raiseLevel, commandKind{}) }
+func init() { declareCommand((*commandTx).raiseLevel, commandKind{atStandby: true}) }
 
 // level returns the state's level, or an error if this program does not know it.
 func (v view) level() (uint32, error) {

@@ -62,6 +62,10 @@ type commandTx struct {
 	names []nameChange
 	// policy is the one in force for the current command.
 	policy *policy.Compiled
+	// site is the cluster's role for the current command.
+	site *proto.Site
+	// feed gets each write. It is nil while the cluster has no standby token.
+	feed *writtenKeys
 	// refused are the entries that operators have refused.
 	refused []*proto.EntryName
 	// afterCommand is MachineConfig.AfterCommand.

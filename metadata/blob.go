@@ -52,7 +52,7 @@ func (c *commandTx) commitBlob(command *proto.CommitBlob) error {
 	if err := c.storeBlob(content); err != nil {
 		return err
 	}
-	if err := c.link(command.GetRepository(), command.GetDigest()); err != nil {
+	if err := c.linkCommitted(command); err != nil {
 		return err
 	}
 	if command.GetUploadId() == "" {
@@ -109,6 +109,14 @@ func (c *commandTx) commitAgain(command *proto.CommitBlob) error {
 	}
 	if lost {
 		return refuse(proto.Refusal_REFUSAL_UPLOAD_UNKNOWN, "upload %s became a blob that was lost", command.GetUploadId())
+	}
+	return c.linkCommitted(command)
+}
+
+// linkCommitted links a blob. That of a standby only begins its grace, since the primary may have dropped the link meanwhile.
+func (c *commandTx) linkCommitted(command *proto.CommitBlob) error {
+	if c.command.GetFromPrimary() {
+		return errors.Join(c.addReference(command.GetDigest()), c.dropReference(command.GetDigest(), c.now))
 	}
 	return c.link(command.GetRepository(), command.GetDigest())
 }

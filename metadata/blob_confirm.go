@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/atollregistry/atoll/proto"
@@ -53,9 +54,14 @@ func (s *Store) isUnconfirmed(v view, repository, digest string) (bool, error) {
 // renew proposes a RenewBlob or RenewManifest. Unless the grace depends on it, it may fail: clients that pull ask too, and
 // pulls go on without a quorum.
 func (s *Store) renew(ctx context.Context, needed bool, command *proto.Command) error {
+	if !s.IsPrimary() { // It collects nothing by itself.
+		return nil
+	}
 	if needed {
-		_, err := s.propose(ctx, command)
-		return err
+		if _, err := s.propose(ctx, command); !errors.Is(err, ErrStandby) {
+			return err
+		}
+		return nil
 	}
 	if stale, watched := ctx.Value(staleKey{}).(*Stale); watched && stale.Happened() {
 		return nil

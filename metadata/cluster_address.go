@@ -19,7 +19,9 @@ const (
 var keyFloatingAddresses = declareKey("floating-addresses", addressesLevel, &proto.FloatingAddresses{},
 	leftOut("they belong to the old cluster's network, where it may still hold them"), NotDumped)
 
-func init() { declareCommand((*commandTx).putFloatingAddresses, commandKind{level: addressesLevel}) }
+func init() {
+	declareCommand((*commandTx).putFloatingAddresses, commandKind{level: addressesLevel, atStandby: true})
+}
 
 func (c *commandTx) putFloatingAddresses(command *proto.PutFloatingAddresses) error {
 	next := &proto.FloatingAddresses{}

@@ -19,7 +19,7 @@ const (
 	maxAuthorityBytes = 8 << 10
 )
 
-func init() { declareCommand((*commandTx).putAuthority, commandKind{}) }
+func init() { declareCommand((*commandTx).putAuthority, commandKind{atStandby: true}) }
 
 // putAuthority changes the authority, unless it has changed since the proposer read it.
 func (c *commandTx) putAuthority(command *proto.PutAuthority) error {

@@ -9,7 +9,7 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-func init() { declareCommand((*commandTx).checkpoint, commandKind{}) }
+func init() { declareCommand((*commandTx).checkpoint, commandKind{atStandby: true}) }
 
 // checkpoint compares this node's state with the majority's, and notes the state's hash for the next comparison. There
 // is nothing to compare at a node's first checkpoint, after it restored a snapshot, or if the node replays

@@ -28,9 +28,9 @@ const (
 )
 
 func init() {
-	declareCommand((*commandTx).putJoinToken, commandKind{})
-	declareCommand((*commandTx).redeemJoinToken, commandKind{})
-	declareCommand((*commandTx).deleteJoinToken, commandKind{})
+	declareCommand((*commandTx).putJoinToken, commandKind{atStandby: true})
+	declareCommand((*commandTx).redeemJoinToken, commandKind{atStandby: true})
+	declareCommand((*commandTx).deleteJoinToken, commandKind{atStandby: true})
 }
 
 func (c *commandTx) putJoinToken(command *proto.PutJoinToken) error {

@@ -6,7 +6,7 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-func init() { declareCommand((*commandTx).setLostWrites, commandKind{level: 3}) }
+func init() { declareCommand((*commandTx).setLostWrites, commandKind{level: 3, atStandby: true}) }
 
 // setLostWrites marks a node that has writes which the cluster has lost, or takes the mark off.
 func (c *commandTx) setLostWrites(command *proto.SetLostWrites) error {

@@ -12,10 +12,10 @@ import (
 // This file is about the nodes that may hold shards. consensus knows which of them vote.
 
 func init() {
-	declareCommand((*commandTx).initCluster, commandKind{})
-	declareCommand((*commandTx).putNode, commandKind{})
-	declareCommand((*commandTx).setNodeState, commandKind{record: (*commandTx).recordNodeState})
-	declareCommand((*commandTx).setLiveness, commandKind{})
+	declareCommand((*commandTx).initCluster, commandKind{atStandby: true})
+	declareCommand((*commandTx).putNode, commandKind{atStandby: true})
+	declareCommand((*commandTx).setNodeState, commandKind{record: (*commandTx).recordNodeState, atStandby: true})
+	declareCommand((*commandTx).setLiveness, commandKind{atStandby: true})
 }
 
 func (c *commandTx) initCluster(command *proto.InitCluster) error {

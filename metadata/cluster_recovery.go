@@ -13,7 +13,7 @@ import (
 // another cluster.
 const maxRecoveries = 64
 
-func init() { declareCommand((*commandTx).recoverCluster, commandKind{}) }
+func init() { declareCommand((*commandTx).recoverCluster, commandKind{atStandby: true}) }
 
 // recoverCluster gives the cluster a new id. Only the id, which every connection between nodes carries, separates it
 // from nodes that still have the old one.

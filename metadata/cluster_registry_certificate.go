@@ -19,7 +19,7 @@ const maxRegistryCertificateBytes = 128 << 10
 // accountKeyAgeLevel is the level from which the record says when the ACME account's key was stored.
 const accountKeyAgeLevel = 4
 
-func init() { declareCommand((*commandTx).putRegistryCertificate, commandKind{}) }
+func init() { declareCommand((*commandTx).putRegistryCertificate, commandKind{atStandby: true}) }
 
 // putRegistryCertificate replaces the record, unless it has changed since the proposer read it.
 func (c *commandTx) putRegistryCertificate(command *proto.PutRegistryCertificate) error {

@@ -22,7 +22,8 @@ const (
 
 func init() {
 	declareCommand((*commandTx).putSettings, commandKind{
-		action: proto.ChangeAction_CHANGE_ACTION_SETTINGS_CHANGED,
+		atStandby: true,
+		action:    proto.ChangeAction_CHANGE_ACTION_SETTINGS_CHANGED,
 		subject: func(c *proto.Command) string {
 			return changedSettings(c.GetPutSettings().GetPrevious(), c.GetPutSettings().GetSettings())
 		},
@@ -46,6 +47,8 @@ func (c *commandTx) putSettings(command *proto.PutSettings) error {
 		return invalid("redundancy %d is not auto, node or zone", next.GetRedundancy())
 	case !pb.Equal(current, command.GetPrevious()):
 		return refuse(proto.Refusal_REFUSAL_PRECONDITION, "the settings were changed by somebody else meanwhile")
+	case !isPrimary(c.site) && !pb.Equal(next, withOwnSettings(pb.CloneOf(current), next)):
+		return c.refuseAtStandby()
 	}
 	if err := checkAges(next); err != nil {
 		return err

@@ -41,6 +41,11 @@ func (c *commandTx) deleteRepository(command *proto.DeleteRepository) error {
 			return err
 		}
 	}
+	return c.dropRepository(repository)
+}
+
+// dropRepository removes an empty repository.
+func (c *commandTx) dropRepository(repository string) error {
 	if err := errors.Join(c.remove(bucketRepositories, keyOf(repository)), c.unlist(repository), c.deleteDescription(repository)); err != nil {
 		return err
 	}

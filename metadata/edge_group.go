@@ -134,6 +134,10 @@ func (c *commandTx) invalidateEdgeCaches() error {
 	if !invalidates || c.level < EdgesLevel {
 		return nil
 	}
+	return c.beginEdgeReview()
+}
+
+func (c *commandTx) beginEdgeReview() error {
 	if _, some, err := c.suffixes(edgeGroupTable.bucket, span{}, 0); err != nil || !some {
 		return err
 	}

@@ -189,6 +189,8 @@ func refusalSentinel(refusal proto.Refusal) error {
 		return ErrRetentionPaused
 	case proto.Refusal_REFUSAL_FEED_IN_USE:
 		return ErrFeedInUse
+	case proto.Refusal_REFUSAL_STANDBY:
+		return ErrStandby
 	case proto.Refusal_REFUSAL_CACHED:
 		return ErrCached
 	case proto.Refusal_REFUSAL_JOIN_TOKEN:

@@ -42,8 +42,8 @@ var bucketAdmissions = declareBucket("admissions", GatesLevel, &proto.Admission{
 
 func init() {
 	declareDefinitions(DefinesAdmissions, (*Store).defineAdmissions)
-	declareCommand((*commandTx).admitManifests, commandKind{level: GatesLevel})
-	declareCommand((*commandTx).noteExemptRead, commandKind{level: GatesLevel})
+	declareCommand((*commandTx).admitManifests, commandKind{level: GatesLevel, atStandby: true})
+	declareCommand((*commandTx).noteExemptRead, commandKind{level: GatesLevel, atStandby: true})
 }
 
 // admitManifests refuses the command if its image is gone, and leaves out parts that are.

@@ -16,7 +16,7 @@ const DefaultSpare = time.Hour
 const collectNowLooks = 500
 
 func init() {
-	declareCommand((*commandTx).collectNow, commandKind{level: historyLevel, deletesInBulk: true})
+	declareCommand((*commandTx).collectNow, commandKind{level: historyLevel, deletesInBulk: true, atStandby: true})
 }
 
 func (c *commandTx) collectNow(command *proto.CollectNow) error {
@@ -33,7 +33,7 @@ func (c *commandTx) collectNow(command *proto.CollectNow) error {
 		}
 		repository, digest := splitRepositoryKey(id)
 		link, spared, err := c.sparedLink(repository, digest, command.GetSpareFromUnixMs())
-		if err == nil && !spared {
+		if err == nil && !spared && isPrimary(c.site) {
 			err = c.collectLink(repository, digest, link, c.now)
 		}
 		if err != nil {

@@ -30,7 +30,7 @@ const (
 const expireRounds = 50
 
 func init() {
-	declareCommand((*commandTx).expire, commandKind{deletesManifests: true, deletesInBulk: true})
+	declareCommand((*commandTx).expire, commandKind{deletesManifests: true, deletesInBulk: true, atStandby: true})
 }
 
 // expire drops expired records, oldest first.
@@ -39,7 +39,13 @@ func (c *commandTx) expire(command *proto.Expire) error {
 		return nil // Its times are from before the clocks went back.
 	}
 	limit := int(command.GetLimit())
-	if c.level >= clockLevel {
+	linksBefore := command.GetBlobsBeforeUnixMs()
+	if !isPrimary(c.site) { // The primary dates and drops what a standby follows.
+		linksBefore = 0
+		command.ManifestsBeforeUnixMs = 0
+		command.HistoryBeforeUnixMs = 0
+		command.DaysBeforeUnixMs = 0
+	} else if c.level >= clockLevel {
 		if err := c.redate(limit); err != nil {
 			return err
 		}
@@ -49,7 +55,7 @@ func (c *commandTx) expire(command *proto.Expire) error {
 		func() (int, error) { return c.expireUploads(uploadFinished, command.GetFinishedBeforeUnixMs(), limit) },
 		func() (int, error) { return c.expireManifests(command.GetManifestsBeforeUnixMs(), limit) },
 		func() (int, error) { return c.expireHistory(command.GetHistoryBeforeUnixMs(), limit) },
-		func() (int, error) { return c.expireLinks(command.GetBlobsBeforeUnixMs(), limit) },
+		func() (int, error) { return c.expireLinks(linksBefore, limit) },
 		func() (int, error) { return c.expireBlobs(command.GetBlobsBeforeUnixMs(), limit) },
 		func() (int, error) { return c.releaseShards(limit) },
 		func() (int, error) { return c.expireJoinTokens(limit) },

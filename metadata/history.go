@@ -72,6 +72,10 @@ func (c *commandTx) keepBlob(repository, blob, manifest string) error {
 	if linked, err := c.has(bucketLinks, keyOf(repository, blob)); err != nil || !linked {
 		return err
 	}
+	return c.claimForDeleted(repository, blob, manifest)
+}
+
+func (c *commandTx) claimForDeleted(repository, blob, manifest string) error {
 	if added, err := c.setClaim(blob, repository, manifest, true); err != nil || !added {
 		return err
 	}

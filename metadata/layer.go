@@ -31,8 +31,8 @@ const (
 )
 
 func init() {
-	declareCommand((*commandTx).putLayerState, commandKind{level: InventoryLevel})
-	declareCommand((*commandTx).retryLayers, commandKind{level: InventoryLevel})
+	declareCommand((*commandTx).putLayerState, commandKind{level: InventoryLevel, atStandby: true})
+	declareCommand((*commandTx).retryLayers, commandKind{level: InventoryLevel, atStandby: true})
 }
 
 // HasInventory reports whether layers are read in a cluster with these settings.

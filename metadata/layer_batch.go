@@ -13,7 +13,9 @@ const (
 	MaxBatchedLayers = 32
 )
 
-func init() { declareCommand((*commandTx).putLayerStates, commandKind{level: LayerBatchLevel}) }
+func init() {
+	declareCommand((*commandTx).putLayerStates, commandKind{level: LayerBatchLevel, atStandby: true})
+}
 
 func (c *commandTx) putLayerStates(command *proto.PutLayerStates) error {
 	if len(command.GetStates()) > MaxBatchedLayers {

@@ -30,7 +30,9 @@ var phaseCounters = map[proto.LayerPhase]string{
 	proto.LayerPhase_LAYER_PHASE_NOT_EXAMINED: declareRawKey("layers-not-examined", InventoryLevel, leftOut(ofLayers)),
 }
 
-func init() { declareCommand((*commandTx).queueOldLayers, commandKind{level: InventoryLevel}) }
+func init() {
+	declareCommand((*commandTx).queueOldLayers, commandKind{level: InventoryLevel, atStandby: true})
+}
 
 // layerQueueKey returns a state's key in bucketLayerQueue, or nil if it is in no queue.
 func layerQueueKey(digest string, state *proto.LayerState) []byte {

@@ -31,7 +31,9 @@ const (
 	maxKindBytes = 32
 )
 
-func init() { declareCommand((*commandTx).putSummaries, commandKind{level: listingsLevel}) }
+func init() {
+	declareCommand((*commandTx).putSummaries, commandKind{level: listingsLevel, atStandby: true})
+}
 
 func queueKey(repository string) []byte { return []byte(queuePrefix + repository) }
 

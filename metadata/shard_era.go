@@ -17,7 +17,7 @@ type eraSeen struct {
 	since time.Time
 }
 
-func init() { declareCommand((*commandTx).advanceEra, commandKind{}) }
+func init() { declareCommand((*commandTx).advanceEra, commandKind{atStandby: true}) }
 
 // advanceEra begins the next era, unless another command has already.
 func (c *commandTx) advanceEra(command *proto.AdvanceEra) error {

@@ -13,9 +13,9 @@ import (
 const maxMoves = 1000
 
 func init() {
-	declareCommand((*commandTx).moveShards, commandKind{})
-	declareCommand((*commandTx).replaceExtent, commandKind{})
-	declareCommand((*commandTx).reportShards, commandKind{})
+	declareCommand((*commandTx).moveShards, commandKind{atStandby: true})
+	declareCommand((*commandTx).replaceExtent, commandKind{atStandby: true})
+	declareCommand((*commandTx).reportShards, commandKind{atStandby: true})
 }
 
 // moveShards records new locations of shards. It leaves out moves that come too late: the extent may have been deleted,

@@ -35,6 +35,7 @@ func (w recordWrite) bytes() int {
 // change writes a record of the state, or deletes it if sealed is nil. It maintains the state hash and the backlogs.
 func (c *commandTx) change(b bucket, key, sealed []byte, difference stateHash) error {
 	c.at.hash.merge(difference)
+	c.noteForStandbys(b, key, sealed == nil)
 	if c.backlogs != nil {
 		record := &proto.StateRecord{Bucket: string(b), Key: bytes.Clone(key), Sealed: sealed}
 		c.backlogs.add(recordWrite{c.at.logIndex, record, difference})

@@ -60,6 +60,7 @@ type Machine struct {
 	syncAfter time.Duration
 
 	backlogs backlogs
+	feed     writtenKeys
 	// sliceRecords is the constant, less in tests.
 	sliceRecords int
 	// liveSize is the result of the last whole check; nil before the first.
@@ -192,6 +193,7 @@ func (m *Machine) publish(after *commandTx) error {
 			return err
 		}
 		if after == nil { // Otherwise announce has seen to them.
+			m.feed.restart(at.logIndex)
 			err = m.publishRulings(v)
 		}
 		err = errors.Join(err, m.access.publish(v, settings, after), m.publishTables(v, after), m.publishEdgeReviews(v), m.refusals.publish(v))
@@ -253,6 +255,7 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 	defer func() { // before the lock is released, so that no commit follows a failed one
 		if isUndone(err) {
 			m.backlogs.fail(errWritesUndone)
+			m.feed.restart(m.at.Load().logIndex)
 		} else if err != nil {
 			m.fail(err)
 		}
@@ -260,6 +263,10 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 	c := &commandTx{at: *m.at.Load(), level: m.Level(), policy: m.access.policy.Load(), refused: m.refusals.all(), afterCommand: m.cfg.AfterCommand}
 	c.pending = m.pending.Load().next()
 	c.backlogs = m.backlogs.ifAny()
+	c.site = siteTable.localNamed(m, siteName)
+	if len(standbyTokenTable.local(m)) > 0 {
+		c.feed = &m.feed
+	}
 	err = guard(func() error {
 		return m.db.Update(func(tx *bolt.Tx) error {
 			c.tx, c.finders = tx, map[bucket]*bolt.Cursor{}
@@ -278,6 +285,9 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 		return applied, nil
 	case err != nil && !errors.Is(err, errAllPending):
 		return 0, err
+	}
+	if c.feed == nil {
+		m.feed.restart(c.at.logIndex)
 	}
 	return applied, m.announceOrUndo(c)
 }

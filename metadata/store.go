@@ -88,6 +88,8 @@ type Store struct {
 	uses    gatheredUses
 	opened  time.Time
 	setback setbackWatch
+	// forwardUse is nil until ForwardUse sets it.
+	forwardUse func(context.Context, *proto.SiteUse) error
 }
 
 // NewStore returns a Store for m, whose commands log replicates. It starts nothing.
@@ -299,6 +301,7 @@ func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, erro
 		command.FromBackup, command.UpstreamRevision = IsFromBackup(ctx), upstreamRevisionOf(ctx)
 		command.KeepHistory = command.GetKeepHistory() || kind.deletesManifests && !command.GetForever() && s.Ages().History > 0
 	}
+	command.FromPrimary = ctx.Value(fromPrimaryKey{}) != nil
 	if level >= deflateLevel {
 		deflateExtents(command)
 	}

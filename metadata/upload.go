@@ -11,7 +11,7 @@ import (
 
 func init() {
 	declareCommand((*commandTx).extendUpload, commandKind{addsContent: true})
-	declareCommand((*commandTx).cancelUpload, commandKind{})
+	declareCommand((*commandTx).cancelUpload, commandKind{atStandby: true})
 }
 
 // uploadIn returns the record of an upload to the repository, or a refusal. If there is none yet and begin allows it,

@@ -8,7 +8,9 @@ import (
 
 // A repository of a user's project records whether the default upstream has its name, so that pulls need not ask.
 
-func init() { declareCommand((*commandTx).putNameCheck, commandKind{level: ProjectsLevel}) }
+func init() {
+	declareCommand((*commandTx).putNameCheck, commandKind{level: ProjectsLevel, atStandby: true})
+}
 
 func (c *commandTx) putNameCheck(command *proto.PutNameCheck) error {
 	repository, check := command.GetRepository(), command.GetCheck()

@@ -117,14 +117,23 @@ func (s *Store) FlushPulls(ctx context.Context) (err error) {
 }
 
 // recordPulls puts a batch on record, and returns what is left of it after an error.
-func (s *Store) recordPulls(ctx context.Context, pulls []*proto.PullCount) (left []*proto.PullCount, _ error) {
+func (s *Store) recordPulls(ctx context.Context, pulls []*proto.PullCount) (left []*proto.PullCount, err error) {
+	if !s.forwardsUse() {
+		left, err = s.proposePulls(ctx, pulls)
+	} else if err = s.forwardUse(ctx, &proto.SiteUse{Pulls: pulls}); err != nil {
+		left = pulls
+	}
+	if errors.Is(err, ErrOutcomeUnknown) {
+		for _, pull := range left {
+			pull.Count = 0 // Retention needs the time, and nothing may count twice.
+		}
+	}
+	return left, err
+}
+
+func (s *Store) proposePulls(ctx context.Context, pulls []*proto.PullCount) (left []*proto.PullCount, _ error) {
 	for len(pulls) > 0 {
 		result, err := s.propose(ctx, &proto.Command{Body: &proto.Command_CountPulls{CountPulls: &proto.CountPulls{Pulls: pulls}}})
-		if errors.Is(err, ErrOutcomeUnknown) {
-			for _, pull := range pulls {
-				pull.Count = 0 // Retention needs the time, and nothing may count twice.
-			}
-		}
 		if err != nil {
 			return pulls, fmt.Errorf("record pulls: %w", err)
 		}

@@ -82,6 +82,8 @@ const (
 	Refusal_REFUSAL_FEED_IN_USE Refusal = 210
 	// The repository is filled from an upstream.
 	Refusal_REFUSAL_CACHED Refusal = 115
+	// Only the primary takes this command.
+	Refusal_REFUSAL_STANDBY Refusal = 320
 )
 
 // Enum value maps for Refusal.
@@ -120,6 +122,7 @@ var (
 		30:  "REFUSAL_RETENTION_PAUSED",
 		210: "REFUSAL_FEED_IN_USE",
 		115: "REFUSAL_CACHED",
+		320: "REFUSAL_STANDBY",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_UNSPECIFIED":        0,
@@ -155,6 +158,7 @@ var (
 		"REFUSAL_RETENTION_PAUSED":   30,
 		"REFUSAL_FEED_IN_USE":        210,
 		"REFUSAL_CACHED":             115,
+		"REFUSAL_STANDBY":            320,
 	}
 )
 
@@ -443,6 +447,8 @@ type Command struct {
 	// What the command changes in a policy, a project or an account, a line each. The proposer words it, so that releases may word it
 	// differently. From level 3 on.
 	Details []string `protobuf:"bytes,132,rep,name=details,proto3" json:"details,omitempty"`
+	// A standby stores what its primary has. From level 4 on.
+	FromPrimary bool `protobuf:"varint,325,opt,name=from_primary,json=fromPrimary,proto3" json:"from_primary,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Command_InitCluster
@@ -524,6 +530,11 @@ type Command struct {
 	//	*Command_DeleteProject
 	//	*Command_RecordAccountUse
 	//	*Command_PutFloatingAddresses
+	//	*Command_PutSite
+	//	*Command_PutStandbyToken
+	//	*Command_DeleteStandbyToken
+	//	*Command_PutStandbyReport
+	//	*Command_AdoptRecords
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -634,6 +645,13 @@ func (x *Command) GetDetails() []string {
 		return x.Details
 	}
 	return nil
+}
+
+func (x *Command) GetFromPrimary() bool {
+	if x != nil {
+		return x.FromPrimary
+	}
+	return false
 }
 
 func (x *Command) GetBody() isCommand_Body {
@@ -1354,6 +1372,51 @@ func (x *Command) GetPutFloatingAddresses() *PutFloatingAddresses {
 	return nil
 }
 
+func (x *Command) GetPutSite() *PutSite {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutSite); ok {
+			return x.PutSite
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPutStandbyToken() *PutStandbyToken {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutStandbyToken); ok {
+			return x.PutStandbyToken
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDeleteStandbyToken() *DeleteStandbyToken {
+	if x != nil {
+		if x, ok := x.Body.(*Command_DeleteStandbyToken); ok {
+			return x.DeleteStandbyToken
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPutStandbyReport() *PutStandbyReport {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutStandbyReport); ok {
+			return x.PutStandbyReport
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAdoptRecords() *AdoptRecords {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AdoptRecords); ok {
+			return x.AdoptRecords
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1674,6 +1737,26 @@ type Command_PutFloatingAddresses struct {
 	PutFloatingAddresses *PutFloatingAddresses `protobuf:"bytes,300,opt,name=put_floating_addresses,json=putFloatingAddresses,proto3,oneof"`
 }
 
+type Command_PutSite struct {
+	PutSite *PutSite `protobuf:"bytes,320,opt,name=put_site,json=putSite,proto3,oneof"`
+}
+
+type Command_PutStandbyToken struct {
+	PutStandbyToken *PutStandbyToken `protobuf:"bytes,321,opt,name=put_standby_token,json=putStandbyToken,proto3,oneof"`
+}
+
+type Command_DeleteStandbyToken struct {
+	DeleteStandbyToken *DeleteStandbyToken `protobuf:"bytes,322,opt,name=delete_standby_token,json=deleteStandbyToken,proto3,oneof"`
+}
+
+type Command_PutStandbyReport struct {
+	PutStandbyReport *PutStandbyReport `protobuf:"bytes,323,opt,name=put_standby_report,json=putStandbyReport,proto3,oneof"`
+}
+
+type Command_AdoptRecords struct {
+	AdoptRecords *AdoptRecords `protobuf:"bytes,324,opt,name=adopt_records,json=adoptRecords,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_PutNode) isCommand_Body() {}
@@ -1831,6 +1914,16 @@ func (*Command_DeleteProject) isCommand_Body() {}
 func (*Command_RecordAccountUse) isCommand_Body() {}
 
 func (*Command_PutFloatingAddresses) isCommand_Body() {}
+
+func (*Command_PutSite) isCommand_Body() {}
+
+func (*Command_PutStandbyToken) isCommand_Body() {}
+
+func (*Command_DeleteStandbyToken) isCommand_Body() {}
+
+func (*Command_PutStandbyReport) isCommand_Body() {}
+
+func (*Command_AdoptRecords) isCommand_Body() {}
 
 // InitCluster gives the cluster its id. It is refused if the cluster has another one.
 type InitCluster struct {
@@ -6297,6 +6390,76 @@ func (x *SetEventAside) GetSettled() bool {
 	return false
 }
 
+// AdoptRecords makes records of a standby equal to its primary's.
+type AdoptRecords struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	SiteRevision uint64                 `protobuf:"varint,1,opt,name=site_revision,json=siteRevision,proto3" json:"site_revision,omitempty"`
+	Records      []*FollowedRecord      `protobuf:"bytes,2,rep,name=records,proto3" json:"records,omitempty"`
+	Trail        []*Change              `protobuf:"bytes,3,rep,name=trail,proto3" json:"trail,omitempty"`
+	// It has the sequence that its proposer saw.
+	Progress      *StandbyProgress `protobuf:"bytes,4,opt,name=progress,proto3" json:"progress,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdoptRecords) Reset() {
+	*x = AdoptRecords{}
+	mi := &file_command_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdoptRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdoptRecords) ProtoMessage() {}
+
+func (x *AdoptRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdoptRecords.ProtoReflect.Descriptor instead.
+func (*AdoptRecords) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *AdoptRecords) GetSiteRevision() uint64 {
+	if x != nil {
+		return x.SiteRevision
+	}
+	return 0
+}
+
+func (x *AdoptRecords) GetRecords() []*FollowedRecord {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+func (x *AdoptRecords) GetTrail() []*Change {
+	if x != nil {
+		return x.Trail
+	}
+	return nil
+}
+
+func (x *AdoptRecords) GetProgress() *StandbyProgress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
 var File_command_proto protoreflect.FileDescriptor
 
 const file_command_proto_rawDesc = "" +
@@ -6304,7 +6467,7 @@ const file_command_proto_rawDesc = "" +
 	"\rcommand.proto\x12\batoll.v1\x1a\raddress.proto\x1a\x0eadvisory.proto\x1a\vclock.proto\x1a\n" +
 	"edge.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
-	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x87*\n" +
+	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x86-\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -6320,7 +6483,8 @@ const file_command_proto_rawDesc = "" +
 	"fromBackup\x12\x1d\n" +
 	"\n" +
 	"makes_room\x18\x06 \x01(\bR\tmakesRoom\x12\x19\n" +
-	"\adetails\x18\x84\x01 \x03(\tR\adetails\x12:\n" +
+	"\adetails\x18\x84\x01 \x03(\tR\adetails\x12\"\n" +
+	"\ffrom_primary\x18\xc5\x02 \x01(\bR\vfromPrimary\x12:\n" +
 	"\finit_cluster\x18\n" +
 	" \x01(\v2\x15.atoll.v1.InitClusterH\x00R\vinitCluster\x12.\n" +
 	"\bput_node\x18\v \x01(\v2\x11.atoll.v1.PutNodeH\x00R\aputNode\x12>\n" +
@@ -6422,7 +6586,12 @@ const file_command_proto_rawDesc = "" +
 	"putProject\x12A\n" +
 	"\x0edelete_project\x18\x83\x01 \x01(\v2\x17.atoll.v1.DeleteProjectH\x00R\rdeleteProject\x12K\n" +
 	"\x12record_account_use\x18\x87\x01 \x01(\v2\x1a.atoll.v1.RecordAccountUseH\x00R\x10recordAccountUse\x12W\n" +
-	"\x16put_floating_addresses\x18\xac\x02 \x01(\v2\x1e.atoll.v1.PutFloatingAddressesH\x00R\x14putFloatingAddressesB\x06\n" +
+	"\x16put_floating_addresses\x18\xac\x02 \x01(\v2\x1e.atoll.v1.PutFloatingAddressesH\x00R\x14putFloatingAddresses\x12/\n" +
+	"\bput_site\x18\xc0\x02 \x01(\v2\x11.atoll.v1.PutSiteH\x00R\aputSite\x12H\n" +
+	"\x11put_standby_token\x18\xc1\x02 \x01(\v2\x19.atoll.v1.PutStandbyTokenH\x00R\x0fputStandbyToken\x12Q\n" +
+	"\x14delete_standby_token\x18\xc2\x02 \x01(\v2\x1c.atoll.v1.DeleteStandbyTokenH\x00R\x12deleteStandbyToken\x12K\n" +
+	"\x12put_standby_report\x18\xc3\x02 \x01(\v2\x1a.atoll.v1.PutStandbyReportH\x00R\x10putStandbyReport\x12>\n" +
+	"\radopt_records\x18\xc4\x02 \x01(\v2\x16.atoll.v1.AdoptRecordsH\x00R\fadoptRecordsB\x06\n" +
 	"\x04bodyJ\x04\b\x14\x10\x15\"a\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -6808,7 +6977,12 @@ const file_command_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12,\n" +
 	"\x05event\x18\x03 \x01(\v2\x16.atoll.v1.RefusedEventR\x05event\x12\x18\n" +
-	"\asettled\x18\x04 \x01(\bR\asettled*\xdf\x06\n" +
+	"\asettled\x18\x04 \x01(\bR\asettled\"\xc6\x01\n" +
+	"\fAdoptRecords\x12#\n" +
+	"\rsite_revision\x18\x01 \x01(\x04R\fsiteRevision\x122\n" +
+	"\arecords\x18\x02 \x03(\v2\x18.atoll.v1.FollowedRecordR\arecords\x12&\n" +
+	"\x05trail\x18\x03 \x03(\v2\x10.atoll.v1.ChangeR\x05trail\x125\n" +
+	"\bprogress\x18\x04 \x01(\v2\x19.atoll.v1.StandbyProgressR\bprogress*\xf5\x06\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aREFUSAL_REPOSITORY_UNKNOWN\x10\x01\x12\x18\n" +
@@ -6843,7 +7017,8 @@ const file_command_proto_rawDesc = "" +
 	"\x16REFUSAL_NOT_IN_HISTORY\x10\x1d\x12\x1c\n" +
 	"\x18REFUSAL_RETENTION_PAUSED\x10\x1e\x12\x18\n" +
 	"\x13REFUSAL_FEED_IN_USE\x10\xd2\x01\x12\x12\n" +
-	"\x0eREFUSAL_CACHED\x10s*\xe0\n" +
+	"\x0eREFUSAL_CACHED\x10s\x12\x14\n" +
+	"\x0fREFUSAL_STANDBY\x10\xc0\x02*\xe0\n" +
 	"\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
@@ -6905,7 +7080,7 @@ func file_command_proto_rawDescGZIP() []byte {
 }
 
 var file_command_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
+var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_command_proto_goTypes = []any{
 	(Refusal)(0),                   // 0: atoll.v1.Refusal
 	(ChangeAction)(0),              // 1: atoll.v1.ChangeAction
@@ -6976,70 +7151,77 @@ var file_command_proto_goTypes = []any{
 	(*Change)(nil),                 // 66: atoll.v1.Change
 	(*RefusedEvent)(nil),           // 67: atoll.v1.RefusedEvent
 	(*SetEventAside)(nil),          // 68: atoll.v1.SetEventAside
-	(*ClientRequest)(nil),          // 69: atoll.v1.ClientRequest
-	(*DescribeRepository)(nil),     // 70: atoll.v1.DescribeRepository
-	(*PutSummaries)(nil),           // 71: atoll.v1.PutSummaries
-	(*PutLayerState)(nil),          // 72: atoll.v1.PutLayerState
-	(*PutLayerStates)(nil),         // 73: atoll.v1.PutLayerStates
-	(*RetryLayers)(nil),            // 74: atoll.v1.RetryLayers
-	(*QueueOldLayers)(nil),         // 75: atoll.v1.QueueOldLayers
-	(*PutSigner)(nil),              // 76: atoll.v1.PutSigner
-	(*DeleteSigner)(nil),           // 77: atoll.v1.DeleteSigner
-	(*PutEdgeGroup)(nil),           // 78: atoll.v1.PutEdgeGroup
-	(*DeleteEdgeGroup)(nil),        // 79: atoll.v1.DeleteEdgeGroup
-	(*ActivateFeed)(nil),           // 80: atoll.v1.ActivateFeed
-	(*NoteFeedRefresh)(nil),        // 81: atoll.v1.NoteFeedRefresh
-	(*AnnounceFindings)(nil),       // 82: atoll.v1.AnnounceFindings
-	(*Admit)(nil),                  // 83: atoll.v1.Admit
-	(*NoteExemptRead)(nil),         // 84: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),              // 85: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),           // 86: atoll.v1.DeleteRuling
-	(*PutMirror)(nil),              // 87: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 88: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 89: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 90: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 91: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 92: atoll.v1.AdvanceWebhooks
-	(*PutUpstream)(nil),            // 93: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 94: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 95: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 96: atoll.v1.DeleteProject
-	(*PutFloatingAddresses)(nil),   // 97: atoll.v1.PutFloatingAddresses
-	(*Recovery)(nil),               // 98: atoll.v1.Recovery
-	(*Node)(nil),                   // 99: atoll.v1.Node
-	(NodeState)(0),                 // 100: atoll.v1.NodeState
-	(*Extent)(nil),                 // 101: atoll.v1.Extent
-	(*HashState)(nil),              // 102: atoll.v1.HashState
-	(*Manifest)(nil),               // 103: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 104: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 105: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 106: atoll.v1.Tag
-	(*Settings)(nil),               // 107: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 108: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 109: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 110: atoll.v1.Outage
-	(*Activity)(nil),               // 111: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 112: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 113: atoll.v1.Usage
-	(*SigningKey)(nil),             // 114: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 115: atoll.v1.ShardRef
-	(Liveness)(0),                  // 116: atoll.v1.Liveness
-	(*Account)(nil),                // 117: atoll.v1.Account
-	(*AccountUse)(nil),             // 118: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 119: atoll.v1.Policy
-	(*Session)(nil),                // 120: atoll.v1.Session
-	(*LoginRecord)(nil),            // 121: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 122: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 123: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 124: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 125: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 126: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 127: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 128: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 129: atoll.v1.WebhookAnswer
+	(*AdoptRecords)(nil),           // 69: atoll.v1.AdoptRecords
+	(*ClientRequest)(nil),          // 70: atoll.v1.ClientRequest
+	(*DescribeRepository)(nil),     // 71: atoll.v1.DescribeRepository
+	(*PutSummaries)(nil),           // 72: atoll.v1.PutSummaries
+	(*PutLayerState)(nil),          // 73: atoll.v1.PutLayerState
+	(*PutLayerStates)(nil),         // 74: atoll.v1.PutLayerStates
+	(*RetryLayers)(nil),            // 75: atoll.v1.RetryLayers
+	(*QueueOldLayers)(nil),         // 76: atoll.v1.QueueOldLayers
+	(*PutSigner)(nil),              // 77: atoll.v1.PutSigner
+	(*DeleteSigner)(nil),           // 78: atoll.v1.DeleteSigner
+	(*PutEdgeGroup)(nil),           // 79: atoll.v1.PutEdgeGroup
+	(*DeleteEdgeGroup)(nil),        // 80: atoll.v1.DeleteEdgeGroup
+	(*ActivateFeed)(nil),           // 81: atoll.v1.ActivateFeed
+	(*NoteFeedRefresh)(nil),        // 82: atoll.v1.NoteFeedRefresh
+	(*AnnounceFindings)(nil),       // 83: atoll.v1.AnnounceFindings
+	(*Admit)(nil),                  // 84: atoll.v1.Admit
+	(*NoteExemptRead)(nil),         // 85: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),              // 86: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),           // 87: atoll.v1.DeleteRuling
+	(*PutMirror)(nil),              // 88: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 89: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 90: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 91: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 92: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 93: atoll.v1.AdvanceWebhooks
+	(*PutUpstream)(nil),            // 94: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 95: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 96: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 97: atoll.v1.DeleteProject
+	(*PutFloatingAddresses)(nil),   // 98: atoll.v1.PutFloatingAddresses
+	(*PutSite)(nil),                // 99: atoll.v1.PutSite
+	(*PutStandbyToken)(nil),        // 100: atoll.v1.PutStandbyToken
+	(*DeleteStandbyToken)(nil),     // 101: atoll.v1.DeleteStandbyToken
+	(*PutStandbyReport)(nil),       // 102: atoll.v1.PutStandbyReport
+	(*Recovery)(nil),               // 103: atoll.v1.Recovery
+	(*Node)(nil),                   // 104: atoll.v1.Node
+	(NodeState)(0),                 // 105: atoll.v1.NodeState
+	(*Extent)(nil),                 // 106: atoll.v1.Extent
+	(*HashState)(nil),              // 107: atoll.v1.HashState
+	(*Manifest)(nil),               // 108: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 109: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 110: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 111: atoll.v1.Tag
+	(*Settings)(nil),               // 112: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 113: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 114: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 115: atoll.v1.Outage
+	(*Activity)(nil),               // 116: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 117: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 118: atoll.v1.Usage
+	(*SigningKey)(nil),             // 119: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 120: atoll.v1.ShardRef
+	(Liveness)(0),                  // 121: atoll.v1.Liveness
+	(*Account)(nil),                // 122: atoll.v1.Account
+	(*AccountUse)(nil),             // 123: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 124: atoll.v1.Policy
+	(*Session)(nil),                // 125: atoll.v1.Session
+	(*LoginRecord)(nil),            // 126: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 127: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 128: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 129: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 130: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 131: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 132: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 133: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 134: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 135: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 136: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
-	69,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
+	70,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
 	4,   // 1: atoll.v1.Command.init_cluster:type_name -> atoll.v1.InitCluster
 	7,   // 2: atoll.v1.Command.put_node:type_name -> atoll.v1.PutNode
 	8,   // 3: atoll.v1.Command.set_node_state:type_name -> atoll.v1.SetNodeState
@@ -7056,8 +7238,8 @@ var file_command_proto_depIdxs = []int32{
 	25,  // 14: atoll.v1.Command.renew_manifest:type_name -> atoll.v1.RenewManifest
 	22,  // 15: atoll.v1.Command.delete_tags_of:type_name -> atoll.v1.DeleteTagsOf
 	23,  // 16: atoll.v1.Command.delete_repository:type_name -> atoll.v1.DeleteRepository
-	70,  // 17: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
-	71,  // 18: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
+	71,  // 17: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
+	72,  // 18: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
 	26,  // 19: atoll.v1.Command.restore_tag:type_name -> atoll.v1.RestoreTag
 	28,  // 20: atoll.v1.Command.restore_missing:type_name -> atoll.v1.RestoreMissing
 	29,  // 21: atoll.v1.Command.prune:type_name -> atoll.v1.Prune
@@ -7077,10 +7259,10 @@ var file_command_proto_depIdxs = []int32{
 	47,  // 35: atoll.v1.Command.put_settings:type_name -> atoll.v1.PutSettings
 	48,  // 36: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
 	46,  // 37: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
-	72,  // 38: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
-	73,  // 39: atoll.v1.Command.put_layer_states:type_name -> atoll.v1.PutLayerStates
-	74,  // 40: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
-	75,  // 41: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
+	73,  // 38: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
+	74,  // 39: atoll.v1.Command.put_layer_states:type_name -> atoll.v1.PutLayerStates
+	75,  // 40: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
+	76,  // 41: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
 	49,  // 42: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
 	50,  // 43: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
 	52,  // 44: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
@@ -7088,109 +7270,117 @@ var file_command_proto_depIdxs = []int32{
 	53,  // 46: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
 	54,  // 47: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
 	55,  // 48: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
-	76,  // 49: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
-	77,  // 50: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
-	78,  // 51: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
-	79,  // 52: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
+	77,  // 49: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
+	78,  // 50: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
+	79,  // 51: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
+	80,  // 52: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
 	57,  // 53: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
 	58,  // 54: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
 	59,  // 55: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
 	60,  // 56: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
 	61,  // 57: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
 	5,   // 58: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	80,  // 59: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
-	81,  // 60: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
-	82,  // 61: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
-	83,  // 62: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
-	84,  // 63: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
-	85,  // 64: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
-	86,  // 65: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
-	87,  // 66: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	88,  // 67: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	89,  // 68: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	90,  // 69: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	91,  // 70: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	92,  // 71: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	81,  // 59: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
+	82,  // 60: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
+	83,  // 61: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
+	84,  // 62: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
+	85,  // 63: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
+	86,  // 64: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
+	87,  // 65: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
+	88,  // 66: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	89,  // 67: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	90,  // 68: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	91,  // 69: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	92,  // 70: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	93,  // 71: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
 	68,  // 72: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	93,  // 73: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	94,  // 74: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	94,  // 73: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	95,  // 74: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
 	19,  // 75: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	95,  // 76: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	96,  // 77: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	96,  // 76: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	97,  // 77: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
 	51,  // 78: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	97,  // 79: atoll.v1.Command.put_floating_addresses:type_name -> atoll.v1.PutFloatingAddresses
-	98,  // 80: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	99,  // 81: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	100, // 82: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	101, // 83: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	102, // 84: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 85: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	101, // 86: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 87: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	103, // 88: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	101, // 89: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 90: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 91: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	104, // 92: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 93: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	105, // 94: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 95: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 96: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 97: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 98: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	106, // 99: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	106, // 100: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 101: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 102: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 103: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 104: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	66,  // 105: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 106: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	39,  // 107: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	107, // 108: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	108, // 109: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	109, // 110: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	110, // 111: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 112: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	111, // 113: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	112, // 114: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	113, // 115: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	114, // 116: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	42,  // 117: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	101, // 118: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	115, // 119: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	116, // 120: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	107, // 121: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	107, // 122: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	117, // 123: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	117, // 124: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	117, // 125: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	118, // 126: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	119, // 127: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	120, // 128: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	121, // 129: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	122, // 130: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	123, // 131: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	124, // 132: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	125, // 133: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	126, // 134: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	110, // 135: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 136: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	64,  // 137: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 138: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 139: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	106, // 140: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	127, // 141: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	69,  // 142: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	128, // 143: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	66,  // 144: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	129, // 145: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	67,  // 146: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	147, // [147:147] is the sub-list for method output_type
-	147, // [147:147] is the sub-list for method input_type
-	147, // [147:147] is the sub-list for extension type_name
-	147, // [147:147] is the sub-list for extension extendee
-	0,   // [0:147] is the sub-list for field type_name
+	98,  // 79: atoll.v1.Command.put_floating_addresses:type_name -> atoll.v1.PutFloatingAddresses
+	99,  // 80: atoll.v1.Command.put_site:type_name -> atoll.v1.PutSite
+	100, // 81: atoll.v1.Command.put_standby_token:type_name -> atoll.v1.PutStandbyToken
+	101, // 82: atoll.v1.Command.delete_standby_token:type_name -> atoll.v1.DeleteStandbyToken
+	102, // 83: atoll.v1.Command.put_standby_report:type_name -> atoll.v1.PutStandbyReport
+	69,  // 84: atoll.v1.Command.adopt_records:type_name -> atoll.v1.AdoptRecords
+	103, // 85: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	104, // 86: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	105, // 87: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	106, // 88: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	107, // 89: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 90: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	106, // 91: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 92: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	108, // 93: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	106, // 94: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 95: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 96: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	109, // 97: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 98: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	110, // 99: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 100: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 101: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 102: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 103: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	111, // 104: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	111, // 105: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 106: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 107: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 108: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 109: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	66,  // 110: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 111: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	39,  // 112: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	112, // 113: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	113, // 114: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	114, // 115: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	115, // 116: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 117: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	116, // 118: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	117, // 119: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	118, // 120: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	119, // 121: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	42,  // 122: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	106, // 123: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	120, // 124: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	121, // 125: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	112, // 126: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	112, // 127: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	122, // 128: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	122, // 129: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	122, // 130: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	123, // 131: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	124, // 132: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	125, // 133: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	126, // 134: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	127, // 135: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	128, // 136: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	129, // 137: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	130, // 138: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	131, // 139: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	115, // 140: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 141: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	64,  // 142: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 143: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 144: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	111, // 145: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	132, // 146: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	70,  // 147: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	133, // 148: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	66,  // 149: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	134, // 150: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	67,  // 151: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	135, // 152: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	66,  // 153: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	136, // 154: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	155, // [155:155] is the sub-list for method output_type
+	155, // [155:155] is the sub-list for method input_type
+	155, // [155:155] is the sub-list for extension type_name
+	155, // [155:155] is the sub-list for extension extendee
+	0,   // [0:155] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7210,6 +7400,7 @@ func file_command_proto_init() {
 	file_project_proto_init()
 	file_records_proto_init()
 	file_signer_proto_init()
+	file_standby_proto_init()
 	file_upstream_proto_init()
 	file_webhook_proto_init()
 	file_command_proto_msgTypes[0].OneofWrappers = []any{
@@ -7292,6 +7483,11 @@ func file_command_proto_init() {
 		(*Command_DeleteProject)(nil),
 		(*Command_RecordAccountUse)(nil),
 		(*Command_PutFloatingAddresses)(nil),
+		(*Command_PutSite)(nil),
+		(*Command_PutStandbyToken)(nil),
+		(*Command_DeleteStandbyToken)(nil),
+		(*Command_PutStandbyReport)(nil),
+		(*Command_AdoptRecords)(nil),
 	}
 	file_command_proto_msgTypes[23].OneofWrappers = []any{}
 	file_command_proto_msgTypes[42].OneofWrappers = []any{}
@@ -7303,7 +7499,7 @@ func file_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_command_proto_rawDesc), len(file_command_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   66,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

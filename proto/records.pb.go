@@ -1673,7 +1673,9 @@ type DeletedManifest struct {
 	// A client deleted this very manifest, so it does not come back with its subject.
 	SingledOut bool `protobuf:"varint,3,opt,name=singled_out,json=singledOut,proto3" json:"singled_out,omitempty"`
 	// What an image index listed and lacked even before. A restore needs all its other parts.
-	Absent        []string `protobuf:"bytes,4,rep,name=absent,proto3" json:"absent,omitempty"`
+	Absent []string `protobuf:"bytes,4,rep,name=absent,proto3" json:"absent,omitempty"`
+	// Only this standby has it, and keeps it whatever the primary has. From level 4 on.
+	Stranded      bool `protobuf:"varint,320,opt,name=stranded,proto3" json:"stranded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1734,6 +1736,13 @@ func (x *DeletedManifest) GetAbsent() []string {
 		return x.Absent
 	}
 	return nil
+}
+
+func (x *DeletedManifest) GetStranded() bool {
+	if x != nil {
+		return x.Stranded
+	}
+	return false
 }
 
 // Activity is how a tag or manifest has been used. From level 2 on.
@@ -4731,13 +4740,14 @@ const file_records_proto_rawDesc = "" +
 	"\tTagOrigin\x12$\n" +
 	"\x0epushed_unix_ms\x18\x01 \x01(\x03R\fpushedUnixMs\"*\n" +
 	"\x0eTagRestoration\x12\x18\n" +
-	"\aaccount\x18\x01 \x01(\tR\aaccount\"\x9e\x01\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\"\xbb\x01\n" +
 	"\x0fDeletedManifest\x12.\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x12.atoll.v1.ManifestR\bmanifest\x12\"\n" +
 	"\rsince_unix_ms\x18\x02 \x01(\x03R\vsinceUnixMs\x12\x1f\n" +
 	"\vsingled_out\x18\x03 \x01(\bR\n" +
 	"singledOut\x12\x16\n" +
-	"\x06absent\x18\x04 \x03(\tR\x06absent\"\xfe\x02\n" +
+	"\x06absent\x18\x04 \x03(\tR\x06absent\x12\x1b\n" +
+	"\bstranded\x18\xc0\x02 \x01(\bR\bstranded\"\xfe\x02\n" +
 	"\bActivity\x12\x14\n" +
 	"\x05pulls\x18\x01 \x01(\x04R\x05pulls\x12$\n" +
 	"\x0epulled_unix_ms\x18\x02 \x01(\x03R\fpulledUnixMs\x126\n" +

@@ -1,0 +1,179 @@
+package metadata
+
+import (
+	"context"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// One command adopts at most so many records and bytes, or a single larger record.
+const (
+	adoptRecords = 256
+	adoptBytes   = 256 << 10
+)
+
+var keyStandbyProgress = declareKey("standby-progress", StandbyLevel, &proto.StandbyProgress{}, leftOut(ofLog), NotDumped)
+
+func init() { declareCommand((*commandTx).adoptRecords, commandKind{level: StandbyLevel}) }
+
+type fromPrimaryKey struct{}
+
+// FromPrimary marks the writes made with the returned context as a standby's copies. A blob is then stored without a link.
+func FromPrimary(ctx context.Context) context.Context {
+	return context.WithValue(FromBackup(ctx), fromPrimaryKey{}, true)
+}
+
+func (v view) standbyProgress() (*proto.StandbyProgress, error) {
+	return recordOrEmpty[*proto.StandbyProgress](v, bucketCluster, []byte(keyStandbyProgress))
+}
+
+// adoptRecords refuses the late command of an earlier leader, which would bring old values back.
+func (c *commandTx) adoptRecords(command *proto.AdoptRecords) error {
+	progress, err := c.standbyProgress()
+	next := pb.CloneOf(command.GetProgress())
+	switch {
+	case err != nil:
+		return err
+	case next == nil || !c.command.GetFromPrimary():
+		return invalid("the records are not from the primary")
+	case command.GetSiteRevision() != c.site.GetRevision() || next.GetSequence() != progress.GetSequence():
+		return refuse(proto.Refusal_REFUSAL_CHANGED, "the standby's progress")
+	}
+	before := c.policy
+	for _, record := range command.GetRecords() {
+		if err := c.adoptRecord(record); err != nil {
+			c.policy = before
+			return err
+		}
+	}
+	for _, change := range command.GetTrail() {
+		change.Imported = true
+		if err := c.appendChange(change); err != nil {
+			return err
+		}
+	}
+	c.recorded = c.recorded || len(command.GetRecords()) > 0 // An image may arrive long after its entry on the trail.
+	next.Sequence++
+	return c.put(bucketCluster, []byte(keyStandbyProgress), next)
+}
+
+func (c *commandTx) adoptRecord(from *proto.FollowedRecord) error {
+	k, err := kindOfKey(from.GetKey())
+	if err != nil || k.Level > c.level {
+		return invalid("the cluster follows no record %q of the kind %q", from.GetKey().GetKey(), from.GetKey().GetKind())
+	}
+	var record pb.Message
+	if !from.GetRemoved() && k.Message != nil {
+		if record, err = k.decode(from.GetKey().GetKey(), from.GetValue()); err != nil {
+			return invalid("the primary's record %q of the kind %q can't be decoded", from.GetKey().GetKey(), k.name())
+		}
+	}
+	writes := len(c.undo)
+	if k.adopt == nil {
+		err = c.copyRecord(from)
+	} else {
+		err = k.adopt(c, record, from)
+	}
+	if err != nil || k.stage != stageRules || len(c.undo) == writes {
+		return err
+	}
+	return c.beginEdgeReview()
+}
+
+// copyRecord writes or removes the record alone.
+func (c *commandTx) copyRecord(from *proto.FollowedRecord) error {
+	b, key := bucket(followedKinds()[from.GetKey().GetKind()].Bucket), from.GetKey().GetKey()
+	if tables[b] != nil {
+		c.noteWritten(b, string(key))
+	}
+	if from.GetRemoved() {
+		return c.remove(b, key)
+	}
+	return c.putValue(b, key, from.GetValue())
+}
+
+// LocalStandbyProgress returns how far this standby has come.
+func (s *Store) LocalStandbyProgress() (*proto.StandbyProgress, error) {
+	return readLocal(s, view.standbyProgress)
+}
+
+// Adopt makes records equal to the primary's, in as many commands as that takes, and raises the sequence of the progress. The progress
+// must hold before the first record, so a trail comes without records. Errors: ErrChanged, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) Adopt(ctx context.Context, all *proto.AdoptRecords) error {
+	left := inAdoptionOrder(all.GetRecords())
+	for first := true; first || len(left) > 0; first = false {
+		part := &proto.AdoptRecords{SiteRevision: all.GetSiteRevision(), Progress: all.GetProgress(), Trail: all.GetTrail()}
+		part.Records = firstToAdopt(left)
+		left = left[len(part.Records):]
+		command := &proto.Command{KeepHistory: true, Body: &proto.Command_AdoptRecords{AdoptRecords: part}}
+		if _, err := s.propose(FromPrimary(ctx), command); err != nil {
+			return err
+		}
+		all.Progress.Sequence++
+	}
+	return s.CatchUp(ctx)
+}
+
+// firstToAdopt returns the records of the next command.
+func firstToAdopt(records []*proto.FollowedRecord) (part []*proto.FollowedRecord) {
+	size := 0
+	for _, record := range records[:min(len(records), adoptRecords)] {
+		record = pb.CloneOf(record)
+		record.Needs, record.Blobs = nil, nil
+		if size += pb.Size(record); size > adoptBytes && len(part) > 0 {
+			break
+		}
+		part = append(part, record)
+	}
+	return part
+}
+
+// LocalAdoptable returns the records that wait for nothing but each other, in their order, and the sizes of the blobs that the rest lacks.
+func (s *Store) LocalAdoptable(records []*proto.FollowedRecord) (ready []*proto.FollowedRecord, blobs map[string]uint64, err error) {
+	blobs = map[string]uint64{}
+	coming := map[recordName]bool{}
+	err = s.machine.view(func(v view) error {
+		for _, record := range inAdoptionOrder(records) {
+			waits, err := v.waits(record, coming, blobs)
+			if err != nil {
+				return err
+			}
+			if !waits {
+				ready = append(ready, record)
+				coming[nameOfKey(record.GetKey())] = true
+			}
+		}
+		return nil
+	})
+	return ready, blobs, err
+}
+
+func nameOfKey(key *proto.FollowedKey) recordName {
+	return recordName{key.GetKind(), string(key.GetKey())}
+}
+
+// waits reports whether a record lacks anything, and adds the blobs that it lacks.
+func (v view) waits(record *proto.FollowedRecord, coming map[recordName]bool, blobs map[string]uint64) (waits bool, _ error) {
+	for digest, size := range record.GetBlobs() {
+		found, err := v.has(bucketBlobs, keyOf(digest))
+		if err != nil {
+			return false, err
+		}
+		if !found {
+			waits = true
+			blobs[digest] = size
+		}
+	}
+	for _, need := range record.GetNeeds() {
+		k, err := kindOfKey(need)
+		if err != nil {
+			return false, err
+		}
+		if found, err := v.has(bucket(k.Bucket), need.GetKey()); err != nil || !found && !coming[nameOfKey(need)] {
+			return true, err
+		}
+	}
+	return waits, nil
+}

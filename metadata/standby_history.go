@@ -1,0 +1,84 @@
+package metadata
+
+import (
+	"errors"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// A manifest that the primary lacks always goes into the standby's history first. The primary's own history then says whether it stays.
+
+// shareDeleted keeps what only a standby has out of its comparisons.
+func shareDeleted(deleted *proto.DeletedManifest, site *proto.Site) bool {
+	hidden := deleted.GetStranded() && !isPrimary(site)
+	deleted.Stranded = false
+	return !hidden
+}
+
+func (v view) describeDeleted(deleted *proto.DeletedManifest, into *proto.FollowedRecord) error {
+	repository, digest := namesOf(into)
+	isKept := func(blob string) (bool, error) { return v.has(bucketBlobClaims, claimKey(blob, repository, digest)) }
+	return v.describeBytes(deleted.GetManifest(), into, isKept)
+}
+
+// retireManifest moves a manifest into history, if the repository has it.
+func (c *commandTx) retireManifest(from *proto.FollowedRecord) error {
+	repository, digest := namesOf(from)
+	manifest, err := findRecord[*proto.Manifest](c.view, bucketManifests, keyOf(repository, digest))
+	if err != nil || manifest == nil {
+		return err
+	}
+	const action = proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED
+	deleted := &proto.DeletedManifest{Manifest: manifest, SinceUnixMs: c.now, Stranded: from.GetStranded()}
+	if err := c.dropManifest(repository, deleted, action); err != nil || !from.GetStranded() {
+		return err
+	}
+	return c.appendChange(&proto.Change{ // The primary's trail has nothing about it.
+		Action: action, Repository: repository, OldDigest: digest, TimeUnixMs: c.now, Imported: true,
+		InPrivateProject: c.policy.InPrivateProject(repository),
+	})
+}
+
+// forgetDeleted takes a manifest out of history, if it is there. Its admission and its pulls are followed by themselves.
+func (c *commandTx) forgetDeleted(repository, digest string) error {
+	deleted, err := c.deleted(repository, digest)
+	if err != nil || deleted == nil {
+		return err
+	}
+	return errors.Join(c.releaseDeleted(repository, deleted, c.now), c.dropManifestBytes(repository, deleted.GetManifest()))
+}
+
+func (c *commandTx) removeDeleted(from *proto.FollowedRecord) error {
+	repository, digest := namesOf(from)
+	deleted, err := c.deleted(repository, digest)
+	if err != nil || deleted == nil {
+		return err
+	}
+	if from.GetStranded() {
+		deleted.Stranded = true
+		return c.put(bucketDeleted, keyOf(repository, digest), deleted)
+	}
+	return errors.Join(c.forgetDeleted(repository, digest), c.beginEdgeReview())
+}
+
+func (c *commandTx) adoptDeleted(deleted *proto.DeletedManifest, from *proto.FollowedRecord) error {
+	if deleted == nil {
+		return c.removeDeleted(from)
+	}
+	repository, digest := namesOf(from)
+	if err := errors.Join(c.retireManifest(from), c.forgetDeleted(repository, digest)); err != nil {
+		return err
+	}
+	if err := c.adoptBytes(deleted.GetManifest(), from); err != nil {
+		return err
+	}
+	for _, blob := range presentBlobs(deleted.GetManifest(), from) {
+		if err := c.requireRecord(bucketBlobs, keyOf(blob)); err != nil {
+			return err
+		}
+		if err := c.claimForDeleted(repository, blob, digest); err != nil {
+			return err
+		}
+	}
+	return c.indexDeleted(repository, deleted, true)
+}

@@ -1,0 +1,107 @@
+package metadata
+
+import (
+	"cmp"
+	"errors"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// These rules need more than a copy of their record.
+func init() {
+	declareFollowing(bucketAccounts, following[*proto.Account]{adopt: (*commandTx).adoptAccount})
+	declareFollowing(bucketProjects, following[*proto.Project]{adopt: (*commandTx).adoptProject})
+	declareFollowing(keyPolicy, following[*proto.Policy]{adopt: (*commandTx).adoptPolicy})
+	declareFollowing(keySettings, following[*proto.Settings]{share: shareSettings, adopt: (*commandTx).adoptSettings})
+	declareFollowing(bucketRulings, following[*proto.Ruling]{adopt: func(c *commandTx, _ *proto.Ruling, from *proto.FollowedRecord) error {
+		c.rulings = true
+		return c.copyRecord(from)
+	}})
+	declareFollowing(upstreamTable.bucket, following[*proto.Upstream]{adopt: func(c *commandTx, _ *proto.Upstream, from *proto.FollowedRecord) error {
+		return errors.Join(c.copyRecord(from), c.adoptUpstreams())
+	}})
+	declareFollowing(webhookTable.bucket, following[*proto.Webhook]{adopt: (*commandTx).adoptWebhook, share: func(hook *proto.Webhook, _ *proto.Site) bool {
+		hook.RetryIndex = 0
+		return true
+	}})
+	declareFollowing(bucketMirrorProgress, following[*proto.MirrorProgress]{share: func(progress *proto.MirrorProgress, _ *proto.Site) bool {
+		*progress = proto.MirrorProgress{Name: progress.GetName(), Id: progress.GetId(), Source: progress.GetSource()}
+		return true
+	}})
+	declareFollowing(keyDaysSince, following[pb.Message]{})
+	declareFollowing(keyCountingSince, following[pb.Message]{})
+	declareNotFollowed(bucketWebhookProgress)
+	declareNotFollowed(keyOutages)
+}
+
+func (c *commandTx) adoptAccount(account *proto.Account, from *proto.FollowedRecord) error {
+	key := from.GetKey().GetKey()
+	old, err := findRecord[*proto.Account](c.view, bucketAccounts, key)
+	if err != nil {
+		return err
+	}
+	if account == nil {
+		return c.dropAccount(string(key), old.GetProject())
+	}
+	return errors.Join(c.moveRobot(string(key), old.GetProject(), account.GetProject()), c.copyRecord(from))
+}
+
+func (c *commandTx) adoptProject(project *proto.Project, from *proto.FollowedRecord) error {
+	if project == nil {
+		c.adoptProjects(c.policy.Projects().Without(string(from.GetKey().GetKey())))
+	} else {
+		c.adoptProjects(c.policy.Projects().With(policy.CompileProject(project)))
+	}
+	return c.copyRecord(from)
+}
+
+func (c *commandTx) adoptPolicy(next *proto.Policy, from *proto.FollowedRecord) error {
+	c.policy = policy.Compile(cmp.Or(next, policy.Default())).WithUpstreams(c.policy.Upstreams()).WithProjects(c.policy.Projects())
+	c.republish = true
+	return c.copyRecord(from)
+}
+
+// withOwnSettings gives settings those of own that are about one site's nodes and disks.
+func withOwnSettings(settings, own *proto.Settings) *proto.Settings {
+	settings.RepairBytesPerSecond = own.GetRepairBytesPerSecond()
+	settings.RepairConcurrency = own.GetRepairConcurrency()
+	settings.RebalancePaused = own.GetRebalancePaused()
+	settings.Reencode = own.GetReencode()
+	settings.UpgradeHeld = own.GetUpgradeHeld()
+	settings.Redundancy = own.GetRedundancy()
+	return settings
+}
+
+func shareSettings(settings *proto.Settings, _ *proto.Site) bool {
+	return pb.Size(withOwnSettings(settings, nil)) > 0
+}
+
+func (c *commandTx) adoptSettings(shared *proto.Settings, _ *proto.FollowedRecord) error {
+	own, err := c.settings()
+	if err != nil {
+		return err
+	}
+	next := withOwnSettings(cmp.Or(shared, &proto.Settings{}), own)
+	c.republish = true
+	return errors.Join(c.followInventorySetting(HasInventory(own), next), c.put(bucketCluster, []byte(keySettings), next))
+}
+
+func (c *commandTx) adoptWebhook(hook *proto.Webhook, from *proto.FollowedRecord) error {
+	if key := from.GetKey().GetKey(); hook == nil {
+		return errors.Join(c.trimRefused(string(key), 0), c.remove(bucketWebhookProgress, key), c.copyRecord(from))
+	}
+	return errors.Join(c.skipEvents(hook), c.copyRecord(from))
+}
+
+// skipEvents makes a webhook begin with the next change.
+func (c *commandTx) skipEvents(hook *proto.Webhook) error {
+	serial, err := c.lastSerial()
+	if err != nil {
+		return err
+	}
+	progress := &proto.WebhookProgress{Name: hook.GetName(), Id: hook.GetId(), LogIndex: c.at.logIndex, Serial: serial}
+	return c.put(bucketWebhookProgress, keyOf(hook.GetName()), progress)
+}

@@ -1,0 +1,155 @@
+package metadata
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// StandbyLevel is the level from which a cluster can follow another, or be followed.
+	StandbyLevel = 4
+	// siteName is that of the only record in siteTable.
+	siteName = "own"
+	// maxOnlyHere bounds the changes that a Site lists.
+	maxOnlyHere = 200
+)
+
+// ErrStandby says that only the primary takes a change. The error's text has the primary's address.
+var ErrStandby = errors.New("this cluster is not the primary")
+
+var siteTable = declareTable(&table[*proto.Site]{bucket: "site", level: StandbyLevel, noun: "site", backup: neverBackedUp, dump: NotDumped})
+
+func init() { declareCommand((*commandTx).putSite, commandKind{level: StandbyLevel, atStandby: true}) }
+
+func isPrimary(site *proto.Site) bool { return site.GetRole() == proto.SiteRole_SITE_ROLE_PRIMARY }
+
+func whereToWrite(site *proto.Site) string {
+	return "push and make changes at " + cmp.Or(site.GetPartner().GetUrl(), "the site that was promoted")
+}
+
+// checkRole keeps clients from changing a standby, and a late copy from changing a primary.
+func (c *commandTx) checkRole(command *proto.Command) error {
+	switch {
+	case command.GetFromPrimary() && c.site.GetRole() != proto.SiteRole_SITE_ROLE_STANDBY:
+		return refuse(proto.Refusal_REFUSAL_CHANGED, "the cluster follows no primary")
+	case isPrimary(c.site) || command.GetFromPrimary() || kindOf(command).atStandby:
+		return nil
+	}
+	return c.refuseAtStandby()
+}
+
+func (c *commandTx) refuseAtStandby() error {
+	return refuse(proto.Refusal_REFUSAL_STANDBY, "%s", whereToWrite(c.site))
+}
+
+func (c *commandTx) putSite(command *proto.PutSite) error {
+	next := pb.CloneOf(command.GetSite())
+	if next.GetName() != siteName || proto.SiteRole_name[int32(next.GetRole())] == "" {
+		return invalid("site %q with the role %d", next.GetName(), next.GetRole())
+	}
+	old, err := siteTable.unchanged(c, siteName, next.GetRevision())
+	if err != nil {
+		return err
+	}
+	if isPrimary(next) && !isPrimary(old) {
+		if err := c.promote(old, next); err != nil {
+			return err
+		}
+	}
+	if command.GetBeginsAnew() {
+		if err := c.remove(bucketCluster, []byte(keyStandbyProgress)); err != nil {
+			return err
+		}
+	}
+	next.Revision = c.at.logIndex
+	c.site = next // Nothing after this may refuse the command.
+	return siteTable.put(c, next)
+}
+
+// promote notes where the old primary's history ends, and prepares the work that has rested.
+func (c *commandTx) promote(old, next *proto.Site) error {
+	progress, err := c.standbyProgress()
+	if err != nil {
+		return err
+	}
+	forced := next.GetPromotion().GetForced()
+	next.Promotion = &proto.SitePromotion{
+		OldCluster: old.GetPartner().GetCluster(), OldIndex: progress.GetCompleteIndex(), LogIndex: c.at.logIndex, Forced: forced,
+	}
+	hooks, err := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{})
+	for _, hook := range hooks {
+		err = cmp.Or(err, c.skipEvents(hook))
+	}
+	if err != nil || !forced {
+		return err
+	}
+	settings, err := c.settings()
+	if err != nil {
+		return err
+	}
+	settings.RetentionPaused = true // It lacks the old primary's last pulls.
+	c.republish = true
+	return c.put(bucketCluster, []byte(keySettings), settings)
+}
+
+// LocalSite returns the cluster's role as this node knows it; nil for a primary that never had another. Callers must not change it.
+func (s *Store) LocalSite() *proto.Site { return siteTable.localNamed(s.machine, siteName) }
+
+// SiteChanged returns a channel that is closed when LocalSite changes.
+func (s *Store) SiteChanged() <-chan struct{} { return siteTable.changed(s.machine).Next() }
+
+// IsPrimary reports whether the cluster takes writes, as far as this node knows.
+func (s *Store) IsPrimary() bool { return isPrimary(s.LocalSite()) }
+
+// RequirePrimary refuses a change before work is spent on it. The state machine has the last word. Errors: ErrStandby, ErrUnavailable.
+func (s *Store) RequirePrimary(ctx context.Context) error {
+	if s.IsPrimary() {
+		return nil
+	}
+	if err := s.CatchUp(ctx); err != nil || s.IsPrimary() {
+		return err
+	}
+	return fmt.Errorf("%w: %s", ErrStandby, whereToWrite(s.LocalSite()))
+}
+
+// Family returns an id that a cluster shares with its standbys, and keeps through recoveries.
+func (s *Store) Family() string {
+	first := s.ClusterID()
+	if recoveries := s.Recoveries(); len(recoveries) > 0 {
+		first = recoveries[0].GetFormerClusterId()
+	}
+	return cmp.Or(s.LocalSite().GetFamily(), first)
+}
+
+// PutSite changes the cluster's role or partner. Errors: ErrChanged, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) PutSite(ctx context.Context, put *proto.PutSite) error {
+	put.Site.Name = siteName
+	if err := s.submit(ctx, put); err != nil {
+		return err
+	}
+	return s.CatchUp(ctx)
+}
+
+// LocalChangesSince returns the first changes that this cluster itself has made after a log index, and the number of all.
+func (s *Store) LocalChangesSince(logIndex uint64) (first []*proto.Change, count uint64, err error) {
+	after := ChangePlace{logIndex, math.MaxUint32}
+	err = s.machine.view(func(v view) error {
+		return scanRecords(v, bucketChanges, span{after: after.key()}, func(_ []byte, change *proto.Change) error {
+			if change.GetImported() || change.GetTagged() { // The change of its tag follows.
+				return nil
+			}
+			if count++; count <= maxOnlyHere {
+				first = append(first, change)
+			}
+			return nil
+		})
+	})
+	return first, count, err
+}

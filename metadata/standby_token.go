@@ -1,0 +1,103 @@
+package metadata
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// maxStandbys bounds both tokens and reports.
+const maxStandbys = 32
+
+var (
+	standbyTokenTable = declareTable(&table[*proto.StandbyToken]{
+		bucket: "standby-tokens", level: StandbyLevel, noun: "standby token", plural: "standby tokens", limit: maxStandbys,
+		backup: neverBackedUp, dump: NotDumped,
+	})
+	standbyReportTable = declareTable(&table[*proto.StandbyReport]{
+		bucket: "standby-reports", level: StandbyLevel, noun: "standby", plural: "standbys", limit: maxStandbys,
+		backup: leftOut(ofLog), dump: NotDumped,
+	})
+)
+
+func init() {
+	declareCommand((*commandTx).putStandbyToken, commandKind{level: StandbyLevel})
+	declareCommand((*commandTx).deleteStandbyToken, commandKind{level: StandbyLevel})
+	declareCommand((*commandTx).putStandbyReport, commandKind{level: StandbyLevel, atStandby: true})
+	// A token stays valid at whichever site is promoted.
+	declareFollowing(standbyTokenTable.bucket, following[*proto.StandbyToken]{})
+}
+
+func (c *commandTx) putStandbyToken(command *proto.PutStandbyToken) error {
+	next := pb.CloneOf(command.GetToken())
+	if len(next.GetSha256()) != sha256.Size {
+		return invalid("standby token %q has no hash", next.GetName())
+	}
+	if _, err := standbyTokenTable.checkPut(c, next, 0); err != nil {
+		return err
+	}
+	next.Revision = c.at.logIndex
+	next.CreatedUnixMs = c.now
+	return standbyTokenTable.put(c, next)
+}
+
+func (c *commandTx) deleteStandbyToken(command *proto.DeleteStandbyToken) error {
+	if !isName(command.GetName()) {
+		return invalid("standby token %q", command.GetName())
+	}
+	reports, err := recordsIn[*proto.StandbyReport](c.view, standbyReportTable.bucket, span{})
+	for _, report := range reports {
+		if report.GetToken() == command.GetName() {
+			err = cmp.Or(err, standbyReportTable.remove(c, report.GetName()))
+		}
+	}
+	return cmp.Or(err, standbyTokenTable.remove(c, command.GetName()))
+}
+
+func (c *commandTx) putStandbyReport(command *proto.PutStandbyReport) error {
+	next := pb.CloneOf(command.GetReport())
+	if !isName(next.GetName()) || !isName(next.GetToken()) {
+		return invalid("standby %q with the token %q", next.GetName(), next.GetToken())
+	}
+	if valid, err := c.has(standbyTokenTable.bucket, keyOf(next.GetToken())); err != nil || !valid {
+		return cmp.Or(err, refuse(proto.Refusal_REFUSAL_CHANGED, "standby token %s", next.GetToken()))
+	}
+	old, err := findRecord[*proto.StandbyReport](c.view, standbyReportTable.bucket, keyOf(next.GetName()))
+	if err == nil && old == nil {
+		err = standbyReportTable.checkRoom(c)
+	}
+	if err != nil {
+		return err
+	}
+	next.Revision = c.at.logIndex
+	next.SeenUnixMs = c.now
+	next.ServedIndex = max(next.GetServedIndex(), old.GetServedIndex())
+	return standbyReportTable.put(c, next)
+}
+
+// LocalStandbyTokens returns the tokens, sorted by name. Callers must not change them.
+func (s *Store) LocalStandbyTokens() []*proto.StandbyToken { return standbyTokenTable.local(s.machine) }
+
+// LocalStandbyReports returns what standbys have last said. Callers must not change it.
+func (s *Store) LocalStandbyReports() []*proto.StandbyReport {
+	return standbyReportTable.local(s.machine)
+}
+
+// PutStandbyToken adds a token. Errors: ErrChanged if the name is taken, ErrStandby, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) PutStandbyToken(ctx context.Context, token *proto.StandbyToken) error {
+	return s.submit(ctx, &proto.PutStandbyToken{Token: token})
+}
+
+// DeleteStandbyToken revokes a token, and forgets its standbys. Errors: ErrStandby, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) DeleteStandbyToken(ctx context.Context, name string) error {
+	return s.submit(ctx, &proto.DeleteStandbyToken{Name: name})
+}
+
+// PutStandbyReport records an answer before a standby gets it. Errors: ErrChanged, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) PutStandbyReport(ctx context.Context, report *proto.StandbyReport) error {
+	return s.submit(ctx, &proto.PutStandbyReport{Report: report})
+}
