@@ -31,7 +31,7 @@ func openAdvisories(c *core, layers *inventory.Inventory, verifier *trust.Verifi
 		metrics:   []prometheus.Collector{scrape.Func(finder.Export)},
 		problems:  finder.Problems,
 		work:      finder.Survey,
-		lead:      []func(context.Context){finder.Refresh, finder.Announce, finder.Tidy},
+		lead:      []func(context.Context){c.whilePrimary(finder.Refresh), c.whilePrimary(finder.Announce), c.whilePrimary(finder.Tidy)},
 		restorers: map[string]restorer{metadata.DefinesFeed: restoreWith(c.store, restoreFeed)},
 	}
 }

@@ -37,6 +37,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		shortageCapability(p.shortages),
 		stateFileCapability(c, p.compactor),
 		backupCapability(p.backups, p.operations),
+		standbyCapability(c, p.issuer),
 		retentionCapability,
 		clockCapability(c),
 		registryCACapability(c, p.issuer),

@@ -24,7 +24,7 @@ func mirrorCapability(c *core) capability {
 		problems: func(context.Context) (problems, notes []string, err error) {
 			return mirror.Problems(c.store, time.Now())
 		},
-		lead:      []func(context.Context){all.Lead},
+		lead:      []func(context.Context){c.whilePrimary(all.Lead)},
 		restorers: map[string]restorer{metadata.DefinesMirror: restoreWith(c.store, restoreMirror)},
 	}
 }

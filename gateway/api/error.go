@@ -104,6 +104,7 @@ var known = []struct {
 	{metadata.ErrCounting, http.StatusConflict, "counting"},
 	{metadata.ErrNotInHistory, http.StatusNotFound, "not_in_history"},
 	{metadata.ErrFeedInUse, http.StatusConflict, "feed_in_use"},
+	{metadata.ErrStandby, http.StatusForbidden, "standby"},
 	{metadata.ErrCached, http.StatusForbidden, "cached"},
 	{metadata.ErrQuota, http.StatusForbidden, "quota_exceeded"},
 	{metadata.ErrRetentionPaused, http.StatusConflict, "retention_paused"},

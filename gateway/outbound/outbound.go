@@ -132,6 +132,20 @@ func New(cfg Config) (*Client, error) {
 	}}, nil
 }
 
+// NewHTTPClient returns a client with the CA, the guard and the patience of cfg, for a server that is asked in another protocol.
+// It follows no redirects.
+func NewHTTPClient(cfg Config) (*http.Client, error) {
+	c, err := New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	c.transport.next.ResponseHeaderTimeout = 2 * c.transport.stall
+	return &http.Client{Transport: c.transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}, nil
+}
+
+// CloseIdleConnections is for http.Client.
+func (t *transport) CloseIdleConnections() { t.next.CloseIdleConnections() }
+
 func parseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	switch {

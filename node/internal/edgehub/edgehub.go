@@ -78,13 +78,8 @@ func New(cfg Config) *Hub {
 }
 
 // Cluster returns the name by which edges tell this cluster from others, such as one that a backup was restored into.
-// A recovery changes the cluster's id, but not this name.
-func (h *Hub) Cluster() string {
-	if recoveries := h.cfg.Store.Recoveries(); len(recoveries) > 0 {
-		return versionOf(recoveries[0].GetFormerClusterId())
-	}
-	return versionOf(h.cfg.Store.ClusterID())
-}
+// Its standbys have the same name.
+func (h *Hub) Cluster() string { return versionOf(h.cfg.Store.Family()) }
 
 // ServeHTTP implements http.Handler.
 func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.mux.ServeHTTP(w, r) }

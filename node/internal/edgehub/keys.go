@@ -40,7 +40,7 @@ func verifySigned(group *proto.EdgeGroup, purpose, signed string, claims any) []
 
 // issuerOf returns the Issuer of a group's new credentials.
 func issuerOf(store *metadata.Store, group *proto.EdgeGroup) string {
-	return versionOf(store.ClusterID(), edgewire.NewAuthority(group.GetName(), group.GetSeed()).PublicKey())
+	return versionOf(store.Family(), edgewire.NewAuthority(group.GetName(), group.GetSeed()).PublicKey())
 }
 
 // HasRetiredKey reports whether the edge has yet to move to its group's new key. Until then it can't talk to its neighbours.

@@ -35,3 +35,18 @@ func (i *Issuer) Restore(ctx context.Context, backedUp *proto.RegistryCertificat
 	}
 	return i.Records.CatchUp(ctx)
 }
+
+// Follow takes over the CA of a standby's primary, or says which name keeps it from that.
+func (i *Issuer) Follow(ctx context.Context, primary *proto.RegistryCertificate) error {
+	ca, err := x509.ParseCertificate(primary.GetCa())
+	if err != nil {
+		return fmt.Errorf("read the primary's CA for clients: %w", err)
+	}
+	for _, name := range i.Names {
+		if !permits(ca, name) {
+			return fmt.Errorf("images arrive, but the primary's clients won't trust this site, since their CA does not cover %s: "+
+				"name this site below the registry's name in registry.tls.issue, or add its name at the primary and replace that CA", name)
+		}
+	}
+	return i.Restore(ctx, primary)
+}

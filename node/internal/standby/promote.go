@@ -1,0 +1,175 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// switchTimeout bounds each wait of a planned switch: for the standby to catch up, and for the last writes.
+	switchTimeout = 10 * time.Second
+	switchPoll    = 50 * time.Millisecond
+	// fenceEvery is how often a promoted cluster tries to reach its old primary.
+	fenceEvery = time.Second
+)
+
+// mark returns the present moment at the primary.
+func (s *Site) mark(ctx context.Context) (standbys.StandbyMark, error) {
+	site, err := s.currentSite(ctx)
+	switch {
+	case err != nil || site.GetRole() == rolePrimary:
+		return standbys.StandbyMark{LogIndex: s.Store.LocalLogIndex()}, err
+	case site.GetRole() == roleFenced:
+		return standbys.StandbyMark{}, refused("%s", fencedAdvice(site.GetPartner().GetUrl()))
+	}
+	answer, err := s.askOnce(ctx, site.GetPartner(), &proto.SiteRequest{From: s.greeting(site)})
+	if err != nil {
+		return standbys.StandbyMark{}, err
+	}
+	progress, err := s.Store.LocalStandbyProgress()
+	// The index of a primary that was rolled back may be one that the standby has long passed.
+	return standbys.StandbyMark{LogIndex: max(answer.GetFrom().GetLogIndex(), progress.GetCompleteIndex()+1)}, err
+}
+
+// promote does nothing at a primary, so it can be repeated.
+func (s *Site) promote(ctx context.Context, force bool) error {
+	site, err := s.currentSite(ctx)
+	switch {
+	case err != nil || site.GetRole() == rolePrimary:
+		return err
+	case force:
+		return s.takeOver(ctx, site, true)
+	}
+	if err := s.catchUp(ctx); err != nil {
+		return refused("the standby has not caught up, so it was not promoted: %v; "+
+			"try again after 'atoll standby status --wait 1h', or use --force if the primary is gone", err)
+	}
+	ca, err := s.withOwnCA(site.GetPartner().GetCa())
+	if err != nil {
+		return err
+	}
+	own := &proto.SitePartner{Cluster: s.Store.ClusterID(), Url: site.GetUrl(), Ca: ca, Token: site.GetPartner().GetToken()}
+	_, err = s.askOnce(ctx, site.GetPartner(), &proto.SiteRequest{From: s.greeting(site), YieldTo: own})
+	switch {
+	case isRefused(err):
+		return err
+	case await(ctx, s.Store.IsPrimary):
+		return nil
+	case err != nil:
+		return refused("it is not known whether the primary has handed over: %v; if it has, this cluster takes over once it reaches it, so see 'atoll standby status'", err)
+	}
+	return refused("the primary has handed over, and neither site takes pushes until its last writes have arrived: " +
+		"this cluster then takes over by itself, so see 'atoll standby status'")
+}
+
+// catchUp waits briefly for all that the primary has now.
+func (s *Site) catchUp(ctx context.Context) error {
+	mark, err := s.mark(ctx)
+	if err != nil {
+		return err
+	}
+	var progress *proto.StandbyProgress
+	ended := await(ctx, func() bool {
+		progress, err = s.Store.LocalStandbyProgress()
+		return err != nil || progress.GetCompleteIndex() >= mark.LogIndex
+	})
+	if !ended {
+		return errors.New(cmp.Or(progress.GetProblem(), "it is still copying"))
+	}
+	return err
+}
+
+func await(ctx context.Context, done func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, switchTimeout)
+	defer cancel()
+	for !done() {
+		if loop.Sleep(ctx, switchPoll) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// yield makes the primary a standby of the caller. The caller takes over when it sees that, and has every write.
+func (s *Site) yield(ctx context.Context, site *proto.Site, caller *proto.SiteGreeting, to *proto.SitePartner) error {
+	if err := requirePrimary(site, caller); err != nil || hasYieldedTo(site, caller) {
+		return err
+	}
+	if err := checkFit(caller, s.greeting(site)); err != nil {
+		return refused("it could not follow after the switch, and stays the primary: %v", err)
+	}
+	probe, cancel := context.WithTimeout(ctx, askTimeout/2) // The caller is to get the answer.
+	defer cancel()
+	if _, err := s.askOnce(probe, to, &proto.SiteRequest{From: s.greeting(site)}); err != nil {
+		return refused("it can't reach the standby, and stays the primary: %v; correct --own-url or --ca with 'atoll standby follow'", err)
+	}
+	next := &proto.Site{
+		Revision: site.GetRevision(), Family: site.GetFamily(), Epoch: site.GetEpoch() + 1, Promotion: site.GetPromotion(),
+		Role: roleStandby, Partner: to, Yielded: true, SharesPast: true,
+		Url: cmp.Or(site.GetUrl(), caller.GetPartnerUrl()), BytesPerSecond: cmp.Or(site.GetBytesPerSecond(), caller.GetBytesPerSecond()),
+	}
+	if err := s.Store.PutSite(ctx, &proto.PutSite{Site: next, BeginsAnew: true}); err != nil {
+		return err
+	}
+	s.record(ctx, "standby yield", nameOfToken(to.GetToken()), "follows "+to.GetUrl())
+	return nil
+}
+
+// takeOver makes this cluster the primary of the next epoch.
+func (s *Site) takeOver(ctx context.Context, site *proto.Site, forced bool) error {
+	next := &proto.Site{
+		Revision: site.GetRevision(), Family: site.GetFamily(), Epoch: site.GetEpoch() + 1, Promotion: &proto.SitePromotion{Forced: forced},
+		Url: site.GetUrl(), BytesPerSecond: site.GetBytesPerSecond(),
+	}
+	if forced && site.GetPartner().GetToken() != "" {
+		next.Partner = site.GetPartner()
+	}
+	return s.Store.PutSite(ctx, &proto.PutSite{Site: next})
+}
+
+// fenceOldPrimary greets it until it has stopped taking writes, or no longer counts this cluster as its partner.
+func (s *Site) fenceOldPrimary(ctx context.Context, site *proto.Site) {
+	for ctx.Err() == nil {
+		answer, err := s.askOnce(ctx, site.GetPartner(), &proto.SiteRequest{From: s.greeting(site)})
+		old := answer.GetFrom()
+		switch {
+		case old.GetEpoch() > site.GetEpoch():
+			err = s.heedEpoch(ctx, old, nameOfToken(site.GetPartner().GetToken()))
+		case old.GetRole() != rolePrimary || isRefused(err) || !s.accepts(site.GetPartner().GetToken()):
+			next := pb.CloneOf(site)
+			next.Partner = nil
+			err = s.Store.PutSite(ctx, &proto.PutSite{Site: next})
+		}
+		s.Log.Debug().Err(err).Msg("greeted the old primary")
+		_ = loop.Sleep(ctx, fenceEvery) // The loop ends with ctx.
+	}
+}
+
+// heedEpoch ends the writes of a primary whose partner knows a later one.
+func (s *Site) heedEpoch(ctx context.Context, other *proto.SiteGreeting, token string) error {
+	site := s.Store.LocalSite()
+	if site.GetRole() != rolePrimary || other.GetFamily() != s.Store.Family() || other.GetEpoch() <= site.GetEpoch() {
+		return nil
+	}
+	next := &proto.Site{
+		Revision: site.GetRevision(), Family: other.GetFamily(), Epoch: other.GetEpoch(), Role: roleFenced,
+		Url: cmp.Or(site.GetUrl(), other.GetPartnerUrl()), BytesPerSecond: site.GetBytesPerSecond(),
+	}
+	if other.GetRole() == rolePrimary {
+		next.Partner = &proto.SitePartner{Cluster: other.GetCluster(), Url: other.GetUrl()}
+	}
+	if err := s.Store.PutSite(ctx, &proto.PutSite{Site: next, BeginsAnew: true}); err != nil {
+		return err
+	}
+	s.record(ctx, "standby fence", token, fmt.Sprintf("cluster %s has epoch %d", other.GetCluster(), other.GetEpoch()))
+	return nil
+}

@@ -1,0 +1,143 @@
+// Package standby makes one cluster follow another, and hands the role of the primary over. DESIGN.md explains how.
+package standby
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/rs/zerolog"
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/gateway/audit"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// Blobs reads and writes the bytes of this cluster.
+type Blobs interface {
+	Read(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error)
+	// Write stores and commits a blob, if the content has that digest.
+	Write(ctx context.Context, digest string, content io.Reader) error
+}
+
+// Site is one node's part of a primary or a standby.
+type Site struct {
+	Store *metadata.Store
+	Blobs Blobs
+	// Logins says that clients have to log in.
+	Logins bool
+	// NodeURL is where other sites reach this one, unless an operator names another URL.
+	NodeURL string
+	// Connect returns a client for a partner.
+	Connect func(url, ca string) (*http.Client, error)
+	// AdoptCA takes over the CA that the primary's clients trust, or says why it can't.
+	AdoptCA func(context.Context, *proto.RegistryCertificate) error
+	// Audit is nil without an audit log.
+	Audit *audit.AuditLog
+	Log   zerolog.Logger
+}
+
+const (
+	rolePrimary = proto.SiteRole_SITE_ROLE_PRIMARY
+	roleStandby = proto.SiteRole_SITE_ROLE_STANDBY
+	roleFenced  = proto.SiteRole_SITE_ROLE_FENCED
+)
+
+// Register adds the routes for operators.
+func (s *Site) Register(g api.Group) {
+	standbys.GetStatus.Handle(g, func(context.Context, *api.None) (standbys.SiteStatus, error) { return s.status() })
+	standbys.GetMark.Handle(g, func(ctx context.Context, _ *api.None) (standbys.StandbyMark, error) { return s.mark(ctx) })
+	standbys.AddToken.Handle(g, func(ctx context.Context, in *struct{ Body standbys.NewStandbyToken }) (standbys.StandbyToken, error) {
+		token, err := s.addToken(ctx, in.Body.Name)
+		api.Record(ctx, token.Name, "", err)
+		return token, err
+	})
+	standbys.Remove.Handle(g, func(ctx context.Context, in *standbys.NamedStandby) (standbys.SiteStatus, error) {
+		return s.conclude(ctx, in.Name, false, s.removeToken(ctx, in.Name))
+	})
+	standbys.Follow.Handle(g, func(ctx context.Context, in *struct{ Body standbys.PrimaryToFollow }) (standbys.SiteStatus, error) {
+		if err := checkURL(in.Body.URL); err != nil { // It may have a password, which no log may get.
+			return standbys.SiteStatus{}, err
+		}
+		return s.conclude(ctx, in.Body.URL, in.Body.Force, s.follow(ctx, in.Body))
+	})
+	standbys.Promote.Handle(g, func(ctx context.Context, in *struct{ Body standbys.Promotion }) (standbys.SiteStatus, error) {
+		return s.conclude(ctx, s.Store.ClusterID(), in.Body.Force, s.promote(ctx, in.Body.Force))
+	})
+}
+
+// conclude records an operator's change, and returns the status after it.
+func (s *Site) conclude(ctx context.Context, object string, forced bool, err error) (standbys.SiteStatus, error) {
+	change := ""
+	if forced {
+		change = "forced"
+	}
+	api.Record(ctx, object, change, err)
+	if err != nil {
+		return standbys.SiteStatus{}, err
+	}
+	return s.status()
+}
+
+// record logs what a partner has done here.
+func (s *Site) record(ctx context.Context, event, token, change string) {
+	client := api.ClientOf(ctx).Address
+	s.Log.Info().Str("event", event).Str("token", token).Str("change", change).Str("client", client).Msg("action of another site")
+	if s.Audit != nil { // It logs its own failure, which must not keep a primary from being fenced.
+		_ = s.Audit.Write(audit.AuditRecord{Time: time.Now(), Event: event, Result: audit.ResultOK, Subject: "standby:" + token, Change: change, Client: client})
+	}
+}
+
+// Lead follows the primary, or tells the old one of a forced promotion, until ctx ends. It begins anew when the role changes.
+func (s *Site) Lead(ctx context.Context) {
+	current := func() map[uint64]*proto.Site {
+		site := s.Store.LocalSite()
+		return map[uint64]*proto.Site{site.GetRevision(): site}
+	}
+	loop.ForEach(ctx, s.Store.SiteChanged, current, func(ctx context.Context, site *proto.Site) {
+		switch {
+		case site.GetRole() == roleStandby:
+			s.keepFollowing(ctx, site)
+		case site.GetRole() == rolePrimary && site.GetPartner() != nil:
+			s.fenceOldPrimary(ctx, site)
+		}
+	})
+}
+
+// currentSite returns a copy of the cluster's role.
+func (s *Site) currentSite(ctx context.Context) (*proto.Site, error) {
+	if err := s.Store.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	if s.Store.Level() < metadata.StandbyLevel {
+		return nil, fmt.Errorf("%w: standbys require level %d", metadata.ErrLevel, metadata.StandbyLevel)
+	}
+	return pb.CloneOf(cmp.Or(s.Store.LocalSite(), &proto.Site{Family: s.Store.Family()})), nil
+}
+
+func (s *Site) greeting(site *proto.Site) *proto.SiteGreeting {
+	return &proto.SiteGreeting{
+		Cluster: s.Store.ClusterID(), Level: s.Store.Level(), LogIndex: s.Store.LocalLogIndex(), Logins: s.Logins,
+		Family: site.GetFamily(), Epoch: site.GetEpoch(), Role: site.GetRole(), Url: site.GetUrl(), Promotion: site.GetPromotion(),
+		PartnerUrl: site.GetPartner().GetUrl(), BytesPerSecond: site.GetBytesPerSecond(),
+	}
+}
+
+// codeRefused marks errors that only an operator can end.
+const codeRefused = "standby_refused"
+
+func refused(format string, args ...any) error {
+	return &api.Error{Status: http.StatusConflict, Code: codeRefused, Message: fmt.Sprintf(format, args...)}
+}
+
+func isRefused(err error) bool {
+	answer := api.ErrorOf(err)
+	return answer != nil && answer.Code == codeRefused
+}

@@ -1,0 +1,133 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// awayAfter is how long a standby may be silent, and maxLag how far it may be behind, before the status has a problem.
+	awayAfter = time.Minute
+	maxLag    = 5 * time.Minute
+)
+
+var roleNames = map[proto.SiteRole]string{rolePrimary: standbys.RolePrimary, roleStandby: standbys.RoleStandby, roleFenced: standbys.RoleFenced}
+
+func lagOf(progress *proto.StandbyProgress) time.Duration {
+	return max(0, time.Since(time.UnixMilli(progress.GetCompleteUnixMs())))
+}
+
+func fencedAdvice(primary string) string {
+	return fmt.Sprintf("another site was promoted, so this one takes no writes and gets no changes: run 'atoll standby follow %s' with its token", cmp.Or(primary, "URL"))
+}
+
+// status works without a quorum.
+func (s *Site) status() (standbys.SiteStatus, error) {
+	site := s.Store.LocalSite()
+	status := standbys.SiteStatus{
+		Role: roleNames[site.GetRole()], Epoch: site.GetEpoch(), BytesPerSecond: site.GetBytesPerSecond(),
+		OnlyHere: site.GetOnlyHere(), OnlyHereCount: site.GetOnlyHereCount(), Standbys: []standbys.Standby{}, Tokens: []standbys.StandbyToken{},
+	}
+	for _, token := range s.Store.LocalStandbyTokens() {
+		status.Tokens = append(status.Tokens, standbys.StandbyToken{Name: token.GetName(), Created: time.UnixMilli(token.GetCreatedUnixMs()).UTC()})
+	}
+	if site.GetRole() == rolePrimary {
+		status.Unfenced = site.GetPartner().GetUrl()
+		for _, report := range s.Store.LocalStandbyReports() {
+			if report.GetRevision() > site.GetPromotion().GetLogIndex() { // Others are from an earlier time as the primary.
+				status.Standbys = append(status.Standbys, describeStandby(report))
+			}
+		}
+		return status, nil
+	}
+	status.Primary = site.GetPartner().GetUrl()
+	if site.GetRole() == roleFenced {
+		return status, nil
+	}
+	progress, err := s.Store.LocalStandbyProgress()
+	status.Standbys = append(status.Standbys, describeStandby(&proto.StandbyReport{
+		Name: s.Store.ClusterID(), Token: nameOfToken(site.GetPartner().GetToken()), Url: site.GetUrl(),
+		Progress: progress, SeenUnixMs: time.Now().UnixMilli(), LagMs: lagOf(progress).Milliseconds(),
+	}))
+	return status, err
+}
+
+func describeStandby(report *proto.StandbyReport) standbys.Standby {
+	progress := report.GetProgress()
+	silence := max(0, time.Since(time.UnixMilli(report.GetSeenUnixMs())))
+	shown := standbys.Standby{
+		Name: report.GetToken(), Cluster: report.GetName(), URL: report.GetUrl(), State: standbys.Copying, Problem: progress.GetProblem(),
+		CompleteIndex: progress.GetCompleteIndex(), WaitingRecords: progress.GetWaitingRecords(), WaitingBytes: progress.GetWaitingBytes(),
+		Comparing: progress.GetComparing(), Compared: api.OptionalTime(progress.GetComparedUnixMs()), Differences: progress.GetDifferences(),
+	}
+	if shown.CompleteIndex > 0 {
+		shown.State = standbys.Following
+		shown.LagSeconds = float64(report.GetLagMs()+silence.Milliseconds()) / 1000
+	}
+	switch {
+	case silence > awayAfter:
+		shown.State = standbys.Away
+		shown.Problem = fmt.Sprintf("it has fetched nothing for %s: see its own status, or remove it", silence.Round(time.Second))
+	case progress.GetStopped():
+		shown.State = standbys.Stopped
+	case shown.Problem != "":
+		shown.State = standbys.Failing
+	}
+	return shown
+}
+
+// Problems returns the lines for the cluster's status.
+func (s *Site) Problems(context.Context) (problems, notes []string, _ error) {
+	status, err := s.status()
+	switch {
+	case status.Role == standbys.RoleFenced:
+		problems = append(problems, fencedAdvice(status.Primary))
+	case status.Role == standbys.RoleStandby:
+		notes = append(notes, "this cluster is a standby of "+status.Primary+", and takes no pushes")
+	case status.Unfenced != "":
+		notes = append(notes, "the old primary "+status.Unfenced+" has not learnt of the promotion, and may still take pushes: if it is gone for good, remove the standby token")
+	}
+	for _, one := range status.Standbys {
+		switch {
+		case one.Problem != "":
+			problems = append(problems, fmt.Sprintf("standby %s is %s: %s", one.Name, one.State, one.Problem))
+		case one.State == standbys.Copying:
+			notes = append(notes, fmt.Sprintf("standby %s has not finished its first copy", one.Name))
+		case one.LagSeconds > maxLag.Seconds():
+			problems = append(problems, fmt.Sprintf("standby %s is %s behind: check the link and its limit", one.Name, time.Duration(one.LagSeconds)*time.Second))
+		}
+		if one.Differences > 0 {
+			notes = append(notes, fmt.Sprintf("the last comparison has mended %d records at standby %s: its leader's log names them", one.Differences, one.Name))
+		}
+	}
+	return problems, notes, err
+}
+
+// Export sets the metrics of a cluster that has a partner.
+func (s *Site) Export(out scrape.Output) {
+	status, err := s.status()
+	if err != nil || s.Store.LocalSite() == nil && len(status.Tokens) == 0 {
+		return
+	}
+	out.Gauge("atoll_standby_role", "1 for the cluster's role: primary, standby or fenced.", "role").Set(1, status.Role)
+	labels := []string{"standby", "standby_cluster"}
+	state := out.Gauge("atoll_standby_state", "1 for a standby's state.", "standby", "standby_cluster", "state")
+	lag := out.Gauge("atoll_standby_lag_seconds", "A standby has everything that is older. Absent during its first copy.", labels...)
+	waiting := out.Gauge("atoll_standby_waiting_bytes", "Bytes of the blobs that a standby knows that it lacks.", labels...)
+	differences := out.Gauge("atoll_standby_differences", "Records that differed unexpectedly in the last comparison.", labels...)
+	for _, one := range status.Standbys {
+		state.Set(1, one.Name, one.Cluster, one.State)
+		waiting.Set(float64(one.WaitingBytes), one.Name, one.Cluster)
+		differences.Set(float64(one.Differences), one.Name, one.Cluster)
+		if one.CompleteIndex > 0 {
+			lag.Set(one.LagSeconds, one.Name, one.Cluster)
+		}
+	}
+}

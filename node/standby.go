@@ -1,0 +1,103 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/limit"
+	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/push"
+	"github.com/atollregistry/atoll/node/internal/registryca"
+	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/node/internal/standby"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// siteStall is how long another site may be silent within a blob.
+const siteStall = 10 * time.Second
+
+// standbyCapability follows a primary, and serves standbys. issuer is nil unless registry.tls.issue is set.
+func standbyCapability(c *core, issuer *registryca.Issuer) capability {
+	guard := &outbound.Guard{Own: c.guard.Own} // The registry's public name may lead to either site.
+	site := &standby.Site{
+		Store: c.store, Blobs: newSiteBlobs(c), Logins: c.cfg.Auth.Enabled, Log: c.component("standby"),
+		NodeURL: cmp.Or(c.self.GetRedirectUrl(), c.self.GetRegistryUrl()),
+		Connect: func(url, ca string) (*http.Client, error) {
+			return outbound.NewHTTPClient(outbound.Config{URL: url, CA: ca, Guard: guard, Stall: siteStall})
+		},
+		AdoptCA: func(ctx context.Context, ca *atoll.RegistryCertificate) error {
+			if issuer == nil || len(ca.GetCa()) == 0 {
+				return nil
+			}
+			return issuer.Follow(ctx, ca)
+		},
+		Audit: c.trail.Audit,
+	}
+	c.store.ForwardUse(site.ForwardUse)
+	return capability{
+		routes:     func(a *api.API) { site.Register(api.Group{API: a, Trail: &c.trail}) },
+		middleware: site.Serve,
+		metrics:    []prometheus.Collector{scrape.Func(site.Export)},
+		problems:   site.Problems,
+		lead:       []func(context.Context){site.Lead},
+	}
+}
+
+// whilePrimary lets a duty rest while the cluster takes no writes.
+func (c *core) whilePrimary(duty func(context.Context)) func(context.Context) {
+	role := func() map[bool]bool {
+		isPrimary := c.store.IsPrimary()
+		return map[bool]bool{isPrimary: isPrimary}
+	}
+	return func(ctx context.Context) {
+		loop.ForEach(ctx, c.store.SiteChanged, role, func(ctx context.Context, isPrimary bool) {
+			if isPrimary {
+				duty(ctx)
+			}
+		})
+	}
+}
+
+// siteBlobs stores a primary's blobs by the path of pushes. It implements standby.Blobs.
+type siteBlobs struct {
+	*blobstore.Store
+	pushes *push.Receiver
+}
+
+func newSiteBlobs(c *core) siteBlobs {
+	unexported := limit.Metrics{
+		InUse:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "in_use"}),
+		Refused: prometheus.NewCounter(prometheus.CounterOpts{Name: "refused"}),
+	}
+	turns := limit.New(standby.MaxDownloads, time.Minute, errors.New("too many blobs are being stored"), unexported)
+	buffers := &sync.Pool{New: func() any { return new(make([]byte, 256<<10)) }}
+	return siteBlobs{c.blobs, push.NewReceiver(c.store, c.blobs, turns, buffers, c.component("standby"))}
+}
+
+func (b siteBlobs) Write(ctx context.Context, digest string, content io.Reader) error {
+	// No client can name this repository, and the blob gets no link there.
+	p := &push.Push{Repository: "_primary", Progress: blobstore.Progress{UploadID: uuid.NewString()}}
+	defer p.End()
+	if err := p.PrepareHash(digest); err != nil {
+		return err
+	}
+	err := b.pushes.Receive(ctx, p, content)
+	if err == nil {
+		err = b.pushes.Commit(ctx, p, digest)
+	}
+	if err != nil {
+		b.pushes.Abandon(ctx, p.Repository, p.UploadID, p.Owner)
+	}
+	return err
+}
