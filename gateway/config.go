@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -73,6 +74,8 @@ type Config struct {
 	Upstreams *upstream.Upstreams
 	// Gates decides which manifests may be served; nil for all.
 	Gates Gates
+	// RequirePrimary refuses pushes and deletions at a standby; nil for never.
+	RequirePrimary func(context.Context) error
 	// Edges knows the edges; nil for none.
 	Edges Edges
 	// EdgeCluster returns the name by which edges tell this cluster from others; nil for none.

@@ -185,15 +185,15 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 		opSearch:    {http.MethodGet: g.search},
 		opTags:      {http.MethodGet: tags, http.MethodHead: tags},
 		opReferrers: {http.MethodGet: referrers, http.MethodHead: referrers},
-		opBlob:      {http.MethodGet: blob, http.MethodHead: blob, http.MethodDelete: g.deleteBlob},
-		opUploads:   {http.MethodPost: g.unlessCached(g.unlessTaken(g.startUpload))},
+		opBlob:      {http.MethodGet: blob, http.MethodHead: blob, http.MethodDelete: g.atPrimary(g.deleteBlob)},
+		opUploads:   {http.MethodPost: g.atPrimary(g.unlessCached(g.unlessTaken(g.startUpload)))},
 		opUpload: {
 			http.MethodGet: g.uploadStatus, http.MethodHead: g.uploadStatus,
-			http.MethodPatch: g.extendUpload, http.MethodPut: g.finishUpload, http.MethodDelete: g.cancelUpload,
+			http.MethodPatch: g.atPrimary(g.extendUpload), http.MethodPut: g.atPrimary(g.finishUpload), http.MethodDelete: g.cancelUpload,
 		},
 		opManifest: {
 			http.MethodGet: manifest, http.MethodHead: manifest,
-			http.MethodPut: g.unlessTaken(g.putManifest), http.MethodDelete: g.deleteManifest,
+			http.MethodPut: g.atPrimary(g.unlessTaken(g.putManifest)), http.MethodDelete: g.atPrimary(g.deleteManifest),
 		},
 	}
 	if cfg.Auth != nil {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sort"
 	"sync"
 
@@ -166,6 +167,9 @@ func (r *recordsReader) readWanted() error {
 		k, err := kindOfKey(left[0])
 		if err != nil {
 			return err
+		}
+		if level, err := r.level(); err != nil || k.Level > level {
+			return cmp.Or(err, fmt.Errorf("%w: the standby asks for %s", ErrLevel, k.name()))
 		}
 		size, err := r.add(k, string(left[0].GetKey()), false)
 		if err != nil {

@@ -40,7 +40,7 @@ func openGates(c *core, cache *upstream.Upstreams, verifier *trust.Verifier, fin
 		gateway:  func(cfg *gateway.Config) { cfg.Gates = keeper },
 		metrics:  keeper.Metrics(),
 		problems: keeper.Problems,
-		lead:     []func(context.Context){keeper.Lead},
+		lead:     []func(context.Context){c.whilePrimary(keeper.Lead)},
 		close:    keeper.Close,
 		restorers: map[string]restorer{
 			metadata.DefinesRuling:     restoreWith(c.store, restoreRuling),

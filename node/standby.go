@@ -14,6 +14,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/outbound"
@@ -47,6 +48,7 @@ func standbyCapability(c *core, issuer *registryca.Issuer) capability {
 	c.store.ForwardUse(site.ForwardUse)
 	return capability{
 		routes:     func(a *api.API) { site.Register(api.Group{API: a, Trail: &c.trail}) },
+		gateway:    func(cfg *gateway.Config) { cfg.RequirePrimary = c.store.RequirePrimary },
 		middleware: site.Serve,
 		metrics:    []prometheus.Collector{scrape.Func(site.Export)},
 		problems:   site.Problems,

@@ -22,6 +22,9 @@ func IsEmpty(p *proto.MirrorProgress) bool {
 
 // Problems says which mirrors need somebody's attention, and what to do. The notes are about those that are paused, empty or late.
 func Problems(store *metadata.Store, now time.Time) (problems, notes []string, err error) {
+	if !store.IsPrimary() { // They rest.
+		return nil, nil, nil
+	}
 	for _, mirror := range store.LocalMirrors() {
 		p, err := store.MirrorProgress(mirror)
 		if err != nil {

@@ -91,6 +91,9 @@ func (u *Upstreams) fetchBlob(ctx context.Context, repository string, blob *prot
 	if err := has(); !metadata.IsAbsent(err) {
 		return err
 	}
+	if err := u.Store.RequirePrimary(ctx); err != nil {
+		return err
+	}
 	if u.exceedsQuota(repository, blob.GetSize()) {
 		return metadata.ErrQuota
 	}

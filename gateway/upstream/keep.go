@@ -29,6 +29,9 @@ func (u *Upstreams) keepBlob(ctx context.Context, s *source, t *transfer) {
 }
 
 func (u *Upstreams) storeBlob(ctx context.Context, t *transfer) error {
+	if !u.Store.IsPrimary() {
+		return metadata.ErrStandby
+	}
 	if u.exceedsQuota(t.repository, t.size) {
 		return metadata.ErrQuota
 	}
@@ -73,6 +76,9 @@ func (u *Upstreams) noteKept(name blobName, err error) {
 }
 
 func (u *Upstreams) notKept(repository, digest string, err error) {
+	if errors.Is(err, metadata.ErrStandby) { // It keeps only what its primary has.
+		return
+	}
 	reason := "quota"
 	if !errors.Is(err, metadata.ErrQuota) {
 		reason = "failed"

@@ -70,7 +70,9 @@ func (p *pullQueues) wanting(repository string) (queues []*pullQueue) {
 }
 
 // WantsPulls reports whether any webhook wants to hear of pulls from a repository.
-func (w *Webhooks) WantsPulls(repository string) bool { return len(w.pulls.wanting(repository)) > 0 }
+func (w *Webhooks) WantsPulls(repository string) bool {
+	return len(w.pulls.wanting(repository)) > 0 && w.Store.IsPrimary()
+}
 
 // Pulled reports the pull of a manifest, described like its push. It never waits.
 func (w *Webhooks) Pulled(pull *proto.Change) {

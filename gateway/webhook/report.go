@@ -81,6 +81,9 @@ func (w *Webhooks) countWaiting(r *Report, f filter) error {
 // Problems says which webhooks need an operator's attention, and what to do. The notes are about those that are paused. The webhooks of
 // projects are left to their owners (Trouble).
 func Problems(store *metadata.Store, now time.Time) (problems, notes []string, err error) {
+	if !store.IsPrimary() { // They rest.
+		return nil, nil, nil
+	}
 	for _, hook := range store.LocalWebhooks() {
 		if hook.GetProject() != "" {
 			continue

@@ -92,6 +92,9 @@ func (s *Site) send(w http.ResponseWriter, token string, content io.Reader, size
 }
 
 func (s *Site) serveBlob(w http.ResponseWriter, r *http.Request, token string) error {
+	if !s.Store.IsPrimary() && !s.Store.LocalSite().GetYielded() { // A standby may not know that the token was revoked.
+		return refused("it is no longer the primary")
+	}
 	blob, err := s.Store.StoredBlob(r.Context(), r.PathValue("digest"))
 	if err != nil {
 		return err

@@ -71,6 +71,12 @@ func (r *Registry) write(mediaType string, content []byte) (v1.Descriptor, []*pr
 	return d, []*proto.Extent{{Id: []byte(extentID(d)), Size: uint64(d.Size), Layout: layout, Holders: []string{NodeID}}}
 }
 
+// Extents stores bytes without a record.
+func (r *Registry) Extents(content []byte) []*proto.Extent {
+	_, extents := r.write("", content)
+	return extents
+}
+
 // Blob pushes a blob.
 func (r *Registry) Blob(repository, mediaType, content string) v1.Descriptor {
 	r.t.Helper()

@@ -1,0 +1,172 @@
+package standby
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/proto"
+)
+
+var seeds = flag.Uint64("seeds", 4, "how many seeds TestRandomHistories tries")
+
+func TestNothingWaitsBehindALayer(t *testing.T) {
+	run(t, func(w *world) {
+		banned := w.main.Image("app", "old")
+		w.pair()
+		w.held.Store(digest.FromString("huge").String(), true)
+		w.main.Image("app", "huge")
+		pushed := w.main.Store.LocalLogIndex()
+		w.main.Ban(banned)
+		w.main.Image("app", "small")
+		w.within(3*time.Second, "the ban and the small image arrive", func() bool {
+			return w.second.Store.LocalRulings().Names(banned.Digest.String()) && w.second.has("app", "small")
+		})
+		w.newLeader(w.second)
+		time.Sleep(time.Minute)
+		if own := w.second.own(); w.second.has("app", "huge") || own.CompleteIndex >= pushed || own.LagSeconds < 60 {
+			w.Errorf("the standby shows an image without its layer, or no lag: %+v", own)
+		}
+		w.says(w.second.site.promote(w.Context(), false), "has not caught up")
+		w.held.Clear()
+		w.awaitEqual(w.main, w.second)
+	})
+}
+
+func TestTagThatKeepsMovingArrives(t *testing.T) {
+	run(t, func(w *world) {
+		w.pair()
+		w.within(3*time.Second, "the tag arrives", func() bool {
+			layer := w.main.Blob("app", v1.MediaTypeImageLayer, time.Now().String())
+			w.main.Manifest("app", v1.Manifest{Layers: []v1.Descriptor{layer}}, "latest")
+			return w.second.has("app", "latest")
+		})
+	})
+}
+
+func TestResyncRemovesFirstAndSendsTheDifference(t *testing.T) {
+	run(t, func(w *world) {
+		for i := range 300 {
+			w.main.Image("app", fmt.Sprint("v", i))
+		}
+		secret := w.main.Image("pay/app", "secret")
+		w.pair()
+		whole := w.sentBytes.Swap(0)
+		w.second.stop()
+		w.main.Must(w.main.Store.DeleteForever(w.Context(), "pay/app", secret.Digest.String(), nil))
+		w.main.SetPolicy("")
+		w.main.Image("app", "new")
+		w.forgetFeed()
+		w.newLeader(w.second)
+		w.within(time.Minute, "the policy arrives", func() bool {
+			policy, _ := w.second.Store.Policy(w.Context())
+			return policy.GetRevision() > 0
+		})
+		if w.second.has("pay/app", "secret") || w.second.has("app", "new") {
+			w.Error("the policy has arrived before the deletion, or after the push")
+		}
+		w.awaitEqual(w.main, w.second)
+		if sent := w.sentBytes.Load(); sent > whole/5 || w.second.inHistory("pay/app") > 0 {
+			w.Errorf("%d of %d bytes were sent again, or history has what was deleted forever", sent, whole)
+		}
+	})
+}
+
+func TestComparisonMendsAndReports(t *testing.T) {
+	run(t, func(w *world) {
+		w.main.Image("app", "v1")
+		w.pair()
+		w.second.stop()
+		progress, err := w.second.Store.LocalStandbyProgress()
+		w.second.Must(err)
+		loss := &proto.FollowedRecord{Key: &proto.FollowedKey{Kind: "tags", Key: []byte("app\x00v1")}, Removed: true}
+		adopt := &proto.AdoptRecords{SiteRevision: w.second.Store.LocalSite().GetRevision(), Progress: progress, Records: []*proto.FollowedRecord{loss}}
+		w.second.Must(w.second.Store.Adopt(w.Context(), adopt))
+		time.Sleep(compareEvery)
+		w.says(w.main.own().State, standbys.Away)
+		w.newLeader(w.second)
+		w.within(time.Minute, "the primary shows the difference", func() bool { return w.main.own().Differences == 1 && w.second.has("app", "v1") })
+		w.says(w.second.Store.Adopt(w.Context(), adopt), "changed meanwhile")
+	})
+}
+
+func TestPullsCountAtThePrimary(t *testing.T) {
+	run(t, func(w *world) {
+		image := w.main.Image("app", "v1")
+		w.pair()
+		w.hosts.Delete("main")
+		w.second.Store.CountPull("", "app", "v1", image.Digest.String())
+		w.says(w.second.Store.FlushPulls(w.Context()), "no route")
+		w.hosts.Store("main", w.main)
+		w.second.Must(w.second.Store.FlushPulls(w.Context()))
+		if pulls, err := w.main.Store.Pulls(w.Context(), "app", "v1"); pulls["v1"].Last.IsZero() {
+			w.Errorf("the primary knows the pulls %v, %v", pulls, err)
+		}
+	})
+}
+
+func TestRandomHistories(t *testing.T) {
+	for seed := range *seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			run(t, func(w *world) {
+				random := rand.New(rand.NewPCG(seed, 0))
+				w.main.Must(w.main.Store.ChangeSettings(w.Context(), func(s *proto.Settings) { s.HistoryMs = new(time.Hour.Milliseconds()) }))
+				w.second.Must(w.follow(w.second, "main", false))
+				for range 5 {
+					for range 40 {
+						w.randomStep(random)
+					}
+					w.held.Clear()
+					w.awaitEqual(w.main, w.second)
+				}
+			})
+		})
+	}
+}
+
+// randomStep ignores the refusals of what does not exist.
+func (w *world) randomStep(random *rand.Rand) {
+	ctx, store := w.Context(), w.main.Store
+	repository, tag := fmt.Sprint("app", random.IntN(2)), fmt.Sprint("v", random.IntN(4))
+	layer := strings.Repeat(fmt.Sprint(random.IntN(9)), 2500)
+	current, _ := store.ManifestByTag(ctx, repository, tag)
+	switch random.IntN(18) {
+	case 0:
+		_ = store.DeleteTag(ctx, repository, tag, nil)
+	case 1, 2:
+		_ = store.DeleteManifest(ctx, repository, current.GetDigest(), nil)
+	case 3:
+		_ = store.DeleteForever(ctx, repository, tag, nil)
+	case 4:
+		_ = store.DeleteRepository(ctx, repository)
+	case 5:
+		_, _ = store.RestoreRepository(ctx, repository)
+	case 6:
+		_ = store.DeleteBlob(ctx, repository, digest.FromString(layer).String())
+	case 7:
+		w.main.Index(repository, w.main.Image(repository, tag))
+	case 8:
+		_ = store.DescribeRepository(ctx, repository, &tag, nil)
+	case 9:
+		w.held.Store(digest.FromString(layer).String(), true)
+	case 10:
+		w.second.stop()
+		if random.IntN(3) == 0 {
+			w.forgetFeed()
+		}
+		w.newLeader(w.second)
+	case 11, 12, 13:
+		time.Sleep(time.Duration(random.IntN(4000)) * time.Millisecond)
+		synctest.Wait()
+	default:
+		w.main.Manifest(repository, v1.Manifest{Layers: []v1.Descriptor{w.main.Blob(repository, v1.MediaTypeImageLayer, layer)}}, tag)
+	}
+}

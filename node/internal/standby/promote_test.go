@@ -1,0 +1,126 @@
+package standby
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/proto"
+)
+
+func TestPlannedSwitchAndBack(t *testing.T) {
+	run(t, func(w *world) {
+		w.pair()
+		third := w.start("third", "third")
+		third.Must(w.follow(third, "main", false))
+		w.hosts.Delete("second")
+		w.says(w.second.site.promote(w.Context(), false), "stays the primary")
+		w.hosts.Store("second", w.second)
+		w.main.Image("app", "v1")
+		w.second.Must(w.second.site.promote(w.Context(), false))
+		w.says(w.main.Store.DeleteTag(w.Context(), "app", "v1", nil), "https://second")
+		w.second.Image("app", "v2")
+		w.awaitEqual(w.second, w.main)
+		w.says(third.own().Problem, "atoll standby follow https://second")
+		third.Must(w.follow(third, "second", false))
+		w.awaitEqual(w.second, third)
+		w.main.Must(w.main.site.promote(w.Context(), false))
+		w.awaitEqual(w.main, w.second)
+		if !w.main.has("app", "v1") || !w.main.has("app", "v2") || w.second.Store.IsPrimary() {
+			w.Error("an image is lost, or there are two primaries")
+		}
+	})
+}
+
+func TestSwitchEndsByItself(t *testing.T) {
+	run(t, func(w *world) {
+		w.pair()
+		w.second.stop()
+		w.main.Image("app", "last")
+		site := w.second.Store.LocalSite()
+		own := &proto.SitePartner{Cluster: "second", Url: "https://second", Token: w.token}
+		_, err := w.second.site.askOnce(w.Context(), site.GetPartner(), &proto.SiteRequest{From: w.second.site.greeting(site), YieldTo: own})
+		w.second.Must(err)
+		w.newLeader(w.second)
+		w.within(3*time.Second, "the standby takes over", w.second.Store.IsPrimary)
+		if !w.second.has("app", "last") {
+			w.Error("the last write is lost")
+		}
+	})
+}
+
+func TestOldPrimaryReturns(t *testing.T) {
+	run(t, func(w *world) {
+		w.main.Image("app", "both")
+		w.pair()
+		w.hosts.Delete("main")
+		w.main.Image("app", "late")
+		w.says(w.second.site.promote(w.Context(), false), "--force")
+		w.second.Must(w.second.site.promote(w.Context(), true))
+		w.second.Image("app", "new")
+		w.says(w.follow(w.second, "second", false), "this cluster itself")
+		w.hosts.Store("main", w.main)
+		w.within(2*time.Second, "the old primary is fenced", func() bool { return !w.main.Store.IsPrimary() })
+		w.main.Must(w.follow(w.main, "second", false))
+		if only := w.main.Store.LocalSite().GetOnlyHere(); len(only) != 1 || !strings.Contains(only[0], "app:late@sha256:") {
+			w.Errorf("only the old primary had %q", only)
+		}
+		w.awaitEqual(w.second, w.main)
+		w.main.Must(w.main.site.promote(w.Context(), false))
+		w.awaitEqual(w.main, w.second)
+		if w.main.has("app", "late") || w.main.inHistory("app") != 1 || w.second.inHistory("app") != 1 {
+			w.Error("the image that only the old primary had is not in history")
+		}
+	})
+}
+
+func TestNeverIntoEmptiness(t *testing.T) {
+	for says, id := range map[string]string{"wiped": "other", "recovered": "other", "rolled back": "main"} {
+		t.Run(says, func(t *testing.T) {
+			run(t, func(w *world) {
+				w.main.Image("app", "v1")
+				w.pair()
+				emptied := w.start("main", id)
+				addToken := func() { emptied.Must(emptied.Store.PutStandbyToken(w.Context(), w.main.Store.LocalStandbyTokens()[0])) }
+				if says != "wiped" {
+					addToken()
+				}
+				for emptied.Store.LocalLogIndex() <= w.main.Store.LocalLogIndex() {
+					emptied.Image("other", "v1")
+				}
+				time.Sleep(time.Minute)
+				w.says(w.second.own().State, standbys.Stopped)
+				w.says(w.second.own().Problem, says)
+				if says == "wiped" {
+					addToken()
+					w.says(w.follow(w.second, "main", false), "--force")
+				}
+				if !w.second.has("app", "v1") {
+					w.Fatal("the standby has lost its image")
+				}
+				w.second.Must(w.follow(w.second, "main", true))
+				w.awaitEqual(emptied, w.second)
+				if w.second.inHistory("app") != 1 {
+					w.Error("history lacks the image")
+				}
+			})
+		})
+	}
+}
+
+func TestFollowRefuses(t *testing.T) {
+	run(t, func(w *world) {
+		w.main.site.Logins = true
+		for says, in := range map[string]standbys.PrimaryToFollow{
+			"has no TLS":       {URL: "http://main", Token: w.token},
+			"without a login":  {URL: "https://a:b@main", Token: w.token},
+			"no standby token": {URL: "https://main", Token: "x"},
+			"does not know":    {URL: "https://main", Token: w.token + "A"},
+			"too low":          {URL: "https://main", Token: w.token, BytesPerSecond: new(uint64(1))},
+			"auth.enabled":     {URL: "https://main", Token: w.token},
+		} {
+			w.says(w.second.site.follow(w.Context(), in), says)
+		}
+	})
+}
