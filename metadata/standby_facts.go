@@ -67,7 +67,7 @@ func shareUsage(usage *proto.Usage, _ *proto.Site) bool {
 	whole := pb.CloneOf(usage)
 	usage.Reset()
 	copyTraffic(usage, whole)
-	return whole.GetImages() > 0 && pb.Size(usage) > 0
+	return whole.GetImages()+whole.GetHistoryBytes() > 0 && pb.Size(usage) > 0
 }
 
 func (c *commandTx) adoptUsage(shared *proto.Usage, from *proto.FollowedRecord) error {

@@ -154,6 +154,22 @@ func presentBlobs(manifest *proto.Manifest, from *proto.FollowedRecord) []string
 	return slices.DeleteFunc(blobsOf(manifest), func(blob string) bool { return slices.Contains(from.GetAbsentBlobs(), blob) })
 }
 
+// NoteRemovedLinks keeps waiting manifests from bringing back the links that later restrictions remove.
+func NoteRemovedLinks(waiting, restrictions []*proto.FollowedRecord) {
+	removed := map[recordName]bool{}
+	for _, record := range restrictions {
+		removed[nameOfKey(record.GetKey())] = record.GetRemoved()
+	}
+	for _, record := range waiting {
+		repository, _ := namesOf(record)
+		for blob := range record.GetBlobs() {
+			if record.GetKey().GetKind() == string(bucketManifests) && removed[recordName{string(bucketLinks), string(keyOf(repository, blob))}] {
+				record.AbsentBlobs = append(record.AbsentBlobs, blob)
+			}
+		}
+	}
+}
+
 // adoptBytes stores the bytes of a manifest that neither the repository nor its history has.
 func (c *commandTx) adoptBytes(manifest *proto.Manifest, from *proto.FollowedRecord) error {
 	_, digest := namesOf(from)

@@ -222,6 +222,7 @@ func (f *follower) restrict(ctx context.Context, records []*proto.FollowedRecord
 	for _, record := range records {
 		delete(f.waiting, keyOf(record.GetKey()))
 	}
+	metadata.NoteRemovedLinks(f.waiting.records(), records)
 	return f.adopt(ctx, records)
 }
 

@@ -41,6 +41,19 @@ func TestNothingWaitsBehindALayer(t *testing.T) {
 	})
 }
 
+func TestWaitingManifestBringsNoDeletedBlobBack(t *testing.T) {
+	run(t, func(w *world) {
+		w.pair()
+		w.held.Store(digest.FromString("v1").String(), true)
+		w.main.Image("app", "v1")
+		time.Sleep(2 * time.Second)
+		w.main.Must(w.main.Store.DeleteBlob(w.Context(), "app", digest.FromString("{}").String()))
+		time.Sleep(2 * time.Second)
+		w.held.Clear()
+		w.awaitEqual(w.main, w.second)
+	})
+}
+
 func TestTagThatKeepsMovingArrives(t *testing.T) {
 	run(t, func(w *world) {
 		w.pair()
