@@ -32,6 +32,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/pull"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/refuse"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/signers"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/standbys"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/trust"
 	"github.com/atollregistry/atoll/cmd/atoll/manual"
 	"github.com/atollregistry/atoll/cmd/atoll/mirrors"
@@ -107,7 +108,7 @@ func newRootCommand() *cobra.Command {
 			cluster.NewStatusCommand(), cluster.NewUpgradeCommand(), cluster.NewBackupCommand(), cluster.NewRestoreCommand(), cluster.NewSettingsCommand(),
 			apply.NewDumpCommand(), apply.NewCommand(),
 			cluster.NewVerifyCommand(), cluster.NewScrubCommand(), cluster.NewCollectCommand(), cluster.NewTaskCommand(), debug.NewCommand(),
-			refuse.NewCommand(), addresses.NewCommand(),
+			refuse.NewCommand(), addresses.NewCommand(), standbys.NewCommand(),
 		}},
 		cli.Section{Title: "Add and remove nodes", Commands: []*cobra.Command{
 			cluster.NewTokenCommand(), cluster.NewDrainCommand(), cluster.NewRemoveCommand(), cluster.NewRepairCommand(), cluster.NewRebalanceCommand(),

@@ -1,0 +1,153 @@
+// Package standbys has the commands for a second site that follows the first, and can take over from it.
+package standbys
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/standbys"
+)
+
+// maxFileBytes is more than the API takes of a token or of certificates, so none is cut unnoticed.
+const maxFileBytes = 128 << 10
+
+// NewCommand returns the command 'atoll standby'.
+func NewCommand() *cobra.Command {
+	return cli.NewGroup("standby", "Keep a second site ready to take over", `A standby is a cluster that gets all images, accounts and rules of its primary.
+It serves pulls all the time, and takes pushes once you promote it.`,
+		newTokenCommand(), newFollowCommand(), newStatusCommand(), newPromoteCommand(), newRemoveCommand())
+}
+
+func newTokenCommand() *cobra.Command {
+	var wanted standbys.NewStandbyToken
+	cmd := &cobra.Command{
+		Use: "token", Short: "Make a token with which another cluster follows this one", Args: cobra.NoArgs,
+		Long:    "Whoever has the token can read all images, password hashes and keys,\nand can take the role of the primary. It is valid until you remove it.",
+		Example: "  atoll standby token --name second > standby.token",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			token, err := cli.Run(cmd, standbys.AddToken, api.WithBody(wanted))
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.ErrOrStderr(), "standby token %s reads all images and secrets, and is not shown again\n", token.Name)
+			return cli.Printf(cmd, token, "%s\n", token.Token)
+		},
+	}
+	cmd.Flags().StringVar(&wanted.Name, "name", "", "the standby's `NAME` in the status; random by default")
+	return cli.ForCluster(cmd)
+}
+
+func newFollowCommand() *cobra.Command {
+	var primary standbys.PrimaryToFollow
+	cmd := &cobra.Command{
+		Use: "follow URL", Short: "Make this cluster a standby of the one at URL", Args: cobra.ExactArgs(1),
+		Long: `The primary's accounts and rules replace this cluster's. Give a name of the primary alone,
+not the one that moves between the sites. A standby keeps the flags that you leave out.`,
+		Example: "  atoll standby follow https://main.example.net --token-file standby.token",
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			primary.URL = args[0]
+			if primary.Token, err = readFileFlag(cmd, "token-file"); err != nil {
+				return err
+			}
+			if primary.CA, err = readFileFlag(cmd, "ca"); err != nil {
+				return err
+			}
+			if limit := cmd.Flag("limit"); limit.Changed {
+				bytes, err := input.ParseBytes(limit.Value.String())
+				if err != nil {
+					return fmt.Errorf("--limit: %w", err)
+				}
+				primary.BytesPerSecond = new(uint64(bytes))
+			}
+			return cli.Show(cmd, standbys.Follow, api.WithBody(primary), func(w io.Writer, status *standbys.SiteStatus) error {
+				fmt.Fprintf(w, "this cluster follows %s: 'atoll standby status --wait 1h' ends when it has everything\n", status.Primary)
+				printOnlyHere(w, status)
+				return nil
+			})
+		},
+	}
+	flags := cmd.Flags()
+	flags.String("token-file", "", "`FILE` with what 'atoll standby token' has printed at the primary; - for standard input")
+	flags.String("ca", "", "also trust the CAs in `FILE` for the certificates of both sites")
+	flags.String("limit", "", "fetch at most this `SIZE` of blobs a second, such as 50MiB; 0 for no limit")
+	flags.StringVar(&primary.OwnURL, "own-url", "", "the `URL` at which the other site reaches this one after a switch; by default that of one node")
+	flags.BoolVar(&primary.Force, "force", false, "follow although this cluster has images that the primary may lack; they go into history")
+	return cli.ForCluster(cmd)
+}
+
+// readFileFlag returns nothing for a flag that was left out.
+func readFileFlag(cmd *cobra.Command, name string) (string, error) {
+	flag := cmd.Flag(name)
+	if !flag.Changed {
+		return "", nil
+	}
+	text, err := cli.ReadText(cmd.InOrStdin(), "--"+name, flag.Value.String(), maxFileBytes)
+	if err == nil && strings.TrimSpace(text) == "" {
+		return "", fmt.Errorf("--%s: %s is empty: check the command that has written it", name, flag.Value)
+	}
+	return text, err
+}
+
+func newPromoteCommand() *cobra.Command {
+	var promotion standbys.Promotion
+	cmd := &cobra.Command{
+		Use: "promote", Short: "Make this standby the primary", Args: cobra.NoArgs,
+		Long:    "The primary stops taking pushes, sends its last writes, and becomes a standby of this cluster.",
+		Example: "  atoll standby promote\n  atoll standby promote --force",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			before, err := cli.Run(cmd, standbys.GetStatus, api.None{})
+			if err != nil {
+				return err
+			}
+			after, err := cli.RunLong(cmd, standbys.Promote, api.WithBody(promotion))
+			if err != nil {
+				return err
+			}
+			if before.Role == standbys.RolePrimary {
+				return cli.Printf(cmd, after, "this cluster is the primary already\n")
+			}
+			return cli.Print(cmd, after, func(w io.Writer) error {
+				printPromotion(w, before, promotion.Force)
+				return nil
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&promotion.Force, "force", false, "do without a primary that is gone, and without what has not arrived")
+	return cli.ForCluster(cmd)
+}
+
+func printPromotion(w io.Writer, before *standbys.SiteStatus, forced bool) {
+	fmt.Fprintln(w, "this cluster is the primary now: point the registry's name at it, and run 'atoll standby follow' at any other standby")
+	if !forced {
+		fmt.Fprintf(w, "nothing was lost, and %s is its standby\n", before.Primary)
+		return
+	}
+	for _, own := range before.Standbys {
+		if own.CompleteIndex == 0 {
+			fmt.Fprintln(w, "its first copy was not finished, so images of any age may be missing")
+		} else {
+			fmt.Fprintf(w, "it was %s behind, so the pushes, bans and revocations of that time may be missing\n", lagOf(own))
+		}
+	}
+	fmt.Fprintln(w, "retention is paused, since the last pulls are unknown: check 'atoll retention plan', then run 'atoll retention resume'")
+	fmt.Fprintln(w, "if the old primary returns, run 'atoll standby follow' there, which lists what only it has")
+}
+
+func newRemoveCommand() *cobra.Command {
+	return cli.ForCluster(&cobra.Command{
+		Use: "remove NAME", Short: "Revoke a token at the primary, and forget its standby", Example: "  atoll standby remove second", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			status, err := cli.Run(cmd, standbys.Remove, standbys.NamedStandby{Name: args[0]})
+			if err != nil {
+				return err
+			}
+			return cli.Printf(cmd, status, "standby %s removed: it gets no more changes, and serves what it has until you stop it\n", args[0])
+		},
+	})
+}
