@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/node/operator/remote"
@@ -26,13 +27,15 @@ func NewDumpCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
 		Use: "dump", Short: "Print all that is configured in the cluster, without secrets", Args: cobra.NoArgs,
 		Long: `Print the settings, the policy, and all projects, users, robots, signers, webhooks, upstreams,
-mirrors and groups of edges, as a file for 'atoll apply'. It has no images and no secrets, so it is no backup.`,
+mirrors and groups of edges, as a file for 'atoll apply'. It has no images and no secrets, so it is no backup.
+It has no bans and exceptions either, and names those on standard error.`,
 		Example: "  atoll dump > cluster.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dump, err := cli.Run(cmd, configfile.DumpConfiguration, api.None{})
 			if err != nil {
 				return err
 			}
+			cli.PrintWarnings(cmd.ErrOrStderr(), gates.NotDumped(cmd))
 			return cli.Printf(cmd, dump, "%s", dump.Text)
 		},
 	})

@@ -113,6 +113,21 @@ func newRevokeCommand() *cobra.Command {
 	return cli.ForCluster(WithDryRun(cmd, &dryRun))
 }
 
+// NotDumped returns a warning for each ban and exception, since a cluster that gets a dump would judge their images otherwise.
+func NotDumped(cmd *cobra.Command) (warnings []string) {
+	list, err := cli.Run(cmd, gates.ListGates, api.None{})
+	if err != nil {
+		return []string{"the dump lacks all bans and exceptions, and they can't be listed: " + err.Error()}
+	}
+	for _, ban := range list.Bans {
+		warnings = append(warnings, "the dump lacks "+describeRuling("ban", &ban))
+	}
+	for _, exception := range list.Exceptions {
+		warnings = append(warnings, "the dump lacks "+describeRuling("exception", &exception))
+	}
+	return warnings
+}
+
 func scopeOf(r *gates.Ruling) string {
 	scope := r.Repositories
 	if r.Digest != "" {
