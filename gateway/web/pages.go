@@ -27,6 +27,7 @@ func (p *Pages) addPages() {
 	p.withForms("invitation", p.showInvitation, p.acceptInvitation)
 	p.withForms("project", p.showProject, p.changeProject)
 	p.withForms("edges", p.showEdges, p.changeEdges)
+	p.withForms("standbys", p.showStandbys, p.changeStandbys)
 	p.withForms("tokens", p.showTokens, p.changeTokens)
 	p.withForms("me", p.showOwn, p.changeOwn)
 	p.withForms("upstreams", p.showUpstreams, p.changeUpstreams)
@@ -66,7 +67,8 @@ var menuSections = []menuSection{
 		{"keys", "Keys", toOperators},
 	}},
 	{"cluster", "Cluster", []tab{
-		{"cluster", "Nodes", toOperators}, {"edges", "Edges", toOperators}, {"upgrade", "Upgrade", toOperators}, {"garbage", "Garbage", toOperators}, {"tokens", "Join tokens", toOperators},
+		{"cluster", "Nodes", toOperators}, {"edges", "Edges", toOperators}, {"standbys", "Standbys", toOperators},
+		{"upgrade", "Upgrade", toOperators}, {"garbage", "Garbage", toOperators}, {"tokens", "Join tokens", toOperators},
 		{"tasks", "Tasks", toOperators}, {"settings", "Settings", toOperators}, {"apply", "Dump and apply", toOperators},
 	}},
 	{"access", "Access", []tab{
@@ -93,7 +95,9 @@ var done = map[string]string{
 	"edges-save": "Group saved.", "edges-remove-group": "Group removed.", "edges-remove": "Edge removed.", "edges-revoke": "Token revoked.",
 	"edges-rotate": "The group has a new key.",
 	"edges-warm":   "The edges fetch the image.", "edges-stop": "The image is no longer kept warm.", "edges-rule": "Rule added.", "edges-remove-rule": "Rule removed.",
-	"signer-save": "Signer saved.", "signer-remove": "Signer removed.",
+	"standby-remove": "Standby removed.", "standby-promote": "This cluster is the primary now. Point the registry's name at it.",
+	"standby-force": "This cluster is the primary now, and retention is paused. Point the registry's name at it.",
+	"signer-save":   "Signer saved.", "signer-remove": "Signer removed.",
 	"inventory-retry": "The layers will be read anew.",
 	"advisories-load": "Load started. It shows here once the feed is active.", "advisories-unload": "Advisories unloaded.", "advisories-schedule": "Schedule saved.",
 	"import": "Import started.", "copy": "Image copied.",

@@ -63,6 +63,10 @@ var pageWords = []struct {
 	{regexp.MustCompile(`there is no (user|robot):`), "there is no $1 "},
 	{regexp.MustCompile(`give each a secret in the file, or run 'atoll robot rotate NAME'`), "give each a secret on the page Robots"},
 	{regexp.MustCompile(`give each a password in the file, or run 'atoll user invite NAME'`), "invite each on the page Users"},
+	{regexp.MustCompile(`after 'atoll standby status --wait \w+', or use --force`), "when the lag is small, or promote it by force"},
+	{regexp.MustCompile(`with 'atoll standby promote --force'`), "by force on the page Standbys"},
+	{regexp.MustCompile(`'atoll standby token' prints`), "the page Standbys creates"},
+	{regexp.MustCompile(`'atoll standby (status|token)'`), "the page Standbys"},
 	{regexp.MustCompile(`\buser:`), ""},
 }
 

@@ -34,12 +34,12 @@ func TestSentence(t *testing.T) {
 }
 
 // commandsWithoutPage do what no page does, or answer what no form asks.
-var commandsWithoutPage = regexp.MustCompile(`'atoll (backup keygen|ca status|config check|upgrade check|recover|refuse|rescue|restore --resume|continue|rebalance|certs|status|token create|login|robot rotate|user passwd|robot'|user'|%s'|$)`)
+var commandsWithoutPage = regexp.MustCompile(`'atoll (backup keygen|standby follow|ca status|config check|upgrade check|recover|refuse|rescue|restore --resume|continue|rebalance|certs|status|token create|login|robot rotate|user passwd|robot'|user'|%s'|$)`)
 
 // TestPagesNameNoCommands reads what operators can be told, and looks for commands that have a page.
 func TestPagesNameNoCommands(t *testing.T) {
 	found := 0
-	for _, folder := range []string{"operator", "operator/access", "space", "upgrade", "../gateway/api/projects"} {
+	for _, folder := range []string{"operator", "operator/access", "space", "upgrade", "internal/standby", "../gateway/api/projects"} {
 		files, err := filepath.Glob("../../../node/" + folder + "/*.go")
 		if err != nil {
 			t.Fatal(err)

@@ -1,0 +1,48 @@
+package web
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/standbys"
+)
+
+type standbysView struct {
+	standbys.SiteStatus
+	// Made is a token that was just made; empty for none.
+	Made string
+}
+
+// Lag returns a standby's lag in whole seconds, as a duration.
+func (standbysView) Lag(s standbys.Standby) string {
+	return (time.Duration(s.LagSeconds) * time.Second).String()
+}
+
+func (p *Pages) showStandbys(w http.ResponseWriter, r *http.Request, fault error) {
+	p.showStandbysWith(w, r, "", fault)
+}
+
+func (p *Pages) showStandbysWith(w http.ResponseWriter, r *http.Request, made string, fault error) {
+	shown := standbysView{Made: made}
+	err := call(p, r, standbys.GetStatus, api.None{}, &shown.SiteStatus)
+	p.showUnless(w, r, err, "standbys", view{Title: "Standbys", Section: "cluster", Page: shown}, fault)
+}
+
+func (p *Pages) changeStandbys(w http.ResponseWriter, r *http.Request) error {
+	name := formText(r, "name")
+	switch do := r.PostFormValue("do"); do {
+	case "token":
+		var made standbys.StandbyToken
+		err := call(p, r, standbys.AddToken, api.WithBody(standbys.NewStandbyToken{Name: name}), &made)
+		p.showStandbysWith(w, r, made.Token, err)
+		return nil
+	case "remove":
+		err := call(p, r, standbys.Remove, standbys.NamedStandby{Name: name}, nil)
+		return backUnless(w, err, "standbys", "standby-remove")
+	case "promote", "force":
+		err := call(p, r, standbys.Promote, api.WithBody(standbys.Promotion{Force: do == "force"}), nil)
+		return backUnless(w, err, "standbys", "standby-"+do)
+	}
+	return errForm
+}
