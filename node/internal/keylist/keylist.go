@@ -46,7 +46,7 @@ func (s Sources) List(ctx context.Context, page *api.Page) (none api.List[keys.K
 	if err != nil {
 		return none, fmt.Errorf("list the keys of the registry's certificate: %w", err)
 	}
-	all := slices.Concat(signing, registry, s.nodeKeys(), s.edgeKeys(), s.outboundSecrets(), secretFiles(s.Config))
+	all := slices.Concat(signing, registry, s.nodeKeys(), s.edgeKeys(), s.standbyTokens(), s.outboundSecrets(), secretFiles(s.Config))
 	slices.SortFunc(all, func(a, b keys.Key) int { return strings.Compare(cursor(a), cursor(b)) })
 	return api.PageOf(*page, all, cursor, func(key keys.Key) (keys.Key, error) { return key, nil })
 }
@@ -130,6 +130,15 @@ func (s Sources) edgeKeys() (found []keys.Key) {
 		if len(group.GetRetiredKeys()) > 0 {
 			found = append(found, keys.Key{Kind: "edge-group-retired", Name: group.GetName(), Replace: rotate + " --revoke"})
 		}
+	}
+	return found
+}
+
+// standbyTokens are on the disks of every site that has followed with them.
+func (s Sources) standbyTokens() (found []keys.Key) {
+	for _, token := range s.Store.LocalStandbyTokens() {
+		replace := "follow with a new 'atoll standby token', then run 'atoll standby remove " + token.GetName() + "'"
+		found = append(found, keys.Key{Kind: "standby", Name: token.GetName(), Created: timeOf(token.GetCreatedUnixMs()), Replace: replace})
 	}
 	return found
 }
