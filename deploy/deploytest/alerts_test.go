@@ -9,6 +9,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -427,10 +428,8 @@ func TestAlertOfAHalt(t *testing.T) {
 	p.expect("a push meets a bug", "AtollHalted", "AtollNoQuorum")
 }
 
-func TestAlertsOfAddresses(t *testing.T) {
-	runsNodes(t)
-	needPromtool(t)
-	const address = "192.0.2.11"
+// watchStore starts a node whose records a test writes itself.
+func watchStore(t *testing.T) (*prometheus, *state.Store) {
 	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity = capacity })
 	m, stores := c.Members[0], make(chan *state.Store, 1)
 	m.Stop()
@@ -440,7 +439,29 @@ func TestAlertsOfAddresses(t *testing.T) {
 	}}))
 	m.Start()
 	m.WaitReady()
-	p, store := watch(t, c), <-stores
+	return watch(t, c), <-stores
+}
+
+func TestAlertsOfStandbys(t *testing.T) {
+	runsNodes(t)
+	needPromtool(t)
+	p, store := watchStore(t)
+	check(t, store.PutStandbyToken(t.Context(), &proto.StandbyToken{Name: "second", Sha256: make([]byte, sha256.Size)}))
+	report := &proto.StandbyReport{Name: "other", Token: "second", LagMs: time.Hour.Milliseconds(), Progress: &proto.StandbyProgress{CompleteIndex: 1, Differences: 1}}
+	p.clients = func() { check(t, store.PutStandbyReport(t.Context(), report)) }
+	p.expect("a standby reports a lag and a difference", "AtollStandbyBehind", "AtollStandbyDiffered")
+	report.Progress = &proto.StandbyProgress{Problem: "its disks are full"}
+	p.expect("its first copy fails", "AtollStandbyFailing")
+	check(t, store.PutSite(t.Context(), &proto.PutSite{Site: &proto.Site{Role: proto.SiteRole_SITE_ROLE_FENCED}}))
+	p.expect("it was promoted by force", "AtollSiteFenced")
+}
+
+func TestAlertsOfAddresses(t *testing.T) {
+	runsNodes(t)
+	needPromtool(t)
+	const address = "192.0.2.11"
+	p, store := watchStore(t)
+	m := p.cluster.Members[0]
 	check(t, store.PutFloatingAddresses(t.Context(), &proto.FloatingAddresses{Addresses: []*proto.FloatingAddress{{Address: address}}}))
 	p.expect("no helper runs", "AtollAddressUnheld")
 

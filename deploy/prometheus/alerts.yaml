@@ -434,6 +434,42 @@ groups:
           description: "'atoll address list' names them. Take it off the machine that is not a node."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/addresses.md#failures
 
+      - alert: AtollStandbyBehind
+        expr: max by (namespace, job, standby) (atoll_standby_lag_seconds and on (namespace, job, instance) atoll_ready == 1) > 300
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Standby {{ $labels.standby }} is {{ $value | humanizeDuration }} behind.
+          description: A failover would lose the writes of that time. Check the link and its limit.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/standby.md#when-something-fails
+
+      - alert: AtollStandbyFailing
+        expr: max by (namespace, job, standby) (atoll_standby_state{state=~"failing|stopped|away"} and on (namespace, job, instance) atoll_ready == 1) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Standby {{ $labels.standby }} does not follow its primary.
+          description: "'atoll standby status' at the standby says why."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/standby.md#when-something-fails
+
+      - alert: AtollStandbyDiffered
+        expr: max by (namespace, job, standby) (atoll_standby_differences and on (namespace, job, instance) atoll_ready == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A comparison has mended {{ $value }} records at standby {{ $labels.standby }}.
+          description: The log of the standby's leader names them. Report it as a bug.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/standby.md#when-something-fails
+
+      - alert: AtollSiteFenced
+        expr: max by (namespace, job) (atoll_standby_role{role="fenced"} and on (namespace, job, instance) atoll_ready == 1) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Another site was promoted, and this one does not follow it.
+          description: It serves old tags under old rules. Run 'atoll standby follow' here.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/standby.md#when-something-fails
+
       - alert: AtollQuotaNearlyUsed
         expr: max by (namespace, job) (atoll_quota_warnings and on (namespace, job, instance) atoll_ready == 1) > 0
         for: 30m

@@ -567,6 +567,54 @@ tests:
         eval_time: 11m
         exp_samples: [{labels: 'ALERTS{alertname="AtollAddressContested",alertstate="firing",severity="warning",job="atoll",address="10.0.0.11"}', value: 1}]
 
+  - name: AtollStandbyBehind
+    interval: 1m
+    input_series:
+      - {series: 'atoll_ready{job="atoll",instance="n1"}', values: 1x21}
+      - {series: 'atoll_standby_lag_seconds{job="atoll",instance="n1",standby="second"}', values: 300x9 301x11}
+    alert_rule_test:
+      - {alertname: AtollStandbyBehind, eval_time: 19m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollStandbyBehind"}
+        eval_time: 20m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollStandbyBehind",alertstate="firing",severity="warning",job="atoll",standby="second"}', value: 1}]
+
+  - name: AtollStandbyFailing
+    interval: 1m
+    input_series:
+      - {series: 'atoll_ready{job="atoll",instance="n1"}', values: 1x16}
+      - {series: 'atoll_standby_state{job="atoll",instance="n1",standby="second",state="stopped"}', values: _x10 1x6}
+    alert_rule_test:
+      - {alertname: AtollStandbyFailing, eval_time: 14m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollStandbyFailing"}
+        eval_time: 15m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollStandbyFailing",alertstate="firing",severity="warning",job="atoll",standby="second"}', value: 1}]
+
+  - name: AtollStandbyDiffered
+    interval: 1m
+    input_series:
+      - {series: 'atoll_ready{job="atoll",instance="n1"}', values: 1x16}
+      - {series: 'atoll_standby_differences{job="atoll",instance="n1",standby="second"}', values: 0x9 1x6}
+    alert_rule_test:
+      - {alertname: AtollStandbyDiffered, eval_time: 14m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollStandbyDiffered"}
+        eval_time: 15m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollStandbyDiffered",alertstate="firing",severity="warning",job="atoll",standby="second"}', value: 1}]
+
+  - name: AtollSiteFenced
+    interval: 1m
+    input_series:
+      - {series: 'atoll_ready{job="atoll",instance="n1"}', values: 1x12}
+      - {series: 'atoll_standby_role{job="atoll",instance="n1",role="fenced"}', values: _x10 1x2}
+    alert_rule_test:
+      - {alertname: AtollSiteFenced, eval_time: 10m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollSiteFenced"}
+        eval_time: 11m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollSiteFenced",alertstate="firing",severity="critical",job="atoll"}', value: 1}]
+
   - name: AtollQuotaNearlyUsed
     interval: 1m
     input_series:
