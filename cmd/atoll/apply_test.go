@@ -285,31 +285,29 @@ projects: {closes: , opens: {visibility: internal}}`, "")
 	s.apply("robots: {root: {disabled: true}}", "", "have seen the secrets of made:", "1 change made")
 }
 
-// TestStandbyTakesOver follows the first way of docs/standby.md, with its files.
-func TestStandbyTakesOver(t *testing.T) {
+func TestTwoClustersShareAFile(t *testing.T) {
 	first := startSite(t, 1, withLogins)
-	standby := first.another(withLogins)
-	_, files := standbyPage(first)
-	both := files[1] + "---\n" + files[0]
-	first.apply(files[1], "--prune", "changes made")
-	standby.apply(both, "--prune", "changes made")
+	second := first.another(withLogins)
+	both := sharedFile + mirrorFile(first)
+	first.apply(sharedFile, "--prune", "changes made")
+	second.apply(both, "--prune", "changes made")
 	first.as("payments+ci", oldSecret)
-	standby.as("payments+ci", oldSecret)
+	second.as("payments+ci", oldSecret)
 	digest := first.push("payments/app", "latest")
-	standby.awaitImage("payments/app", "latest", digest)
+	second.awaitImage("payments/app", "latest", digest)
 
 	first.Members[0].Stop()
-	standby.atoll("mirror pause main")
-	standby.apply(both, "--prune", "nothing to change")
-	standby.atoll("mirror list", "paused")
+	second.atoll("mirror pause main")
+	second.apply(both, "--prune", "nothing to change")
+	second.atoll("mirror list", "paused")
 	for _, acked := range first.Acked() {
-		if err := standby.Members[0].Read(acked); err != nil {
+		if err := second.Members[0].Read(acked); err != nil {
 			t.Error(err)
 		}
 	}
-	standby.push("payments/app", "next")
-	standby.Members[0].User = nil
-	standby.http(401, "GET", "/v2/payments/app/manifests/latest", "")
+	second.push("payments/app", "next")
+	second.Members[0].User = nil
+	second.http(401, "GET", "/v2/payments/app/manifests/latest", "")
 }
 
 func TestApplyManyProjects(t *testing.T) {

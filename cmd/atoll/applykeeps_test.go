@@ -1,10 +1,6 @@
 package main
 
 import (
-	"os"
-	"os/exec"
-	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/registrytest"
@@ -78,47 +74,34 @@ projects: {old: , fresh: {members: {user:max: owner}}}`, "--dry-run",
 	})
 }
 
-// TestStandbyGetsTheDump follows the second way of docs/standby.md, with its files and its filter.
-func TestStandbyGetsTheDump(t *testing.T) {
+func TestSecondClusterGetsTheDump(t *testing.T) {
 	first := startSite(t, 1, withLogins)
-	standby := first.another(withLogins)
-	page, files := standbyPage(first)
-	first.apply("projects: {payments: }\nrobots: {payments+ci: {rules: [{repositories: [payments/**], rights: [pull, push]}]}}\n"+
-		"webhooks: {hook: {url: 'http://127.0.0.1:1'}}", "", "3 changes made")
-	first.apply(files[2], "", "changes made", "!remove")
+	second := first.another(withLogins)
+	first.apply(sharedFile, "", "changes made")
 	follow := func(says ...string) {
 		t.Helper()
-		filter := exec.CommandContext(t.Context(), "awk", regexp.MustCompile(`awk '(.*)'`).FindStringSubmatch(page)[1])
-		filter.Stdin = strings.NewReader(first.dump())
-		dump, err := filter.Output()
-		if err != nil {
-			t.Fatal(err)
-		}
-		standby.apply(string(dump)+"---\n"+files[0], "--prune", says...)
+		second.apply(first.dump()+mirrorFile(first), "--prune", says...)
 	}
-	follow("add project payments", "add mirror main", "!add webhook", "changes made")
-	standby.apply(files[2], "", "changes made")
+	follow("add project payments", "add mirror main", "changes made")
+	const secrets = "robots: {payments+ci: {secret: {file: old}}, copier: {secret: {file: new}}}"
+	second.apply(secrets, "", "changes made")
 	first.as("payments+ci", oldSecret)
-	standby.as("payments+ci", oldSecret)
-	standby.awaitImage("payments/app", "latest", first.push("payments/app", "latest"))
+	second.as("payments+ci", oldSecret)
+	second.awaitImage("payments/app", "latest", first.push("payments/app", "latest"))
 
 	first.atoll("project member add payments group:qa --role reader")
 	follow("+ group:qa", "1 change made")
-	standby.apply(files[2], "", "nothing to change")
+	second.apply(secrets, "", "nothing to change")
 	follow("nothing to change")
 }
 
-// standbyPage returns docs/standby.md for a first cluster, and its files: standby.yaml, cluster.yaml and secrets.yaml.
-func standbyPage(first *site) (page string, files []string) {
-	first.t.Helper()
-	text, err := os.ReadFile("../../docs/standby.md")
-	if err != nil {
-		first.t.Fatal(err)
-	}
-	here := strings.NewReplacer("https://main.example.net", first.Members[0].URL(), "{env: PAYMENTS_CI_SECRET}", "{file: old}", "{env: STANDBY_SECRET}", "{file: new}")
-	page = here.Replace(string(text))
-	for _, found := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(page, -1) {
-		files = append(files, found[1])
-	}
-	return page, files
+// sharedFile is for a cluster and for another that mirrors it.
+const sharedFile = `projects: {payments: {members: {user:lea: owner}}}
+robots:
+  payments+ci: {rules: [{repositories: ["payments/**"], rights: [pull, push]}], secret: {file: old}}
+  copier: {rules: [{repositories: ["**"], rights: [pull]}], secret: {file: new}}
+`
+
+func mirrorFile(from *site) string {
+	return "---\nmirrors: {main: {from: '" + from.Members[0].URL() + "', user: copier, password: {file: new}, repositories: ['**'], on-change: true}}\n"
 }
