@@ -116,7 +116,7 @@ func fillDemo(t *testing.T, s *site) {
 	s.post("tasks", "do", "verify")
 }
 
-// connect adds a mirror, an upstream, an import, a webhook, a join token and a secret.
+// connect adds a mirror, an upstream, an import, a webhook, a join token, a standby token and a secret.
 func connect(t *testing.T, s *site, name, webhook, description string) {
 	other := registrytest.New(t, registrytest.Options{})
 	other.Image("app", "v1", []byte("layer"))
@@ -128,6 +128,7 @@ func connect(t *testing.T, s *site, name, webhook, description string) {
 	s.post("webhooks", "do", "save", "name", webhook, "url", endpoint.URL+"/"+name, "format", "docker")
 	s.post("webhook?name="+url.QueryEscape(webhook), "do", "test")
 	s.post("tokens", "do", "create", "ttl", "24h", "uses", "1", "description", description[:min(len(description), 200)])
+	s.post("standbys", "do", "token", "name", name)
 	s.post("me", "do", "create-secret", "days", "30", "description", description)
 }
 
