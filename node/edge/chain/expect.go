@@ -8,11 +8,14 @@ const shortChain = 3
 
 // Expectation tells an edge how to judge its parent.
 type Expectation struct {
-	// Compare says that the edge should read from the cluster if that is faster. It is not for the edges within a long
-	// chain, which would overrun the cluster.
+	// Compare says that the edge should read from the cluster if that is faster. In a long chain, which would overrun
+	// the cluster, it is only for the first two. The second is the one that can tell whether the first is slow.
 	Compare bool `json:"compare,omitempty"`
 	// MinRate is for the others. With fewer bytes a second, the stream from the parent is what holds the edge up.
 	MinRate uint64 `json:"min_rate,omitempty"`
+	// Ahead counts the edges that a frame passes on its way to this one, and BestRate is the swarm's highest rate.
+	Ahead    int    `json:"ahead,omitempty"`
+	BestRate uint64 `json:"best_rate,omitempty"`
 }
 
 // Expectation returns what an edge may expect of the parent that its last report has brought.
@@ -21,20 +24,17 @@ func (s *Swarm) Expectation(id string) Expectation {
 	if m == nil || m.parent == nil {
 		return Expectation{}
 	}
-	if m.parent.Done || m.isInShortChain() {
+	ahead := m.countAhead()
+	if ahead <= 1 || m.last().countAhead() < shortChain {
 		return Expectation{Compare: true}
 	}
-	return Expectation{MinRate: m.parent.Rate / minShare}
+	return Expectation{MinRate: m.parent.Rate / minShare, Ahead: ahead, BestRate: s.best}
 }
 
-// isInShortChain counts the edges of m's chain that are still fetching.
-func (m *member) isInShortChain() bool {
-	count := 1
-	for p := m.parent; p != nil && !p.Done && count <= shortChain; p = p.parent {
+// countAhead counts the edges before m in its chain that are still fetching.
+func (m *member) countAhead() (count int) {
+	for p := m.parent; p != nil && !p.Done; p = p.parent {
 		count++
 	}
-	for c := m.child; c != nil && count <= shortChain; c = c.child {
-		count++
-	}
-	return count <= shortChain
+	return count
 }

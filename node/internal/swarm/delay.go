@@ -16,6 +16,10 @@ const (
 	// minReserve covers the gaps between frames, and maxReserve bounds the time that a roll-out saves up for failures.
 	minReserve = 250 * time.Millisecond
 	maxReserve = 10 * time.Second
+	// Each edge further ahead in a chain may take a frame's time, within these bounds. Because of minHop, the edge that is
+	// next to a fault turns to the cluster first, and feeds the others before they follow.
+	minHop = 50 * time.Millisecond
+	maxHop = 500 * time.Millisecond
 )
 
 // trust says which neighbours an edge reads from.
@@ -33,9 +37,22 @@ type sample struct {
 	bytes float64
 	// These say whom downloads are waiting for.
 	cluster, neighbour bool
-	// inChain is set if one of the neighbours passes a roll-out on, and should bring minRate. heldUp is set if one waits itself.
+	// inChain is set if one of the neighbours passes a roll-out on, and heldUp if one waits itself.
 	inChain, heldUp bool
-	minRate         float64
+	// minRate, bestRate and ahead are the highest that the tracker has named for those chains.
+	minRate, bestRate float64
+	ahead             int
+	// streams counts the downloads that share the link.
+	streams int
+}
+
+// frameTime returns how long a frame takes when all streams share a rate, or 0 if that is not known.
+func (s sample) frameTime(rate float64) time.Duration {
+	if rate == 0 {
+		return 0
+	}
+	seconds := float64(s.streams) * frameBytes / rate
+	return min(starveTime, time.Duration(seconds*float64(time.Second)))
 }
 
 // transfer is a time of waiting, and the bytes that it has brought.
@@ -52,7 +69,10 @@ func (t *transfer) add(s sample) {
 // delayAccount works out how much longer an edge has waited for its neighbours than the cluster would have taken.
 // It has no clock, and its zero value is a new account.
 type delayAccount struct {
-	neighbours, trial transfer
+	// all is the whole time with neighbours, and neighbours the part that counts against the parents themselves.
+	all, neighbours, trial transfer
+	// held is how long parents in chains have waited themselves, and excused the part that the chains' length explains.
+	held, excused time.Duration
 	// startup is how long trials have waited for their first bytes.
 	startup time.Duration
 	// clusterRate is in bytes a second, and 0 until it has been measured.
@@ -62,21 +82,36 @@ type delayAccount struct {
 }
 
 func (a *delayAccount) add(s sample) {
-	switch {
-	case !s.neighbour:
+	if s.neighbour {
+		a.chargeNeighbours(s)
+	} else {
 		a.measureCluster(s)
+	}
+	a.excused = max(a.excused, min(a.held, a.passage(s)))
+}
+
+func (a *delayAccount) chargeNeighbours(s sample) {
+	a.all.add(s)
+	switch {
 	case s.inChain && s.bytes > s.minRate*sampleInterval.Seconds():
 		a.reserve = max(a.reserve, minReserve)
 		if s.minRate > 0 && !s.cluster {
 			a.reserve = min(maxReserve, a.reserve+sampleInterval)
 		}
-	case s.inChain && s.heldUp: // The edge that is next to the cause deals with it.
 	case s.heldUp && s.cluster && s.bytes == 0: // The cluster is no faster.
 	case (s.heldUp || s.inChain) && a.reserve > 0:
 		a.reserve -= sampleInterval
+	case s.inChain && s.heldUp:
+		a.held += sampleInterval
 	default:
 		a.neighbours.add(s)
 	}
+}
+
+// passage returns how long a frame may take through the edges further ahead. They need not be faster than the cluster.
+func (a *delayAccount) passage(s sample) time.Duration {
+	hop := max(minHop, min(maxHop, s.frameTime(s.bestRate)), s.frameTime(a.clusterRate))
+	return time.Duration(s.ahead) * hop
 }
 
 func (a *delayAccount) measureCluster(s sample) {
@@ -96,9 +131,10 @@ func (a *delayAccount) measureCluster(s sample) {
 
 // trust counts all waiting as a delay until the cluster's rate is known.
 func (a *delayAccount) trust() trust {
-	delay := a.neighbours.waited.Seconds()
+	delay := (a.neighbours.waited + a.held - a.excused).Seconds()
 	if a.clusterRate > 0 {
 		delay -= a.neighbours.bytes / a.clusterRate
+		delay = min(delay, a.all.waited.Seconds()-a.all.bytes/a.clusterRate) // So edges that overrun the cluster go back.
 	}
 	switch {
 	case delay < waryDelay.Seconds():

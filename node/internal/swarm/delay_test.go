@@ -3,6 +3,7 @@ package swarm
 import (
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ const promisedDelay = 3 * time.Second
 func TestDelayAccount(t *testing.T) {
 	const direct, clusterBytes = 5 * time.Minute, 1e6
 	steady := func(rate float64) func(int) float64 { return func(int) float64 { return rate } }
+	longChain := sample{inChain: true, heldUp: true, ahead: 10, streams: 1}
 	for name, c := range map[string]struct {
 		rate  func(second int) float64
 		kind  sample
@@ -29,6 +31,8 @@ func TestDelayAccount(t *testing.T) {
 		"only promising":       {rate: steady(0), kind: sample{heldUp: true}},
 		"silent in a chain":    {rate: steady(0), kind: sample{inChain: true}},
 		"trickling in a chain": {rate: steady(0.01), kind: sample{inChain: true, minRate: clusterBytes}},
+		"held up in a chain":   {rate: steady(0), kind: longChain},
+		"held up often":        {rate: func(second int) float64 { return float64(second % 3 / 2) }, kind: longChain},
 		"as fast":              {rate: steady(1), stays: true},
 		"faster":               {rate: steady(10), stays: true},
 	} {
@@ -51,17 +55,46 @@ func TestDelayAccount(t *testing.T) {
 	}
 }
 
+func (a *delayAccount) addFor(d time.Duration, s sample) {
+	for range d / sampleInterval {
+		a.add(s)
+	}
+}
+
 func TestARollOutStaysOffTheCluster(t *testing.T) {
-	var account delayAccount
-	for _, s := range []sample{{heldUp: true}, {bytes: mib, minRate: mib}, {minRate: mib}} {
-		s.neighbour = true
-		s.inChain = true
-		for range maxReserve / sampleInterval {
-			account.add(s)
-		}
+	for name, c := range map[string]struct {
+		ahead int
+		rate  float64
+		first time.Duration
+	}{
+		"50 hosts at 20 Mbit/s":    {49, 2.5e6, 16 * time.Second},
+		"5,000 hosts at 10 Gbit/s": {4999, 1.25e9, 6 * time.Second},
+		"far behind a dead host":   {20, 1.25e9, neighbourPatience.First},
+	} {
+		paused := sample{neighbour: true, inChain: true, streams: 3, ahead: c.ahead, bestRate: c.rate, minRate: c.rate / 4}
+		waiting, flowing := paused, paused
+		waiting.heldUp = true
+		flowing.bytes = c.rate * sampleInterval.Seconds()
+		var account delayAccount
+		account.addFor(c.first, waiting)
+		account.addFor(maxReserve, flowing)
+		account.addFor(maxReserve, paused)
 		if account.trust() != trustAll {
-			t.Fatalf("the edge leaves its chain after %+v", s)
+			t.Errorf("%s: the edge leaves its chain: %+v", name, account)
 		}
+	}
+}
+
+func TestEdgesGoBackFromAnOverrunCluster(t *testing.T) {
+	var account delayAccount
+	account.addFor(2*time.Second, sample{neighbour: true, inChain: true, bytes: 100 * mib})
+	account.addFor(promisedDelay, sample{neighbour: true, inChain: true, heldUp: true})
+	if account.trust() != trustNone {
+		t.Fatal("the edge does not try the cluster")
+	}
+	account.addFor(firstTrial, sample{cluster: true, bytes: mib})
+	if account.trust() != trustAll {
+		t.Error("the edge stays with a cluster that is far slower than its chain")
 	}
 }
 
@@ -78,15 +111,16 @@ func TestManyBadNeighboursDelayManyLayersOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
-			s, alone := r.edge(roomy), r.config(roomy)
-			alone.Listener = nil
-			direct := r.open(alone)
-			var delay time.Duration
-			for range 8 {
+			s := r.edge(roomy)
+			const layers = 10
+			delayed := 0
+			for range layers {
+				var asked atomic.Bool
 				g := r.blob(mib)
 				answer := c.answer(r.stream(g))
 				for range 4 {
 					r.pretend(g, func(w http.ResponseWriter, _ *http.Request) {
+						asked.Store(true)
 						for part := range slices.Chunk(answer, c.chunk) {
 							w.Write(part)
 							if http.NewResponseController(w).Flush() != nil || loop.Sleep(t.Context(), 2*sampleInterval) != nil {
@@ -96,17 +130,33 @@ func TestManyBadNeighboursDelayManyLayersOnce(t *testing.T) {
 						<-t.Context().Done()
 					})
 				}
-				began := time.Now()
 				r.must(r.pull(s, g))
-				between := time.Now()
-				r.must(r.pull(direct, g))
-				delay += between.Sub(began) - time.Since(between)
+				if asked.Load() {
+					delayed++
+				}
 			}
-			t.Log("the delay is", delay)
-			if delay > 3*promisedDelay { // The machine may be busy. TestDelayAccount has the exact bound.
-				t.Error("that is too long")
+			if delayed > layers/2 { // Each measurement of the cluster may bring another try. TestDelayAccount has the times.
+				t.Errorf("%d of %d layers have waited for a neighbour", delayed, layers)
 			}
 		})
+	}
+}
+
+func TestAStuckChainIsLeft(t *testing.T) {
+	r := newRig(t)
+	g := r.blob(mib)
+	var promises atomic.Int64
+	for range 5 {
+		r.pretendWith(g, chain.Report{}, func(w http.ResponseWriter, _ *http.Request) {
+			for pace := time.Tick(waitingInterval); send(w, markWaiting, nil) == nil; <-pace {
+				promises.Add(1)
+			}
+		})
+	}
+	s := r.edge(roomy)
+	r.must(r.pull(s, g))
+	if promises.Load() == 0 || trust(s.detours.trust.Load()) == trustAll {
+		t.Errorf("the edge has not counted %d promises as a delay", promises.Load())
 	}
 }
 

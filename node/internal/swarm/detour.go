@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -14,6 +15,9 @@ const (
 	accountIdle = 10 * time.Second
 	accountLife = 10 * time.Minute
 )
+
+// unknownAhead is for trackers of earlier releases, which don't say how long a chain is.
+const unknownAhead = 1000
 
 var errDetour = errors.New("the edge has waited too long for its neighbours")
 
@@ -85,7 +89,7 @@ func (d *detours) step(account *delayAccount) bool {
 	}
 	before := trust(d.trust.Swap(int32(account.trust())))
 	if before != trustNone && account.trust() == trustNone {
-		d.store.cfg.Log.Info().Stringer("waited", account.neighbours.waited).Uint64("bytes", uint64(account.neighbours.bytes)).
+		d.store.cfg.Log.Info().Stringer("waited", account.all.waited).Uint64("bytes", uint64(account.all.bytes)).
 			Msg("reading from the cluster for as long as that is faster than the neighbours")
 	}
 	for _, g := range d.guides {
@@ -103,13 +107,19 @@ func (d *detours) sample() (s sample) {
 		if awaited == nil {
 			continue
 		}
+		s.streams++
+		assigned := g.current.Load()
+		if assigned.Parent.ID != "" && !assigned.Compare {
+			s.ahead = max(s.ahead, cmp.Or(assigned.Ahead, unknownAhead))
+			s.bestRate = max(s.bestRate, float64(assigned.BestRate))
+		}
 		if !awaited.isFromNeighbour() {
 			s.cluster = true
 			continue
 		}
 		s.neighbour = true
 		s.heldUp = s.heldUp || awaited.isHeldUp()
-		if assigned := g.current.Load(); !assigned.Compare {
+		if !assigned.Compare {
 			s.inChain = true
 			s.minRate = max(s.minRate, float64(assigned.MinRate))
 		}

@@ -155,10 +155,16 @@ func (r *rig) edge(budget uint64) *Store { return r.open(r.config(budget)) }
 
 // pretend adds a neighbour that claims to have a blob, and answers with a handler.
 func (r *rig) pretend(g edgewire.Grant, handler http.HandlerFunc) {
+	r.pretendWith(g, chain.Report{Offset: g.Size, Done: true}, handler)
+}
+
+// pretendWith adds a neighbour that sends one report.
+func (r *rig) pretendWith(g edgewire.Grant, report chain.Report, handler http.HandlerFunc) {
 	cfg, server := r.config(0), &http.Server{Handler: handler}
 	go func() { _ = server.Serve(tls.NewListener(cfg.Listener, cfg.Client.PeerTLS())) }()
 	r.t.Cleanup(func() { server.Close() })
-	r.must(cfg.Client.Call(r.t.Context(), PathTrack, Progress{g.Signed, chain.Report{Address: cfg.Address, Offset: g.Size, Done: true}}, nil))
+	report.Address = cfg.Address
+	r.must(cfg.Client.Call(r.t.Context(), PathTrack, Progress{g.Signed, report}, nil))
 }
 
 // stream returns what an honest sender answers.
