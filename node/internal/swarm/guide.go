@@ -99,8 +99,10 @@ func (g *guide) checkParent(ctx context.Context) {
 
 // replace asks for another parent in place of one that has failed.
 func (g *guide) replace(ctx context.Context, parent chain.Parent, why error) {
-	g.store.replaced.Add(1)
-	g.store.cfg.Log.Warn().Err(why).Str("blob", g.grant.Digest).Str("neighbour", parent.Address).Msg("replacing a neighbour")
+	if !errors.Is(why, errOtherEdge) {
+		g.store.replaced.Add(1)
+		g.store.cfg.Log.Warn().Err(why).Str("blob", g.grant.Digest).Str("neighbour", parent.Address).Msg("replacing a neighbour")
+	}
 	fault := chain.Gone
 	if errors.Is(why, errWrong) {
 		fault = chain.Wrong

@@ -29,6 +29,8 @@ var (
 	errWrong      = errors.New("the cluster has not signed these bytes")
 	errReassigned = errors.New("the edge has a new parent")
 	errExpired    = errors.New("the ticket has expired")
+	// errOtherEdge is usual after a neighbour has enrolled anew, since trackers still know it by its former ID.
+	errOtherEdge = errors.New("another edge answers at its address")
 )
 
 // stream reads frames from one sender, in one request.
@@ -130,7 +132,11 @@ func (s *stream) connect() error {
 	if err != nil {
 		return err
 	}
-	if s.body = answer.Body; answer.StatusCode == http.StatusOK {
+	s.body = answer.Body
+	if s.isFromNeighbour() && edgewire.PeerID(answer.TLS) != s.from.Parent.ID {
+		return errOtherEdge
+	}
+	if answer.StatusCode == http.StatusOK {
 		s.accepted = true
 		s.quiet.Store(0)
 		return nil

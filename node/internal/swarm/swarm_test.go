@@ -58,6 +58,17 @@ func TestNeighboursLearnANewAddress(t *testing.T) {
 	}
 }
 
+func TestANeighbourThatHasEnrolledAnewIsNoFailure(t *testing.T) {
+	r := newRig(t)
+	s, g := r.edge(roomy), r.blob(mib)
+	former := chain.Report{Address: r.edge(roomy).cfg.Address, Offset: g.Size, Done: true}
+	r.must(r.config(0).Client.Call(t.Context(), PathTrack, Progress{g.Signed, former}, nil))
+	r.must(r.pull(s, g))
+	if got := s.Stats(); got.Replaced > 0 {
+		t.Errorf("the edge says %+v", got)
+	}
+}
+
 func TestPullsSurviveDeadEdges(t *testing.T) {
 	for name, noTracker := range map[string]bool{"with a tracker": false, "without one": true} {
 		t.Run(name, func(t *testing.T) {

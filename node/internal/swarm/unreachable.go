@@ -35,7 +35,7 @@ func (s *Store) greet(ctx context.Context, neighbour chain.Parent) error {
 		return err
 	}
 	if edgewire.PeerID(new(conn.ConnectionState())) != neighbour.ID {
-		return errors.New("another edge answers at its address")
+		return errOtherEdge
 	}
 	return nil
 }
@@ -65,7 +65,7 @@ func (s *Store) awaitAnswer(ctx context.Context, neighbour chain.Parent) {
 		if err == nil || loop.Sleep(ctx, greetPause.After(attempt)) != nil {
 			return
 		}
-		if attempt == 1 {
+		if attempt == 1 && !errors.Is(err, errOtherEdge) {
 			s.cfg.Log.Warn().Err(err).Str("neighbour", neighbour.Address).Msg("cannot reach a neighbour: if it runs, check the firewall and its --peer-address")
 		}
 	}
