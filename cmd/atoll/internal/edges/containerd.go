@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -40,7 +41,10 @@ func newContainerdCommand() *cobra.Command {
 		Use: "containerd HOST", Short: "Have this machine's containerd pull through an edge", Args: cobra.ExactArgs(1),
 		Long: `Write containerd's hosts.toml for the registry whose images begin with HOST, so that it asks the
 edge first, and the registry if the edge fails. containerd reads the file at each pull, if its
-config_path for registries names the folder. The CAs that containerd has for the registry stay valid.`,
+config_path for registries names the folder. The CAs that containerd has for the registry stay valid.
+
+The command reads the config.toml beside --dir, if there is one, to find the other folders of
+config_path, and to warn of credentials that containerd would not use at the edge.`,
 		Example: "  atoll edge containerd registry.example.net",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !hostForm.MatchString(args[0]) {
@@ -97,13 +101,20 @@ func (f *containerdFlags) inherit(config containerdConfig) ([]string, error) {
 		return nil, fmt.Errorf("containerd reads %s instead of %s: give --dir %s", earlier[0], config.ownFolder(), filepath.Dir(earlier[0]))
 	}
 	cas, lost, err := config.inherit()
+	if err != nil || f.replace {
+		return cas, err
+	}
+	if i := slices.IndexFunc(lost, hasClientCertificate); i >= 0 {
+		return nil, fmt.Errorf("%s would no longer apply, and this command can't carry a client certificate over: "+
+			"add the edge to a hosts.toml of your own, or give --replace if this registry requires none", lost[i])
+	}
 	for _, path := range lost {
 		hasSubstitute := f.registryCA != "" && filepath.Base(filepath.Dir(path)) == defaultFolder
-		if !f.replace && !hasSubstitute {
+		if !hasSubstitute {
 			return nil, fmt.Errorf("%s would no longer apply: carry its settings over with --registry and --ca-file, and add --replace", path)
 		}
 	}
-	return cas, err
+	return cas, nil
 }
 
 func (f *containerdFlags) write(dir string, inherited []string) error {

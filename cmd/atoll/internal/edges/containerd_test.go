@@ -62,24 +62,28 @@ func TestContainerdKeepsTheCAs(t *testing.T) {
 	server.Close()
 	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
 	const own = "containerd/certs.d/a.example/"
-	for _, c := range []struct{ file, content, configPath, names, says string }{
+	for _, c := range []struct{ file, content, configPath, flag, names, says string }{
 		{file: own + "atoll-ca.crt", content: ca, names: "atoll-ca.crt"},
 		{file: "docker/certs.d/a.example/ca.crt", content: ca, names: "docker/certs.d/a.example/ca.crt"},
 		{file: "other/_default/ca.crt", content: ca, configPath: "containerd/certs.d:other", names: "_default/ca.crt"},
 		{file: "other/a.example/ca.crt", content: ca, configPath: "other:containerd/certs.d", says: "instead of"},
 		{file: "docker/certs.d/a.example/hosts.toml", says: "no longer apply"},
-		{file: "docker/certs.d/a.example/client.cert", says: "no longer apply"},
+		{file: "docker/certs.d/a.example/client.cert", says: "client certificate"},
+		{file: "containerd/certs.d/_default/client.cert", flag: "--ca-file=ca.pem", says: "client certificate"},
+		{file: "containerd/certs.d/_default/hosts.toml", content: `client = "x"`, flag: "--ca-file=ca.pem", says: "client certificate"},
+		{file: "containerd/certs.d/_default/hosts.toml", content: `client = "x"`, flag: "--replace", names: "atoll-ca.crt"},
+		{file: "containerd/certs.d/_default/hosts.toml", content: `ca = "x"`, flag: "--ca-file=ca.pem", names: registryCAFile},
 		{file: "containerd/certs.d/_default/hosts.toml", content: `ca = "x"`, says: "no longer apply"},
 		{file: "containerd/certs.d/_default/hosts.toml", content: `[host."http://mirror"]`, names: "atoll-ca.crt"},
 	} {
 		t.Chdir(t.TempDir())
-		for name, content := range map[string]string{c.file: c.content, "containerd/config.toml": "config_path = '" + c.configPath + "'"} {
+		for name, content := range map[string]string{c.file: c.content, "ca.pem": ca, "containerd/config.toml": "config_path = '" + c.configPath + "'"} {
 			if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o600)); err != nil {
 				t.Fatal(err)
 			}
 		}
 		cmd := newContainerdCommand()
-		cmd.SetArgs([]string{"a.example", "--dir=containerd/certs.d"})
+		cmd.SetArgs(strings.Fields("a.example --dir=containerd/certs.d " + c.flag))
 		cmd.SetOut(io.Discard)
 		cmd.SetErr(io.Discard)
 		err := errors.Join(cmd.Execute(), cmd.Execute(), hostsfile.AddCA(own+"atoll-ca.crt")) // The last is what 'atoll trust' does.

@@ -22,7 +22,8 @@ const defaultFolder = "_default"
 
 var (
 	configPathSetting = regexp.MustCompile(`(?m)^\s*config_path\s*=\s*["'](.+?)["']`)
-	tlsSetting        = regexp.MustCompile(`(?m)^\s*(ca|client|skip_verify)\s*=`)
+	tlsSetting        = regexp.MustCompile(`(?m)^\s*["']?(ca|client|skip_verify)["']?\s*=`)
+	clientSetting     = regexp.MustCompile(`(?m)^\s*["']?client["']?\s*=`)
 )
 
 // containerdConfig is what containerd has for one registry.
@@ -131,6 +132,15 @@ func isSetting(path string) bool {
 		return err != nil || tlsSetting.Match(content)
 	}
 	return name == hostsfile.Name || filepath.Ext(name) == ".crt" || filepath.Ext(name) == ".cert"
+}
+
+// hasClientCertificate reports whether a file is a client certificate, or may name one.
+func hasClientCertificate(path string) bool {
+	if filepath.Base(path) != hostsfile.Name {
+		return filepath.Ext(path) == ".cert"
+	}
+	content, err := os.ReadFile(path)
+	return err != nil || clientSetting.Match(content)
 }
 
 // warnOfCredentials says so if containerd has a login for the registry that it won't use at the edge.
