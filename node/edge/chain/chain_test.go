@@ -212,9 +212,9 @@ func TestFewEdgesCompareTheirParentWithTheCluster(t *testing.T) {
 	}
 	expect("a2 a3")
 	s.say("a4 a5", Report{})
-	expect("a2")
+	expect("")
 	s.say("a1", Report{Offset: far, Rate: fast, Done: true})
-	expect("a2 a3")
+	expect("a2")
 	if got := s.Expectation("a5"); got.Ahead != 3 || got.BestRate != fast {
 		t.Errorf("the last edge gets %+v", got)
 	}

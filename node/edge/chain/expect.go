@@ -8,8 +8,8 @@ const shortChain = 3
 
 // Expectation tells an edge how to judge its parent.
 type Expectation struct {
-	// Compare says that the edge should read from the cluster if that is faster. In a long chain, which would overrun
-	// the cluster, it is only for the first two. The second is the one that can tell whether the first is slow.
+	// Compare says that the edge should read from the cluster if that is faster. It is not for the edges within a long
+	// chain, which would overrun the cluster.
 	Compare bool `json:"compare,omitempty"`
 	// MinRate is for the others. With fewer bytes a second, the stream from the parent is what holds the edge up.
 	MinRate uint64 `json:"min_rate,omitempty"`
@@ -24,11 +24,10 @@ func (s *Swarm) Expectation(id string) Expectation {
 	if m == nil || m.parent == nil {
 		return Expectation{}
 	}
-	ahead := m.countAhead()
-	if ahead <= 1 || m.last().countAhead() < shortChain {
+	if m.parent.Done || m.last().countAhead() < shortChain {
 		return Expectation{Compare: true}
 	}
-	return Expectation{MinRate: m.parent.Rate / minShare, Ahead: ahead, BestRate: s.best}
+	return Expectation{MinRate: m.parent.Rate / minShare, Ahead: m.countAhead(), BestRate: s.best}
 }
 
 // countAhead counts the edges before m in its chain that are still fetching.

@@ -20,6 +20,8 @@ const (
 	// next to a fault turns to the cluster first, and feeds the others before they follow.
 	minHop = 50 * time.Millisecond
 	maxHop = 500 * time.Millisecond
+	// fewEdges is how many the smallest cluster with redundancy could feed at full speed.
+	fewEdges = 3
 )
 
 // trust says which neighbours an edge reads from.
@@ -52,7 +54,7 @@ func (s sample) frameTime(rate float64) time.Duration {
 		return 0
 	}
 	seconds := float64(s.streams) * frameBytes / rate
-	return min(starveTime, time.Duration(seconds*float64(time.Second)))
+	return time.Duration(seconds * float64(time.Second))
 }
 
 // transfer is a time of waiting, and the bytes that it has brought.
@@ -66,12 +68,20 @@ func (t *transfer) add(s sample) {
 	t.bytes = max(0, t.bytes+s.bytes)
 }
 
+// delay returns how many seconds less the cluster would have taken. That is all of them until its rate is known.
+func (t *transfer) delay(clusterRate float64) float64 {
+	if clusterRate == 0 {
+		return t.waited.Seconds()
+	}
+	return t.waited.Seconds() - t.bytes/clusterRate
+}
+
 // delayAccount works out how much longer an edge has waited for its neighbours than the cluster would have taken.
 // It has no clock, and its zero value is a new account.
 type delayAccount struct {
 	// all is the whole time with neighbours, and neighbours the part that counts against the parents themselves.
 	all, neighbours, trial transfer
-	// held is how long parents in chains have waited themselves, and excused the part that the chains' length explains.
+	// held is how long parents in chains have waited themselves, and excused how much of that is free.
 	held, excused time.Duration
 	// startup is how long trials have waited for their first bytes.
 	startup time.Duration
@@ -87,7 +97,7 @@ func (a *delayAccount) add(s sample) {
 	} else {
 		a.measureCluster(s)
 	}
-	a.excused = max(a.excused, min(a.held, a.passage(s)))
+	a.excused = max(a.excused, a.patience(s))
 }
 
 func (a *delayAccount) chargeNeighbours(s sample) {
@@ -108,10 +118,13 @@ func (a *delayAccount) chargeNeighbours(s sample) {
 	}
 }
 
-// passage returns how long a frame may take through the edges further ahead. They need not be faster than the cluster.
-func (a *delayAccount) passage(s sample) time.Duration {
+// patience returns how long an edge waits for those further ahead, which need not be faster than the cluster. It grows
+// with the square of their number, since a pause that sent many edges to the cluster would become longer by that.
+func (a *delayAccount) patience(s sample) time.Duration {
 	hop := max(minHop, min(maxHop, s.frameTime(s.bestRate)), s.frameTime(a.clusterRate))
-	return time.Duration(s.ahead) * hop
+	hops := max(s.ahead, s.ahead*s.ahead/fewEdges)
+	seconds := min(accountLife.Seconds(), float64(hops)*hop.Seconds())
+	return time.Duration(seconds * float64(time.Second))
 }
 
 func (a *delayAccount) measureCluster(s sample) {
@@ -123,23 +136,25 @@ func (a *delayAccount) measureCluster(s sample) {
 		return
 	}
 	a.trial.add(s)
+	if a.trial.waited >= laterTrial && s.minRate > 0 { // The chain moves again, and a long roll-out needs it.
+		a.excused = max(a.excused, a.held)
+	}
 	if a.trial.waited >= laterTrial || a.trial.waited >= firstTrial && a.clusterRate == 0 {
 		a.clusterRate = max(1, a.trial.bytes/a.trial.waited.Seconds())
 		a.trial = transfer{}
 	}
 }
 
-// trust counts all waiting as a delay until the cluster's rate is known.
 func (a *delayAccount) trust() trust {
-	delay := (a.neighbours.waited + a.held - a.excused).Seconds()
-	if a.clusterRate > 0 {
-		delay -= a.neighbours.bytes / a.clusterRate
-		delay = min(delay, a.all.waited.Seconds()-a.all.bytes/a.clusterRate) // So edges that overrun the cluster go back.
-	}
+	byParents := a.neighbours.delay(a.clusterRate)
+	delay := byParents + max(0, a.held-a.excused).Seconds()
+	delay = min(delay, a.all.delay(a.clusterRate)) // So edges that overrun the cluster go back.
 	switch {
-	case delay < waryDelay.Seconds():
+	case delay >= maxDelay.Seconds():
+		return trustNone
+	case min(delay, byParents) < waryDelay.Seconds():
 		return trustAll
-	case delay < maxDelay.Seconds() && a.clusterRate > 0:
+	case a.clusterRate > 0:
 		return trustAnswering
 	}
 	return trustNone

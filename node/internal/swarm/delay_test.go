@@ -17,7 +17,7 @@ const promisedDelay = 3 * time.Second
 func TestDelayAccount(t *testing.T) {
 	const direct, clusterBytes = 5 * time.Minute, 1e6
 	steady := func(rate float64) func(int) float64 { return func(int) float64 { return rate } }
-	longChain := sample{inChain: true, heldUp: true, ahead: 10, streams: 1}
+	longChain := sample{inChain: true, heldUp: true, ahead: 6, streams: 1}
 	for name, c := range map[string]struct {
 		rate  func(second int) float64
 		kind  sample
@@ -69,6 +69,7 @@ func TestARollOutStaysOffTheCluster(t *testing.T) {
 	}{
 		"50 hosts at 20 Mbit/s":    {49, 2.5e6, 16 * time.Second},
 		"5,000 hosts at 10 Gbit/s": {4999, 1.25e9, 6 * time.Second},
+		"a busy cluster":           {15, 2.5e6, 20 * time.Second},
 		"far behind a dead host":   {20, 1.25e9, neighbourPatience.First},
 	} {
 		paused := sample{neighbour: true, inChain: true, streams: 3, ahead: c.ahead, bestRate: c.rate, minRate: c.rate / 4}
@@ -95,6 +96,17 @@ func TestEdgesGoBackFromAnOverrunCluster(t *testing.T) {
 	account.addFor(firstTrial, sample{cluster: true, bytes: mib})
 	if account.trust() != trustAll {
 		t.Error("the edge stays with a cluster that is far slower than its chain")
+	}
+}
+
+func TestEdgesGoBackToAChainThatMovesAgain(t *testing.T) {
+	for minRate, want := range map[float64]trust{0: trustNone, mib: trustAll} {
+		var account delayAccount
+		account.addFor(promisedDelay, sample{neighbour: true, inChain: true, heldUp: true})
+		account.addFor(firstTrial+laterTrial, sample{cluster: true, bytes: mib, minRate: minRate})
+		if got := account.trust(); got != want {
+			t.Errorf("with a rate of %v the trust is %d, want %d", minRate, got, want)
+		}
 	}
 }
 

@@ -111,6 +111,7 @@ func (d *detours) sample() (s sample) {
 		assigned := g.current.Load()
 		if assigned.Parent.ID != "" && !assigned.Compare {
 			s.ahead = max(s.ahead, cmp.Or(assigned.Ahead, unknownAhead))
+			s.minRate = max(s.minRate, float64(assigned.MinRate))
 			s.bestRate = max(s.bestRate, float64(assigned.BestRate))
 		}
 		if !awaited.isFromNeighbour() {
@@ -119,10 +120,7 @@ func (d *detours) sample() (s sample) {
 		}
 		s.neighbour = true
 		s.heldUp = s.heldUp || awaited.isHeldUp()
-		if !assigned.Compare {
-			s.inChain = true
-			s.minRate = max(s.minRate, float64(assigned.MinRate))
-		}
+		s.inChain = s.inChain || !assigned.Compare
 	}
 	return s
 }
