@@ -17,7 +17,7 @@ const promisedDelay = 3 * time.Second
 func TestDelayAccount(t *testing.T) {
 	const direct, clusterBytes = 5 * time.Minute, 1e6
 	steady := func(rate float64) func(int) float64 { return func(int) float64 { return rate } }
-	longChain := sample{inChain: true, heldUp: true, ahead: 6, streams: 1}
+	longChain := sample{inChain: true, heldUp: true, ahead: 5, streams: 1}
 	for name, c := range map[string]struct {
 		rate  func(second int) float64
 		kind  sample
