@@ -33,8 +33,9 @@ func TestEdgesMoveToANewKey(t *testing.T) {
 
 	off.start().pulls("kubelet", small)
 	off.awaitLog("renewed its credentials")
+	s.holdFrames() // So only the neighbour can send the layer, even if a busy machine makes the edge try the cluster.
 	off.get("kubelet", large, bytesOf(layer))
-	off.awaitMetric(`atoll_edge_fetched_bytes_total{source="cluster"} 0`)
+	off.awaitMetric("atoll_edge_wrong_pieces_total 0")
 	s.atoll("edge group list --json", "key_created")
 	s.refused("edge group rotate cpu", "no group of edges cpu")
 }
