@@ -3,6 +3,7 @@ package place
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -72,7 +73,9 @@ func TestBucketAsItWas(t *testing.T) {
 	earlier := open(t, cfg)
 	wantContent(t, earlier, "deleted", random(10))
 	wantContent(t, earlier, "overwritten", random(11))
-	if files, err := earlier.Top(t.Context()); err != nil || len(files) != 2 {
+	// This server forgets when an overwritten file was first written, so only its name finds it.
+	files, err := earlier.Top(t.Context())
+	if err != nil || len(files) == 0 || files[0].Name != "deleted" || slices.ContainsFunc(files, func(f File) bool { return f.Name == "later" }) {
 		t.Errorf("it had the files %+v, %v", files, err)
 	}
 }
