@@ -120,6 +120,9 @@ func (v view) isAnyDatedAhead() (bool, error) {
 // Otherwise they would expire late.
 func (c *commandTx) redate(limit int) error {
 	for _, part := range datedBuckets {
+		if part.bucket == bucketDeletedByTime && !isPrimary(c.site) { // Its dates are the primary's.
+			continue
+		}
 		ids, err := c.datedAhead(part.bucket, part.prefix, c.now, limit)
 		if err != nil {
 			return err

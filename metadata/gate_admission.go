@@ -71,7 +71,7 @@ func (c *commandTx) admitManifests(command *proto.Admit) error {
 			admission.AdmittedUnixMs = facts.GetAdmittedUnixMs()
 		}
 		err = c.put(bucketAdmissions, keyOf(repository, digest), admission)
-		if err == nil && i == 0 {
+		if err == nil && i == 0 && isPrimary(c.site) {
 			err = c.recordChange(&proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED, Repository: repository, NewDigest: digest})
 		}
 		if err != nil {

@@ -40,12 +40,13 @@ func (c *commandTx) expire(command *proto.Expire) error {
 	}
 	limit := int(command.GetLimit())
 	linksBefore := command.GetBlobsBeforeUnixMs()
-	if !isPrimary(c.site) { // The primary dates and drops what a standby follows.
+	if !isPrimary(c.site) { // The primary drops what a standby follows.
 		linksBefore = 0
 		command.ManifestsBeforeUnixMs = 0
 		command.HistoryBeforeUnixMs = 0
 		command.DaysBeforeUnixMs = 0
-	} else if c.level >= clockLevel {
+	}
+	if c.level >= clockLevel {
 		if err := c.redate(limit); err != nil {
 			return err
 		}
@@ -311,6 +312,7 @@ func (s *Store) expireNow() *proto.Expire {
 	if s.Level() >= sessionsLevel {
 		command.SessionsBeforeUnixMs = now.UnixMilli() // What grants access ends by the calendar.
 	}
+	s.holdForSites(command)
 	return command
 }
 

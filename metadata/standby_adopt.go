@@ -135,7 +135,11 @@ func (s *Store) LocalAdoptable(records []*proto.FollowedRecord) (ready []*proto.
 	blobs = map[string]uint64{}
 	coming := map[recordName]bool{}
 	err = s.machine.view(func(v view) error {
-		for _, record := range inAdoptionOrder(records) {
+		candidates, err := v.withoutUnjudgeable(inAdoptionOrder(records))
+		if err != nil {
+			return err
+		}
+		for _, record := range candidates {
 			waits, err := v.waits(record, coming, blobs)
 			if err != nil {
 				return err
@@ -157,7 +161,7 @@ func nameOfKey(key *proto.FollowedKey) recordName {
 // waits reports whether a record lacks anything, and adds the blobs that it lacks.
 func (v view) waits(record *proto.FollowedRecord, coming map[recordName]bool, blobs map[string]uint64) (waits bool, _ error) {
 	for digest, size := range record.GetBlobs() {
-		found, err := v.has(bucketBlobs, keyOf(digest))
+		found, err := v.hasSoundBlob(digest)
 		if err != nil {
 			return false, err
 		}
@@ -176,4 +180,20 @@ func (v view) waits(record *proto.FollowedRecord, coming map[recordName]bool, bl
 		}
 	}
 	return waits, nil
+}
+
+// hasSoundBlob is false for a lost blob too, which the primary's copy heals.
+func (v view) hasSoundBlob(digest string) (bool, error) {
+	blob, err := findRecord[*proto.BlobRecord](v, bucketBlobs, keyOf(digest))
+	if err != nil || blob == nil {
+		return false, err
+	}
+	lost, err := v.areLost(blob.GetExtentIds())
+	return !lost, err
+}
+
+// LocalHasSoundBlob reports whether this node knows that the cluster can read a blob.
+func (s *Store) LocalHasSoundBlob(digest string) bool {
+	sound, err := readLocal(s, func(v view) (bool, error) { return v.hasSoundBlob(digest) })
+	return err == nil && sound
 }

@@ -40,6 +40,25 @@ func (v view) hashes(kind string, site *proto.Site, after, last []byte, limit in
 	return hashes, err
 }
 
+// ownHashes is hashes at a standby. The link of a lost blob gets a wrong hash, so that the blob is fetched again.
+func (v view) ownHashes(kind string, site *proto.Site, after, last []byte, limit int) ([]*proto.KeyHash, error) {
+	hashes, err := v.hashes(kind, site, after, last, limit)
+	if err != nil || kind != string(bucketLinks) {
+		return hashes, err
+	}
+	for _, link := range hashes {
+		_, digest := splitRepositoryKey(string(link.GetKey()))
+		sound, err := v.hasSoundBlob(digest)
+		if err != nil {
+			return nil, err
+		}
+		if !sound {
+			link.Hash++
+		}
+	}
+	return hashes, nil
+}
+
 func sumOfHashes(hashes []*proto.KeyHash) (sum uint64) {
 	for _, one := range hashes {
 		sum += one.GetHash()
@@ -50,7 +69,7 @@ func sumOfHashes(hashes []*proto.KeyHash) (sum uint64) {
 // LocalRangeHashes describes the next records of a kind. After the last record comes an empty range without an end.
 func (s *Store) LocalRangeHashes(kind string, after []byte) (*proto.RangeHashes, error) {
 	const limit = rangeRecords * rangesAtOnce
-	hashes, err := readLocal(s, func(v view) ([]*proto.KeyHash, error) { return v.hashes(kind, s.LocalSite(), after, nil, limit) })
+	hashes, err := readLocal(s, func(v view) ([]*proto.KeyHash, error) { return v.ownHashes(kind, s.LocalSite(), after, nil, limit) })
 	described := &proto.RangeHashes{Kind: kind, After: after}
 	for part := range slices.Chunk(hashes, rangeRecords) {
 		described.Ranges = append(described.Ranges, &proto.KeyHash{Key: part[len(part)-1].GetKey(), Hash: sumOfHashes(part)})
@@ -92,7 +111,7 @@ func (r *recordsReader) compare() error {
 // LocalDifference returns the keys in a listed range whose records this cluster lacks or has otherwise, and those that only it has.
 func (s *Store) LocalDifference(kind string, listing *proto.RangeListing) (lacking, extra []*proto.FollowedKey, _ error) {
 	own, err := readLocal(s, func(v view) ([]*proto.KeyHash, error) {
-		return v.hashes(kind, s.LocalSite(), listing.GetAfter(), listing.GetLast(), math.MaxInt)
+		return v.ownHashes(kind, s.LocalSite(), listing.GetAfter(), listing.GetLast(), math.MaxInt)
 	})
 	unmatched := map[string]uint64{}
 	for _, one := range own {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -42,6 +43,23 @@ func (v view) describeAdvisories(state *proto.Advisories, into *proto.FollowedRe
 	return v.need(bucketManifests, keyOf(FeedRepository, state.GetActive().GetDigest()), into)
 }
 
+// withoutUnjudgeable holds images back while new advisories wait, since a gate would admit them by the old ones.
+func (v view) withoutUnjudgeable(records []*proto.FollowedRecord) ([]*proto.FollowedRecord, error) {
+	isImage := func(record *proto.FollowedRecord) bool {
+		repository, _ := namesOf(record)
+		return record.GetKey().GetKind() == string(bucketManifests) && repository != FeedRepository
+	}
+	for _, record := range records {
+		if record.GetKey().GetKind() != keyAdvisories {
+			continue
+		}
+		if waits, err := v.waits(record, nil, map[string]uint64{}); err != nil || waits {
+			return slices.DeleteFunc(records, isImage), err
+		}
+	}
+	return records, nil
+}
+
 func shareActivity(activity *proto.Activity, _ *proto.Site) bool {
 	activity.PulledLogIndex = 0
 	activity.PutOffUnixMs = 0
@@ -51,6 +69,13 @@ func shareActivity(activity *proto.Activity, _ *proto.Site) bool {
 
 func (c *commandTx) adoptActivity(shared *proto.Activity, from *proto.FollowedRecord) error {
 	repository, reference := namesOf(from)
+	old, err := c.activity(repository, reference)
+	if err == nil && shared.GetPulledUnixMs() > old.GetPulledUnixMs() {
+		err = c.touchManifest(repository, reference)
+	}
+	if err != nil {
+		return err
+	}
 	return c.editActivity(repository, reference, func(own *proto.Activity) {
 		own.Reset()
 		pb.Merge(own, shared)

@@ -50,15 +50,15 @@ func (c *commandTx) forgetDeleted(repository, digest string) error {
 
 func (c *commandTx) removeDeleted(from *proto.FollowedRecord) error {
 	repository, digest := namesOf(from)
+	if !from.GetStranded() {
+		return errors.Join(c.forgetDeleted(repository, digest), c.beginEdgeReview())
+	}
 	deleted, err := c.deleted(repository, digest)
 	if err != nil || deleted == nil {
 		return err
 	}
-	if from.GetStranded() {
-		deleted.Stranded = true
-		return c.put(bucketDeleted, keyOf(repository, digest), deleted)
-	}
-	return errors.Join(c.forgetDeleted(repository, digest), c.beginEdgeReview())
+	deleted.Stranded = true
+	return c.put(bucketDeleted, keyOf(repository, digest), deleted)
 }
 
 func (c *commandTx) adoptDeleted(deleted *proto.DeletedManifest, from *proto.FollowedRecord) error {

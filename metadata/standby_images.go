@@ -101,7 +101,11 @@ func (c *commandTx) adoptLink(link *proto.Link, from *proto.FollowedRecord) erro
 	if linked, err := c.has(bucketLinks, keyOf(repository, digest)); err != nil || !linked {
 		return err
 	}
-	return c.deleteAnyLink(repository, digest)
+	referenced, err := c.hasPrefix(bucketBlobReferences, keyOf(repository, digest, ""))
+	if referenced { // So it has not just expired.
+		err = c.beginEdgeReview()
+	}
+	return errors.Join(err, c.deleteAnyLink(repository, digest))
 }
 
 func (c *commandTx) ensureLink(repository, digest string) error {

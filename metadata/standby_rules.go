@@ -13,7 +13,7 @@ import (
 // These rules need more than a copy of their record.
 func init() {
 	declareFollowing(bucketAccounts, following[*proto.Account]{adopt: (*commandTx).adoptAccount})
-	declareFollowing(bucketProjects, following[*proto.Project]{adopt: (*commandTx).adoptProject})
+	declareFollowing(bucketProjects, following[*proto.Project]{share: shareProject, adopt: (*commandTx).adoptProject})
 	declareFollowing(keyPolicy, following[*proto.Policy]{adopt: (*commandTx).adoptPolicy})
 	declareFollowing(keySettings, following[*proto.Settings]{share: shareSettings, adopt: (*commandTx).adoptSettings})
 	declareFollowing(bucketRulings, following[*proto.Ruling]{adopt: func(c *commandTx, _ *proto.Ruling, from *proto.FollowedRecord) error {
@@ -49,13 +49,28 @@ func (c *commandTx) adoptAccount(account *proto.Account, from *proto.FollowedRec
 	return errors.Join(c.moveRobot(string(key), old.GetProject(), account.GetProject()), c.copyRecord(from))
 }
 
+// shareProject leaves out the id, which says where the project begins in a site's own log.
+func shareProject(project *proto.Project, _ *proto.Site) bool {
+	project.Id = 0
+	return true
+}
+
 func (c *commandTx) adoptProject(project *proto.Project, from *proto.FollowedRecord) error {
+	key := from.GetKey().GetKey()
 	if project == nil {
-		c.adoptProjects(c.policy.Projects().Without(string(from.GetKey().GetKey())))
-	} else {
-		c.adoptProjects(c.policy.Projects().With(policy.CompileProject(project)))
+		c.adoptProjects(c.policy.Projects().Without(string(key)))
+		return c.remove(bucketProjects, key)
 	}
-	return c.copyRecord(from)
+	old, err := findRecord[*proto.Project](c.view, bucketProjects, key)
+	if err != nil {
+		return err
+	}
+	project.Id = c.at.logIndex
+	if old != nil && old.GetCreatedUnixMs() == project.GetCreatedUnixMs() {
+		project.Id = old.GetId()
+	}
+	c.adoptProjects(c.policy.Projects().With(policy.CompileProject(project)))
+	return c.put(bucketProjects, key, project)
 }
 
 func (c *commandTx) adoptPolicy(next *proto.Policy, from *proto.FollowedRecord) error {

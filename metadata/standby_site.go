@@ -81,11 +81,13 @@ func (c *commandTx) promote(old, next *proto.Site) error {
 	}
 	forced := next.GetPromotion().GetForced()
 	next.Promotion = &proto.SitePromotion{
-		OldCluster: old.GetPartner().GetCluster(), OldIndex: progress.GetCompleteIndex(), LogIndex: c.at.logIndex, Forced: forced,
+		OldCluster: old.GetPartner().GetCluster(), OldIndex: progress.GetCompleteIndex(), LogIndex: c.at.logIndex, UnixMs: c.now, Forced: forced,
 	}
 	hooks, err := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{})
 	for _, hook := range hooks {
-		err = cmp.Or(err, c.skipEvents(hook))
+		if !old.GetYielded() { // Otherwise they have gone on with this site's own events.
+			err = cmp.Or(err, c.skipEvents(hook))
+		}
 	}
 	if err != nil || !forced {
 		return err
@@ -97,6 +99,19 @@ func (c *commandTx) promote(old, next *proto.Site) error {
 	settings.RetentionPaused = true // It lacks the old primary's last pulls.
 	c.republish = true
 	return c.put(bucketCluster, []byte(keySettings), settings)
+}
+
+// holdForSites keeps what another site may have used. Ages count from a promotion at the earliest, since renewals are not followed.
+func (s *Store) holdForSites(command *proto.Expire) {
+	promotion := s.LocalSite().GetPromotion()
+	for _, before := range []*int64{&command.BlobsBeforeUnixMs, &command.ManifestsBeforeUnixMs, &command.HistoryBeforeUnixMs} {
+		if promotion != nil && *before < promotion.GetUnixMs() {
+			*before = 0
+		}
+	}
+	if s.LacksPullsOfStandby() {
+		command.ManifestsBeforeUnixMs = 0
+	}
 }
 
 // LocalSite returns the cluster's role as this node knows it; nil for a primary that never had another. Callers must not change it.

@@ -4,14 +4,21 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"slices"
+	"time"
 
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/proto"
 )
 
-// maxStandbys bounds both tokens and reports.
-const maxStandbys = 32
+const (
+	// maxStandbys bounds both tokens and reports.
+	maxStandbys = 32
+	// StandbyAwayAfter is how long a standby may be silent. Once it is back, its nodes report their pulls within pullsBackAfter.
+	StandbyAwayAfter = time.Minute
+	pullsBackAfter   = 5 * time.Minute
+)
 
 var (
 	standbyTokenTable = declareTable(&table[*proto.StandbyToken]{
@@ -75,6 +82,10 @@ func (c *commandTx) putStandbyReport(command *proto.PutStandbyReport) error {
 	}
 	next.Revision = c.at.logIndex
 	next.SeenUnixMs = c.now
+	next.BackUnixMs = old.GetBackUnixMs()
+	if old != nil && c.now-old.GetSeenUnixMs() > StandbyAwayAfter.Milliseconds() {
+		next.BackUnixMs = c.now
+	}
 	next.ServedIndex = max(next.GetServedIndex(), old.GetServedIndex())
 	return standbyReportTable.put(c, next)
 }
@@ -85,6 +96,20 @@ func (s *Store) LocalStandbyTokens() []*proto.StandbyToken { return standbyToken
 // LocalStandbyReports returns what standbys have last said. Callers must not change it.
 func (s *Store) LocalStandbyReports() []*proto.StandbyReport {
 	return standbyReportTable.local(s.machine)
+}
+
+// LocalStandbys is LocalStandbyReports without those from an earlier time as the primary.
+func (s *Store) LocalStandbys() []*proto.StandbyReport {
+	promoted := s.LocalSite().GetPromotion().GetLogIndex()
+	return slices.DeleteFunc(slices.Clone(s.LocalStandbyReports()), func(r *proto.StandbyReport) bool { return r.GetRevision() < promoted })
+}
+
+// LacksPullsOfStandby reports whether a standby may run images that look unused here.
+func (s *Store) LacksPullsOfStandby() bool {
+	since := func(unixMS int64) time.Duration { return s.cfg.Now().Sub(time.UnixMilli(unixMS)).Abs() }
+	return slices.ContainsFunc(s.LocalStandbys(), func(r *proto.StandbyReport) bool {
+		return since(r.GetSeenUnixMs()) > StandbyAwayAfter || since(r.GetBackUnixMs()) < pullsBackAfter
+	})
 }
 
 // PutStandbyToken adds a token. Errors: ErrChanged if the name is taken, ErrStandby, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.

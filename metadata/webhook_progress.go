@@ -26,8 +26,8 @@ var bucketRefusedEvents = declareBucket("refused-events", webhooksLevel, &proto.
 	leftOut("a restore may be a rehearsal, which must send nothing"), NotDumped)
 
 func init() {
-	declareCommand((*commandTx).advanceWebhooks, commandKind{level: webhooksLevel})
-	declareCommand((*commandTx).setEventAside, commandKind{level: webhooksLevel})
+	declareCommand((*commandTx).advanceWebhooks, commandKind{level: webhooksLevel, atStandby: true})
+	declareCommand((*commandTx).setEventAside, commandKind{level: webhooksLevel, atStandby: true})
 }
 
 // PlaceReached returns the place of the last change that a webhook is done with.

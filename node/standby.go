@@ -58,13 +58,21 @@ func standbyCapability(c *core, issuer *registryca.Issuer) capability {
 
 // whilePrimary lets a duty rest while the cluster takes no writes.
 func (c *core) whilePrimary(duty func(context.Context)) func(context.Context) {
-	role := func() map[bool]bool {
-		isPrimary := c.store.IsPrimary()
-		return map[bool]bool{isPrimary: isPrimary}
+	return c.while(c.store.IsPrimary, duty)
+}
+
+// hasOwnEvents stays true after a planned switch, which may leave events to deliver.
+func (c *core) hasOwnEvents() bool { return c.store.IsPrimary() || c.store.LocalSite().GetYielded() }
+
+// while runs a duty whenever a condition on the cluster's role holds.
+func (c *core) while(holds func() bool, duty func(context.Context)) func(context.Context) {
+	wanted := func() map[bool]bool {
+		runs := holds()
+		return map[bool]bool{runs: runs}
 	}
 	return func(ctx context.Context) {
-		loop.ForEach(ctx, c.store.SiteChanged, role, func(ctx context.Context, isPrimary bool) {
-			if isPrimary {
+		loop.ForEach(ctx, c.store.SiteChanged, wanted, func(ctx context.Context, runs bool) {
+			if runs {
 				duty(ctx)
 			}
 		})

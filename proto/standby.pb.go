@@ -303,6 +303,7 @@ type SitePromotion struct {
 	// The index of the promotion in its own log.
 	LogIndex      uint64 `protobuf:"varint,3,opt,name=log_index,json=logIndex,proto3" json:"log_index,omitempty"`
 	Forced        bool   `protobuf:"varint,4,opt,name=forced,proto3" json:"forced,omitempty"`
+	UnixMs        int64  `protobuf:"varint,5,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -363,6 +364,13 @@ func (x *SitePromotion) GetForced() bool {
 		return x.Forced
 	}
 	return false
+}
+
+func (x *SitePromotion) GetUnixMs() int64 {
+	if x != nil {
+		return x.UnixMs
+	}
+	return 0
 }
 
 // StandbyProgress says how far a standby has come. Indexes are of the primary's log, and times of the standby's clock.
@@ -586,8 +594,10 @@ type StandbyReport struct {
 	ServedIndex uint64           `protobuf:"varint,5,opt,name=served_index,json=servedIndex,proto3" json:"served_index,omitempty"`
 	Progress    *StandbyProgress `protobuf:"bytes,6,opt,name=progress,proto3" json:"progress,omitempty"`
 	// When it last asked, and how far behind it was then.
-	SeenUnixMs    int64 `protobuf:"varint,7,opt,name=seen_unix_ms,json=seenUnixMs,proto3" json:"seen_unix_ms,omitempty"`
-	LagMs         int64 `protobuf:"varint,8,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
+	SeenUnixMs int64 `protobuf:"varint,7,opt,name=seen_unix_ms,json=seenUnixMs,proto3" json:"seen_unix_ms,omitempty"`
+	LagMs      int64 `protobuf:"varint,8,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
+	// When it last came back after a silence.
+	BackUnixMs    int64 `protobuf:"varint,9,opt,name=back_unix_ms,json=backUnixMs,proto3" json:"back_unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -674,6 +684,13 @@ func (x *StandbyReport) GetSeenUnixMs() int64 {
 func (x *StandbyReport) GetLagMs() int64 {
 	if x != nil {
 		return x.LagMs
+	}
+	return 0
+}
+
+func (x *StandbyReport) GetBackUnixMs() int64 {
+	if x != nil {
+		return x.BackUnixMs
 	}
 	return 0
 }
@@ -1050,13 +1067,14 @@ const file_standby_proto_rawDesc = "" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x0e\n" +
 	"\x02ca\x18\x03 \x01(\tR\x02ca\x12\x14\n" +
-	"\x05token\x18\x04 \x01(\tR\x05token\"\x82\x01\n" +
+	"\x05token\x18\x04 \x01(\tR\x05token\"\x9b\x01\n" +
 	"\rSitePromotion\x12\x1f\n" +
 	"\vold_cluster\x18\x01 \x01(\tR\n" +
 	"oldCluster\x12\x1b\n" +
 	"\told_index\x18\x02 \x01(\x04R\boldIndex\x12\x1b\n" +
 	"\tlog_index\x18\x03 \x01(\x04R\blogIndex\x12\x16\n" +
-	"\x06forced\x18\x04 \x01(\bR\x06forced\"\xaa\x03\n" +
+	"\x06forced\x18\x04 \x01(\bR\x06forced\x12\x17\n" +
+	"\aunix_ms\x18\x05 \x01(\x03R\x06unixMs\"\xaa\x03\n" +
 	"\x0fStandbyProgress\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1d\n" +
 	"\n" +
@@ -1077,7 +1095,7 @@ const file_standby_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x16\n" +
 	"\x06sha256\x18\x03 \x01(\fR\x06sha256\x12&\n" +
-	"\x0fcreated_unix_ms\x18\x04 \x01(\x03R\rcreatedUnixMs\"\xfa\x01\n" +
+	"\x0fcreated_unix_ms\x18\x04 \x01(\x03R\rcreatedUnixMs\"\x9c\x02\n" +
 	"\rStandbyReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x14\n" +
@@ -1087,7 +1105,9 @@ const file_standby_proto_rawDesc = "" +
 	"\bprogress\x18\x06 \x01(\v2\x19.atoll.v1.StandbyProgressR\bprogress\x12 \n" +
 	"\fseen_unix_ms\x18\a \x01(\x03R\n" +
 	"seenUnixMs\x12\x15\n" +
-	"\x06lag_ms\x18\b \x01(\x03R\x05lagMs\"3\n" +
+	"\x06lag_ms\x18\b \x01(\x03R\x05lagMs\x12 \n" +
+	"\fback_unix_ms\x18\t \x01(\x03R\n" +
+	"backUnixMs\"3\n" +
 	"\vFollowedKey\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\"\xe4\x02\n" +

@@ -40,6 +40,7 @@ type SiteGreeting struct {
 	// How it reaches its partner, which keeps these when the roles are switched.
 	PartnerUrl     string `protobuf:"bytes,10,opt,name=partner_url,json=partnerUrl,proto3" json:"partner_url,omitempty"`
 	BytesPerSecond uint64 `protobuf:"varint,11,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	PartnerCluster string `protobuf:"bytes,12,opt,name=partner_cluster,json=partnerCluster,proto3" json:"partner_cluster,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -151,6 +152,13 @@ func (x *SiteGreeting) GetBytesPerSecond() uint64 {
 	return 0
 }
 
+func (x *SiteGreeting) GetPartnerCluster() string {
+	if x != nil {
+		return x.PartnerCluster
+	}
+	return ""
+}
+
 // SiteRequest asks a partner for one thing at most.
 type SiteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -158,7 +166,7 @@ type SiteRequest struct {
 	// The id of the cluster that it is meant for; empty if that is not known yet.
 	To      string        `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
 	Records *RecordsQuery `protobuf:"bytes,3,opt,name=records,proto3" json:"records,omitempty"`
-	// It comes with records.
+	// It comes with records and with yield_to.
 	Report *StandbyReport `protobuf:"bytes,4,opt,name=report,proto3" json:"report,omitempty"`
 	// Asks the primary to hand over its role, and to follow this cluster.
 	YieldTo       *SitePartner `protobuf:"bytes,6,opt,name=yield_to,json=yieldTo,proto3" json:"yield_to,omitempty"`
@@ -751,7 +759,7 @@ var File_standbywire_proto protoreflect.FileDescriptor
 
 const file_standbywire_proto_rawDesc = "" +
 	"\n" +
-	"\x11standbywire.proto\x12\batoll.v1\x1a\rcommand.proto\x1a\rrecords.proto\x1a\rstandby.proto\"\xdd\x02\n" +
+	"\x11standbywire.proto\x12\batoll.v1\x1a\rcommand.proto\x1a\rrecords.proto\x1a\rstandby.proto\"\x86\x03\n" +
 	"\fSiteGreeting\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
 	"\x06family\x18\x02 \x01(\tR\x06family\x12\x14\n" +
@@ -765,7 +773,8 @@ const file_standbywire_proto_rawDesc = "" +
 	"\vpartner_url\x18\n" +
 	" \x01(\tR\n" +
 	"partnerUrl\x12(\n" +
-	"\x10bytes_per_second\x18\v \x01(\x04R\x0ebytesPerSecond\"\x83\x02\n" +
+	"\x10bytes_per_second\x18\v \x01(\x04R\x0ebytesPerSecond\x12'\n" +
+	"\x0fpartner_cluster\x18\f \x01(\tR\x0epartnerCluster\"\x83\x02\n" +
 	"\vSiteRequest\x12*\n" +
 	"\x04from\x18\x01 \x01(\v2\x16.atoll.v1.SiteGreetingR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x120\n" +

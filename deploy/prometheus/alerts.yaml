@@ -458,7 +458,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A comparison has mended {{ $value }} records at standby {{ $labels.standby }}.
-          description: The log of the standby's leader names them. Report it as a bug.
+          description: The log of the standby's leader names them.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/standby.md#when-something-fails
 
       - alert: AtollSiteFenced

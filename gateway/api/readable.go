@@ -69,7 +69,10 @@ func (a *API) ChangeFilter(ctx context.Context) func(metadata.RecordedChange) bo
 
 // isDuring reports whether a change was made while a project existed, which may be nil. What is older is about another one of that name.
 func isDuring(change metadata.RecordedChange, p *policy.Project) bool {
-	return p != nil && (change.Place.LogIndex >= p.ID || change.GetImported() && change.GetTimeUnixMs() >= p.CreatedUnixMs)
+	if change.GetImported() { // Its place only says when it was copied.
+		return p != nil && change.GetTimeUnixMs() >= p.CreatedUnixMs
+	}
+	return p != nil && change.Place.LogIndex >= p.ID
 }
 
 func memoize(decide func(name string) bool) func(name string) bool {

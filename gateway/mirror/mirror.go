@@ -7,6 +7,7 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 
 	"github.com/rs/zerolog"
@@ -35,12 +36,12 @@ func (m *Mirrors) Lead(ctx context.Context) {
 	loop.ForEach(ctx, m.Store.MirrorsChanged, m.active, func(current context.Context, mirror *proto.Mirror) { m.keep(current, ctx, mirror) })
 }
 
-// active returns the mirrors that are not paused, by revision.
-func (m *Mirrors) active() map[uint64]*proto.Mirror {
-	mirrors := map[uint64]*proto.Mirror{}
+// active returns the mirrors that are not paused, by name and revision.
+func (m *Mirrors) active() map[string]*proto.Mirror {
+	mirrors := map[string]*proto.Mirror{}
 	for _, mirror := range m.Store.LocalMirrors() {
 		if !mirror.GetPaused() {
-			mirrors[mirror.GetRevision()] = mirror
+			mirrors[fmt.Sprint(mirror.GetName(), " ", mirror.GetRevision())] = mirror
 		}
 	}
 	return mirrors

@@ -9,6 +9,7 @@ package webhook
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/rs/zerolog"
 
@@ -43,12 +44,12 @@ func (w *Webhooks) forEach(ctx context.Context, work func(context.Context, *prot
 	loop.ForEach(ctx, w.Store.WebhooksChanged, w.active, work)
 }
 
-// active returns the webhooks that are not paused, by revision.
-func (w *Webhooks) active() map[uint64]*proto.Webhook {
-	hooks := map[uint64]*proto.Webhook{}
+// active returns the webhooks that are not paused, by name and revision.
+func (w *Webhooks) active() map[string]*proto.Webhook {
+	hooks := map[string]*proto.Webhook{}
 	for _, hook := range w.Store.LocalWebhooks() {
 		if !hook.GetPaused() {
-			hooks[hook.GetRevision()] = hook
+			hooks[fmt.Sprint(hook.GetName(), " ", hook.GetRevision())] = hook
 		}
 	}
 	return hooks

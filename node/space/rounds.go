@@ -45,6 +45,9 @@ func (k *Keeper) ApplyInTime(ctx context.Context) {
 		if time.Since(last) < k.store.Ages().Interval || k.store.Level() < level || k.store.LocalSettings().GetRetentionPaused() {
 			continue
 		}
+		if k.store.LacksPullsOfStandby() {
+			continue
+		}
 		err := k.Round(ctx)
 		last = time.Now()
 		if err == nil || ctx.Err() != nil || errors.Is(err, metadata.ErrChanged) || errors.Is(err, metadata.ErrRetentionPaused) {

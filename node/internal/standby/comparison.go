@@ -61,6 +61,11 @@ func (f *follower) compare(ctx context.Context, answer *proto.RecordsAnswer) err
 		if err != nil {
 			return err
 		}
+		for _, key := range lacking {
+			if values := f.waiting[keyOf(key)]; c.resync && len(values) > 0 { // The feed has brought it, but an earlier value is missing too.
+				values[0].since = f.complete()
+			}
+		}
 		lacking = slices.DeleteFunc(lacking, func(key *proto.FollowedKey) bool { return current.onlyRemovals || f.waiting[keyOf(key)] != nil })
 		if !c.resync && !current.Drifts && answer.GetContentIndex() == answer.GetLogIndex() {
 			f.noteDifferences(slices.Concat(lacking, extra))
@@ -70,8 +75,8 @@ func (f *follower) compare(ctx context.Context, answer *proto.RecordsAnswer) err
 			f.wanted = append(f.wanted, extra...)
 			continue
 		}
-		for _, key := range extra { // Before the first whole copy, it may be what this primary never had.
-			removals = append(removals, &proto.FollowedRecord{Key: key, Removed: true, Stranded: f.progress.GetCompleteIndex() == 0})
+		for _, key := range extra {
+			removals = append(removals, &proto.FollowedRecord{Key: key, Removed: true, Stranded: f.mayHaveMore})
 		}
 	}
 	if c.after = answer.GetComparedTo(); len(c.after) == 0 {

@@ -130,7 +130,7 @@ func (d *downloads) problem() error {
 
 func (d *downloads) keepFetching(ctx context.Context, blob *download, turns *semaphore.Weighted) {
 	defer blob.done.Store(true)
-	for failures := 1; d.Store.LacksBlob(blob.digest) && turns.Acquire(ctx, 1) == nil; failures++ {
+	for failures := 1; !d.Store.LocalHasSoundBlob(blob.digest) && turns.Acquire(ctx, 1) == nil; failures++ {
 		err := d.fetch(ctx, blob)
 		turns.Release(1)
 		if err == nil {

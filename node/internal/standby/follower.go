@@ -47,6 +47,8 @@ type follower struct {
 	// The feed has brought restrictions up to rulesAt, and content up to contentAt. Both are 0 until the primary has named an index.
 	rulesAt   uint64
 	contentAt moment
+	// mayHaveMore says that this site may have images which the primary never had.
+	mayHaveMore bool
 	// wanted are keys to ask for, apart from the feed.
 	wanted  []*proto.FollowedKey
 	waiting waitingRecords
@@ -118,6 +120,8 @@ func (f *follower) exchange(ctx context.Context) (time.Duration, error) {
 		next.Epoch = from.GetEpoch()
 		return idlePause, f.Store.PutSite(ctx, &proto.PutSite{Site: next})
 	}
+	handedAllOver := f.site.GetYielded() && !answer.GetFrom().GetPromotion().GetForced()
+	f.mayHaveMore = f.progress.GetCompleteIndex() == 0 && !handedAllOver
 	records := answer.GetRecords()
 	if records.GetGap() {
 		f.Log.Info().Msg("the primary's feed does not reach back far enough, so all records are compared")
@@ -170,7 +174,10 @@ func (f *follower) nextQuery() (query *proto.RecordsQuery, err error) {
 }
 
 // isFull reports whether more content has to wait for downloads. Without any, only more records can end a wait.
-func (f *follower) isFull(from origin) bool { return f.waiting.isFull(from) && f.downloads.isBusy() }
+func (f *follower) isFull(from origin) bool {
+	isBlocked := len(f.waiting) >= maxBlocked && f.progress.GetWaitingBytes() > 0
+	return f.waiting.isFull(from) && (f.downloads.isBusy() || isBlocked)
+}
 
 // take adopts an answer's restrictions, and then all content that no longer waits.
 func (f *follower) take(ctx context.Context, query *proto.RecordsQuery, answer *proto.RecordsAnswer, now moment) error {

@@ -13,6 +13,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -182,4 +183,34 @@ func (w *world) randomStep(random *rand.Rand) {
 	default:
 		w.main.Manifest(repository, v1.Manifest{Layers: []v1.Descriptor{w.main.Blob(repository, v1.MediaTypeImageLayer, layer)}}, tag)
 	}
+}
+
+func TestLostBlobIsFetchedAgain(t *testing.T) {
+	run(t, func(w *world) {
+		layer := w.main.Blob("app", "", "layer").Digest.String()
+		w.pair()
+		w.second.stop()
+		blob, err := w.second.Store.StoredBlob(w.Context(), layer)
+		w.second.Must(err)
+		extent := blob.GetExtents()[0]
+		w.second.Must(w.second.Store.ReportShards(w.Context(), []*proto.ShardRef{{ExtentId: extent.GetId(), NodeId: extent.GetHolders()[0]}}))
+		w.says(w.second.Store.LocalHasSoundBlob(layer), "false")
+		time.Sleep(compareEvery)
+		w.newLeader(w.second)
+		w.within(time.Minute, "the blob is back", func() bool { return w.second.Store.LocalHasSoundBlob(layer) })
+	})
+}
+
+func TestImagesWaitForAdvisories(t *testing.T) {
+	run(t, func(w *world) {
+		w.pair()
+		w.held.Store(digest.FromString("feed").String(), true)
+		feed := w.main.Image(metadata.FeedRepository, "feed")
+		w.main.Must(w.main.Store.ActivateFeed(w.Context(), &proto.ActivateFeed{Feed: &proto.AdvisoryFeed{Digest: feed.Digest.String()}}))
+		w.main.Image("app", "v1")
+		time.Sleep(30 * time.Second)
+		w.says(w.second.has("app", "v1"), "false")
+		w.held.Clear()
+		w.awaitEqual(w.main, w.second)
+	})
 }

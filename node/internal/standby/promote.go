@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	pb "google.golang.org/protobuf/proto"
@@ -18,6 +20,9 @@ const (
 	// switchTimeout bounds each wait of a planned switch: for the standby to catch up, and for the last writes.
 	switchTimeout = 10 * time.Second
 	switchPoll    = 50 * time.Millisecond
+	// The last writes may take restSeconds at the standby's limit, or else at usualBytesPerSecond.
+	restSeconds         = 5
+	usualBytesPerSecond = 50 << 20
 	// fenceEvery is how often a promoted cluster tries to reach its old primary.
 	fenceEvery = time.Second
 )
@@ -57,8 +62,12 @@ func (s *Site) promote(ctx context.Context, force bool) error {
 	if err != nil {
 		return err
 	}
+	progress, err := s.Store.LocalStandbyProgress()
+	if err != nil {
+		return err
+	}
 	own := &proto.SitePartner{Cluster: s.Store.ClusterID(), Url: site.GetUrl(), Ca: ca, Token: site.GetPartner().GetToken()}
-	_, err = s.askOnce(ctx, site.GetPartner(), &proto.SiteRequest{From: s.greeting(site), YieldTo: own})
+	_, err = s.askOnce(ctx, site.GetPartner(), &proto.SiteRequest{From: s.greeting(site), YieldTo: own, Report: &proto.StandbyReport{Progress: progress}})
 	switch {
 	case isRefused(err):
 		return err
@@ -100,7 +109,8 @@ func await(ctx context.Context, done func() bool) bool {
 }
 
 // yield makes the primary a standby of the caller. The caller takes over when it sees that, and has every write.
-func (s *Site) yield(ctx context.Context, site *proto.Site, caller *proto.SiteGreeting, to *proto.SitePartner) error {
+func (s *Site) yield(ctx context.Context, site *proto.Site, request *proto.SiteRequest) error {
+	caller, to := request.GetFrom(), request.GetYieldTo()
 	if err := requirePrimary(site, caller); err != nil || hasYieldedTo(site, caller) {
 		return err
 	}
@@ -112,6 +122,9 @@ func (s *Site) yield(ctx context.Context, site *proto.Site, caller *proto.SiteGr
 	if _, err := s.askOnce(probe, to, &proto.SiteRequest{From: s.greeting(site)}); err != nil {
 		return refused("it can't reach the standby, and stays the primary: %v; correct --own-url or --ca with 'atoll standby follow'", err)
 	}
+	if err := s.checkRest(ctx, request); err != nil {
+		return err
+	}
 	next := &proto.Site{
 		Revision: site.GetRevision(), Family: site.GetFamily(), Epoch: site.GetEpoch() + 1, Promotion: site.GetPromotion(),
 		Role: roleStandby, Partner: to, Yielded: true, SharesPast: true,
@@ -121,6 +134,29 @@ func (s *Site) yield(ctx context.Context, site *proto.Site, caller *proto.SiteGr
 		return err
 	}
 	s.record(ctx, "standby yield", nameOfToken(to.GetToken()), "follows "+to.GetUrl())
+	return nil
+}
+
+// checkRest refuses a switch just after a large push, since neither site would take writes until that has arrived.
+func (s *Site) checkRest(ctx context.Context, request *proto.SiteRequest) error {
+	complete := request.GetReport().GetProgress().GetCompleteIndex()
+	rest, err := s.Store.Records(ctx, &proto.RecordsQuery{RulesAfter: complete, ContentAfter: complete})
+	if err != nil {
+		return err
+	}
+	blobs := map[string]uint64{}
+	for _, record := range rest.GetRecords() {
+		if len(record.GetContent()) == 0 { // A manifest also names its old layers, and each new one has a link.
+			maps.Copy(blobs, record.GetBlobs())
+		}
+	}
+	var bytes uint64
+	for _, size := range blobs {
+		bytes += size
+	}
+	if rest.GetGap() || bytes/restSeconds > cmp.Or(request.GetFrom().GetBytesPerSecond(), usualBytesPerSecond) {
+		return refused("it has just got more than the standby can fetch in a few seconds, and stays the primary: try again")
+	}
 	return nil
 }
 
@@ -136,22 +172,37 @@ func (s *Site) takeOver(ctx context.Context, site *proto.Site, forced bool) erro
 	return s.Store.PutSite(ctx, &proto.PutSite{Site: next})
 }
 
-// fenceOldPrimary greets it until it has stopped taking writes, or no longer counts this cluster as its partner.
+// fenceOldPrimary greets it until it is known to take no writes, or an operator has removed the token.
 func (s *Site) fenceOldPrimary(ctx context.Context, site *proto.Site) {
 	for ctx.Err() == nil {
-		answer, err := s.askOnce(ctx, site.GetPartner(), &proto.SiteRequest{From: s.greeting(site)})
-		old := answer.GetFrom()
-		switch {
-		case old.GetEpoch() > site.GetEpoch():
-			err = s.heedEpoch(ctx, old, nameOfToken(site.GetPartner().GetToken()))
-		case old.GetRole() != rolePrimary || isRefused(err) || !s.accepts(site.GetPartner().GetToken()):
-			next := pb.CloneOf(site)
-			next.Partner = nil
-			err = s.Store.PutSite(ctx, &proto.PutSite{Site: next})
+		if err := s.greetOldPrimary(ctx, site); err != nil {
+			s.Log.Debug().Err(err).Msg("cannot tell the old primary of the promotion")
 		}
-		s.Log.Debug().Err(err).Msg("greeted the old primary")
 		_ = loop.Sleep(ctx, fenceEvery) // The loop ends with ctx.
 	}
+}
+
+func (s *Site) greetOldPrimary(ctx context.Context, site *proto.Site) error {
+	to := site.GetPartner()
+	next := pb.CloneOf(site)
+	next.Partner = nil
+	follows := slices.ContainsFunc(s.Store.LocalStandbys(), func(r *proto.StandbyReport) bool { return r.GetName() == to.GetCluster() })
+	if follows || !s.accepts(to.GetToken()) {
+		return s.Store.PutSite(ctx, &proto.PutSite{Site: next})
+	}
+	answer, err := s.askOnce(ctx, to, &proto.SiteRequest{From: s.greeting(site)})
+	switch old := answer.GetFrom(); {
+	case old.GetEpoch() > site.GetEpoch():
+		return s.heedEpoch(ctx, old, to.GetToken())
+	case err != nil || old.GetRole() == rolePrimary:
+		return err
+	case old.GetPartnerCluster() != "" && old.GetPartnerCluster() != s.Store.ClusterID(): // A third site has taken over from it.
+		next.Partner = &proto.SitePartner{Cluster: old.GetPartnerCluster(), Url: old.GetPartnerUrl(), Ca: to.GetCa(), Token: to.GetToken()}
+		_ = loop.Sleep(ctx, fenceEvery) // Two sites may name each other. PutSite notices the end of ctx.
+	case old.GetEpoch() < site.GetEpoch(): // It may be about to take over.
+		return nil
+	}
+	return s.Store.PutSite(ctx, &proto.PutSite{Site: next})
 }
 
 // heedEpoch ends the writes of a primary whose partner knows a later one.
@@ -165,11 +216,11 @@ func (s *Site) heedEpoch(ctx context.Context, other *proto.SiteGreeting, token s
 		Url: cmp.Or(site.GetUrl(), other.GetPartnerUrl()), BytesPerSecond: site.GetBytesPerSecond(),
 	}
 	if other.GetRole() == rolePrimary {
-		next.Partner = &proto.SitePartner{Cluster: other.GetCluster(), Url: other.GetUrl()}
+		next.Partner = &proto.SitePartner{Cluster: other.GetCluster(), Url: other.GetUrl(), Token: token}
 	}
 	if err := s.Store.PutSite(ctx, &proto.PutSite{Site: next, BeginsAnew: true}); err != nil {
 		return err
 	}
-	s.record(ctx, "standby fence", token, fmt.Sprintf("cluster %s has epoch %d", other.GetCluster(), other.GetEpoch()))
+	s.record(ctx, "standby fence", nameOfToken(token), fmt.Sprintf("cluster %s has epoch %d", other.GetCluster(), other.GetEpoch()))
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -122,5 +124,58 @@ func TestFollowRefuses(t *testing.T) {
 		} {
 			w.says(w.second.site.follow(w.Context(), in), says)
 		}
+	})
+}
+
+func TestNoSiteCollectsWhatTheOtherMayRun(t *testing.T) {
+	run(t, func(w *world) {
+		w.main.Must(w.main.Store.ChangeSettings(w.Context(), func(s *proto.Settings) { s.CollectUntaggedMs = new((48 * time.Hour).Milliseconds()) }))
+		pinned := w.main.Manifest("app", v1.Manifest{}).Digest.String()
+		afterCollection := func(c *cluster) error {
+			_, err := c.Store.ExpireAll(w.Context())
+			c.Must(err)
+			_, err = c.Store.Manifest(w.Context(), "app", pinned)
+			return err
+		}
+		w.pair()
+		w.second.stop()
+		time.Sleep(49 * time.Hour)
+		w.main.Must(afterCollection(w.main))
+		w.second.Must(afterCollection(w.second))
+		w.second.Must(w.second.site.promote(w.Context(), true))
+		w.second.Must(afterCollection(w.second))
+		time.Sleep(49 * time.Hour)
+		w.says(afterCollection(w.second), "manifest unknown")
+	})
+}
+
+func TestFencingGoesOn(t *testing.T) {
+	run(t, func(w *world) {
+		w.pair()
+		third := w.start("third", "third")
+		third.Must(w.follow(third, "main", false))
+		w.awaitEqual(w.main, third)
+		w.hosts.Store("main", w.second)
+		w.second.Must(w.second.site.promote(w.Context(), true))
+		time.Sleep(5 * time.Second)
+		w.hosts.Store("main", w.main)
+		w.within(5*time.Second, "a moved name has not ended it", func() bool { return !w.main.Store.IsPrimary() })
+		third.Must(third.site.promote(w.Context(), true))
+		w.within(5*time.Second, "the third site warns of the second", func() bool { return third.Store.LocalSite().GetPartner().GetCluster() == "second" })
+		w.main.Must(w.main.site.promote(w.Context(), true))
+		w.within(5*time.Second, "a fenced site fences in turn", func() bool { return !w.second.Store.IsPrimary() })
+	})
+}
+
+func TestNoSwitchJustAfterALargePush(t *testing.T) {
+	run(t, func(w *world) {
+		request := &proto.SiteRequest{
+			From:   &proto.SiteGreeting{BytesPerSecond: 100},
+			Report: &proto.StandbyReport{Progress: &proto.StandbyProgress{CompleteIndex: w.main.Store.LocalLogIndex()}},
+		}
+		w.main.Image("app", "small")
+		w.main.Must(w.main.site.checkRest(w.Context(), request))
+		w.main.Blob("app", "", strings.Repeat("x", 1000))
+		w.says(w.main.site.checkRest(w.Context(), request), "stays the primary")
 	})
 }

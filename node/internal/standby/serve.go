@@ -14,6 +14,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -118,7 +119,7 @@ func (s *Site) serveRequest(w http.ResponseWriter, r *http.Request, token string
 		return api.Invalid("the request is broken: %v", err)
 	}
 	ctx := api.WithCaller(r.Context(), login.Identity{}, api.Client{Address: r.RemoteAddr})
-	answer, err := s.answer(ctx, request, nameOfToken(token))
+	answer, err := s.answer(ctx, request, token)
 	if err != nil {
 		return err
 	}
@@ -145,9 +146,9 @@ func (s *Site) answer(ctx context.Context, request *proto.SiteRequest, token str
 	case request.GetTo() != "" && request.GetTo() != s.Store.ClusterID():
 		err = refused("it is another cluster now, or was recovered and may have lost writes; %s", startOver)
 	case request.GetRecords() != nil:
-		err = s.answerRecords(ctx, site, request, token, answer)
+		err = s.answerRecords(ctx, site, request, nameOfToken(token), answer)
 	case request.GetYieldTo() != nil:
-		err = s.yield(ctx, site, request.GetFrom(), request.GetYieldTo())
+		err = s.yield(ctx, site, request)
 	case request.GetUse() != nil:
 		err = s.Store.RecordUse(ctx, request.GetUse())
 	}
@@ -186,8 +187,12 @@ func (s *Site) answerRecords(ctx context.Context, site *proto.Site, request *pro
 		return err
 	}
 	known := s.reportOf(caller.GetCluster())
+	if known == nil && progress.GetSeenIndex() > 0 {
+		return refused("it has no record of this standby: if the standby was removed or recovered, run 'atoll standby follow URL --force'; "+
+			"otherwise the primary was rolled back, and %s", startOver)
+	}
 	if progress.GetSeenIndex() > known.GetServedIndex() {
-		return refused("it does not remember what it has sent, so it was rolled back, or the standby was removed; %s", startOver)
+		return refused("it does not remember what it has sent, so it was rolled back; %s", startOver)
 	}
 	if answer.Records, err = s.Store.Records(ctx, request.GetRecords()); err != nil {
 		return err
@@ -200,7 +205,7 @@ func (s *Site) answerRecords(ctx context.Context, site *proto.Site, request *pro
 		return err
 	}
 	answer.RegistryCa = &proto.RegistryCertificate{Ca: own.GetCa(), CaKey: own.GetCaKey(), CaCrossCertificate: own.GetCaCrossCertificate()}
-	if known == nil || time.Since(time.UnixMilli(known.GetSeenUnixMs())) > awayAfter {
+	if known == nil || time.Since(time.UnixMilli(known.GetSeenUnixMs())) > metadata.StandbyAwayAfter {
 		s.record(ctx, "standby connect", token, "cluster "+caller.GetCluster())
 	}
 	return s.Store.PutStandbyReport(ctx, &proto.StandbyReport{

@@ -8,15 +8,13 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/proto"
 )
 
-const (
-	// awayAfter is how long a standby may be silent, and maxLag how far it may be behind, before the status has a problem.
-	awayAfter = time.Minute
-	maxLag    = 5 * time.Minute
-)
+// maxLag is how far a standby may be behind before the status has a problem.
+const maxLag = 5 * time.Minute
 
 var roleNames = map[proto.SiteRole]string{rolePrimary: standbys.RolePrimary, roleStandby: standbys.RoleStandby, roleFenced: standbys.RoleFenced}
 
@@ -40,10 +38,8 @@ func (s *Site) status() (standbys.SiteStatus, error) {
 	}
 	if site.GetRole() == rolePrimary {
 		status.Unfenced = site.GetPartner().GetUrl()
-		for _, report := range s.Store.LocalStandbyReports() {
-			if report.GetRevision() > site.GetPromotion().GetLogIndex() { // Others are from an earlier time as the primary.
-				status.Standbys = append(status.Standbys, describeStandby(report))
-			}
+		for _, report := range s.Store.LocalStandbys() {
+			status.Standbys = append(status.Standbys, describeStandby(report))
 		}
 		return status, nil
 	}
@@ -72,9 +68,9 @@ func describeStandby(report *proto.StandbyReport) standbys.Standby {
 		shown.LagSeconds = float64(report.GetLagMs()+silence.Milliseconds()) / 1000
 	}
 	switch {
-	case silence > awayAfter:
+	case silence > metadata.StandbyAwayAfter:
 		shown.State = standbys.Away
-		shown.Problem = fmt.Sprintf("it has fetched nothing for %s: see its own status, or remove it", silence.Round(time.Second))
+		shown.Problem = fmt.Sprintf("it has fetched nothing for %s, and retention waits for its pulls: see its own status, or remove it", silence.Round(time.Second))
 	case progress.GetStopped():
 		shown.State = standbys.Stopped
 	case shown.Problem != "":

@@ -14,6 +14,8 @@ const (
 	// No more content is asked for while so many records or bytes of one origin wait.
 	maxWaiting      = 2048
 	maxWaitingBytes = 16 << 20
+	// maxBlocked bounds the records that wait for blobs which fail.
+	maxBlocked = 32 << 10
 	// A record is asked for again after askAgainAfter, since the primary may have deleted what it waits for.
 	askAgainAfter  = 10 * time.Second
 	askAgainAtOnce = 32
