@@ -160,6 +160,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Settings.upgrade_held":          HoldLevel,
 	"atoll.v1.Command.from_primary":           StandbyLevel,
 	"atoll.v1.DeletedManifest.stranded":       StandbyLevel,
+	"atoll.v1.Project.stranded":               StandbyLevel,
 	"atoll.v1.Settings.restore":               2,
 	"atoll.v1.Checkpoint.clock_unix_ms":       clockLevel,
 	"atoll.v1.ExtendUpload.rewritten_bytes":   uploadExtentsLevel,

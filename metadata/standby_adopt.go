@@ -197,3 +197,24 @@ func (s *Store) LocalHasSoundBlob(digest string) bool {
 	sound, err := readLocal(s, func(v view) (bool, error) { return v.hasSoundBlob(digest) })
 	return err == nil && sound
 }
+
+// LocalLostLayer returns the digest of a repository's blob that has lost too many shards, or an empty string.
+func (s *Store) LocalLostLayer() (digest string, _ error) {
+	err := s.machine.view(func(v view) error {
+		return v.scan(bucketDegraded, span{}, func(id, _ []byte) error {
+			if lost, err := v.areLost([][]byte{id}); err != nil || !lost {
+				return err
+			}
+			var extent proto.ExtentRecord
+			if err := v.mustRecord(bucketExtents, id, &extent); err != nil {
+				return err
+			}
+			if linked, err := v.hasPrefix(bucketRepositoriesByBlob, keyOf(extent.GetBlobDigest(), "")); err != nil || !linked {
+				return err
+			}
+			digest = extent.GetBlobDigest()
+			return errStop
+		})
+	})
+	return digest, err
+}

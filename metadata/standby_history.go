@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/atollregistry/atoll/proto"
@@ -28,15 +29,37 @@ func (c *commandTx) retireManifest(from *proto.FollowedRecord) error {
 	if err != nil || manifest == nil {
 		return err
 	}
-	const action = proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED
-	deleted := &proto.DeletedManifest{Manifest: manifest, SinceUnixMs: c.now, Stranded: from.GetStranded()}
-	if err := c.dropManifest(repository, deleted, action); err != nil || !from.GetStranded() {
-		return err
+	if from.GetStranded() { // The primary's trail has nothing about it, and a tag is restored by its deletion.
+		if err := c.recordStranding(repository, digest); err != nil {
+			return err
+		}
 	}
-	return c.appendChange(&proto.Change{ // The primary's trail has nothing about it.
-		Action: action, Repository: repository, OldDigest: digest, TimeUnixMs: c.now, Imported: true,
-		InPrivateProject: c.policy.InPrivateProject(repository),
+	deleted := &proto.DeletedManifest{Manifest: manifest, SinceUnixMs: c.now, Stranded: from.GetStranded()}
+	return c.dropManifest(repository, deleted, proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED)
+}
+
+func (c *commandTx) recordStranding(repository, digest string) error {
+	record := func(action proto.ChangeAction, tag string) error {
+		return c.appendChange(&proto.Change{
+			Action: action, Repository: repository, Tag: tag, OldDigest: digest, TimeUnixMs: c.now, Imported: true,
+			InPrivateProject: c.policy.InPrivateProject(repository),
+		})
+	}
+	tags, _, err := c.suffixes(bucketTagsByManifest, span{prefix: keyOf(repository, digest, "")}, tagsAtOnce)
+	for _, tag := range tags {
+		err = cmp.Or(err, record(proto.ChangeAction_CHANGE_ACTION_TAG_DELETED, tag))
+	}
+	return cmp.Or(err, record(proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED, ""))
+}
+
+func (v view) hasStrandedIn(project string) (found bool, _ error) {
+	err := scanRecords(v, bucketDeleted, span{prefix: []byte(project)}, func(rest []byte, deleted *proto.DeletedManifest) error {
+		if found = deleted.GetStranded() && (rest[0] == '/' || rest[0] == separator); found {
+			return errStop
+		}
+		return nil
 	})
+	return found, err
 }
 
 // forgetDeleted takes a manifest out of history, if it is there. Its admission and its pulls are followed by themselves.

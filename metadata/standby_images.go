@@ -20,7 +20,7 @@ func init() {
 		stage: stageLinks, served: true, share: shareLink, describe: view.describeLink, adopt: (*commandTx).adoptLink,
 	})
 	declareFollowing(bucketDeleted, following[*proto.DeletedManifest]{
-		stage: stageHistory, share: shareDeleted, describe: view.describeDeleted, adopt: (*commandTx).adoptDeleted,
+		stage: stageHistory, served: true, share: shareDeleted, describe: view.describeDeleted, adopt: (*commandTx).adoptDeleted,
 	})
 	declareFollowing(bucketManifests, following[*proto.Manifest]{
 		stage: stageManifests, served: true, describe: view.describeManifest, adopt: (*commandTx).adoptManifest,

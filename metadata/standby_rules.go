@@ -50,20 +50,36 @@ func (c *commandTx) adoptAccount(account *proto.Account, from *proto.FollowedRec
 }
 
 // shareProject leaves out the id, which says where the project begins in a site's own log.
-func shareProject(project *proto.Project, _ *proto.Site) bool {
+func shareProject(project *proto.Project, site *proto.Site) bool {
+	hidden := project.GetStranded() && !isPrimary(site)
 	project.Id = 0
-	return true
+	project.Stranded = false
+	return !hidden
+}
+
+// removeProject keeps a private project whose images only this site has.
+func (c *commandTx) removeProject(project *proto.Project) error {
+	name := project.GetName()
+	stranded, err := c.hasStrandedIn(name)
+	if err != nil {
+		return err
+	}
+	if stranded && project.GetVisibility() == proto.Visibility_VISIBILITY_PRIVATE {
+		project.Stranded = true
+		return c.put(bucketProjects, keyOf(name), project)
+	}
+	c.adoptProjects(c.policy.Projects().Without(name))
+	return c.remove(bucketProjects, keyOf(name))
 }
 
 func (c *commandTx) adoptProject(project *proto.Project, from *proto.FollowedRecord) error {
 	key := from.GetKey().GetKey()
-	if project == nil {
-		c.adoptProjects(c.policy.Projects().Without(string(key)))
-		return c.remove(bucketProjects, key)
-	}
 	old, err := findRecord[*proto.Project](c.view, bucketProjects, key)
-	if err != nil {
+	if err != nil || project == nil && old == nil {
 		return err
+	}
+	if project == nil {
+		return c.removeProject(old)
 	}
 	project.Id = c.at.logIndex
 	if old != nil && old.GetCreatedUnixMs() == project.GetCreatedUnixMs() {

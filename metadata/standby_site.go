@@ -81,7 +81,8 @@ func (c *commandTx) promote(old, next *proto.Site) error {
 	}
 	forced := next.GetPromotion().GetForced()
 	next.Promotion = &proto.SitePromotion{
-		OldCluster: old.GetPartner().GetCluster(), OldIndex: progress.GetCompleteIndex(), LogIndex: c.at.logIndex, UnixMs: c.now, Forced: forced,
+		OldCluster: old.GetPartner().GetCluster(), OldIndex: progress.GetCompleteIndex(), OldTrailPlace: progress.GetTrailPlace(),
+		LogIndex: c.at.logIndex, UnixMs: c.now, Forced: forced,
 	}
 	hooks, err := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{})
 	for _, hook := range hooks {

@@ -32,10 +32,16 @@ func registryCACapability(c *core, issuer *registryca.Issuer) capability {
 			return ca, err
 		}
 	}
+	replace := func(ctx context.Context) error {
+		if err := c.store.RequirePrimary(ctx); err != nil { // A standby has its primary's CA.
+			return err
+		}
+		return issuer.Replace(ctx)
+	}
 	routes := func(a *api.API) {
 		g := api.Group{API: a, Trail: &c.trail}
 		operator.GetRegistryCAOp.Handle(g, showAfter(issuer.Ensure))
-		operator.ReplaceRegistryCAOp.Handle(g, showAfter(issuer.Replace))
+		operator.ReplaceRegistryCAOp.Handle(g, showAfter(replace))
 	}
 	restore := func(ctx context.Context, _ *metadata.Store, backedUp *atoll.RegistryCertificate) error {
 		if issuer == nil {

@@ -154,8 +154,10 @@ type Project struct {
 	UpdatedUnixMs int64  `protobuf:"varint,13,opt,name=updated_unix_ms,json=updatedUnixMs,proto3" json:"updated_unix_ms,omitempty"`
 	// When what its retention rules may take last changed.
 	RetentionChangedUnixMs int64 `protobuf:"varint,14,opt,name=retention_changed_unix_ms,json=retentionChangedUnixMs,proto3" json:"retention_changed_unix_ms,omitempty"`
-	unknownFields          protoimpl.UnknownFields
-	sizeCache              protoimpl.SizeCache
+	// Only this standby has it, to keep stranded images private. From level 4 on.
+	Stranded      bool `protobuf:"varint,320,opt,name=stranded,proto3" json:"stranded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Project) Reset() {
@@ -284,6 +286,13 @@ func (x *Project) GetRetentionChangedUnixMs() int64 {
 		return x.RetentionChangedUnixMs
 	}
 	return 0
+}
+
+func (x *Project) GetStranded() bool {
+	if x != nil {
+		return x.Stranded
+	}
+	return false
 }
 
 // Member has a role in a project.
@@ -468,7 +477,7 @@ var File_project_proto protoreflect.FileDescriptor
 
 const file_project_proto_rawDesc = "" +
 	"\n" +
-	"\rproject.proto\x12\batoll.v1\x1a\rrecords.proto\"\x82\x04\n" +
+	"\rproject.proto\x12\batoll.v1\x1a\rrecords.proto\"\x9f\x04\n" +
 	"\aProject\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1a\n" +
@@ -489,7 +498,8 @@ const file_project_proto_rawDesc = "" +
 	"created_by\x18\v \x01(\tR\tcreatedBy\x12&\n" +
 	"\x0fcreated_unix_ms\x18\f \x01(\x03R\rcreatedUnixMs\x12&\n" +
 	"\x0fupdated_unix_ms\x18\r \x01(\x03R\rupdatedUnixMs\x129\n" +
-	"\x19retention_changed_unix_ms\x18\x0e \x01(\x03R\x16retentionChangedUnixMs\"F\n" +
+	"\x19retention_changed_unix_ms\x18\x0e \x01(\x03R\x16retentionChangedUnixMs\x12\x1b\n" +
+	"\bstranded\x18\xc0\x02 \x01(\bR\bstranded\"F\n" +
 	"\x06Member\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\"\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x0e.atoll.v1.RoleR\x04role\"{\n" +

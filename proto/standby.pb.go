@@ -99,6 +99,8 @@ type Site struct {
 	// The first of the changes that this cluster made as a primary, and that its successor never got.
 	OnlyHere      []string `protobuf:"bytes,12,rep,name=only_here,json=onlyHere,proto3" json:"only_here,omitempty"`
 	OnlyHereCount uint64   `protobuf:"varint,13,opt,name=only_here_count,json=onlyHereCount,proto3" json:"only_here_count,omitempty"`
+	// The primary before this one, which a rollback would make a primary again.
+	Predecessor   *SitePartner `protobuf:"bytes,14,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -224,6 +226,13 @@ func (x *Site) GetOnlyHereCount() uint64 {
 	return 0
 }
 
+func (x *Site) GetPredecessor() *SitePartner {
+	if x != nil {
+		return x.Predecessor
+	}
+	return nil
+}
+
 // SitePartner says how to reach another cluster.
 type SitePartner struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -301,9 +310,11 @@ type SitePromotion struct {
 	// It had everything up to this index of the old primary's log.
 	OldIndex uint64 `protobuf:"varint,2,opt,name=old_index,json=oldIndex,proto3" json:"old_index,omitempty"`
 	// The index of the promotion in its own log.
-	LogIndex      uint64 `protobuf:"varint,3,opt,name=log_index,json=logIndex,proto3" json:"log_index,omitempty"`
-	Forced        bool   `protobuf:"varint,4,opt,name=forced,proto3" json:"forced,omitempty"`
-	UnixMs        int64  `protobuf:"varint,5,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	LogIndex uint64 `protobuf:"varint,3,opt,name=log_index,json=logIndex,proto3" json:"log_index,omitempty"`
+	Forced   bool   `protobuf:"varint,4,opt,name=forced,proto3" json:"forced,omitempty"`
+	UnixMs   int64  `protobuf:"varint,5,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	// The key of the last change that it had of the old primary's trail.
+	OldTrailPlace []byte `protobuf:"bytes,6,opt,name=old_trail_place,json=oldTrailPlace,proto3" json:"old_trail_place,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -371,6 +382,13 @@ func (x *SitePromotion) GetUnixMs() int64 {
 		return x.UnixMs
 	}
 	return 0
+}
+
+func (x *SitePromotion) GetOldTrailPlace() []byte {
+	if x != nil {
+		return x.OldTrailPlace
+	}
+	return nil
 }
 
 // StandbyProgress says how far a standby has come. Indexes are of the primary's log, and times of the standby's clock.
@@ -1046,7 +1064,7 @@ var File_standby_proto protoreflect.FileDescriptor
 
 const file_standby_proto_rawDesc = "" +
 	"\n" +
-	"\rstandby.proto\x12\batoll.v1\"\xb0\x03\n" +
+	"\rstandby.proto\x12\batoll.v1\"\xe9\x03\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
@@ -1062,19 +1080,21 @@ const file_standby_proto_rawDesc = "" +
 	"sharesPast\x125\n" +
 	"\tpromotion\x18\v \x01(\v2\x17.atoll.v1.SitePromotionR\tpromotion\x12\x1b\n" +
 	"\tonly_here\x18\f \x03(\tR\bonlyHere\x12&\n" +
-	"\x0fonly_here_count\x18\r \x01(\x04R\ronlyHereCount\"_\n" +
+	"\x0fonly_here_count\x18\r \x01(\x04R\ronlyHereCount\x127\n" +
+	"\vpredecessor\x18\x0e \x01(\v2\x15.atoll.v1.SitePartnerR\vpredecessor\"_\n" +
 	"\vSitePartner\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x0e\n" +
 	"\x02ca\x18\x03 \x01(\tR\x02ca\x12\x14\n" +
-	"\x05token\x18\x04 \x01(\tR\x05token\"\x9b\x01\n" +
+	"\x05token\x18\x04 \x01(\tR\x05token\"\xc3\x01\n" +
 	"\rSitePromotion\x12\x1f\n" +
 	"\vold_cluster\x18\x01 \x01(\tR\n" +
 	"oldCluster\x12\x1b\n" +
 	"\told_index\x18\x02 \x01(\x04R\boldIndex\x12\x1b\n" +
 	"\tlog_index\x18\x03 \x01(\x04R\blogIndex\x12\x16\n" +
 	"\x06forced\x18\x04 \x01(\bR\x06forced\x12\x17\n" +
-	"\aunix_ms\x18\x05 \x01(\x03R\x06unixMs\"\xaa\x03\n" +
+	"\aunix_ms\x18\x05 \x01(\x03R\x06unixMs\x12&\n" +
+	"\x0fold_trail_place\x18\x06 \x01(\fR\roldTrailPlace\"\xaa\x03\n" +
 	"\x0fStandbyProgress\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1d\n" +
 	"\n" +
@@ -1173,18 +1193,19 @@ var file_standby_proto_depIdxs = []int32{
 	0,  // 0: atoll.v1.Site.role:type_name -> atoll.v1.SiteRole
 	2,  // 1: atoll.v1.Site.partner:type_name -> atoll.v1.SitePartner
 	3,  // 2: atoll.v1.Site.promotion:type_name -> atoll.v1.SitePromotion
-	4,  // 3: atoll.v1.StandbyReport.progress:type_name -> atoll.v1.StandbyProgress
-	7,  // 4: atoll.v1.FollowedRecord.key:type_name -> atoll.v1.FollowedKey
-	7,  // 5: atoll.v1.FollowedRecord.needs:type_name -> atoll.v1.FollowedKey
-	13, // 6: atoll.v1.FollowedRecord.blobs:type_name -> atoll.v1.FollowedRecord.BlobsEntry
-	1,  // 7: atoll.v1.PutSite.site:type_name -> atoll.v1.Site
-	5,  // 8: atoll.v1.PutStandbyToken.token:type_name -> atoll.v1.StandbyToken
-	6,  // 9: atoll.v1.PutStandbyReport.report:type_name -> atoll.v1.StandbyReport
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	2,  // 3: atoll.v1.Site.predecessor:type_name -> atoll.v1.SitePartner
+	4,  // 4: atoll.v1.StandbyReport.progress:type_name -> atoll.v1.StandbyProgress
+	7,  // 5: atoll.v1.FollowedRecord.key:type_name -> atoll.v1.FollowedKey
+	7,  // 6: atoll.v1.FollowedRecord.needs:type_name -> atoll.v1.FollowedKey
+	13, // 7: atoll.v1.FollowedRecord.blobs:type_name -> atoll.v1.FollowedRecord.BlobsEntry
+	1,  // 8: atoll.v1.PutSite.site:type_name -> atoll.v1.Site
+	5,  // 9: atoll.v1.PutStandbyToken.token:type_name -> atoll.v1.StandbyToken
+	6,  // 10: atoll.v1.PutStandbyReport.report:type_name -> atoll.v1.StandbyReport
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_standby_proto_init() }

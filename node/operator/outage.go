@@ -215,6 +215,8 @@ func (s *Status) summary(electing bool) string {
 		first = "without a quorum, tags and pushes fail at this node"
 	case !w.Tags:
 		first = "tags and pushes fail at this node"
+	case s.Standby:
+		first = "pushes go to the primary"
 	case !w.Pushes:
 		first = "pushes of new layers fail"
 	case s.Blobs.Lost == 0 && s.Blobs.AgeMS >= 0:

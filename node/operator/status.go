@@ -31,7 +31,9 @@ const (
 // Status is what one node knows of its cluster. Its JSON is part of the command line's
 // interface.
 type Status struct {
-	Health Health `json:"health"`
+	// Standby says that the cluster refuses pushes, since another site is the primary.
+	Standby bool   `json:"standby,omitempty"`
+	Health  Health `json:"health"`
 	// Condition is the word for people, which tells more cases apart than Health: ok, degraded, electing, read-only,
 	// partly-available, unavailable, losing (only if data is gone) or needs-rescue. Later releases may add words.
 	Condition string `json:"condition,omitempty"`

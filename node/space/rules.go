@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/metadata/retention"
 )
 
-var errPaused = fmt.Errorf("%w, by an operator or a restore from a backup: check 'atoll retention plan', then run 'atoll retention resume'", metadata.ErrRetentionPaused)
+var errPaused = fmt.Errorf("%w, by an operator, a forced promotion or a restore from a backup: check 'atoll retention plan', then run 'atoll retention resume'", metadata.ErrRetentionPaused)
 
 // verdict is what the rules say about one repository.
 type verdict struct {

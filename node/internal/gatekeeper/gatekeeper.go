@@ -151,6 +151,9 @@ func (k *Keeper) decide(ctx context.Context, c *gate.Case, s subject) (string, e
 	verdict, err := k.awaitVerdict(ctx, s)
 	switch {
 	case isGone(err) && k.Store.LocalPolicy().Cached(s.from):
+		if !k.Store.IsPrimary() {
+			return k.refuse(refusedNotAdmitted, k.explainUndecided(c, "a standby judges only what its primary has cached: pull it there first"))
+		}
 		return k.refuse(refusedNotAdmitted, k.explainUndecided(c, "the cache could not keep it, and judges only what it keeps: ask an operator to check its quota and the free space"))
 	case err != nil:
 		return "", err

@@ -30,7 +30,8 @@ var sizeClasses = [...]struct {
 const MaxDownloads = 64
 
 const (
-	// resumeFor is how long a download keeps its bytes while no more arrive.
+	// resumeFor is how long a download keeps its bytes while no more arrive, and turnFor how long others wait for it then.
+	turnFor   = 10 * time.Second
 	resumeFor = 5 * time.Minute
 	// paceBytes is the most that is read at once under a limit.
 	paceBytes = 32 << 10
@@ -71,14 +72,19 @@ func newDownloads(s *Site, primary *partner, bytesPerSecond uint64) *downloads {
 	return d
 }
 
-// want starts the downloads of these blobs, and ends all others.
-func (d *downloads) want(ctx context.Context, sizes, ofFeed map[string]uint64) {
+// keepOnly ends the downloads of all other blobs.
+func (d *downloads) keepOnly(sizes map[string]uint64) {
 	for digest, blob := range d.running {
-		if _, wanted := sizes[digest]; !wanted || blob.done.Load() {
+		if _, wanted := sizes[digest]; !wanted {
 			blob.cancel()
 			delete(d.running, digest)
 		}
 	}
+}
+
+// want starts the downloads of these blobs.
+func (d *downloads) want(ctx context.Context, sizes, ofFeed map[string]uint64) {
+	maps.DeleteFunc(d.running, func(_ string, blob *download) bool { return blob.done.Load() })
 	for digest, size := range sizes {
 		if d.running[digest] != nil {
 			continue
@@ -130,9 +136,11 @@ func (d *downloads) problem() error {
 
 func (d *downloads) keepFetching(ctx context.Context, blob *download, turns *semaphore.Weighted) {
 	defer blob.done.Store(true)
+	defer blob.cancel()
 	for failures := 1; !d.Store.LocalHasSoundBlob(blob.digest) && turns.Acquire(ctx, 1) == nil; failures++ {
-		err := d.fetch(ctx, blob)
-		turns.Release(1)
+		endTurn := sync.OnceFunc(func() { turns.Release(1) })
+		err := d.fetch(ctx, blob, endTurn)
+		endTurn()
 		if err == nil {
 			return
 		}
@@ -141,8 +149,8 @@ func (d *downloads) keepFetching(ctx context.Context, blob *download, turns *sem
 	}
 }
 
-func (d *downloads) fetch(ctx context.Context, blob *download) error {
-	content := &blobReader{ctx: ctx, primary: d.primary, pace: d.pace, blob: blob}
+func (d *downloads) fetch(ctx context.Context, blob *download, endTurn func()) error {
+	content := &blobReader{ctx: ctx, primary: d.primary, pace: d.pace, blob: blob, endTurn: endTurn}
 	defer content.disconnect()
 	if err := d.Blobs.Write(metadata.FromPrimary(ctx), blob.digest, content); err != nil {
 		return err
@@ -157,6 +165,7 @@ type blobReader struct {
 	pace    *rate.Limiter
 	blob    *download
 	offset  uint64
+	endTurn func()
 	// body is nil after a break.
 	body io.ReadCloser
 }
@@ -170,6 +179,9 @@ func (r *blobReader) Read(p []byte) (int, error) {
 			return n, nil
 		}
 		r.blob.failure.Store(new(err))
+		if time.Since(began) > turnFor {
+			r.endTurn()
+		}
 		if r.offset == 0 || time.Since(began) > resumeFor || loop.Sleep(r.ctx, downloadPauses.After(failures)) != nil {
 			return 0, fmt.Errorf("read byte %d: %s", r.offset, err.Error()) // An early end must not pass for the end.
 		}

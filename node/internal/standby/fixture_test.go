@@ -51,6 +51,7 @@ func run(t *testing.T, test func(*world)) {
 		token, err := w.main.site.addToken(t.Context(), "pair")
 		w.main.Must(err)
 		w.token = token.Token
+		w.main.Must(w.main.Store.ChangeSettings(w.Context(), func(s *proto.Settings) { s.HistoryMs = new(time.Hour.Milliseconds()) }))
 		test(w)
 	})
 }

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -40,6 +42,11 @@ func (s *Site) follow(ctx context.Context, in standbys.PrimaryToFollow) error {
 	}
 	next.Partner.Cluster = primary.GetCluster()
 	goesOn := old.GetRole() == roleStandby && old.GetPartner().GetCluster() == primary.GetCluster() && !in.Force
+	if !goesOn && !in.Force {
+		if err := s.checkNotAhead(old, primary.GetPromotion()); err != nil {
+			return err
+		}
+	}
 	if !goesOn {
 		if err := s.beginAnew(ctx, next, primary, hasSucceeded(primary, old), in.Force); err != nil {
 			return err
@@ -48,11 +55,25 @@ func (s *Site) follow(ctx context.Context, in standbys.PrimaryToFollow) error {
 	return s.Store.PutSite(ctx, &proto.PutSite{Site: next, BeginsAnew: !goesOn})
 }
 
+// checkNotAhead refuses a standby that has got more from the old primary than the site that was promoted by force.
+func (s *Site) checkNotAhead(site *proto.Site, promotion *proto.SitePromotion) error {
+	progress, err := s.Store.LocalStandbyProgress()
+	if err != nil || !promotion.GetForced() || promotion.GetOldCluster() != site.GetPartner().GetCluster() {
+		return err
+	}
+	if bytes.Compare(progress.GetTrailPlace(), promotion.GetOldTrailPlace()) > 0 {
+		return refused("this standby has changes of the old primary that the promoted site lacks: " +
+			"compare the logs of both, repeat the pushes and bans that you need there, and then add --force")
+	}
+	return nil
+}
+
 // standbyOf returns the role with an operator's settings.
 func (s *Site) standbyOf(old *proto.Site, in standbys.PrimaryToFollow) (*proto.Site, error) {
 	next := pb.CloneOf(old)
 	next.Role = roleStandby
 	next.Yielded = false
+	next.Predecessor = nil
 	next.Url = strings.TrimRight(cmp.Or(in.OwnURL, old.GetUrl(), s.NodeURL), "/")
 	next.Partner = &proto.SitePartner{
 		Url:   strings.TrimRight(in.URL, "/"),
@@ -67,6 +88,10 @@ func (s *Site) standbyOf(old *proto.Site, in standbys.PrimaryToFollow) (*proto.S
 		return nil, api.Invalid("the token is missing or is no standby token: give what 'atoll standby token' prints at the primary")
 	case next.GetBytesPerSecond() > 0 && next.GetBytesPerSecond() < minBytesPerSecond:
 		return nil, api.Invalid("the limit of %d bytes a second is too low: give at least 256KiB, or 0 for none", next.GetBytesPerSecond())
+	case in.OwnURL != "" && next.GetUrl() == next.GetPartner().GetUrl():
+		return nil, api.Invalid("%s can't be the URL of both sites: give a name of this one with --own-url", in.OwnURL)
+	case outbound.CheckCA(in.CA) != nil:
+		return nil, api.Invalid("%v", outbound.CheckCA(in.CA))
 	case in.OwnURL != "":
 		return next, checkURL(in.OwnURL)
 	}
@@ -96,7 +121,8 @@ func (s *Site) beginAnew(ctx context.Context, site *proto.Site, primary *proto.S
 	if primary.GetPromotion().GetOldCluster() != s.Store.ClusterID() {
 		return nil
 	}
-	changes, count, err := s.Store.LocalChangesSince(primary.GetPromotion().GetOldIndex())
+	shared := min(primary.GetPromotion().GetOldIndex(), s.reportOf(primary.GetCluster()).GetServedIndex()) // The second is lower after a rollback.
+	changes, count, err := s.Store.LocalChangesSince(shared)
 	for _, change := range changes {
 		site.OnlyHere = append(site.OnlyHere, describeChange(change))
 	}

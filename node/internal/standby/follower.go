@@ -84,6 +84,7 @@ func (f *follower) run(ctx context.Context, earlier error) (err error) {
 	}
 	f.contentAt = f.complete()
 	f.rulesAt = f.contentAt.logIndex
+	f.comparison = newCheck()
 	if f.rulesAt == 0 {
 		f.comparison = newResync()
 	}
@@ -235,14 +236,14 @@ func (f *follower) restrict(ctx context.Context, records []*proto.FollowedRecord
 
 // adoptReady adopts the content that no longer waits, and fetches the blobs of the rest.
 func (f *follower) adoptReady(ctx context.Context) error {
-	if f.comparison.holdsFeed() { // Nothing waits yet, and the running downloads may be needed again.
-		return nil
-	}
 	ready, lacking, err := f.Store.LocalAdoptable(f.waiting.records())
 	if err != nil {
 		return err
 	}
 	f.waiting.remove(ready)
+	if !f.comparison.isResync() { // It may yet find what a running download is for.
+		f.downloads.keepOnly(lacking)
+	}
 	f.downloads.want(ctx, lacking, f.waiting.blobsOfFeed())
 	f.progress.WaitingRecords = uint64(len(f.waiting))
 	f.progress.WaitingBytes = 0

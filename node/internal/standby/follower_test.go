@@ -132,7 +132,6 @@ func TestRandomHistories(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			run(t, func(w *world) {
 				random := rand.New(rand.NewPCG(seed, 0))
-				w.main.Must(w.main.Store.ChangeSettings(w.Context(), func(s *proto.Settings) { s.HistoryMs = new(time.Hour.Milliseconds()) }))
 				w.second.Must(w.follow(w.second, "main", false))
 				for range 5 {
 					for range 40 {
@@ -194,8 +193,7 @@ func TestLostBlobIsFetchedAgain(t *testing.T) {
 		w.second.Must(err)
 		extent := blob.GetExtents()[0]
 		w.second.Must(w.second.Store.ReportShards(w.Context(), []*proto.ShardRef{{ExtentId: extent.GetId(), NodeId: extent.GetHolders()[0]}}))
-		w.says(w.second.Store.LocalHasSoundBlob(layer), "false")
-		time.Sleep(compareEvery)
+		w.says(w.second.site.promote(w.Context(), false), "has lost blob")
 		w.newLeader(w.second)
 		w.within(time.Minute, "the blob is back", func() bool { return w.second.Store.LocalHasSoundBlob(layer) })
 	})
@@ -212,5 +210,20 @@ func TestImagesWaitForAdvisories(t *testing.T) {
 		w.says(w.second.has("app", "v1"), "false")
 		w.held.Clear()
 		w.awaitEqual(w.main, w.second)
+	})
+}
+
+func TestDownloadOutlastsAResync(t *testing.T) {
+	run(t, func(w *world) {
+		w.pair()
+		const size = 300_000 // 30 s
+		w.main.Blob("app", "", strings.Repeat("x", size))
+		time.Sleep(20 * time.Second)
+		synctest.Wait()
+		w.forgetFeed()
+		w.awaitEqual(w.main, w.second)
+		if sent := w.sentBytes.Load(); sent > size*5/4 {
+			w.Errorf("%d bytes were sent for a blob of %d", sent, size)
+		}
 	})
 }

@@ -25,6 +25,8 @@ const (
 	usualBytesPerSecond = 50 << 20
 	// fenceEvery is how often a promoted cluster tries to reach its old primary.
 	fenceEvery = time.Second
+	// remindEvery is the same once that has learnt of the promotion.
+	remindEvery = 10 * time.Second
 )
 
 // mark returns the present moment at the primary.
@@ -53,6 +55,11 @@ func (s *Site) promote(ctx context.Context, force bool) error {
 		return err
 	case force:
 		return s.takeOver(ctx, site, true)
+	case site.GetRole() == roleFenced:
+		return refused("%s", fencedAdvice(site.GetPartner().GetUrl()))
+	}
+	if lost, err := s.Store.LocalLostLayer(); err != nil || lost != "" {
+		return cmp.Or(err, refused("the standby has lost blob %s, so it was not promoted: repeat 'atoll standby follow', which fetches lost blobs again", lost))
 	}
 	if err := s.catchUp(ctx); err != nil {
 		return refused("the standby has not caught up, so it was not promoted: %v; "+
@@ -120,6 +127,9 @@ func (s *Site) yield(ctx context.Context, site *proto.Site, request *proto.SiteR
 	probe, cancel := context.WithTimeout(ctx, askTimeout/2) // The caller is to get the answer.
 	defer cancel()
 	if _, err := s.askOnce(probe, to, &proto.SiteRequest{From: s.greeting(site)}); err != nil {
+		if isRefused(err) {
+			err = fmt.Errorf("%s leads to another cluster", to.GetUrl())
+		}
 		return refused("it can't reach the standby, and stays the primary: %v; correct --own-url or --ca with 'atoll standby follow'", err)
 	}
 	if err := s.checkRest(ctx, request); err != nil {
@@ -166,7 +176,8 @@ func (s *Site) takeOver(ctx context.Context, site *proto.Site, forced bool) erro
 		Revision: site.GetRevision(), Family: site.GetFamily(), Epoch: site.GetEpoch() + 1, Promotion: &proto.SitePromotion{Forced: forced},
 		Url: site.GetUrl(), BytesPerSecond: site.GetBytesPerSecond(),
 	}
-	if forced && site.GetPartner().GetToken() != "" {
+	next.Predecessor = site.GetPartner()
+	if forced {
 		next.Partner = site.GetPartner()
 	}
 	return s.Store.PutSite(ctx, &proto.PutSite{Site: next})
@@ -203,6 +214,13 @@ func (s *Site) greetOldPrimary(ctx context.Context, site *proto.Site) error {
 		return nil
 	}
 	return s.Store.PutSite(ctx, &proto.PutSite{Site: next})
+}
+
+// remindPredecessor fences an old primary that was rolled back to before the promotion.
+func (s *Site) remindPredecessor(ctx context.Context, site *proto.Site) {
+	for loop.Sleep(ctx, remindEvery) == nil && s.accepts(site.GetPredecessor().GetToken()) {
+		_, _ = s.askOnce(ctx, site.GetPredecessor(), &proto.SiteRequest{From: s.greeting(site)}) // The status shows a site that is away.
+	}
 }
 
 // heedEpoch ends the writes of a primary whose partner knows a later one.

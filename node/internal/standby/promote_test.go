@@ -8,6 +8,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -58,6 +59,7 @@ func TestOldPrimaryReturns(t *testing.T) {
 		w.pair()
 		w.hosts.Delete("main")
 		w.main.Image("app", "late")
+		w.main.Must(w.main.Store.RestoreProject(metadata.FromBackup(w.Context()), &proto.Project{Name: "app", Visibility: proto.Visibility_VISIBILITY_PRIVATE}))
 		w.says(w.second.site.promote(w.Context(), false), "--force")
 		w.second.Must(w.second.site.promote(w.Context(), true))
 		w.second.Image("app", "new")
@@ -74,6 +76,9 @@ func TestOldPrimaryReturns(t *testing.T) {
 		if w.main.has("app", "late") || w.main.inHistory("app") != 1 || w.second.inHistory("app") != 1 {
 			w.Error("the image that only the old primary had is not in history")
 		}
+		w.says(w.second.Store.LocalPolicy().InPrivateProject("app"), "true")
+		_, err := w.main.Store.RestoreTag(w.Context(), metadata.TagRestore{Repository: "app", Tag: "late"})
+		w.main.Must(err)
 	})
 }
 
@@ -177,5 +182,32 @@ func TestNoSwitchJustAfterALargePush(t *testing.T) {
 		w.main.Must(w.main.site.checkRest(w.Context(), request))
 		w.main.Blob("app", "", strings.Repeat("x", 1000))
 		w.says(w.main.site.checkRest(w.Context(), request), "stays the primary")
+	})
+}
+
+func TestPrimaryRolledBackToBeforeTheSwitch(t *testing.T) {
+	run(t, func(w *world) {
+		w.pair()
+		w.second.Must(w.second.site.promote(w.Context(), false))
+		w.main.stop()
+		earlier := w.start("main", "main")
+		earlier.Must(earlier.Store.PutStandbyToken(w.Context(), w.main.Store.LocalStandbyTokens()[0]))
+		earlier.Image("app", "only")
+		w.within(2*remindEvery, "it is fenced", func() bool { return !earlier.Store.IsPrimary() })
+		earlier.Must(w.follow(earlier, "second", false))
+		w.says(earlier.Store.LocalSite().GetOnlyHere(), "app:only")
+	})
+}
+
+func TestStandbyThatIsAheadNeedsForce(t *testing.T) {
+	run(t, func(w *world) {
+		w.pair()
+		w.second.stop()
+		third := w.start("third", "third")
+		third.Must(w.follow(third, "main", false))
+		w.main.Ban(w.main.Image("app", "v1"))
+		w.awaitEqual(w.main, third)
+		w.second.Must(w.second.site.promote(w.Context(), true))
+		w.says(w.follow(third, "second", false), "the promoted site lacks")
 	})
 }

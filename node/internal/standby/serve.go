@@ -28,8 +28,8 @@ const (
 const startOver = "the standby keeps serving what it has: promote it with 'atoll standby promote --force', " +
 	"or give up the difference with 'atoll standby follow URL --force'"
 
-var errToken = refused("it does not know the standby token, which was mistyped or removed, or the cluster was wiped or restored: " +
-	"follow it by force with a new token from 'atoll standby token', or take over with 'atoll standby promote --force'")
+var errToken = refused("it does not know the standby token: check the token, or follow by force with a new one from 'atoll standby token'; " +
+	"if the primary was wiped or restored, a standby that has more can take over with 'atoll standby promote --force'")
 
 // Serve answers partners, and passes all other requests on.
 func (s *Site) Serve(next http.Handler) http.Handler {

@@ -107,6 +107,8 @@ func (s *Site) Lead(ctx context.Context) {
 			s.keepFollowing(ctx, site)
 		case site.GetRole() == rolePrimary && site.GetPartner() != nil:
 			s.fenceOldPrimary(ctx, site)
+		case site.GetRole() == rolePrimary && site.GetPredecessor() != nil:
+			s.remindPredecessor(ctx, site)
 		}
 	})
 }

@@ -23,7 +23,7 @@ func lagOf(progress *proto.StandbyProgress) time.Duration {
 }
 
 func fencedAdvice(primary string) string {
-	return fmt.Sprintf("another site was promoted, so this one takes no writes and gets no changes: run 'atoll standby follow %s' with its token", cmp.Or(primary, "URL"))
+	return fmt.Sprintf("another site was promoted, so this one takes no writes and gets no changes: pull the images that only it has, then run 'atoll standby follow %s'", cmp.Or(primary, "URL"))
 }
 
 // status works without a quorum.

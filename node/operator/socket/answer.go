@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/metadata"
 )
 
 // Refusal says why the node did not do what an operator asked for.
@@ -42,6 +43,8 @@ func Answer(w http.ResponseWriter, answer any, err error) {
 		http.Error(w, refused.Error(), http.StatusConflict)
 	case errors.As(err, &said) && said.Status == http.StatusConflict:
 		http.Error(w, said.Message, http.StatusConflict)
+	case errors.Is(err, metadata.ErrStandby):
+		http.Error(w, err.Error(), http.StatusConflict)
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	default:
