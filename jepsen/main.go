@@ -22,6 +22,7 @@ const (
 const usage = `usage: go run ./jepsen [flags]            test a cluster once, or for --soak
        go run ./jepsen matrix [flags]     test all workloads under each nemesis
        go run ./jepsen mutants [flags]    test programs with known bugs, all of which must be found
+       go run ./jepsen standby [flags]    test a primary and its standby
        go run ./jepsen record FILE...     print verdict files as records, one line each
        go run ./jepsen table FILE...      print records as Markdown tables
        go run ./jepsen list               list workloads, nemeses and mutants
@@ -51,7 +52,7 @@ func start(args []string) (code int, err error) {
 		return exitValid, printRecords(os.Stdout, args)
 	case "table":
 		return exitValid, table(os.Stdout, args)
-	case "run", "matrix", "mutants":
+	case "run", "matrix", "mutants", "standby":
 	default:
 		return exitUnknown, fmt.Errorf("unknown command %q\n%s", command, usage)
 	}
@@ -70,6 +71,8 @@ func start(args []string) (code int, err error) {
 		return matrix(ctx, options)
 	case "mutants":
 		return mutants(ctx, options)
+	case "standby":
+		return twoSites(ctx, options)
 	}
 	if options.soak > 0 {
 		return soak(ctx, options)

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/jepsen/mutant"
@@ -35,7 +37,7 @@ type options struct {
 	keep      bool
 	// nodesGiven is true if --nodes is on the command line.
 	nodesGiven bool
-	// command is run, matrix or mutants.
+	// command is run, matrix, mutants or standby.
 	command string
 }
 
@@ -81,8 +83,14 @@ func parse(command string, args []string) (*options, error) {
 	if flags.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
-	flags.Visit(func(given *flag.Flag) { o.nodesGiven = o.nodesGiven || given.Name == "nodes" })
-	return o, o.complete()
+	var unfit error
+	flags.Visit(func(given *flag.Flag) {
+		o.nodesGiven = o.nodesGiven || given.Name == "nodes"
+		if command == "standby" && !slices.Contains(standbyFlags, given.Name) {
+			unfit = fmt.Errorf("--%s can't be used with standby, which takes --%s", given.Name, strings.Join(standbyFlags, ", --"))
+		}
+	})
+	return o, errors.Join(unfit, o.complete())
 }
 
 // complete checks the flags and sets defaults that depend on the machine.

@@ -73,9 +73,9 @@ func runName(o *options) string {
 	return name
 }
 
-// newRun prepares one run in a folder of its own.
-func newRun(o *options, program, previous string) (*run, error) {
-	r := &run{options: o, dir: filepath.Join(o.out, runName(o)), program: program, began: time.Now()}
+// openRun locks and empties a run's folder, and begins its log.
+func openRun(o *options, name, program string) (*run, error) {
+	r := &run{options: o, dir: filepath.Join(o.out, name), program: program, began: time.Now()}
 	if err := os.MkdirAll(o.out, 0o755); err != nil {
 		return nil, err
 	}
@@ -84,6 +84,16 @@ func newRun(o *options, program, previous string) (*run, error) {
 		return nil, err
 	}
 	if err := errors.Join(os.RemoveAll(r.dir), os.MkdirAll(r.dir, 0o755)); err != nil {
+		return nil, err
+	}
+	r.log, err = os.Create(filepath.Join(r.dir, "run.log"))
+	return r, err
+}
+
+// newRun prepares one run in a folder of its own.
+func newRun(o *options, program, previous string) (*run, error) {
+	r, err := openRun(o, runName(o), program)
+	if err != nil {
 		return nil, err
 	}
 	if r.topology, err = chooseTopology(o); err != nil {
@@ -99,9 +109,6 @@ func newRun(o *options, program, previous string) (*run, error) {
 		r.previous = previous
 	}
 	if r.history, err = history.Create(filepath.Join(r.dir, "history.jsonl")); err != nil {
-		return nil, err
-	}
-	if r.log, err = os.Create(filepath.Join(r.dir, "run.log")); err != nil {
 		return nil, err
 	}
 	hash, err := hashFile(program)
