@@ -104,6 +104,7 @@ func longRows(o *options) []row {
 		{name: "elections", what: "elections without a cause, under slow disks and pauses, three nodes", nodes: 3, long: true, trial: countElections},
 		{name: "roll-out", what: "clients pull one image at once from nodes with links of limited speed", nodes: o.nodes, linkMbit: o.linkMbit, long: true, trial: rollingOut(0.8)},
 		floatingRow(o),
+		standbyRow(),
 		fleetRow(o, "edges", "hosts with edges pull one image at once", (*fleet).withEdges),
 		fleetRow(o, "edge-faults", "the same while edges die, freeze and send wrong bytes, and a node dies", (*fleet).withFaults),
 		fleetRow(o, "no-edges", "the same hosts pull from the nodes", (*fleet).withoutEdges),
