@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	primaryNodes, standbyNodes = 5, 3
+	// With more nodes, pushesPerSecond would take most of two cores.
+	primaryNodes, standbyNodes = 3, 1
 	// copyDurations is for how many times --duration the first copy would fill the link, at least.
 	copyDurations = 3
 	// memoryParts is for how many parts of the first copy the memory is told.
@@ -30,7 +31,7 @@ const (
 var ordinaryMB = []int{5, 30, 10, 60, 20, 150}
 
 func standbyRow() row {
-	const what = "a standby of three nodes follows five over 100 Mbit/s with a round trip of 100 ms, and takes over"
+	const what = "a standby of one node follows three over 100 Mbit/s with a round trip of 100 ms, and takes over"
 	return row{name: "standby", what: what, nodes: primaryNodes, long: true, trial: measureStandby}
 }
 
@@ -84,7 +85,7 @@ func measureStandby(ctx context.Context, l *lab, first *cluster) (_ []finding, e
 
 func (t *twoSites) attach(ctx context.Context, end int, c *cluster) (*farSite, error) {
 	address, err := t.link.expose(ctx, end, func() (net.Conn, error) { return net.Dial("tcp", c.hosts[rand.N(len(c.hosts))].registry) })
-	return &farSite{cluster: c, client: newSiteClient(c.credentials, pushesPerSecond), farURL: "https://" + address}, err
+	return &farSite{cluster: c, client: newSiteClient(c.credentials, maxUnderWay), farURL: "https://" + address}, err
 }
 
 func (t *twoSites) tell(f finding) {

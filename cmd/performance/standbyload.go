@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/atollregistry/atoll/cmd/bench"
 	"github.com/atollregistry/atoll/cmd/performance/internal/seeded"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
@@ -19,24 +21,31 @@ import (
 const (
 	pushesPerSecond = 20
 	smallLayerBytes = 32 * kib
+	// maxUnderWay keeps a stall of the machine from ending in a flood of connections.
+	maxUnderWay = 2 * pushesPerSecond
 )
 
 func (t *twoSites) smallImage() seeded.Image {
 	return seeded.NewSized("small", int(t.smallImages.Add(1)), smallLayerBytes)
 }
 
-// steadily starts an operation pushesPerSecond times a second, however long each takes, until work returns.
+// steadily starts an operation pushesPerSecond times a second until work returns. It leaves one out while maxUnderWay run.
 func steadily(operation func(), work func() error) error {
 	working, stop := context.WithCancel(context.Background())
-	var all sync.WaitGroup
-	defer all.Wait()
-	defer stop()
-	all.Go(func() {
+	var all errgroup.Group
+	all.SetLimit(1 + maxUnderWay)
+	all.Go(func() error {
 		for due := time.Now(); sleep(working, time.Until(due)) == nil; due = due.Add(time.Second / pushesPerSecond) {
-			all.Go(operation)
+			all.TryGo(func() error {
+				operation()
+				return nil
+			})
 		}
+		return nil
 	})
-	return work()
+	err := work()
+	stop()
+	return errors.Join(err, all.Wait())
 }
 
 func (t *twoSites) tellFailures(what string, of *tally) {
@@ -51,6 +60,7 @@ func (t *twoSites) tellFailures(what string, of *tally) {
 func (t *twoSites) delays(ctx context.Context) error {
 	large := seeded.NewSized("large", 0, int(2*t.options.duration.Seconds()*farBytesPerSecond))
 	var pushes tally
+	began := time.Now()
 	err := steadily(func() { pushes.add(0, t.primary.push(ctx, t.smallImage())) }, func() error {
 		end := time.Now().Add(t.options.duration)
 		if err := t.probeUntil(ctx, "", func() bool { return time.Now().After(end) }); err != nil {
@@ -62,6 +72,7 @@ func (t *twoSites) delays(ctx context.Context) error {
 		large.Blobs = nil // The tag shows that they are there.
 		return t.probeUntil(ctx, " beside a large layer", func() bool { return t.standby.pull(ctx, large) == nil })
 	})
+	t.tell(judgeRatio("pushes a second meanwhile", float64(len(pushes.times))/time.Since(began).Seconds(), pushesPerSecond-1))
 	t.tellFailures("failed pushes meanwhile", &pushes)
 	return err
 }
