@@ -16,6 +16,12 @@ const (
 	// minReserve covers the gaps between frames, and maxReserve bounds the time that a roll-out saves up for failures.
 	minReserve = 250 * time.Millisecond
 	maxReserve = 10 * time.Second
+	// Each edge further ahead in a chain may take a frame's time, within these bounds. Because of minHop, the edge that is
+	// next to a fault turns to the cluster first, and feeds the others before they follow.
+	minHop = 50 * time.Millisecond
+	maxHop = 500 * time.Millisecond
+	// fewEdges is how many the smallest cluster with redundancy could feed at full speed.
+	fewEdges = 3
 )
 
 // trust says which neighbours an edge reads from.
@@ -33,9 +39,22 @@ type sample struct {
 	bytes float64
 	// These say whom downloads are waiting for.
 	cluster, neighbour bool
-	// inChain is set if one of the neighbours passes a roll-out on, and should bring minRate. heldUp is set if one waits itself.
+	// inChain is set if one of the neighbours passes a roll-out on, and heldUp if one waits itself.
 	inChain, heldUp bool
-	minRate         float64
+	// minRate, bestRate and ahead are the highest that the tracker has named for those chains.
+	minRate, bestRate float64
+	ahead             int
+	// streams counts the downloads that share the link.
+	streams int
+}
+
+// frameTime returns how long a frame takes when all streams share a rate, or 0 if that is not known.
+func (s sample) frameTime(rate float64) time.Duration {
+	if rate == 0 {
+		return 0
+	}
+	seconds := float64(s.streams) * frameBytes / rate
+	return time.Duration(seconds * float64(time.Second))
 }
 
 // transfer is a time of waiting, and the bytes that it has brought.
@@ -49,10 +68,21 @@ func (t *transfer) add(s sample) {
 	t.bytes = max(0, t.bytes+s.bytes)
 }
 
+// delay returns how many seconds less the cluster would have taken. That is all of them until its rate is known.
+func (t *transfer) delay(clusterRate float64) float64 {
+	if clusterRate == 0 {
+		return t.waited.Seconds()
+	}
+	return t.waited.Seconds() - t.bytes/clusterRate
+}
+
 // delayAccount works out how much longer an edge has waited for its neighbours than the cluster would have taken.
 // It has no clock, and its zero value is a new account.
 type delayAccount struct {
-	neighbours, trial transfer
+	// all is the whole time with neighbours, and neighbours the part that counts against the parents themselves.
+	all, neighbours, trial transfer
+	// held is how long parents in chains have waited themselves, and excused how much of that is free.
+	held, excused time.Duration
 	// startup is how long trials have waited for their first bytes.
 	startup time.Duration
 	// clusterRate is in bytes a second, and 0 until it has been measured.
@@ -62,21 +92,39 @@ type delayAccount struct {
 }
 
 func (a *delayAccount) add(s sample) {
-	switch {
-	case !s.neighbour:
+	if s.neighbour {
+		a.chargeNeighbours(s)
+	} else {
 		a.measureCluster(s)
+	}
+	a.excused = max(a.excused, a.patience(s))
+}
+
+func (a *delayAccount) chargeNeighbours(s sample) {
+	a.all.add(s)
+	switch {
 	case s.inChain && s.bytes > s.minRate*sampleInterval.Seconds():
 		a.reserve = max(a.reserve, minReserve)
 		if s.minRate > 0 && !s.cluster {
 			a.reserve = min(maxReserve, a.reserve+sampleInterval)
 		}
-	case s.inChain && s.heldUp: // The edge that is next to the cause deals with it.
 	case s.heldUp && s.cluster && s.bytes == 0: // The cluster is no faster.
 	case (s.heldUp || s.inChain) && a.reserve > 0:
 		a.reserve -= sampleInterval
+	case s.inChain && s.heldUp:
+		a.held += sampleInterval
 	default:
 		a.neighbours.add(s)
 	}
+}
+
+// patience returns how long an edge waits for those further ahead, which need not be faster than the cluster. It grows
+// with the square of their number, since a pause that sent many edges to the cluster would become longer by that.
+func (a *delayAccount) patience(s sample) time.Duration {
+	hop := max(minHop, min(maxHop, s.frameTime(s.bestRate)), s.frameTime(a.clusterRate))
+	hops := max(s.ahead, s.ahead*s.ahead/fewEdges)
+	seconds := min(accountLife.Seconds(), float64(hops)*hop.Seconds())
+	return time.Duration(seconds * float64(time.Second))
 }
 
 func (a *delayAccount) measureCluster(s sample) {
@@ -88,22 +136,25 @@ func (a *delayAccount) measureCluster(s sample) {
 		return
 	}
 	a.trial.add(s)
+	if a.trial.waited >= laterTrial && s.minRate > 0 { // The chain moves again, and a long roll-out needs it.
+		a.excused = max(a.excused, a.held)
+	}
 	if a.trial.waited >= laterTrial || a.trial.waited >= firstTrial && a.clusterRate == 0 {
 		a.clusterRate = max(1, a.trial.bytes/a.trial.waited.Seconds())
 		a.trial = transfer{}
 	}
 }
 
-// trust counts all waiting as a delay until the cluster's rate is known.
 func (a *delayAccount) trust() trust {
-	delay := a.neighbours.waited.Seconds()
-	if a.clusterRate > 0 {
-		delay -= a.neighbours.bytes / a.clusterRate
-	}
+	byParents := a.neighbours.delay(a.clusterRate)
+	delay := byParents + max(0, a.held-a.excused).Seconds()
+	delay = min(delay, a.all.delay(a.clusterRate)) // So edges that overrun the cluster go back.
 	switch {
-	case delay < waryDelay.Seconds():
+	case delay >= maxDelay.Seconds():
+		return trustNone
+	case min(delay, byParents) < waryDelay.Seconds():
 		return trustAll
-	case delay < maxDelay.Seconds() && a.clusterRate > 0:
+	case a.clusterRate > 0:
 		return trustAnswering
 	}
 	return trustNone
