@@ -24,7 +24,7 @@ import (
 var sizeClasses = [...]struct {
 	upTo   uint64
 	atOnce int64
-}{{256 << 10, 24}, {64 << 20, 6}, {math.MaxUint64, 2}}
+}{{1 << 20, 24}, {64 << 20, 6}, {math.MaxUint64, 2}}
 
 // MaxDownloads is how many blobs a standby writes at a time.
 const MaxDownloads = 64
