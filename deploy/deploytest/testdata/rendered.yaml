@@ -1,4 +1,4 @@
-# Written by '.ci/chart -update' from the chart with the hash 1f66bf9e2e71ce034464dd7451254f82fa9b19fd343c3a4310d89867498b1e06.
+# Written by '.ci/chart -update' from the chart with the hash d470f35ec15faa6c987f0eeb6d1fd54affd65039459a6319f4914c79d5403af5.
 ---
 # Source: atoll/templates/disruptionbudget.yaml
 apiVersion: policy/v1
