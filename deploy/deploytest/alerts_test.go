@@ -275,9 +275,9 @@ func TestAlertsOfANode(t *testing.T) {
 	}
 	p.expectAnswers("the mirror has run", []string{"atoll_mirror_tags_total == 2"})
 	p.expect("all is well, and clients make mistakes")
-	// TestAlertsOfEdges and TestAlertsOfAddresses have those.
+	// TestAlertsOfEdges, TestAlertsOfStandbys and TestAlertsOfAddresses have those.
 	elsewhere := func(metric string) bool {
-		return strings.HasPrefix(metric, "atoll_edge") || metric == "atoll_address_holders"
+		return strings.HasPrefix(metric, "atoll_edge") || strings.HasPrefix(metric, "atoll_standby") || metric == "atoll_address_holders"
 	}
 	p.expectAnswers("all metrics of rules and dashboard exist", slices.DeleteFunc(metricName.FindAllString(read(t, rulesFile)+read(t, dashboardFile), -1), elsewhere))
 	p.expectAnswers("all panels show something", dashboardQueries(t))
