@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -65,13 +66,14 @@ func TestEdgeLetsPullsFinish(t *testing.T) {
 	}
 	image := s.image("team/app", "v1")
 	finish := beginPull(image)
-	go e.stop()
+	var stopping sync.WaitGroup
+	stopping.Go(e.stop)
 	s.await("the edge stops", func() bool {
 		return proctest.HTTPStatus(t, "http://"+e.address+"/readyz") == http.StatusServiceUnavailable
 	})
 	e.get("kubelet", image.manifest, "status 200")
 	s.has("the running pull", finish(), bytesOf(image.layer))
-	e.stop()
+	stopping.Wait()
 
 	e.cfg.ShutdownTimeout = 100 * time.Millisecond
 	e.start()
