@@ -40,11 +40,12 @@ const NoProject = "(none)"
 
 // User is the account of a person.
 type User struct {
-	Note        string   `yaml:"-"`
-	Description string   `yaml:"description,omitempty" doc:"One line about the user."`
-	Groups      []string `yaml:"groups,omitempty,flow" doc:"The groups that the user is in."`
-	Disabled    bool     `yaml:"disabled,omitempty" doc:"The user can't log in."`
-	Password    Secret   `yaml:"password,omitempty" doc:"The password. Left out, the user keeps the one that they have."`
+	Note         string   `yaml:"-"`
+	Description  string   `yaml:"description,omitempty" doc:"One line about the user."`
+	Groups       []string `yaml:"groups,omitempty,flow" doc:"The groups that the user is in."`
+	Disabled     bool     `yaml:"disabled,omitempty" doc:"The user can't log in."`
+	Password     Secret   `yaml:"password,omitempty" doc:"The password. Left out, the user keeps the one that they have."`
+	PasswordHash Value    `yaml:"password-hash,omitempty" doc:"Instead of a password, the hash that another registry has of it."`
 }
 
 // Robot is the account of a program.
@@ -56,6 +57,7 @@ type Robot struct {
 	Disabled    bool         `yaml:"disabled,omitempty" doc:"The robot can't log in."`
 	Rules       []Permission `yaml:"rules,omitempty" doc:"Its own permissions, besides those by the policy and by projects."`
 	Secret      Secret       `yaml:"secret,omitempty" doc:"A secret that it logs in with. Left out, the robot keeps those that it has."`
+	SecretHash  Value        `yaml:"secret-hash,omitempty" doc:"Instead of a secret, the hash that another registry has of it."`
 	Expires     string       `yaml:"expires,omitempty" doc:"When that secret expires, like 2030-01-31 or 2030-01-31T12:00:00Z. By default never."`
 }
 
@@ -117,6 +119,7 @@ type Mirror struct {
 	Tags         []string `yaml:"tags,omitempty,flow" doc:"Names, or patterns like v*. By default all."`
 	Platforms    []string `yaml:"platforms,omitempty,flow" doc:"Of an index, copy only platforms like linux/amd64. By default all."`
 	Prefix       string   `yaml:"prefix,omitempty" doc:"What precedes the names of repositories at the target, like west/."`
+	Strip        string   `yaml:"strip,omitempty" doc:"How many leading elements names lose before they get the prefix: a number, or all for all but the last."`
 	Every        string   `yaml:"every,omitempty" doc:"The pause between runs, like 1d. By default 10m."`
 	Delete       bool     `yaml:"delete,omitempty" doc:"Delete the tags that match and that the source lacks."`
 	OnChange     bool     `yaml:"on-change,omitempty" doc:"Also copy each push at once. The source must be atoll."`
