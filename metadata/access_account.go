@@ -141,20 +141,15 @@ func endsLogins(current, next *proto.Account, now int64) bool {
 	if !current.GetDisabled() && next.GetDisabled() {
 		return true
 	}
-	if string(current.GetPasswordHash()) != string(next.GetPasswordHash()) {
+	if !samePassword(current, next) {
 		return true
 	}
 	if next.GetKind() == proto.AccountKind_ACCOUNT_KIND_USER {
 		return false // What was made from a user's secret names it, and ends with it alone.
 	}
-	counts := map[string]bool{}
-	for _, secret := range next.GetSecrets() {
-		if secretCounts(secret, now) {
-			counts[string(secret.GetSha256())] = true
-		}
-	}
 	for _, secret := range current.GetSecrets() {
-		if secretCounts(secret, now) && !counts[string(secret.GetSha256())] {
+		keeps := func(kept *proto.AccountSecret) bool { return SameSecret(secret, kept) && secretCounts(kept, now) }
+		if secretCounts(secret, now) && !slices.ContainsFunc(next.GetSecrets(), keeps) {
 			return true
 		}
 	}
@@ -177,6 +172,8 @@ func checkAccount(account *proto.Account) error {
 		return invalid("account %q is a robot and can't have a password", account.GetName())
 	case len(account.GetPasswordHash()) > maxPasswordHashBytes:
 		return invalid("account %q has a password hash of %d bytes", account.GetName(), len(account.GetPasswordHash()))
+	case len(account.GetImportFingerprint()) > secretHashBytes:
+		return invalid("account %q has a fingerprint of %d bytes", account.GetName(), len(account.GetImportFingerprint()))
 	case len(account.GetDescription()) > MaxDescriptionBytes:
 		return invalid("account %q has a description of %d bytes, more than %d", account.GetName(), len(account.GetDescription()), MaxDescriptionBytes)
 	case len(account.GetGroups()) > MaxGroups:
@@ -200,7 +197,7 @@ func checkAccount(account *proto.Account) error {
 func checkSecrets(account *proto.Account) error {
 	ids := map[string]bool{}
 	for _, secret := range account.GetSecrets() {
-		if !firstAccountName.MatchString(secret.GetId()) || ids[secret.GetId()] || len(secret.GetSha256()) != secretHashBytes || len(secret.GetDescription()) > MaxDescriptionBytes {
+		if !firstAccountName.MatchString(secret.GetId()) || ids[secret.GetId()] || !hasValidHash(secret) || len(secret.GetDescription()) > MaxDescriptionBytes {
 			return invalid("account %q has a malformed or duplicate secret %q", account.GetName(), secret.GetId())
 		}
 		ids[secret.GetId()] = true

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/atollregistry/atoll/metadata/internal/slowhash"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -61,11 +62,7 @@ func HashPassword(password string) ([]byte, error) {
 	if err := CheckPassword(password); err != nil {
 		return nil, err
 	}
-	hash, err := bcrypt.GenerateFromPassword([]byte(password), PasswordCost)
-	if err != nil {
-		return nil, fmt.Errorf("hash password: %w", err)
-	}
-	return hash, nil
+	return OwnHash(password)
 }
 
 // NewPassword returns a random password of 26 letters and digits.
@@ -149,9 +146,8 @@ func checkPassword(account *proto.Account, password string) bool {
 	if len(hash) == 0 {
 		hash, known = nobodysHash(), false
 	}
-	if len(password) > MaxPasswordBytes { // bcrypt would ignore the rest, or refuse at once
-		password, known = password[:MaxPasswordBytes], false
+	if slowhash.IsImported(hash) {
+		slowhash.Matches(nobodysHash(), password) // Few iterations must not make guesses faster, or reveal the account.
 	}
-	right := bcrypt.CompareHashAndPassword(hash, []byte(password)) == nil
-	return right && known
+	return slowhash.Matches(hash, password) && known
 }

@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -38,7 +37,7 @@ func (c *commandTx) recordOrigin(current, next, sent *proto.Account) error {
 	}
 	for _, secret := range next.GetSecrets() {
 		secret.SeenBy, secret.SeenByOthers = nil, false
-		at := slices.IndexFunc(current.GetSecrets(), func(old *proto.AccountSecret) bool { return bytes.Equal(old.GetSha256(), secret.GetSha256()) })
+		at := slices.IndexFunc(current.GetSecrets(), func(old *proto.AccountSecret) bool { return SameSecret(old, secret) })
 		switch {
 		case at >= 0:
 			secret.SeenBy, secret.SeenByOthers = current.Secrets[at].GetSeenBy(), current.Secrets[at].GetSeenByOthers()

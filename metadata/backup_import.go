@@ -60,6 +60,10 @@ func (s *Store) Import(ctx context.Context, part *proto.Import) error {
 			return fmt.Errorf("%w: the backup has the setting %s, which requires level 3: "+
 				"finish the cluster's upgrade first; 'atoll upgrade' shows what it is waiting for", ErrInvalid, name)
 		}
+		if errors.Is(err, ErrLevel) && part.GetSettings().GetStaleAsAnonymous() {
+			return fmt.Errorf("%w: the backup has the setting auth.stale-as-anonymous, which requires level 4: "+
+				"finish the cluster's upgrade first; 'atoll upgrade' shows what it is waiting for", ErrInvalid)
+		}
 		if errors.Is(err, ErrLevel) && len(part.GetDescriptions()) > 0 {
 			return fmt.Errorf("%w: the backup has descriptions of repositories, which require level 3: "+
 				"finish the cluster's upgrade first; 'atoll upgrade' shows what it is waiting for", ErrInvalid)
@@ -146,6 +150,7 @@ func (c *commandTx) importSettings(old *proto.Settings) error {
 	settings.Redundancy = cmp.Or(settings.GetRedundancy(), old.GetRedundancy())
 	settings.PublicProjectsForbidden = settings.GetPublicProjectsForbidden() || old.GetPublicProjectsForbidden()
 	settings.SelfService = settings.GetSelfService() || old.GetSelfService()
+	settings.StaleAsAnonymous = settings.GetStaleAsAnonymous() || old.GetStaleAsAnonymous()
 	settings.SelfServiceQuotaBytes = cmp.Or(settings.GetSelfServiceQuotaBytes(), old.GetSelfServiceQuotaBytes())
 	settings.UntaggedByDefault, settings.RetentionPaused = old.GetUntaggedByDefault(), true
 	had := HasInventory(settings)

@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -57,7 +56,8 @@ func diffAccounts(old, next *proto.Account) (lines []string) {
 	note(!old.GetDisabled() && next.GetDisabled(), "disabled")
 	note(old.GetDisabled() && !next.GetDisabled(), "enabled")
 	note(old.GetDescription() != next.GetDescription(), "description %q", next.GetDescription())
-	if !bytes.Equal(old.GetPasswordHash(), next.GetPasswordHash()) {
+	note(replacesImportedHash(old, next), "imported hash replaced at login")
+	if !samePassword(old, next) {
 		note(len(next.GetPasswordHash()) > 0, "new password")
 		note(len(next.GetPasswordHash()) == 0, "no password")
 	}

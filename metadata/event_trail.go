@@ -60,6 +60,7 @@ func changedSettings(old, next *proto.Settings) string {
 	note("projects.public", old.GetPublicProjectsForbidden() != next.GetPublicProjectsForbidden())
 	note("projects.self-service", old.GetSelfService() != next.GetSelfService())
 	note("projects.default-quota", old.GetSelfServiceQuotaBytes() != next.GetSelfServiceQuotaBytes())
+	note("auth.stale-as-anonymous", old.GetStaleAsAnonymous() != next.GetStaleAsAnonymous())
 	note("repair", old.GetRepairBytesPerSecond() != next.GetRepairBytesPerSecond() || old.GetRepairConcurrency() != next.GetRepairConcurrency())
 	note("advisories.source", old.GetAdvisoriesSource() != next.GetAdvisoriesSource())
 	note("advisories.ecosystems", !slices.Equal(old.GetAdvisoriesEcosystems(), next.GetAdvisoriesEcosystems()))

@@ -459,8 +459,10 @@ type HeartbeatResponse struct {
 	// True while the disk with the node's log and state is full, reserve and all.
 	LogDiskFull bool `protobuf:"varint,136,opt,name=log_disk_full,json=logDiskFull,proto3" json:"log_disk_full,omitempty"`
 	// Missing from 0.3.0 and before.
-	StateFile     *StateFileReport `protobuf:"bytes,148,opt,name=state_file,json=stateFile,proto3" json:"state_file,omitempty"`
-	Addresses     *AddressReport   `protobuf:"bytes,300,opt,name=addresses,proto3" json:"addresses,omitempty"`
+	StateFile *StateFileReport `protobuf:"bytes,148,opt,name=state_file,json=stateFile,proto3" json:"state_file,omitempty"`
+	Addresses *AddressReport   `protobuf:"bytes,300,opt,name=addresses,proto3" json:"addresses,omitempty"`
+	// Like problems, for what does not make the cluster degraded. Missing from 0.3.0 and before.
+	Notes         []string `protobuf:"bytes,310,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -736,6 +738,13 @@ func (x *HeartbeatResponse) GetStateFile() *StateFileReport {
 func (x *HeartbeatResponse) GetAddresses() *AddressReport {
 	if x != nil {
 		return x.Addresses
+	}
+	return nil
+}
+
+func (x *HeartbeatResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -2721,8 +2730,7 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\xf1\n" +
-	"\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\x88\v\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -2763,7 +2771,8 @@ const file_node_proto_rawDesc = "" +
 	"\rlog_disk_full\x18\x88\x01 \x01(\bR\vlogDiskFull\x129\n" +
 	"\n" +
 	"state_file\x18\x94\x01 \x01(\v2\x19.atoll.v1.StateFileReportR\tstateFile\x126\n" +
-	"\taddresses\x18\xac\x02 \x01(\v2\x17.atoll.v1.AddressReportR\taddresses\"\xe1\x02\n" +
+	"\taddresses\x18\xac\x02 \x01(\v2\x17.atoll.v1.AddressReportR\taddresses\x12\x15\n" +
+	"\x05notes\x18\xb6\x02 \x03(\tR\x05notes\"\xe1\x02\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +

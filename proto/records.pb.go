@@ -2105,8 +2105,10 @@ type Settings struct {
 	SelfService bool `protobuf:"varint,21,opt,name=self_service,json=selfService,proto3" json:"self_service,omitempty"`
 	// The quota of those projects; 0 for none.
 	SelfServiceQuotaBytes uint64 `protobuf:"varint,22,opt,name=self_service_quota_bytes,json=selfServiceQuotaBytes,proto3" json:"self_service_quota_bytes,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// A client whose login fails may pull what everybody may. From level 4 on.
+	StaleAsAnonymous bool `protobuf:"varint,30,opt,name=stale_as_anonymous,json=staleAsAnonymous,proto3" json:"stale_as_anonymous,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
@@ -2333,6 +2335,13 @@ func (x *Settings) GetSelfServiceQuotaBytes() uint64 {
 		return x.SelfServiceQuotaBytes
 	}
 	return 0
+}
+
+func (x *Settings) GetStaleAsAnonymous() bool {
+	if x != nil {
+		return x.StaleAsAnonymous
+	}
+	return false
 }
 
 // Restore describes the restore of a backup.
@@ -2778,7 +2787,8 @@ type Account struct {
 	Groups []string               `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
 	// True if the account can't be used.
 	Disabled bool `protobuf:"varint,4,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	// The password's bcrypt hash; empty for robots, and for users without one.
+	// The password's bcrypt hash; empty for robots, and for users without one. With import_fingerprint, it can have any form of
+	// package slowhash.
 	PasswordHash []byte `protobuf:"bytes,5,opt,name=password_hash,json=passwordHash,proto3" json:"password_hash,omitempty"`
 	// Valid secrets, oldest first. There may be several, so that one can be replaced without a gap.
 	Secrets []*AccountSecret `protobuf:"bytes,6,rep,name=secrets,proto3" json:"secrets,omitempty"`
@@ -2796,9 +2806,11 @@ type Account struct {
 	// Command.account of the command that created it; empty if that is not known. Apply sets it. From level 3 on.
 	CreatedBy string `protobuf:"bytes,13,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
 	// Lets a user set a password, once. From level 3 on.
-	Invitation    *Invitation `protobuf:"bytes,14,opt,name=invitation,proto3" json:"invitation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Invitation *Invitation `protobuf:"bytes,14,opt,name=invitation,proto3" json:"invitation,omitempty"`
+	// The SHA-256 of the hash with which the password was imported; empty if it was set here. From level 4 on.
+	ImportFingerprint []byte `protobuf:"bytes,20,opt,name=import_fingerprint,json=importFingerprint,proto3" json:"import_fingerprint,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
@@ -2929,6 +2941,13 @@ func (x *Account) GetInvitation() *Invitation {
 	return nil
 }
 
+func (x *Account) GetImportFingerprint() []byte {
+	if x != nil {
+		return x.ImportFingerprint
+	}
+	return nil
+}
+
 // Invitation is a code with 32 random bytes, of which only the hash is stored.
 type Invitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3051,7 +3070,11 @@ type AccountSecret struct {
 	// secrets by then. Empty if that is not known. Apply sets it. From level 3 on, as is the next.
 	SeenBy []string `protobuf:"bytes,6,rep,name=seen_by,json=seenBy,proto3" json:"seen_by,omitempty"`
 	// seen_by lacks some.
-	SeenByOthers  bool `protobuf:"varint,7,opt,name=seen_by_others,json=seenByOthers,proto3" json:"seen_by_others,omitempty"`
+	SeenByOthers bool `protobuf:"varint,7,opt,name=seen_by_others,json=seenByOthers,proto3" json:"seen_by_others,omitempty"`
+	// The SHA-256 of the hash with which the secret was imported; empty if it was not. From level 4 on, as is the next.
+	ImportFingerprint []byte `protobuf:"bytes,20,opt,name=import_fingerprint,json=importFingerprint,proto3" json:"import_fingerprint,omitempty"`
+	// Instead of sha256: the imported hash, or after the first login the bcrypt hash of a secret that could be guessed.
+	SlowHash      []byte `protobuf:"bytes,21,opt,name=slow_hash,json=slowHash,proto3" json:"slow_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3133,6 +3156,20 @@ func (x *AccountSecret) GetSeenByOthers() bool {
 		return x.SeenByOthers
 	}
 	return false
+}
+
+func (x *AccountSecret) GetImportFingerprint() []byte {
+	if x != nil {
+		return x.ImportFingerprint
+	}
+	return nil
+}
+
+func (x *AccountSecret) GetSlowHash() []byte {
+	if x != nil {
+		return x.SlowHash
+	}
+	return nil
 }
 
 // Session is a login that lasts for hours, of a browser or of a command line. Whoever shows its secret is who logged in.
@@ -4774,7 +4811,7 @@ const file_records_proto_rawDesc = "" +
 	"\n" +
 	"user_agent\x18\x03 \x01(\tR\tuserAgent\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x1a\n" +
-	"\bregistry\x18\x05 \x01(\tR\bregistry\"\xde\v\n" +
+	"\bregistry\x18\x05 \x01(\tR\bregistry\"\x8c\f\n" +
 	"\bSettings\x125\n" +
 	"\x17repair_bytes_per_second\x18\x01 \x01(\x04R\x14repairBytesPerSecond\x12-\n" +
 	"\x12repair_concurrency\x18\x02 \x01(\rR\x11repairConcurrency\x12)\n" +
@@ -4807,7 +4844,8 @@ const file_records_proto_rawDesc = "" +
 	"\x14inventory_by_default\x18\xc9\x01 \x01(\bR\x12inventoryByDefault\x12:\n" +
 	"\x19public_projects_forbidden\x18\x14 \x01(\bR\x17publicProjectsForbidden\x12!\n" +
 	"\fself_service\x18\x15 \x01(\bR\vselfService\x127\n" +
-	"\x18self_service_quota_bytes\x18\x16 \x01(\x04R\x15selfServiceQuotaBytesB\x13\n" +
+	"\x18self_service_quota_bytes\x18\x16 \x01(\x04R\x15selfServiceQuotaBytes\x12,\n" +
+	"\x12stale_as_anonymous\x18\x1e \x01(\bR\x10staleAsAnonymousB\x13\n" +
 	"\x11_collect_grace_msB\x16\n" +
 	"\x14_collect_untagged_msB\x14\n" +
 	"\x12_collect_events_msB\x16\n" +
@@ -4859,7 +4897,7 @@ const file_records_proto_rawDesc = "" +
 	"SigningKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12&\n" +
-	"\x0fcreated_unix_ms\x18\x03 \x01(\x03R\rcreatedUnixMs\"\x81\x04\n" +
+	"\x0fcreated_unix_ms\x18\x03 \x01(\x03R\rcreatedUnixMs\"\xb0\x04\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.atoll.v1.AccountKindR\x04kind\x12\x16\n" +
@@ -4880,7 +4918,8 @@ const file_records_proto_rawDesc = "" +
 	"created_by\x18\r \x01(\tR\tcreatedBy\x124\n" +
 	"\n" +
 	"invitation\x18\x0e \x01(\v2\x14.atoll.v1.InvitationR\n" +
-	"invitation\"L\n" +
+	"invitation\x12-\n" +
+	"\x12import_fingerprint\x18\x14 \x01(\fR\x11importFingerprint\"L\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12&\n" +
@@ -4889,7 +4928,7 @@ const file_records_proto_rawDesc = "" +
 	"AccountUse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\fused_unix_ms\x18\x02 \x01(\x03R\n" +
-	"usedUnixMs\"\xe8\x01\n" +
+	"usedUnixMs\"\xb4\x02\n" +
 	"\rAccountSecret\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\fR\x06sha256\x12&\n" +
@@ -4897,7 +4936,9 @@ const file_records_proto_rawDesc = "" +
 	"\x0fexpires_unix_ms\x18\x04 \x01(\x03R\rexpiresUnixMs\x12 \n" +
 	"\vdescription\x18\x05 \x01(\tR\vdescription\x12\x17\n" +
 	"\aseen_by\x18\x06 \x03(\tR\x06seenBy\x12$\n" +
-	"\x0eseen_by_others\x18\a \x01(\bR\fseenByOthers\"\xab\x02\n" +
+	"\x0eseen_by_others\x18\a \x01(\bR\fseenByOthers\x12-\n" +
+	"\x12import_fingerprint\x18\x14 \x01(\fR\x11importFingerprint\x12\x1b\n" +
+	"\tslow_hash\x18\x15 \x01(\fR\bslowHash\"\xab\x02\n" +
 	"\aSession\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +

@@ -27,6 +27,7 @@ func setPassword(record *atoll.Account, chosen Secret) (made Secret, err error) 
 		return "", socket.Refusal(err.Error())
 	}
 	record.PasswordHash, record.Secrets, record.Invitation = hash, nil, nil
+	record.ImportFingerprint = nil
 	return made, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -20,7 +21,7 @@ func (o *Access) supply(record *atoll.Account, secret Secret, answer *AccountAns
 	if err != nil {
 		return socket.Refusal(err.Error())
 	}
-	if slices.ContainsFunc(record.Secrets, func(s *atoll.AccountSecret) bool { return s.Id == given.Id }) {
+	if slices.ContainsFunc(record.Secrets, func(s *atoll.AccountSecret) bool { return s.Id == given.Id || metadata.SameSecret(s, given) }) {
 		return socket.Refusal(record.Name + " has this secret already: give another one")
 	}
 	newest := record.Secrets[len(record.Secrets)-1]
