@@ -68,6 +68,7 @@ func (p *plan) planAccounts() {
 			if _, same := p.samePassword.Load(written); !same {
 				p.wantPassword(e, user.Password)
 			}
+			p.wantPasswordHash(e, user)
 			p.planAccount(e)
 		}
 	}

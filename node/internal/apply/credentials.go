@@ -3,6 +3,7 @@ package apply
 import (
 	"bytes"
 	"context"
+	"errors"
 	"runtime"
 	"slices"
 	"time"
@@ -63,29 +64,87 @@ func (p *plan) wantPassword(e *accountEdit, given configfile.Secret) {
 		hashing <- struct{}{}
 		defer func() { <-hashing }()
 		record.Secrets, record.Invitation = nil, nil
+		record.ImportFingerprint = nil
 		record.PasswordHash, err = metadata.HashPassword(password)
 		return err
 	}
 }
 
+// suppliedHash returns the hash that a file gives; empty for none.
+func suppliedHash(hash configfile.Value) string { return supplied(configfile.Secret(hash)) }
+
+// hasOwnPassword reports whether a user's password was set in atoll.
+func hasOwnPassword(user *proto.Account) bool {
+	return len(user.GetPasswordHash()) > 0 && len(user.GetImportFingerprint()) == 0
+}
+
+// wantPasswordHash is wantPassword for the hash that another registry has. It never replaces a password that was set in atoll.
+func (p *plan) wantPasswordHash(e *accountEdit, given configfile.User) {
+	hash, at := suppliedHash(given.PasswordHash), e.at.To("password-hash")
+	if hash == "" {
+		return
+	}
+	if supplied(given.Password) != "" {
+		p.in.Refusef(at, "password and password-hash are both given: leave one out")
+		return
+	}
+	fingerprint, err := metadata.ImportFingerprint(hash)
+	if p.in.Refuse(at, err) || bytes.Equal(fingerprint, e.old.GetImportFingerprint()) {
+		return
+	}
+	if hasOwnPassword(e.old) {
+		p.warn("these users keep the password that was set in atoll, and their password-hash is ignored: %s", e.next.GetName())
+		return
+	}
+	e.next.ImportFingerprint = fingerprint // By this, a cluster below the level refuses the plan.
+	e.details = append(e.details, "imported password")
+	if len(e.old.GetSecrets()) > 0 {
+		e.details = append(e.details, "personal secrets revoked")
+	}
+	e.credentials = func(record *proto.Account) error {
+		if hasOwnPassword(record) {
+			return errChanged
+		}
+		record.Secrets, record.Invitation = nil, nil
+		record.PasswordHash = []byte(hash)
+		record.ImportFingerprint = fingerprint
+		return nil
+	}
+}
+
+// givenSecret returns the record of the secret that a file gives a robot, as such or as a hash, and the key that has it.
+func (p *plan) givenSecret(given configfile.Robot, now time.Time) (record *proto.AccountSecret, key string, err error) {
+	secret, hash := supplied(given.Secret), suppliedHash(given.SecretHash)
+	switch {
+	case hash == "":
+		record, err = p.Store.SuppliedSecret(secret, now)
+		return record, "secret", err
+	case secret == "":
+		record, err = metadata.ImportedSecret(hash, now)
+		return record, "secret-hash", err
+	}
+	return nil, "secret-hash", errors.New("secret and secret-hash are both given: leave one out")
+}
+
 // wantSecret gives a robot a secret besides those that it has, or with prune in their place.
 func (p *plan) wantSecret(e *accountEdit, given configfile.Robot) {
+	givesNone := supplied(given.Secret) == "" && suppliedHash(given.SecretHash) == ""
 	var expires int64
 	switch when, err := yamltext.Time(given.Expires); {
 	case given.Expires == "":
 	case err != nil:
 		p.in.Refusef(e.at.To("expires"), "expires %v", err)
-	case supplied(given.Secret) == "" && !p.in.Damaged(e.at):
+	case givesNone && !p.in.Damaged(e.at):
 		p.in.Refusef(e.at.To("expires"), "expires is about the secret that the file gives, and it gives none: add secret, or leave expires out")
 	default:
 		expires = when.UnixMilli()
 	}
-	if supplied(given.Secret) == "" {
+	if givesNone {
 		return
 	}
 	now := p.Now()
-	wanted, err := p.Store.SuppliedSecret(supplied(given.Secret), now)
-	if p.in.Refuse(e.at.To("secret"), err) {
+	wanted, key, err := p.givenSecret(given, now)
+	if p.in.Refuse(e.at.To(key), err) {
 		return
 	}
 	wanted.ExpiresUnixMs = expires
@@ -98,7 +157,7 @@ func (p *plan) wantSecret(e *accountEdit, given configfile.Robot) {
 	setsExpiry := p.prune || p.in.Has(e.at.To("expires"))
 	e.next.Secrets, e.details = withSecret(e.old.GetSecrets(), wanted, setsExpiry, p.prune)
 	if len(e.next.GetSecrets()) > metadata.MaxSecrets {
-		p.in.Refusef(e.at.To("secret"), "it has %d valid secrets, the maximum: revoke one, or prune them", metadata.MaxSecrets)
+		p.in.Refusef(e.at.To(key), "it has %d valid secrets, the maximum: revoke one, or prune them", metadata.MaxSecrets)
 		e.next.Secrets = nil
 	}
 	if len(e.details) > 0 {
@@ -111,7 +170,7 @@ func (p *plan) wantSecret(e *accountEdit, given configfile.Robot) {
 
 // withSecret returns secrets among which one is, and what has changed. Expired ones make room for it.
 func withSecret(old []*proto.AccountSecret, wanted *proto.AccountSecret, setsExpiry, alone bool) (next []*proto.AccountSecret, details []string) {
-	isWanted := func(s *proto.AccountSecret) bool { return bytes.Equal(s.GetSha256(), wanted.GetSha256()) }
+	isWanted := func(s *proto.AccountSecret) bool { return metadata.SameSecret(s, wanted) }
 	known, until := slices.ContainsFunc(old, isWanted), " without expiry"
 	if wanted.GetExpiresUnixMs() != 0 {
 		until = " until " + time.UnixMilli(wanted.GetExpiresUnixMs()).UTC().Format(time.RFC3339)
