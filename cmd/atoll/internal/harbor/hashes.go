@@ -1,0 +1,134 @@
+package harbor
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/atollregistry/atoll/metadata"
+)
+
+// HashQuery reads the hashes of robots and local users from Harbor's database. It can stand between double quotes in a shell.
+//
+// Users of a directory or an issuer must stay out: Harbor stores the hash of a fixed, publicly known password for them. Their comment
+// tells them apart if only the environment has the auth_mode. Names are in hexadecimal, so that no format of psql quotes or splits them.
+// Each row ends with the number of rows, which reveals a truncated file.
+const HashQuery = `SELECT kind, id, encode(convert_to(name, 'UTF8'), 'hex') AS name, version, salt, hash, count(*) OVER () AS total
+FROM (SELECT 'robot' AS kind, id, name, 'sha256' AS version, salt, secret AS hash FROM robot WHERE visible
+  UNION ALL SELECT 'user', user_id, username, password_version, salt, password FROM harbor_user
+  WHERE NOT deleted AND coalesce(comment, '') NOT IN ('from LDAP.', 'From UAA', 'By Authproxy', 'Onboarded via OIDC provider')
+  AND (user_id = 1 OR NOT EXISTS (SELECT FROM properties WHERE k = 'auth_mode' AND v <> 'db_auth'))
+) AS accounts WHERE hash <> '' AND salt <> '' ORDER BY kind, id`
+
+// hashSchemes has the algorithm and the iterations for each password_version.
+var hashSchemes = map[string]string{"sha1": "pbkdf2-sha1:4096", "sha256": "pbkdf2-sha256:4096", "pbkdf2_sha256": "pbkdf2-sha256:600000"}
+
+var (
+	psqlSeparator = regexp.MustCompile(` *[|,] *`)
+	// psqlDecoration is an empty line, the header, the line below it, or the number of rows in any language.
+	psqlDecoration = regexp.MustCompile(`^(|kind,id,name,version,salt,hash,total|[-+]+|\(\d+[^,]*\))$`)
+	hashRowForm    = regexp.MustCompile(`^(robot|user),(\d{1,18}),((?:[0-9a-f]{2})+),([^,]*),([^,]+),([^,]+),(\d{1,9})$`)
+)
+
+// Hashes are the hashes of Harbor's robots and local users. A nil one has none.
+type Hashes struct {
+	rows map[hashOwner]hashRow
+}
+
+type hashOwner struct {
+	kind string
+	id   int
+}
+
+type hashRow struct {
+	owner hashOwner
+	name  string
+	// hash is in the form that atoll apply takes.
+	hash string
+	// total is how many rows the query has returned.
+	total int
+}
+
+// ReadHashes reads what psql prints for HashQuery: aligned, unaligned or as CSV. Its errors quote nothing of the text.
+func ReadHashes(text []byte) (*Hashes, error) {
+	const remedy = "run the query of 'atoll manual harbor' again, and save all that psql prints, without a pager"
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text) // PowerShell writes UTF-16.
+	if err != nil {
+		return nil, fmt.Errorf("the file is not text: %s", remedy)
+	}
+	rows, total := map[hashOwner]hashRow{}, 0
+	for i, line := range strings.Split(string(text), "\n") {
+		line = psqlSeparator.ReplaceAllString(strings.TrimSpace(line), ",")
+		if psqlDecoration.MatchString(line) {
+			continue
+		}
+		row, err := parseHashRow(line)
+		if err != nil {
+			return nil, fmt.Errorf("line %d %w: %s", i+1, err, remedy)
+		}
+		if _, repeated := rows[row.owner]; repeated || len(rows) > 0 && row.total != total {
+			return nil, fmt.Errorf("line %d is cut short, or is from another run of the query: %s", i+1, remedy)
+		}
+		rows[row.owner] = row
+		total = row.total
+	}
+	switch {
+	case len(rows) == 0:
+		return nil, fmt.Errorf("the file has no hashes: %s", remedy)
+	case len(rows) != total:
+		return nil, fmt.Errorf("the file has %d of the query's %d rows: %s", len(rows), total, remedy)
+	case !strings.HasSuffix(string(text), "\n") && total == 1: // The total itself may have lost digits.
+		return nil, fmt.Errorf("the file ends within a line: %s", remedy)
+	}
+	return &Hashes{rows}, nil
+}
+
+func parseHashRow(line string) (hashRow, error) {
+	columns := hashRowForm.FindStringSubmatch(line)
+	if columns == nil {
+		return hashRow{}, errors.New("is not a whole row of the query")
+	}
+	scheme, known := hashSchemes[columns[4]]
+	if !known {
+		return hashRow{}, errors.New("has a password version that this release of atoll does not know, so the query must leave that user out")
+	}
+	hash := scheme + ":" + columns[5] + ":" + columns[6]
+	if _, err := metadata.ImportFingerprint(hash); err != nil {
+		return hashRow{}, errors.New("has a damaged salt or hash")
+	}
+	// hashRowForm has checked these three.
+	id, _ := strconv.Atoi(columns[2])
+	name, _ := hex.DecodeString(columns[3])
+	total, _ := strconv.Atoi(columns[7])
+	return hashRow{hashOwner{columns[1], id}, string(name), hash, total}, nil
+}
+
+// user returns a user's hash; empty for none. The name must agree too, since another Harbor has the same IDs.
+func (h *Hashes) user(id int, name string) string {
+	if row := h.row("user", id); row.name == name {
+		return row.hash
+	}
+	return ""
+}
+
+// robot is like user. The API puts a configurable prefix before the name that the database has.
+func (h *Hashes) robot(id int, name string) string {
+	row := h.row("robot", id)
+	if strings.HasSuffix(name, row.name) {
+		return row.hash
+	}
+	return ""
+}
+
+func (h *Hashes) row(kind string, id int) hashRow {
+	if h == nil {
+		return hashRow{}
+	}
+	return h.rows[hashOwner{kind, id}]
+}
