@@ -39,6 +39,9 @@ func (g *gateway) serveBeside(ctx context.Context, x *exchange, handler http.Han
 	if err := g.checkRate(x); err != nil {
 		return refuseBeside(x, err)
 	}
+	if elements, ok := harborPath(x.r.URL.EscapedPath()); ok {
+		return x.refuseHarborCall(elements)
+	}
 	if !api.IsNested(ctx) && !follows(x) { // else the page that asks has its client's turn, or the feed has places of its own
 		leave, err := g.enterClient(ctx, x)
 		if err != nil {
