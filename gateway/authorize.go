@@ -82,7 +82,7 @@ func (g *gateway) permit(ctx context.Context, x *exchange) (context.Context, err
 		return ctx, err
 	}
 	if x.who, err = g.auth.Authenticate(ctx, &x.login); err != nil {
-		return ctx, err
+		return ctx, g.permitStale(ctx, x, needed, err)
 	}
 	switch x.operation {
 	case opBase:
@@ -154,7 +154,7 @@ func (g *gateway) checkRights(who login.Identity, repository string, needed poli
 	case !who.Presented:
 		return login.ErrUnauthenticated
 	case who.Subject.Kind == policy.Anonymous && !granted.Has(needed):
-		return refusal.New(refusal.ErrInsufficientScope, "the token is anonymous: log in first", nil)
+		return refusal.New(refusal.ErrInsufficientScope, who.Explained("the token is anonymous: log in first"), nil)
 	case !granted.Has(needed) && who.Claims.LacksGroupsFor(current.Revision()):
 		return refusal.New(refusal.ErrInsufficientScope, "the token has only the groups that an earlier policy named: request a new one", nil)
 	case !granted.Has(needed):

@@ -22,6 +22,8 @@ type metrics struct {
 	logins   *prometheus.CounterVec   // by method and result
 	// auditFailed counts records missing from the audit log.
 	auditFailed prometheus.Counter
+	// staleLogins counts failed logins that were taken for anonymous.
+	staleLogins prometheus.Counter
 }
 
 // newMetrics creates the metrics and registers them, unless registerer is nil.
@@ -54,10 +56,13 @@ func newMetrics(registerer prometheus.Registerer, log zerolog.Logger) *metrics {
 	m.auditFailed = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "atoll_gateway_audit_failures_total", Help: "Records that could not be written to the audit log.",
 	})
+	m.staleLogins = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "atoll_gateway_stale_logins_total", Help: "Requests whose login has failed, and that went on as anonymous.",
+	})
 	if registerer == nil {
 		return m
 	}
-	for _, collector := range []prometheus.Collector{m.requests, m.seconds, m.bytes, m.inUse, m.refused, m.pulls, m.logins, m.auditFailed} {
+	for _, collector := range []prometheus.Collector{m.requests, m.seconds, m.bytes, m.inUse, m.refused, m.pulls, m.logins, m.auditFailed, m.staleLogins} {
 		if err := registerer.Register(collector); err != nil {
 			log.Error().Err(err).Msg("metric not registered")
 		}

@@ -46,7 +46,7 @@ func (g *gateway) getToken(ctx context.Context, x *exchange) error {
 	}
 	who, err := g.auth.Authenticate(ctx, &x.login)
 	scopes := parseScopes(x.query["scope"])
-	if g.forgiveLogin(x, scopes, err) {
+	if g.forgiveStale(x, scopes, err) || g.forgiveLogin(x, scopes, err) {
 		return g.replyToken(ctx, x, scopes, false, "")
 	}
 	if err != nil {
@@ -83,11 +83,15 @@ func (g *gateway) postToken(ctx context.Context, x *exchange) error {
 	default:
 		return refusal.New(refusal.ErrTokenRequest, "grant_type is neither password nor refresh_token", nil)
 	}
+	scopes := parseScopes(form["scope"])
+	if g.forgiveStale(x, scopes, err) {
+		return g.replyToken(ctx, x, scopes, false, "")
+	}
 	if err != nil {
 		return x.refuseLogin(g.auth, err)
 	}
 	x.login.Fresh = true
-	return g.replyToken(ctx, x, parseScopes(form["scope"]), form.Get("access_type") == "offline", refresh)
+	return g.replyToken(ctx, x, scopes, form.Get("access_type") == "offline", refresh)
 }
 
 // readForm reads the form from the body. Parameters in the URL are ignored: URLs end up in logs.
@@ -124,6 +128,9 @@ func (g *gateway) replyToken(ctx context.Context, x *exchange, scopes []scope, o
 	claims := login.Claims{
 		RegisteredClaims: jwt.RegisteredClaims{Subject: x.who.Subject.String()}, Access: g.grant(x.who.Subject, scopes),
 		Method: x.who.Method, Generation: x.who.Generation, Secret: x.who.Secret,
+	}
+	if x.who.Method == login.MethodNone {
+		claims.Remark = x.who.Remark
 	}
 	life := g.auth.TokenLife
 	if x.who.Method == login.MethodIssuer || x.who.Session != "" {

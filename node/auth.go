@@ -26,6 +26,7 @@ type logins struct {
 	sources  []operator.LoginSource
 	recorder *login.Recorder
 	guesses  login.Guesses
+	stale    login.StaleLogins
 }
 
 // openAuth returns the gateway's configuration for logins; nil if clients need not log in.
@@ -39,6 +40,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 		Accounts: p.store, Sessions: p.store, Service: cfg.Service, Realm: cfg.Realm, TokenLife: cfg.TokenLife, RefreshLife: cfg.RefreshLife, LoginLife: cfg.LoginLife,
 		Recorder: login.NewRecorder(p.store, p.store.LocalPolicy, p.component("gateway"), p.now), Log: p.component("gateway"),
 		Used: p.store.NoteAccountUse, Guesses: &p.logins.guesses, NoOperateByPassword: cfg.NoOperateByPassword,
+		Rehasher: p.store, StaleLogins: p.watchStaleLogins(),
 	}
 	p.logins.recorder = auth.Recorder
 	p.logins.sources = append(p.logins.sources, operator.LoginSource{Fault: func() string { return "" }, Findings: p.logins.recorder.Findings})

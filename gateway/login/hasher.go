@@ -95,12 +95,27 @@ func (h *Hasher) verify(ctx context.Context, name string, hash []byte, password 
 	}
 }
 
+// ownHash returns a new hash of a verified password, which stays verified. It fails like verify.
+func (h *Hasher) ownHash(ctx context.Context, name, password string) ([]byte, error) {
+	release, err := h.running.Acquire(ctx, 1)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	hash, err := metadata.OwnHash(password)
+	if err != nil {
+		return nil, err
+	}
+	h.proven.Add(h.key(name, hash, password), h.now())
+	return hash, nil
+}
+
 // equalizeCost does the rest of the work that the most expensive hash would have taken: otherwise timing reveals which users
 // exist, and which are in a password file with another cost. Each step doubles the work.
 func (h *Hasher) equalizeCost(hash []byte) {
-	cost := metadata.PasswordCost
-	if len(hash) > 0 {
-		cost, _ = bcrypt.Cost(hash) // both sources validate their hashes
+	cost, err := bcrypt.Cost(hash)
+	if err != nil { // There is no hash, or that of an imported password.
+		cost = metadata.PasswordCost
 	}
 	for ; cost < h.cost(); cost++ {
 		h.Spend(cost)

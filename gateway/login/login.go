@@ -76,6 +76,10 @@ type AuthConfig struct {
 	Used func(account string)
 	// Guesses throttles guesses of other secrets along with failed logins; nil for none. New connects it.
 	Guesses *Guesses
+	// Rehasher replaces imported hashes at the first login; nil to keep them.
+	Rehasher Rehasher
+	// StaleLogins lets clients whose login fails pull as anonymous; nil for never.
+	StaleLogins *StaleLogins
 	// Log is told of claims that issuers' tokens lack.
 	Log zerolog.Logger
 }
@@ -138,7 +142,7 @@ type Identity struct {
 	Until time.Time
 	// Duty names what the cluster does by itself with MethodOperator, such as mirror:NAME.
 	Duty string
-	// Remark says why groups from an issuer or a directory may be missing; empty if nothing suggests that.
+	// Remark says why groups from an issuer or a directory may be missing, or why the client is taken for anonymous; else it is empty.
 	Remark string
 	// recorded is the id of the record that the groups were read from; empty for none.
 	recorded string
@@ -199,6 +203,8 @@ type Logins struct {
 	// Hasher verifies passwords.
 	Hasher   *Hasher
 	throttle *throttle
+	// rehashes shares concurrent replacements of the same imported hash.
+	rehashes singleflight.Group
 	// tries shares concurrent checks of the same password by the same client.
 	tries   singleflight.Group
 	issuers map[string]*issuer
@@ -396,6 +402,7 @@ func (a *Logins) resume(claims *Claims) (Identity, error) {
 	switch claims.Method {
 	case MethodNone:
 		who.Subject = policy.Subject{}
+		who.Remark = claims.Remark
 		return who, nil
 	case MethodIssuer, MethodDirectory:
 		return a.resumeOutsider(who, claims)

@@ -44,6 +44,9 @@ func (a *Logins) LogIn(ctx context.Context, try *Attempt, name, password string)
 	if metadata.IsSecretOf(account, password) {
 		return a.logInRobot(try, account, name, password)
 	}
+	if isRobot(account) && len(slowSecrets(account)) > 0 {
+		return a.logInImportedRobot(ctx, try, account, password)
+	}
 	return a.logInUser(ctx, try, account, name, password)
 }
 
@@ -110,6 +113,7 @@ func (a *Logins) logInUser(ctx context.Context, try *Attempt, account *proto.Acc
 		return Identity{}, err
 	}
 	try.Fresh = true
+	a.rehash(try, account, hash, password)
 	return who, nil
 }
 
@@ -132,6 +136,8 @@ type verdict struct {
 	right bool
 	// person is who has the name in the directory, right or wrong; empty for nobody.
 	person person
+	// secret is the index of the right one among a robot's slowSecrets.
+	secret int
 }
 
 // tryPassword fails unless the password is right. A check that has begun counts even if the client disconnects: a right

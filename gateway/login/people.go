@@ -102,7 +102,7 @@ func (a *Logins) askDirectory(key [sha256.Size]byte, name, password string) (ver
 		}
 		defer release()
 		if known, found, err := a.provenPerson(key); found || err != nil { // just now
-			return verdict{true, known}, err
+			return verdict{right: true, person: known}, err
 		}
 		found, err := a.people.directory.LogIn(name, password)
 		right := err == nil
@@ -132,9 +132,9 @@ func (a *Logins) askDirectory(key [sha256.Size]byte, name, password string) (ver
 			a.people.proven.Add(key, who)
 		}
 		if refused != nil && refused.Proven { // That was no guess, and throttling would hide the cause.
-			return verdict{false, who}, refusal.New(wrongLogin(), "the directory refuses this login, because "+refused.Reason, nil)
+			return verdict{person: who}, refusal.New(wrongLogin(), "the directory refuses this login, because "+refused.Reason, nil)
 		}
-		return verdict{right, who}, nil
+		return verdict{right: right, person: who}, nil
 	})
 	found, _ := answer.(verdict)
 	return found, err

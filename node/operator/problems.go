@@ -106,7 +106,7 @@ func (s *Status) judgeFindings(problems, notes []string) {
 	s.Notes = append(s.Notes, notes...)
 }
 
-// judgeOthers adds the problems that the other nodes report of themselves.
+// judgeOthers adds the problems and notes that the other nodes report of themselves.
 func (s *Status) judgeOthers(heartbeats map[string]*atoll.HeartbeatResponse) {
 	for _, name := range slices.Sorted(maps.Keys(heartbeats)) {
 		away := slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.ID == name && n.isAway() })
@@ -115,6 +115,9 @@ func (s *Status) judgeOthers(heartbeats map[string]*atoll.HeartbeatResponse) {
 		}
 		for _, problem := range heartbeats[name].GetProblems() {
 			s.worsen(HealthDegraded, "node %s reports: %s", name, problem)
+		}
+		for _, note := range heartbeats[name].GetNotes() {
+			s.Notes = append(s.Notes, fmt.Sprintf("node %s reports: %s", name, note))
 		}
 	}
 }

@@ -56,6 +56,7 @@ func (k *Keeper) fields(s *proto.Settings) []field {
 		permission("projects.public", &s.PublicProjectsForbidden, "projects may be public; otherwise they count as internal"),
 		flag("projects.self-service", &s.SelfService, "users may create projects"),
 		size("projects.default-quota", &s.SelfServiceQuotaBytes, "quota of the projects that users create; 0 for none"),
+		flag("auth.stale-as-anonymous", &s.StaleAsAnonymous, "clients whose login fails may pull what everybody may"),
 	}
 }
 

@@ -146,8 +146,9 @@ func settingValues(s *proto.Settings) map[string]string {
 		"advisories.every":      age(s.AdvisoriesEveryMs),
 		"advisories.max-age":    age(s.AdvisoriesMaxAgeMs),
 
-		"projects.public":        fmt.Sprint(!s.PublicProjectsForbidden),
-		"projects.self-service":  fmt.Sprint(s.SelfService),
-		"projects.default-quota": policy.FormatBytes(s.SelfServiceQuotaBytes),
+		"projects.public":         fmt.Sprint(!s.PublicProjectsForbidden),
+		"projects.self-service":   fmt.Sprint(s.SelfService),
+		"auth.stale-as-anonymous": fmt.Sprint(s.StaleAsAnonymous),
+		"projects.default-quota":  policy.FormatBytes(s.SelfServiceQuotaBytes),
 	}
 }
