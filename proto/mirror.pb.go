@@ -51,7 +51,9 @@ type Mirror struct {
 	// The name of a file in each node's password folder, in place of password.
 	PasswordFile string `protobuf:"bytes,17,opt,name=password_file,json=passwordFile,proto3" json:"password_file,omitempty"`
 	// Names like linux/amd64: of an index, only these are copied. Empty for all.
-	Platforms     []string `protobuf:"bytes,18,rep,name=platforms,proto3" json:"platforms,omitempty"`
+	Platforms []string `protobuf:"bytes,18,rep,name=platforms,proto3" json:"platforms,omitempty"`
+	// How many leading elements a name loses before it gets the prefix; -1 for all but the last. Level 4.
+	Strip         int32 `protobuf:"varint,19,opt,name=strip,proto3" json:"strip,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -210,6 +212,13 @@ func (x *Mirror) GetPlatforms() []string {
 		return x.Platforms
 	}
 	return nil
+}
+
+func (x *Mirror) GetStrip() int32 {
+	if x != nil {
+		return x.Strip
+	}
+	return 0
 }
 
 // MirrorProgress is all that a node needs to take a mirror over, and to tell how it is doing.
@@ -776,7 +785,7 @@ var File_mirror_proto protoreflect.FileDescriptor
 
 const file_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\fmirror.proto\x12\batoll.v1\"\xcd\x03\n" +
+	"\fmirror.proto\x12\batoll.v1\"\xe3\x03\n" +
 	"\x06Mirror\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1a\n" +
@@ -796,7 +805,8 @@ const file_mirror_proto_rawDesc = "" +
 	"\x06paused\x18\x0f \x01(\bR\x06paused\x12\x1c\n" +
 	"\tconfirmed\x18\x10 \x01(\tR\tconfirmed\x12#\n" +
 	"\rpassword_file\x18\x11 \x01(\tR\fpasswordFile\x12\x1c\n" +
-	"\tplatforms\x18\x12 \x03(\tR\tplatforms\"\xa7\x04\n" +
+	"\tplatforms\x18\x12 \x03(\tR\tplatforms\x12\x14\n" +
+	"\x05strip\x18\x13 \x01(\x05R\x05strip\"\xa7\x04\n" +
 	"\x0eMirrorProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1f\n" +

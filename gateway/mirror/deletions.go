@@ -25,9 +25,9 @@ type gone struct {
 // findGone compares the tags of both ends. It asks the source for each repository, since a catalog also lacks what the login may
 // not see. Any answer but a list or "not found" is an error, so that a doubt deletes nothing.
 func (s scope) findGone(ctx context.Context, source, target transfer.Source) (g gone, err error) {
-	names, err := s.repositories(ctx, target, s.mirror.GetPrefix())
+	names, err := s.deletesIn(ctx, source, target)
 	if err != nil {
-		return gone{}, fmt.Errorf("nothing was deleted: list the target's repositories: %w", err)
+		return gone{}, fmt.Errorf("nothing was deleted: %w", err)
 	}
 	for _, name := range names {
 		has, err := s.tags(ctx, target, s.atTarget(name))
@@ -52,6 +52,24 @@ func (s scope) findGone(ctx context.Context, source, target transfer.Source) (g 
 		}
 	}
 	return g, nil
+}
+
+// deletesIn returns the repositories whose copies may lose tags. A stripped name does not tell where it is from, so a mirror that
+// strips goes by the source's names, and leaves alone whatever else is below its prefix.
+func (s scope) deletesIn(ctx context.Context, source, target transfer.Source) ([]string, error) {
+	if s.mirror.GetStrip() == 0 {
+		names, err := s.repositories(ctx, target, s.mirror.GetPrefix())
+		if err != nil {
+			return nil, fmt.Errorf("list the target's repositories: %w", err)
+		}
+		return names, nil
+	}
+	names, err := s.repositories(ctx, source, "")
+	if err != nil {
+		return nil, fmt.Errorf("list the source's repositories: %w", err)
+	}
+	placed, _ := s.place(names) // The copy reports the faults.
+	return placed, nil
 }
 
 // tags returns those of a repository that the mirror names, in order.

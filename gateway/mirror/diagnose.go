@@ -28,6 +28,9 @@ func (m *Mirrors) Diagnose(ctx context.Context, mirror *proto.Mirror) (*diagnosi
 		if names, err = s.repositories(ctx, e.source, ""); err == nil && len(names) == 0 {
 			err = errors.New("no repository at the source matches: check the patterns, and what the login may pull")
 		}
+		if _, faults := s.place(names); len(faults) > 0 {
+			err = errors.New(faults[0])
+		}
 		return fmt.Sprintf("the mirror names %d: %s", len(names), strings.Join(names[:min(len(names), maxSearched)], ", ")), err
 	})
 	if mirror.GetPushes() && len(names) > 0 {

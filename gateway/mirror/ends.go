@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/atollregistry/atoll/gateway/inprocess"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -86,13 +85,14 @@ func (e *ends) checkTwo(ctx context.Context) error {
 type patientTarget struct {
 	*live.Registry
 	source transfer.Source
-	prefix string
+	// sourceNames has the source's name for each repository of the target.
+	sourceNames map[string]string
 }
 
 // PutManifest implements transfer.Target.
 func (t patientTarget) PutManifest(ctx context.Context, repository string, manifest transfer.Manifest, as transfer.Tagging) error {
 	if as.Tag != "" {
-		if err := t.checkCurrent(ctx, strings.TrimPrefix(repository, t.prefix), as.Tag, manifest.Digest); err != nil {
+		if err := t.checkCurrent(ctx, t.sourceNames[repository], as.Tag, manifest.Digest); err != nil {
 			return err
 		}
 	}

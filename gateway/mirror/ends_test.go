@@ -26,7 +26,7 @@ func TestOvertakenTagDoesNotCountAsMoved(t *testing.T) {
 	from.Image("app", "latest", []byte("second"))
 	to.On("HEAD .*/latest", registrytest.Before(func() { from.Image("app", "latest", []byte("third")) }))
 
-	report, err := transfer.Copy(t.Context(), source, patientTarget{target, source, ""}, []transfer.Selection{{From: "app", To: "app"}}, transfer.Options{})
+	report, err := transfer.Copy(t.Context(), source, patientTarget{target, source, map[string]string{"app": "app"}}, []transfer.Selection{{From: "app", To: "app"}}, transfer.Options{})
 	if puts := to.Count("PUT .*/latest"); err != nil || puts > 0 || report.Tags > 0 || len(listed(report)) > 0 {
 		t.Errorf("the tag was set %d times: %+v, %v", puts, report, err)
 	}

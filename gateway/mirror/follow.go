@@ -112,7 +112,7 @@ func (r *runner) dispatch(ctx context.Context, e *ends, coming <-chan events.Eve
 // copyChanges copies what the events of a repository ask for, or leaves it to a run.
 func (r *runner) copyChanges(ctx context.Context, e *ends, repository string, batch []events.Event) {
 	var selections []transfer.Selection
-	images, selectErr := r.selectImages(ctx, e, batch)
+	images, selectErr := r.selectImages(ctx, e, repository, batch)
 	if len(images) > 0 {
 		selections = append(selections, transfer.Selection{From: repository, To: r.scope.atTarget(repository), Images: images})
 	}
@@ -132,7 +132,10 @@ func (r *runner) copyChanges(ctx context.Context, e *ends, repository string, ba
 }
 
 // selectImages returns what events ask for, also with an error. Tags are copied as they are now, not as an event has them.
-func (r *runner) selectImages(ctx context.Context, e *ends, batch []events.Event) (images []transfer.Image, err error) {
+func (r *runner) selectImages(ctx context.Context, e *ends, repository string, batch []events.Event) (images []transfer.Image, err error) {
+	if err := r.scope.checkPlace(ctx, e.source, repository); err != nil {
+		return nil, err
+	}
 	for i, event := range batch {
 		var image transfer.Image
 		switch {

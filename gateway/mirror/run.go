@@ -144,9 +144,12 @@ func (r *runner) copyAll(ctx context.Context, e *ends) error {
 	if err != nil {
 		return fmt.Errorf("list the source's repositories: %w", err)
 	}
+	names, nameFaults := r.scope.place(names)
+	sourceNames := map[string]string{}
 	selections := make([]transfer.Selection, len(names))
 	for i, name := range names {
 		selections[i] = transfer.Selection{From: name, To: r.scope.atTarget(name), Tags: r.scope.hasTag}
+		sourceNames[selections[i].To] = name
 		if slices.Contains(r.mirror.GetRepositories(), name) { // A wrong name is a fault. To have no release yet is none.
 			_, err := e.source.Tags(ctx, name)
 			selections[i].Named = errors.Is(err, transfer.ErrMissing)
@@ -154,17 +157,18 @@ func (r *runner) copyAll(ctx context.Context, e *ends) error {
 	}
 	var target transfer.Target = e.target
 	if r.reached().GetCursor() != "" {
-		target = patientTarget{e.target, e.source, r.mirror.GetPrefix()}
+		target = patientTarget{e.target, e.source, sourceNames}
 	}
 	report, err := transfer.Copy(ctx, e.source, target, selections, transfer.Options{
 		KeepAge: true, AskSource: r.mirror.GetPushes(), Platforms: r.mirror.GetPlatforms(), Progress: r.count,
 	})
+	report.Faults += len(nameFaults)
 	r.count(report.Counts)
 	r.update(func(p *proto.MirrorProgress) {
 		if caveat := e.other.Caveat(); caveat != "" {
 			p.Running.Findings = append(p.Running.Findings, caveat)
 		}
-		p.Running.Findings = first(append(listed(report), p.Running.Findings...))
+		p.Running.Findings = first(slices.Concat(nameFaults, listed(report), p.Running.Findings))
 	})
 	return err
 }

@@ -72,7 +72,7 @@ type scope struct {
 	isCached func(repository string) bool
 }
 
-func (s scope) atTarget(repository string) string { return s.mirror.GetPrefix() + repository }
+func (s scope) atTarget(repository string) string { return TargetName(s.mirror, repository) }
 
 // hasRepository leaves out this cluster's cached repositories, which are neither whole nor its own.
 func (s scope) hasRepository(name string) bool {

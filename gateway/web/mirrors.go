@@ -34,6 +34,7 @@ func mirrorSettings(r *http.Request) mirrors.MirrorSettings {
 func (p *Pages) createMirror(w http.ResponseWriter, r *http.Request) error {
 	m := mirrors.NewMirror{Name: formText(r, "name"), MirrorSettings: mirrorSettings(r)}
 	m.From, m.Prefix = formText(r, "url"), new(formText(r, "prefix"))
+	m.Strip = new(formText(r, "strip"))
 	if formText(r, "direction") == "to" {
 		m.From, m.To = "", m.From
 	}

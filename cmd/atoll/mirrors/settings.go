@@ -78,6 +78,7 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringSliceVar(&f.Tags, "tags", nil, "only these tags, or `PATTERNS` like v*")
 	flags.StringSliceVar(&f.Platforms, "platforms", nil, "of an index, only these `PLATFORMS`, like linux/amd64; or all")
 	f.Prefix = flags.String("prefix", "", "put the repositories below `PREFIX` at the target")
+	f.Strip = flags.String("strip", "", "take `COUNT` leading elements off names before they get the prefix; all leaves only the last")
 	flags.StringVar(&f.Every, "every", "", "`TIME` between runs, like 30m or 1d")
 	f.Delete = flags.Bool("delete", false, "delete tags that match and that the source lacks")
 	f.OnChange = flags.Bool("on-change", false, "also copy each push at once; the source must be atoll")
@@ -94,12 +95,13 @@ func given[T any](cmd *cobra.Command, name string, value *T) *T {
 
 // complete leaves out what was not given, and reads the files.
 func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
-	for _, name := range []string{"from", "to", "password-file", "node-password-file", "ca", "repositories", "tags", "platforms", "every"} {
+	for _, name := range []string{"from", "to", "password-file", "node-password-file", "ca", "repositories", "tags", "platforms", "strip", "every"} {
 		if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == flag.DefValue { // as from a variable that is not set
 			return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
 		}
 	}
 	f.User, f.Prefix = given(cmd, "user", f.User), given(cmd, "prefix", f.Prefix)
+	f.Strip = given(cmd, "strip", f.Strip)
 	f.Delete, f.OnChange = given(cmd, "delete", f.Delete), given(cmd, "on-change", f.OnChange)
 	cli.TrimEntries(f.Repositories, f.Tags)
 	if f.passwordFile != "" {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/internal/merge"
+	"github.com/atollregistry/atoll/gateway/mirror"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -36,6 +37,7 @@ type MirrorSettings struct {
 	Repositories     []string `json:"repositories,omitempty" doc:"Names at the source, or patterns like team/**."`
 	Tags             []string `json:"tags,omitempty" doc:"Names, or patterns like v*. By default all."`
 	Prefix           *string  `json:"prefix,omitempty" doc:"What precedes the names of repositories at the target, like west/."`
+	Strip            *string  `json:"strip,omitempty" doc:"How many leading elements names lose before they get the prefix: a number, or all for all but the last."`
 	Every            string   `json:"every,omitempty" doc:"The pause between runs, like 10m, the default, or 1d."`
 	Delete           *bool    `json:"delete,omitempty" doc:"Delete the tags that match and that the source lacks."`
 	OnChange         *bool    `json:"on_change,omitempty" doc:"Also copy each push at once. The source must be atoll."`
@@ -59,6 +61,11 @@ func (s MirrorSettings) Merge(m *proto.Mirror) (err error) {
 	m.OnChange = *cmp.Or(s.OnChange, &m.OnChange)
 	if s.Prefix != nil {
 		m.Prefix = strings.TrimPrefix(strings.TrimSuffix(*s.Prefix, "/")+"/", "/")
+	}
+	if s.Strip != nil {
+		strip, stripErr := mirror.ParseStrip(*s.Strip)
+		m.Strip = strip
+		err = errors.Join(err, stripErr)
 	}
 	platforms, platformsErr := transfer.ParsePlatforms(merge.List(s.Platforms, m.GetPlatforms()))
 	if platformsErr != nil {

@@ -23,6 +23,7 @@ type Mirror struct {
 	Repositories []string `json:"repositories"`
 	Tags         []string `json:"tags"`
 	Prefix       string   `json:"prefix,omitempty"`
+	Strip        string   `json:"strip,omitempty"`
 	Every        string   `json:"every"`
 	Delete       bool     `json:"delete"`
 	OnChange     bool     `json:"on_change"`
@@ -82,6 +83,15 @@ func (m Mirror) Rule() string {
 	if len(m.Platforms) > 0 {
 		rule += " for " + strings.Join(m.Platforms, ", ")
 	}
+	switch m.Strip {
+	case "":
+	case "all":
+		rule += " by the last element of their names"
+	case "1":
+		rule += " without the first element of their names"
+	default:
+		rule += " without the first " + m.Strip + " elements of their names"
+	}
 	if m.Prefix != "" {
 		rule += " below " + m.Prefix
 	}
@@ -114,6 +124,7 @@ func runOf(r *proto.MirrorRun) *MirrorRun {
 func mirrorOf(m *proto.Mirror, p *proto.MirrorProgress) *Mirror {
 	shown := &Mirror{
 		Name: m.Name, Revision: m.Revision, From: m.Url, User: m.User, OwnCA: m.Ca != "", Repositories: m.Repositories, Tags: m.Tags, Prefix: m.Prefix,
+		Strip: mirror.FormatStrip(m.Strip),
 		Every: policy.FormatAge(mirror.Every(m)), Delete: m.Deletes, OnChange: m.OnChange, NodePasswordFile: m.PasswordFile, Platforms: m.Platforms,
 		State: "paused", Last: runOf(p.GetLast()), Complete: api.Time(p.GetCompleteUnixMs()),
 		CopiedTags: p.GetTags(), CopiedBytes: p.GetBytes(), DeletedTags: p.GetDeleted(),
@@ -129,7 +140,7 @@ func mirrorOf(m *proto.Mirror, p *proto.MirrorProgress) *Mirror {
 	case hold != nil:
 		shown.State, shown.Hold = "held", &MirrorHold{ID: hold.Id, Reason: hold.Reason}
 		for _, tag := range hold.Tags {
-			shown.Hold.Tags = append(shown.Hold.Tags, m.Prefix+tag)
+			shown.Hold.Tags = append(shown.Hold.Tags, mirror.TargetName(m, tag))
 		}
 	case p.GetFailures() > 0:
 		shown.State = "failing"

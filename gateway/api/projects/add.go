@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/mirror"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -77,10 +78,10 @@ func (r *routes) isReserved(rules *policy.Compiled, name string) (reserved bool,
 		return true, err
 	}
 	var patterns []string
-	for _, mirror := range r.Store.LocalMirrors() {
-		for _, pattern := range mirror.GetRepositories() {
-			if !mirror.GetPushes() {
-				pattern = mirror.GetPrefix() + pattern
+	for _, record := range r.Store.LocalMirrors() {
+		for _, pattern := range record.GetRepositories() {
+			if !record.GetPushes() {
+				pattern = mirror.TargetName(record, pattern)
 			}
 			patterns = append(patterns, pattern)
 		}
