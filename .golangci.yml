@@ -55,7 +55,7 @@ linters:
             - {pkg: github.com/spf13, desc: "only cmd/atoll has commands with flags"}
         ldap:
           list-mode: lax
-          files: ["!**/gateway/directory/*.go", "!**/cmd/atoll/internal/harbor/people.go"] # The import only parses the names of groups.
+          files: ["!**/gateway/directory/*.go", "!**/metadata/policy/dn.go"] # The policy only parses the names of groups.
           deny:
             - {pkg: github.com/go-ldap, desc: "only gateway/directory asks directories"}
         backups:

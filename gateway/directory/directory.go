@@ -76,7 +76,9 @@ type Person struct {
 type Directory struct {
 	cfg     Config
 	servers []*server
-	now     func() time.Time
+	// givesDNs is nil for never.
+	givesDNs func() bool
+	now      func() time.Time
 	// hasPeople is set once the settings have found somebody.
 	hasPeople atomic.Bool
 }

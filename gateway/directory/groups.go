@@ -8,6 +8,8 @@ import (
 	"unicode"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // Groups are found by searching for those that have the person as a member. No list of members, and no memberOf, is ever read, so the
@@ -26,6 +28,9 @@ const (
 	maxSplitLetters = 3
 )
 
+// GiveDNs has Person.Groups list each group by its DN too, whenever enabled says so. Call it before the first login.
+func (d *Directory) GiveDNs(enabled func() bool) { d.givesDNs = enabled }
+
 // addGroups gives a person the names of all groups, sorted.
 func (d *Directory) addGroups(conn *ldap.Conn, entry *ldap.Entry, who *Person) error {
 	filter := d.groupFilter(entry.DN, who.Name, entry.GetEqualFoldAttributeValue(uidAttribute))
@@ -42,7 +47,7 @@ func (d *Directory) addGroups(conn *ldap.Conn, entry *ldap.Entry, who *Person) e
 		d.cfg.Log.Warn().Str("user", who.Name).Int("groups", unnamed).Str("attribute", d.cfg.GroupAttribute).
 			Msg("groups don't count, since they lack the attribute with their name: correct auth.ldap.group-attribute")
 	}
-	who.Groups = slices.Compact(groups.names())
+	who.Groups = groups.policyNames(d.givesDNs != nil && d.givesDNs())
 	return nil
 }
 
@@ -52,6 +57,25 @@ type groupSet map[string]string
 // names returns the names that are not empty, sorted.
 func (s groupSet) names() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Values(s)), func(name string) bool { return name == "" })
+}
+
+// policyNames returns the names by which rules and members can refer to the groups, sorted. A short name that looks like a DN counts
+// only if it is the group's own: whoever may create a group could otherwise pose as any other.
+func (s groupSet) policyNames(withDNs bool) (names []string) {
+	for entry, name := range s {
+		if name == "" {
+			continue
+		}
+		dn, valid := policy.FoldDN(entry)
+		if withDNs && valid {
+			names = append(names, dn)
+		}
+		if !policy.LooksLikeDN(name) || name == entry {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // searchGroups returns all groups that match a filter, or fails. Active Directory limits only the size of a page. OpenLDAP by default

@@ -72,3 +72,15 @@ func TestPosixGroupsOfWhoLogsInByAnotherName(t *testing.T) {
 		t.Errorf("%+v, %v", who, err)
 	}
 }
+
+func TestNoGroupPosesAsAnother(t *testing.T) {
+	groups := groupSet{"CN=Leads,OU=data": "Leads", `cn=cn\=leads\,ou\=web,ou=data`: "cn=leads,ou=web", "cn=unnamed,ou=data": ""}
+	for withDNs, want := range map[bool][]string{
+		false: {"Leads"},
+		true:  {"Leads", `cn=cn\3dleads\2cou\3dweb,ou=data`, "cn=leads,ou=data"},
+	} {
+		if got := groups.policyNames(withDNs); !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

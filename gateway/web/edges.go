@@ -76,7 +76,7 @@ func (p *Pages) sendEdgeForm(r *http.Request, do, group string, made *edges.Edge
 	case "save":
 		in := edges.SetEdgeGroupInput{
 			Group: group,
-			Body:  edges.EdgeGroupSettings{Open: new(formWords(r, "open")), OfflineSeconds: &seconds, Warmers: new(formWords(r, "warmers"))},
+			Body:  edges.EdgeGroupSettings{Open: new(formWords(r, "open")), OfflineSeconds: &seconds, Warmers: new(edges.SplitWarmers(formText(r, "warmers")))},
 		}
 		return call(p, r, edges.SetEdgeGroup, in, nil)
 	case "rotate":

@@ -180,6 +180,9 @@ func (c *Compiled) principals(who Subject, visit func(principal, []compiledRule)
 			if p.kind == principalRobot && who.Project != "" && !of.subjects.namesProjectRobots() {
 				continue
 			}
+			if p.kind == principalGroup && who.IgnoresCase && LooksLikeDN(p.name) && !mayMatchDN(of.subjects.name) {
+				continue
+			}
 			if !visit(of.subjects, of.rule) {
 				return false
 			}

@@ -38,14 +38,14 @@ func (all *Groups) ignoresCase(name string) bool {
 
 // Find returns a group, which has no members and no use if the set does not have it.
 func (all *Groups) Find(name string) *Group {
-	if g := all.byName[compared(name, all.ignoresCase(name))]; g != nil {
+	if g := all.byName[comparedGroup(name, all.ignoresCase(name))]; g != nil {
 		return g
 	}
 	return &Group{Name: name}
 }
 
 func (all *Groups) add(name string) *Group {
-	key := compared(name, all.ignoresCase(name))
+	key := comparedGroup(name, all.ignoresCase(name))
 	if all.byName[key] == nil {
 		all.byName[key] = &Group{Name: key}
 	}
@@ -102,7 +102,7 @@ func (all *Groups) KnowsMembersFrom(prefix string) bool {
 
 // Nearest returns the group that somebody may have meant by a name, among those that pass a test; empty if none is similar.
 func (all *Groups) Nearest(name string, among func(*Group) bool) (nearest string) {
-	self, typed := all.Find(name), strings.ToLower(name)
+	self, typed := all.Find(name), strings.ToLower(comparedGroup(name, all.ignoresCase(name)))
 	// A prefix makes names long without making them alike.
 	fewest := min(maxTypos, len(typed[len(GroupPrefix(typed)):])/bytesForTypo)
 	for _, g := range all.byName {

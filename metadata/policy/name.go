@@ -35,16 +35,20 @@ func FoldName(name string) (folded string, ok bool) {
 // letter with another one, as the Turkish dotted I does, stays as it is: a directory may tell them apart.
 func FoldCase(name string) string {
 	colon := strings.IndexByte(name, ':') + 1
-	lower := strings.Map(func(r rune) rune {
-		if small := unicode.ToLower(r); small != r && unicode.ToUpper(small) == r {
-			return small
-		}
-		return r
-	}, name[colon:])
+	lower := lowerCase(name[colon:])
 	if lower == name[colon:] {
 		return name
 	}
 	return name[:colon] + lower
+}
+
+func lowerCase(text string) string {
+	return strings.Map(func(r rune) rune {
+		if small := unicode.ToLower(r); small != r && unicode.ToUpper(small) == r {
+			return small
+		}
+		return r
+	}, text)
 }
 
 // compared returns the form in which a name is looked up among the rules.

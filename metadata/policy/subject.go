@@ -148,6 +148,9 @@ func parsePrincipal(text string) (principal, error) {
 			return principal{form.kind, name}, checkName(text, name)
 		}
 	}
+	if strings.Contains(text, "=") {
+		return principal{}, fmt.Errorf(`%w %q: write a DN in quotes, as in "group:ldap:cn=leads,dc=example"`, errUnknownSubject, text)
+	}
 	return principal{}, fmt.Errorf(
 		"%w %q: a subject is anonymous, authenticated, user:NAME, robot:NAME or group:NAME", errUnknownSubject, text)
 }
@@ -157,7 +160,11 @@ func (p principal) isPattern() bool { return strings.Contains(p.name, "*") }
 
 // folded returns the principal in the form in which it is compared.
 func (p principal) folded(ignoreCase bool) principal {
-	p.name = compared(p.name, ignoreCase)
+	if p.kind == principalGroup {
+		p.name = comparedGroup(p.name, ignoreCase)
+	} else {
+		p.name = compared(p.name, ignoreCase)
+	}
 	return p
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
@@ -120,7 +121,7 @@ users of an external login, add groups with --group.`,
   atoll policy check team/app`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			check, err := checkPolicy(cmd.Context(), cli.Data(cmd), args, groups)
+			check, err := checkPolicy(cmd.Context(), cli.Data(cmd), args, policy.RejoinDNs(groups))
 			if err != nil {
 				return err
 			}

@@ -3,6 +3,7 @@ package access
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,7 +42,7 @@ func printUserCheck(w io.Writer, check *node.UserCheck) error {
 		fmt.Fprintf(w, "last recorded login: %s\n", check.LastLogin.Local().Format(time.DateTime))
 	}
 	fmt.Fprintf(w, "in %s\n", cli.Count(len(check.Groups), "group"))
-	for _, group := range check.Groups {
+	for _, group := range slices.Concat(check.Groups, check.GroupDNs) {
 		fmt.Fprintf(w, "  group:%s\n", cli.OneLine(group))
 	}
 	cli.PrintWarnings(w, check.Warnings)

@@ -71,6 +71,7 @@ func putMember(p *proto.Project, given Member) error {
 	if err != nil {
 		return api.Invalid("%v", err)
 	}
+	p.Members = slices.DeleteFunc(p.Members, func(m *proto.Member) bool { return policy.SameDN(m.GetSubject(), member.GetSubject()) })
 	if at, found := findMember(p, member.GetSubject()); found {
 		p.Members[at] = member
 	} else {
@@ -136,12 +137,12 @@ func (r *routes) removeMember(ctx context.Context, in *RemoveMemberInput) (*Proj
 		if err := caller.checkOwner(in.Name); err != nil && (!leaves || !caller.inside) {
 			return nil, err
 		}
-		at, found := findMember(p, subject)
-		if !found {
+		isMeant := func(m *proto.Member) bool { return m.GetSubject() == subject || policy.SameDN(m.GetSubject(), subject) }
+		if !slices.ContainsFunc(p.Members, isMeant) {
 			return nil, &api.Error{Status: http.StatusNotFound, Code: "member_unknown",
 				Message: fmt.Sprintf("%s is no member of project %s: 'atoll project member list %[2]s' shows who is", subject, in.Name)}
 		}
-		p.Members = slices.Delete(p.Members, at, at+1)
+		p.Members = slices.DeleteFunc(p.Members, isMeant)
 		return p, nil
 	})
 }

@@ -24,6 +24,7 @@ type UserCheck struct {
 	Entry     string     `json:"entry,omitempty" doc:"The person's entry in the directory."`
 	LastLogin *time.Time `json:"last_login,omitempty" doc:"When a login at an issuer or the directory was last recorded. Equal logins are recorded once an hour."`
 	Groups    []string   `json:"groups"`
+	GroupDNs  []string   `json:"group_dns,omitempty" doc:"The directory's groups by their DNs."`
 	Rules     []UserRule `json:"rules" doc:"The rules of the policy that apply, in its order."`
 	Warnings  []string   `json:"warnings,omitempty"`
 
@@ -56,7 +57,14 @@ func (o *Access) CheckUser(ctx context.Context, name string) (*UserCheck, error)
 	if err != nil {
 		return nil, err
 	}
-	check.Subject, check.Groups, check.Rules = check.who.String(), append([]string{}, check.who.Groups...), []UserRule{}
+	check.Subject, check.Groups, check.Rules = check.who.String(), []string{}, []UserRule{}
+	for _, group := range check.who.Groups {
+		if check.who.IgnoresCase && policy.LooksLikeDN(group) {
+			check.GroupDNs = append(check.GroupDNs, group)
+		} else {
+			check.Groups = append(check.Groups, group)
+		}
+	}
 	rules := o.Store.LocalPolicy()
 	check.Projects = permissions.RolesOf(rules, check.who)
 	for _, match := range rules.Matches(check.who) {

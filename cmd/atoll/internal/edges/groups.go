@@ -57,7 +57,7 @@ A pattern reaches into a private project only if it begins with the project's na
 				settings.Open = new(trimmed(open))
 			}
 			if cmd.Flags().Changed("warmer") {
-				settings.Warmers = new(trimmed(warmers))
+				settings.Warmers = new(trimmed(policy.RejoinDNs(warmers)))
 			}
 			if cmd.Flags().Changed("offline") {
 				settings.OfflineSeconds = new(int64(offline.Seconds()))
