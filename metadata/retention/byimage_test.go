@@ -75,3 +75,26 @@ func TestGoingByImageTakesNothingFromOtherRules(t *testing.T) {
 		}
 	}
 }
+
+func TestRelatedImagesGoWithTheirIndex(t *testing.T) {
+	now := time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)
+	pushed := now.AddDate(0, 0, -9)
+	hex := strings.Repeat("a", 64)
+	index := "sha256:" + hex
+	images := []Image{
+		{Digest: index, Children: []string{"platform"}, Pushed: pushed},
+		{Digest: "referrer", Subject: index, Pushed: pushed},
+		{Digest: "detached", Subject: "elsewhere", Pushed: pushed},
+	}
+	tags := []Tag{{Name: "v1", Digest: index, Pushed: pushed}, {Name: "sbom", Digest: "referrer", Pushed: pushed}}
+	for name, digest := range map[string]string{"v1-amd64": "platform", "sha256-" + hex + ".sig": "signature", "sha256-" + hex + ".att": "attestation"} {
+		tags = append(tags, Tag{Name: name, Digest: digest, Pushed: pushed})
+		images = append(images, Image{Digest: digest, Pushed: pushed})
+	}
+	for kept, want := range map[string]int{"v1": 0, "v2": len(tags) + len(images) - 1} {
+		gone := Decide(&policy.Retention{TagRules: []int{1}, Tags: []string{kept}, ByImage: true, UntaggedAfter: time.Hour}, tags, images, now)
+		if len(gone) != want || slices.ContainsFunc(gone, func(d Decision) bool { return d.Digest == "detached" }) {
+			t.Errorf("keeping %s lets go %+v", kept, gone)
+		}
+	}
+}

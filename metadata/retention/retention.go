@@ -117,6 +117,9 @@ func DecideAndSpare(
 	g.due = due
 	g.keepTags(rules, tags)
 	g.keepImages(rules, images)
+	if rules.ByImage {
+		g.keepRelated(tags)
+	}
 	g.handDown()
 	spared = g.spareAdmitted(len(tags), now)
 	g.raiseDoubts(len(tags), now)
@@ -135,13 +138,17 @@ func (g *graph) keepTags(rules *policy.Retention, tags []Tag) {
 	for i, tag := range tags {
 		n := &g.nodes[i]
 		pulled, content := latest(tag.Pulled, n.pulledByDigest), n.content()
+		if rules.ByImage && n.image != nil { // also under a tag that has moved on
+			pulled = latest(pulled, n.image.Pulled)
+		}
 		n.Reason, n.Since = NotKept, latest(g.pushedUntil(n, tag, rules.PushedWithin), g.after(pulled, rules.PulledWithin))
 		if len(rules.ExpiryRules) > 0 && content.ExpiresAfter > 0 && !n.attached {
 			n.Reason, n.Since = Expired, latest(n.Since, g.due(tag.Pushed, content.ExpiresAfter))
 		}
 		switch {
-		case tag.Immutable, tag.Warm, rules.Names(tag.Name), n.keptElsewhere:
+		case tag.Immutable, tag.Warm, rules.Names(tag.Name), n.keptElsewhere, rules.ByImage && g.isDetached(n):
 			n.Since = forever
+		case n.needed && rules.ByImage && !n.isAccessory(): // It has its own times, too.
 		case n.needed:
 			n.Since = tag.Pushed
 		case content.Kept, content.Unread && byLabel, len(rules.TagRules) == 0 && n.Reason != Expired:
@@ -159,6 +166,9 @@ func (g *graph) keepTags(rules *policy.Retention, tags []Tag) {
 	if rules.ByImage {
 		shareAges(own)
 		keepAllNewest(rules, own, oneOfEachImage)
+		if rules.Newest > 0 || len(rules.NewestOf) > 0 {
+			keepAllNewest(rules, g.rankArtifacts(tags), oneOfEachImage)
+		}
 		keepTogether(g.nodes[:len(tags)])
 	}
 }
@@ -199,7 +209,7 @@ func (g *graph) keepImages(rules *policy.Retention, images []Image) {
 		born := cmp.Or(image.SourcePushed, image.Pushed)
 		used := latest(born, image.Pulled)
 		switch n := &nodes[i]; {
-		case n.keptElsewhere, image.Warm:
+		case n.keptElsewhere, image.Warm, rules.ByImage && g.isDetached(n):
 			n.Since = forever
 		case !n.needed:
 			if image.Untagged.After(image.Pushed) { // Otherwise it has arrived without a tag.
