@@ -55,7 +55,7 @@ func TestMoveFromHarbor(t *testing.T) {
 	}
 	atoll("retention pause")
 	atoll("apply -f " + folder + "/first.yaml")
-	if list := atoll("mirror list"); strings.Count(list, "paused") != 2 {
+	if list := atoll("mirror list"); strings.Count(list, "paused") != 3 {
 		t.Errorf("the mirrors run: %s", list)
 	}
 

@@ -20,6 +20,8 @@ type modelArtifact struct {
 	digest         string
 	tags           []string
 	pushed, pulled time.Time
+	// subject is set for an accessory, and child for an index.
+	subject, child string
 }
 
 func modelMatch(pattern, name string) bool {
@@ -54,8 +56,16 @@ func modelKeeps(rules []rule, repository string, all []modelArtifact, now time.T
 			continue
 		}
 		ruled = true
+		if r.Params == nil && r.Template != "always" { // The run fails.
+			return all
+		}
 		selected := slices.DeleteFunc(slices.Clone(all), func(a modelArtifact) bool { return !modelSelects(r.Tags[0], a) })
-		n := int(r.Params[r.Template].(float64))
+		n := 10 // in place of what is no number
+		if number, ok := r.Params[r.Template].(float64); ok {
+			n = int(number)
+		} else if strings.HasPrefix(r.Template, "nDays") {
+			n = 30
+		}
 		when := func(a modelArtifact) time.Time {
 			if strings.Contains(r.Template, "Pull") {
 				return a.pulled
@@ -173,6 +183,104 @@ func TestRetentionKeepsWhatHarborKeeps(t *testing.T) {
 	}
 	if exactlyGone < 1000 {
 		t.Errorf("exact rules deleted only %d tags and images: the test looks at too little", exactlyGone)
+	}
+}
+
+func modelImmutable(rules []rule, repository string, a modelArtifact) bool {
+	return slices.ContainsFunc(rules, func(r rule) bool {
+		where, tags := r.Scope["repository"][0], r.Tags[0]
+		tags.Extras = `{"untagged":false}`
+		return !r.Disabled && modelMatch(where.Pattern, repository) != (where.Decoration == "repoExcludes") && modelSelects(tags, a)
+	})
+}
+
+// modelSurvivors is modelKeeps with immutability, indexes and accessories. It returns digests.
+func modelSurvivors(rules, immutability []rule, repository string, all []modelArtifact, now time.Time) map[string]bool {
+	stays, exists, isChild := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for _, a := range all {
+		exists[a.digest], isChild[a.child] = true, true
+	}
+	listed := slices.DeleteFunc(slices.Clone(all), func(a modelArtifact) bool { return a.subject != "" || isChild[a.digest] && len(a.tags) == 0 })
+	for _, a := range modelKeeps(rules, repository, listed, now) {
+		stays[a.digest] = true
+	}
+	var deletionFails func(a modelArtifact) bool
+	deletionFails = func(a modelArtifact) bool {
+		return len(a.tags) > 0 && modelImmutable(immutability, repository, a) || slices.ContainsFunc(all, func(part modelArtifact) bool {
+			return (part.subject == a.digest || part.digest == a.child && len(part.tags) == 0) && deletionFails(part)
+		})
+	}
+	for _, a := range listed {
+		stays[a.digest] = stays[a.digest] || modelImmutable(immutability, repository, a) || deletionFails(a)
+	}
+	for range all {
+		for _, a := range all {
+			stays[a.digest] = stays[a.digest] || a.subject != "" && (stays[a.subject] || !exists[a.subject])
+			stays[a.child] = stays[a.child] || stays[a.digest]
+		}
+	}
+	return stays
+}
+
+// relate turns some artifacts into indexes, referrers, signatures and attestations.
+func relate(random *rand.Rand, all []modelArtifact, tags []retention.Tag, images []retention.Image) {
+	for i := 1; i < len(all); i++ {
+		a, earlier := &all[i], all[random.IntN(i)]
+		subject := pick(random, earlier.digest, earlier.digest, fmt.Sprintf("sha256:%064x", 100+i))
+		kind := pick(random, "", "index", "referrer", ".sig", ".att")
+		name := strings.Replace(subject, ":", "-", 1) + kind
+		switch {
+		case kind == "index" && earlier.subject == "":
+			a.child, images[i].Children = earlier.digest, []string{earlier.digest}
+		case kind == "referrer":
+			a.subject, images[i].Subject = subject, subject
+		case strings.HasPrefix(kind, ".") && len(a.tags) == 1 && !slices.ContainsFunc(tags, func(tag retention.Tag) bool { return tag.Name == name }):
+			tags[slices.IndexFunc(tags, func(tag retention.Tag) bool { return tag.Digest == a.digest })].Name = name
+			a.tags[0] = name
+			if kind == ".sig" {
+				a.subject = subject
+			}
+		}
+		if len(images[i].Children) == 0 && random.IntN(2) == 0 { // It was pulled by a tag that has moved on.
+			images[i].PulledByDigest = time.Time{}
+		}
+	}
+}
+
+func TestRetentionSparesWhatHarborSpares(t *testing.T) {
+	now, deleted := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC), 0
+	for seed := range uint64(4000) {
+		random := rand.New(rand.NewPCG(seed, 2))
+		theirs := retentionPolicy{Algorithm: "or", Rules: []rule{randomRule(random), randomRule(random)}}
+		theirs.Trigger.Settings.Cron = "0 0 0 * * *"
+		if odd := &theirs.Rules[0]; random.IntN(10) == 0 {
+			odd.Params = pick(random, nil, map[string]any{odd.Template: "1"})
+		}
+		immutability := []rule{randomRule(random), randomRule(random)}[:random.IntN(3)]
+		set := &ruleSet{project: "p", repositories: modelRepositories[:5], note: func(string, ...any) {}}
+		ours := &proto.Policy{Immutable: set.immutable(immutability)}
+		ours.Retention = set.retention(theirs)
+		compiled := compile(t, ours)
+		for _, repository := range modelRepositories {
+			all, tags, images := randomArtifacts(random, now)
+			relate(random, all, tags, images)
+			for i, tag := range tags {
+				tags[i].Immutable = compiled.Immutable("p/"+repository, tag.Name)
+			}
+			stays := modelSurvivors(theirs.Rules, immutability, repository, all, now)
+			for _, d := range retention.Decide(compiled.Retention("p/"+repository), tags, images, now) {
+				deleted++
+				if stays[d.Digest] {
+					t.Fatalf("seed %d: %s of %s stays in Harbor\n%v, immutable %v\n%s%+v", seed, d.Reference(), repository, theirs.Rules, immutability, policy.FormatProjectRules(ours), all)
+				}
+			}
+			if deletesMore("p/"+repository, ours, ours) {
+				t.Fatalf("seed %d: these delete more than themselves:\n%s", seed, policy.FormatProjectRules(ours))
+			}
+		}
+	}
+	if deleted < 5000 {
+		t.Errorf("the rules deleted only %d tags and images: the test looks at too little", deleted)
 	}
 }
 

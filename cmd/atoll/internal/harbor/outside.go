@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
@@ -171,12 +173,15 @@ func (t *translation) addMirror(about string, r replication) (err error) {
 	if len(t.file.Mirrors) == maxMirrors {
 		return fmt.Errorf("a cluster has at most %d mirrors", maxMirrors)
 	}
-	for _, filter := range r.Filters {
+	for i, filter := range r.Filters {
+		if slices.ContainsFunc(r.Filters[:i], func(earlier replicationFilter) bool { return earlier.Type == filter.Type }) {
+			return fmt.Errorf("it has two filters by %s, and a mirror can't ask for both", filter.Type)
+		}
 		if err := filter.narrow(&made); err != nil {
 			return err
 		}
 	}
-	if made.Prefix, err = r.prefix(made.Repositories); err != nil {
+	if err := r.rename(&made); err != nil {
 		return err
 	}
 	if *address, made.Login, err = t.reach(about, other); err != nil {
@@ -186,6 +191,9 @@ func (t *translation) addMirror(about string, r replication) (err error) {
 	put(&t.file.Mirrors, name, made)
 	t.note(about, "it comes paused. After 'atoll mirror resume %s' it runs every 10 minutes, in place of Harbor's trigger %s",
 		name, strings.TrimSpace(r.Trigger.Type+" "+r.Trigger.Settings.Cron))
+	if made.Strip != "" {
+		t.note(about, "if two repositories get the same name at the target, Harbor mixes their tags, while a mirror reports them and copies neither")
+	}
 	for _, difference := range r.differences() {
 		t.note(about, "%s", difference)
 	}
@@ -212,7 +220,9 @@ func (f replicationFilter) narrow(mirror *configfile.Mirror) (err error) {
 	var value string
 	isText := json.Unmarshal(f.Value, &value) == nil
 	switch p := parsePattern(value); {
-	case isText && value == "", string(f.Value) == "[]", f.Type == "resource" && value == "artifact":
+	case isText && value == "", string(f.Value) == "[]":
+		return nil
+	case f.Type == "resource" && (value == "artifact" || value == "image"): // Harbor copies all kinds of artifacts with either.
 		return nil
 	case isText && f.Type == "name":
 		mirror.Repositories, err = namePatterns(value)
@@ -225,25 +235,20 @@ func (f replicationFilter) narrow(mirror *configfile.Mirror) (err error) {
 	return fmt.Errorf("its filter by %s (%s) has no equal", f.Type, strings.TrimSpace(f.Decoration+" "+string(f.Value)))
 }
 
-// prefix returns what a mirror must put before names so that they end up where Harbor puts them. A mirror can't drop a part of a name,
-// so the namespace must end with what Harbor drops.
-func (r replication) prefix(patterns []string) (prefix string, _ error) {
+// rename has a mirror put names where Harbor puts them. Without a namespace, Harbor replaces nothing.
+func (r replication) rename(mirror *configfile.Mirror) error {
 	if r.Namespace == "" {
-		return "", nil
+		return nil
 	}
-	for i, pattern := range patterns {
-		elements := strings.Split(pattern, "/")
-		count := len(elements) - 1
-		known := !slices.Contains(elements, "**")
-		if r.Replaced != nil && *r.Replaced >= 0 {
-			count, known = min(*r.Replaced, count), *r.Replaced <= count
-		}
-		dropped := strings.Join(append([]string{""}, elements[:count]...), "/")
-		kept, found := strings.CutSuffix("/"+r.Namespace, dropped)
-		if kept = strings.TrimPrefix(kept+"/", "/"); !known || !found || i > 0 && kept != prefix || !reference.ValidRepository(kept+"x") {
-			return "", fmt.Errorf("it replaces the beginning of names with %s, and a mirror can only put a prefix before them", r.Namespace)
-		}
-		prefix = kept
+	mirror.Prefix = path.Clean(r.Namespace) + "/"
+	if !reference.ValidRepository(mirror.Prefix + "x") {
+		return fmt.Errorf("no repository can begin with its namespace %q", r.Namespace)
 	}
-	return prefix, nil
+	switch {
+	case r.Replaced == nil || *r.Replaced < 0:
+		mirror.Strip = "all"
+	case *r.Replaced > 0:
+		mirror.Strip = strconv.Itoa(*r.Replaced)
+	}
+	return nil
 }

@@ -9,8 +9,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/go-ldap/ldap/v3"
-
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -74,8 +72,8 @@ func (t *translation) noteLogins() {
 	case byDatabase:
 	case byDirectory:
 		t.note("logins", "configure auth.ldap with the prefix %q on each node. Harbor has the URL %q, the base %q, the name attribute %q and the filter %q. "+
-			"A group is named by the first part of its DN, so let group-base cover no other group of that name",
-			t.LoginPrefix, t.setting("ldap_url"), t.setting("ldap_base_dn"), t.setting("ldap_uid"), t.setting("ldap_filter"))
+			"Groups are named by their DNs, and count only below group-base, for which Harbor has %q",
+			t.LoginPrefix, t.setting("ldap_url"), t.setting("ldap_base_dn"), t.setting("ldap_uid"), t.setting("ldap_filter"), t.setting("ldap_group_base_dn"))
 	case byIssuer:
 		t.note("logins", "add %q to auth.issuers on each node, with the prefix %q, username-claim %q and groups-claim %q. CLI secrets don't come along",
 			t.setting("oidc_endpoint"), t.LoginPrefix, cmp.Or(t.nameClaim(), "sub"), t.setting("oidc_groups_claim"))
@@ -172,29 +170,19 @@ func (t *translation) issuersSubject(about string, id int) (string, error) {
 func (t *translation) readGroups() {
 	for _, g := range all[group](t, "Harbor", "its groups", "/usergroups") {
 		t.people.groups[g.ID] = g.DN
-		t.claimGroup(g.DN)
 	}
-}
-
-// claimGroup returns the subject for a group of the directory; empty if its DN is not valid.
-func (t *translation) claimGroup(text string) string {
-	dn, err := ldap.ParseDN(text)
-	if err != nil || len(dn.RDNs) == 0 || len(dn.RDNs[0].Attributes) != 1 {
-		return ""
-	}
-	subject := "group:" + t.LoginPrefix + dn.RDNs[0].Attributes[0].Value
-	t.people.claim(subject, strings.ToLower(dn.String()))
-	return subject
 }
 
 // group returns the subject for a group, which a directory knows by its DN and all others by its name.
 func (t *translation) group(name, dn string) (string, error) {
-	subject := "group:" + t.LoginPrefix + name
 	if t.mode() == byDirectory {
-		if subject = t.claimGroup(dn); subject == "" {
+		folded, valid := policy.FoldDN(dn)
+		if !valid {
 			return "", errors.New("its DN is not known")
 		}
+		name = folded
 	}
+	subject := "group:" + t.LoginPrefix + name
 	return subject, t.people.check(subject)
 }
 

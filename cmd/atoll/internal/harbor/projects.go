@@ -1,6 +1,7 @@
 package harbor
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -72,12 +73,18 @@ func (t *translation) rules(p project) configfile.Rules {
 	if described > 0 {
 		r.note("the descriptions of its repositories (%d) have no equal", described)
 	}
+	unread := t.unread
 	rules := &proto.Policy{Immutable: r.immutable(all[rule](t, p.about(), "its immutability rules", p.route("immutabletagrules")))}
+	knowsImmutable := t.unread == unread
 	var retention retentionPolicy
 	if id := p.Metadata["retention_id"]; id != "" && t.read(p.about(), "its retention rules", "/retentions/"+url.PathEscape(id), &retention) {
 		earlier := len(t.notes)
 		rules.Retention = r.retention(retention)
-		if err := r.check(rules); err != nil { // All must go: without one of them, the others would delete what it keeps.
+		err := r.check(rules)
+		if !knowsImmutable {
+			err = errors.New("it is not known which tags are immutable")
+		}
+		if err != nil { // All must go: without one of them, the others would delete what it keeps.
 			rules.Retention, t.notes = nil, t.notes[:earlier]
 			r.note("its retention rules are left out, so everything stays: %v", err)
 		}

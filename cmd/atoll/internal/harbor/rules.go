@@ -26,6 +26,8 @@ type ruleSet struct {
 	// repositories are those that it has now, without its name.
 	repositories []string
 	note         func(format string, args ...any)
+	// protections are the immutability rules that are in force in Harbor. The method immutable sets them for retention.
+	protections []protection
 }
 
 func (s *ruleSet) check(rules *proto.Policy) error {
@@ -49,6 +51,16 @@ func (r rule) String() string {
 func (r rule) number() (int64, bool) {
 	n, ok := r.Params[r.Template].(float64)
 	return int64(n), ok && n >= 0 && n <= math.MaxInt32
+}
+
+// countingTemplates are the kinds of retention rules that have a number.
+var countingTemplates = []string{"latestPushedK", "latestPulledN", "nDaysSinceLastPush", "nDaysSinceLastPull"}
+
+// isUnderstood reports whether it is certain that Harbor can run a retention rule. If it can't, it deletes nothing in the rule's
+// repositories, by any rule.
+func (r rule) isUnderstood() bool {
+	_, hasNumber := r.Params[r.Template]
+	return r.Action == "retain" && (r.Template == "always" || hasNumber && slices.Contains(countingTemplates, r.Template))
 }
 
 // only returns the pattern of a rule's one selector, and whether it selects all that the pattern does not match. It is nil if the
@@ -127,6 +139,9 @@ func (s *ruleSet) immutable(rules []rule) (made []*proto.ImmutableTags) {
 				s.note("the immutability rule %s names the repositories that it matches today: add new ones to it", r)
 			}
 		}
+		if !r.Disabled {
+			s.protections = append(s.protections, protection{r, where, slices.Contains(made, entries[i])})
+		}
 	}
 	return made
 }
@@ -153,7 +168,6 @@ func (s *ruleSet) unfit(entries []*proto.ImmutableTags) map[*proto.ImmutableTags
 func (s *ruleSet) retention(p retentionPolicy) (made []*proto.RetentionRule) {
 	var rules []rule
 	var scopes []scope
-	var covered []string
 	for _, r := range p.Rules {
 		switch {
 		case r.Disabled:
@@ -166,15 +180,13 @@ func (s *ruleSet) retention(p retentionPolicy) (made []*proto.RetentionRule) {
 			rules, scopes = append(rules, r), append(scopes, s.scope(r))
 		}
 	}
-	for _, where := range scopes {
-		covered = append(covered, where.patterns...)
+	if i := slices.IndexFunc(scopes, func(where scope) bool { return !where.known }); i >= 0 { // Harbor's whole run may fail at it.
+		s.note("its retention rules are left out, so everything stays: the repositories of the rule %s have no equal", rules[i])
+		return nil
 	}
 	for i, r := range rules {
 		one, where := s.keep(r), scopes[i]
 		switch one.Repositories = where.patterns; {
-		case !where.known:
-			one.Repositories = covered
-			s.note("the retention rule %s keeps more: its repositories have no equal, so it joins the other rules in theirs", r)
 		case !where.exact:
 			for _, other := range scopes {
 				if other.exact {
@@ -189,7 +201,7 @@ func (s *ruleSet) retention(p retentionPolicy) (made []*proto.RetentionRule) {
 			made = append(made, one)
 		}
 	}
-	return made
+	return s.spareImmutable(made)
 }
 
 func (s *ruleSet) shortest(patterns []string) []string {
@@ -205,8 +217,8 @@ func (s *ruleSet) keep(r rule) *proto.RetentionRule {
 	made := &proto.RetentionRule{Keep: keep, UntaggedAfterMs: dayMS}
 	more := func(why string) { s.note("the retention rule %s keeps more: %s", r, why) }
 	tags, ok := r.tags()
-	if !ok || r.Action != "retain" {
-		more("its tags or its action have no equal, so everything stays")
+	if !ok || !r.isUnderstood() {
+		more("its tags, its kind or its number have no equal, so everything stays")
 		keep.Tags, made.UntaggedAfterMs = []string{"*"}, foreverDays*dayMS
 		return made
 	}

@@ -53,7 +53,7 @@ func TestWholeSite(t *testing.T) {
 	if want, err := os.ReadFile("testdata/site.yaml"); err != nil || got != string(want) {
 		t.Errorf("the file differs from testdata/site.yaml (%v); -rewrite writes it:\n%s", err, got)
 	}
-	expect(t, s, "admin", Options{LoginPrefix: "ad:", NoWebhooks: true}, "group:ad:payments: developer", "!ldap:", "!\nwebhooks:", "left out for now")
+	expect(t, s, "admin", Options{LoginPrefix: "ad:", NoWebhooks: true}, "group:ad:cn=payments,ou=groups,dc=example,dc=net: developer", "!ldap:", "!\nwebhooks:", "left out for now")
 }
 
 func TestWrongPasswordGivesNoPublicView(t *testing.T) {
@@ -81,7 +81,8 @@ func TestWhatIsNotShownIsListed(t *testing.T) {
 		})
 	}
 	fail(http.StatusNotFound)
-	expect(t, s, "admin", Options{}, "INCOMPLETE", "project payments: its immutability rules could not be read, since this Harbor does not know the request")
+	expect(t, s, "admin", Options{}, "INCOMPLETE", "project payments: its immutability rules could not be read, since this Harbor does not know the request",
+		"so everything stays: it is not known which tags are immutable")
 	fail(http.StatusInternalServerError)
 	expect(t, s, "admin", Options{}, "error: ", "GET /api/v2.0/projects/2/immutabletagrules: 500 Internal Server Error (as it happens)")
 }
@@ -191,6 +192,25 @@ func TestHarborRulesThatDoNotFit(t *testing.T) {
 	if _, projects, _ := strings.Cut(text, "\nprojects:"); !strings.Contains(projects, "simple-*") {
 		t.Errorf("the simple rule is missing in %s", projects)
 	}
+	s.Set("/projects/payments/immutabletagrules", "[]")
 	s.Set("/retentions/1", `{algorithm: or, trigger: {settings: {cron: "0 0 0 * * *"}}, rules: [{action: retain, template: always, `+large+"}]}")
 	expect(t, s, "admin", Options{}, "its retention rules are left out", "!project payments: the retention rule")
+}
+
+func TestReplicationNamespaces(t *testing.T) {
+	s := harbortest.New(t)
+	for fields, want := range map[string][]string{
+		"dest_namespace_replace_count: 1":                         {"\nmirrors:", "!prefix:", "!strip:"},
+		"dest_namespace: a":                                       {"prefix: a/", "strip: all"},
+		"dest_namespace: a, dest_namespace_replace_count: -1":     {"prefix: a/", "strip: all"},
+		"dest_namespace: a/b, dest_namespace_replace_count: 0":    {"prefix: a/b/", "!strip:"},
+		"dest_namespace: a, dest_namespace_replace_count: 2":      {"prefix: a/", `strip: "2"`},
+		"dest_namespace: A":                                       {"!\nmirrors:", "no repository can begin"},
+		"filters: [{type: resource, value: image}]":               {"\nmirrors:"},
+		"filters: [{type: resource, value: chart}]":               {"!\nmirrors:"},
+		"filters: [{type: tag, value: a}, {type: tag, value: b}]": {"!\nmirrors:", "two filters by tag"},
+	} {
+		s.Set("/replication/policies", `[{id: 1, name: out, dest_registry: {id: 2, url: "https://east.example.net"}, `+fields+"}]")
+		expect(t, s, "admin", Options{}, want...)
+	}
 }

@@ -8,17 +8,17 @@
 # - secrets/robot-backup: the secret of robot$backup
 # - secrets/registry-east: the password of robot$west at https://127.0.0.1:2 (Harbor's registry "east")
 # What has no equal, or works differently:
-# - logins: configure auth.ldap with the prefix "ldap:" on each node. Harbor has the URL "ldaps://ldap.example.net", the base "ou=people,dc=example,dc=net", the name attribute "uid" and the filter "". A group is named by the first part of its DN, so let group-base cover no other group of that name
+# - logins: configure auth.ldap with the prefix "ldap:" on each node. Harbor has the URL "ldaps://ldap.example.net", the base "ou=people,dc=example,dc=net", the name attribute "uid" and the filter "". Groups are named by their DNs, and count only below group-base, for which Harbor has ""
 # - policy: the file replaces the cluster's policy with one that gives no more than Harbor does. If you keep the default policy instead, the group developers can pull and push in every project, even a private one
 # - users: Harbor gives out no passwords, so the users in this file (1) have none: send each a link from 'atoll user invite'
 # - project library: the retention rule (latestPushedK 1, repoMatches "**", matches "**") has no schedule, so Harbor deletes nothing by itself; it is left out, since atoll runs each rule
-# - project payments: the member "ops" is left out: group:ldap:ops would stand for two that Harbor tells apart
 # - project payments: its limited guests pull by a rule of the policy, since a reader would also see the members: user:ldap:kim
 # - project payments: the descriptions of its repositories (1) have no equal
 # - project payments: the immutability rule (immutable, repoExcludes "tools/**", matches "[0-9].*") names the repositories that it matches today: add new ones to it
 # - project payments: the immutability rule (immutable, repoMatches "**", matches "**") is disabled, and is left out
 # - project payments: the retention rule (always, repoMatches "**", matches "**") is disabled, and is left out
 # - project payments: the retention rule (nDaysSinceLastPull 30, repoMatches "**", matches "**") keeps more: an untagged image stays for that time after a push or a pull
+# - project payments: its retention rules name the repositories of today, since the immutability rule (immutable, repoExcludes "tools/**", matches "[0-9].*") protects no others here: add new ones to both
 # - robot "robot$payments+ci": these permissions have no equal by themselves, and are left out: scan:create, tag:delete
 # - robot "robot$payments+old": it expired on 2023-11-14, so it comes disabled and without a secret
 # - robot "robot$legacy": left out: it logs in with a token of Harbor 2.1 or older, which only Harbor can check
@@ -34,10 +34,15 @@
 # - robot "robot$dropbox": it is disabled, so it comes without a secret
 # - replication "To east": atoll always checks the certificate of https://127.0.0.1:2: add ca if the nodes don't trust it
 # - replication "To east": it comes paused. After 'atoll mirror resume to-east' it runs every 10 minutes, in place of Harbor's trigger event_based
+# - replication "To east": if two repositories get the same name at the target, Harbor mixes their tags, while a mirror reports them and copies neither
 # - replication "To east": it deletes nothing: with delete, a mirror would take every tag that the source lacks, not only those that were deleted there
 # - replication "base images": atoll always checks the certificate of https://127.0.0.1:2: add ca if the nodes don't trust it
 # - replication "base images": it comes paused. After 'atoll mirror resume base-images' it runs every 10 minutes, in place of Harbor's trigger scheduled 0 0 3 * * *
-# - replication "flattened": left out: it replaces the beginning of names with library, and a mirror can only put a prefix before them
+# - replication "flattened": atoll always checks the certificate of https://127.0.0.1:2: add ca if the nodes don't trust it
+# - replication "flattened": it comes paused. After 'atoll mirror resume flattened' it runs every 10 minutes, in place of Harbor's trigger
+# - replication "flattened": if two repositories get the same name at the target, Harbor mixes their tags, while a mirror reports them and copies neither
+# - replication "flattened": it is disabled in Harbor, so you may not want to resume it
+# - replication "flattened": a mirror moves tags that differ at the target, which this rule leaves alone
 # - replication "approved": left out: its filter by label (matches ["approved"]) has no equal
 # - registry "spare": left out, since no proxy cache or replication rule uses it
 # - settings: collect.untagged is 0, so untagged images stay unless a retention rule takes them; if Harbor's garbage collection deletes them, set a time
@@ -53,7 +58,7 @@ settings:
 policy:
   rules:
       - repositories: ["**"]
-        subjects: ["group:admins", "user:ldap:omar", "group:ldap:platform"]
+        subjects: ["group:admins", "user:ldap:omar", "group:ldap:cn=platform,ou=groups,dc=example,dc=net"]
         rights: ["admin"]
       - repositories: ["payments/**"]
         subjects: ["user:ldap:kim"]
@@ -83,7 +88,8 @@ projects:
     visibility: private
     quota: 200GiB
     members:
-      group:ldap:payments: developer
+      group:ldap:cn=ops,ou=berlin,dc=example,dc=net: maintainer
+      group:ldap:cn=payments,ou=groups,dc=example,dc=net: developer
       user:ldap:lea: owner
       user:ldap:omar: maintainer
     rules:
@@ -98,12 +104,12 @@ projects:
               newest: 2
               by-image: true
             untagged-after: 1d
-          - repositories: ["payments/**"]
+          - repositories: ["payments/api", "payments/tools/lint"]
             keep:
               pulled-within: 30d
               by-image: true
             untagged-after: 30d
-          - repositories: ["payments/**"]
+          - repositories: ["payments/api", "payments/tools/lint"]
             keep:
               pushed-within: 14d
               by-image: true
@@ -161,11 +167,20 @@ mirrors:
     repositories: [base/debian, base/alpine]
     prefix: library/
     paused: true
+  flattened:
+    from: https://127.0.0.1:2
+    user: robot$west
+    password: {file: secrets/registry-east}
+    repositories: [a/*/**]
+    prefix: library/
+    strip: all
+    paused: true
   to-east:
     to: https://127.0.0.1:2
     user: robot$west
     password: {file: secrets/registry-east}
     repositories: [payments/*/**]
     tags: [v*, latest]
-    prefix: west/
+    prefix: west/payments/
+    strip: "1"
     paused: true
