@@ -86,6 +86,15 @@ func TestEveryBucketIsFollowed(t *testing.T) {
 		}
 		return err
 	})
+	imported := []*url.Userinfo{url.UserPassword("moved-user", "password"), url.UserPassword("moved-robot", "password")}
+	for _, answer := range answersOf(t, second.Members[1], imported, []string{"/v2/"}) {
+		if !strings.Contains(answer, " 200 ") {
+			t.Errorf("the standby refuses an imported hash: %s", answer)
+		}
+	}
+	if !second.Members[1].running().Metadata().LocalSettings().GetStaleAsAnonymous() {
+		t.Error("the standby lacks auth.stale-as-anonymous")
+	}
 	unchanged := recordsOf(t, main) // Work in the background changes some.
 	_, err = standbys.Promote.Call(ctx, atSecond, struct{ Body standbys.Promotion }{standbys.Promotion{Force: true}})
 	mustSucceed(t, err)
