@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"strings"
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor/harbortest"
@@ -33,7 +35,11 @@ func TestHarborsGroupIsToldFromItsNamesakes(t *testing.T) {
 	for _, route := range []string{"/robots", "/robots 2", "/replication/policies"} {
 		h.Set(route, "[]")
 	}
-	s.apply(s.atoll("import --no-webhooks "+harborLogin(t, h, t.TempDir())), "")
+	var file strings.Builder
+	if err := run(t.Context(), strings.Fields("import --no-webhooks "+harborLogin(t, h, t.TempDir())), &file, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	s.apply(file.String(), "")
 
 	s.as("ann", "password of ann")
 	s.push("payments/api", "1")
