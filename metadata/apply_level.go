@@ -57,6 +57,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.AccountSecret.import_fingerprint": importedHashesLevel,
 	"atoll.v1.AccountSecret.slow_hash":          importedHashesLevel,
 	"atoll.v1.Settings.stale_as_anonymous":      4,
+	"atoll.v1.Mirror.strip":                     4,
 
 	"atoll.v1.Signer.earlier_revisions": earlierRevisionsLevel,
 	"atoll.v1.Change.ruling":            trustEventsLevel,

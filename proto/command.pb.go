@@ -535,6 +535,7 @@ type Command struct {
 	//	*Command_DeleteStandbyToken
 	//	*Command_PutStandbyReport
 	//	*Command_AdoptRecords
+	//	*Command_PutProvenance
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1417,6 +1418,15 @@ func (x *Command) GetAdoptRecords() *AdoptRecords {
 	return nil
 }
 
+func (x *Command) GetPutProvenance() *PutProvenance {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutProvenance); ok {
+			return x.PutProvenance
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1757,6 +1767,10 @@ type Command_AdoptRecords struct {
 	AdoptRecords *AdoptRecords `protobuf:"bytes,324,opt,name=adopt_records,json=adoptRecords,proto3,oneof"`
 }
 
+type Command_PutProvenance struct {
+	PutProvenance *PutProvenance `protobuf:"bytes,340,opt,name=put_provenance,json=putProvenance,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_PutNode) isCommand_Body() {}
@@ -1924,6 +1938,8 @@ func (*Command_DeleteStandbyToken) isCommand_Body() {}
 func (*Command_PutStandbyReport) isCommand_Body() {}
 
 func (*Command_AdoptRecords) isCommand_Body() {}
+
+func (*Command_PutProvenance) isCommand_Body() {}
 
 // InitCluster gives the cluster its id. It is refused if the cluster has another one.
 type InitCluster struct {
@@ -6467,7 +6483,7 @@ const file_command_proto_rawDesc = "" +
 	"\rcommand.proto\x12\batoll.v1\x1a\raddress.proto\x1a\x0eadvisory.proto\x1a\vclock.proto\x1a\n" +
 	"edge.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
-	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x86-\n" +
+	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xc9-\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -6591,7 +6607,8 @@ const file_command_proto_rawDesc = "" +
 	"\x11put_standby_token\x18\xc1\x02 \x01(\v2\x19.atoll.v1.PutStandbyTokenH\x00R\x0fputStandbyToken\x12Q\n" +
 	"\x14delete_standby_token\x18\xc2\x02 \x01(\v2\x1c.atoll.v1.DeleteStandbyTokenH\x00R\x12deleteStandbyToken\x12K\n" +
 	"\x12put_standby_report\x18\xc3\x02 \x01(\v2\x1a.atoll.v1.PutStandbyReportH\x00R\x10putStandbyReport\x12>\n" +
-	"\radopt_records\x18\xc4\x02 \x01(\v2\x16.atoll.v1.AdoptRecordsH\x00R\fadoptRecordsB\x06\n" +
+	"\radopt_records\x18\xc4\x02 \x01(\v2\x16.atoll.v1.AdoptRecordsH\x00R\fadoptRecords\x12A\n" +
+	"\x0eput_provenance\x18\xd4\x02 \x01(\v2\x17.atoll.v1.PutProvenanceH\x00R\rputProvenanceB\x06\n" +
 	"\x04bodyJ\x04\b\x14\x10\x15\"a\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -7185,40 +7202,41 @@ var file_command_proto_goTypes = []any{
 	(*PutStandbyToken)(nil),        // 100: atoll.v1.PutStandbyToken
 	(*DeleteStandbyToken)(nil),     // 101: atoll.v1.DeleteStandbyToken
 	(*PutStandbyReport)(nil),       // 102: atoll.v1.PutStandbyReport
-	(*Recovery)(nil),               // 103: atoll.v1.Recovery
-	(*Node)(nil),                   // 104: atoll.v1.Node
-	(NodeState)(0),                 // 105: atoll.v1.NodeState
-	(*Extent)(nil),                 // 106: atoll.v1.Extent
-	(*HashState)(nil),              // 107: atoll.v1.HashState
-	(*Manifest)(nil),               // 108: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 109: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 110: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 111: atoll.v1.Tag
-	(*Settings)(nil),               // 112: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 113: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 114: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 115: atoll.v1.Outage
-	(*Activity)(nil),               // 116: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 117: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 118: atoll.v1.Usage
-	(*SigningKey)(nil),             // 119: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 120: atoll.v1.ShardRef
-	(Liveness)(0),                  // 121: atoll.v1.Liveness
-	(*Account)(nil),                // 122: atoll.v1.Account
-	(*AccountUse)(nil),             // 123: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 124: atoll.v1.Policy
-	(*Session)(nil),                // 125: atoll.v1.Session
-	(*LoginRecord)(nil),            // 126: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 127: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 128: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 129: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 130: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 131: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 132: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 133: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 134: atoll.v1.WebhookAnswer
-	(*FollowedRecord)(nil),         // 135: atoll.v1.FollowedRecord
-	(*StandbyProgress)(nil),        // 136: atoll.v1.StandbyProgress
+	(*PutProvenance)(nil),          // 103: atoll.v1.PutProvenance
+	(*Recovery)(nil),               // 104: atoll.v1.Recovery
+	(*Node)(nil),                   // 105: atoll.v1.Node
+	(NodeState)(0),                 // 106: atoll.v1.NodeState
+	(*Extent)(nil),                 // 107: atoll.v1.Extent
+	(*HashState)(nil),              // 108: atoll.v1.HashState
+	(*Manifest)(nil),               // 109: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 110: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 111: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 112: atoll.v1.Tag
+	(*Settings)(nil),               // 113: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 114: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 115: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 116: atoll.v1.Outage
+	(*Activity)(nil),               // 117: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 118: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 119: atoll.v1.Usage
+	(*SigningKey)(nil),             // 120: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 121: atoll.v1.ShardRef
+	(Liveness)(0),                  // 122: atoll.v1.Liveness
+	(*Account)(nil),                // 123: atoll.v1.Account
+	(*AccountUse)(nil),             // 124: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 125: atoll.v1.Policy
+	(*Session)(nil),                // 126: atoll.v1.Session
+	(*LoginRecord)(nil),            // 127: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 128: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 129: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 130: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 131: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 132: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 133: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 134: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 135: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 136: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 137: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
 	70,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -7306,81 +7324,82 @@ var file_command_proto_depIdxs = []int32{
 	101, // 82: atoll.v1.Command.delete_standby_token:type_name -> atoll.v1.DeleteStandbyToken
 	102, // 83: atoll.v1.Command.put_standby_report:type_name -> atoll.v1.PutStandbyReport
 	69,  // 84: atoll.v1.Command.adopt_records:type_name -> atoll.v1.AdoptRecords
-	103, // 85: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	104, // 86: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	105, // 87: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	106, // 88: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	107, // 89: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 90: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	106, // 91: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 92: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	108, // 93: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	106, // 94: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 95: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 96: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	109, // 97: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 98: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	110, // 99: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 100: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 101: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 102: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 103: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	111, // 104: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	111, // 105: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 106: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 107: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 108: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 109: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	66,  // 110: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 111: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	39,  // 112: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	112, // 113: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	113, // 114: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	114, // 115: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	115, // 116: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 117: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	116, // 118: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	117, // 119: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	118, // 120: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	119, // 121: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	42,  // 122: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	106, // 123: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	120, // 124: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	121, // 125: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	112, // 126: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	112, // 127: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	122, // 128: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	122, // 129: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	122, // 130: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	123, // 131: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	124, // 132: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	125, // 133: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	126, // 134: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	127, // 135: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	128, // 136: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	129, // 137: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	130, // 138: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	131, // 139: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	115, // 140: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 141: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	64,  // 142: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 143: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 144: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	111, // 145: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	132, // 146: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	70,  // 147: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	133, // 148: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	66,  // 149: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	134, // 150: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	67,  // 151: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	135, // 152: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	66,  // 153: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	136, // 154: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	155, // [155:155] is the sub-list for method output_type
-	155, // [155:155] is the sub-list for method input_type
-	155, // [155:155] is the sub-list for extension type_name
-	155, // [155:155] is the sub-list for extension extendee
-	0,   // [0:155] is the sub-list for field type_name
+	103, // 85: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
+	104, // 86: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	105, // 87: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	106, // 88: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	107, // 89: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	108, // 90: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 91: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	107, // 92: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 93: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	109, // 94: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	107, // 95: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 96: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 97: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	110, // 98: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 99: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	111, // 100: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 101: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 102: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 103: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 104: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	112, // 105: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	112, // 106: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 107: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 108: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 109: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 110: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	66,  // 111: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 112: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	39,  // 113: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	113, // 114: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	114, // 115: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	115, // 116: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	116, // 117: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 118: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	117, // 119: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	118, // 120: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	119, // 121: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	120, // 122: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	42,  // 123: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	107, // 124: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	121, // 125: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	122, // 126: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	113, // 127: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	113, // 128: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	123, // 129: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	123, // 130: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	123, // 131: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	124, // 132: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	125, // 133: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	126, // 134: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	127, // 135: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	128, // 136: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	129, // 137: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	130, // 138: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	131, // 139: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	132, // 140: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	116, // 141: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 142: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	64,  // 143: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 144: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 145: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	112, // 146: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	133, // 147: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	70,  // 148: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	134, // 149: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	66,  // 150: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	135, // 151: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	67,  // 152: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	136, // 153: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	66,  // 154: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	137, // 155: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	156, // [156:156] is the sub-list for method output_type
+	156, // [156:156] is the sub-list for method input_type
+	156, // [156:156] is the sub-list for extension type_name
+	156, // [156:156] is the sub-list for extension extendee
+	0,   // [0:156] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7398,6 +7417,7 @@ func file_command_proto_init() {
 	file_inventory_proto_init()
 	file_mirror_proto_init()
 	file_project_proto_init()
+	file_provenance_proto_init()
 	file_records_proto_init()
 	file_signer_proto_init()
 	file_standby_proto_init()
@@ -7488,6 +7508,7 @@ func file_command_proto_init() {
 		(*Command_DeleteStandbyToken)(nil),
 		(*Command_PutStandbyReport)(nil),
 		(*Command_AdoptRecords)(nil),
+		(*Command_PutProvenance)(nil),
 	}
 	file_command_proto_msgTypes[23].OneofWrappers = []any{}
 	file_command_proto_msgTypes[42].OneofWrappers = []any{}

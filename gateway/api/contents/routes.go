@@ -34,6 +34,8 @@ var (
 	ListUntaggedImages = api.Op[ListImagesInput, api.List[UntaggedImage]]{ID: "listUntaggedImages", Method: "GET", Path: "/images/untagged",
 		Needs: api.NeedsRights, On: api.May(policy.Pull, "repository"),
 		Summary: "Images that no tag names, no index lists, and no subject keeps. A page may be short, and yet have a next one."}
+	ListManifests = api.Op[ListImagesInput, api.List[StoredManifest]]{ID: "listManifests", Method: "GET", Path: "/manifests",
+		Needs: api.NeedsRights, On: api.May(policy.Pull, "repository"), Summary: "All manifests of a repository, with their tags and where they came from."}
 	ListDeletedImages = api.Op[ListImagesInput, api.List[UntaggedImage]]{ID: "listDeletedImages", Method: "GET", Path: "/images/deleted",
 		Needs: api.NeedsRights, On: api.May(policy.Pull, "repository"), Summary: "Deleted images that history keeps."}
 	GetTagHistory = api.Op[GetTagHistoryInput, api.List[TagChange]]{ID: "getTagHistory", Method: "GET", Path: "/tag/history",

@@ -34,7 +34,7 @@ type UntaggedImage struct {
 	Use
 }
 
-// ListImagesInput is the input of ListUntaggedImages and ListDeletedImages.
+// ListImagesInput is the input of ListManifests, ListUntaggedImages and ListDeletedImages.
 type ListImagesInput struct {
 	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
 	api.Page

@@ -3,7 +3,7 @@ package slowhash
 import (
 	"bytes"
 	"crypto/pbkdf2"
-	"crypto/sha1" //nolint:gosec // Old accounts of Harbor have such hashes. None is made here.
+	"crypto/sha1" // Old accounts of Harbor have such hashes. None is made here.
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
