@@ -1,11 +1,14 @@
 package node
 
 import (
+	"context"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/atollregistry/atoll/gateway/mirror"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/gateway/webhook"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/apply"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/space"
@@ -20,5 +23,13 @@ func applyCapability(c *core, keeper *space.Keeper, hooks *webhook.Webhooks, ope
 		CheckUpstream: func(u *atoll.Upstream) error { return upstream.Check(u, c.guard) },
 		CheckMirror:   (&mirror.Mirrors{Guard: c.guard, Passwords: c.passwordFolder()}).Check,
 	})
-	return capability{routes: engine.Register, metrics: []prometheus.Collector{engine.Runs}}
+	return capability{
+		routes:    engine.Register,
+		metrics:   []prometheus.Collector{engine.Runs},
+		restorers: map[string]restorer{metadata.DefinesProvenance: restoreWith(c.store, restoreProvenance)},
+	}
+}
+
+func restoreProvenance(ctx context.Context, store *metadata.Store, command *atoll.PutProvenance) error {
+	return store.PutProvenance(ctx, command.GetRecords())
 }

@@ -15,9 +15,9 @@ import (
 const pastedFile = "line"
 
 type applyView struct {
-	Text     string
-	Prune    bool
-	Mistakes []string
+	Text        string
+	Prune, Sync bool
+	Mistakes    []string
 	// Result is the difference; nil before a preview.
 	Result *configfile.ApplyResult
 }
@@ -45,9 +45,10 @@ func (p *Pages) applyText(w http.ResponseWriter, r *http.Request) {
 		p.showAfter(w, r, "apply", page, &api.Error{Status: http.StatusRequestEntityTooLarge, Message: "This text is too large for a form. Apply it from the command line."})
 		return
 	}
-	shown := applyView{Text: r.PostFormValue("text"), Prune: r.PostFormValue("prune") != ""}
+	shown := applyView{Text: r.PostFormValue("text"), Prune: r.PostFormValue("prune") != "", Sync: r.PostFormValue("sync") != ""}
 	request := configfile.ApplyRequest{Files: []configfile.ConfigSource{{Name: pastedFile, Text: shown.Text}}, Prune: shown.Prune, Plan: r.PostFormValue("plan")}
 	request.DryRun = r.PostFormValue("do") != "apply" || request.Plan == ""
+	request.Sync = shown.Sync
 	request.StopImages = r.PostFormValue("stop-images") != ""
 	result, fault := fetch(p, r, configfile.ApplyConfiguration, api.WithBody(request))
 	shown.Result = result

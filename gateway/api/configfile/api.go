@@ -19,6 +19,7 @@ type ApplyRequest struct {
 	DryRun     bool           `json:"dry_run,omitempty" doc:"Say what would change, and change nothing."`
 	Plan       string         `json:"plan,omitempty" doc:"From a dry run: change nothing unless the difference is still that one."`
 	StopImages bool           `json:"stop_images,omitempty" doc:"Confirms that gates may stop images that are in use."`
+	Sync       bool           `json:"sync,omitempty" doc:"Remove what earlier files of the same source have given, and this one leaves out."`
 }
 
 // Actions of a ConfigChange.
@@ -51,6 +52,12 @@ type ApplyResult struct {
 	Plan        string         `json:"plan" doc:"Names this difference."`
 	StopsImages bool           `json:"stops_images,omitempty" doc:"Gates stop images that are in use, which the warnings name."`
 	Applied     bool           `json:"applied" doc:"The cluster matches the files now. False for a dry run."`
+	Local       []string       `json:"local,omitempty" doc:"For a file with a source: what the cluster has that the source has never given."`
+}
+
+// SourceList has the sources whose files were applied.
+type SourceList struct {
+	Projects map[string][]string `json:"projects" doc:"The names of the projects that each source has given."`
 }
 
 // ConfigDump is what is configured in a cluster.

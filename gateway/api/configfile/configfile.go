@@ -5,6 +5,8 @@ package configfile
 type File struct {
 	// Note, here and in each object, is written above it as a comment.
 	Note       string               `yaml:"-"`
+	Source     string               `yaml:"source,omitempty" doc:"The site of which this file has the whole configuration. The cluster remembers what its files have given."`
+	Incomplete bool                 `yaml:"incomplete,omitempty" doc:"The source has not shown everything, so nothing may be removed for being absent."`
 	Settings   map[string]string    `yaml:"settings,omitempty" doc:"The settings of the cluster, as 'atoll settings list' names them."`
 	Policy     Rules                `yaml:"policy,omitempty" doc:"The policy of the cluster, as for 'atoll policy set'."`
 	Projects   map[string]Project   `yaml:"projects,omitempty" doc:"Projects by name."`
@@ -27,6 +29,14 @@ type Project struct {
 	SelfService bool    `yaml:"self-service,omitempty" doc:"A user has created it, and no operator has adopted it."`
 	Members     Members `yaml:"members,omitempty" enum:"reader,developer,maintainer,owner" doc:"Roles by subject: user:NAME, group:NAME or robot:NAME."`
 	Rules       Rules   `yaml:"rules,omitempty" doc:"Immutable tags, retention rules and gates, as for 'atoll project rules'."`
+
+	Exceptions map[string]Exception `yaml:"exceptions,omitempty" doc:"The vulnerabilities that its own gates overlook, by id. They replace those of earlier files."`
+}
+
+// Exception has a project's gates overlook a vulnerability.
+type Exception struct {
+	Reason  string `yaml:"reason" doc:"Why, in one line."`
+	Expires string `yaml:"expires,omitempty" doc:"When it ends, like 2030-01-31. At the latest, and by default, a year after it is applied."`
 }
 
 // Members are roles by subject. Nil leaves the members to the project's owners, and an empty map says that there are none.

@@ -44,7 +44,9 @@ func IsProjectKey(word string) bool {
 // IsEmpty reports whether the file names no setting, policy or object.
 func (f File) IsEmpty() bool {
 	sections := reflect.ValueOf(f)
-	return !slices.ContainsFunc(fieldsOf(sections.Type()), func(s field) bool { return sections.FieldByIndex(s.Index).Len() > 0 })
+	return f.Policy == "" && !slices.ContainsFunc(fieldsOf(sections.Type()), func(s field) bool {
+		return s.Type.Kind() == reflect.Map && sections.FieldByIndex(s.Index).Len() > 0
+	})
 }
 
 // Complete returns the object at a path, with the values of another one for the keys that the files leave out.
@@ -56,6 +58,16 @@ func Complete[T any](in *Input, at Path, given, other T) T {
 		}
 	}
 	return given
+}
+
+// Without returns an object in which some keys have their defaults. goes is asked about each key that has a value.
+func Without[T any](object T, goes func(key string) bool) T {
+	for _, f := range fieldsOf(reflect.TypeFor[T]()) {
+		if value := reflect.ValueOf(&object).Elem().FieldByIndex(f.Index); !value.IsZero() && goes(f.key) {
+			value.SetZero()
+		}
+	}
+	return object
 }
 
 // Differences describes how an object differs from an earlier version, a line for each key. Of a Value or Secret it says only

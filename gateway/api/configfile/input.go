@@ -64,6 +64,14 @@ func (in *Input) Has(path Path) bool {
 	return found
 }
 
+// Paths returns the paths to all keys, in no order.
+func (in *Input) Paths() (paths []Path) {
+	for key := range in.places {
+		paths = append(paths, strings.Split(key, "\x00"))
+	}
+	return paths
+}
+
 // Damaged reports whether a value of an object could not be read, so that further checks of it would mislead.
 func (in *Input) Damaged(object Path) bool { return in.damaged[object.key()] }
 

@@ -9,6 +9,8 @@ var (
 	ApplyConfiguration = api.Op[api.Body[ApplyRequest], ApplyResult]{ID: "applyConfiguration", Method: "POST", Path: "/configuration",
 		Needs: api.NeedsOperate, Audit: "KIND ACTION", OwnAudit: true, MaxBodyBytes: MaxBytes,
 		Summary: "Make the cluster match files, or tell the difference. If they have mistakes, nothing changes."}
+	ListSources = api.Op[api.None, SourceList]{ID: "listConfigurationSources", Method: "GET", Path: "/configuration/sources", Needs: api.NeedsOperate,
+		Summary: "The sources whose files were applied, with their projects."}
 	GetConfigurationSchema = api.Op[api.None, map[string]any]{ID: "getConfigurationSchema", Method: "GET",
 		Path: "/configuration/schema.json", Needs: api.NeedsNothing, Summary: "The JSON Schema of these files, for editors."}
 )

@@ -41,7 +41,7 @@ func (w *writer) section(key string, content reflect.Value) {
 	switch {
 	case content.Type() == reflect.TypeFor[Rules]():
 		w.rules("", key, Rules(content.String()))
-	case content.Len() == 0 || content.Type().Elem().Kind() != reflect.Struct:
+	case content.Kind() != reflect.Map || content.Len() == 0 || content.Type().Elem().Kind() != reflect.Struct:
 		w.value("", map[string]any{key: content.Interface()})
 	default:
 		w.WriteString(key + ":\n")

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// maxException is how long an exception lasts at most, and maxBan how long a ban with an end does.
-	maxException = 366 * 24 * time.Hour
-	maxBan       = 100 * maxException
+	// MaxException is how long an exception lasts at most, and maxBan how long a ban with an end does.
+	MaxException = 366 * 24 * time.Hour
+	maxBan       = 100 * MaxException
 	// idLetters is the length of a ruling's id, which has five random bits for each.
 	idLetters = 8
 	// digestLooks bounds the manifests among which a bare digest is looked for.
@@ -135,7 +135,7 @@ func (r *routes) adder(ban bool) func(context.Context, *struct{ Body NewRuling }
 func (r *routes) draft(ctx context.Context, ban bool, in NewRuling) (ruling *proto.Ruling, warnings []string, err error) {
 	ruling = &proto.Ruling{Id: strings.ToLower(rand.Text()[:idLetters]), Ban: ban, Vulnerability: in.Vulnerability, Package: in.Package, Reason: in.Reason}
 	switch {
-	case !ban && in.TTLSeconds > int64(maxException.Seconds()):
+	case !ban && in.TTLSeconds > int64(MaxException.Seconds()):
 		return nil, nil, api.Invalid("an exception lasts a year at most: give a shorter time, or change the gate")
 	case in.TTLSeconds > int64(maxBan.Seconds()):
 		return nil, nil, api.Invalid("that time is too long: leave it out for a ban without an end")

@@ -79,7 +79,7 @@ func (p *plan) planAccounts() {
 		}
 	}
 	for _, name := range names(p.old.accounts) {
-		if old := p.old.accounts[name]; listed[name] == nil && (p.prunes(kindOf(old)) || p.losesProject(old.GetProject())) {
+		if old := p.old.accounts[name]; listed[name] == nil && (p.goes(kindOf(old), name) || p.losesProject(old.GetProject())) {
 			p.pruneAccount(old)
 		}
 	}
@@ -94,7 +94,7 @@ func (p *plan) findLeaving() {
 		listed[name] = true
 	}
 	for name, old := range p.old.accounts {
-		if !listed[name] && p.prunes(kindOf(old)) {
+		if !listed[name] && p.goes(kindOf(old), name) {
 			p.leaving[metadata.SubjectOf(old).String()] = false
 		}
 	}
@@ -145,6 +145,7 @@ func (p *plan) describeAccount(e *accountEdit, given configfile.User) {
 		folded, _ := policy.FoldName(group)
 		e.next.Groups = append(e.next.Groups, folded)
 	}
+	e.next.Groups = p.mergeGroups(e.at, e.old.GetGroups(), e.next.GetGroups())
 	slices.Sort(e.next.Groups)
 	e.next.Groups = slices.Compact(e.next.Groups)
 }

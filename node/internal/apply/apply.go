@@ -76,6 +76,7 @@ func (e *Engine) Register(a *api.API) {
 		}
 		return answer, err
 	})
+	configfile.ListSources.HandlePointer(g, e.listSources)
 	configfile.GetConfigurationSchema.Handle(g, func(context.Context, *struct{}) (map[string]any, error) { return configfile.Schema(), nil })
 }
 
@@ -88,7 +89,7 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 	if err != nil {
 		return nil, resultFailed, err
 	}
-	p := &plan{Engine: e, in: in, prune: request.Prune, caller: api.CallerOf(ctx), old: old, next: old.clone()}
+	p := &plan{Engine: e, in: in, prune: request.Prune, sync: request.Sync, caller: api.CallerOf(ctx), old: old, next: old.clone()}
 	if err := p.make(ctx); err != nil {
 		return nil, resultFailed, err
 	}
@@ -126,16 +127,16 @@ func (p *plan) preview(ctx context.Context) (effects gates.Effects, needsConfirm
 	if p.Previewer == nil {
 		return effects, false, nil
 	}
-	ofGates := gates.Change{Policy: p.next.policy}
+	ofGates := gates.Change{Policy: p.next.policy, Rulings: p.rulings, RemovedRulings: p.removedRulings}
 	for name, next := range p.next.projects {
 		if !pb.Equal(next.GetRules(), p.old.projects[name].GetRules()) {
 			ofGates.Projects = append(ofGates.Projects, next)
 		}
 	}
-	whole := ofGates
-	whole.Signers, whole.RemovedSigners = p.signers, p.removedSigners
-	whole.RemovedProjects = slices.DeleteFunc(names(p.old.projects), func(name string) bool { return !p.losesProject(name) })
-	effects, err = p.Previewer.Preview(ctx, whole)
+	ofAll := ofGates
+	ofAll.Signers, ofAll.RemovedSigners = p.signers, p.removedSigners
+	ofAll.RemovedProjects = slices.DeleteFunc(names(p.old.projects), func(name string) bool { return !p.losesProject(name) })
+	effects, err = p.Previewer.Preview(ctx, ofAll)
 	if err != nil || len(effects.Stopped) == 0 || len(p.signers)+len(p.removedSigners) == 0 {
 		return effects, len(effects.Stopped) > 0, err
 	}

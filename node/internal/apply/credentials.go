@@ -3,19 +3,16 @@ package apply
 import (
 	"bytes"
 	"context"
-	"errors"
 	"runtime"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -110,88 +107,6 @@ func (p *plan) wantPasswordHash(e *accountEdit, given configfile.User) {
 		record.ImportFingerprint = fingerprint
 		return nil
 	}
-}
-
-// givenSecret returns the record of the secret that a file gives a robot, as such or as a hash, and the key that has it.
-func (p *plan) givenSecret(given configfile.Robot, now time.Time) (record *proto.AccountSecret, key string, err error) {
-	secret, hash := supplied(given.Secret), suppliedHash(given.SecretHash)
-	switch {
-	case hash == "":
-		record, err = p.Store.SuppliedSecret(secret, now)
-		return record, "secret", err
-	case secret == "":
-		record, err = metadata.ImportedSecret(hash, now)
-		return record, "secret-hash", err
-	}
-	return nil, "secret-hash", errors.New("secret and secret-hash are both given: leave one out")
-}
-
-// wantSecret gives a robot a secret besides those that it has, or with prune in their place.
-func (p *plan) wantSecret(e *accountEdit, given configfile.Robot) {
-	givesNone := supplied(given.Secret) == "" && suppliedHash(given.SecretHash) == ""
-	var expires int64
-	switch when, err := yamltext.Time(given.Expires); {
-	case given.Expires == "":
-	case err != nil:
-		p.in.Refusef(e.at.To("expires"), "expires %v", err)
-	case givesNone && !p.in.Damaged(e.at):
-		p.in.Refusef(e.at.To("expires"), "expires is about the secret that the file gives, and it gives none: add secret, or leave expires out")
-	default:
-		expires = when.UnixMilli()
-	}
-	if givesNone {
-		return
-	}
-	now := p.Now()
-	wanted, key, err := p.givenSecret(given, now)
-	if p.in.Refuse(e.at.To(key), err) {
-		return
-	}
-	wanted.ExpiresUnixMs = expires
-	if expires != 0 && expires <= now.UnixMilli() {
-		if p.isCaller(e.next) {
-			p.in.Refusef(e.at.To("expires"), "this time has passed, which would lock you out: give a later one")
-		}
-		p.warn("the secrets that the files give to %s have expired", e.next.GetName())
-	}
-	setsExpiry := p.prune || p.in.Has(e.at.To("expires"))
-	e.next.Secrets, e.details = withSecret(e.old.GetSecrets(), wanted, setsExpiry, p.prune)
-	if len(e.next.GetSecrets()) > metadata.MaxSecrets {
-		p.in.Refusef(e.at.To(key), "it has %d valid secrets, the maximum: revoke one, or prune them", metadata.MaxSecrets)
-		e.next.Secrets = nil
-	}
-	if len(e.details) > 0 {
-		e.credentials = func(record *proto.Account) error {
-			record.Secrets, _ = withSecret(record.GetSecrets(), wanted, setsExpiry, p.prune)
-			return nil
-		}
-	}
-}
-
-// withSecret returns secrets among which one is, and what has changed. Expired ones make room for it.
-func withSecret(old []*proto.AccountSecret, wanted *proto.AccountSecret, setsExpiry, alone bool) (next []*proto.AccountSecret, details []string) {
-	isWanted := func(s *proto.AccountSecret) bool { return metadata.SameSecret(s, wanted) }
-	known, until := slices.ContainsFunc(old, isWanted), " without expiry"
-	if wanted.GetExpiresUnixMs() != 0 {
-		until = " until " + time.UnixMilli(wanted.GetExpiresUnixMs()).UTC().Format(time.RFC3339)
-	}
-	for _, secret := range old {
-		expired := secret.GetExpiresUnixMs() != 0 && secret.GetExpiresUnixMs() <= wanted.GetCreatedUnixMs()
-		switch {
-		case isWanted(secret) && setsExpiry && secret.GetExpiresUnixMs() != wanted.GetExpiresUnixMs():
-			secret = pb.CloneOf(secret)
-			secret.ExpiresUnixMs = wanted.GetExpiresUnixMs()
-			details = append(details, "secret "+secret.GetId()+" now"+until)
-		case !isWanted(secret) && (alone || expired && !known):
-			details = append(details, "- secret "+secret.GetId())
-			continue
-		}
-		next = append(next, secret)
-	}
-	if !known {
-		next, details = append(next, wanted), append(details, "+ secret "+wanted.GetId()+until)
-	}
-	return next, details
 }
 
 // warnUnusable says how a new account without credentials gets them.

@@ -28,7 +28,7 @@ func TestImportedSecretAfterItsFirstLogin(t *testing.T) {
 		if got := robot.Secrets[0]; (len(got.GetSha256()) > 0) != fast || got.GetId() != metadata.SecretID(hash) {
 			t.Errorf("%s is kept as %v", secret, got)
 		}
-		if _, details := withSecret(robot.GetSecrets(), wanted, true, true); len(details) > 0 {
+		if _, details := withSecret(robot.GetSecrets(), wanted, true, nil); len(details) > 0 {
 			t.Errorf("the same hash changes %v", details)
 		}
 		if err := r.Store.Rehash(t.Context(), "ci", secret, []byte(hash), []byte("late")); !errors.Is(err, metadata.ErrPrecondition) {

@@ -54,7 +54,7 @@ func edits[R, T any](p *plan, kind string, section map[string]T, stored map[stri
 // prune plans to remove the records that their section leaves out. It takes them out of stored, and returns their names.
 func prune[R any](p *plan, when stage, kind string, stored map[string]R, remove func(context.Context, R) error) (removed []string) {
 	for _, name := range names(stored) {
-		if old := stored[name]; p.prunes(kind) && !p.in.Has(pathOf(kind, name)) {
+		if old := stored[name]; !p.in.Has(pathOf(kind, name)) && p.goes(kind, name) {
 			p.at(when, p.note(configfile.Remove, kind, name, nil), func(ctx context.Context) error { return remove(ctx, old) })
 			delete(stored, name)
 			removed = append(removed, name)

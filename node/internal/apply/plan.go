@@ -38,10 +38,11 @@ func pathOf(kind string, keys ...string) configfile.Path {
 // plan is the way from the cluster's state to what files say. Mistakes go to in.
 type plan struct {
 	*Engine
-	in        *configfile.Input
-	prune     bool
-	caller    login.Identity
-	old, next *state
+	in          *configfile.Input
+	prune, sync bool
+	caller      login.Identity
+	old, next   *state
+	provenance
 
 	// leaving has the subjects of the accounts that are pruned, and whether they have a role in a project.
 	leaving map[string]bool
@@ -50,6 +51,9 @@ type plan struct {
 	// signers are those that are added or changed.
 	signers        []*proto.Signer
 	removedSigners []string
+	// rulings are the exceptions that are added.
+	rulings        []*proto.Ruling
+	removedRulings []string
 
 	changes  []*configfile.ConfigChange
 	warnings []string
@@ -67,6 +71,9 @@ func (p *plan) make(ctx context.Context) error {
 		p.in.Refusef(nil, "the files name no setting, policy or object: check that they are the right ones")
 		return nil
 	}
+	if err := p.readProvenance(); err != nil {
+		return err
+	}
 	p.comparePasswords(ctx)
 	p.findLeaving()
 	for _, kind := range kinds {
@@ -76,6 +83,7 @@ func (p *plan) make(ctx context.Context) error {
 	p.warnOfSeenSecrets()
 	p.warnOfProjects()
 	p.checkCaller()
+	p.planProvenance()
 	p.doubtMembers(ctx)
 	return cmp.Or(p.unread, ctx.Err())
 }
@@ -84,10 +92,12 @@ func (p *plan) make(ctx context.Context) error {
 func (p *plan) prunes(kind string) bool { return p.prune && p.in.Has(pathOf(kind)) }
 
 // complete fills in the keys that an object leaves out: they stay as they are, and with prune they return to their defaults.
+// So do those that a source withdraws.
 func complete[T any](p *plan, at configfile.Path, given, old T) T {
 	if p.prune {
 		return given
 	}
+	old = configfile.Without(old, func(key string) bool { return key != "groups" && p.withdraws(at, key) }) // Groups go one by one.
 	return configfile.Complete(p.in, at, given, old)
 }
 
@@ -151,6 +161,7 @@ func (p *plan) describe() *configfile.ApplyResult {
 		list := brief.Join(p.about[warning], maxNamed, ", ")
 		result.Warnings = append(result.Warnings, fmt.Sprintf(warning, list))
 	}
+	result.Local = names(p.local)
 	result.Plan = hex.EncodeToString(sum.Sum(nil))
 	return result
 }

@@ -63,6 +63,7 @@ func (p *plan) planProjects() {
 		at := pathOf(kindProject, name)
 		if !p.in.Refuse(at, policy.CheckProjectName(name)) {
 			p.planProject(at, p.old.projects[name], p.wantedProject(at, name))
+			p.planExceptions(at, name)
 		}
 	}
 	for _, name := range names(p.old.projects) {
@@ -70,12 +71,15 @@ func (p *plan) planProjects() {
 		case listed:
 		case p.prunes(kindProject):
 			p.pruneProject(p.old.projects[name])
+		case p.drops(pathOf(kindProject, name), whole):
+			p.withdrawProject(p.old.projects[name])
 		case len(p.leaving) > 0:
 			next := pb.CloneOf(p.old.projects[name])
 			next.Members = p.withoutLeaving(next.GetMembers())
 			p.planProject(pathOf(kindProject, name), p.old.projects[name], next)
 		}
 	}
+	p.checkRoomForExceptions()
 }
 
 func (p *plan) wantedProject(at configfile.Path, name string) *proto.Project {
@@ -96,16 +100,28 @@ func (p *plan) wantedProject(at configfile.Path, name string) *proto.Project {
 	case forbidden && old.GetVisibility() != public && next.GetVisibility() == public:
 		p.in.Refusef(at.To("visibility"), "public projects are forbidden (projects.public): make it internal instead")
 	}
-	if next.Members = p.withoutLeaving(next.GetMembers()); given.Members != nil {
-		next.Members = p.wantedMembers(at.To("members"), old, given.Members)
+	next.Members = p.withoutLeaving(next.GetMembers())
+	if given.Members != nil || p.isWithdrawn(at, "members") {
+		next.Members = p.wantedMembers(at, next, given.Members)
 	}
-	if given.Rules != "" {
-		rules, err := policy.ParseProjectRules(name, []byte(given.Rules))
+	if given.Rules != "" || p.withdraws(at, "rules") {
+		rules, err := p.wantedRules(at, next, cmp.Or(given.Rules, configfile.NoRules))
 		if !p.in.Refuse(at.To("rules"), err) && policy.Diff(old.GetRules(), rules) != "" {
 			next.Rules = rules
 		}
 	}
 	return next
+}
+
+func (p *plan) wantedRules(at configfile.Path, old *proto.Project, given configfile.Rules) (*proto.Policy, error) {
+	rules, err := policy.ParseProjectRules(old.GetName(), []byte(given))
+	if err != nil {
+		return nil, err
+	}
+	if merged := p.mergeRules(at, old.GetRules(), rules); merged != nil {
+		return policy.ParseProjectRules(old.GetName(), policy.FormatProjectRules(merged))
+	}
+	return rules, nil
 }
 
 // withoutLeaving takes the accounts that are pruned from members, so that nobody gets their roles with their names.
@@ -119,7 +135,8 @@ func (p *plan) withoutLeaving(members []*proto.Member) []*proto.Member {
 	})
 }
 
-func (p *plan) wantedMembers(at configfile.Path, old *proto.Project, given configfile.Members) []*proto.Member {
+func (p *plan) wantedMembers(project configfile.Path, old *proto.Project, given configfile.Members) []*proto.Member {
+	at := project.To("members")
 	roles := map[string]proto.Role{}
 	for _, written := range names(given) {
 		subject, err := policy.ParseMember(written)
@@ -131,11 +148,15 @@ func (p *plan) wantedMembers(at configfile.Path, old *proto.Project, given confi
 		default:
 			role, _ := policy.ParseRole(given[written]) // The reader has refused unknown ones.
 			roles[subject] = max(role, proto.Role_ROLE_READER)
+			p.give(project, "member "+subject)
 		}
 	}
 	for _, member := range old.GetMembers() {
-		if _, listed := roles[member.GetSubject()]; !listed && !p.prune {
-			roles[member.GetSubject()] = member.GetRole()
+		if _, listed := roles[member.GetSubject()]; listed || p.prune || p.drops(project, "member "+member.GetSubject()) {
+			continue
+		}
+		roles[member.GetSubject()] = member.GetRole()
+		if !p.isOfSource(project) {
 			p.warn("members that the files leave out stay, unless you prune: %s", member.GetSubject()+" in "+old.GetName())
 		}
 	}

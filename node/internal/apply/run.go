@@ -18,8 +18,10 @@ import (
 type stage int
 
 const (
+	// stageRemember records what the file of a source gives.
+	stageRemember stage = iota
 	// stageRemove removes accounts, webhooks, upstreams and mirrors, which also makes room for others.
-	stageRemove stage = iota
+	stageRemove
 	// stageNarrow changes accounts, but adds no group and enables none. It adds and changes signers, before gates name them.
 	stageNarrow
 	// stageProjects adds and changes projects, unless that opens them. A private one is private before the policy can reach into it.
@@ -38,6 +40,8 @@ const (
 	stageRetire
 	// stageCaller changes the caller's own account, which may end their session.
 	stageCaller
+	// stageForget drops the records of what a source has withdrawn, which is gone by now.
+	stageForget
 	stages
 )
 

@@ -22,7 +22,7 @@ const retentionPaused = "retention.paused"
 func (p *plan) planSettings() {
 	next, was := pb.CloneOf(p.old.settings), p.Space.SetIn(p.old.settings)
 	for _, name := range names(was) {
-		if _, listed := p.in.Settings[name]; !listed && p.prunes(kindSetting) && name != retentionPaused {
+		if _, listed := p.in.Settings[name]; !listed && name != retentionPaused && p.goes(kindSetting, name) {
 			p.in.Refuse(pathOf(kindSetting), p.Space.Edit(next, name, ""))
 		}
 	}
@@ -88,6 +88,14 @@ func (p *plan) planPolicy() {
 	next, err := policy.Parse([]byte(p.in.Policy))
 	if p.in.Refuse(at, err) {
 		return
+	}
+	p.give(at, whole)
+	if merged := p.mergeRules(at, old, next); merged != nil {
+		p.in.Policy = configfile.Rules(policy.Format(merged))
+		next, err = policy.Parse([]byte(p.in.Policy))
+		if p.in.Refuse(at, err) {
+			return
+		}
 	}
 	details := strings.FieldsFunc(policy.Diff(old, next), func(r rune) bool { return r == '\n' })
 	if len(details) == 0 {

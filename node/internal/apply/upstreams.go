@@ -28,7 +28,7 @@ func dumpUpstreams(d *dumper) {
 
 // hasUpstream reports whether an upstream will be there after the run.
 func (p *plan) hasUpstream(name string) bool {
-	return p.in.Has(pathOf(kindUpstream, name)) || !p.prunes(kindUpstream) && p.Store.LocalUpstream(name) != nil
+	return p.in.Has(pathOf(kindUpstream, name)) || p.Store.LocalUpstream(name) != nil && !p.goes(kindUpstream, name)
 }
 
 func (p *plan) planUpstreams() {

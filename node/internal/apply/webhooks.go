@@ -72,7 +72,7 @@ func (p *plan) planWebhooks() {
 	counts := map[string]int{}
 	for _, name := range names(stored) {
 		old := stored[name]
-		if _, listed := p.in.Webhooks[name]; listed || !p.prunes(kindWebhook) && !p.losesProject(old.GetProject()) {
+		if _, listed := p.in.Webhooks[name]; listed || !p.goes(kindWebhook, name) && !p.losesProject(old.GetProject()) {
 			counts[old.GetProject()]++
 			continue
 		}

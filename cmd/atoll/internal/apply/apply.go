@@ -42,9 +42,9 @@ It has no bans and exceptions either, and names those on standard error.`,
 }
 
 type options struct {
-	data                                     string
-	paths                                    []string
-	dryRun, prune, stopImages, watch, schema bool
+	data                                           string
+	paths                                          []string
+	dryRun, prune, sync, stopImages, watch, schema bool
 }
 
 // NewCommand returns the command 'atoll apply'.
@@ -57,7 +57,10 @@ mistake, nothing changes. A run that was interrupted can be repeated. No run del
 or locks you out.
 
 Without --prune, what the files leave out stays as it is. With it, each section that the files
-have loses the objects that they leave out.`,
+have loses the objects that they leave out.
+
+--sync is for a file that names its source, as that of 'atoll import --harbor' does. It removes
+what the source no longer has, and leaves alone what was made in this cluster.`,
 		Example: "  atoll apply -f cluster.yaml --dry-run\n  atoll apply -f teams/ --prune\n  atoll apply --schema > atoll.schema.json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
@@ -65,6 +68,8 @@ have loses the objects that they leave out.`,
 				return errors.Join(cli.NotBoth(cmd, "schema", "file"), cli.PrintJSON(cmd.OutOrStdout(), configfile.Schema()))
 			case len(o.paths) == 0:
 				return errors.New("name what to apply: -f FILE, -f FOLDER, or -f - for standard input")
+			case o.sync && o.prune:
+				return cli.NotBoth(cmd, "sync", "prune")
 			case o.watch:
 				return o.follow(cmd)
 			}
@@ -79,6 +84,7 @@ have loses the objects that they leave out.`,
 	cmd.Flags().StringArrayVarP(&o.paths, "file", "f", nil, "`FILE` to apply, a folder with .yaml and .yml files, or - for standard input; repeatable")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "check the files and print the difference, but change nothing")
 	cmd.Flags().BoolVar(&o.prune, "prune", false, "remove what the sections of the files leave out")
+	cmd.Flags().BoolVar(&o.sync, "sync", false, "remove what earlier files of the same source have given, and this one leaves out")
 	cmd.Flags().BoolVar(&o.stopImages, "stop-images", false, "confirm that gates may stop images that are in use")
 	cmd.Flags().BoolVar(&o.watch, "watch", false, "keep running, apply again when a file or secret changes, and repeat a run that fails")
 	cmd.Flags().BoolVar(&o.schema, "schema", false, "print the JSON Schema of the files, for editors")
@@ -88,7 +94,7 @@ have loses the objects that they leave out.`,
 // apply prints the difference, and then has exactly that one made.
 func (o *options) apply(cmd *cobra.Command, files []configfile.ConfigSource) error {
 	asJSON, _ := cmd.Flags().GetBool("json")
-	request, out := configfile.ApplyRequest{Files: files, Prune: o.prune, StopImages: o.stopImages, DryRun: o.dryRun || !asJSON}, cmd.OutOrStdout()
+	request, out := configfile.ApplyRequest{Files: files, Prune: o.prune, Sync: o.sync, StopImages: o.stopImages, DryRun: o.dryRun || !asJSON}, cmd.OutOrStdout()
 	result, err := o.send(cmd.Context(), request)
 	if err != nil {
 		return err

@@ -1,0 +1,124 @@
+package apply
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/gateway/api/configfile"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// A list in a file replaces the cluster's. In the file of a source, it replaces only the entries that the source has given.
+
+// entriesOf returns a policy for each entry of one.
+func entriesOf(rules *proto.Policy) (entries []*proto.Policy) {
+	for _, rule := range rules.GetRules() {
+		entries = append(entries, &proto.Policy{Rules: []*proto.PolicyRule{rule}})
+	}
+	for _, tags := range rules.GetImmutable() {
+		entries = append(entries, &proto.Policy{Immutable: []*proto.ImmutableTags{tags}})
+	}
+	for _, rule := range rules.GetRetention() {
+		entries = append(entries, &proto.Policy{Retention: []*proto.RetentionRule{rule}})
+	}
+	for _, quota := range rules.GetQuotas() {
+		entries = append(entries, &proto.Policy{Quotas: []*proto.Quota{quota}})
+	}
+	for _, gate := range rules.GetGates() {
+		entries = append(entries, &proto.Policy{Gates: []*proto.Gate{gate}})
+	}
+	return entries
+}
+
+// partOf names an entry by its content. These names are stored, so they must not depend on how entries are printed.
+func partOf(entry *proto.Policy) string {
+	encoded, _ := pb.MarshalOptions{Deterministic: true}.Marshal(entry) // It was read from YAML, so its texts are valid.
+	return fmt.Sprintf("entry %.8x", sha256.Sum256(encoded))
+}
+
+// mergeRules returns the given entries with those of the cluster that stay, or nil if none stays.
+func (p *plan) mergeRules(at configfile.Path, old, given *proto.Policy) (merged *proto.Policy) {
+	if !p.isOfSource(at) {
+		return nil
+	}
+	for _, entry := range entriesOf(given) {
+		p.give(at, partOf(entry))
+	}
+	o := objectAt(at)
+	for _, entry := range entriesOf(old) {
+		part := partOf(entry)
+		if p.prune || p.given[o][part] || p.isWithdrawn(at, part) || p.earlier[o] == nil && isDefault(entry) {
+			continue
+		}
+		if !p.earlier[o][part] {
+			words := strings.ReplaceAll(strings.Trim(policy.Diff(nil, entry), "+ \n"), "\n+", ";")
+			p.local[o.describe(words)] = true
+		}
+		if merged == nil {
+			merged = pb.CloneOf(given)
+		}
+		pb.Merge(merged, entry)
+	}
+	return merged
+}
+
+// isDefault reports whether every new cluster has an entry. Nobody has chosen those, so a source's first file replaces them.
+func isDefault(entry *proto.Policy) bool {
+	return slices.ContainsFunc(entriesOf(policy.Default()), func(usual *proto.Policy) bool { return pb.Equal(usual, entry) })
+}
+
+// mergeGroups returns the given groups of an account with its old ones that stay.
+func (p *plan) mergeGroups(at configfile.Path, old, given []string) []string {
+	if !p.isOfSource(at) {
+		return given
+	}
+	if !p.in.Has(at.To("groups")) {
+		given = nil
+	}
+	for _, group := range given {
+		p.give(at, "group "+group)
+	}
+	for _, group := range old {
+		if !p.prune && !p.drops(at, "group "+group) {
+			given = append(given, group)
+		}
+	}
+	return given
+}
+
+// withdrawProject takes from a project what its source has given. What is left of it protects its images and their history, or has
+// something that was made here. Otherwise it is removed.
+func (p *plan) withdrawProject(old *proto.Project) {
+	name := old.GetName()
+	at := pathOf(kindProject, name)
+	next := p.wantedProject(at, name)
+	used, err := p.Store.LocalHasImagesIn(name)
+	if err != nil {
+		p.unread = err
+	}
+	if !used && len(next.GetMembers())+len(entriesOf(next.GetRules())) == 0 && !p.keepsObjectsOf(name) {
+		p.pruneProject(old)
+		return
+	}
+	p.give(at, whole)
+	p.planProject(at, old, next)
+	p.planExceptions(at, name)
+	p.warn("the source no longer has these projects, which stay as private ones while they have images, history or anything that was made here: %s", name)
+}
+
+// keepsObjectsOf reports whether a project has a robot or a webhook that its source has not withdrawn.
+func (p *plan) keepsObjectsOf(project string) bool {
+	for name, account := range p.old.accounts {
+		if account.GetProject() == project && !p.isWithdrawn(pathOf(kindRobot, name), whole) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(p.Store.LocalWebhooks(), func(hook *proto.Webhook) bool {
+		return hook.GetProject() == project && !p.isWithdrawn(pathOf(kindWebhook, hook.GetName()), whole)
+	})
+}
