@@ -89,6 +89,11 @@ func TestMoveFromHarbor(t *testing.T) {
 		defer response.Body.Close()
 		return response.StatusCode
 	}
+	if got := status("GET", "payments/tools/lint/manifests/fresh"); got != 403 {
+		t.Errorf("an image that was never examined gets %d", got)
+	}
+	atoll("gate list", "CVE-2024-3094")
+	atoll("gate except payments/** --ttl 1h --reason unscanned")
 	for request, want := range map[string]int{
 		"GET payments/api/manifests/" + signature: 200, "GET payments/tools/lint/manifests/fresh": 200, "POST payments/new/blobs/uploads/": 202,
 		"GET payments/api/manifests/" + ofUntagged: 200, "DELETE payments/api/manifests/second": 403,

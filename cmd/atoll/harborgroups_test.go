@@ -31,7 +31,7 @@ func TestHarborsGroupIsToldFromItsNamesakes(t *testing.T) {
 	})
 	h := harbortest.New(t)
 	h.Set("/usergroups", `[{id: 1, ldap_group_dn: "CN=Leads, ou=web, ou=groups, ou=example"}]`)
-	h.Set("/projects", "[{project_id: 2, name: payments}]")
+	h.Set("/projects", "[{project_id: 2, name: payments, metadata: {}}]")
 	for _, route := range []string{"/robots", "/robots 2", "/replication/policies"} {
 		h.Set(route, "[]")
 	}

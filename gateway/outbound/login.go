@@ -145,6 +145,7 @@ func (l *login) follow(r *http.Request, authorization string, allow func(next *h
 		// net/http keeps it for another port, for subdomains, and for a way back.
 		if left = left || !sameOrigin(next.URL, r.URL); left {
 			next.Header.Del("Authorization")
+			next.Header.Del("Cookie")
 		}
 		return allow(next)
 	}}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/opencontainers/go-digest"
@@ -137,4 +138,14 @@ func Layer(file string, size int) []byte {
 	_, _ = w.Write(data)
 	_ = w.Close()
 	return archive.Bytes()
+}
+
+// DeleteReferrer is Delete for a manifest that also leaves the list of its subject's referrers.
+func (r *Registry) DeleteReferrer(name, referrer string) {
+	r.Delete(name, referrer)
+	r.change(name, func(in *repository) {
+		for subject, referrers := range in.referrers {
+			in.referrers[subject] = slices.DeleteFunc(referrers, func(d v1.Descriptor) bool { return d.Digest.String() == referrer })
+		}
+	})
 }

@@ -31,6 +31,9 @@ func (r *repository) merged(ctx context.Context, tag string, ours *node, there H
 	if !readable || r.keeps(there) || listField(tag) == "" || there.Digest == "" || there.Digest == ours.digest {
 		return ours, nil
 	}
+	if there.Imported && r.uses != nil { // The list is from an earlier run, and Harbor may have withdrawn a signature since.
+		return ours, nil
+	}
 	lists, err := isAttached(ctx, &r.writes, target, r.To, tag, there)
 	if lists {
 		lists, err = isAttached(ctx, &r.reads, r.source, r.From, tag, Head{Digest: ours.digest})

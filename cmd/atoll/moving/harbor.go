@@ -1,71 +1,19 @@
 package moving
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor"
 	"github.com/atollregistry/atoll/gateway/transfer"
+	"github.com/atollregistry/atoll/metadata/policy"
 )
-
-// harborFlags are those of 'atoll import --harbor'.
-type harborFlags struct {
-	address string
-	images  bool
-	options harbor.Options
-}
-
-// The flags that only shape the printed file, and those that only a copy of images takes.
-var (
-	fileFlags  = []string{"login-prefix", "no-webhooks"}
-	imageFlags = []string{"repositories", "platforms", "prefix", "as", "dry-run", "overwrite", "parallel"}
-)
-
-var loginPrefix = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]*:$`)
-
-func (h *harborFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&h.address, "harbor", "", "print a file for 'atoll apply' with what the Harbor at `URL` has configured")
-	flags.BoolVar(&h.images, "images", false, "with --harbor: copy its images instead, with their push and pull times")
-	flags.StringVar(&h.options.LoginPrefix, "login-prefix", "", "with --harbor: the `PREFIX` that names from its directory or issuer have here; ldap: or sso: by default")
-	flags.BoolVar(&h.options.NoWebhooks, "no-webhooks", false, "with --harbor: leave its webhooks out, so that they don't announce the imported images")
-}
-
-func (h *harborFlags) check(cmd *cobra.Command, args []string) error {
-	firstGiven := func(names ...string) string {
-		if i := slices.IndexFunc(names, cmd.Flags().Changed); i >= 0 {
-			return "--" + names[i]
-		}
-		return ""
-	}
-	if h.address == "" {
-		if flag := cmp.Or(firstGiven("harbor", "images"), firstGiven(fileFlags...)); flag != "" {
-			return input.Advice(flag + " requires Harbor's address: write --harbor https://harbor.example.net")
-		}
-		return nil
-	}
-	switch waits, _ := cmd.Flags().GetBool("wait"); {
-	case len(args) > 0:
-		return input.Advice("--harbor names the source: give no other, and add --images to copy its images")
-	case !waits:
-		return input.Advice("a node can't read Harbor's API: leave out --wait=false")
-	case h.images && firstGiven(fileFlags...) != "":
-		return input.Advice(firstGiven(fileFlags...) + " is about the printed file: leave it out with --images")
-	case !h.images && firstGiven(imageFlags...) != "":
-		return input.Advice(firstGiven(imageFlags...) + " is about images: add --images, or leave it out")
-	case cmd.Flags().Changed("login-prefix") && !loginPrefix.MatchString(h.options.LoginPrefix):
-		return input.Advice("--login-prefix: give the prefix from auth.ldap or auth.issuers with its colon, like ldap:")
-	}
-	return nil
-}
 
 func (f *importFlags) connectHarbor(cmd *cobra.Command) (*harbor.Client, error) {
 	if f.backup.Given() {
@@ -84,12 +32,16 @@ func (f *importFlags) connectHarbor(cmd *cobra.Command) (*harbor.Client, error) 
 
 // printHarbor prints the file, or nothing if Harbor could not be read to the end.
 func (f *importFlags) printHarbor(cmd *cobra.Command) error {
+	options, err := f.harbor.readOptions(cmd)
+	if err != nil {
+		return err
+	}
 	client, err := f.connectHarbor(cmd)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	result, err := client.Translate(cmd.Context(), f.harbor.options)
+	result, err := client.Translate(cmd.Context(), options)
 	if err != nil {
 		return err
 	}
@@ -100,7 +52,7 @@ func (f *importFlags) printHarbor(cmd *cobra.Command) error {
 		for _, secret := range result.Secrets {
 			fmt.Fprintf(cmd.ErrOrStderr(), "supply %s\n", secret)
 		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "the file lists %s and %s to supply; read it before 'atoll apply'\n",
+		fmt.Fprintf(cmd.ErrOrStderr(), "the file lists %s and %s to supply; read it before 'atoll apply --sync'\n",
 			cli.Count(len(result.Notes), "difference"), cli.Count(len(result.Secrets), "secret"))
 		_, err := io.WriteString(w, result.File)
 		return err
@@ -108,14 +60,75 @@ func (f *importFlags) printHarbor(cmd *cobra.Command) error {
 }
 
 func (f *importFlags) openHarborImages(cmd *cobra.Command) (source transfer.Source, release func(), err error) {
+	storage, err := f.harbor.openStorage()
+	if err != nil {
+		return nil, nil, err
+	}
 	client, err := f.connectHarbor(cmd)
 	if err != nil {
 		return nil, nil, err
 	}
-	images, err := client.Images(cmd.Context(), func(note string) { fmt.Fprintln(cmd.ErrOrStderr(), cli.OneLine(note)) })
+	images, err := client.Images(cmd.Context(), storage, func(note string) { fmt.Fprintln(cmd.ErrOrStderr(), cli.OneLine(note)) })
 	if err != nil {
 		client.Close()
 		return nil, nil, err
 	}
 	return images, client.Close, nil
+}
+
+// followHarbor brings the descriptions after the images, and finds what Harbor has deleted. With --sync it removes that.
+func (f *importFlags) followHarbor(cmd *cobra.Command, images *harbor.Images, selections []transfer.Selection) ([]harbor.Withdrawn, error) {
+	cluster := harbor.Cluster{Data: f.data}
+	if f.prefix != "" {
+		cluster.Prefix = strings.TrimSuffix(f.prefix, "/") + "/"
+	}
+	if !f.options.DryRun {
+		if err := images.Describe(cmd.Context(), cluster, selections, f.harbor.sync); err != nil {
+			cli.PrintWarnings(cmd.ErrOrStderr(), []string{"some descriptions have not come along: " + err.Error()})
+		}
+	}
+	if f.as != "" || namesImages(f.repositories) {
+		return nil, nil
+	}
+	switch withdrawn, err := images.Withdrawn(cmd.Context(), cluster, f.selects); {
+	case err != nil && f.harbor.sync:
+		return nil, fmt.Errorf("nothing was removed, since the listing is incomplete: %w", err)
+	case err != nil:
+		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"it is not known what Harbor has deleted: " + err.Error()})
+		return nil, nil
+	case f.harbor.sync && !f.options.DryRun:
+		return withdrawn, cluster.Remove(cmd.Context(), withdrawn)
+	default:
+		return withdrawn, nil
+	}
+}
+
+// selects reports whether --repositories, which has neither tags nor digests, takes a repository.
+func (f *importFlags) selects(repository string) bool {
+	return len(f.repositories) == 0 || slices.ContainsFunc(f.repositories, func(text string) bool {
+		pattern, err := policy.ParseRepositories(strings.TrimSpace(text))
+		return err == nil && pattern.Has(repository)
+	})
+}
+
+func printWithdrawn(w io.Writer, withdrawn []harbor.Withdrawn) {
+	removed, staying := 0, 0
+	for _, gone := range withdrawn {
+		switch {
+		case gone.Removed:
+			removed++
+			fmt.Fprintf(w, "removed      %s: Harbor has deleted it\n", gone.Name)
+		case gone.Fault != "":
+			fmt.Fprintf(w, "failed       %s: Harbor has deleted it, but %s\n", gone.Name, cli.OneLine(gone.Fault))
+		default:
+			staying++
+			fmt.Fprintf(w, "withdrawn    %s: Harbor has deleted it\n", gone.Name)
+		}
+	}
+	if removed > 0 {
+		fmt.Fprintln(w, "history keeps what was removed: 'atoll tag restore' and 'atoll image restore' bring it back")
+	}
+	if staying > 0 {
+		fmt.Fprintln(w, "what is withdrawn can still be pulled here: a run with --sync moves it to history")
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/dockersettings"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/node/operator/remote"
@@ -47,18 +48,22 @@ func NewImportCommand() *cobra.Command {
   a registry, like https://old.example.net
 
 Run it again to continue after a break, or to take what is new. A tag that was pushed here
-meanwhile stays, and nothing is ever deleted. The command fails if an image could not be
+meanwhile stays, and only --sync deletes. The command fails if an image could not be
 copied, and names it; all others are here then.
 
 With --harbor, give no SOURCE. The command then prints Harbor's projects, members, robots and
 rules as a file for 'atoll apply', and lists what has no equal here. With --images too, it
-copies Harbor's images with their push and pull times.`,
+copies Harbor's images with their push and pull times. With --compare, it checks that this
+cluster can take Harbor's place. --secrets takes the output of this query of Harbor's database:
+
+` + harbor.HashQuery,
 		Example: `  atoll import /var/lib/registry --dry-run
   atoll import https://old.example.net --user ann --password-file old.password --prefix old/
   atoll import /mnt/backup --repositories team/app:1.0
   atoll import --settings /etc/docker/registry/config.yml > atoll.yaml
   atoll import --harbor https://harbor.example.net --user admin --password-file harbor.password > harbor.yaml
-  atoll import --harbor https://harbor.example.net --user admin --password-file harbor.password --images`,
+  atoll import --harbor https://harbor.example.net --user admin --password-file harbor.password --images --sync
+  atoll import --harbor https://harbor.example.net --user admin --password-file harbor.password --compare`,
 		Args: f.checkArguments,
 		RunE: f.choose,
 	}
@@ -102,6 +107,8 @@ func (f *importFlags) choose(cmd *cobra.Command, args []string) error {
 	switch err := f.check(cmd); {
 	case err != nil:
 		return err
+	case f.harbor.compare:
+		return f.compareHarbor(cmd)
 	case f.harbor.images:
 		return f.run(cmd, f.harbor.address)
 	case f.harbor.address != "":
@@ -181,14 +188,29 @@ func (f *importFlags) run(cmd *cobra.Command, from string) error {
 	if _, dated := source.(transfer.UseSource); dated {
 		target = target.KeepingUse()
 	}
-	report, err := copyWithProgress(cmd, source, target, selections, f.options)
+	return f.copy(cmd, source, target, selections)
+}
+
+// importReport is what an import has done.
+type importReport struct {
+	*transfer.Report
+	Withdrawn []harbor.Withdrawn `json:"withdrawn,omitempty"`
+}
+
+func (f *importFlags) copy(cmd *cobra.Command, source transfer.Source, target transfer.Target, selections []transfer.Selection) (err error) {
+	var report importReport
+	report.Report, err = copyWithProgress(cmd, source, target, selections, f.options)
 	if err != nil {
 		err = fmt.Errorf("the import has stopped: %w\nrun the same command again to continue", err)
-	} else if report.Faults > 0 {
+	} else if images, isHarbor := source.(*harbor.Images); isHarbor {
+		report.Withdrawn, err = f.followHarbor(cmd, images, selections)
+	}
+	if err == nil && report.Faults > 0 {
 		err = fmt.Errorf("%s: what is listed as missing, damaged or failed is left out; fix the causes, and import again", cli.Count(report.Faults, "fault"))
 	}
 	return cli.Print(cmd, report, func(w io.Writer) error {
-		f.print(w, report, selections)
+		printWithdrawn(w, report.Withdrawn)
+		f.print(w, report.Report, selections)
 		return err
 	})
 }

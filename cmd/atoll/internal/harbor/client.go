@@ -1,5 +1,6 @@
 // Package harbor reads a Harbor site by its API, version 2.0. It translates the configuration into a file for 'atoll apply', and is a
-// source of images that knows their push and pull times. It only reads.
+// source of images that knows their push and pull times. It compares the site with a cluster, and removes the images there that
+// Harbor has deleted. It changes nothing in Harbor.
 //
 // A translation gives nobody more access than Harbor does, deletes nothing that Harbor's retention keeps, and lists what differs.
 package harbor
@@ -15,6 +16,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
@@ -42,22 +44,28 @@ var (
 
 // Client asks one Harbor. It is safe for concurrent use.
 type Client struct {
-	outbound *outbound.Client
-	base     *url.URL
-	user     string
-	info     systemInfo
+	outbound       *outbound.Client
+	base           *url.URL
+	user, password string
+	info           systemInfo
+	session        atomic.Pointer[session]
+	// renewing has a place for one who may replace the session.
+	renewing chan struct{}
 }
 
 // Connect returns a client once a Harbor has answered. It does not yet know whether the login is right.
 func Connect(ctx context.Context, cfg outbound.Config) (*Client, error) {
 	cfg.URL = strings.TrimSuffix(strings.TrimRight(cfg.URL, "/"), apiPath)
 	cfg.Role, cfg.Agent = outbound.Source, replicationAgent
+	c := &Client{user: cfg.User, password: cfg.Password, renewing: make(chan struct{}, 1)}
+	cfg.User, cfg.Password = "", "" // No challenge gets the login.
 	client, err := outbound.New(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("--harbor: %w", err)
 	}
-	c := &Client{outbound: client, user: cfg.User}
+	c.outbound = client
 	if c.base, err = url.Parse(client.URL()); err == nil {
+		c.session.Store(c.logIn(ctx))
 		_, err = c.get(ctx, "/systeminfo", &c.info)
 	}
 	if err == nil && c.info.AuthMode == "" || outbound.Status(err) == http.StatusNotFound || isNoJSON(err) {
@@ -75,19 +83,14 @@ func isNoJSON(err error) bool {
 	return is
 }
 
-// Close closes the connections.
-func (c *Client) Close() { c.outbound.Close() }
-
-// Do sends a request. Harbor takes the password on all its routes, so no token service gets it, wherever that is said to be.
-func (c *Client) Do(q *http.Request) (*http.Response, error) {
-	if c.isOwn(q.URL) {
-		q = q.Clone(q.Context())
-		if err := c.outbound.SetPassword(q); err != nil {
-			return nil, err
-		}
-	}
-	return c.outbound.Do(q)
+// Close ends the session, and closes the connections.
+func (c *Client) Close() {
+	c.logOut()
+	c.outbound.Close()
 }
+
+// source returns the name by which a cluster knows this Harbor, whatever address it is reached at.
+func (c *Client) source() string { return strings.ToLower(cmp.Or(c.info.Host, c.base.Host)) }
 
 func (c *Client) isOwn(u *url.URL) bool {
 	return u.Scheme == c.base.Scheme && strings.EqualFold(outbound.HostPort(u), outbound.HostPort(c.base))

@@ -1,20 +1,23 @@
 package harbor
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
-	"time"
+	"sync"
+	"sync/atomic"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
+	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // maxListings bounds the repositories whose lists are remembered. An import works on at most half as many at a time.
@@ -27,8 +30,21 @@ type Images struct {
 	client   *Client
 	tell     func(note string)
 	listings *lru.Cache[string, *listing]
-	// projects is nil until IsPrivate has read them.
-	projects []project
+	// storage is Harbor's own folder of images, or nil.
+	storage transfer.Files
+	// admin says that the login sees all projects.
+	admin bool
+	// catalog is read once, and so are the digests of all artifacts.
+	catalog    func() (*catalog, error)
+	allDigests func() ([]string, error)
+	// probes counts the requests that have looked for signatures in repositories of their own.
+	probes atomic.Int64
+}
+
+// catalog has Harbor's projects, and the descriptions of the repositories of all but the proxy caches.
+type catalog struct {
+	projects     map[string]project
+	repositories map[string]string
 }
 
 var (
@@ -36,30 +52,35 @@ var (
 	_ transfer.UseSource = (*Images)(nil)
 )
 
-// listing is what the API says of a repository.
-type listing struct {
-	tags map[string]transfer.Head
-	// uses and accessories are by digest.
-	uses        map[string]transfer.Use
-	accessories map[string][]string
-}
-
-// Images checks the login, and returns the source. tell gets a sentence for each thing that is left out.
-func (c *Client) Images(ctx context.Context, tell func(note string)) (*Images, error) {
-	// Lists show what is public to a wrong password. This route refuses it, and unlike /users/current it takes robots and CLI secrets.
-	switch _, err := c.fetch(ctx, "/v2/", new(any)); outbound.Status(err) {
-	case http.StatusUnauthorized:
-		return nil, c.wrongLogin()
-	case 0: // Its body does not matter, and the lists report a Harbor that is gone.
-	default:
-		return nil, fmt.Errorf("%s: check the login: %s", c.base.Host, outbound.Explain(err))
-	}
-	if !c.isAdmin(ctx) {
+// Images checks the login, and returns the source. storage may be nil. tell gets a sentence for each thing that is left out, and is
+// never called concurrently.
+func (c *Client) Images(ctx context.Context, storage transfer.Files, tell func(note string)) (_ *Images, err error) {
+	s := &Images{client: c, storage: storage, tell: tellOnce(tell), admin: c.isAdmin(ctx)}
+	if !s.admin {
+		if accepted, err := c.accepts(ctx, c.user, c.password); !accepted {
+			return nil, cmp.Or(err, c.wrongLogin())
+		}
 		tell(c.user + " is not known to be a system administrator of Harbor: only the projects that this login sees are imported")
 	}
-	source, err := live.New(c.base.String(), c)
-	listings, _ := lru.New[string, *listing](maxListings) // fails only without a size
-	return &Images{Source: source, client: c, tell: tell, listings: listings}, err
+	s.catalog = sync.OnceValues(func() (*catalog, error) { return s.readCatalog(ctx) })
+	s.allDigests = sync.OnceValues(func() ([]string, error) { return s.readAllDigests(ctx) })
+	s.listings, _ = lru.New[string, *listing](maxListings) // fails only without a size
+	s.Source, err = live.New(c.base.String(), c)
+	return s, err
+}
+
+// tellOnce passes each note on once, and one at a time.
+func tellOnce(tell func(string)) func(string) {
+	var mu sync.Mutex
+	told := map[string]bool{}
+	return func(note string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if !told[note] {
+			told[note] = true
+			tell(note)
+		}
+	}
 }
 
 func (c *Client) isAdmin(ctx context.Context) bool {
@@ -77,84 +98,53 @@ func (c *Client) wrongLogin() error {
 }
 
 // IsPrivate reports whether a repository is in a project that is not public.
-func (s *Images) IsPrivate(ctx context.Context, repository string) (_ bool, err error) {
-	if s.projects == nil {
-		s.projects, err = list[project](ctx, s.client, "/projects")
+func (s *Images) IsPrivate(_ context.Context, repository string) (bool, error) {
+	all, err := s.catalog()
+	if err != nil {
+		return false, err
 	}
-	name, _, _ := strings.Cut(repository, "/")
-	return slices.ContainsFunc(s.projects, func(p project) bool { return p.Name == name && !p.isPublic() }), err
+	p, known := all.projects[policy.ProjectName(repository)]
+	return known && !p.isPublic(), nil
 }
 
 // Repositories returns those of all projects but the proxy caches.
-func (s *Images) Repositories(ctx context.Context) (names []string, _ error) {
-	projects, err := list[project](ctx, s.client, "/projects")
+func (s *Images) Repositories(context.Context) ([]string, error) {
+	all, err := s.catalog()
 	if err != nil {
 		return nil, err
 	}
+	return sortedKeys(all.repositories), nil
+}
+
+func sortedKeys[T any](all map[string]T) []string { return slices.Sorted(maps.Keys(all)) }
+
+func (s *Images) readCatalog(ctx context.Context) (*catalog, error) {
+	projects, err := s.client.projects(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all := &catalog{map[string]project{}, map[string]string{}}
 	for _, p := range projects {
+		all.projects[p.Name] = p
 		if p.Registry != 0 {
 			s.tell(fmt.Sprintf("project %s is a proxy cache, and is left out: its upstream fetches the images again", p.Name))
 			continue
 		}
 		repositories, err := list[named](ctx, s.client, repositoriesOf(p.Name))
-		if err != nil {
+		if outbound.Status(err) == http.StatusForbidden && !s.admin {
+			s.tell(fmt.Sprintf("%s may not list the repositories of project %s: name them with --repositories", s.client.user, p.Name))
+		} else if err != nil {
 			return nil, err
 		}
 		for _, r := range repositories {
-			names = append(names, r.Name)
+			all.repositories[r.Name] = r.Description
 		}
 	}
-	return names, nil
+	return all, nil
 }
 
 func repositoriesOf(project string) string {
 	return "/projects/" + url.PathEscape(project) + "/repositories"
-}
-
-func (s *Images) listing(ctx context.Context, repository string) (*listing, error) {
-	if known, ok := s.listings.Get(repository); ok {
-		return known, nil
-	}
-	project, name, found := strings.Cut(repository, "/")
-	if !found {
-		return nil, transfer.Errorf(transfer.ErrMissing, "names in Harbor begin with a project")
-	}
-	// Harbor's router decodes the path once before it finds the name in it.
-	route := repositoriesOf(project) + "/" + url.PathEscape(url.PathEscape(name)) + "/artifacts?with_tag=true&with_accessory=true"
-	artifacts, err := list[artifact](ctx, s.client, route)
-	if outbound.Status(err) == http.StatusNotFound {
-		return nil, transfer.Errorf(transfer.ErrMissing, "%v", err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	l := &listing{map[string]transfer.Head{}, map[string]transfer.Use{}, map[string][]string{}}
-	for _, a := range artifacts {
-		l.add(a)
-	}
-	s.listings.Add(repository, l)
-	return l, nil
-}
-
-// add takes an artifact's times as Harbor's retention does: the latest of its own and those of its tags.
-func (l *listing) add(a artifact) {
-	use := transfer.Use{Pushed: latest(a.Pushed), Pulled: latest(a.Pulled)}
-	for _, tag := range a.Tags {
-		use = transfer.Use{Pushed: latest(use.Pushed, tag.Pushed), Pulled: latest(use.Pulled, tag.Pulled)}
-		l.tags[tag.Name] = transfer.Head{Digest: a.Digest, MediaType: a.MediaType, Pushed: latest(a.Pushed, tag.Pushed)}
-	}
-	l.uses[a.Digest] = use
-	for _, accessory := range a.Accessories {
-		l.accessories[a.Digest] = append(l.accessories[a.Digest], accessory.Digest)
-	}
-}
-
-// latest returns the zero time for never, which Harbor writes as a day in the year 1 or in 1970.
-func latest(times ...time.Time) time.Time {
-	if last := slices.MaxFunc(times, time.Time.Compare); last.Unix() > 0 {
-		return last
-	}
-	return time.Time{}
 }
 
 // Uses returns the times of a repository's artifacts.
@@ -166,10 +156,13 @@ func (s *Images) Uses(ctx context.Context, repository string) (map[string]transf
 	return l.uses, nil
 }
 
-// Manifests returns the artifacts. Their parts and accessories come with them.
+// Manifests returns the artifacts, and the signatures of images elsewhere. Their parts and accessories come with them.
 func (s *Images) Manifests(ctx context.Context, repository string) ([]string, error) {
-	uses, err := s.Uses(ctx, repository)
-	return slices.Collect(maps.Keys(uses)), err
+	l, err := s.listing(ctx, repository)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Clone(l.roots), nil
 }
 
 // Past returns when a tag was pushed. Harbor keeps no history.
@@ -190,7 +183,32 @@ func (s *Images) Resolve(ctx context.Context, repository, tag string) (transfer.
 	if head, ok := l.tags[tag]; ok {
 		return head, nil
 	}
-	return s.Source.Resolve(ctx, repository, tag)
+	head, err := s.Source.Resolve(ctx, repository, tag)
+	if !isRefusedByCheck(err) {
+		return head, err
+	}
+	var found artifact
+	_, err = s.client.get(ctx, artifactsOf(repository)+"/"+url.PathEscape(tag), &found)
+	return transfer.Head{Digest: found.Digest, MediaType: found.MediaType}, err
+}
+
+// isRefusedByCheck reports whether Harbor refuses a manifest as vulnerable or unsigned. It does so even to its administrators.
+func isRefusedByCheck(err error) bool { return outbound.Status(err) == http.StatusPreconditionFailed }
+
+// Manifest reads what Harbor's checks refuse from its storage. They never refuse blobs.
+func (s *Images) Manifest(ctx context.Context, repository, digest string) (transfer.Manifest, error) {
+	manifest, err := s.Source.Manifest(ctx, repository, digest)
+	if !isRefusedByCheck(err) {
+		return manifest, err
+	}
+	if s.storage == nil {
+		return manifest, errors.New("it is refused by Harbor's check for vulnerable or unsigned images: give Harbor's folder of images with --storage")
+	}
+	manifest, err = s.storage.Manifest(ctx, repository, digest)
+	if errors.Is(err, transfer.ErrMissing) { // An index would arrive without such a part, as if Harbor lacked it.
+		err = errors.New("it is refused by Harbor's checks, and the folder of --storage lacks it: give the current one")
+	}
+	return manifest, err
 }
 
 // Referrers adds an artifact's accessories, which Harbor knows even where it lacks the referrers API.
@@ -199,6 +217,8 @@ func (s *Images) Referrers(ctx context.Context, repository, digest string) ([]st
 	if err != nil {
 		return nil, err
 	}
-	referrers, err := s.Source.Referrers(ctx, repository, digest)
-	return slices.Compact(slices.Sorted(slices.Values(append(referrers, l.accessories[digest]...)))), err
+	if referrers, known := l.referrers[digest]; known {
+		return referrers, nil
+	}
+	return s.Source.Referrers(ctx, repository, digest)
 }

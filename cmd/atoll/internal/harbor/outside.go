@@ -59,6 +59,7 @@ func (t *translation) addWebhook(p project, hook webhook) {
 // webhook keeps a URL's path and the header out of the file. Harbor shows them, but they are secrets.
 func (t *translation) webhook(about, name string, target webhookTarget, address *url.URL) configfile.Webhook {
 	made, origin := configfile.Webhook{Format: "docker"}, address.Scheme+"://"+address.Host
+	put(&t.webhookOrigins, name, origin)
 	if made.URL.Text = target.Address; strings.TrimSuffix(target.Address, "/") != origin {
 		made.URL = configfile.Value(t.secret("webhook "+name+" url", fmt.Sprintf("the URL of webhook %s at %s, which Harbor's web UI shows", name, origin)))
 	}
@@ -133,6 +134,7 @@ func (t *translation) addUpstream(p project) {
 	}
 	if err != nil {
 		t.note(about, "its upstream is left out, so add one of that name before anybody pushes there: %v", err)
+		t.uncached = append(t.uncached, p.Name)
 		return
 	}
 	put(&t.file.Upstreams, p.Name, made)

@@ -17,6 +17,9 @@ import (
 // admins is the group that may do everything, as in a new cluster.
 const admins = "admins"
 
+// replaceInHarbor is the remedy for somebody who can't be named here.
+const replaceInHarbor = "replace or remove it in Harbor"
+
 // limitedGuest is the role that may pull, but unlike a reader does not see the members.
 const limitedGuest = 5
 
@@ -50,21 +53,28 @@ func (t *translation) addPeople() {
 			t.people.claim(t.userPrefix(u.ID)+u.Username, fmt.Sprint(u.ID))
 		}
 	}
-	operators := []string{"group:" + admins}
+	var operators []string
 	for _, u := range users {
 		switch subject := t.user(u); {
 		case subject == "" || !u.Admin:
 		case t.isLocal(u.ID):
-			t.file.Users[u.Username] = configfile.User{Description: t.file.Users[u.Username].Description, Groups: []string{admins}}
+			account := t.file.Users[u.Username]
+			account.Groups = []string{admins}
+			t.file.Users[u.Username] = account
 		default:
 			operators = append(operators, subject)
 		}
 	}
 	operators = append(operators, t.adminGroups()...)
-	t.rights = []*proto.PolicyRule{{Repositories: []string{"**"}, Subjects: operators, Rights: []string{"admin"}}}
-	t.note("policy", "the file replaces the cluster's policy with one that gives no more than Harbor does. If you keep the default policy instead, "+
-		"the group developers can pull and push in every project, even a private one")
-	t.note("users", "Harbor gives out no passwords, so the users in this file (%d) have none: send each a link from 'atoll user invite'", len(t.file.Users))
+	for _, subjects := range [][]string{{"group:" + admins}, operators} {
+		if len(subjects) > 0 {
+			t.rights = append(t.rights, &proto.PolicyRule{Repositories: []string{"**"}, Subjects: slices.Sorted(slices.Values(subjects)), Rights: []string{"admin"}})
+		}
+	}
+	t.note("policy", "the file replaces the rules of the default policy with some that give no more than Harbor does. Rules that you have written stay")
+	if t.Hashes == nil {
+		t.note("users", "the users in this file (%d) have no password: give --secrets, or send each a link from 'atoll user invite'", len(t.file.Users))
+	}
 }
 
 func (t *translation) noteLogins() {
@@ -146,10 +156,10 @@ func (t *translation) user(u user) string {
 	}
 	subject := t.userPrefix(u.ID) + name
 	if err = cmp.Or(err, t.people.check(subject)); err != nil {
-		t.note(about, "left out, with all roles: %v", err)
+		t.lose(about, replaceInHarbor, "left out, with all roles: %v", err)
 		subject = ""
 	} else if t.isLocal(u.ID) {
-		put(&t.file.Users, name, configfile.User{Description: t.description(about, u.Realname)})
+		put(&t.file.Users, name, configfile.User{Description: t.description(about, u.Realname), PasswordHash: t.passwordHash(about, u)})
 	}
 	t.people.users[u.ID] = subject
 	return subject
@@ -200,7 +210,7 @@ func (t *translation) adminGroups() []string {
 		err = errors.New("its way to log in has no equal")
 	}
 	if err != nil {
-		t.note("policy", "the administrators' group %q is left out: %v", name, err)
+		t.lose("policy", replaceInHarbor, "the administrators' group %q is left out: %v", name, err)
 		return nil
 	}
 	return []string{subject}
@@ -215,7 +225,7 @@ func (t *translation) members(p project) map[string]string {
 			err = fmt.Errorf("a project has at most %d members, so use groups", policy.MaxMembers)
 		}
 		if err != nil {
-			t.note(p.about(), "the member %q is left out: %v", m.Name, err)
+			t.lose(p.about(), replaceInHarbor, "the member %q is left out: %v", m.Name, err)
 			continue
 		}
 		if m.Role == limitedGuest {
@@ -236,7 +246,7 @@ func (t *translation) addLimitedGuests(p project, subjects []string) {
 	slices.Sort(subjects)
 	with := append(t.rights, &proto.PolicyRule{Repositories: []string{p.Name + "/**"}, Subjects: subjects, Rights: []string{"pull"}})
 	if _, err := policy.Parse(policy.Format(&proto.Policy{Rules: with})); err != nil {
-		t.note(p.about(), "its limited guests are left out, since the policy is full; make them readers: %s", strings.Join(subjects, ", "))
+		t.lose(p.about(), "make them guests in Harbor", "its limited guests are left out, since the policy is full: %s", strings.Join(subjects, ", "))
 		return
 	}
 	t.rights = with

@@ -1,6 +1,7 @@
 package harbor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -24,12 +25,18 @@ func (t *translation) addProjects() {
 	for _, q := range all[quota](t, "Harbor", "its quotas", "/quotas?reference=project") {
 		quotas[q.Ref.ID] = q
 	}
-	for _, p := range all[project](t, "Harbor", "its projects", "/projects") {
+	if t.err != nil {
+		return
+	}
+	projects, err := t.client.projects(t.ctx)
+	t.succeeded("Harbor", "its projects", err)
+	for _, p := range projects {
 		if err := policy.CheckProjectName(p.Name); err != nil {
-			t.note(p.about(), "left out with all that it has: %v", err)
+			t.lose(p.about(), "copy its images to another project in Harbor, and delete it", "left out with all that it has: %v", err)
 			continue
 		}
 		made := configfile.Project{Visibility: "private", Quota: t.quota(p, quotas[p.ID]), Members: t.members(p), Rules: t.rules(p)}
+		made.Exceptions = t.exceptions(p)
 		if p.isPublic() {
 			made.Visibility = "public"
 		}
@@ -60,22 +67,16 @@ func (t *translation) quota(p project, q quota) string {
 	return policy.ExactBytes(uint64(q.Hard.Storage))
 }
 
-// rules returns a project's immutable tags and retention rules.
+// rules returns a project's immutable tags, gates and retention rules. It is never empty, so that it replaces earlier ones.
 func (t *translation) rules(p project) configfile.Rules {
 	r := &ruleSet{project: p.Name, note: func(format string, args ...any) { t.note(p.about(), format, args...) }}
-	described := 0
 	for _, repository := range all[named](t, p.about(), "its repositories", repositoriesOf(p.Name)) {
 		r.repositories = append(r.repositories, strings.TrimPrefix(repository.Name, p.Name+"/"))
-		if repository.Description != "" {
-			described++
-		}
-	}
-	if described > 0 {
-		r.note("the descriptions of its repositories (%d) have no equal", described)
 	}
 	unread := t.unread
 	rules := &proto.Policy{Immutable: r.immutable(all[rule](t, p.about(), "its immutability rules", p.route("immutabletagrules")))}
 	knowsImmutable := t.unread == unread
+	rules.Gates = t.gates(p)
 	var retention retentionPolicy
 	if id := p.Metadata["retention_id"]; id != "" && t.read(p.about(), "its retention rules", "/retentions/"+url.PathEscape(id), &retention) {
 		earlier := len(t.notes)
@@ -89,33 +90,20 @@ func (t *translation) rules(p project) configfile.Rules {
 			r.note("its retention rules are left out, so everything stays: %v", err)
 		}
 	}
-	return configfile.Rules(policy.FormatProjectRules(rules))
+	return cmp.Or(configfile.Rules(policy.FormatProjectRules(rules)), configfile.NoRules)
 }
 
 // translatedMetadata are the settings of a project that have an equal, or only go with another.
-var translatedMetadata = []string{"public", "retention_id", "severity", "reuse_sys_cve_allowlist", "proxy_cache_filter_pattern", "proxy_cache_filter_kind"}
-
-// lostChecks are the settings by which Harbor refuses pulls.
-var lostChecks = map[string]string{
-	"enable_content_trust":        "images without a Notary signature",
-	"enable_content_trust_cosign": "images without a cosign signature",
-	"prevent_vul":                 "vulnerable images",
-}
+var translatedMetadata = []string{"public", "retention_id", "prevent_vul", "severity", "reuse_sys_cve_allowlist", "proxy_cache_filter_pattern", "proxy_cache_filter_kind"}
 
 // noteExtras lists what else a project has, including settings of later releases.
 func (t *translation) noteExtras(p project) {
 	for _, key := range slices.Sorted(maps.Keys(p.Metadata)) {
 		switch value := p.Metadata[key]; {
-		case slices.Contains(translatedMetadata, key), slices.Contains([]string{"", "false", "0", "-1"}, value):
-		case lostChecks[key] != "":
-			t.note(p.about(), "Harbor refuses pulls of %s (%s), and may refuse their import, too; "+
-				"atoll refuses them once you add a gate: see 'atoll gate --help'", lostChecks[key], key)
+		case slices.Contains(translatedMetadata, key), inside(signatureChecks)(key), slices.Contains([]string{"", "false", "0", "-1"}, value):
 		default:
 			t.note(p.about(), "the setting %s=%s has no equal", key, value)
 		}
-	}
-	if n := len(p.Allowlist.Items); n > 0 {
-		t.note(p.about(), "its list of allowed CVEs (%d) has no equal", n)
 	}
 	if p.Charts > 0 {
 		t.note(p.about(), "its charts in ChartMuseum (%d) are not imported: push them with 'helm push' as OCI artifacts", p.Charts)
@@ -126,17 +114,20 @@ func (t *translation) noteExtras(p project) {
 
 // noteAll names the objects of a kind that atoll lacks.
 func (t *translation) noteAll(about, what, route string) {
+	unread := t.unread
 	var names []string
 	for _, object := range all[named](t, about, what, route) {
 		names = append(names, strconv.Quote(object.Name))
 	}
+	t.unread = unread // The file would have none of them anyway.
 	if len(names) > 0 {
 		t.note(about, "%s have no equal: %s", what, strings.Join(names, ", "))
 	}
 }
 
 func (t *translation) addSettings() {
-	t.note("settings", "collect.untagged is 0, so untagged images stay unless a retention rule takes them; if Harbor's garbage collection deletes them, set a time")
+	t.note("settings", "collect.untagged is 0, so untagged images stay unless a retention rule takes them; if Harbor's garbage collection deletes them, set a time after the move")
+	t.note("settings", "auth.stale-as-anonymous is on, since Harbor serves public images to a wrong or expired login; 'atoll status' shows who relies on that")
 	if t.setting("project_creation_restriction") != "everyone" {
 		return
 	}
@@ -149,17 +140,16 @@ func (t *translation) addSettings() {
 func (t *translation) noteTheRest() {
 	t.noteAll("Harbor", "its labels", "/labels?scope=g")
 	t.noteAll("Harbor", "its scanners", "/scanners")
-	var allowed allowlist
-	if t.read("Harbor", "its list of allowed CVEs", "/system/CVEAllowlist", &allowed) && len(allowed.Items) > 0 {
-		t.note("Harbor", "its list of allowed CVEs (%d) has no equal", len(allowed.Items))
-	}
 	if t.setting("audit_log_forward_endpoint") != "" {
 		t.note("Harbor", "it forwards its audit log: set up that of each node instead")
 	}
+	t.note("Harbor", "its API at /api/v2.0 ends with the move: change the scripts and health checks that call it")
 	t.note("Harbor", "its logs, scan results, pull counts, schedules of its own jobs and settings of its web UI stay behind")
 }
 
-func (p project) isPublic() bool {
-	public := strings.ToLower(p.Metadata["public"])
-	return public == "true" || public == "1"
+func (p project) isPublic() bool { return p.isOn("public") }
+
+func (p project) isOn(setting string) bool {
+	value := strings.ToLower(p.Metadata[setting])
+	return value == "true" || value == "1"
 }

@@ -10,6 +10,8 @@ import (
 type systemInfo struct {
 	AuthMode string `json:"auth_mode"`
 	Version  string `json:"harbor_version"`
+	// Host is the one in the names of its images.
+	Host string `json:"registry_url"`
 }
 
 // Harbor's ways to log in, besides those that only pass names on.
@@ -29,6 +31,7 @@ type user struct {
 	Admin           bool                    `json:"sysadmin_flag"`
 	AdminByProvider bool                    `json:"admin_role_in_auth"`
 	OIDC            struct{ Subiss string } `json:"oidc_user_meta"`
+	Updated         time.Time               `json:"update_time"`
 }
 
 type group struct {
@@ -46,7 +49,13 @@ type project struct {
 	Allowlist allowlist `json:"cve_allowlist"`
 }
 
-type allowlist struct{ Items []struct{} }
+type allowlist struct {
+	Items []struct {
+		ID string `json:"cve_id"`
+	}
+	// Expires is in Unix seconds, or nil.
+	Expires *int64 `json:"expires_at"`
+}
 
 type member struct {
 	ID   int    `json:"entity_id"`
@@ -57,6 +66,8 @@ type member struct {
 }
 
 type robot struct {
+	ID                int
+	Updated           time.Time `json:"update_time"`
 	Name, Description string
 	// Editable is false for the robots of Harbor 2.1 and before, whose secret is a token.
 	Editable *bool
@@ -154,6 +165,9 @@ type artifact struct {
 		Name   string
 		Pushed time.Time `json:"push_time"`
 		Pulled time.Time `json:"pull_time"`
+	}
+	References []struct {
+		Digest string `json:"child_digest"`
 	}
 	Accessories []struct{ Digest string }
 }

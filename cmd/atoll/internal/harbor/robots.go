@@ -27,7 +27,7 @@ var comesWith = map[string][]string{
 func (t *translation) addRobot(r robot, project string) {
 	about := fmt.Sprintf("robot %q", r.Name)
 	if err := t.checkRobot(r, project); err != nil {
-		t.note(about, "left out: %v", err)
+		t.loseAccess(about, r, "replace it by a new robot in Harbor", "left out: %v", err)
 		return
 	}
 	made := configfile.Robot{Description: t.description(about, r.Description), Disabled: r.Disable, Rules: t.permissions(about, r, project)}
@@ -41,15 +41,19 @@ func (t *translation) addRobot(r robot, project string) {
 	case r.Expires != -1 && !expires.After(t.now):
 		made.Disabled = true
 		t.note(about, "it expired on %s, so it comes disabled and without a secret", expires.Format(time.DateOnly))
-	case r.Disable:
-		t.note(about, "it is disabled, so it comes without a secret")
 	default:
-		made.Secret = t.secret(r.Name, "the secret of "+r.Name)
-		if r.Expires != -1 {
-			made.Expires = expires.Format(time.RFC3339)
-		}
+		t.giveSecret(about, r, &made)
 	}
 	put(&t.file.Robots, r.Name, made)
+}
+
+// loseAccess is lose for a robot that can log in, and a note for any other.
+func (t *translation) loseAccess(about string, r robot, remedy, format string, args ...any) {
+	if r.Disable || r.Expires != -1 && r.Expires <= t.now.Unix() {
+		t.note(about, format, args...)
+	} else {
+		t.lose(about, remedy, format, args...)
+	}
 }
 
 func (t *translation) checkRobot(r robot, project string) error {
@@ -83,11 +87,14 @@ func (t *translation) permissions(about string, r robot, project string) (made [
 			continue
 		}
 		if count++; count > maxRobotPatterns {
-			t.note(about, "its permissions in %s are left out, since a robot has at most %d patterns: make it a member there", p.Namespace, maxRobotPatterns)
+			t.loseAccess(about, r, "divide it into two in Harbor", "its permissions in %s are left out, since a robot has at most %d patterns", p.Namespace, maxRobotPatterns)
 			continue
 		}
 		key := strings.Join(rights, " ")
 		where[key] = append(where[key], pattern)
+	}
+	if lost["repository:push"] || lost["repository:delete"] {
+		t.loseAccess(about, r, "let it pull in Harbor too", "it may push or delete where it may not pull, which has no equal")
 	}
 	if len(lost) > 0 {
 		t.note(about, "these permissions have no equal by themselves, and are left out: %s", strings.Join(slices.Sorted(maps.Keys(lost)), ", "))

@@ -24,6 +24,11 @@ type Options struct {
 	LoginPrefix string
 	// NoWebhooks leaves the webhooks out.
 	NoWebhooks bool
+	// Hashes are those of Harbor's database, or nil. HashesWritten is when they were taken from it.
+	Hashes        *Hashes
+	HashesWritten time.Time
+	// SignedBy has the signers for gates by PROJECT/TOOL, by project, and for all others by the empty text.
+	SignedBy map[string][]string
 }
 
 // Result is a translation.
@@ -72,16 +77,45 @@ type translation struct {
 	secrets []Secret
 	// unread counts the parts that Harbor has not shown.
 	unread int
+	// losses are the notes that keep a comparison from passing.
+	losses []Difference
+
+	// allowlist is that of the whole site. excepted counts the exceptions, and unexcepted has by project the CVEs that had no room.
+	allowlist  allowlist
+	excepted   int
+	unexcepted map[string][]string
+	// values has the secrets that were given by hand, and unchecked the last changes of the robots whose secret is still to be supplied.
+	values    map[string]string
+	unchecked map[string]time.Time
+	// uncached has the proxy caches whose upstream is left out.
+	uncached []string
+	// webhookOrigins has their URLs without the secret path.
+	webhookOrigins map[string]string
 }
 
 // Translate reads the configuration. What Harbor refuses or does not know is a note; any other failure ends the translation.
 func (c *Client) Translate(ctx context.Context, options Options) (*Result, error) {
-	t := &translation{Options: options, ctx: ctx, client: c, now: time.Now(), usedRegistries: map[int]bool{}}
-	t.file.Settings = map[string]string{"collect.untagged": "0"}
+	t, err := c.translate(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	t.file.Note = t.heading()
+	text, err := configfile.Write(&t.file)
+	return &Result{string(text), t.notes, append([]Secret{}, t.secrets...)}, err
+}
+
+func (c *Client) translate(ctx context.Context, options Options) (*translation, error) {
+	t := &translation{
+		Options: options, ctx: ctx, client: c, now: time.Now(),
+		usedRegistries: map[int]bool{}, unexcepted: map[string][]string{}, values: map[string]string{}, unchecked: map[string]time.Time{},
+	}
+	t.file.Source = c.source()
+	t.file.Settings = map[string]string{collectUntagged: "0", "auth.stale-as-anonymous": "true"}
 	if err := t.checkLogin(); err != nil {
 		return nil, err
 	}
 	t.read("Harbor", "its settings", "/configurations", &t.settings)
+	t.read("Harbor", "its list of allowed CVEs", "/system/CVEAllowlist", &t.allowlist)
 	t.addPeople()
 	t.readRegistries()
 	t.addProjects()
@@ -91,12 +125,9 @@ func (c *Client) Translate(ctx context.Context, options Options) (*Result, error
 	t.addMirrors()
 	t.addSettings()
 	t.noteTheRest()
-	if t.err != nil {
-		return nil, t.err
-	}
-	t.file.Note, t.file.Policy = t.heading(), configfile.Rules(policy.Format(&proto.Policy{Rules: t.rights}))
-	text, err := configfile.Write(&t.file)
-	return &Result{string(text), t.notes, append([]Secret{}, t.secrets...)}, err
+	t.file.Policy = configfile.Rules(policy.Format(&proto.Policy{Rules: t.rights}))
+	t.file.Incomplete = t.unread > 0
+	return t, t.err
 }
 
 // checkLogin asks a route that refuses a wrong password. The list of projects would show the public ones instead.
@@ -154,6 +185,13 @@ func (t *translation) succeeded(about, what string, err error) bool {
 
 func (t *translation) note(about, format string, args ...any) {
 	t.notes = append(t.notes, Note{oneLine(about), oneLine(fmt.Sprintf(format, args...))})
+}
+
+// lose notes something that Harbor allows and the file does not, or of which that is not known.
+func (t *translation) lose(about, remedy, format string, args ...any) {
+	text := oneLine(fmt.Sprintf(format, args...))
+	t.note(about, "%s; %s", text, remedy)
+	t.losses = append(t.losses, Difference{kindAccess, oneLine(about), text, remedy})
 }
 
 // oneLine makes Harbor's text fit for a comment, a terminal or a description.
@@ -232,11 +270,14 @@ func inside[T any](section map[string]T) func(string) bool {
 
 func (t *translation) heading() string {
 	lines := []string{
-		oneLine(fmt.Sprintf("From Harbor %s at %s, for 'atoll apply'.", t.client.info.Version, t.client.base)),
+		oneLine(fmt.Sprintf("From Harbor %s at %s, for 'atoll apply --sync'.", t.client.info.Version, t.client.base)),
 		"Run 'atoll retention pause' first, and 'atoll retention resume' only after the last import of images.",
 	}
 	if t.unread > 0 {
-		lines = append(lines, "THIS FILE IS INCOMPLETE, since Harbor has not shown everything. Don't apply it with --prune.")
+		lines = append(lines, "THIS FILE IS INCOMPLETE, since Harbor has not shown everything. It can't remove what Harbor has taken away.")
+	}
+	if t.Hashes != nil {
+		lines = append(lines, "It has hashes of passwords and secrets: keep it to yourself, and delete it after the move.")
 	}
 	if len(t.secrets) > 0 {
 		lines = append(lines, "Secrets to supply, in files relative to this one:")

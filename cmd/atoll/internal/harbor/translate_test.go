@@ -59,7 +59,7 @@ func TestWholeSite(t *testing.T) {
 func TestWrongPasswordGivesNoPublicView(t *testing.T) {
 	c := connect(t, harbortest.New(t), "admin", "wrong")
 	_, fileErr := c.Translate(t.Context(), Options{})
-	_, imagesErr := c.Images(t.Context(), func(string) {})
+	_, imagesErr := c.Images(t.Context(), nil, func(string) {})
 	if said := fmt.Sprint(fileErr, imagesErr); strings.Count(said, "refuses the login of admin") != 2 {
 		t.Error(said)
 	}
@@ -90,7 +90,7 @@ func TestWhatIsNotShownIsListed(t *testing.T) {
 func TestPasswordStaysWithHarbor(t *testing.T) {
 	s, leaked := harbortest.New(t), atomic.Bool{}
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-		if q.Header.Get("Authorization") != "" {
+		if q.Header.Get("Authorization")+q.Header.Get("Cookie") != "" {
 			leaked.Store(true)
 		}
 		_, _ = w.Write([]byte("[]"))
@@ -109,7 +109,7 @@ func TestPasswordStaysWithHarbor(t *testing.T) {
 		return true
 	})
 	expect(t, s, "admin", Options{}, "error: ", "it redirects to "+other.URL)
-	images, err := connect(t, s, "admin", harbortest.Password).Images(t.Context(), func(string) {})
+	images, err := connect(t, s, "admin", harbortest.Password).Images(t.Context(), nil, func(string) {})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package harbortest is a server that answers as Harbor's API description and handlers say, as far as an import asks. It is no Harbor.
+// Package harbortest is a server that has the habits of a real Harbor 2.16, as far as an import meets them.
 package harbortest
 
 import (
@@ -15,10 +15,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
 
-	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/atollregistry/atoll/gateway/registrytest"
@@ -38,8 +37,16 @@ type Server struct {
 	URL, CA string
 	// Registry has the content below /v2/.
 	Registry *registrytest.Registry
+	// Storage is the folder of its registry.
+	Storage string
+	// Hashed counts the passwords that it has checked.
+	Hashed atomic.Int64
 
-	mu sync.Mutex
+	// secrets are by robot, sessions has names by session or token, and blocked has the paths of manifests.
+	secrets, sessions, blocked sync.Map
+
+	mu     sync.Mutex
+	lastID int
 	// answers are by route. Lists of robots and labels have the filter behind a space.
 	answers map[string]any
 	hook    func(http.ResponseWriter, *http.Request) (answered bool)
@@ -48,7 +55,7 @@ type Server struct {
 // New starts a Harbor that has what site.yaml says.
 func New(t testing.TB) *Server {
 	t.Helper()
-	s := &Server{Registry: registrytest.New(t, registrytest.Options{})}
+	s := &Server{Registry: registrytest.New(t, registrytest.Options{}), Storage: t.TempDir()}
 	if err := yaml.Unmarshal(site, &s.answers); err != nil {
 		t.Fatal(err)
 	}
@@ -84,20 +91,16 @@ func Refuse(w http.ResponseWriter, status int, message string) {
 	_ = json.NewEncoder(w).Encode(Object{"errors": []Object{{"code": code, "message": message}}})
 }
 
-// login returns who asks. A wrong password is no error: it makes the request anonymous.
-func login(q *http.Request) string {
-	if name, password, _ := q.BasicAuth(); password == Password && slices.Contains([]string{"admin", "lea", "robot$backup"}, name) {
-		return name
-	}
-	return ""
-}
-
 func (s *Server) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	s.mu.Lock()
 	hook := s.hook
 	s.mu.Unlock()
 	switch route, isAPI := strings.CutPrefix(q.URL.Path, "/api/v2.0"); {
 	case hook != nil && hook(w, q):
+	case q.URL.Path == "/c/login":
+		s.serveLogin(w, q)
+	case q.URL.Path == "/service/token":
+		send(w, Object{"token": s.begin(s.login(q))})
 	case q.Method != http.MethodGet && q.Method != http.MethodHead:
 		Refuse(w, http.StatusMethodNotAllowed, "an import only reads")
 	case isAPI:
@@ -106,12 +109,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		s.serveAPI(w, q, route)
 	case !strings.HasPrefix(q.URL.Path, "/v2/"):
 		_, _ = w.Write([]byte("<!doctype html><title>Harbor</title>"))
-	case login(q) == "":
-		w.Header().Set("Www-Authenticate", `Bearer realm="`+s.URL+`/service/token",service="harbor-registry"`)
-		Refuse(w, http.StatusUnauthorized, "unauthorized")
 	default:
-		s.notePull(q)
-		s.Registry.ServeHTTP(w, q)
+		s.serveRegistry(w, q, s.login(q))
 	}
 }
 
@@ -158,7 +157,7 @@ func (s *Server) list(key string) (objects []Object) {
 const payments = "2"
 
 func (s *Server) serveAPI(w http.ResponseWriter, q *http.Request, route string) {
-	who := login(q)
+	who := s.login(q)
 	key, project := s.find(route, q.URL.Query())
 	answer, known := s.answers[key]
 	_, isList := answer.([]any)
@@ -211,71 +210,4 @@ func page(w http.ResponseWriter, q *http.Request, all []Object) {
 	w.Header().Set("Link", strings.Join(links, " , "))
 	w.Header().Set("X-Total-Count", strconv.Itoa(len(all)))
 	send(w, append([]Object{}, all[min((number-1)*size, len(all)):min(number*size, len(all))]...))
-}
-
-func artifactsOf(repository string) string {
-	project, name, _ := strings.Cut(repository, "/")
-	return "/projects/" + project + "/repositories/" + name + "/artifacts"
-}
-
-func stamp(at time.Time) string { return at.UTC().Format("2006-01-02T15:04:05.000Z") }
-
-// Artifact adds an image with tags. It was never pulled if that time is zero.
-func (s *Server) Artifact(repository string, pushed, pulled time.Time, tags ...string) registrytest.Image {
-	image := s.Registry.Image(repository, "", []byte(repository+stamp(pushed)))
-	s.addArtifact(repository, image.Descriptor, pushed, pulled, tags)
-	return image
-}
-
-// Index is Artifact for an image of two platforms, and returns its digest and theirs. Harbor lists only the index.
-func (s *Server) Index(repository string, pushed, pulled time.Time, tags ...string) []string {
-	amd := s.Registry.Image(repository, "", []byte("amd64"+stamp(pushed)))
-	arm := s.Registry.Image(repository, "", []byte("arm64"+stamp(pushed)))
-	index := s.Registry.Index(repository, "", amd.For("linux/amd64"), arm.For("linux/arm64"))
-	s.addArtifact(repository, index, pushed, pulled, tags)
-	return []string{index.Digest.String(), amd.Digest.String(), arm.Digest.String()}
-}
-
-func (s *Server) addArtifact(repository string, image v1.Descriptor, pushed, pulled time.Time, tags []string) {
-	var listed []Object
-	for _, tag := range tags {
-		s.Registry.Tag(repository, tag, image.Digest)
-		listed = append(listed, Object{"name": tag, "push_time": stamp(pushed), "pull_time": stamp(time.Time{})})
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	others, _ := s.answers[artifactsOf(repository)].([]any)
-	s.answers[artifactsOf(repository)] = append(others, Object{
-		"id": len(others) + 1, "digest": image.Digest.String(), "manifest_media_type": image.MediaType, "push_time": stamp(pushed), "pull_time": stamp(pulled), "tags": listed,
-	})
-}
-
-// Accessory adds a signature that neither a tag nor the referrers API shows, and returns its digest.
-func (s *Server) Accessory(repository string, subject registrytest.Image) string {
-	digest := s.Registry.Image(repository, "", []byte(subject.Digest)).Digest.String()
-	s.edit(repository, subject.Digest.String(), "accessories", []Object{{"digest": digest, "type": "signature.cosign"}})
-	return digest
-}
-
-// Pull sets when an artifact was last pulled.
-func (s *Server) Pull(repository, digest string, at time.Time) {
-	s.edit(repository, digest, "pull_time", stamp(at))
-}
-
-func (s *Server) edit(repository, digest, field string, value any) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, artifact := range s.list(artifactsOf(repository)) {
-		if artifact["digest"] == digest {
-			artifact[field] = value
-		}
-	}
-}
-
-// notePull takes each GET of a manifest for a pull, except those of Harbor's replication.
-func (s *Server) notePull(q *http.Request) {
-	repository, digest, found := strings.Cut(strings.TrimPrefix(q.URL.Path, "/v2/"), "/manifests/")
-	if found && q.Method == http.MethodGet && q.UserAgent() != "harbor-registry-client" {
-		s.Pull(repository, digest, time.Now())
-	}
 }

@@ -1,5 +1,5 @@
 # The answers of a small site, by route. A list of a project that is not here is empty.
-/systeminfo: {auth_mode: ldap_auth, harbor_version: v2.15.2-0f3a9c1e}
+/systeminfo: {auth_mode: ldap_auth, harbor_version: v2.15.2-0f3a9c1e, registry_url: harbor.example.net}
 /configurations:
   ldap_url: {value: "ldaps://ldap.example.net", editable: true}
   ldap_base_dn: {value: "ou=people,dc=example,dc=net", editable: true}
@@ -21,7 +21,7 @@
   - {project_id: 1, name: library, metadata: {public: "true", retention_id: "2"}}
   - project_id: 2
     name: payments
-    metadata: {public: "false", retention_id: "1", auto_scan: "true", prevent_vul: "true", severity: high, enable_content_trust: "false"}
+    metadata: {public: "false", retention_id: "1", auto_scan: "true", prevent_vul: "true", severity: high, reuse_sys_cve_allowlist: "false", enable_content_trust: "false"}
     cve_allowlist: {items: [{cve_id: CVE-2024-3094}]}
   - {project_id: 3, name: hub, registry_id: 1, metadata: {public: "true", retention_id: "3", proxy_speed_kb: "-1"}}
   - {project_id: 4, name: "2", metadata: {public: "false"}}

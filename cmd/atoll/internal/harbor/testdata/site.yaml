@@ -1,4 +1,4 @@
-# From Harbor v2.15.2-0f3a9c1e at https://harbor.example.net, for 'atoll apply'.
+# From Harbor v2.15.2-0f3a9c1e at https://harbor.example.net, for 'atoll apply --sync'.
 # Run 'atoll retention pause' first, and 'atoll retention resume' only after the last import of images.
 # Secrets to supply, in files relative to this one:
 # - secrets/robot-payments-ci: the secret of robot$payments+ci
@@ -9,27 +9,27 @@
 # - secrets/registry-east: the password of robot$west at https://127.0.0.1:2 (Harbor's registry "east")
 # What has no equal, or works differently:
 # - logins: configure auth.ldap with the prefix "ldap:" on each node. Harbor has the URL "ldaps://ldap.example.net", the base "ou=people,dc=example,dc=net", the name attribute "uid" and the filter "". Groups are named by their DNs, and count only below group-base, for which Harbor has ""
-# - policy: the file replaces the cluster's policy with one that gives no more than Harbor does. If you keep the default policy instead, the group developers can pull and push in every project, even a private one
-# - users: Harbor gives out no passwords, so the users in this file (1) have none: send each a link from 'atoll user invite'
+# - policy: the file replaces the rules of the default policy with some that give no more than Harbor does. Rules that you have written stay
+# - users: the users in this file (1) have no password: give --secrets, or send each a link from 'atoll user invite'
 # - project library: the retention rule (latestPushedK 1, repoMatches "**", matches "**") has no schedule, so Harbor deletes nothing by itself; it is left out, since atoll runs each rule
 # - project payments: its limited guests pull by a rule of the policy, since a reader would also see the members: user:ldap:kim
-# - project payments: the descriptions of its repositories (1) have no equal
 # - project payments: the immutability rule (immutable, repoExcludes "tools/**", matches "[0-9].*") names the repositories that it matches today: add new ones to it
 # - project payments: the immutability rule (immutable, repoMatches "**", matches "**") is disabled, and is left out
+# - project payments: its gate for vulnerabilities admits nothing until the cluster has advisories, and no chart or model without an exception. Unlike Harbor, it goes on serving an image that it has admitted when a new advisory appears
 # - project payments: the retention rule (always, repoMatches "**", matches "**") is disabled, and is left out
 # - project payments: the retention rule (nDaysSinceLastPull 30, repoMatches "**", matches "**") keeps more: an untagged image stays for that time after a push or a pull
 # - project payments: its retention rules name the repositories of today, since the immutability rule (immutable, repoExcludes "tools/**", matches "[0-9].*") protects no others here: add new ones to both
+# - project payments: the exceptions for its CVE allowlist end after a year, which 'atoll status' announces
 # - robot "robot$payments+ci": these permissions have no equal by themselves, and are left out: scan:create, tag:delete
 # - robot "robot$payments+old": it expired on 2023-11-14, so it comes disabled and without a secret
-# - robot "robot$legacy": left out: it logs in with a token of Harbor 2.1 or older, which only Harbor can check
+# - robot "robot$legacy": left out: it logs in with a token of Harbor 2.1 or older, which only Harbor can check; replace it by a new robot in Harbor
 # - webhook "Deploy to staging" of payments: these events have no equal: SCANNING_COMPLETED
 # - webhook "Deploy to staging" of payments: its events have atoll's format cloudevents, not Harbor's: change the receiver if it reads them
 # - webhook "chat" of payments: left out, since atoll sends no messages of the type slack
 # - project payments: the setting auto_scan=true has no equal
-# - project payments: Harbor refuses pulls of vulnerable images (prevent_vul), and may refuse their import, too; atoll refuses them once you add a gate: see 'atoll gate --help'
-# - project payments: its list of allowed CVEs (1) has no equal
 # - project hub: the retention rule (nDaysSinceLastPull 7, repoMatches "**", matches "**") keeps more: an untagged image stays for that time after a push or a pull
 # - robot "robot$backup": these permissions have no equal by themselves, and are left out: catalog:read
+# - robot "robot$dropbox": it may push or delete where it may not pull, which has no equal
 # - robot "robot$dropbox": these permissions have no equal by themselves, and are left out: repository:push
 # - robot "robot$dropbox": it is disabled, so it comes without a secret
 # - replication "To east": atoll always checks the certificate of https://127.0.0.1:2: add ca if the nodes don't trust it
@@ -45,12 +45,17 @@
 # - replication "flattened": a mirror moves tags that differ at the target, which this rule leaves alone
 # - replication "approved": left out: its filter by label (matches ["approved"]) has no equal
 # - registry "spare": left out, since no proxy cache or replication rule uses it
-# - settings: collect.untagged is 0, so untagged images stay unless a retention rule takes them; if Harbor's garbage collection deletes them, set a time
+# - settings: collect.untagged is 0, so untagged images stay unless a retention rule takes them; if Harbor's garbage collection deletes them, set a time after the move
+# - settings: auth.stale-as-anonymous is on, since Harbor serves public images to a wrong or expired login; 'atoll status' shows who relies on that
 # - Harbor: its labels have no equal: "approved"
 # - Harbor: its scanners have no equal: "Trivy"
+# - Harbor: its API at /api/v2.0 ends with the move: change the scripts and health checks that call it
 # - Harbor: its logs, scan results, pull counts, schedules of its own jobs and settings of its web UI stay behind
 
+source: harbor.example.net
+
 settings:
+  auth.stale-as-anonymous: "true"
   collect.untagged: "0"
   projects.default-quota: 10GiB
   projects.self-service: "true"
@@ -58,7 +63,10 @@ settings:
 policy:
   rules:
       - repositories: ["**"]
-        subjects: ["group:admins", "user:ldap:omar", "group:ldap:cn=platform,ou=groups,dc=example,dc=net"]
+        subjects: ["group:admins"]
+        rights: ["admin"]
+      - repositories: ["**"]
+        subjects: ["group:ldap:cn=platform,ou=groups,dc=example,dc=net", "user:ldap:omar"]
         rights: ["admin"]
       - repositories: ["payments/**"]
         subjects: ["user:ldap:kim"]
@@ -70,6 +78,7 @@ projects:
     visibility: private
     members:
       user:ldap:kim: reader
+    rules: {}
   hub:
     visibility: public
     members: {}
@@ -84,6 +93,7 @@ projects:
     visibility: public
     members:
       user:admin: owner
+    rules: {}
   payments:
     visibility: private
     quota: 200GiB
@@ -92,6 +102,9 @@ projects:
       group:ldap:cn=payments,ou=groups,dc=example,dc=net: developer
       user:ldap:lea: owner
       user:ldap:omar: maintainer
+    exceptions:
+      CVE-2024-3094:
+        reason: on the project's CVE allowlist in Harbor
     rules:
       immutable:
           - repositories: ["payments/**"]
@@ -114,6 +127,12 @@ projects:
               pushed-within: 14d
               by-image: true
             untagged-after: 1d
+      gates:
+          - repositories: ["payments/**"]
+            vulnerabilities:
+              severity: high
+              ignore-unrated: true
+            mode: enforce
 
 users:
   admin:

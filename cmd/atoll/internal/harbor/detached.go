@@ -1,0 +1,92 @@
+package harbor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/atollregistry/atoll/gateway/transfer"
+)
+
+// With COSIGN_REPOSITORY, signatures are in another repository than their image. Harbor lists none that has a subject, and gives them
+// only to those who ask that repository for the referrers of the right digest.
+
+// maxProbes bounds such requests in one run, unless Harbor's storage says which digests to ask for.
+const maxProbes = 200_000
+
+// addDetached adds the manifests whose subject is not in their repository.
+func (s *Images) addDetached(ctx context.Context, repository string, l *listing) (err error) {
+	var subjects []string
+	switch {
+	case s.storage != nil:
+		subjects, err = s.subjectsInStorage(ctx, repository, l)
+	case l.hasOnlySignatures():
+		subjects, err = s.allDigests()
+		l.unsearched = s.probes.Add(int64(len(subjects))) > maxProbes
+	}
+	if err != nil {
+		return fmt.Errorf("look for signatures of images in other repositories: %w", err)
+	}
+	if l.unsearched {
+		subjects = nil
+	}
+	subjects = slices.Clone(subjects)
+	for tag := range l.allTags {
+		if subject := transfer.AttachedTo(tag); subject != "" {
+			subjects = append(subjects, subject)
+		}
+	}
+	slices.Sort(subjects)
+	err = s.addReferrers(ctx, repository, l, slices.DeleteFunc(slices.Compact(subjects), l.has))
+	if s.storage == nil && l.hasOnlySignatures() {
+		s.tell(repository + " has no tagged image, and may have signatures that Harbor does not list: only --storage finds all of those")
+	}
+	return err
+}
+
+// hasOnlySignatures reports whether no tag names an image.
+func (l *listing) hasOnlySignatures() bool {
+	return !slices.ContainsFunc(sortedKeys(l.tags), func(tag string) bool { return transfer.AttachedTo(tag) == "" })
+}
+
+// readAllDigests returns those of the artifacts of the whole site, and of their parts.
+func (s *Images) readAllDigests(ctx context.Context) (digests []string, _ error) {
+	repositories, err := s.Repositories(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, repository := range repositories {
+		l, err := s.listArtifacts(ctx, repository)
+		if errors.Is(err, transfer.ErrMissing) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		digests = append(digests, l.digests()...)
+	}
+	slices.Sort(digests)
+	return slices.Compact(digests), nil
+}
+
+// subjectsInStorage returns those of the manifests that are not listed. The storage also has what Harbor has deleted.
+func (s *Images) subjectsInStorage(ctx context.Context, repository string, l *listing) (subjects []string, _ error) {
+	digests, err := s.storage.Manifests(ctx, repository)
+	if err != nil {
+		return nil, err
+	}
+	for _, digest := range slices.DeleteFunc(digests, l.has) {
+		manifest, err := s.storage.Manifest(ctx, repository, digest)
+		if errors.Is(err, transfer.ErrMissing) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		if parsed, err := transfer.Parse(manifest); err == nil && parsed.GetSubject() != "" {
+			subjects = append(subjects, parsed.GetSubject())
+		}
+	}
+	return subjects, nil
+}

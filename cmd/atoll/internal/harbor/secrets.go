@@ -1,0 +1,72 @@
+package harbor
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api/configfile"
+	"github.com/atollregistry/atoll/gateway/textfile"
+)
+
+// giveSecret gives a robot that can log in its hash, or else the file that is to have its secret.
+func (t *translation) giveSecret(about string, r robot, made *configfile.Robot) {
+	hash := t.Hashes.robot(r.ID, r.Name)
+	t.checkHash(about, hash, r.Updated)
+	switch {
+	case hash != "":
+		made.SecretHash.Text = hash
+	case r.Disable:
+		t.note(about, "it is disabled, so it comes without a secret")
+		return
+	default:
+		made.Secret = t.secret(r.Name, "the secret of "+r.Name)
+		if !t.checkByHand(about, r, made.Secret.File) {
+			made.Secret = configfile.Secret{}
+			return
+		}
+	}
+	if r.Expires != -1 {
+		made.Expires = time.Unix(r.Expires, 0).UTC().Format(time.RFC3339)
+	}
+}
+
+// checkByHand logs in to Harbor with the secret in a file. It reports whether that is right, or is yet to be supplied.
+func (t *translation) checkByHand(about string, r robot, file string) bool {
+	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) || t.err != nil {
+		t.unchecked[r.Name] = r.Updated
+		return true
+	}
+	secret, err := textfile.ReadSecret(file)
+	if err != nil {
+		t.lose(about, "put its secret there, or give --secrets", "it comes without a secret: %v", err)
+		return false
+	}
+	accepted, err := t.client.accepts(t.ctx, r.Name, secret)
+	t.err = err
+	t.values["file:"+file] = secret
+	if !accepted {
+		t.lose(about, "put the current one there, or give --secrets", "Harbor refuses the secret in %s, so it comes without one", file)
+	}
+	return accepted
+}
+
+// passwordHash returns that of a user in Harbor's database, if the operator has given it.
+func (t *translation) passwordHash(about string, u user) configfile.Value {
+	hash := t.Hashes.user(u.ID, u.Username)
+	t.checkHash(about, hash, u.Updated)
+	return configfile.Value{Text: hash}
+}
+
+// checkHash notes an account that the query's output is too old for.
+func (t *translation) checkHash(about, hash string, updated time.Time) {
+	const remedy = "run the query for --secrets again"
+	switch {
+	case t.Hashes == nil:
+	case updated.After(t.HashesWritten):
+		t.lose(about, remedy, "it has changed in Harbor since the file of --secrets was written")
+	case hash == "":
+		t.note(about, "the file of --secrets has no hash for it: %s", remedy)
+	}
+}
