@@ -19,6 +19,7 @@ func (t *translation) giveSecret(about string, r robot, made *configfile.Robot) 
 		made.SecretHash.Text = hash
 	case r.Disable:
 		t.note(about, "it is disabled, so it comes without a secret")
+		t.unchecked[r.Name] = r.Updated
 		return
 	default:
 		made.Secret = t.secret(r.Name, "the secret of "+r.Name)
