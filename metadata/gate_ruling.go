@@ -15,10 +15,6 @@ import (
 )
 
 const (
-	// MaxRulings bounds the bans and exceptions of operators, and likewise those of all projects together: every node has them in
-	// memory. MaxProjectRulings bounds those of one project.
-	MaxRulings        = 2000
-	MaxProjectRulings = 100
 	// MaxRulingParts bounds the parts of an index that a ruling is about.
 	MaxRulingParts = 256
 	// maxReasonBytes bounds a ruling's reason.
@@ -55,12 +51,12 @@ func (c *commandTx) putRuling(command *proto.PutRuling) error {
 		return err
 	}
 	left = slices.DeleteFunc(left, func(old *proto.Ruling) bool { return (old.GetProject() == "") != (ruling.GetProject() == "") })
-	if len(left) >= MaxRulings {
-		return invalid("the cluster has %d such bans and exceptions, its limit: remove one", MaxRulings)
+	if len(left) >= gate.MaxRulings {
+		return invalid("the cluster has %d such bans and exceptions, its limit: remove one", gate.MaxRulings)
 	}
 	left = slices.DeleteFunc(left, func(old *proto.Ruling) bool { return old.GetProject() != ruling.GetProject() })
-	if ruling.GetProject() != "" && len(left) >= MaxProjectRulings {
-		return invalid("project %s has %d bans and exceptions, its limit: remove one", ruling.GetProject(), MaxProjectRulings)
+	if ruling.GetProject() != "" && len(left) >= gate.MaxProjectRulings {
+		return invalid("project %s has %d bans and exceptions, its limit: remove one", ruling.GetProject(), gate.MaxProjectRulings)
 	}
 	next := pb.CloneOf(ruling)
 	if !c.command.GetFromBackup() {

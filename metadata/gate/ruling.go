@@ -10,6 +10,14 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+const (
+	// MaxRulings bounds the bans and exceptions of operators, and likewise those of all projects together: every node has them in
+	// memory.
+	MaxRulings = 2000
+	// MaxProjectRulings bounds those of one project.
+	MaxProjectRulings = 100
+)
+
 // Rulings are all bans and exceptions of a cluster, prepared for fast decisions. They never change, so goroutines can share them.
 type Rulings struct {
 	all  []*proto.Ruling

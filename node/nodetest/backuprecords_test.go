@@ -65,7 +65,7 @@ func TestDumpHasTheDeclaredSections(t *testing.T) {
 		}
 	}
 	for field := range reflect.TypeFor[configfile.File]().Fields() {
-		if name, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); name != "-" {
+		if name, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); !slices.Contains([]string{"-", "source", "former-source", "incomplete"}, name) {
 			sections = append(sections, name)
 		}
 	}

@@ -5,8 +5,6 @@ package configfile
 type File struct {
 	// Note, here and in each object, is written above it as a comment.
 	Note       string               `yaml:"-"`
-	Source     string               `yaml:"source,omitempty" doc:"The site of which this file has the whole configuration. The cluster remembers what its files have given."`
-	Incomplete bool                 `yaml:"incomplete,omitempty" doc:"The source has not shown everything, so nothing may be removed for being absent."`
 	Settings   map[string]string    `yaml:"settings,omitempty" doc:"The settings of the cluster, as 'atoll settings list' names them."`
 	Policy     Rules                `yaml:"policy,omitempty" doc:"The policy of the cluster, as for 'atoll policy set'."`
 	Projects   map[string]Project   `yaml:"projects,omitempty" doc:"Projects by name."`
@@ -17,6 +15,11 @@ type File struct {
 	Upstreams  map[string]Upstream  `yaml:"upstreams,omitempty" doc:"Upstreams by the prefix of their repositories, like docker.io."`
 	Mirrors    map[string]Mirror    `yaml:"mirrors,omitempty" doc:"Mirrors by name."`
 	EdgeGroups map[string]EdgeGroup `yaml:"edge-groups,omitempty" doc:"Groups of edges by name."`
+
+	Incomplete   bool   `yaml:"incomplete,omitempty" doc:"The source has not shown everything, so nothing may be removed for being absent."`
+	FormerSource string `yaml:"former-source,omitempty" doc:"The name that the source had in earlier files, if that has changed."`
+	// Source is written last, so that a file that is cut short withdraws nothing.
+	Source string `yaml:"source,omitempty" doc:"The site of which this file has the whole configuration. The cluster remembers what its files have given."`
 }
 
 // Project is a project with its members and rules.

@@ -67,7 +67,10 @@ func TestTheManualHasEveryKey(t *testing.T) {
 		}
 		manual.Write(text)
 	}
-	for _, section := range fieldsOf(reflect.TypeFor[File]())[4:] {
+	for _, section := range fieldsOf(reflect.TypeFor[File]())[2:] {
+		if section.Type.Kind() != reflect.Map {
+			continue
+		}
 		keys := strings.ReplaceAll(keysOf(fieldsOf(section.Type.Elem())), ", ", "`, `")
 		if !strings.Contains(manual.String(), "| `"+keys+"` |") {
 			t.Errorf("the manual should list `%s` for %s", keys, section.key)

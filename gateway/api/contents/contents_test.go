@@ -65,7 +65,7 @@ func TestRights(t *testing.T) {
 			t.Errorf("%s in %s: %s, want %s", test.name, test.repository, got, test.want)
 		}
 	}
-	for _, path := range []string{"/repository/readme", "/images/untagged", "/images/deleted", "/tag/history", "/tag/restore", "/image/restore", "/repository/restore", "/history"} {
+	for _, path := range []string{"/repository/readme", "/manifests", "/images/untagged", "/images/deleted", "/tag/history", "/tag/restore", "/image/restore", "/repository/restore", "/history"} {
 		method, want := "GET", "401 403 200 200 "
 		if asked[path] = true; strings.HasSuffix(path, "restore") {
 			method, want = "POST", "401 403 403 404 "

@@ -9,7 +9,6 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/gates"
-	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/proto"
@@ -31,6 +30,7 @@ func (p *plan) planExceptions(project configfile.Path, name string) {
 	for vulnerability, given := range p.in.Projects[name].Exceptions {
 		if ruling := p.wantedException(at.To(vulnerability), name, vulnerability, given); gate.InForce(ruling, p.Now()) {
 			wanted[ruling.GetId()] = ruling
+			p.give(project, "exception "+ruling.GetId())
 		}
 	}
 	count := len(wanted)
@@ -39,7 +39,7 @@ func (p *plan) planExceptions(project configfile.Path, name string) {
 		case old.GetProject() != name:
 		case wanted[id] != nil && gate.InForce(old, p.Now()):
 			delete(wanted, id)
-		case wanted[id] != nil || strings.HasPrefix(id, fromFile) && gate.InForce(old, p.Now()) && !p.in.Incomplete:
+		case wanted[id] != nil, gate.InForce(old, p.Now()) && p.replacesException(project, id):
 			p.removedRulings = append(p.removedRulings, id)
 			p.at(stageRemove, p.noteException(configfile.Remove, old), func(ctx context.Context) error { return p.Store.DeleteRuling(ctx, id) })
 		case gate.InForce(old, p.Now()):
@@ -50,7 +50,15 @@ func (p *plan) planExceptions(project configfile.Path, name string) {
 		p.rulings = append(p.rulings, wanted[id])
 		p.at(stageWiden, p.noteException(configfile.Add, wanted[id]), func(ctx context.Context) error { return p.Store.PutRuling(ctx, wanted[id]) })
 	}
-	p.hasRoom(at, count, metadata.MaxProjectRulings, "bans and exceptions in one project")
+	p.hasRoom(at, count, gate.MaxProjectRulings, "bans and exceptions in one project")
+}
+
+// replacesException reports whether an exception is from an earlier file of the same kind: that of this source, or one without.
+func (p *plan) replacesException(project configfile.Path, id string) bool {
+	if p.isOfSource(project) {
+		return p.replaces(project, "exception "+id)
+	}
+	return strings.HasPrefix(id, fromFile) && !p.in.Incomplete
 }
 
 func (p *plan) wantedException(at configfile.Path, project, vulnerability string, given configfile.Exception) *proto.Ruling {
@@ -88,5 +96,5 @@ func (p *plan) checkRoomForExceptions() {
 			count++
 		}
 	}
-	p.hasRoom(pathOf(kindProject), count, metadata.MaxRulings, "bans and exceptions in all projects")
+	p.hasRoom(pathOf(kindProject), count, gate.MaxRulings, "bans and exceptions in all projects")
 }

@@ -3,7 +3,6 @@ package apply
 import (
 	"crypto/sha256"
 	"fmt"
-	"slices"
 	"strings"
 
 	pb "google.golang.org/protobuf/proto"
@@ -52,10 +51,10 @@ func (p *plan) mergeRules(at configfile.Path, old, given *proto.Policy) (merged 
 	o := objectAt(at)
 	for _, entry := range entriesOf(old) {
 		part := partOf(entry)
-		if p.prune || p.given[o][part] || p.isWithdrawn(at, part) || p.earlier[o] == nil && isDefault(entry) {
+		if p.prune || p.given[o][part] || p.replaces(at, part) || p.replaced[o][part] {
 			continue
 		}
-		if !p.earlier[o][part] {
+		if !p.earlier[o][part] && !p.foreign[o][part] {
 			words := strings.ReplaceAll(strings.Trim(policy.Diff(nil, entry), "+ \n"), "\n+", ";")
 			p.local[o.describe(words)] = true
 		}
@@ -67,9 +66,15 @@ func (p *plan) mergeRules(at configfile.Path, old, given *proto.Policy) (merged 
 	return merged
 }
 
-// isDefault reports whether every new cluster has an entry. Nobody has chosen those, so a source's first file replaces them.
-func isDefault(entry *proto.Policy) bool {
-	return slices.ContainsFunc(entriesOf(policy.Default()), func(usual *proto.Policy) bool { return pb.Equal(usual, entry) })
+// claimPolicy has a source's first file take over the entries of the default policy, which nobody has chosen, and so replace them.
+func (p *plan) claimPolicy(at configfile.Path) {
+	p.give(at, whole)
+	if o := objectAt(at); p.isOfSource(at) && (p.earlier[o] == nil || p.old.policy.GetRevision() == 0) {
+		for _, entry := range entriesOf(policy.Default()) {
+			p.earlier.add(o, partOf(entry))
+			p.replaced.add(o, partOf(entry))
+		}
+	}
 }
 
 // mergeGroups returns the given groups of an account with its old ones that stay.
@@ -89,36 +94,4 @@ func (p *plan) mergeGroups(at configfile.Path, old, given []string) []string {
 		}
 	}
 	return given
-}
-
-// withdrawProject takes from a project what its source has given. What is left of it protects its images and their history, or has
-// something that was made here. Otherwise it is removed.
-func (p *plan) withdrawProject(old *proto.Project) {
-	name := old.GetName()
-	at := pathOf(kindProject, name)
-	next := p.wantedProject(at, name)
-	used, err := p.Store.LocalHasImagesIn(name)
-	if err != nil {
-		p.unread = err
-	}
-	if !used && len(next.GetMembers())+len(entriesOf(next.GetRules())) == 0 && !p.keepsObjectsOf(name) {
-		p.pruneProject(old)
-		return
-	}
-	p.give(at, whole)
-	p.planProject(at, old, next)
-	p.planExceptions(at, name)
-	p.warn("the source no longer has these projects, which stay as private ones while they have images, history or anything that was made here: %s", name)
-}
-
-// keepsObjectsOf reports whether a project has a robot or a webhook that its source has not withdrawn.
-func (p *plan) keepsObjectsOf(project string) bool {
-	for name, account := range p.old.accounts {
-		if account.GetProject() == project && !p.isWithdrawn(pathOf(kindRobot, name), whole) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(p.Store.LocalWebhooks(), func(hook *proto.Webhook) bool {
-		return hook.GetProject() == project && !p.isWithdrawn(pathOf(kindWebhook, hook.GetName()), whole)
-	})
 }

@@ -23,7 +23,7 @@ import (
 func TestEverySectionHasAKind(t *testing.T) {
 	in := configfile.Read(configfile.ConfigSource{Text: newFixture(t).dumped()})
 	for section, content := range reflect.ValueOf(in.File).Fields() {
-		if !slices.Contains([]string{"Note", "Source", "Incomplete"}, section.Name) && content.IsZero() {
+		if !slices.Contains([]string{"Note", "Source", "FormerSource", "Incomplete"}, section.Name) && content.IsZero() {
 			t.Errorf("a dump lacks %s: add it to kinds", section.Name)
 		}
 	}

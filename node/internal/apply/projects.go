@@ -173,6 +173,7 @@ func (p *plan) planProject(at configfile.Path, old, next *proto.Project) {
 	}
 	name := next.GetName()
 	p.next.projects[name] = next
+	p.refuseTakeover(at, old, next)
 	p.in.Refuse(at, policy.CheckProject(next))
 	p.allows(at, &proto.Command{Body: &proto.Command_PutProject{PutProject: &proto.PutProject{Project: next}}})
 	if old == nil {

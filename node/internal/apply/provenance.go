@@ -2,7 +2,6 @@ package apply
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"strings"
 
@@ -63,29 +62,31 @@ func (p parts) add(o object, added ...string) {
 type provenance struct {
 	// earlier is from earlier files of the source, given from this one, and foreign from other sources and the run's other files.
 	earlier, given, foreign parts
+	// stored has the records by source, and replaced the parts that this run removes with or without a flag.
+	stored   map[string]parts
+	replaced parts
 	// staying describes what is withdrawn but not removed, and local what was made here.
 	staying, local map[string]bool
 }
 
 // readProvenance reads the records, and notes the objects and keys that the files give.
 func (p *plan) readProvenance() error {
-	p.provenance = provenance{parts{}, parts{}, parts{}, map[string]bool{}, map[string]bool{}}
+	p.provenance = provenance{
+		earlier: parts{}, given: parts{}, foreign: parts{}, replaced: parts{},
+		stored: map[string]parts{}, staying: map[string]bool{}, local: map[string]bool{},
+	}
 	if p.in.Incomplete && p.removes() {
 		p.in.Refusef(configfile.Path{"incomplete"}, "the source has not shown everything, so nothing can be removed: print the file again, or apply it without --sync and --prune")
 	}
 	if p.in.Source == "" {
 		if p.sync {
-			p.in.Refusef(nil, "--sync is for a file with the key source, as 'atoll import --harbor' prints it: for other files, use --prune")
+			p.in.Refusef(nil, "--sync is for a file with the key source, which 'atoll import --harbor' prints last: see that the file is whole; for other files, use --prune")
 		}
 		return nil
 	}
 	records, err := p.Store.LocalProvenance()
 	for _, record := range records {
-		into := p.foreign
-		if record.GetSource() == p.in.Source {
-			into = p.earlier
-		}
-		into.add(object{record.GetSection(), record.GetName()}, record.GetParts()...)
+		p.addRecord(record)
 	}
 	for _, at := range p.in.Paths() {
 		switch len(at) {
@@ -96,6 +97,23 @@ func (p *plan) readProvenance() error {
 		}
 	}
 	return err
+}
+
+func (p *plan) addRecord(record *proto.Provenance) {
+	source, o := record.GetSource(), object{record.GetSection(), record.GetName()}
+	if p.stored[source] == nil {
+		p.stored[source] = parts{}
+	}
+	p.stored[source].add(o, record.GetParts()...)
+	if source == p.in.Source || source == p.in.FormerSource {
+		p.earlier.add(o, record.GetParts()...)
+		return
+	}
+	p.foreign.add(o, record.GetParts()...)
+	if at := pathOf(kindProject, o.name); o.section == at[0] && p.in.Has(at) {
+		p.warn("another source has given these projects too, and what it has given stays: %s; if that is an earlier name of this source, give it as former-source",
+			o.name+" by "+source)
+	}
 }
 
 // isOfSource reports whether an object stands in the file that has the source, or only in earlier ones.
@@ -137,10 +155,19 @@ func (p *plan) withdraws(at configfile.Path, part string) bool {
 
 // drops is withdraws for a part that is also worth naming if it was made here.
 func (p *plan) drops(at configfile.Path, part string) bool {
-	if o := objectAt(at); p.in.Source != "" && !p.earlier[o][part] && !p.given[o][part] {
+	if o := objectAt(at); p.in.Source != "" && !p.earlier[o][part] && !p.given[o][part] && !p.foreign[o][part] {
 		p.local[o.describe(part)] = true
 	}
 	return p.withdraws(at, part)
+}
+
+// replaces reports whether an entry of a list is removed, which needs no flag.
+func (p *plan) replaces(at configfile.Path, part string) bool {
+	withdrawn := p.isWithdrawn(at, part)
+	if withdrawn {
+		p.replaced.add(objectAt(at), part)
+	}
+	return withdrawn
 }
 
 // goes reports whether an object that the files leave out is removed.
@@ -154,40 +181,50 @@ func (p *plan) planProvenance() {
 		return
 	}
 	p.warn("the source no longer has these, but they stay until you apply its file with --sync: %s", names(p.staying)...)
-	both := parts{}
+	during, after := parts{}, parts{}
 	for _, some := range []parts{p.earlier, p.given} {
 		for o, set := range some {
-			both.add(o, names(set)...)
+			for part := range set {
+				during.add(o, part)
+				if p.given[o][part] || !p.removes() && !p.replaced[o][part] {
+					after.add(o, part)
+				}
+			}
 		}
 	}
-	change := &configfile.ConfigChange{Action: configfile.Change, Kind: kindSource, Name: p.in.Source}
-	p.planRecords(stageRemember, change, p.earlier, both, "records what it gives to %d objects")
-	if p.removes() {
-		p.planRecords(stageForget, change, both, p.given, "forgets what it has withdrawn from %d objects")
+	first := changedRecords(p.in.Source, p.stored[p.in.Source], during)
+	last := changedRecords(p.in.Source, during, after)
+	if p.in.FormerSource != p.in.Source {
+		last = append(last, changedRecords(p.in.FormerSource, p.stored[p.in.FormerSource], nil)...)
 	}
-	if len(change.Details) > 0 {
-		p.changes = append(p.changes, change)
+	if len(first)+len(last) > 0 {
+		change := p.note(configfile.Change, kindSource, p.in.Source, []string{"the record of what it has given"})
+		p.planRecords(stageRemember, change, first)
+		p.planRecords(stageForget, change, last)
 	}
 }
 
-// planRecords writes the records that differ, and adds a detail with their number.
-func (p *plan) planRecords(when stage, change *configfile.ConfigChange, old, next parts, detail string) {
-	objects := maps.Clone(old)
+// changedRecords returns the records that lead from one set of parts to the next.
+func changedRecords(source string, old, next parts) (records []*proto.Provenance) {
+	objects := parts{}
+	maps.Copy(objects, old)
 	maps.Copy(objects, next)
-	var records []*proto.Provenance
 	for o := range objects {
-		if maps.Equal(old[o], next[o]) {
-			continue
+		if !maps.Equal(old[o], next[o]) {
+			records = append(records, &proto.Provenance{Source: source, Section: o.section, Name: o.name, Parts: names(next[o])})
 		}
-		record := &proto.Provenance{Source: p.in.Source, Section: o.section, Name: o.name, Parts: names(next[o])}
+	}
+	return records
+}
+
+func (p *plan) planRecords(when stage, change *configfile.ConfigChange, records []*proto.Provenance) {
+	for _, record := range records {
 		command := &proto.PutProvenance{Records: []*proto.Provenance{record}}
 		if !p.allows(configfile.Path{kindSource}, &proto.Command{Body: &proto.Command_PutProvenance{PutProvenance: command}}) {
 			return
 		}
-		records = append(records, record)
 	}
 	if len(records) > 0 {
-		change.Details = append(change.Details, fmt.Sprintf(detail, len(records)))
 		p.at(when, change, func(ctx context.Context) error { return p.Store.PutProvenance(ctx, records) })
 	}
 }

@@ -117,3 +117,37 @@ func TestExceptionsOfFiles(t *testing.T) {
 	f.wantRefusal(keeping, `projects: {pay: {exceptions: {"": {reason: r}}}}`, "f:1: project pay: an exception has no id")
 	f.wantRefusal(keeping, `projects: {pay: {exceptions: {CVE-1: {}}}}`, "f:1: project pay: give a reason")
 }
+
+func TestInterruptedFirstFileStillReplacesTheDefaults(t *testing.T) {
+	f := newFixture(t)
+	f.applied(keeping, "policy: {rules: [{repositories: ['**'], subjects: ['group:developers'], rights: [pull, push]}]}")
+	old, err := f.read(t.Context())
+	f.must(err)
+	p := &plan{Engine: f.Engine, in: configfile.Read(configfile.ConfigSource{Text: bare}), old: old, next: old.clone()}
+	f.must(p.make(t.Context()))
+	f.must(p.steps[stageRemember][0].do(t.Context()))
+	f.applied(keeping, bare)
+	wantIn(t, f.dumped(), "!developers")
+}
+
+func TestEntriesThatAreMadeAgainStay(t *testing.T) {
+	f := newFixture(t)
+	const rules = "projects: {pay: {rules: {immutable: [{tags: [again]}]}, exceptions: {CVE-1: {reason: r}}}}"
+	const without = bare + "projects: {pay: {rules: {}, exceptions: {}}}"
+	f.applied(keeping, bare+rules)
+	f.applied(keeping, without)
+	f.applied(keeping, rules)
+	f.wantChanges(syncing, without)
+}
+
+func TestSourceWithANewName(t *testing.T) {
+	f := newFixture(t)
+	f.applied(syncing, bare+"projects: {pay: {}}\nrobots: {pay+leaked: {}}")
+	renamed := strings.Replace(bare, "old", "new", 1) + "projects: {pay: {}}"
+	wantIn(t, strings.Join(f.applied(syncing, renamed).Warnings, "\n"), "pay by old", "former-source")
+	f.applied(syncing, "former-source: old\n"+renamed)
+	wantIn(t, f.dumped(), "!leaked")
+	if warnings := f.applied(syncing, renamed).Warnings; len(warnings) > 0 {
+		t.Error(warnings)
+	}
+}

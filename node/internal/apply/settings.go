@@ -89,7 +89,7 @@ func (p *plan) planPolicy() {
 	if p.in.Refuse(at, err) {
 		return
 	}
-	p.give(at, whole)
+	p.claimPolicy(at)
 	if merged := p.mergeRules(at, old, next); merged != nil {
 		p.in.Policy = configfile.Rules(policy.Format(merged))
 		next, err = policy.Parse([]byte(p.in.Policy))
