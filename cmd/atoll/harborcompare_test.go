@@ -137,6 +137,8 @@ func TestHarborsAccessIsFollowed(t *testing.T) {
 	m.wantPull(200, "api/manifests/first", moveSecret)
 	m.atoll(m.from+" --compare --json", `"agree": true`, "member user:max", "made in atoll")
 	m.run(false, m.from+" --compare --json --user lea", `"kind": "unread"`)
+	m.harbor.Set("/systeminfo", "{auth_mode: ldap_auth, registry_url: old.example.net}")
+	m.differs("nobody can log in to atoll with the prefix ldap:", "--former-source")
 }
 
 func TestHarborsRulesAreFollowed(t *testing.T) {
@@ -211,16 +213,56 @@ func TestHarborsImagesAreFollowed(t *testing.T) {
 func TestHarborsDescriptionsAndProjectsAreFollowed(t *testing.T) {
 	m := startMove(t)
 	m.atoll("repository list --json", "The API")
-	m.harbor.Set("/projects/payments/repositories", `[{id: 1, name: payments/api, description: "# The new API\nMore."}]`)
+	m.harbor.Set("/projects/payments/repositories", `[{id: 1, name: payments/api, description: "# Title\n\nThe new API\nMore."}]`)
 	m.atoll(m.from + " --images")
 	m.atoll("repository list --json", `"The new API"`)
 	m.atoll("repository describe payments/api Ours")
 	m.harbor.Set("/projects/payments/repositories", `[{id: 1, name: payments/api, description: Theirs}]`)
 	m.atoll(m.from+" --images --sync", "was written here, and stays")
 
+	m.setMetadata(`prevent_vul: "true"`)
+	m.apply()
 	m.harbor.Set("/projects", "[{project_id: 1, name: library, metadata: {}}]")
-	m.harbor.Set("/projects/library/repositories", "[{id: 3, name: library/base}]")
-	m.harbor.Artifact("library/base", time.Now(), time.Time{}, "v1")
 	m.mend("payments/api:first: Harbor has deleted it", "robot$payments+ci: Harbor no longer has it")
 	m.atoll("project show payments", "private", "!lea")
+	m.atoll("gate list", "project payments")
+}
+
+func TestHarborOpensNoProjectOfTheCluster(t *testing.T) {
+	m := startMove(t)
+	m.atoll("project add library")
+	m.atoll("copy payments/api:first library/secret:1")
+	for _, public := range []string{"true", "false"} {
+		m.harbor.Set("/projects", `[{project_id: 1, name: library, metadata: {public: "`+public+`"}}]`)
+		m.differs("would refuse it: project library: a project of this name was made here")
+	}
+	cut, _, _ := strings.Cut(m.atoll(m.from), "\nusers:")
+	m.write("cut.yaml", cut)
+	m.run(false, "apply --sync -f cut.yaml", "see that the file is whole")
+}
+
+func TestHarborsSignaturesAreFollowed(t *testing.T) {
+	const api = "payments/api"
+	m := startMove(t)
+	h, now := m.harbor, time.Now()
+	image := h.Artifact(api, now, now)
+	inner := h.Registry.Index(api, "", image.For("linux/amd64"))
+	h.AddIndex(api, inner, now, now, nil, image.Descriptor)
+	h.AddIndex(api, h.Registry.Index(api, "", inner), now, now, []string{"nested"}, inner)
+	deep := h.Registry.Referrer(api, image.Descriptor, "application/x-signature", []byte("deep")).Digest.String()
+	tag := "sha256-" + image.Digest.Encoded() + ".sig"
+	first := h.Artifact(api, now.Add(-time.Hour), now, tag)
+	m.mend(deep, tag)
+	h.Delete(api, deep)
+	h.Delete(api, first.Digest.String())
+	h.Artifact(api, now.Add(-2*time.Hour), now, tag)
+	m.mend(deep+": Harbor has deleted it", tag+": it is")
+	m.atoll(m.from+" --compare", "!and more")
+
+	m.atoll("tag delete " + api + ":" + tag)
+	m.atoll("copy payments/api:first " + api + ":" + tag)
+	m.differs("--overwrite")
+	m.atoll(m.from + " --images --overwrite")
+	m.atoll(m.from + " --images --sync")
+	m.atoll(m.from+" --compare", "atoll has Harbor's signatures, and more")
 }

@@ -31,8 +31,8 @@ func (r *repository) merged(ctx context.Context, tag string, ours *node, there H
 	if !readable || r.keeps(there) || listField(tag) == "" || there.Digest == "" || there.Digest == ours.digest {
 		return ours, nil
 	}
-	if there.Imported && r.uses != nil { // The list is from an earlier run, and Harbor may have withdrawn a signature since.
-		return ours, nil
+	if replaced, err := r.isFromSource(ctx, there); replaced || err != nil {
+		return ours, err
 	}
 	lists, err := isAttached(ctx, &r.writes, target, r.To, tag, there)
 	if lists {

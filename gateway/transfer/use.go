@@ -75,3 +75,14 @@ func (r *repository) renewUse(ctx context.Context, target UseTarget, digest stri
 	}
 	return r.writes.do(ctx, func() error { return r.target.PutManifest(ctx, r.To, n.manifest, Tagging{Use: r.uses[digest]}) })
 }
+
+// isFromSource reports whether a tag's manifest is as an earlier copy from a UseSource has brought it. A list of signatures is then
+// replaced instead of merged, since the source may have withdrawn one. A merged list has no push time of the source.
+func (r *repository) isFromSource(ctx context.Context, there Head) (bool, error) {
+	target, ok := r.target.(UseTarget)
+	if !ok || r.uses == nil || !there.Imported {
+		return false, nil
+	}
+	use, err := ask(ctx, &r.writes, target.Use, r.To, there.Digest)
+	return !use.Pushed.IsZero(), err
+}

@@ -82,6 +82,9 @@ func (f *importFlags) followHarbor(cmd *cobra.Command, images *harbor.Images, se
 	if f.prefix != "" {
 		cluster.Prefix = strings.TrimSuffix(f.prefix, "/") + "/"
 	}
+	if f.as != "" || f.prefix != "" {
+		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"if the new names are in one of Harbor's own projects, a later --sync of that project removes them"})
+	}
 	if !f.options.DryRun {
 		if err := images.Describe(cmd.Context(), cluster, selections, f.harbor.sync); err != nil {
 			cli.PrintWarnings(cmd.ErrOrStderr(), []string{"some descriptions have not come along: " + err.Error()})
@@ -129,6 +132,6 @@ func printWithdrawn(w io.Writer, withdrawn []harbor.Withdrawn) {
 		fmt.Fprintln(w, "history keeps what was removed: 'atoll tag restore' and 'atoll image restore' bring it back")
 	}
 	if staying > 0 {
-		fmt.Fprintln(w, "what is withdrawn can still be pulled here: a run with --sync moves it to history")
+		fmt.Fprintln(w, "what is withdrawn can still be pulled here: --sync without --dry-run moves it to history")
 	}
 }

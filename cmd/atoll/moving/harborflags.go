@@ -3,11 +3,9 @@ package moving
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -29,7 +27,7 @@ type harborFlags struct {
 
 // The flags that shape the printed file, and those that only a copy of images takes.
 var (
-	fileFlags  = []string{"login-prefix", "no-webhooks", "secrets", "signed-by"}
+	fileFlags  = []string{"login-prefix", "no-webhooks", "secrets", "signed-by", "former-source"}
 	imageFlags = []string{"repositories", "platforms", "prefix", "as", "dry-run", "overwrite", "parallel", "sync"}
 )
 
@@ -49,6 +47,7 @@ func (h *harborFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&h.storage, "storage", "", "with --images or --compare: Harbor's `FOLDER` of images, for the manifests that it refuses or does not list")
 	flags.StringVar(&h.secrets, "secrets", "", "with --harbor: `FILE` with the hashes of its robots and users, as psql prints the query above")
 	flags.StringSliceVar(&h.signedBy, "signed-by", nil, "with --harbor: the `SIGNERS` of projects that enforce signatures, each as NAME or PROJECT=NAME")
+	flags.StringVar(&h.options.FormerSource, "former-source", "", "with --harbor: the external `HOST` name that it had at earlier runs, if that has changed")
 	flags.StringVar(&h.options.LoginPrefix, "login-prefix", "", "with --harbor: the `PREFIX` that names from its directory or issuer have here; ldap: or sso: by default")
 	flags.BoolVar(&h.options.NoWebhooks, "no-webhooks", false, "with --harbor: leave its webhooks out, so that they don't announce the imported images")
 }
@@ -78,6 +77,8 @@ func (h *harborFlags) check(cmd *cobra.Command, args []string) error {
 		return input.Advice(firstGiven(fileFlags...) + " is about the printed file: leave it out with --images")
 	case !h.images && !h.compare && firstGiven(append(imageFlags, "storage")...) != "":
 		return input.Advice(firstGiven(append(imageFlags, "storage")...) + " is about images: add --images, or leave it out")
+	case slices.ContainsFunc(patterns, func(pattern string) bool { return !strings.ContainsAny(pattern, "/*") }):
+		return input.Advice("--repositories: names in Harbor begin with a project, so write them like payments/api or payments/**")
 	case h.sync && (firstGiven("as") != "" || namesImages(patterns)):
 		return input.Advice("--sync works on whole repositories under their own names: leave out --as, and tags and digests in --repositories")
 	case cmd.Flags().Changed("login-prefix") && !loginPrefix.MatchString(h.options.LoginPrefix):
@@ -107,10 +108,6 @@ func (h *harborFlags) readOptions(cmd *cobra.Command) (options harbor.Options, _
 	text, err := cli.ReadText(cmd.InOrStdin(), "--secrets", h.secrets, maxSecretsBytes)
 	if err != nil {
 		return options, err
-	}
-	options.HashesWritten = time.Now()
-	if info, err := os.Stat(h.secrets); err == nil && info.Mode().IsRegular() {
-		options.HashesWritten = info.ModTime()
 	}
 	if options.Hashes, err = harbor.ReadHashes([]byte(text)); err != nil {
 		return options, fmt.Errorf("--secrets %s: %w", h.secrets, err)

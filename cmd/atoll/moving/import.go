@@ -166,6 +166,7 @@ func (f *importFlags) run(cmd *cobra.Command, from string) error {
 	switch {
 	case err != nil:
 		return f.login.advise(err)
+	case len(selections) == 0 && f.harbor.sync: // Harbor may have deleted its last one.
 	case len(selections) == 0 && remote.IsServer(from):
 		return fmt.Errorf("%s shows no repositories: give --user and --password-file of somebody who may pull them", from)
 	case len(selections) == 0:

@@ -28,6 +28,9 @@ func (f *importFlags) warnOfRestrictions(cmd *cobra.Command, source transfer.Sou
 		cli.PrintWarnings(cmd.ErrOrStderr(), fromBackup.Warnings(cmd.Context(), selections))
 		remedy += ", or use 'atoll restore --project'"
 	}
+	if f.harbor.images {
+		remedy = "apply the printed file first, or " + remedy
+	}
 	withProjects, ok := source.(projectSource)
 	if !ok {
 		return nil

@@ -22,7 +22,7 @@ const (
 // Remedies that many differences have.
 const (
 	applyAgain  = "print the file again, and run 'atoll apply --sync' with it"
-	importAgain = "run the import with --images --sync"
+	importAgain = "run the import with --images --sync, and mend what it reports as failed"
 )
 
 // Difference is something that would change for clients if the name moved now.
@@ -70,9 +70,10 @@ func (c *Client) Compare(ctx context.Context, cluster Cluster, options Options, 
 	if k.images, err = c.Images(ctx, storage, func(note string) { k.note("Harbor", "%s", note) }); err != nil {
 		return nil, err
 	}
+	k.Notes = append(k.Notes, k.wanted.cautions...)
 	k.Projects = len(k.wanted.file.Projects)
 	k.Differences = append(k.Differences, k.wanted.losses...)
-	for _, step := range []func(context.Context) error{k.compareConfiguration, k.compareLogins, k.compareGates, k.compareRetention, k.compareImages} {
+	for _, step := range []func(context.Context) error{k.compareSources, k.compareLeftOut, k.compareConfiguration, k.compareLogins, k.compareGates, k.compareRetention, k.compareImages} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}

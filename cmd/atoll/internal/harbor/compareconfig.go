@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
@@ -47,21 +49,59 @@ func (k *comparer) rulesOf(project string) (wanted, actual *proto.Policy, _ erro
 	return wanted, actual, cmp.Or(wantedErr, actualErr)
 }
 
-func (k *comparer) compareConfiguration(ctx context.Context) error {
+// compareSources finds projects in which another source has a say. Every Harbor has a project library.
+func (k *comparer) compareSources(ctx context.Context) error {
+	sources, err := cli.Do(ctx, k.cluster.Data, configfile.ListSources, api.None{})
+	if err != nil {
+		return err
+	}
+	delete(sources.Projects, k.wanted.file.Source)
+	isShared := func(name string) bool { return name != "library" && inside(k.wanted.file.Projects)(name) }
+	for _, source := range sortedKeys(sources.Projects) {
+		if i := slices.IndexFunc(sources.Projects[source], isShared); i >= 0 {
+			k.differ(kindAccess, "source "+source, "if that was this Harbor's name, print the file with --former-source, and apply it; otherwise remove the project from one Harbor",
+				"it has given project %s too, and its members and robots stay", sources.Projects[source][i])
+		} else {
+			k.note("source "+source, "what it has given stays, and was not compared")
+		}
+	}
+	return nil
+}
+
+// compareLeftOut checks that the operator has made up for what the file lacks, and notes the quotas that only the cluster has.
+func (k *comparer) compareLeftOut(context.Context) error {
 	for _, name := range k.wanted.uncached {
 		if !inside(k.actual.Upstreams)(name) {
 			k.differ(kindConfiguration, "proxy cache "+name, "add one with 'atoll upstream add'", "atoll has no upstream of that name")
 		}
 	}
+	for _, name := range sortedKeys(k.wanted.file.Projects) {
+		wanted, actual, err := k.rulesOf(name)
+		if err != nil {
+			return err
+		}
+		if r, lost := k.wanted.unprotected[name]; lost && len(actual.GetImmutable()) <= len(wanted.GetImmutable()) {
+			k.differ(kindConfiguration, "project "+name, "add an entry for its tags with 'atoll project rules'", "the immutability rule %s is left out", r)
+		}
+		if quota := k.actual.Projects[name].Quota; quota != "" && k.wanted.file.Projects[name].Quota == "" {
+			k.note("project "+name, "it has a quota of %s only in atoll", quota)
+		}
+	}
+	return nil
+}
+
+func (k *comparer) compareConfiguration(ctx context.Context) error {
 	text, err := k.fileToCompare()
 	if err != nil {
 		return err
 	}
-	file := configfile.ConfigSource{Name: "Harbor's file", Text: string(text), Values: k.wanted.values}
+	file := configfile.ConfigSource{Name: "file", Text: string(text), Values: k.wanted.values}
 	request := configfile.ApplyRequest{Files: []configfile.ConfigSource{file}, Sync: true, DryRun: true}
 	result, err := cli.Do(ctx, k.cluster.Data, configfile.ApplyConfiguration, api.WithBody(request))
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == configfile.CodeMistakes {
-		k.differ(kindConfiguration, "the printed file", "mend that, "+applyAgain, "the cluster would refuse it: %s", refusal.Message)
+		for _, found := range mistakeLine.FindAllStringSubmatch(refusal.Message, -1) {
+			k.differ(kindConfiguration, "the printed file", "mend that, "+applyAgain, "the cluster would refuse it: %s", found[1])
+		}
 		return nil
 	}
 	if err != nil {
@@ -70,11 +110,19 @@ func (k *comparer) compareConfiguration(ctx context.Context) error {
 	for _, change := range result.Changes {
 		k.addChange(change)
 	}
+	if len(k.Differences) == 0 { // Otherwise most are about the changes.
+		for _, warning := range result.Warnings {
+			k.note("the printed file", "%s", warning)
+		}
+	}
 	for _, local := range result.Local {
 		k.note(local, "this was made in atoll")
 	}
 	return nil
 }
+
+// mistakeLine has a mistake without its place, which is another in the printed file. The last line of a refusal is no mistake.
+var mistakeLine = regexp.MustCompile(`(?:file(?::\d+)?: )?(.+)\n`)
 
 // addChange makes a note of a change that no pull, push or deletion depends on, and a difference of any other.
 func (k *comparer) addChange(change configfile.ConfigChange) {

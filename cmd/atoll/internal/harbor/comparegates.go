@@ -35,7 +35,7 @@ func (k *comparer) compareGates(ctx context.Context) error {
 		}
 	}
 	for _, exception := range list.Exceptions {
-		if !strings.HasPrefix(exception.ID, "file-") {
+		if exception.Reason != byProjectList && exception.Reason != bySystemList {
 			k.note("exception "+exception.ID, "this was made in atoll, for %s: %s", exception.Repositories, exception.Reason)
 		}
 	}

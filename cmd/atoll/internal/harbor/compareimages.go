@@ -1,12 +1,17 @@
 package harbor
 
 import (
-	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/transfer"
 )
 
@@ -50,7 +55,7 @@ func (k *comparer) compareRepository(ctx context.Context, name string, alone boo
 	}
 	var local []string
 	for _, made := range p.local {
-		local = append(local, cmp.Or(made.tag, made.digest))
+		local = append(local, made.in(name))
 	}
 	if len(local) > 0 {
 		k.note(name, "these were made in atoll, or came by another kind of import: %s", brief.Join(local, maxNamed, ", "))
@@ -74,6 +79,8 @@ func (k *comparer) compareTags(ctx context.Context, name string, p *pair) error 
 		case digests[tag] == head.Digest:
 		case digests[tag] == "":
 			k.differ(kindTag, about, importAgain, "atoll lacks it")
+		case transfer.AttachedTo(tag) != "" && k.includes(ctx, name, digests[tag], head.Digest, p):
+			k.note(about, "atoll has Harbor's signatures, and more")
 		case imported[tag]:
 			k.differ(kindTag, about, importAgain, "it is %s in Harbor, and %s in atoll", head.Digest, digests[tag])
 		default:
@@ -82,6 +89,33 @@ func (k *comparer) compareTags(ctx context.Context, name string, p *pair) error 
 		}
 	}
 	return nil
+}
+
+// includes reports whether a list of signatures that was made in the cluster is known to have all entries of Harbor's.
+func (k *comparer) includes(ctx context.Context, name, ours, theirs string, p *pair) bool {
+	at := slices.IndexFunc(p.stored, func(m contents.StoredManifest) bool { return m.Digest == ours })
+	if p.stored[at].SourcePushed != nil {
+		return false
+	}
+	registry, release, err := direct.Open(k.cluster.Data, direct.Login{})
+	if err != nil {
+		return false
+	}
+	defer release()
+	here, there := entriesOf(ctx, registry, name, ours), entriesOf(ctx, k.images, name, theirs)
+	return len(there) > 0 && containsAll(here, there)
+}
+
+// entriesOf returns those of a list of signatures; none if it can't be read. Signatures of one image may differ only in annotations.
+func entriesOf(ctx context.Context, site transfer.Source, name, digest string) (entries []string) {
+	var list struct{ Layers, Manifests []v1.Descriptor }
+	if manifest, err := site.Manifest(ctx, name, digest); err != nil || json.Unmarshal(manifest.Content, &list) != nil {
+		return nil
+	}
+	for _, entry := range slices.Concat(list.Layers, list.Manifests) {
+		entries = append(entries, fmt.Sprint(entry.Digest, entry.Annotations))
+	}
+	return entries
 }
 
 // compareManifests leaves out those whose tag is reported already.

@@ -3,7 +3,6 @@ package harbor
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
@@ -11,6 +10,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
 // compareLogins checks that those who have equal permissions can also log in, and that they must.
@@ -96,7 +96,7 @@ func (k *comparer) compareProvider(ctx context.Context) error {
 	}
 	question := access.CheckPolicyInput{Subject: "user:" + k.wanted.LoginPrefix + "anybody", Repository: newRepository}
 	_, err := cli.Do(ctx, k.cluster.Data, access.CheckPolicy, question)
-	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status < http.StatusInternalServerError {
+	if _, refused := errors.AsType[socket.Refusal](err); refused {
 		k.differ(kindAccess, "logins", "configure Harbor's directory or issuer on each node, or give its prefix with --login-prefix",
 			"nobody can log in to atoll with the prefix %s", k.wanted.LoginPrefix)
 		return nil

@@ -26,7 +26,10 @@ func describedAs(text string) (summary, readme string) {
 	if text == "" {
 		return "", ""
 	}
-	first, _, _ := strings.Cut(text, "\n")
+	first, rest, _ := strings.Cut(text, "\n")
+	if strings.HasPrefix(first, "#") && rest != "" { // A title mostly repeats the name.
+		first, _, _ = strings.Cut(strings.TrimSpace(rest), "\n")
+	}
 	summary = oneLine(cutTo(oneLine(strings.TrimLeft(first, "# ")), maxSummaryBytes))
 	return summary, fmt.Sprintf("%s%s%.4x\n", text, checksumLine, sha256.Sum256([]byte(text)))
 }

@@ -16,11 +16,13 @@ import (
 const maxProbes = 200_000
 
 // addDetached adds the manifests whose subject is not in their repository.
-func (s *Images) addDetached(ctx context.Context, repository string, l *listing) (err error) {
+func (s *Images) addDetached(ctx context.Context, repository string, l *listing) error {
+	stored, err := s.inStorage(ctx, repository, l)
 	var subjects []string
 	switch {
-	case s.storage != nil:
-		subjects, err = s.subjectsInStorage(ctx, repository, l)
+	case err != nil:
+	case len(stored) > 0:
+		subjects, err = s.subjectsOf(ctx, repository, slices.DeleteFunc(slices.Clone(stored), l.has))
 	case l.hasOnlySignatures():
 		subjects, err = s.allDigests()
 		l.unsearched = s.probes.Add(int64(len(subjects))) > maxProbes
@@ -39,7 +41,7 @@ func (s *Images) addDetached(ctx context.Context, repository string, l *listing)
 	}
 	slices.Sort(subjects)
 	err = s.addReferrers(ctx, repository, l, slices.DeleteFunc(slices.Compact(subjects), l.has))
-	if s.storage == nil && l.hasOnlySignatures() {
+	if len(stored) == 0 && l.hasOnlySignatures() {
 		s.tell(repository + " has no tagged image, and may have signatures that Harbor does not list: only --storage finds all of those")
 	}
 	return err
@@ -70,13 +72,26 @@ func (s *Images) readAllDigests(ctx context.Context) (digests []string, _ error)
 	return slices.Compact(digests), nil
 }
 
-// subjectsInStorage returns those of the manifests that are not listed. The storage also has what Harbor has deleted.
-func (s *Images) subjectsInStorage(ctx context.Context, repository string, l *listing) (subjects []string, _ error) {
-	digests, err := s.storage.Manifests(ctx, repository)
-	if err != nil {
-		return nil, err
+// inStorage returns the digests that Harbor's storage has of a repository, with those that Harbor has deleted. It returns none
+// without a storage, and if that is outdated or another site's.
+func (s *Images) inStorage(ctx context.Context, repository string, l *listing) ([]string, error) {
+	if s.storage == nil {
+		return nil, nil
 	}
-	for _, digest := range slices.DeleteFunc(digests, l.has) {
+	digests, err := s.storage.Manifests(ctx, repository)
+	slices.Sort(digests)
+	for _, root := range l.roots {
+		if _, found := slices.BinarySearch(digests, root); !found && err == nil {
+			s.tell("the folder of --storage lacks manifests of " + repository + ": check that it is this Harbor's, and current")
+			return nil, nil
+		}
+	}
+	return digests, err
+}
+
+// subjectsOf reads those of some manifests in the storage.
+func (s *Images) subjectsOf(ctx context.Context, repository string, digests []string) (subjects []string, _ error) {
+	for _, digest := range digests {
 		manifest, err := s.storage.Manifest(ctx, repository, digest)
 		if errors.Is(err, transfer.ErrMissing) {
 			continue

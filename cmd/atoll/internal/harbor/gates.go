@@ -8,7 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/gates"
-	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -55,11 +55,17 @@ func (t *translation) signers(p project, tool string) []string {
 	return []string{plainName(tool + "-" + p.Name)}
 }
 
+// The reasons of exceptions.
+const (
+	byProjectList = "on the project's CVE allowlist in Harbor"
+	bySystemList  = "on Harbor's system CVE allowlist"
+)
+
 // exceptions returns one for each CVE on the allowlist that counts in a project.
 func (t *translation) exceptions(p project) (made map[string]configfile.Exception) {
-	list, exception := p.Allowlist, configfile.Exception{Reason: "on the project's CVE allowlist in Harbor"}
+	list, exception := p.Allowlist, configfile.Exception{Reason: byProjectList}
 	if !inside(p.Metadata)("reuse_sys_cve_allowlist") || p.isOn("reuse_sys_cve_allowlist") {
-		list, exception.Reason = t.allowlist, "on Harbor's system CVE allowlist"
+		list, exception.Reason = t.allowlist, bySystemList
 	}
 	if !p.isOn("prevent_vul") || len(list.Items) == 0 {
 		return nil
@@ -78,7 +84,7 @@ func (t *translation) exceptions(p project) (made map[string]configfile.Exceptio
 		switch {
 		case !vulnerabilityID.MatchString(item.ID):
 			t.note(p.about(), "%q on its CVE allowlist is no id, and is left out", item.ID)
-		case len(made) == metadata.MaxProjectRulings || t.excepted == metadata.MaxRulings:
+		case len(made) == gate.MaxProjectRulings || t.excepted == gate.MaxRulings:
 			t.unexcepted[p.Name] = append(t.unexcepted[p.Name], item.ID)
 		default:
 			t.excepted++

@@ -7,11 +7,10 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
-
-	"github.com/atollregistry/atoll/metadata"
 )
 
 // HashQuery reads the hashes of robots and local users from Harbor's database. It can stand between double quotes in a shell.
@@ -19,9 +18,10 @@ import (
 // Users of a directory or an issuer must stay out: Harbor stores the hash of a fixed, publicly known password for them. Their comment
 // tells them apart if only the environment has the auth_mode. Names are in hexadecimal, so that no format of psql quotes or splits them.
 // Each row ends with the number of rows, which reveals a truncated file.
-const HashQuery = `SELECT kind, id, encode(convert_to(name, 'UTF8'), 'hex') AS name, version, salt, hash, count(*) OVER () AS total
-FROM (SELECT 'robot' AS kind, id, name, 'sha256' AS version, salt, secret AS hash FROM robot WHERE visible
-  UNION ALL SELECT 'user', user_id, username, password_version, salt, password FROM harbor_user
+const HashQuery = `SELECT kind, id, encode(convert_to(name, 'UTF8'), 'hex') AS name, version, salt, hash,
+  floor(extract(epoch FROM update_time) * 1000)::bigint AS updated, count(*) OVER () AS total
+FROM (SELECT 'robot' AS kind, id, name, 'sha256' AS version, salt, secret AS hash, update_time FROM robot WHERE visible
+  UNION ALL SELECT 'user', user_id, username, password_version, salt, password, update_time FROM harbor_user
   WHERE NOT deleted AND coalesce(comment, '') NOT IN ('from LDAP.', 'From UAA', 'By Authproxy', 'Onboarded via OIDC provider')
   AND (user_id = 1 OR NOT EXISTS (SELECT FROM properties WHERE k = 'auth_mode' AND v <> 'db_auth'))
 ) AS accounts WHERE hash <> '' AND salt <> '' ORDER BY kind, id`
@@ -32,8 +32,9 @@ var hashSchemes = map[string]string{"sha1": "pbkdf2-sha1:4096", "sha256": "pbkdf
 var (
 	psqlSeparator = regexp.MustCompile(` *[|,] *`)
 	// psqlDecoration is an empty line, the header, the line below it, or the number of rows in any language.
-	psqlDecoration = regexp.MustCompile(`^(|kind,id,name,version,salt,hash,total|[-+]+|\(\d+[^,]*\))$`)
-	hashRowForm    = regexp.MustCompile(`^(robot|user),(\d{1,18}),((?:[0-9a-f]{2})+),([^,]*),([^,]+),([^,]+),(\d{1,9})$`)
+	psqlDecoration = regexp.MustCompile(`^(|kind,id,name,version,salt,hash,updated,total|[-+]+|\(\d+[^,]*\))$`)
+	saltAndHash    = regexp.MustCompile(`^[!-~]{1,64}:[0-9a-f]{32}$`)
+	hashRowForm    = regexp.MustCompile(`^(robot|user),(\d{1,18}),((?:[0-9a-f]{2})+),([^,]*),([^,]+),([^,]+),(-?\d{0,18}),(\d{1,9})$`)
 )
 
 // Hashes are the hashes of Harbor's robots and local users. A nil one has none.
@@ -51,6 +52,8 @@ type hashRow struct {
 	name  string
 	// hash is in the form that atoll apply takes.
 	hash string
+	// updated is when the account last changed, in milliseconds of the database's time zone.
+	updated int64
 	// total is how many rows the query has returned.
 	total int
 }
@@ -92,21 +95,22 @@ func ReadHashes(text []byte) (*Hashes, error) {
 func parseHashRow(line string) (hashRow, error) {
 	columns := hashRowForm.FindStringSubmatch(line)
 	if columns == nil {
-		return hashRow{}, errors.New("is not a whole row of the query")
+		return hashRow{}, errors.New("is not a whole row of the query, with | or commas between its columns")
 	}
 	scheme, known := hashSchemes[columns[4]]
 	if !known {
 		return hashRow{}, errors.New("has a password version that this release of atoll does not know, so the query must leave that user out")
 	}
 	hash := scheme + ":" + columns[5] + ":" + columns[6]
-	if _, err := metadata.ImportFingerprint(hash); err != nil {
+	if !saltAndHash.MatchString(columns[5] + ":" + columns[6]) {
 		return hashRow{}, errors.New("has a damaged salt or hash")
 	}
-	// hashRowForm has checked these three.
+	// hashRowForm has checked these four.
 	id, _ := strconv.Atoi(columns[2])
 	name, _ := hex.DecodeString(columns[3])
-	total, _ := strconv.Atoi(columns[7])
-	return hashRow{hashOwner{columns[1], id}, string(name), hash, total}, nil
+	updated, _ := strconv.ParseInt(columns[7], 10, 64)
+	total, _ := strconv.Atoi(columns[8])
+	return hashRow{hashOwner{columns[1], id}, string(name), hash, updated, total}, nil
 }
 
 // user returns a user's hash; empty for none. The name must agree too, since another Harbor has the same IDs.
@@ -124,6 +128,16 @@ func (h *Hashes) robot(id int, name string) string {
 		return row.hash
 	}
 	return ""
+}
+
+// zoneStep divides the offsets of all time zones.
+const zoneStep = 15 * time.Minute
+
+// isCurrent reports whether an account's row has the time of its last change that the API tells. It then is neither outdated nor
+// from another Harbor.
+func (h *Hashes) isCurrent(kind string, id int, updated time.Time) bool {
+	offset := updated.Sub(time.UnixMilli(h.row(kind, id).updated)).Abs()
+	return updated.IsZero() || offset < 15*time.Hour && offset%zoneStep == 0
 }
 
 func (h *Hashes) row(kind string, id int) hashRow {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor/harbortest"
 )
 
 // psqlOutput returns what psql has printed for HashQuery at a Harbor 2.16.
@@ -49,7 +51,7 @@ func TestTruncatedHashes(t *testing.T) {
 }
 
 func TestDamagedHashes(t *testing.T) {
-	const row = "user|3|61|sha1|salt|4b007901b765489abead49d926f721d0|1\n"
+	const row = "user|3|61|sha1|salt|4b007901b765489abead49d926f721d0|1700000000123|1\n"
 	for text, says := range map[string]string{
 		row + row:                "line 2 is cut short, or is from another run",
 		"ERROR: no such table\n": "line 1 is not a whole row",
@@ -59,5 +61,27 @@ func TestDamagedHashes(t *testing.T) {
 		if _, err := ReadHashes([]byte(text)); err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "4b00") {
 			t.Errorf("%v, want %s", err, says)
 		}
+	}
+}
+
+func TestOnlyCurrentHashesAreGiven(t *testing.T) {
+	hashes, err := ReadHashes([]byte("robot|1|6369|sha256|salt|4b007901b765489abead49d926f721d0|1700000000123|1\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := harbortest.New(t)
+	for updated, want := range map[string][]string{
+		"2023-11-14T22:13:20.123Z":      {"secret-hash: pbkdf2-sha256:4096:salt:"},
+		"2023-11-14T22:13:20.123+05:30": {"secret-hash: "},
+		"2023-11-14T22:13:21.456Z":      {"!pbkdf2", "run the query for --secrets again"},
+	} {
+		s.Set("/robots", `[{id: 1, name: robot$ci, expires_at: -1, update_time: "`+updated+`"}]`)
+		expect(t, s, "admin", Options{Hashes: hashes}, want...)
+	}
+}
+
+func TestTheManualHasTheQuery(t *testing.T) {
+	if page, err := os.ReadFile("../../../../docs/harbor.md"); err != nil || !strings.Contains(string(page), HashQuery) {
+		t.Errorf("docs/harbor.md lacks the query: %v", err)
 	}
 }

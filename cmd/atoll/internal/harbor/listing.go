@@ -82,11 +82,16 @@ func (s *Images) listArtifacts(ctx context.Context, repository string) (*listing
 	if !strings.Contains(repository, "/") {
 		return nil, transfer.Errorf(transfer.ErrMissing, "names in Harbor begin with a project")
 	}
-	artifacts, err := list[artifact](ctx, s.client, artifactsOf(repository)+"?with_tag=true&with_accessory=true")
+	artifacts, err := list[artifact](ctx, s.client, artifactsOf(repository)+"?with_tag=true&with_accessory=true&q=base%3D*") // with the parts of indexes
 	if outbound.Status(err) == http.StatusNotFound {
 		return nil, transfer.Errorf(transfer.ErrMissing, "%v", err)
 	}
 	l := newListing()
+	for _, a := range artifacts {
+		for _, part := range a.References {
+			l.parts[part.Digest] = transfer.Use{Pushed: latest(a.Pushed)}
+		}
+	}
 	for _, a := range artifacts {
 		l.add(a)
 	}
@@ -100,10 +105,9 @@ func (l *listing) add(a artifact) {
 		use = transfer.Use{Pushed: latest(use.Pushed, tag.Pushed), Pulled: latest(use.Pulled, tag.Pulled)}
 		l.tags[tag.Name] = transfer.Head{Digest: a.Digest, MediaType: a.MediaType, Pushed: latest(a.Pushed, tag.Pushed)}
 	}
-	l.roots = append(l.roots, a.Digest)
-	l.uses[a.Digest] = use
-	for _, part := range a.References {
-		l.parts[part.Digest] = use
+	if len(a.Tags) > 0 || !inside(l.parts)(a.Digest) {
+		l.roots = append(l.roots, a.Digest)
+		l.uses[a.Digest] = use
 	}
 	for _, accessory := range a.Accessories {
 		l.referrers[a.Digest] = append(l.referrers[a.Digest], accessory.Digest)

@@ -47,7 +47,11 @@ func (t *translation) addPeople() {
 	t.people = people{map[int]string{}, map[int]string{}, map[string]string{}, map[string]bool{}}
 	t.LoginPrefix = cmp.Or(t.LoginPrefix, map[string]string{byDirectory: "ldap:"}[t.mode()], "sso:")
 	t.noteLogins()
-	users := append(all[user](t, "Harbor", "its users and system administrators", "/users"), user{ID: builtInAdmin, Username: "admin", Admin: true})
+	admin := user{ID: builtInAdmin, Username: "admin", Admin: true}
+	if t.me.ID == builtInAdmin {
+		admin.Updated = t.me.Updated
+	}
+	users := append(all[user](t, "Harbor", "its users and system administrators", "/users"), admin)
 	for _, u := range users {
 		if t.mode() != byIssuer { // whose names atoll compares exactly
 			t.people.claim(t.userPrefix(u.ID)+u.Username, fmt.Sprint(u.ID))

@@ -61,8 +61,8 @@ func (t *translation) quota(p project, q quota) string {
 	case t.setting("quota_per_project_enable") == "false":
 		t.note(p.about(), "its quota of %s is left out, since Harbor enforces no quotas", policy.FormatBytes(uint64(limit)))
 		return ""
-	case q.Used.Storage > limit:
-		t.note(p.about(), "it uses %s, more than its quota: raise that, or the import of its images fails", policy.FormatBytes(uint64(q.Used.Storage)))
+	case q.Used.Storage > limit-limit/100: // The same images can count a little more here.
+		t.note(p.about(), "it uses %s, which fills its quota: raise that in Harbor, or the import of its images may fail", policy.FormatBytes(uint64(q.Used.Storage)))
 	}
 	return policy.ExactBytes(uint64(q.Hard.Storage))
 }
@@ -76,6 +76,11 @@ func (t *translation) rules(p project) configfile.Rules {
 	unread := t.unread
 	rules := &proto.Policy{Immutable: r.immutable(all[rule](t, p.about(), "its immutability rules", p.route("immutabletagrules")))}
 	knowsImmutable := t.unread == unread
+	for _, protection := range r.protections {
+		if !protection.translated && (!protection.where.known || len(protection.where.patterns) > 0) {
+			put(&t.unprotected, p.Name, protection.rule)
+		}
+	}
 	rules.Gates = t.gates(p)
 	var retention retentionPolicy
 	if id := p.Metadata["retention_id"]; id != "" && t.read(p.about(), "its retention rules", "/retentions/"+url.PathEscape(id), &retention) {

@@ -155,7 +155,7 @@ type replicationFilter struct {
 // named is a label, a scanner, a preheat policy or a repository.
 type named struct{ Name, Description string }
 
-// artifact is an image that has a tag, or is no part of another.
+// artifact is a manifest that is no accessory.
 type artifact struct {
 	Digest    string
 	MediaType string    `json:"manifest_media_type"`

@@ -98,6 +98,7 @@ func (t *translation) permissions(about string, r robot, project string) (made [
 	}
 	if len(lost) > 0 {
 		t.note(about, "these permissions have no equal by themselves, and are left out: %s", strings.Join(slices.Sorted(maps.Keys(lost)), ", "))
+		t.cautions = append(t.cautions, t.notes[len(t.notes)-1])
 	}
 	for _, rights := range slices.Sorted(maps.Keys(where)) {
 		made = append(made, configfile.Permission{Repositories: slices.Sorted(slices.Values(where[rights])), Rights: strings.Fields(rights)})

@@ -10,11 +10,15 @@ import (
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
+// minSecretByHand is the length below which a cluster refuses a secret as too weak for a fast hash.
+const minSecretByHand = 32
+
 // giveSecret gives a robot that can log in its hash, or else the file that is to have its secret.
 func (t *translation) giveSecret(about string, r robot, made *configfile.Robot) {
 	hash := t.Hashes.robot(r.ID, r.Name)
-	t.checkHash(about, hash, r.Updated)
 	switch {
+	case t.isOutdated(about, hash, t.Hashes.isCurrent("robot", r.ID, r.Updated)):
+		return
 	case hash != "":
 		made.SecretHash.Text = hash
 	case r.Disable:
@@ -50,24 +54,32 @@ func (t *translation) checkByHand(about string, r robot, file string) bool {
 	if !accepted {
 		t.lose(about, "put the current one there, or give --secrets", "Harbor refuses the secret in %s, so it comes without one", file)
 	}
+	if accepted && len(secret) < minSecretByHand {
+		t.lose(about, "give --secrets, which takes the hash of any secret", "the secret in %s is too short to be given by hand, so it comes without one", file)
+		return false
+	}
 	return accepted
 }
 
 // passwordHash returns that of a user in Harbor's database, if the operator has given it.
 func (t *translation) passwordHash(about string, u user) configfile.Value {
 	hash := t.Hashes.user(u.ID, u.Username)
-	t.checkHash(about, hash, u.Updated)
+	if t.isOutdated(about, hash, t.Hashes.isCurrent("user", u.ID, u.Updated)) {
+		return configfile.Value{}
+	}
 	return configfile.Value{Text: hash}
 }
 
-// checkHash notes an account that the query's output is too old for.
-func (t *translation) checkHash(about, hash string, updated time.Time) {
+// isOutdated notes an account that the query's output does not fit, and reports whether it has a hash that must not be used.
+func (t *translation) isOutdated(about, hash string, current bool) bool {
 	const remedy = "run the query for --secrets again"
 	switch {
 	case t.Hashes == nil:
-	case updated.After(t.HashesWritten):
-		t.lose(about, remedy, "it has changed in Harbor since the file of --secrets was written")
 	case hash == "":
 		t.note(about, "the file of --secrets has no hash for it: %s", remedy)
+	case !current:
+		t.lose(about, remedy, "its hash is left out, since it has changed after the query, or the file of --secrets is from another Harbor")
+		return true
 	}
+	return false
 }

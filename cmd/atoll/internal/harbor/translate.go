@@ -24,9 +24,10 @@ type Options struct {
 	LoginPrefix string
 	// NoWebhooks leaves the webhooks out.
 	NoWebhooks bool
-	// Hashes are those of Harbor's database, or nil. HashesWritten is when they were taken from it.
-	Hashes        *Hashes
-	HashesWritten time.Time
+	// Hashes are those of Harbor's database, or nil.
+	Hashes *Hashes
+	// FormerSource is the external host name that Harbor had at earlier runs, if that has changed.
+	FormerSource string
 	// SignedBy has the signers for gates by PROJECT/TOOL, by project, and for all others by the empty text.
 	SignedBy map[string][]string
 }
@@ -87,6 +88,12 @@ type translation struct {
 	// values has the secrets that were given by hand, and unchecked the last changes of the robots whose secret is still to be supplied.
 	values    map[string]string
 	unchecked map[string]time.Time
+	// unprotected has, by project, an immutability rule that is left out.
+	unprotected map[string]rule
+	// cautions are the notes that a comparison repeats.
+	cautions []Note
+	// me is who has logged in.
+	me user
 	// uncached has the proxy caches whose upstream is left out.
 	uncached []string
 	// webhookOrigins has their URLs without the secret path.
@@ -110,6 +117,7 @@ func (c *Client) translate(ctx context.Context, options Options) (*translation, 
 		usedRegistries: map[int]bool{}, unexcepted: map[string][]string{}, values: map[string]string{}, unchecked: map[string]time.Time{},
 	}
 	t.file.Source = c.source()
+	t.file.FormerSource = options.FormerSource
 	t.file.Settings = map[string]string{collectUntagged: "0", "auth.stale-as-anonymous": "true"}
 	if err := t.checkLogin(); err != nil {
 		return nil, err
@@ -126,14 +134,19 @@ func (c *Client) translate(ctx context.Context, options Options) (*translation, 
 	t.addSettings()
 	t.noteTheRest()
 	t.file.Policy = configfile.Rules(policy.Format(&proto.Policy{Rules: t.rights}))
+	for _, scope := range sortedKeys(t.SignedBy) {
+		if name := policy.ProjectName(scope); scope != "" && !inside(t.file.Projects)(name) {
+			t.note("--signed-by", "Harbor has no project %s: check the spelling", name)
+		}
+	}
 	t.file.Incomplete = t.unread > 0
 	return t, t.err
 }
 
 // checkLogin asks a route that refuses a wrong password. The list of projects would show the public ones instead.
 func (t *translation) checkLogin() error {
-	var me user
-	switch _, err := t.client.get(t.ctx, "/users/current", &me); {
+	me := &t.me
+	switch _, err := t.client.get(t.ctx, "/users/current", me); {
 	case outbound.Status(err) == http.StatusUnauthorized:
 		return t.client.wrongLogin()
 	case err != nil && outbound.Status(err) != http.StatusPreconditionFailed: // which a robot gets

@@ -180,7 +180,7 @@ func (s *Server) serveAPI(w http.ResponseWriter, q *http.Request, route string) 
 	case who != "admin" && !content && (who != "lea" || project != payments):
 		Refuse(w, http.StatusForbidden, "forbidden")
 	case isList || !known:
-		page(w, q, s.list(key))
+		page(w, q, slices.DeleteFunc(s.list(key), func(o Object) bool { return o["is_part"] == true && q.URL.Query().Get("q") != "base=*" }))
 	default:
 		send(w, answer)
 	}

@@ -29,14 +29,24 @@ func (s *Server) Artifact(repository string, pushed, pulled time.Time, tags ...s
 	return image
 }
 
-// Index is Artifact for an image of two platforms, and returns its digest and theirs. Harbor lists only the index.
+// Index is Artifact for an image of two platforms, and returns its digest and theirs.
 func (s *Server) Index(repository string, pushed, pulled time.Time, tags ...string) []string {
 	amd := s.Registry.Image(repository, "", []byte("amd64"+stamp(pushed)))
 	arm := s.Registry.Image(repository, "", []byte("arm64"+stamp(pushed)))
 	index := s.Registry.Index(repository, "", amd.For("linux/amd64"), arm.For("linux/arm64"))
-	s.addArtifact(repository, index, pushed, pulled, tags)
-	s.edit(repository, index.Digest.String(), "references", []Object{{"child_digest": amd.Digest}, {"child_digest": arm.Digest}})
+	s.AddIndex(repository, index, pushed, pulled, tags, amd.Descriptor, arm.Descriptor)
 	return []string{index.Digest.String(), amd.Digest.String(), arm.Digest.String()}
+}
+
+// AddIndex lists an index that Registry has. Its parts are listed only to those who ask for them.
+func (s *Server) AddIndex(repository string, index v1.Descriptor, pushed, pulled time.Time, tags []string, parts ...v1.Descriptor) {
+	s.addArtifact(repository, index, pushed, pulled, tags)
+	var references []Object
+	for _, part := range parts {
+		references = append(references, Object{"child_digest": part.Digest})
+		s.edit(repository, part.Digest.String(), "is_part", true)
+	}
+	s.edit(repository, index.Digest.String(), "references", references)
 }
 
 func (s *Server) addArtifact(repository string, image v1.Descriptor, pushed, pulled time.Time, tags []string) {

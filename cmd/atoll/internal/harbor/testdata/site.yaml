@@ -52,8 +52,6 @@
 # - Harbor: its API at /api/v2.0 ends with the move: change the scripts and health checks that call it
 # - Harbor: its logs, scan results, pull counts, schedules of its own jobs and settings of its web UI stay behind
 
-source: harbor.example.net
-
 settings:
   auth.stale-as-anonymous: "true"
   collect.untagged: "0"
@@ -203,3 +201,5 @@ mirrors:
     prefix: west/payments/
     strip: "1"
     paused: true
+
+source: harbor.example.net
