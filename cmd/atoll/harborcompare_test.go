@@ -266,3 +266,20 @@ func TestHarborsSignaturesAreFollowed(t *testing.T) {
 	m.atoll(m.from + " --images --sync")
 	m.atoll(m.from+" --compare", "atoll has Harbor's signatures, and more")
 }
+
+func TestHarborsFaultAtOneImageSparesTheOthers(t *testing.T) {
+	m := startMove(t)
+	now := time.Now()
+	broken := m.harbor.Artifact("payments/api", now.Add(-time.Hour), now, "broken").Digest.String()
+	m.harbor.Artifact("payments/api", now, now, "sound")
+	m.harbor.Hook(func(w http.ResponseWriter, q *http.Request) bool {
+		failing := q.URL.Path == "/v2/payments/api/referrers/"+broken
+		if failing {
+			harbortest.Refuse(w, http.StatusConflict, "as it happens")
+		}
+		return failing
+	})
+	m.run(false, m.from+" --images --sync", "failed payments/api@"+broken, "nothing was removed")
+	m.wantPull(200, "api/manifests/sound", moveSecret)
+	m.run(false, m.from+" --compare", "the comparison has stopped")
+}

@@ -217,8 +217,9 @@ func (s *Images) Referrers(ctx context.Context, repository, digest string) ([]st
 	if err != nil {
 		return nil, err
 	}
-	if referrers, known := l.referrers[digest]; known {
+	if referrers, known := l.referrers[digest]; known && l.faults[digest] == nil {
 		return referrers, nil
 	}
-	return s.Source.Referrers(ctx, repository, digest)
+	referrers, err := s.Source.Referrers(ctx, repository, digest)
+	return slices.Compact(slices.Sorted(slices.Values(append(referrers, l.referrers[digest]...)))), err
 }

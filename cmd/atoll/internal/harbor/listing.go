@@ -32,6 +32,8 @@ type listing struct {
 	parts map[string]transfer.Use
 	// referrers are by their subject.
 	referrers map[string][]string
+	// faults says, by digest, why its referrers could not be listed. The other images can be copied, but the listing is incomplete.
+	faults map[string]error
 	// unsearched says that it may have signatures of images elsewhere, which were not looked for.
 	unsearched bool
 }
@@ -126,12 +128,16 @@ func latest(times ...time.Time) time.Time {
 func (s *Images) addReferrers(ctx context.Context, repository string, l *listing, subjects []string) error {
 	for len(subjects) > 0 {
 		found := make([][]string, len(subjects))
+		faults := make([]error, len(subjects))
 		group, going := errgroup.WithContext(ctx)
 		group.SetLimit(atOnce)
 		for i, subject := range subjects {
-			group.Go(func() (err error) {
-				found[i], err = s.Source.Referrers(going, repository, subject)
-				return err
+			group.Go(func() error {
+				found[i], faults[i] = s.Source.Referrers(going, repository, subject)
+				if l.has(subject) && outbound.Status(faults[i]) != 0 { // The copy of that image asks again.
+					return nil
+				}
+				return faults[i]
 			})
 		}
 		if err := group.Wait(); err != nil {
@@ -139,6 +145,9 @@ func (s *Images) addReferrers(ctx context.Context, repository string, l *listing
 		}
 		var next []string
 		for i, subject := range subjects {
+			if faults[i] != nil {
+				put(&l.faults, subject, faults[i])
+			}
 			next = append(next, l.attach(subject, found[i])...)
 		}
 		subjects = next

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
@@ -66,7 +67,7 @@ func (s *Images) pairedNames(ctx context.Context, cluster Cluster) (map[string]b
 	return names, nil
 }
 
-// pair reads a repository at both sites. The cluster comes first, so that nothing looks withdrawn that arrives meanwhile.
+// pair reads a repository at both sites. It fails unless Harbor's listing is complete.
 func (s *Images) pair(ctx context.Context, cluster Cluster, name string) (_ *pair, err error) {
 	p := &pair{listing: newListing()}
 	p.stored, err = cli.All(ctx, cluster.Data, contents.ListManifests, contents.ListImagesInput{Repository: cluster.Prefix + name})
@@ -81,6 +82,9 @@ func (s *Images) pair(ctx context.Context, cluster Cluster, name string) (_ *pai
 		if p.listing, err = s.listing(ctx, name); err != nil {
 			return nil, err
 		}
+	}
+	if unlisted := sortedKeys(p.listing.faults); len(unlisted) > 0 {
+		return nil, fmt.Errorf("list what is attached to %s: %w", unlisted[0], p.listing.faults[unlisted[0]])
 	}
 	p.surplus = surplusOf(p.stored, inside(p.listing.allTags), p.listing.has)
 	if inside(all.projects)(policy.ProjectName(name)) {
