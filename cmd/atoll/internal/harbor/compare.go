@@ -73,7 +73,10 @@ func (c *Client) Compare(ctx context.Context, cluster Cluster, options Options, 
 	k.Notes = append(k.Notes, k.wanted.cautions...)
 	k.Projects = len(k.wanted.file.Projects)
 	k.Differences = append(k.Differences, k.wanted.losses...)
-	for _, step := range []func(context.Context) error{k.compareSources, k.compareLeftOut, k.compareConfiguration, k.compareLogins, k.compareGates, k.compareRetention, k.compareImages} {
+	steps := []func(context.Context) error{
+		k.compareSources, k.compareLeftOut, k.compareConfiguration, k.compareLogins, k.compareGates, k.compareRetention, k.compareImages,
+	}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}

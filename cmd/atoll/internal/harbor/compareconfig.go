@@ -59,7 +59,8 @@ func (k *comparer) compareSources(ctx context.Context) error {
 	isShared := func(name string) bool { return name != "library" && inside(k.wanted.file.Projects)(name) }
 	for _, source := range sortedKeys(sources.Projects) {
 		if i := slices.IndexFunc(sources.Projects[source], isShared); i >= 0 {
-			k.differ(kindAccess, "source "+source, "if that was this Harbor's name, print the file with --former-source, and apply it; otherwise remove the project from one Harbor",
+			k.differ(kindAccess, "source "+source,
+				"if that was this Harbor's name, print the file with --former-source, and apply it; otherwise remove the project from one Harbor",
 				"it has given project %s too, and its members and robots stay", sources.Projects[source][i])
 		} else {
 			k.note("source "+source, "what it has given stays, and was not compared")
@@ -127,7 +128,9 @@ var mistakeLine = regexp.MustCompile(`(?:file(?::\d+)?: )?(.+)\n`)
 // addChange makes a note of a change that no pull, push or deletion depends on, and a difference of any other.
 func (k *comparer) addChange(change configfile.ConfigChange) {
 	about := change.Kind + " " + change.Name
-	text := map[string]string{configfile.Add: "atoll lacks it", configfile.Change: "atoll must change", configfile.Remove: "Harbor no longer has it"}[change.Action]
+	text := map[string]string{
+		configfile.Add: "atoll lacks it", configfile.Change: "atoll must change", configfile.Remove: "Harbor no longer has it",
+	}[change.Action]
 	if len(change.Details) > 0 {
 		text += ": " + strings.Join(change.Details, "; ")
 	}

@@ -99,7 +99,9 @@ func (t *translation) rules(p project) configfile.Rules {
 }
 
 // translatedMetadata are the settings of a project that have an equal, or only go with another.
-var translatedMetadata = []string{"public", "retention_id", "prevent_vul", "severity", "reuse_sys_cve_allowlist", "proxy_cache_filter_pattern", "proxy_cache_filter_kind"}
+var translatedMetadata = []string{
+	"public", "retention_id", "prevent_vul", "severity", "reuse_sys_cve_allowlist", "proxy_cache_filter_pattern", "proxy_cache_filter_kind",
+}
 
 // noteExtras lists what else a project has, including settings of later releases.
 func (t *translation) noteExtras(p project) {
@@ -131,7 +133,8 @@ func (t *translation) noteAll(about, what, route string) {
 }
 
 func (t *translation) addSettings() {
-	t.note("settings", "collect.untagged is 0, so untagged images stay unless a retention rule takes them; if Harbor's garbage collection deletes them, set a time after the move")
+	t.note("settings", "collect.untagged is 0, so untagged images stay unless a retention rule takes them; "+
+		"if Harbor's garbage collection deletes them, set a time after the move")
 	t.note("settings", "auth.stale-as-anonymous is on, since Harbor serves public images to a wrong or expired login; 'atoll status' shows who relies on that")
 	if t.setting("project_creation_restriction") != "everyone" {
 		return

@@ -87,7 +87,8 @@ func (t *translation) permissions(about string, r robot, project string) (made [
 			continue
 		}
 		if count++; count > maxRobotPatterns {
-			t.loseAccess(about, r, "divide it into two in Harbor", "its permissions in %s are left out, since a robot has at most %d patterns", p.Namespace, maxRobotPatterns)
+			t.loseAccess(about, r, "divide it into two in Harbor",
+				"its permissions in %s are left out, since a robot has at most %d patterns", p.Namespace, maxRobotPatterns)
 			continue
 		}
 		key := strings.Join(rights, " ")
