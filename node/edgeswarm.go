@@ -86,7 +86,7 @@ func seed(c *core, hub *edgehub.Hub, w http.ResponseWriter, r *http.Request, cal
 	open := func(offset, length uint64) (io.ReadCloser, error) {
 		return c.blobs.Pull(r.Context(), blob.GetDigest(), blob.GetExtents(), offset, length, false)
 	}
-	err = swarm.Seed(w, caller.Authority, swarmBlob(blob), want.From, open, func() bool { return hub.StillAdmits(caller) })
+	err = swarm.Seed(w, caller.Authority, swarmBlob(blob), want, open, func() bool { return hub.StillAdmits(caller) })
 	if err != nil && r.Context().Err() == nil {
 		log := c.component("edges")
 		log.Warn().Err(err).Str("blob", blob.GetDigest()).Stringer("edge", caller).Msg("cannot send a blob to an edge")

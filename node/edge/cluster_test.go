@@ -168,5 +168,5 @@ func (c *cluster) answerCall(w http.ResponseWriter, r *http.Request, path string
 	read := func(offset, _ uint64) (io.ReadCloser, error) {
 		return io.NopCloser(strings.NewReader(c.images[blob.Digest].blob[offset:])), nil
 	}
-	return swarm.Seed(w, authority, blob, in.From, read, func() bool { return true })
+	return swarm.Seed(w, authority, blob, in.Want, read, func() bool { return true })
 }

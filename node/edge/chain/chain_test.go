@@ -200,22 +200,12 @@ func TestNobodyChangesPlacesNearTheEnd(t *testing.T) {
 	s.expect("a1 a2 a3")
 }
 
-func TestFewEdgesCompareTheirParentWithTheCluster(t *testing.T) {
-	s := begin(t, "a1 a2 a3")
-	expect := func(want string) {
-		t.Helper()
-		for id := range s.byID {
-			if got := s.Expectation(id); got.Compare != strings.Contains(want, id) {
-				t.Errorf("%s gets %+v, but only %q should compare", id, got, want)
-			}
+func TestAPositionCountsFromWhereTheBlobIs(t *testing.T) {
+	s := begin(t, "a1 a2 a3 a4 a5")
+	s.say("a2", Report{Offset: far, Rate: fast, Done: true})
+	for id, ahead := range map[string]int{"a1": 0, "a3": 1, "a5": 3, "unknown": 0} {
+		if got := s.Position(id); got != (Position{Ahead: ahead, BestRate: fast}) {
+			t.Errorf("%s gets %+v, want %d ahead", id, got, ahead)
 		}
-	}
-	expect("a2 a3")
-	s.say("a4 a5", Report{})
-	expect("")
-	s.say("a1", Report{Offset: far, Rate: fast, Done: true})
-	expect("a2")
-	if got := s.Expectation("a5"); got.Ahead != 3 || got.BestRate != fast {
-		t.Errorf("the last edge gets %+v", got)
 	}
 }

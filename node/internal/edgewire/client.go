@@ -34,6 +34,7 @@ var ErrOtherCluster = errors.New("another cluster than the edge's own answers: c
 // Client is how an edge talks to its cluster. Callers bound their requests by contexts.
 type Client struct {
 	urls      []string
+	connect   dial.Func
 	transport atomic.Pointer[http.Transport]
 	// turn selects the URL. It moves on when that one fails.
 	turn     atomic.Uint32
@@ -42,7 +43,12 @@ type Client struct {
 
 // NewClient returns a client without credentials. The URLs have no slash at their ends, and nil roots are the system's.
 func NewClient(urls []string, roots *x509.CertPool) *Client {
-	c := &Client{urls: urls}
+	return NewClientWith(dial.Within(connectTimeout), urls, roots)
+}
+
+// NewClientWith is NewClient with another way to connect.
+func NewClientWith(connect dial.Func, urls []string, roots *x509.CertPool) *Client {
+	c := &Client{urls: urls, connect: connect}
 	c.turn.Store(rand.Uint32N(uint32(len(urls))))
 	c.Trust(roots)
 	return c
@@ -51,7 +57,7 @@ func NewClient(urls []string, roots *x509.CertPool) *Client {
 // Trust replaces the roots for later requests. Running ones go on.
 func (c *Client) Trust(roots *x509.CertPool) {
 	old := c.transport.Swap(&http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: dial.Within(connectTimeout),
+		Proxy: http.ProxyFromEnvironment, DialContext: c.connect,
 		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, TLSHandshakeTimeout: connectTimeout,
 		IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: idleConnections, DisableCompression: true,
 	})
@@ -82,11 +88,16 @@ func (c *Client) Do(r *http.Request) (*http.Response, error) {
 		answer, err = nil, ErrOtherCluster
 	}
 	if err != nil && !errors.Is(context.Cause(r.Context()), context.Canceled) || err == nil && answer.StatusCode >= http.StatusBadGateway {
-		if turn := c.turn.Load(); strings.HasPrefix(r.URL.String(), c.url(turn)+"/") {
-			c.turn.CompareAndSwap(turn, turn+1)
-		}
+		c.MoveOn(r)
 	}
 	return answer, err
+}
+
+// MoveOn sends later requests to the next URL, unless they have left that of a failed request already.
+func (c *Client) MoveOn(failed *http.Request) {
+	if turn := c.turn.Load(); strings.HasPrefix(failed.URL.String(), c.url(turn)+"/") {
+		c.turn.CompareAndSwap(turn, turn+1)
+	}
 }
 
 // IsOwnCluster reports whether an answer is from the cluster that has issued the edge's credentials. Those of release 0.3.0

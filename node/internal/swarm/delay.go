@@ -3,25 +3,18 @@ package swarm
 import "time"
 
 const (
-	// sampleInterval is how often an edge looks at what its downloads are waiting for.
-	sampleInterval = 50 * time.Millisecond
-	// Once neighbours have cost waryDelay, the edge reads only from those that have answered, and after maxDelay from none.
-	waryDelay = 1500 * time.Millisecond
-	maxDelay  = 2200 * time.Millisecond
-	// The cluster's rate is measured over firstTrial, and then over each laterTrial while no neighbour is trusted.
-	firstTrial = time.Second
-	laterTrial = 10 * time.Second
-	// maxStartup is how long that waits for the first bytes, for which a node may have to fetch shards.
-	maxStartup = 5 * time.Second
-	// minReserve covers the gaps between frames, and maxReserve bounds the time that a roll-out saves up for failures.
-	minReserve = 250 * time.Millisecond
-	maxReserve = 10 * time.Second
-	// Each edge further ahead in a chain may take a frame's time, within these bounds. Because of minHop, the edge that is
-	// next to a fault turns to the cluster first, and feeds the others before they follow.
-	minHop = 50 * time.Millisecond
-	maxHop = 500 * time.Millisecond
-	// fewEdges is how many the smallest cluster with redundancy could feed at full speed.
-	fewEdges = 3
+	// A detour begins when neighbours have cost maxDelay, and ends when that has fallen to returnDelay. The rest of the
+	// promised 3 s is for maxGrace, for probes, and for changing the sender.
+	maxDelay    = 1700 * time.Millisecond
+	returnDelay = 1200 * time.Millisecond
+	// minRetry is the least that a parent may cost anew once it has proved faster than the cluster.
+	minRetry = 300 * time.Millisecond
+	// maxGrace is how much longer the end of a chain waits than its front, which may then feed it.
+	maxGrace = 300 * time.Millisecond
+	// The cluster is crowded if an edge of the swarm has had crowdedFactor times its rate.
+	crowdedFactor = 1.5
+	// Rates within noiseFactor of each other may well be the same.
+	noiseFactor = 1.1
 )
 
 // trust says which neighbours an edge reads from.
@@ -33,129 +26,92 @@ const (
 	trustNone
 )
 
-// sample is what the downloads of an edge did during one sampleInterval.
-type sample struct {
-	// bytes have arrived, from all senders. Those of a frame that has failed are taken off again.
-	bytes float64
-	// These say whom downloads are waiting for.
-	cluster, neighbour bool
-	// inChain is set if one of the neighbours passes a roll-out on, and heldUp if one waits itself.
-	inChain, heldUp bool
-	// minRate, bestRate and ahead are the highest that the tracker has named for those chains.
-	minRate, bestRate float64
-	ahead             int
-	// streams counts the downloads that share the link.
-	streams int
-}
-
-// frameTime returns how long a frame takes when all streams share a rate, or 0 if that is not known.
-func (s sample) frameTime(rate float64) time.Duration {
-	if rate == 0 {
-		return 0
-	}
-	seconds := float64(s.streams) * frameBytes / rate
-	return time.Duration(seconds * float64(time.Second))
-}
-
-// transfer is a time of waiting, and the bytes that it has brought.
-type transfer struct {
-	waited time.Duration
-	bytes  float64
-}
-
-func (t *transfer) add(s sample) {
-	t.waited += sampleInterval
-	t.bytes = max(0, t.bytes+s.bytes)
-}
-
-// delay returns how many seconds less the cluster would have taken. That is all of them until its rate is known.
-func (t *transfer) delay(clusterRate float64) float64 {
-	if clusterRate == 0 {
-		return t.waited.Seconds()
-	}
-	return t.waited.Seconds() - t.bytes/clusterRate
-}
-
 // delayAccount works out how much longer an edge has waited for its neighbours than the cluster would have taken.
 // It has no clock, and its zero value is a new account.
 type delayAccount struct {
-	// all is the whole time with neighbours, and neighbours the part that counts against the parents themselves.
-	all, neighbours, trial transfer
-	// held is how long parents in chains have waited themselves, and excused how much of that is free.
-	held, excused time.Duration
-	// startup is how long trials have waited for their first bytes.
-	startup time.Duration
-	// clusterRate is in bytes a second, and 0 until it has been measured.
-	clusterRate float64
-	// reserve is the time for which a roll-out has gone well. It pays for pauses, since the cluster could not feed all.
-	reserve time.Duration
+	gauge
+	trust      trust
+	neighbours transfer
+	// held is for how much of that time parents have waited themselves, and paused how long the cluster was the cause.
+	held, paused time.Duration
+	// wary is set once a parent has fallen silent.
+	wary bool
+	// forgiven is how many seconds were taken off the delay for parents that have proved faster than the cluster.
+	forgiven float64
 }
 
 func (a *delayAccount) add(s sample) {
-	if s.neighbour {
+	switch {
+	case a.trust == trustNone && s.parentIsFaster:
+		a.retryParents(s)
+	case a.trust == trustNone:
+		a.watchDetour(s)
+	case s.clusterSilent && (s.heldUp || s.bytes > 0): // A pull from the cluster would be waiting too.
+	case s.neighbour:
 		a.chargeNeighbours(s)
-	} else {
-		a.measureCluster(s)
+		a.watchNeighbours(s)
 	}
-	a.excused = max(a.excused, a.patience(s))
+	a.wary = a.wary || s.parentSilent
+	a.trust = a.judge(s)
 }
 
 func (a *delayAccount) chargeNeighbours(s sample) {
-	a.all.add(s)
-	switch {
-	case s.inChain && s.bytes > s.minRate*sampleInterval.Seconds():
-		a.reserve = max(a.reserve, minReserve)
-		if s.minRate > 0 && !s.cluster {
-			a.reserve = min(maxReserve, a.reserve+sampleInterval)
-		}
-	case s.heldUp && s.cluster && s.bytes == 0: // The cluster is no faster.
-	case (s.heldUp || s.inChain) && a.reserve > 0:
-		a.reserve -= sampleInterval
-	case s.inChain && s.heldUp:
+	a.neighbours.add(s)
+	a.paused += s.paused / time.Duration(s.streams)
+	if s.heldUp {
 		a.held += sampleInterval
-	default:
-		a.neighbours.add(s)
+	}
+	if s.bestRate > 0 && s.bestRate < noiseFactor*a.clusterRate { // An error of measurement must not add up to a lead.
+		a.clusterRate = max(a.clusterRate, min(s.bestRate, a.neighbours.rate()))
 	}
 }
 
-// patience returns how long an edge waits for those further ahead, which need not be faster than the cluster. It grows
-// with the square of their number, since a pause that sent many edges to the cluster would become longer by that.
-func (a *delayAccount) patience(s sample) time.Duration {
-	hop := max(minHop, min(maxHop, s.frameTime(s.bestRate)), s.frameTime(a.clusterRate))
-	hops := max(s.ahead, s.ahead*s.ahead/fewEdges)
-	seconds := min(accountLife.Seconds(), float64(hops)*hop.Seconds())
-	return time.Duration(seconds * float64(time.Second))
+// retryParents ends a detour, and leaves the parents enough time for their next frame.
+func (a *delayAccount) retryParents(s sample) {
+	retry := max(minRetry.Seconds(), s.frameTime(a.clusterRate))
+	a.forgiven += a.delay(s) - maxDelay.Seconds() + retry
+	a.trust = trustAnswering
 }
 
-func (a *delayAccount) measureCluster(s sample) {
-	if a.trust() != trustNone {
-		return
+func (a *delayAccount) judge(s sample) trust {
+	limit := maxDelay
+	if a.trust == trustNone {
+		limit = returnDelay
 	}
-	if s.bytes == 0 && a.trial.waited <= sampleInterval && a.startup < maxStartup { // The first sample may have a neighbour's bytes.
-		a.startup += sampleInterval
-		return
-	}
-	a.trial.add(s)
-	if a.trial.waited >= laterTrial && s.minRate > 0 { // The chain moves again, and a long roll-out needs it.
-		a.excused = max(a.excused, a.held)
-	}
-	if a.trial.waited >= laterTrial || a.trial.waited >= firstTrial && a.clusterRate == 0 {
-		a.clusterRate = max(1, a.trial.bytes/a.trial.waited.Seconds())
-		a.trial = transfer{}
-	}
-}
-
-func (a *delayAccount) trust() trust {
-	byParents := a.neighbours.delay(a.clusterRate)
-	delay := byParents + max(0, a.held-a.excused).Seconds()
-	delay = min(delay, a.all.delay(a.clusterRate)) // So edges that overrun the cluster go back.
 	switch {
-	case delay >= maxDelay.Seconds():
+	case a.delay(s) >= limit.Seconds():
 		return trustNone
-	case min(delay, byParents) < waryDelay.Seconds():
-		return trustAll
-	case a.clusterRate > 0:
+	case a.wary:
 		return trustAnswering
 	}
-	return trustNone
+	return trustAll
+}
+
+// behind returns how many seconds less the cluster would have taken. That is all of them until its rate is known.
+func (a *delayAccount) behind() float64 {
+	if a.clusterRate == 0 {
+		return a.neighbours.waited.Seconds()
+	}
+	return a.neighbours.waited.Seconds() - a.neighbours.bytes/a.clusterRate
+}
+
+// delay returns the seconds that count against the neighbours.
+func (a *delayAccount) delay(s sample) float64 {
+	return a.behind() - a.forgiven - min(a.held.Seconds(), a.paused.Seconds()+a.patience(s))
+}
+
+// patience returns for how many seconds the edges ahead of a parent may hold it up. It grows along the chain, so the edge
+// next to a fault leaves first. It exceeds maxGrace only if the cluster is crowded, by half of what a chain will make up.
+func (a *delayAccount) patience(s sample) float64 {
+	if s.ahead <= 1 {
+		return 0
+	}
+	hops := float64(s.ahead - 1)
+	grace := maxGrace.Seconds() * hops / (hops + 1)
+	if a.clusterRate == 0 || s.bestRate <= crowdedFactor*a.clusterRate {
+		return grace
+	}
+	hop := max(sampleInterval.Seconds(), s.frameTime(a.clusterRate))
+	gain := s.missing/a.clusterRate - crowdedFactor*s.missing/s.bestRate
+	return grace + min(hops*hop, gain/2)
 }

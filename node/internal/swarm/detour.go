@@ -3,10 +3,13 @@ package swarm
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/atollregistry/atoll/node/edge/chain"
 )
 
 // An edge does not know which blobs belong to one pull. So one delayAccount is for all of them, until the edge has
@@ -16,8 +19,8 @@ const (
 	accountLife = 10 * time.Minute
 )
 
-// unknownAhead is for trackers of earlier releases, which don't say how long a chain is.
-const unknownAhead = 1000
+// unknownPosition is for trackers of earlier releases, which name none.
+var unknownPosition = chain.Position{Ahead: 1000, BestRate: math.MaxUint64}
 
 var errDetour = errors.New("the edge has waited too long for its neighbours")
 
@@ -25,13 +28,15 @@ var errDetour = errors.New("the edge has waited too long for its neighbours")
 // in their chains meanwhile, and go on feeding their children.
 type detours struct {
 	store *Store
-	// trust is the account's verdict, and arrived counts the bytes since the last sample.
-	trust   atomic.Int32
-	arrived atomic.Int64
+	// trust is the account's verdict. arrived counts the bytes and pauses each markPause since the last sample.
+	trust           atomic.Int32
+	arrived, pauses atomic.Int64
 
 	mu      sync.Mutex // guards what follows
 	guides  []*guide
 	running bool
+	// probe is nil unless one is under way.
+	probe *probe
 	// lastLeft is when a guide was last removed.
 	lastLeft time.Time
 }
@@ -44,6 +49,7 @@ func (d *detours) add(g *guide) {
 	if !d.running {
 		d.running = true
 		d.arrived.Store(0)
+		d.pauses.Store(0)
 		d.store.work.Go(d.run)
 	}
 }
@@ -80,16 +86,21 @@ func (d *detours) step(account *delayAccount) bool {
 	defer d.mu.Unlock()
 	if len(d.guides) == 0 && time.Since(d.lastLeft) >= accountIdle {
 		d.running = false
+		d.probe = nil
 		d.trust.Store(int32(trustAll))
 		return false
 	}
-	if s := d.sample(); s.cluster || s.neighbour {
+	if s := d.sample(); s.streams > 0 {
 		s.bytes = float64(d.arrived.Swap(0))
+		s.paused = time.Duration(d.pauses.Swap(0)) * pauseUnit
+		s.parentIsFaster = d.finishProbe(account)
 		account.add(s)
+		d.startProbe(account)
 	}
-	before := trust(d.trust.Swap(int32(account.trust())))
-	if before != trustNone && account.trust() == trustNone {
-		d.store.cfg.Log.Info().Stringer("waited", account.all.waited).Uint64("bytes", uint64(account.all.bytes)).
+	before := trust(d.trust.Swap(int32(account.trust)))
+	if before != trustNone && account.trust == trustNone {
+		d.store.cfg.Log.Info().Stringer("waited", account.neighbours.waited).Uint64("bytes", uint64(account.neighbours.bytes)).
+			Uint64("cluster_bytes_per_second", uint64(account.clusterRate)).
 			Msg("reading from the cluster for as long as that is faster than the neighbours")
 	}
 	for _, g := range d.guides {
@@ -100,27 +111,54 @@ func (d *detours) step(account *delayAccount) bool {
 	return true
 }
 
+// finishProbe takes the result of a probe that has ended. The caller holds the lock.
+func (d *detours) finishProbe(account *delayAccount) (parentIsFaster bool) {
+	p := d.probe
+	if p == nil || !p.ended.Load() {
+		return false
+	}
+	d.probe = nil
+	if p.source.isFromNeighbour() {
+		return p.complete
+	}
+	account.clusterRate = cmp.Or(p.rate, account.clusterRate)
+	return false
+}
+
+// startProbe starts a probe if one is due. The caller holds the lock, and there is a guide.
+func (d *detours) startProbe(account *delayAccount) {
+	answering := slices.IndexFunc(d.guides, (*guide).hasAnsweringParent)
+	switch {
+	case d.probe != nil:
+		return
+	case account.trust != trustNone && account.takeClusterProbe(account.behind() < 0):
+		d.probe = clusterProbe(d.guides[0])
+	case account.trust == trustNone && answering >= 0 && account.takeParentProbe():
+		d.probe = parentProbe(d.guides[answering], account.clusterRate)
+	default:
+		return
+	}
+	d.store.work.Go(d.probe.run)
+}
+
 // sample says what the downloads are waiting for. The caller holds the lock.
 func (d *detours) sample() (s sample) {
+	s.clusterSilent = d.probe != nil && !d.probe.source.isFromNeighbour() && !d.probe.answered.Load()
 	for _, g := range d.guides {
 		awaited := g.awaited.Load()
 		if awaited == nil {
 			continue
 		}
 		s.streams++
-		assigned := g.current.Load()
-		if assigned.Parent.ID != "" && !assigned.Compare {
-			s.ahead = max(s.ahead, cmp.Or(assigned.Ahead, unknownAhead))
-			s.minRate = max(s.minRate, float64(assigned.MinRate))
-			s.bestRate = max(s.bestRate, float64(assigned.BestRate))
-		}
-		if !awaited.isFromNeighbour() {
-			s.cluster = true
-			continue
-		}
-		s.neighbour = true
+		s.missing += float64(g.grant.Size - g.offset.Load())
+		s.neighbour = s.neighbour || awaited.isFromNeighbour()
+		s.parentSilent = s.parentSilent || awaited.isParentSilent()
 		s.heldUp = s.heldUp || awaited.isHeldUp()
-		s.inChain = s.inChain || !assigned.Compare
+		if assigned := g.current.Load(); assigned.Parent.ID != "" {
+			position := cmp.Or(assigned.Position, unknownPosition)
+			s.ahead = max(s.ahead, position.Ahead)
+			s.bestRate = max(s.bestRate, float64(position.BestRate))
+		}
 	}
 	return s
 }

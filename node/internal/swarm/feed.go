@@ -46,7 +46,7 @@ type feed struct {
 func (s *Store) newFeed(grant edgewire.Grant, shared bool) *feed {
 	f := &feed{store: s, grant: grant, buffer: make([]byte, blobOf(grant).frameSize(0))}
 	if shared && s.shares(grant) {
-		f.guide = &guide{store: s, grant: grant}
+		f.guide = &guide{store: s, grant: grant, reporting: make(chan struct{}, 1)}
 	}
 	return f
 }
@@ -103,7 +103,11 @@ func (f *feed) readStream(frame []byte) error {
 	}
 	err := s.read(frame)
 	switch {
-	case !s.isFromNeighbour(), errors.Is(err, errReassigned):
+	case errors.Is(err, errReassigned):
+	case !s.isFromNeighbour():
+		if err != nil && s.accepted && !errors.Is(err, context.Canceled) {
+			f.store.cfg.Client.MoveOn(s.toCluster)
+		}
 	case err == nil:
 		f.guide.answering.Store(s.from.Parent)
 	default:
@@ -131,6 +135,7 @@ func (f *feed) open(ctx context.Context, index uint64) {
 	f.stream.ctx, f.stream.cut = context.WithCancelCause(ctx)
 	if f.guide != nil {
 		f.stream.from = f.guide.sender()
+		f.stream.pauses = true
 	}
 	patience := clusterPatience
 	if f.stream.isFromNeighbour() {

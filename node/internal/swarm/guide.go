@@ -3,7 +3,6 @@ package swarm
 import (
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,8 +19,6 @@ const (
 	trackTimeout  = 5 * time.Second
 	// minInterval is the shortest time between regular reports, and over which a rate is measured.
 	minInterval = time.Second
-	// earlyReport is when the first edges of a chain ask whether a roll-out has formed behind them.
-	earlyReport = 300 * time.Millisecond
 	// A blob that is in use is offered again after offerInterval, since trackers forget. The store remembers maxOffered.
 	offerInterval = 10 * time.Minute
 	maxOffered    = 1024
@@ -37,10 +34,11 @@ type guide struct {
 	awaited atomic.Pointer[stream]
 	// answering has the chain.Parent that has last sent a frame or answered a greeting.
 	answering atomic.Value
-	// current changes only under the lock.
+	// current changes only during a report.
 	current atomic.Pointer[Assignment]
 
-	mu sync.Mutex // guards what follows, and is held during a report, so that answers take effect in order
+	// reporting has an element during a report, so that answers take effect in order. It guards what follows.
+	reporting chan struct{}
 	// received is the store's count at the time of the last report.
 	received uint64
 	reported time.Time
@@ -72,8 +70,16 @@ func (g *guide) sender() Assignment {
 	return Assignment{}
 }
 
+func (g *guide) hasAnsweringParent() bool {
+	parent := g.current.Load().Parent
+	return parent.ID != "" && g.answering.Load() == parent
+}
+
 // cutIfOutdated ends a stream that has another sender than the feed should have.
 func (g *guide) cutIfOutdated(s *stream) {
+	if s.isParentSilent() {
+		g.answering.Store(chain.Parent{})
+	}
 	switch s.from.Parent {
 	case g.sender().Parent:
 	case g.current.Load().Parent:
@@ -112,8 +118,8 @@ func (g *guide) replace(ctx context.Context, parent chain.Parent, why error) {
 
 // ask gets a parent for a feed that has none, or whose parent has failed. Without a fault, it renews the ticket.
 func (g *guide) ask(ctx context.Context, parent chain.Parent, fault chain.Fault) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	g.reporting <- struct{}{}
+	defer func() { <-g.reporting }()
 	next, _ := g.store.track(ctx, g.grant, g.report(parent, fault)) // Without an answer, that is the cluster.
 	g.current.Store(&next)
 }
@@ -121,22 +127,19 @@ func (g *guide) ask(ctx context.Context, parent chain.Parent, fault chain.Fault)
 // run reports regularly. While no tracker answers, the stream goes on.
 func (g *guide) run(ctx context.Context) {
 	pause := minInterval
-	if g.current.Load().Compare {
-		pause = earlyReport
-	}
+	g.checkParent(ctx)
 	for loop.Sleep(ctx, pause) == nil {
-		pause = max(pause, minInterval)
-		g.mu.Lock()
+		g.reporting <- struct{}{}
 		if next, err := g.store.track(ctx, g.grant, g.report(g.current.Load().Parent, "")); err == nil || isRefusal(err) {
 			g.current.Store(&next) // After a refusal the feed turns to the cluster, which refuses it too.
 			pause = max(minInterval, time.Duration(next.IntervalMS)*time.Millisecond)
 		}
-		g.mu.Unlock()
+		<-g.reporting
 		g.checkParent(ctx)
 	}
 }
 
-// report returns the next report. The caller holds the lock.
+// report returns the next report. The caller has filled reporting.
 func (g *guide) report(parent chain.Parent, fault chain.Fault) chain.Report {
 	received := g.store.received.Load()
 	rate := float64(received-g.received) / max(minInterval, time.Since(g.reported)).Seconds()

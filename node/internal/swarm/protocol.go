@@ -36,7 +36,10 @@ const (
 	markWaiting byte = iota // The sender is alive, but does not have the next frame yet.
 	markFrame               // The next frame follows.
 	markExpired             // The ticket has expired or is of an earlier epoch, and the stream ends.
+	markPause               // The node at the chain's start has spent pauseUnit waiting for its shards, which is no neighbour's fault.
 )
+
+const pauseUnit = 100 * time.Millisecond
 
 // sendTimeout is how long a receiver may take for one frame.
 const sendTimeout = 2 * time.Minute
@@ -46,6 +49,11 @@ type Want struct {
 	// Right is a grant for a node, and a ticket for an edge.
 	Right string `json:"right"`
 	From  uint64 `json:"from"`
+	// Pauses asks for markPause, which edges of earlier releases don't know.
+	Pauses bool `json:"pauses,omitempty"`
+	// Probe is set to a number of frames if only their speed matters. An edge sends no more, and a node sends
+	// filler. Earlier releases send the usual stream.
+	Probe uint64 `json:"probe,omitempty"`
 }
 
 // Progress is a report to the tracker about the blob of a grant.
@@ -59,7 +67,7 @@ type Assignment struct {
 	Parent     chain.Parent `json:"parent,omitzero"`
 	Ticket     string       `json:"ticket,omitempty"`
 	IntervalMS int64        `json:"interval_ms"`
-	chain.Expectation
+	chain.Position
 }
 
 // ticket allows one edge to read one blob from one other.

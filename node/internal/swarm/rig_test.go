@@ -11,13 +11,13 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/node/edge/chain"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
@@ -33,7 +33,9 @@ type rig struct {
 	t       *testing.T
 	signer  *edgewire.Authority
 	tracker *Tracker
-	url     string
+	links   *links
+	// cluster is the address of its server.
+	cluster string
 	blobs   sync.Map
 	// The cluster sends no byte of a blob's second to tenth MiB before release is called.
 	released           chan struct{}
@@ -49,8 +51,11 @@ func newRig(t *testing.T) *rig {
 }
 
 func newHeldRig(t *testing.T) *rig {
-	t.Parallel()
+	if nettest.Of(t) == nil {
+		t.Parallel()
+	}
 	r := &rig{t: t, signer: edgewire.NewAuthority("g", make([]byte, ed25519.SeedSize)), released: make(chan struct{})}
+	r.links = newLinks(t)
 	r.release = sync.OnceFunc(func() { close(r.released) })
 	r.tracker = NewTracker(func(string) []string { return []string{"dead", "alive"} }, func(ctx context.Context, node string, q []byte) ([]byte, error) {
 		if node == "dead" || r.noTracker.Load() {
@@ -58,15 +63,17 @@ func newHeldRig(t *testing.T) *rig {
 		}
 		return r.tracker.Answer(ctx, q)
 	})
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if r.refuses.Load() {
 			(&edgewire.Error{Status: http.StatusForbidden, Message: "removed"}).Write(w)
 		} else if err := r.answer(w, request); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
-	}))
+	})}
+	listener := r.links.listen()
+	r.cluster = listener.Addr().String()
+	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(func() { r.release(); server.Close() })
-	r.url = server.URL
 	return r
 }
 
@@ -81,10 +88,11 @@ func (r *rig) answer(w http.ResponseWriter, request *http.Request) error {
 	digest := message.Right + message.Grant
 	content := r.content(digest)
 	b := Blob{digest, uint64(len(content))}
+	open := func(offset, length uint64) (io.ReadCloser, error) {
+		return io.NopCloser(io.NewSectionReader(held{content, r.released}, int64(offset), int64(length))), nil
+	}
 	if message.Right != "" {
-		return Seed(w, r.signer, b, message.From, func(offset, length uint64) (io.ReadCloser, error) {
-			return io.NopCloser(io.NewSectionReader(held{content, r.released}, int64(offset), int64(length))), nil
-		}, func() bool { return !r.refuses.Load() })
+		return Seed(w, r.signer, b, message.Want, open, func() bool { return !r.refuses.Load() })
 	}
 	var edge edgewire.Edge
 	if err := r.signer.Verify(edgewire.PurposePass, request.Header.Get(headers.EdgePass), &edge); err != nil {
@@ -137,16 +145,16 @@ func (r *rig) config(budget uint64) Config {
 	r.must(err)
 	credentials, err := r.signer.Issue(edgewire.Edge{}, request, time.Now().Add(time.Hour))
 	r.must(err)
-	client := edgewire.NewClient([]string{r.url}, nil)
+	listener := r.links.listen()
+	client := edgewire.NewClientWith(r.links.dialer(listener.Addr().String()), []string{"http://" + r.cluster}, nil)
 	r.must(client.Use(key, credentials))
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	r.must(err)
 	return Config{Dir: r.t.TempDir(), Bytes: budget, Client: client, Listener: listener, Address: listener.Addr().String()}
 }
 
 func (r *rig) open(cfg Config) *Store {
 	s, err := Open(cfg)
 	r.must(err)
+	s.neighbours.DialContext = r.links.dialer(cfg.Address)
 	r.t.Cleanup(s.Close)
 	return s
 }
@@ -178,7 +186,7 @@ func (r *rig) stream(g edgewire.Grant) (stream []byte) {
 
 // read fails unless an edge returns the right bytes.
 func (r *rig) read(s *Store, g edgewire.Grant, offset, length uint64) error {
-	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(r.t.Context(), 3*time.Minute)
 	defer cancel()
 	reader, err := s.Open(ctx, g, offset, length)
 	if err != nil {

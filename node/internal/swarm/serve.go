@@ -60,7 +60,22 @@ func (s *Store) serveFrames(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "this edge feeds too many others already", http.StatusServiceUnavailable)
 		return
 	}
-	for index, checked := want.From, time.Now(); index < t.frames() && s.awaitForChild(w, t.Blob, index) == nil; index++ {
+	s.feedChild(w, r, want, t)
+}
+
+// feedChild sends frames for as long as the ticket holds.
+func (s *Store) feedChild(w http.ResponseWriter, r *http.Request, want Want, t ticket) {
+	pauses, stop := s.followPauses(t.Digest)
+	defer stop()
+	if !want.Pauses {
+		pauses = nil
+	}
+	end := t.frames()
+	if want.Probe > 0 {
+		end = min(end, want.From+want.Probe)
+	}
+	for index, checked := want.From, time.Now(); index < end && s.awaitForChild(w, t.Blob, index, pauses) == nil; index++ {
+		var err error
 		if time.Since(checked) >= ticketInterval {
 			_, err = s.checkTicket(r, want.Right)
 			checked = time.Now()
@@ -86,7 +101,7 @@ func (s *Store) checkTicket(r *http.Request, signed string) (ticket, error) {
 }
 
 // awaitForChild returns when the cache has a frame, and shows the child meanwhile that this edge is alive.
-func (s *Store) awaitForChild(w http.ResponseWriter, b Blob, index uint64) error {
+func (s *Store) awaitForChild(w http.ResponseWriter, b Blob, index uint64, pauses <-chan struct{}) error {
 	alive := time.NewTimer(sampleInterval)
 	defer alive.Stop()
 	for {
@@ -98,9 +113,12 @@ func (s *Store) awaitForChild(w http.ResponseWriter, b Blob, index uint64) error
 		case <-moved:
 		case <-alive.C:
 			alive.Reset(waitingInterval)
-			if err := send(w, markWaiting, nil); err != nil {
-				return err
-			}
+			err = send(w, markWaiting, nil)
+		case <-pauses:
+			err = send(w, markPause, nil)
+		}
+		if err != nil {
+			return err
 		}
 	}
 }

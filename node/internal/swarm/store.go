@@ -71,6 +71,8 @@ type Store struct {
 
 	mu        sync.Mutex // guards what follows, and is taken before the cache's lock
 	downloads []*download
+	// pauseFollowers has a channel for each child, with the digest that it reads.
+	pauseFollowers map[chan struct{}]string
 	// offered says when the tracker was last told that a blob is here.
 	offered *simplelru.LRU[string, time.Time]
 	// unreachable has neighbours that don't answer, each with the function that ends the attempts to reach it.
@@ -92,6 +94,7 @@ func open(cfg Config, requireSpace func(int) error) (s *Store, err error) {
 	}
 	s.SetAddress(cfg.Address)
 	s.detours.store = s
+	s.pauseFollowers = map[chan struct{}]string{}
 	s.unreachable, _ = simplelru.NewLRU(edgewire.MaxUnreachable, func(_ chain.Parent, stop context.CancelFunc) { stop() }) // The size is valid.
 	if s.offered, err = simplelru.NewLRU[string, time.Time](maxOffered, nil); err != nil {
 		return nil, err

@@ -20,6 +20,9 @@ import (
 // watchInterval is how often a stream is checked for silence.
 const watchInterval = 250 * time.Millisecond
 
+// suspectAfter is how long a parent may be silent before the cluster stands in for it.
+const suspectAfter = 1250 * time.Millisecond
+
 // readBytes is the size of a TLS record. A larger read would hide progress: net/http fills all of it from a chunk.
 const readBytes = 16 << 10
 
@@ -39,9 +42,14 @@ type stream struct {
 	grant edgewire.Grant
 	from  Assignment
 	next  uint64
-	ctx   context.Context
-	cut   context.CancelCauseFunc
-	body  io.ReadCloser
+	// These are for the Want.
+	pauses bool
+	probe  uint64
+	ctx    context.Context
+	cut    context.CancelCauseFunc
+	body   io.ReadCloser
+	// toCluster is the request, unless that went to a neighbour.
+	toCluster *http.Request
 	// reading is set while the edge waits for a frame. quiet counts the checks since the last byte, and starved those
 	// since the last frame.
 	reading        atomic.Bool
@@ -56,6 +64,10 @@ type stream struct {
 // isHeldUp reports whether the sender is alive, and waits for the frame itself.
 func (s *stream) isHeldUp() bool {
 	return s.promised.Load() && s.quiet.Load() <= int64(waitingInterval/watchInterval)+1
+}
+
+func (s *stream) isParentSilent() bool {
+	return s.isFromNeighbour() && s.quiet.Load() >= int64(suspectAfter/watchInterval)
 }
 
 func (s *stream) isFromNeighbour() bool { return s.from.Parent.ID != "" }
@@ -100,14 +112,8 @@ func (s *stream) receive(frame []byte) (err error) {
 	if s.body == nil {
 		err = s.connect()
 	}
-	mark := []byte{markWaiting}
-	for err == nil && mark[0] == markWaiting {
-		_, err = io.ReadFull(s.body, mark)
-		s.promised.Store(err == nil && mark[0] == markWaiting)
-		s.quiet.Store(0)
-	}
-	if mark[0] == markExpired && s.isFromNeighbour() {
-		return errExpired
+	if err == nil {
+		err = s.awaitFrame()
 	}
 	for err == nil && len(frame) > 0 {
 		var n int
@@ -125,6 +131,28 @@ func (s *stream) receive(frame []byte) (err error) {
 		return fmt.Errorf("the sender has ended the stream before frame %d", s.next)
 	}
 	return err
+}
+
+// awaitFrame reads the marks before a frame. A node's pauses count as silence, since another node may do better.
+func (s *stream) awaitFrame() error {
+	defer s.promised.Store(false)
+	for mark := make([]byte, 1); ; {
+		if _, err := io.ReadFull(s.body, mark); err != nil {
+			return err
+		}
+		switch {
+		case mark[0] == markPause:
+			s.store.notePause(s.grant.Digest)
+		case mark[0] == markExpired && s.isFromNeighbour():
+			return errExpired
+		case mark[0] != markWaiting:
+			return nil
+		}
+		if s.isFromNeighbour() {
+			s.promised.Store(true)
+			s.quiet.Store(0)
+		}
+	}
 }
 
 func (s *stream) connect() error {
@@ -150,7 +178,7 @@ func (s *stream) connect() error {
 
 func (s *stream) request() (*http.Response, error) {
 	const path = edgewire.Prefix + PathFrames
-	want, err := json.Marshal(Want{Right: cmp.Or(s.from.Ticket, s.grant.Signed), From: s.next})
+	want, err := json.Marshal(Want{Right: cmp.Or(s.from.Ticket, s.grant.Signed), From: s.next, Pauses: s.pauses, Probe: s.probe})
 	if err != nil {
 		return nil, err
 	}
@@ -165,6 +193,7 @@ func (s *stream) request() (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.toCluster = r
 	return s.store.cfg.Client.Do(r)
 }
 

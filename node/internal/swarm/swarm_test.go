@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node/edge/chain"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
@@ -22,56 +23,64 @@ func (r *rig) line(g edgewire.Grant, count int) (edges []*Store) {
 }
 
 func TestEdgesFeedEachOtherWhileTheyReceive(t *testing.T) {
-	r := newHeldRig(t)
-	g := r.blob(5 * mib)
-	edges := r.line(g, 6)
-	r.release()
-	var fromCluster uint64
-	for _, s := range edges {
-		r.must(r.pull(s, g))
-		fromCluster += s.Stats().FromCluster
-	}
-	if fromCluster > 2*g.Size { // It is one copy, unless the machine is so slow that the first two change places.
-		t.Errorf("the cluster has sent %d bytes of a blob of %d", fromCluster, g.Size)
-	}
+	nettest.Run(t, func(t *testing.T) {
+		r := newHeldRig(t)
+		g := r.blob(5 * mib)
+		edges := r.line(g, 6)
+		r.release()
+		var fromCluster uint64
+		for _, s := range edges {
+			r.must(r.pull(s, g))
+			fromCluster += s.Stats().FromCluster
+		}
+		if fromCluster != g.Size {
+			t.Errorf("the cluster has sent %d bytes of a blob of %d", fromCluster, g.Size)
+		}
+	})
 }
 
 func TestAClientThatHangsUpHoldsNoNeighbourUp(t *testing.T) {
-	r := newRig(t)
-	parent, child, g := r.edge(24*mib), r.edge(roomy), r.blob(20*mib)
-	r.must(r.read(parent, g, 0, 100))
-	r.must(r.pull(child, g))
-	if got := child.Stats(); got.FromNeighbours == 0 || got.Replaced > 0 { // On a slow machine, the two may change places.
-		t.Errorf("the child says %+v", got)
-	}
+	nettest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		parent, child, g := r.edge(24*mib), r.edge(roomy), r.blob(20*mib)
+		r.must(r.read(parent, g, 0, 100))
+		r.must(r.pull(child, g))
+		if got := child.Stats(); got.FromNeighbours != g.Size || got.Replaced > 0 {
+			t.Errorf("the child says %+v", got)
+		}
+	})
 }
 
 func TestNeighboursLearnANewAddress(t *testing.T) {
-	r := newHeldRig(t)
-	cfg, g := r.config(roomy), r.blob(2*mib)
-	cfg.Address = r.config(roomy).Address
-	parent := r.open(cfg)
-	parent.SetAddress(cfg.Listener.Addr().String())
-	r.must(r.read(parent, g, 0, 100))
-	if got := r.line(g, 1)[0].Stats(); got.FromNeighbours == 0 {
-		t.Errorf("the child says %+v", got)
-	}
+	nettest.Run(t, func(t *testing.T) {
+		r := newHeldRig(t)
+		cfg, g := r.config(roomy), r.blob(2*mib)
+		cfg.Address = r.config(roomy).Address
+		parent := r.open(cfg)
+		parent.SetAddress(cfg.Listener.Addr().String())
+		r.must(r.read(parent, g, 0, 100))
+		if got := r.line(g, 1)[0].Stats(); got.FromNeighbours == 0 {
+			t.Errorf("the child says %+v", got)
+		}
+	})
 }
 
 func TestANeighbourThatHasEnrolledAnewIsNoFailure(t *testing.T) {
-	r := newRig(t)
-	s, g := r.edge(roomy), r.blob(mib)
-	former := chain.Report{Address: r.edge(roomy).cfg.Address, Offset: g.Size, Done: true}
-	r.must(r.config(0).Client.Call(t.Context(), PathTrack, Progress{g.Signed, former}, nil))
-	r.must(r.pull(s, g))
-	if got := s.Stats(); got.Replaced > 0 {
-		t.Errorf("the edge says %+v", got)
-	}
+	nettest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		s, g := r.edge(roomy), r.blob(mib)
+		former := chain.Report{Address: r.edge(roomy).cfg.Address, Offset: g.Size, Done: true}
+		r.must(r.config(0).Client.Call(t.Context(), PathTrack, Progress{g.Signed, former}, nil))
+		r.must(r.pull(s, g))
+		if got := s.Stats(); got.Replaced > 0 {
+			t.Errorf("the edge says %+v", got)
+		}
+	})
 }
 
 func TestPullsSurviveDeadEdges(t *testing.T) {
 	for name, noTracker := range map[string]bool{"with a tracker": false, "without one": true} {
-		t.Run(name, func(t *testing.T) {
+		nettest.Subtest(t, name, func(t *testing.T) {
 			r := newHeldRig(t)
 			g := r.blob(3 * mib)
 			edges := r.line(g, 5)
@@ -101,7 +110,7 @@ func TestBadNeighboursAreReplaced(t *testing.T) {
 		"another blob":   {func(_, other []byte) []byte { return other }, 1},
 		"frozen":         {func(right, _ []byte) []byte { return right[:second+9000] }, 0},
 	} {
-		t.Run(name, func(t *testing.T) {
+		nettest.Subtest(t, name, func(t *testing.T) {
 			r := newRig(t)
 			s, g := r.edge(roomy), r.blob(mib)
 			answer := c.answer(r.stream(g), r.stream(r.blob(mib)))
@@ -118,50 +127,52 @@ func TestBadNeighboursAreReplaced(t *testing.T) {
 }
 
 func TestANeighbourThatOnlyPromisesIsReplaced(t *testing.T) {
-	r := newRig(t)
-	g := r.blob(mib)
-	r.pretend(g, func(w http.ResponseWriter, _ *http.Request) {
-		for pace := time.Tick(waitingInterval); send(w, markWaiting, nil) == nil; {
-			<-pace
-		}
+	nettest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		g := r.blob(mib)
+		r.pretend(g, r.promise)
+		r.must(r.pull(r.edge(roomy), g))
 	})
-	r.must(r.pull(r.edge(roomy), g))
 }
 
 func TestASlowLinkIsNotSilent(t *testing.T) {
-	r := newRig(t)
-	s, g := r.edge(roomy), r.blob(mib)
-	answer := r.stream(g)
-	r.pretend(g, func(w http.ResponseWriter, _ *http.Request) {
-		pace := time.Tick(neighbourPatience.First / 20) // So the first frame takes longer than any silence may.
-		for part := range slices.Chunk(answer[:frameBytes], frameBytes/32) {
-			w.Write(part)
-			<-pace
-		}
-		w.Write(answer[frameBytes:])
+	nettest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		s, g := r.edge(roomy), r.blob(mib)
+		answer := r.stream(g)
+		r.pretend(g, func(w http.ResponseWriter, _ *http.Request) {
+			pace := time.Tick(neighbourPatience.First / 20) // So the first frame takes longer than any silence may.
+			for part := range slices.Chunk(answer[:frameBytes], frameBytes/32) {
+				w.Write(part)
+				<-pace
+			}
+			w.Write(answer[frameBytes:])
+		})
+		slow := &stream{store: s, grant: g}
+		r.must(s.cfg.Client.Call(t.Context(), PathTrack, Progress{g.Signed, chain.Report{Address: s.cfg.Address}}, &slow.from))
+		slow.ctx, slow.cut = context.WithCancelCause(t.Context())
+		defer slow.close()
+		go slow.watch(neighbourPatience.First)
+		r.must(slow.read(make([]byte, frameBytes)))
 	})
-	slow := &stream{store: s, grant: g}
-	r.must(s.cfg.Client.Call(t.Context(), PathTrack, Progress{g.Signed, chain.Report{Address: s.cfg.Address}}, &slow.from))
-	slow.ctx, slow.cut = context.WithCancelCause(t.Context())
-	defer slow.close()
-	go slow.watch(neighbourPatience.First)
-	r.must(slow.read(make([]byte, frameBytes)))
 }
 
 func TestARemovedEdgeStopsFetching(t *testing.T) {
-	r := newHeldRig(t)
-	g := r.blob(2 * mib)
-	edges := r.line(g, 2)
-	r.refuses.Store(true)
-	if err := r.pull(edges[1], g); !isRefusal(err) {
-		t.Errorf("the pull ends with %v", err)
-	}
+	nettest.Run(t, func(t *testing.T) {
+		r := newHeldRig(t)
+		g := r.blob(2 * mib)
+		edges := r.line(g, 2)
+		r.refuses.Store(true)
+		if err := r.pull(edges[1], g); !isRefusal(err) {
+			t.Errorf("the pull ends with %v", err)
+		}
+	})
 }
 
 // A removed edge may ignore that its reports are refused, so its senders must end the streams.
 func TestSendersDropARemovedEdge(t *testing.T) {
 	for _, sender := range []string{"a node", "a neighbour"} {
-		t.Run(sender, func(t *testing.T) {
+		nettest.Subtest(t, sender, func(t *testing.T) {
 			r := newHeldRig(t)
 			g, frame := r.blob(3*mib), make([]byte, frameBytes)
 			s, remove := &stream{store: r.edge(roomy), grant: g}, func() { r.refuses.Store(true) }
@@ -185,55 +196,61 @@ func TestSendersDropARemovedEdge(t *testing.T) {
 }
 
 func TestTheOthersGoOnAfterARemoval(t *testing.T) {
-	r := newHeldRig(t)
-	g := r.blob(3 * mib)
-	edges := r.line(g, 3)
-	r.epoch.Store(1)
-	for _, s := range edges {
-		s.SetEpoch(1)
-	}
-	r.release()
-	r.must(r.pull(edges[2], g))
-	if got := edges[2].Stats(); got.FromNeighbours != g.Size || got.Replaced > 0 {
-		t.Errorf("the edge says %+v", got)
-	}
+	nettest.Run(t, func(t *testing.T) {
+		r := newHeldRig(t)
+		g := r.blob(3 * mib)
+		edges := r.line(g, 3)
+		r.epoch.Store(1)
+		for _, s := range edges {
+			s.SetEpoch(1)
+		}
+		r.release()
+		r.must(r.pull(edges[2], g))
+		if got := edges[2].Stats(); got.FromNeighbours != g.Size || got.Replaced > 0 {
+			t.Errorf("the edge says %+v", got)
+		}
+	})
 }
 
 func TestNeighboursNeedATicket(t *testing.T) {
-	r := newRig(t)
-	parent, child, g := r.edge(roomy), r.edge(roomy), r.blob(100)
-	r.must(r.pull(parent, g))
-	from, to := parent.cfg.Client.Self().ID, child.cfg.Client.Self().ID
-	for name, c := range map[string]struct {
-		signer        *edgewire.Authority
-		parent, child string
-		life          time.Duration
-	}{
-		"valid":          {r.signer, from, to, time.Hour},
-		"expired":        {r.signer, from, to, -time.Hour},
-		"another child":  {r.signer, from, from, time.Hour},
-		"another parent": {r.signer, to, to, time.Hour},
-		"another group":  {edgewire.NewAuthority("g", []byte(strings.Repeat("x", 32))), from, to, time.Hour},
-	} {
-		signed, err := c.signer.Sign(purposeTicket, ticket{blobOf(g), c.parent, c.child, 0}, time.Now().Add(c.life))
-		r.must(err)
-		s := &stream{store: child, grant: g, from: Assignment{Parent: chain.Parent{ID: from, Address: parent.cfg.Address}, Ticket: signed}}
-		s.ctx, s.cut = context.WithCancelCause(t.Context())
-		if err := s.read(make([]byte, blobOf(g).frameSize(0))); (err == nil) != (name == "valid") {
-			t.Errorf("%s: the read returns %v", name, err)
+	nettest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		parent, child, g := r.edge(roomy), r.edge(roomy), r.blob(100)
+		r.must(r.pull(parent, g))
+		from, to := parent.cfg.Client.Self().ID, child.cfg.Client.Self().ID
+		for name, c := range map[string]struct {
+			signer        *edgewire.Authority
+			parent, child string
+			life          time.Duration
+		}{
+			"valid":          {r.signer, from, to, time.Hour},
+			"expired":        {r.signer, from, to, -time.Hour},
+			"another child":  {r.signer, from, from, time.Hour},
+			"another parent": {r.signer, to, to, time.Hour},
+			"another group":  {edgewire.NewAuthority("g", []byte(strings.Repeat("x", 32))), from, to, time.Hour},
+		} {
+			signed, err := c.signer.Sign(purposeTicket, ticket{blobOf(g), c.parent, c.child, 0}, time.Now().Add(c.life))
+			r.must(err)
+			s := &stream{store: child, grant: g, from: Assignment{Parent: chain.Parent{ID: from, Address: parent.cfg.Address}, Ticket: signed}}
+			s.ctx, s.cut = context.WithCancelCause(t.Context())
+			if err := s.read(make([]byte, blobOf(g).frameSize(0))); (err == nil) != (name == "valid") {
+				t.Errorf("%s: the read returns %v", name, err)
+			}
+			s.close()
 		}
-		s.close()
-	}
+	})
 }
 
 func TestGroupsAndSitesAreApart(t *testing.T) {
-	r := newRig(t)
-	for _, c := range []struct{ id, group, zone, parent string }{
-		{"1", "g", "a/1", ""}, {"2", "h", "a/1", ""}, {"3", "g", "b/1", ""}, {"4", "g", "a/2", "1"},
-	} {
-		a, err := r.tracker.Assign(t.Context(), r.signer, edgewire.Edge{ID: c.id, Group: c.group}, 0, Blob{}, chain.Report{Zone: c.zone, Address: "host:1"})
-		if err != nil || a.Parent.ID != c.parent {
-			t.Errorf("%+v gets the parent %q: %v", c, a.Parent.ID, err)
+	nettest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		for _, c := range []struct{ id, group, zone, parent string }{
+			{"1", "g", "a/1", ""}, {"2", "h", "a/1", ""}, {"3", "g", "b/1", ""}, {"4", "g", "a/2", "1"},
+		} {
+			a, err := r.tracker.Assign(t.Context(), r.signer, edgewire.Edge{ID: c.id, Group: c.group}, 0, Blob{}, chain.Report{Zone: c.zone, Address: "host:1"})
+			if err != nil || a.Parent.ID != c.parent {
+				t.Errorf("%+v gets the parent %q: %v", c, a.Parent.ID, err)
+			}
 		}
-	}
+	})
 }

@@ -105,5 +105,5 @@ func (t *Tracker) Answer(_ context.Context, question []byte) ([]byte, error) {
 	for t.members > maxTracked {
 		t.swarms.RemoveOldest()
 	}
-	return json.Marshal(Assignment{Parent: parent, IntervalMS: s.Interval().Milliseconds(), Expectation: s.Expectation(r.Edge)})
+	return json.Marshal(Assignment{Parent: parent, IntervalMS: s.Interval().Milliseconds(), Position: s.Position(r.Edge)})
 }

@@ -1,0 +1,116 @@
+package swarm
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/node/edge/chain"
+)
+
+const promisedDelay = 3 * time.Second
+
+func TestManyBadNeighboursDelayManyLayersOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		answer func(right []byte) []byte
+		chunk  int
+	}{
+		"silent":          {func([]byte) []byte { return nil }, 1},
+		"trickling":       {slices.Clone[[]byte], 8 << 10},
+		"stalling midway": {func(right []byte) []byte { return right[:mib/2] }, mib},
+		"only promising":  {func([]byte) []byte { return make([]byte, 1000) }, 1},
+		"slowly wrong":    {func(right []byte) []byte { return right[1+frameBytes:] }, 32 << 10},
+	} {
+		nettest.Subtest(t, name, func(t *testing.T) {
+			r := newRig(t)
+			s := r.edge(roomy)
+			const layers = 10
+			began := time.Now()
+			for range layers {
+				g := r.blob(mib)
+				answer := c.answer(r.stream(g))
+				for range 4 {
+					r.pretend(g, func(w http.ResponseWriter, _ *http.Request) {
+						for part := range slices.Chunk(answer, c.chunk) {
+							w.Write(part)
+							if http.NewResponseController(w).Flush() != nil || loop.Sleep(t.Context(), 2*sampleInterval) != nil {
+								return
+							}
+						}
+						<-t.Context().Done()
+					})
+				}
+				r.must(r.pull(s, g))
+			}
+			if took := time.Since(began); took > promisedDelay {
+				t.Errorf("the layers take %s, and no time from the cluster", took)
+			}
+		})
+	}
+}
+
+func TestASlowClusterSendsOneCopy(t *testing.T) {
+	nettest.Run(t, func(t *testing.T) {
+		r := newHeldRig(t)
+		g := r.blob(3 * mib)
+		edges := r.line(g, 5)
+		time.AfterFunc(2*promisedDelay, r.release)
+		for i, s := range edges[1:] {
+			r.must(r.pull(s, g))
+			if got := s.Stats().FromCluster; got > 0 {
+				t.Errorf("child %d has blamed its parent for the cluster's pause, and fetched %d bytes", i, got)
+			}
+		}
+	})
+}
+
+func TestEdgesOfEarlierReleasesGetNoPauses(t *testing.T) {
+	nettest.Run(t, func(t *testing.T) {
+		r := newHeldRig(t)
+		g := r.blob(2 * mib)
+		r.line(g, 1)
+		s := r.edge(roomy)
+		fromNode, fromParent := &stream{store: s, grant: g}, &stream{store: s, grant: g}
+		r.must(s.cfg.Client.Call(t.Context(), PathTrack, Progress{g.Signed, chain.Report{Address: s.cfg.Address}}, &fromParent.from))
+		time.AfterFunc(time.Second, r.release)
+		var reads errgroup.Group
+		for _, source := range []*stream{fromNode, fromParent} {
+			source.ctx, source.cut = context.WithCancelCause(t.Context())
+			defer source.close()
+			reads.Go(func() (err error) {
+				for err == nil && source.next <= mib/contentBytes {
+					err = source.read(make([]byte, frameBytes))
+				}
+				return err
+			})
+		}
+		r.must(reads.Wait())
+		if got := s.detours.pauses.Load(); got > 0 {
+			t.Errorf("the edge got %d marks that it did not ask for", got)
+		}
+	})
+}
+
+func TestANeighbourIsUnreachableUntilItAnswers(t *testing.T) {
+	nettest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		s, frozen, g := r.edge(roomy), r.config(roomy), r.blob(mib)
+		r.must(frozen.Client.Call(t.Context(), PathTrack, Progress{g.Signed, chain.Report{Address: frozen.Address, Offset: g.Size, Done: true}}, nil))
+		r.must(r.pull(s, g))
+		if got := s.Unreachable(); len(got) != 1 || got[0].Address != frozen.Address {
+			t.Fatalf("the edge can't reach %v", got)
+		}
+		r.open(frozen)
+		for deadline := time.Now().Add(time.Minute); len(s.Unreachable()) > 0; r.must(loop.Sleep(t.Context(), sampleInterval)) {
+			if time.Now().After(deadline) {
+				t.Fatal("the neighbour stays listed")
+			}
+		}
+	})
+}
