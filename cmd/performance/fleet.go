@@ -45,7 +45,7 @@ type fleetHost struct {
 	rack  int
 	data  string
 	flags []string
-	// doomed is set if its edge will be killed or frozen, so that its pull does not count.
+	// doomed is set if its edge will be killed, frozen or slowed down, so that its pull does not count.
 	doomed bool
 }
 
@@ -112,6 +112,13 @@ func (f *fleet) startEdges(ctx context.Context) error {
 // pullDirectly has a host pull from the nodes.
 func (f *fleet) pullDirectly(ctx context.Context, h *fleetHost) error {
 	return f.image.pull(ctx, h.keeper, f.cluster.registry().URLs...)
+}
+
+// pullAlone measures the first host's pull from the nodes.
+func (f *fleet) pullAlone(ctx context.Context) (seconds float64, err error) {
+	began := time.Now()
+	err = f.pullDirectly(ctx, f.hosts[0])
+	return time.Since(began).Seconds(), err
 }
 
 // rollOut has all hosts pull at the same moment, and returns when those are done that are not doomed.
@@ -198,9 +205,8 @@ func (f *fleet) withEdges(ctx context.Context) ([]finding, error) {
 	seconds, findings, err := f.rollOut(ctx)
 	fetched, fetchedErr := f.total(ctx, `atoll_edge_fetched_bytes_total{source="cluster"}`)
 	replaced, replacedErr := f.total(ctx, "atoll_edge_neighbours_replaced_total")
-	began := time.Now()
-	err = errors.Join(err, fetchedErr, replacedErr, f.pullDirectly(ctx, f.hosts[0]))
-	alone := time.Since(began).Seconds()
+	alone, aloneErr := f.pullAlone(ctx)
+	err = errors.Join(err, fetchedErr, replacedErr, aloneErr)
 	return append(findings,
 		bounded("copies that edges got from the cluster", fetched/float64(f.bytes), 5),
 		finding{What: "one host alone, without an edge", Measured: fmt.Sprintf("%.1f s", alone)},
