@@ -46,6 +46,7 @@ func (m *metrics) export(out scrape.Output) {
 	fetched.Set(float64(stats.FromNeighbours), "neighbour")
 	out.Counter("atoll_edge_served_bytes_total", "Bytes of blobs sent to clients.").Set(float64(m.served.Load()))
 	out.Counter("atoll_edge_fed_bytes_total", "Bytes of blobs sent to neighbours.").Set(float64(stats.ToNeighbours))
+	out.Counter("atoll_edge_detours_total", "Times that the edge turned to the cluster because its neighbours were slower.").Set(float64(stats.Detours))
 	out.Counter("atoll_edge_neighbours_replaced_total", "Neighbours that were given up as slow, dead or wrong.").Set(float64(stats.Replaced))
 	out.Counter("atoll_edge_wrong_pieces_total", "Pieces that failed their verification.").Set(float64(stats.WrongPieces))
 	out.Gauge("atoll_edge_cache_bytes", "Bytes of blobs on the edge's disk.").Set(float64(stats.Bytes))

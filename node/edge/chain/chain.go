@@ -71,6 +71,8 @@ type member struct {
 	Report
 	reported bool
 	seen     time.Time
+	// peak is the highest rate that it has reported.
+	peak uint64
 	// placed is unset while it has to be given a parent. If it is set, a nil parent stands for the cluster.
 	placed        bool
 	parent, child *member
@@ -120,6 +122,7 @@ func (s *Swarm) Report(id string, r Report, now time.Time) Parent {
 		m.faults = 0
 	}
 	m.Report, m.reported, m.seen, s.best = r, true, now, max(s.best, r.Rate)
+	m.peak = max(m.peak, r.Rate)
 	switch {
 	case r.Done:
 		m.faults = 0

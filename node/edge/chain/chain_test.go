@@ -203,9 +203,14 @@ func TestNobodyChangesPlacesNearTheEnd(t *testing.T) {
 func TestAPositionCountsFromWhereTheBlobIs(t *testing.T) {
 	s := begin(t, "a1 a2 a3 a4 a5")
 	s.say("a2", Report{Offset: far, Rate: fast, Done: true})
-	for id, ahead := range map[string]int{"a1": 0, "a3": 1, "a5": 3, "unknown": 0} {
-		if got := s.Position(id); got != (Position{Ahead: ahead, BestRate: fast}) {
-			t.Errorf("%s gets %+v, want %d ahead", id, got, ahead)
+	s.say("a3", Report{Rate: fast / 2})
+	for id, want := range map[string]Position{
+		"unknown": {BestRate: fast},
+		"a3":      {Ahead: 1, BestRate: fast, ChainRate: fast},
+		"a5":      {Ahead: 3, BestRate: fast, ChainRate: fast * 3 / 4},
+	} {
+		if got := s.Position(id); got != want {
+			t.Errorf("%s gets %+v, want %+v", id, got, want)
 		}
 	}
 }

@@ -11,7 +11,7 @@ const (
 	minRetry = 300 * time.Millisecond
 	// maxGrace is how much longer the end of a chain waits than its front, which may then feed it.
 	maxGrace = 300 * time.Millisecond
-	// The cluster is crowded if an edge of the swarm has had crowdedFactor times its rate.
+	// The cluster is crowded if the edges ahead have had crowdedFactor times its rate.
 	crowdedFactor = 1.5
 	// Rates within noiseFactor of each other may well be the same.
 	noiseFactor = 1.1
@@ -42,7 +42,7 @@ type delayAccount struct {
 
 func (a *delayAccount) add(s sample) {
 	switch {
-	case a.trust == trustNone && s.parentIsFaster:
+	case s.parentIsFaster && a.mayRetry():
 		a.retryParents(s)
 	case a.trust == trustNone:
 		a.watchDetour(s)
@@ -66,6 +66,26 @@ func (a *delayAccount) chargeNeighbours(s sample) {
 	}
 }
 
+// dropLead keeps only the time that was lost, so that no later measurement turns the bytes so far into a lead.
+func (a *delayAccount) dropLead() {
+	lost := time.Duration(a.behind() * float64(time.Second))
+	if lost <= 0 {
+		*a = delayAccount{wary: a.wary}
+		return
+	}
+	a.neighbours = transfer{waited: lost}
+	a.held = min(a.held, lost)
+}
+
+func (a *delayAccount) mayRetry() bool {
+	return a.trust == trustNone && a.clusterRate > 0 && !a.areParentsSlow()
+}
+
+// areParentsSlow reports whether parents that were not held up have used up a retry too.
+func (a *delayAccount) areParentsSlow() bool {
+	return a.behind()-a.held.Seconds() >= (maxDelay + minRetry).Seconds()
+}
+
 // retryParents ends a detour, and leaves the parents enough time for their next frame.
 func (a *delayAccount) retryParents(s sample) {
 	retry := max(minRetry.Seconds(), s.frameTime(a.clusterRate))
@@ -79,7 +99,7 @@ func (a *delayAccount) judge(s sample) trust {
 		limit = returnDelay
 	}
 	switch {
-	case a.delay(s) >= limit.Seconds():
+	case a.delay(s) >= limit.Seconds(), a.areParentsSlow():
 		return trustNone
 	case a.wary:
 		return trustAnswering
@@ -108,10 +128,10 @@ func (a *delayAccount) patience(s sample) float64 {
 	}
 	hops := float64(s.ahead - 1)
 	grace := maxGrace.Seconds() * hops / (hops + 1)
-	if a.clusterRate == 0 || s.bestRate <= crowdedFactor*a.clusterRate {
+	if a.clusterRate == 0 || s.chainRate <= crowdedFactor*a.clusterRate {
 		return grace
 	}
 	hop := max(sampleInterval.Seconds(), s.frameTime(a.clusterRate))
-	gain := s.missing/a.clusterRate - crowdedFactor*s.missing/s.bestRate
+	gain := s.missing/a.clusterRate - crowdedFactor*s.missing/s.chainRate
 	return grace + min(hops*hop, gain/2)
 }

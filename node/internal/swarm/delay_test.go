@@ -25,7 +25,10 @@ func accountWith(clusterRate float64) *delayAccount {
 
 // inChain returns a sample of an edge that gets so many bytes a second, in a swarm that has seen hostRate.
 func inChain(ahead int, rate float64) sample {
-	return sample{bytes: rate * sampleInterval.Seconds(), streams: 1, missing: 1e9, neighbour: true, heldUp: true, ahead: ahead, bestRate: hostRate}
+	return sample{
+		bytes: rate * sampleInterval.Seconds(), streams: 1, missing: 1e9, neighbour: true, heldUp: true,
+		ahead: ahead, bestRate: hostRate, chainRate: hostRate,
+	}
 }
 
 func onDetour(rate float64) sample {
@@ -100,8 +103,8 @@ func TestProbesBecomeRare(t *testing.T) {
 		probes := 0
 		for range accountLife / sampleInterval {
 			g.watchNeighbours(inChain(1, rate))
-			if g.takeClusterProbe(true) {
-				g.clusterRate = hostRate / 100
+			if g.takeClusterProbe(1, true) {
+				g.noteProbe(hostRate / 100)
 				probes++
 			}
 		}

@@ -1,26 +1,21 @@
 package swarm
 
 import (
-	"cmp"
 	"errors"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/atollregistry/atoll/node/edge/chain"
 )
 
 // An edge does not know which blobs belong to one pull. So one delayAccount is for all of them, until the edge has
-// fetched nothing for accountIdle, and for accountLife at most.
+// fetched nothing for accountIdle, and for accountLife at most. A lead ends after leadIdle, since it is of no use to the
+// next pull.
 const (
+	leadIdle    = time.Second
 	accountIdle = 10 * time.Second
 	accountLife = 10 * time.Minute
 )
-
-// unknownPosition is for trackers of earlier releases, which name none.
-var unknownPosition = chain.Position{Ahead: 1000, BestRate: math.MaxUint64}
 
 var errDetour = errors.New("the edge has waited too long for its neighbours")
 
@@ -31,6 +26,8 @@ type detours struct {
 	// trust is the account's verdict. arrived counts the bytes and pauses each markPause since the last sample.
 	trust           atomic.Int32
 	arrived, pauses atomic.Int64
+	// begun counts the detours.
+	begun atomic.Uint64
 
 	mu      sync.Mutex // guards what follows
 	guides  []*guide
@@ -71,7 +68,7 @@ func (d *detours) run() {
 		case <-d.store.ctx.Done():
 			return
 		case <-renewals:
-			account = delayAccount{}
+			account = delayAccount{wary: account.wary}
 		case <-samples:
 			if !d.step(&account) {
 				return
@@ -90,6 +87,9 @@ func (d *detours) step(account *delayAccount) bool {
 		d.trust.Store(int32(trustAll))
 		return false
 	}
+	if len(d.guides) == 0 && time.Since(d.lastLeft) >= leadIdle {
+		account.dropLead()
+	}
 	if s := d.sample(); s.streams > 0 {
 		s.bytes = float64(d.arrived.Swap(0))
 		s.paused = time.Duration(d.pauses.Swap(0)) * pauseUnit
@@ -97,18 +97,37 @@ func (d *detours) step(account *delayAccount) bool {
 		account.add(s)
 		d.startProbe(account)
 	}
-	before := trust(d.trust.Swap(int32(account.trust)))
-	if before != trustNone && account.trust == trustNone {
-		d.store.cfg.Log.Info().Stringer("waited", account.neighbours.waited).Uint64("bytes", uint64(account.neighbours.bytes)).
-			Uint64("cluster_bytes_per_second", uint64(account.clusterRate)).
-			Msg("reading from the cluster for as long as that is faster than the neighbours")
-	}
+	d.publish(account)
 	for _, g := range d.guides {
 		if s := g.awaited.Load(); s != nil {
 			g.cutIfOutdated(s)
 		}
 	}
 	return true
+}
+
+// publish makes the account's verdict known to the downloads, and to the operator. The caller holds the lock.
+func (d *detours) publish(account *delayAccount) {
+	before := trust(d.trust.Swap(int32(account.trust)))
+	if (before == trustNone) == (account.trust == trustNone) {
+		return
+	}
+	message := "reading from the neighbours again"
+	if account.trust == trustNone {
+		d.begun.Add(1)
+		message = "reading from the cluster for as long as that is faster than the neighbours"
+	}
+	var parents []string
+	for _, g := range d.guides {
+		if address := g.current.Load().Parent.Address; address != "" && !slices.Contains(parents, address) {
+			parents = append(parents, address)
+		}
+	}
+	d.store.cfg.Log.Info().
+		Strs("neighbours", parents).
+		Uint64("neighbour_bytes_per_second", uint64(account.neighbours.rate())).
+		Uint64("cluster_bytes_per_second", uint64(account.clusterRate)).
+		Msg(message)
 }
 
 // finishProbe takes the result of a probe that has ended. The caller holds the lock.
@@ -118,47 +137,36 @@ func (d *detours) finishProbe(account *delayAccount) (parentIsFaster bool) {
 		return false
 	}
 	d.probe = nil
-	if p.source.isFromNeighbour() {
-		return p.complete
-	}
-	account.clusterRate = cmp.Or(p.rate, account.clusterRate)
-	return false
+	account.noteProbe(p.clusterRate)
+	return p.parentIsFaster
 }
 
 // startProbe starts a probe if one is due. The caller holds the lock, and there is a guide.
 func (d *detours) startProbe(account *delayAccount) {
-	answering := slices.IndexFunc(d.guides, (*guide).hasAnsweringParent)
-	switch {
-	case d.probe != nil:
+	if d.probe != nil {
 		return
-	case account.trust != trustNone && account.takeClusterProbe(account.behind() < 0):
-		d.probe = clusterProbe(d.guides[0])
-	case account.trust == trustNone && answering >= 0 && account.takeParentProbe():
-		d.probe = parentProbe(d.guides[answering], account.clusterRate)
+	}
+	answering := slices.IndexFunc(d.guides, (*guide).hasAnsweringParent)
+	g := d.guides[max(0, answering)]
+	clusterRate := account.clusterRate
+	p := &probe{}
+	switch {
+	case account.trust != trustNone && account.takeClusterProbe(len(d.guides), account.behind() < 0):
+		downloads := account.connections
+		d.store.work.Go(func() { p.measureCluster(g, downloads) })
+	case account.mayRetry() && answering >= 0 && account.parentProbes.take():
+		d.store.work.Go(func() { p.raceParent(g, clusterRate) })
 	default:
 		return
 	}
-	d.store.work.Go(d.probe.run)
+	d.probe = p
 }
 
 // sample says what the downloads are waiting for. The caller holds the lock.
 func (d *detours) sample() (s sample) {
-	s.clusterSilent = d.probe != nil && !d.probe.source.isFromNeighbour() && !d.probe.answered.Load()
+	s.clusterSilent = d.probe != nil && d.probe.clusterSilent.Load()
 	for _, g := range d.guides {
-		awaited := g.awaited.Load()
-		if awaited == nil {
-			continue
-		}
-		s.streams++
-		s.missing += float64(g.grant.Size - g.offset.Load())
-		s.neighbour = s.neighbour || awaited.isFromNeighbour()
-		s.parentSilent = s.parentSilent || awaited.isParentSilent()
-		s.heldUp = s.heldUp || awaited.isHeldUp()
-		if assigned := g.current.Load(); assigned.Parent.ID != "" {
-			position := cmp.Or(assigned.Position, unknownPosition)
-			s.ahead = max(s.ahead, position.Ahead)
-			s.bestRate = max(s.bestRate, float64(position.BestRate))
-		}
+		s.addDownload(g)
 	}
 	return s
 }

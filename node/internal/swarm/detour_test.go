@@ -12,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node/edge/chain"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
 const promisedDelay = 3 * time.Second
@@ -112,5 +113,57 @@ func TestANeighbourIsUnreachableUntilItAnswers(t *testing.T) {
 				t.Fatal("the neighbour stays listed")
 			}
 		}
+	})
+}
+
+// remoteRate is that of a cluster which is far slower than a healthy neighbour.
+const remoteRate = mib
+
+// expectPromise pulls a blob while the cluster sends at remoteRate.
+func (r *rig) expectPromise(s *Store, g edgewire.Grant) {
+	r.t.Helper()
+	r.links.limit(r.cluster, remoteRate, 0)
+	began := time.Now()
+	r.must(r.pull(s, g))
+	direct := time.Duration(g.Size) * time.Second / remoteRate
+	if delay := time.Since(began) - direct; delay > promisedDelay {
+		r.t.Errorf("the neighbours cost %s", delay)
+	}
+}
+
+func TestAPullDoesNotSpendTheLeadOfTheLast(t *testing.T) {
+	nettest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		parent, s, first, second := r.edge(roomy), r.edge(roomy), r.blob(12*mib), r.blob(mib)
+		r.must(r.pull(parent, first))
+		r.links.limit(parent.cfg.Address, 4*remoteRate, 0)
+		r.expectPromise(s, first)
+		r.must(loop.Sleep(t.Context(), 2*leadIdle))
+		r.pretend(second, r.promise)
+		r.expectPromise(s, second)
+		if got := s.Stats().Detours; got != 1 {
+			t.Errorf("the edge counts %d detours", got)
+		}
+	})
+}
+
+func TestAParentThatOnlyWinsProbesIsLeft(t *testing.T) {
+	nettest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		g := r.blob(40 * mib)
+		answer := r.stream(g)
+		r.pretend(g, func(w http.ResponseWriter, request *http.Request) {
+			var want Want
+			if err := edgewire.ReadJSON(w, request, &want); err != nil {
+				return
+			}
+			for part := range slices.Chunk(answer[want.From*(1+frameBytes):], readBytes) {
+				w.Write(part)
+				if want.Probe == 0 && loop.Sleep(request.Context(), watchInterval) != nil {
+					return
+				}
+			}
+		})
+		r.expectPromise(r.edge(roomy), g)
 	})
 }

@@ -142,6 +142,7 @@ func (s *Store) begin(grant edgewire.Grant, index uint64) (*download, error) {
 	}
 	s.downloads = append(s.downloads, d)
 	s.work.Go(func() {
+		defer cancel(nil)
 		from := s.newFeed(grant, d.main)
 		d.end(d.run(ctx, from))
 		from.close()
@@ -213,7 +214,6 @@ func (d *download) moveTo(index uint64) {
 
 func (d *download) end(err error) {
 	s := d.store
-	d.cancel(nil)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.downloads = slices.DeleteFunc(s.downloads, func(other *download) bool { return other == d })

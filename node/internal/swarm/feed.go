@@ -82,9 +82,9 @@ func (f *feed) read(ctx context.Context, index uint64) ([]byte, error) {
 			f.close()
 		case errors.Is(err, errReassigned), errors.Is(err, errDetour):
 		case errors.Is(err, errExpired):
-			f.guide.ask(ctx, parent, "")
+			f.guide.await(f.guide.ask(parent, ""))
 		case parent.ID != "":
-			f.guide.replace(ctx, parent, err)
+			f.guide.await(f.guide.replace(parent, err))
 		default:
 			if attempts++; attempts == clusterAttempts {
 				return nil, fmt.Errorf("%w: %w", errNoCluster, err)

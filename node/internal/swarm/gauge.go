@@ -6,8 +6,12 @@ const (
 	// The cluster is probed after probeAfter with neighbours, and when they crawl. The pauses double from probePause on.
 	probeAfter = 900 * time.Millisecond
 	probePause = 2 * time.Second
+	// The measured rate may be too low if they have crawled for doubtAfter.
+	doubtAfter = 4 * time.Second
+	// usualDownloads is how many layers docker and containerd pull at a time.
+	usualDownloads = 3
 	// Neighbours crawl while they bring less than 1/crawlShare of the highest known rate.
-	crawlShare = 4
+	crawlShare = 2
 	// A detour measures the cluster's rate over firstTrial, and then over each laterTrial.
 	firstTrial = time.Second
 	laterTrial = 10 * time.Second
@@ -17,8 +21,11 @@ const (
 
 // gauge knows the cluster's rate, and when to probe.
 type gauge struct {
-	// clusterRate is in bytes a second, and 0 until it has been measured.
+	// clusterRate is in bytes a second, and 0 until it has been measured. More connections than were used may get more.
 	clusterRate float64
+	connections int
+	// doubted is set if the running probe may raise the rate.
+	doubted bool
 	// crawled is how many seconds neighbours have lately lost by crawling.
 	crawled float64
 	// trial is the running measurement of a detour, which lasts for trialLength.
@@ -63,24 +70,29 @@ func (g *gauge) watchDetour(s sample) {
 	rate := g.trial.rate()
 	if g.trialLength == laterTrial || g.clusterRate == 0 || rate < clearShare*g.clusterRate {
 		g.clusterRate = rate
+		g.connections = g.trial.streams
 	}
 	g.trial = transfer{}
 	g.trialLength = laterTrial
 }
 
-// takeClusterProbe reports whether the cluster should be probed now. An edge that is ahead of the cluster can wait longer.
-func (g *gauge) takeClusterProbe(isAhead bool) bool {
-	limit := probeAfter
-	if isAhead {
-		limit *= 2
-	}
-	isDue := g.clusterRate == 0 || g.crawled >= limit.Seconds()
+// takeClusterProbe reports whether the cluster should be probed now. An edge that is falling behind does so early,
+// in case many others are about to turn to the cluster too.
+func (g *gauge) takeClusterProbe(downloads int, isAhead bool) bool {
+	doubted := g.clusterRate == 0 || downloads > g.connections || g.crawled >= doubtAfter.Seconds()
+	isDue := doubted || !isAhead && g.crawled >= probeAfter.Seconds()
 	if !isDue || !g.clusterProbes.take() {
 		return false
 	}
+	g.doubted = doubted
 	g.crawled = 0
+	g.connections = max(downloads, usualDownloads)
 	return true
 }
 
-// takeParentProbe reports whether a parent should be compared with the cluster now.
-func (g *gauge) takeParentProbe() bool { return g.clusterRate > 0 && g.parentProbes.take() }
+// noteProbe takes a probe's rate. An edge that probes alone gets more than its share, so a higher one needs a doubt.
+func (g *gauge) noteProbe(rate float64) {
+	if rate > 0 && (g.doubted || rate < g.clusterRate) {
+		g.clusterRate = rate
+	}
+}

@@ -3,6 +3,7 @@ package swarm
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,12 +30,17 @@ type guide struct {
 	store  *Store
 	grant  edgewire.Grant
 	offset atomic.Uint64
-	stop   func()
+	// ctx is nil until the guide has joined its swarm. It ends all reports, and work waits for them.
+	ctx  context.Context
+	stop context.CancelFunc
+	work sync.WaitGroup
+	// awaitsTracker is set while the feed waits to be told its parent.
+	awaitsTracker atomic.Bool
 	// awaited is the stream from which the feed needs a frame, or that has just failed. It is nil between reads.
 	awaited atomic.Pointer[stream]
 	// answering has the chain.Parent that has last sent a frame or answered a greeting.
 	answering atomic.Value
-	// current changes only during a report.
+	// current is the tracker's last answer, and the cluster while the feed has no parent.
 	current atomic.Pointer[Assignment]
 
 	// reporting has an element during a report, so that answers take effect in order. It guards what follows.
@@ -52,11 +58,29 @@ func (s *Store) shares(grant edgewire.Grant) bool {
 // advance records which frame the feed needs. The first call joins the swarm.
 func (g *guide) advance(ctx context.Context, index uint64) {
 	g.offset.Store(index * contentBytes)
-	if g.stop == nil {
+	if g.ctx == nil {
+		g.ctx, g.stop = context.WithCancel(ctx)
 		g.received = g.store.received.Load()
-		g.ask(ctx, chain.Parent{}, "")
-		g.stop = loop.Start(ctx, g.run)
+		answered := g.ask(chain.Parent{}, "")
 		g.store.detours.add(g)
+		g.work.Go(func() {
+			<-answered
+			g.run(g.ctx)
+		})
+		g.await(answered)
+	}
+}
+
+// await has the feed wait for the tracker's answer, for as long as the delay account allows.
+func (g *guide) await(answered <-chan struct{}) {
+	g.awaitsTracker.Store(true)
+	defer g.awaitsTracker.Store(false)
+	for trust(g.store.detours.trust.Load()) != trustNone {
+		select {
+		case <-answered:
+			return
+		case <-time.After(sampleInterval):
+		}
 	}
 }
 
@@ -99,12 +123,12 @@ func (g *guide) checkParent(ctx context.Context) {
 		g.answering.Store(parent)
 	} else if ctx.Err() == nil {
 		g.store.noteUnreachable(parent)
-		g.replace(ctx, parent, err)
+		<-g.replace(parent, err)
 	}
 }
 
 // replace asks for another parent in place of one that has failed.
-func (g *guide) replace(ctx context.Context, parent chain.Parent, why error) {
+func (g *guide) replace(parent chain.Parent, why error) (answered <-chan struct{}) {
 	if !errors.Is(why, errOtherEdge) {
 		g.store.replaced.Add(1)
 		g.store.cfg.Log.Warn().Err(why).Str("blob", g.grant.Digest).Str("neighbour", parent.Address).Msg("replacing a neighbour")
@@ -113,15 +137,21 @@ func (g *guide) replace(ctx context.Context, parent chain.Parent, why error) {
 	if errors.Is(why, errWrong) {
 		fault = chain.Wrong
 	}
-	g.ask(ctx, parent, fault)
+	return g.ask(parent, fault)
 }
 
 // ask gets a parent for a feed that has none, or whose parent has failed. Without a fault, it renews the ticket.
-func (g *guide) ask(ctx context.Context, parent chain.Parent, fault chain.Fault) {
-	g.reporting <- struct{}{}
-	defer func() { <-g.reporting }()
-	next, _ := g.store.track(ctx, g.grant, g.report(parent, fault)) // Without an answer, that is the cluster.
-	g.current.Store(&next)
+func (g *guide) ask(parent chain.Parent, fault chain.Fault) <-chan struct{} {
+	answered := make(chan struct{})
+	g.current.Store(&Assignment{})
+	g.work.Go(func() {
+		defer close(answered)
+		g.reporting <- struct{}{}
+		defer func() { <-g.reporting }()
+		next, _ := g.store.track(g.ctx, g.grant, g.report(parent, fault)) // Without an answer, that is the cluster.
+		g.current.Store(&next)
+	})
+	return answered
 }
 
 // run reports regularly. While no tracker answers, the stream goes on.
@@ -151,6 +181,7 @@ func (g *guide) close() {
 	if g.stop != nil {
 		g.store.detours.remove(g)
 		g.stop()
+		g.work.Wait()
 	}
 }
 

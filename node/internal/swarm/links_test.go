@@ -28,6 +28,8 @@ type links struct {
 
 type hostLink struct {
 	up, down lane
+	// connectionRate limits each connection that the host accepts, unless it is 0.
+	connectionRate int
 }
 
 // lane is one direction of a link. Its rate is in bytes a second, and 0 for no limit.
@@ -72,10 +74,17 @@ func (l *links) limit(host string, up, down int) {
 	l.hosts[host].down.rate = down
 }
 
+func (l *links) limitConnections(host string, rate int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.hosts[host].connectionRate = rate
+}
+
 func (l *links) queue(sender, receiver string, bytes int) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return max(l.hosts[sender].up.queue(bytes), l.hosts[receiver].down.queue(bytes))
+	connection := lane{rate: l.hosts[sender].connectionRate}
+	return max(connection.queue(bytes), l.hosts[sender].up.queue(bytes), l.hosts[receiver].down.queue(bytes))
 }
 
 func (l *links) dialer(client string) dial.Func {

@@ -3,6 +3,7 @@ package swarm
 import (
 	"context"
 	"io"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -13,55 +14,72 @@ const (
 	maxProbeFrames = 64
 )
 
-// probe tries the sender that a download does not use, while the download goes on. It discards what it reads.
+// probe tries the sender that the downloads don't use, while they go on. It discards what it reads.
 type probe struct {
-	source *stream
-	// It reads up to bytes, for up to duration after the sender has answered.
-	bytes    uint64
-	duration time.Duration
-	// rate and complete are valid once ended is set.
-	answered, ended atomic.Bool
-	// rate is how many bytes a second the edge would get from this sender alone, and 0 after a failure.
-	rate float64
-	// complete says that all bytes have arrived in time.
-	complete bool
+	// clusterSilent is set while it waits for the cluster's answer. The results are valid once it has ended.
+	clusterSilent, ended atomic.Bool
+	// clusterRate is how many bytes a second the edge would get from the cluster at most, or 0 if that is not known.
+	clusterRate    float64
+	parentIsFaster bool
 }
 
-func clusterProbe(g *guide) *probe {
-	return &probe{source: &stream{store: g.store, grant: g.grant, probe: maxProbeFrames}, bytes: maxProbeFrames * frameBytes, duration: probeTime}
+// measureCluster uses a connection for each download, since a distance or a proxy may limit each by itself.
+func (p *probe) measureCluster(g *guide, downloads int) {
+	defer p.ended.Store(true)
+	ctx, cancel := context.WithTimeout(g.store.ctx, clusterPatience.First)
+	defer cancel()
+	var began time.Time
+	var before uint64
+	p.clusterSilent.Store(true)
+	begin := sync.OnceFunc(func() {
+		p.clusterSilent.Store(false)
+		began = time.Now()
+		before = g.store.received.Load()
+	})
+	var probed atomic.Uint64
+	var connections sync.WaitGroup
+	for range downloads {
+		connections.Go(func() {
+			source := &stream{store: g.store, grant: g.grant, probe: uint64(max(1, maxProbeFrames/downloads))}
+			source.ctx, source.cut = context.WithCancelCause(ctx)
+			defer source.close()
+			if source.connect() == nil {
+				begin()
+				probed.Add(source.discard())
+			}
+		})
+	}
+	connections.Wait()
+	if probed.Load() > 0 {
+		beside := g.store.received.Load() - before // These bytes may have filled the edge's link.
+		took := max(time.Since(began), time.Microsecond)
+		p.clusterRate = float64(probed.Load()+beside) / took.Seconds()
+	}
 }
 
-// parentProbe asks for the frames that have just come from the cluster. It is complete only if the parent has come as
-// far, and sends faster than the cluster even on what that leaves of the edge's link.
-func parentProbe(g *guide, clusterRate float64) *probe {
+// discard reads a probe's answer for probeTime at most, and counts its bytes.
+func (s *stream) discard() uint64 {
+	end := time.AfterFunc(probeTime, func() { s.cut(nil) })
+	defer end.Stop()
+	bytes, _ := io.CopyN(io.Discard, s.body, int64(s.probe*frameBytes)) // They count however the stream ends.
+	return uint64(bytes)
+}
+
+// raceParent asks for the frames that have just come from the cluster. The parent wins only if it has come as far, and
+// is faster than the cluster even on what that leaves of the edge's link.
+func (p *probe) raceParent(g *guide, clusterRate float64) {
+	defer p.ended.Store(true)
 	end := max(1, g.offset.Load()/contentBytes)
 	frames := min(end, maxProbeFrames, 1+uint64(clusterRate*sampleInterval.Seconds())/frameBytes)
 	bytes := min(frames*frameBytes, g.grant.Size)
-	return &probe{
-		source:   &stream{store: g.store, grant: g.grant, from: *g.current.Load(), next: end - frames, probe: frames},
-		bytes:    bytes,
-		duration: time.Duration(float64(bytes) / clusterRate * float64(time.Second)),
-	}
-}
-
-func (p *probe) run() {
-	defer p.ended.Store(true)
-	store := p.source.store
-	ctx, cancel := context.WithTimeout(store.ctx, clusterPatience.First)
+	seconds := min(float64(bytes)/clusterRate, clusterPatience.First.Seconds())
+	ctx, cancel := context.WithTimeout(g.store.ctx, time.Duration(seconds*float64(time.Second)))
 	defer cancel()
-	p.source.ctx, p.source.cut = context.WithCancelCause(ctx)
-	defer p.source.close()
-	if p.source.connect() != nil {
-		return
+	source := &stream{store: g.store, grant: g.grant, from: *g.current.Load(), next: end - frames, probe: frames}
+	source.ctx, source.cut = context.WithCancelCause(ctx)
+	defer source.close()
+	if source.isFromNeighbour() && source.connect() == nil {
+		_, err := io.CopyN(io.Discard, source.body, int64(bytes))
+		p.parentIsFaster = err == nil
 	}
-	p.answered.Store(true)
-	began := time.Now()
-	before := store.received.Load()
-	end := time.AfterFunc(p.duration, cancel)
-	defer end.Stop()
-	probed, err := io.CopyN(io.Discard, p.source.body, int64(p.bytes))
-	beside := int64(store.received.Load() - before)
-	took := max(time.Since(began), time.Microsecond)
-	p.rate = float64(probed+beside) / took.Seconds()
-	p.complete = err == nil && took <= p.duration
 }

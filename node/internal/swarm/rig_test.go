@@ -38,10 +38,10 @@ type rig struct {
 	cluster string
 	blobs   sync.Map
 	// The cluster sends no byte of a blob's second to tenth MiB before release is called.
-	released           chan struct{}
-	release            func()
-	noTracker, refuses atomic.Bool
-	epoch              atomic.Uint64
+	released                         chan struct{}
+	release                          func()
+	noTracker, trackerHangs, refuses atomic.Bool
+	epoch                            atomic.Uint64
 }
 
 func newRig(t *testing.T) *rig {
@@ -58,6 +58,10 @@ func newHeldRig(t *testing.T) *rig {
 	r.links = newLinks(t)
 	r.release = sync.OnceFunc(func() { close(r.released) })
 	r.tracker = NewTracker(func(string) []string { return []string{"dead", "alive"} }, func(ctx context.Context, node string, q []byte) ([]byte, error) {
+		if r.trackerHangs.Load() {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
 		if node == "dead" || r.noTracker.Load() {
 			return nil, net.ErrClosed
 		}
@@ -137,8 +141,8 @@ func (r *rig) content(digest string) []byte {
 	return content.([]byte)
 }
 
-// config returns that of a new edge.
-func (r *rig) config(budget uint64) Config {
+// config returns that of a new edge, which may know further nodes.
+func (r *rig) config(budget uint64, otherURLs ...string) Config {
 	_, key, err := ed25519.GenerateKey(nil)
 	r.must(err)
 	request, err := edgewire.NewCertificateRequest(key)
@@ -146,7 +150,7 @@ func (r *rig) config(budget uint64) Config {
 	credentials, err := r.signer.Issue(edgewire.Edge{}, request, time.Now().Add(time.Hour))
 	r.must(err)
 	listener := r.links.listen()
-	client := edgewire.NewClientWith(r.links.dialer(listener.Addr().String()), []string{"http://" + r.cluster}, nil)
+	client := edgewire.NewClientWith(r.links.dialer(listener.Addr().String()), append(otherURLs, "http://"+r.cluster), nil)
 	r.must(client.Use(key, credentials))
 	return Config{Dir: r.t.TempDir(), Bytes: budget, Client: client, Listener: listener, Address: listener.Addr().String()}
 }

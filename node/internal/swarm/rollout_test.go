@@ -3,6 +3,7 @@ package swarm
 import (
 	"context"
 	"flag"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
@@ -185,6 +186,8 @@ var rollOutFaults = map[string]func(r *rollOut){
 	"all send slowly":            func(r *rollOut) { r.slowDown(0, 10, 100, r.edges...) },
 	"all are isolated":           func(r *rollOut) { r.isolate(0, r.edges...) },
 	"all become isolated":        func(r *rollOut) { r.isolate(midway, r.edges...) },
+	"all wait for the tracker":   func(r *rollOut) { r.trackerHangs.Store(true) },
+	"the first is fast":          func(r *rollOut) { r.links.limit(r.edges[0].cfg.Address, 4*hostRate, 4*hostRate) },
 	"thirty are stuck":           func(r *rollOut) { r.addStuckChain(30) },
 }
 
@@ -203,11 +206,31 @@ func TestRollOuts(t *testing.T) {
 				if took > direct+promisedDelay.Seconds() {
 					t.Errorf("a pull takes %.1f s, and %.1f s from the cluster", took, direct)
 				}
+				if fault == "none" && cluster == "remote" && r.copies() > 1.5 {
+					t.Errorf("%.1f copies cross the link to a healthy site", r.copies())
+				}
 				canShare := !strings.HasPrefix(fault, "all")
 				if canShare && cluster != "ample" && r.copies() > 0.75*float64(len(r.edges)) {
 					t.Errorf("the edges stay with a crowded cluster, which sends %.1f copies", r.copies())
 				}
 			})
 		}
+	}
+}
+
+func TestALimitForEachConnectionIsNotTakenForTheClustersRate(t *testing.T) {
+	for _, slower := range []int{2, 10} {
+		nettest.Subtest(t, fmt.Sprint(slower, " times slower"), func(t *testing.T) {
+			const rate, size = hostRate / 5, 3 * mib
+			r := newRollOut(t, 0)
+			r.layers = []edgewire.Grant{r.blob(size), r.blob(size), r.blob(size)}
+			r.links.limitConnections(r.cluster, rate)
+			for _, edge := range r.edges {
+				r.links.limitConnections(edge.cfg.Address, rate/slower)
+			}
+			if delay := r.run() - size*time.Second/rate; delay > promisedDelay {
+				t.Errorf("the neighbours cost %s", delay)
+			}
+		})
 	}
 }

@@ -1,9 +1,18 @@
 package swarm
 
-import "time"
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"github.com/atollregistry/atoll/node/edge/chain"
+)
 
 // sampleInterval is how often an edge looks at what its downloads are waiting for.
 const sampleInterval = 50 * time.Millisecond
+
+// unknownPosition is for trackers of earlier releases, which name none.
+var unknownPosition = chain.Position{Ahead: 1000, ChainRate: math.MaxUint64}
 
 // sample is what the downloads of an edge did during one sampleInterval.
 type sample struct {
@@ -22,9 +31,32 @@ type sample struct {
 	clusterSilent bool
 	// parentIsFaster is set if a probe has just shown that.
 	parentIsFaster bool
-	// ahead and bestRate are the highest that the trackers have named.
-	ahead    int
-	bestRate float64
+	// These are the highest that the trackers have named.
+	ahead               int
+	bestRate, chainRate float64
+}
+
+// addDownload adds what a download is waiting for, if anything. The tracker counts as a parent that is held up.
+func (s *sample) addDownload(g *guide) {
+	switch awaited := g.awaited.Load(); {
+	case g.awaitsTracker.Load():
+		s.neighbour = true
+		s.heldUp = true
+	case awaited == nil:
+		return
+	case awaited.isFromNeighbour():
+		s.neighbour = true
+		s.heldUp = s.heldUp || awaited.isHeldUp()
+		s.parentSilent = s.parentSilent || awaited.isParentSilent()
+	}
+	s.streams++
+	s.missing += float64(g.grant.Size - g.offset.Load())
+	if assigned := g.current.Load(); assigned.Parent.ID != "" {
+		position := cmp.Or(assigned.Position, unknownPosition)
+		s.ahead = max(s.ahead, position.Ahead)
+		s.bestRate = max(s.bestRate, float64(position.BestRate))
+		s.chainRate = max(s.chainRate, float64(position.ChainRate))
+	}
 }
 
 // frameTime returns how many seconds a frame takes when all streams share a rate.
@@ -34,11 +66,14 @@ func (s sample) frameTime(rate float64) float64 { return float64(s.streams) * fr
 type transfer struct {
 	waited time.Duration
 	bytes  float64
+	// streams is the most that have run at a time.
+	streams int
 }
 
 func (t *transfer) add(s sample) {
+	t.streams = max(t.streams, s.streams)
 	t.waited += sampleInterval
 	t.bytes = max(0, t.bytes+s.bytes)
 }
 
-func (t *transfer) rate() float64 { return t.bytes / t.waited.Seconds() }
+func (t *transfer) rate() float64 { return t.bytes / max(sampleInterval, t.waited).Seconds() }

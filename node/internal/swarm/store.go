@@ -42,6 +42,8 @@ type Stats struct {
 	FromCluster, FromNeighbours, ToNeighbours uint64
 	// Replaced counts the parents that failed, and WrongPieces the frames whose signature did not match.
 	Replaced, WrongPieces uint64
+	// Detours counts how often the edge has turned to the cluster because its neighbours were slower.
+	Detours uint64
 }
 
 // Store has the blobs of an edge. It is safe for concurrent use.
@@ -186,6 +188,6 @@ func (s *Store) Stats() Stats {
 	return Stats{
 		Blobs: status.Blobs, Bytes: status.Bytes, LimitBytes: status.LimitBytes,
 		FromCluster: s.fromCluster.Load(), FromNeighbours: s.fromNeighbours.Load(), ToNeighbours: s.toNeighbours.Load(),
-		Replaced: s.replaced.Load(), WrongPieces: s.wrong.Load(),
+		Replaced: s.replaced.Load(), WrongPieces: s.wrong.Load(), Detours: s.detours.begun.Load(),
 	}
 }

@@ -197,7 +197,13 @@ func (s *stream) request() (*http.Response, error) {
 	return s.store.cfg.Client.Do(r)
 }
 
+// close ends the stream. If the cluster has sent its last frame, the connection is kept for the next blob.
 func (s *stream) close() {
+	if s.accepted && !s.isFromNeighbour() && s.next == blobOf(s.grant).frames() {
+		giveUp := time.AfterFunc(sampleInterval, func() { s.cut(nil) })
+		_, _ = io.Copy(io.Discard, s.body) // A failure costs only the connection.
+		giveUp.Stop()
+	}
 	s.cut(nil)
 	if s.body != nil {
 		s.body.Close()

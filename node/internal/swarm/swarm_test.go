@@ -254,3 +254,17 @@ func TestGroupsAndSitesAreApart(t *testing.T) {
 		}
 	})
 }
+
+func TestANodeThatFailsAfterAPauseIsLeft(t *testing.T) {
+	nettest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		listener := r.links.listen()
+		broken := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte{markPause}) })}
+		go func() { _ = broken.Serve(listener) }()
+		defer broken.Close()
+		for range 10 { // Each begins with a random node.
+			s := r.open(r.config(roomy, "http://"+listener.Addr().String()))
+			r.must(r.pull(s, r.blob(100)))
+		}
+	})
+}
