@@ -14,7 +14,7 @@ const (
 	// The cluster is crowded if the edges ahead have had crowdedFactor times its rate.
 	crowdedFactor = 1.5
 	// Rates within noiseFactor of each other may well be the same.
-	noiseFactor = 1.1
+	noiseFactor = 1.25
 )
 
 // trust says which neighbours an edge reads from.

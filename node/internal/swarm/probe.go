@@ -35,6 +35,7 @@ func (p *probe) measureCluster(g *guide, downloads int) {
 		p.clusterSilent.Store(false)
 		began = time.Now()
 		before = g.store.received.Load()
+		time.AfterFunc(probeTime, cancel) // All end together: a cut connection's last bytes fill the link uncounted.
 	})
 	var probed atomic.Uint64
 	var connections sync.WaitGroup
@@ -45,7 +46,8 @@ func (p *probe) measureCluster(g *guide, downloads int) {
 			defer source.close()
 			if source.connect() == nil {
 				begin()
-				probed.Add(source.discard())
+				bytes, _ := io.CopyN(io.Discard, source.body, int64(source.probe*frameBytes)) // They count however it ends.
+				probed.Add(uint64(bytes))
 			}
 		})
 	}
@@ -55,14 +57,6 @@ func (p *probe) measureCluster(g *guide, downloads int) {
 		took := max(time.Since(began), time.Microsecond)
 		p.clusterRate = float64(probed.Load()+beside) / took.Seconds()
 	}
-}
-
-// discard reads a probe's answer for probeTime at most, and counts its bytes.
-func (s *stream) discard() uint64 {
-	end := time.AfterFunc(probeTime, func() { s.cut(nil) })
-	defer end.Stop()
-	bytes, _ := io.CopyN(io.Discard, s.body, int64(s.probe*frameBytes)) // They count however the stream ends.
-	return uint64(bytes)
 }
 
 // raceParent asks for the frames that have just come from the cluster. The parent wins only if it has come as far, and
