@@ -18,7 +18,7 @@ const (
 type probe struct {
 	// clusterSilent is set while it waits for the cluster's answer. The results are valid once it has ended.
 	clusterSilent, ended atomic.Bool
-	// clusterRate is how many bytes a second the edge would get from the cluster at most, or 0 if that is not known.
+	// clusterRate estimates how many bytes a second the edge would get from the cluster, and is 0 after a failure.
 	clusterRate    float64
 	parentIsFaster bool
 }

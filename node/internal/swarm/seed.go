@@ -26,7 +26,10 @@ var filler = sync.OnceValue(func() []byte {
 // Seed is a node's answer to a Want: it reads the blob, and sends it in signed frames. open must return only verified
 // bytes, and admitted is asked before each frame. After an error the answer is a refusal or a short stream. An edge
 // that hangs up or is no longer admitted is no error.
-func Seed(w http.ResponseWriter, signer *edgewire.Authority, b Blob, want Want, open func(offset, length uint64) (io.ReadCloser, error), admitted func() bool) error {
+func Seed(
+	w http.ResponseWriter, signer *edgewire.Authority, b Blob, want Want,
+	open func(offset, length uint64) (io.ReadCloser, error), admitted func() bool,
+) error {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	answer := &seeding{w: w, reportsPauses: want.Pauses}
 	if want.Probe > 0 {

@@ -42,7 +42,7 @@ type stream struct {
 	grant edgewire.Grant
 	from  Assignment
 	next  uint64
-	// These are for the Want.
+	// pauses and probe go into the Want.
 	pauses bool
 	probe  uint64
 	ctx    context.Context
