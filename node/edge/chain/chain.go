@@ -10,8 +10,11 @@ import (
 	"time"
 )
 
-// FrameBytes is how much an edge receives and verifies before it passes it on.
+// FrameBytes is how much of a blob one signature covers.
 const FrameBytes = 256 << 10
+
+// PartBytes is how much of a frame an edge receives and verifies before it passes it on.
+const PartBytes = 32 << 10
 
 const (
 	// minInterval is the time between an edge's reports. It grows so that a swarm sends at most reportsPerSecond.

@@ -118,9 +118,9 @@ func (a *delayAccount) areParentsSlow() bool {
 	return a.behind()-a.held.Seconds() >= (maxDelay + minRetry).Seconds()
 }
 
-// retryParents ends a detour, and leaves the parents enough time for their next frame.
+// retryParents ends a detour, and leaves the parents enough time for their next part.
 func (a *delayAccount) retryParents(s sample) {
-	retry := max(minRetry.Seconds(), s.frameTime(a.clusterRate))
+	retry := max(minRetry.Seconds(), s.partTime(a.clusterRate))
 	a.forgiven += a.delay(s) - maxDelay.Seconds() + retry
 	a.trust = trustAnswering
 }
@@ -163,7 +163,7 @@ func (a *delayAccount) patience(s sample) float64 {
 	if a.clusterRate == 0 || s.chainRate <= crowdedFactor*a.clusterRate {
 		return grace
 	}
-	hop := max(sampleInterval.Seconds(), s.frameTime(a.clusterRate))
+	hop := max(sampleInterval.Seconds(), s.partTime(a.clusterRate))
 	gain := s.missing/a.clusterRate - crowdedFactor*s.missing/s.chainRate
 	return grace + min(hops*hop, gain/2)
 }

@@ -87,7 +87,7 @@ func TestEdgesOfEarlierReleasesGetNoPauses(t *testing.T) {
 			defer source.close()
 			reads.Go(func() (err error) {
 				for err == nil && source.next <= mib/contentBytes {
-					err = source.read(make([]byte, frameBytes))
+					err = source.readFrame()
 				}
 				return err
 			})
@@ -189,22 +189,4 @@ func TestFastLayersDoNotHideASlowOne(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A frame can be verified only when it is complete, which takes 2 s on this link.
-func TestWrongBytesCostEachLayerOneFrame(t *testing.T) {
-	nettest.Run(t, func(t *testing.T) {
-		r := &rollOut{rig: newRig(t)}
-		for range layersAtOnce {
-			g := r.blob(mib)
-			r.layers = append(r.layers, g)
-			r.pretend(g, func(w http.ResponseWriter, _ *http.Request) { w.Write(slices.Repeat([]byte{markFrame}, mib)) })
-		}
-		s := r.edge(roomy)
-		r.links.limit(s.cfg.Address, 0, frameBytes/2)
-		r.must(r.pullImage(s))
-		if got := s.wrong.Load(); got != layersAtOnce {
-			t.Errorf("%d layers had %d wrong frames", layersAtOnce, got)
-		}
-	})
 }

@@ -42,6 +42,7 @@ var (
 type download struct {
 	Blob
 	store *Store
+	feed  *feed
 	// main is set if it began at the blob's first gap. Then it fills all gaps, and takes part in the swarm. The others
 	// serve ranges far from it: they read from the cluster, up to the next piece that is here.
 	main   bool
@@ -140,21 +141,21 @@ func (s *Store) begin(grant edgewire.Grant, index uint64) (*download, error) {
 	if gap := s.cache.FirstGap(d.Digest) / frameBytes; !hasMain && index < gap+reachFrames {
 		d.main, d.next = true, min(d.next, gap)
 	}
+	d.feed = s.newFeed(grant, d.main)
 	s.downloads = append(s.downloads, d)
 	s.work.Go(func() {
 		defer cancel(nil)
-		from := s.newFeed(grant, d.main)
-		d.end(d.run(ctx, from))
-		from.close()
+		d.end(d.run(ctx))
+		d.feed.close()
 		s.offer(grant)
 	})
 	return d, nil
 }
 
-func (d *download) run(ctx context.Context, from *feed) error {
+func (d *download) run(ctx context.Context) error {
 	for d.next < d.frames() && d.awaitReaders(ctx) {
 		end := min(d.next+pieceFrames, d.frames())
-		err := d.store.cache.Put(d.Digest, d.framedSize(), d.next*frameBytes, func(w io.Writer) error { return d.copy(ctx, w, from, end) })
+		err := d.store.cache.Put(d.Digest, d.framedSize(), d.next*frameBytes, func(w io.Writer) error { return d.copy(ctx, w, end) })
 		if held := errors.Is(err, cache.ErrHeld); held && !d.main {
 			return nil
 		} else if err != nil && !held {
@@ -166,10 +167,10 @@ func (d *download) run(ctx context.Context, from *feed) error {
 }
 
 // copy writes the frames before end.
-func (d *download) copy(ctx context.Context, w io.Writer, from *feed, end uint64) error {
+func (d *download) copy(ctx context.Context, w io.Writer, end uint64) error {
 	for index := d.next; index < end; index++ {
 		d.moveTo(index)
-		frame, err := from.read(ctx, index)
+		frame, err := d.feed.read(ctx, index)
 		if err == nil {
 			_, err = w.Write(frame)
 		}

@@ -38,38 +38,41 @@ type feed struct {
 	// guide is nil if the feed reads only from the cluster.
 	guide    *guide
 	stream   *stream
-	buffer   []byte
+	assembly *assembly
 	silences int
 }
 
 // newFeed returns a feed, which may take part in the blob's swarm if shared is set.
 func (s *Store) newFeed(grant edgewire.Grant, shared bool) *feed {
-	f := &feed{store: s, grant: grant, buffer: make([]byte, blobOf(grant).frameSize(0))}
+	f := &feed{store: s, grant: grant, assembly: newAssembly(blobOf(grant), s.isSigned)}
 	if shared && s.shares(grant) {
 		f.guide = &guide{store: s, grant: grant, reporting: make(chan struct{}, 1)}
 	}
 	return f
 }
 
+// isSigned reports whether the cluster has signed a statement about a frame.
+func (s *Store) isSigned(statement, signature []byte) bool {
+	return s.cfg.Client.IsSigned(purposeFrame, statement, signature)
+}
+
 // read returns a verified frame, which is valid until the next call. All calls must have the same context.
 func (f *feed) read(ctx context.Context, index uint64) ([]byte, error) {
-	frame := f.buffer[:blobOf(f.grant).frameSize(index)]
+	f.assembly.begin(index)
 	if f.guide != nil {
 		f.guide.advance(ctx, index)
 		defer f.guide.awaited.Store(nil)
 	}
 	began := time.Now()
-	filled := 0
 	for streams, attempts := 1, 0; ; streams++ {
 		if f.stream == nil || f.stream.next != index {
-			f.open(ctx, index, filled)
+			f.open(ctx)
 		}
 		parent := f.stream.from.Parent
-		err := f.readStream(frame)
+		err := f.readStream()
 		if err == nil {
-			return frame, nil
+			return f.assembly.frame, nil
 		}
-		filled = f.stream.filled
 		f.closeStream()
 		if errors.Is(err, errSilent) {
 			f.silences++
@@ -82,7 +85,7 @@ func (f *feed) read(ctx context.Context, index uint64) ([]byte, error) {
 		case f.guide != nil && (streams >= maxStreams || time.Since(began) >= starveTime):
 			f.store.cfg.Log.Warn().Err(err).Str("blob", f.grant.Digest).Msg("no neighbour delivers; fetching the rest from the cluster")
 			f.close()
-		case errors.Is(err, errReassigned), errors.Is(err, errDetour), errors.Is(err, errMixed):
+		case errors.Is(err, errReassigned), errors.Is(err, errDetour):
 		case errors.Is(err, errExpired):
 			f.guide.await(f.guide.ask(parent, ""))
 		case parent.ID != "":
@@ -97,15 +100,15 @@ func (f *feed) read(ctx context.Context, index uint64) ([]byte, error) {
 }
 
 // readStream reads the next frame, and records what that shows about the sender.
-func (f *feed) readStream(frame []byte) error {
+func (f *feed) readStream() error {
 	s := f.stream
 	if f.guide != nil {
 		f.guide.awaited.Store(s)
 		f.guide.cutIfOutdated(s)
 	}
-	err := s.read(frame)
+	err := s.read(f.assembly)
 	switch {
-	case errors.Is(err, errReassigned), errors.Is(err, errMixed):
+	case errors.Is(err, errReassigned):
 	case !s.isFromNeighbour():
 		if err != nil && s.accepted && !errors.Is(err, context.Canceled) {
 			f.store.cfg.Client.MoveOn(s.toCluster)
@@ -127,14 +130,14 @@ func isRefusal(err error) bool {
 	return ok && slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, refused.Status)
 }
 
-// open replaces the stream by one from the current parent, which goes on after so many bytes of the frame.
-func (f *feed) open(ctx context.Context, index uint64, filled int) {
+// open replaces the stream by one from the current parent, which goes on with the parts that are missing.
+func (f *feed) open(ctx context.Context) {
 	f.closeStream()
-	f.stream = &stream{store: f.store, grant: f.grant, next: index, filled: filled, inherited: filled}
+	f.stream = &stream{store: f.store, grant: f.grant, next: f.assembly.index, heldParts: f.assembly.held()}
 	f.stream.ctx, f.stream.cut = context.WithCancelCause(ctx)
 	if f.guide != nil {
 		f.stream.from = f.guide.sender()
-		f.stream.pauses = true
+		f.stream.parts = true
 	}
 	patience := clusterPatience
 	if f.stream.isFromNeighbour() {

@@ -5,7 +5,6 @@
 package swarm
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"time"
@@ -33,11 +32,11 @@ const (
 
 // A stream is a series of these marks.
 const (
-	markWaiting byte = iota // The sender is alive, but does not have the next frame yet.
-	markFrame               // The next frame follows.
+	markWaiting byte = iota // The sender is alive, but does not have the next bytes yet.
+	markFrame               // The next frame follows as a whole.
 	markExpired             // The ticket has expired or is of an earlier epoch, and the stream ends.
 	markPause               // The node at the chain's start has spent pauseUnit waiting for its shards, which is no neighbour's fault.
-	markRest                // The first frame follows, without the bytes that the Want skips.
+	markPart                // The last missing part of the next frame follows: the length of its state, that state, and its bytes.
 )
 
 const pauseUnit = 100 * time.Millisecond
@@ -50,21 +49,21 @@ type Want struct {
 	// Right is a grant for a node, and a ticket for an edge.
 	Right string `json:"right"`
 	From  uint64 `json:"from"`
-	// Skip is how many bytes of the first frame have come from another sender. Earlier releases send them again.
-	Skip uint64 `json:"skip,omitempty"`
-	// Pauses asks for markPause, which edges of earlier releases don't know.
-	Pauses bool `json:"pauses,omitempty"`
+	// Parts asks for markPart and markPause. Earlier releases know neither, and send whole frames.
+	Parts bool `json:"parts,omitempty"`
+	// HeldParts is how many parts of the first frame have come from another sender.
+	HeldParts uint8 `json:"held_parts,omitempty"`
 	// Probe is set to a number of frames if only their speed matters. An edge sends no more, and a node sends
 	// filler. Earlier releases send the usual stream.
 	Probe uint64 `json:"probe,omitempty"`
 }
 
-// frameStart returns the mark for a frame, and the byte of it at which the sender begins.
-func (w Want) frameStart(b Blob, index uint64) (mark byte, skip uint64) {
-	if index != w.From || w.Skip == 0 || w.Skip > contentSize(b.frameSize(index)) {
-		return markFrame, 0
+// missingParts returns how many parts of a frame the edge needs. That is at least one.
+func (w Want) missingParts(index uint64, frameSize int) int {
+	if index != w.From || !w.Parts {
+		return countParts(frameSize)
 	}
-	return markRest, w.Skip
+	return max(1, countParts(frameSize)-int(w.HeldParts))
 }
 
 // Progress is a report to the tracker about the blob of a grant.
@@ -114,23 +113,21 @@ func splitFrame(frame []byte) (content, signature []byte) {
 	return frame[:at], frame[at:]
 }
 
-// statement returns what a frame's signature says: that the blob has this content in this place.
-func (b Blob) statement(index uint64, content []byte) []byte {
-	return fmt.Appendf(nil, "%s %d %x", b.Digest, index, sha256.Sum256(content))
+// statement returns what a frame's signature says: that the blob has content with this checksum in this place.
+func (b Blob) statement(index uint64, content checksum) []byte {
+	return fmt.Appendf(nil, "%s %d %x", b.Digest, index, content)
 }
 
-// send writes a mark, has rest write what follows it unless that is nil, and flushes both.
-func send(w http.ResponseWriter, mark byte, rest func() error) error {
+// send writes a message, which begins with a mark, and flushes it.
+func send(w http.ResponseWriter, message ...[]byte) error {
 	control := http.NewResponseController(w)
-	err := control.SetWriteDeadline(time.Now().Add(sendTimeout))
-	if err == nil {
-		_, err = w.Write([]byte{mark})
+	if err := control.SetWriteDeadline(time.Now().Add(sendTimeout)); err != nil {
+		return err
 	}
-	if err == nil && rest != nil {
-		err = rest()
+	for _, bytes := range message {
+		if _, err := w.Write(bytes); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		err = control.Flush()
-	}
-	return err
+	return control.Flush()
 }

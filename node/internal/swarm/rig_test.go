@@ -183,7 +183,7 @@ func (r *rig) pretendWith(g edgewire.Grant, report chain.Report, handler http.Ha
 func (r *rig) stream(g edgewire.Grant) (stream []byte) {
 	for index := range blobOf(g).frames() {
 		content := r.content(g.Digest)[index*contentBytes : min(g.Size, (index+1)*contentBytes)]
-		stream = slices.Concat(stream, []byte{markFrame}, content, r.signer.SignDetached(purposeFrame, blobOf(g).statement(index, content)))
+		stream = slices.Concat(stream, []byte{markFrame}, content, r.signer.SignDetached(purposeFrame, blobOf(g).statement(index, sha256.Sum256(content))))
 	}
 	return stream
 }
@@ -212,4 +212,11 @@ func (r *rig) pull(s *Store, g edgewire.Grant) error { return r.read(s, g, 0, g.
 func unsigned(g edgewire.Grant) edgewire.Grant {
 	g.Signed = ""
 	return g
+}
+
+// readFrame has a stream read its next frame, without a feed.
+func (s *stream) readFrame() error {
+	a := newAssembly(blobOf(s.grant), s.store.isSigned)
+	a.begin(s.next)
+	return s.read(a)
 }

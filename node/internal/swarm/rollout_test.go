@@ -167,7 +167,7 @@ func (r *rollOut) addStuckChain(length int) {
 }
 
 func (r *rig) promise(w http.ResponseWriter, request *http.Request) {
-	for send(w, markWaiting, nil) == nil {
+	for send(w, []byte{markWaiting}) == nil {
 		if loop.Sleep(request.Context(), waitingInterval) != nil {
 			return
 		}
@@ -206,15 +206,11 @@ func TestRollOuts(t *testing.T) {
 				if took > direct+promisedDelay.Seconds() {
 					t.Errorf("a pull takes %.1f s, and %.1f s from the cluster", took, direct)
 				}
-				if fault == "none" && cluster == "remote" && r.copies() > 1.5 {
-					t.Errorf("%.1f copies cross the link to a healthy site", r.copies())
-				}
-				copiesPerHost := 0.75
-				if fault == "thirty are stuck" { // Most edges fail to return to their chains after this fault.
-					copiesPerHost = 0.875
+				if fault == "none" && cluster != "ample" && r.copies() > 1.2 {
+					t.Errorf("the cluster sends %.1f copies to healthy hosts", r.copies())
 				}
 				canShare := !strings.HasPrefix(fault, "all")
-				if canShare && cluster != "ample" && r.copies() > copiesPerHost*float64(len(r.edges)) {
+				if canShare && cluster != "ample" && r.copies() > 0.75*float64(len(r.edges)) {
 					t.Errorf("the edges stay with a crowded cluster, which sends %.1f copies", r.copies())
 				}
 			})

@@ -59,8 +59,8 @@ func (s *sample) addDownload(g *guide) {
 	}
 }
 
-// frameTime returns how many seconds a frame takes when all streams share a rate.
-func (s sample) frameTime(rate float64) float64 { return float64(s.streams) * frameBytes / rate }
+// partTime returns how many seconds a part takes when all streams share a rate.
+func (s sample) partTime(rate float64) float64 { return float64(s.streams) * partBytes / rate }
 
 // transfer is a time of waiting, and the bytes that it has brought.
 type transfer struct {

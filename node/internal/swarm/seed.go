@@ -31,7 +31,7 @@ func Seed(
 	open func(offset, length uint64) (io.ReadCloser, error), admitted func() bool,
 ) error {
 	w.Header().Set("Content-Type", "application/octet-stream")
-	answer := &seeding{w: w, reportsPauses: want.Pauses}
+	answer := &seeding{w: w, reportsPauses: want.Parts}
 	if want.Probe > 0 {
 		answer.sendFiller(min(want.Probe, maxProbeFrames))
 		return nil
@@ -59,9 +59,13 @@ func Seed(
 		if err != nil {
 			return fmt.Errorf("read at byte %d: %w", index*contentBytes, err)
 		}
-		copy(signature, signer.SignDetached(purposeFrame, b.statement(index, content)))
-		mark, skip := want.frameStart(b, index)
-		if !admitted() || answer.sendFrame(mark, frame[skip:]) != nil {
+		parts, sum := cutFrame(frame, countParts(len(frame)))
+		copy(signature, signer.SignDetached(purposeFrame, b.statement(index, sum)))
+		message := [][]byte{{markFrame}, frame}
+		if want.Parts {
+			message = encodeParts(parts[:want.missingParts(index, len(frame))])
+		}
+		if !admitted() || answer.send(message...) != nil {
 			break
 		}
 	}
@@ -88,22 +92,18 @@ func (s *seeding) await(read func() error) error {
 
 func (s *seeding) reportPauses(ctx context.Context) {
 	for s.reportsPauses && loop.Sleep(ctx, pauseUnit) == nil {
-		s.begun = true
-		_ = send(s.w, markPause, nil) // The next frame fails too.
+		_ = s.send([]byte{markPause}) // The next frame fails too.
 	}
 }
 
-func (s *seeding) sendFrame(mark byte, frame []byte) error {
+func (s *seeding) send(message ...[]byte) error {
 	s.begun = true
-	return send(s.w, mark, func() error {
-		_, err := s.w.Write(frame)
-		return err
-	})
+	return send(s.w, message...)
 }
 
 func (s *seeding) sendFiller(frames uint64) {
 	for range frames {
-		if s.sendFrame(markFrame, filler()) != nil {
+		if s.send([]byte{markFrame}, filler()) != nil {
 			return
 		}
 	}

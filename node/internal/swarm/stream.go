@@ -32,8 +32,6 @@ var (
 	errWrong      = errors.New("the cluster has not signed these bytes")
 	errReassigned = errors.New("the edge has a new parent")
 	errExpired    = errors.New("the ticket has expired")
-	// errMixed is errWrong for a frame from several senders, of whom none can be blamed.
-	errMixed = errors.New("the cluster has not signed these bytes from several senders")
 	// errOtherEdge is usual after a neighbour has enrolled anew, since trackers still know it by its former ID.
 	errOtherEdge = errors.New("another edge answers at its address")
 )
@@ -44,29 +42,30 @@ type stream struct {
 	grant edgewire.Grant
 	from  Assignment
 	next  uint64
-	// pauses and probe go into the Want.
-	pauses bool
-	probe  uint64
-	ctx    context.Context
-	cut    context.CancelCauseFunc
-	body   io.ReadCloser
+	// parts, heldParts and probe go into the Want.
+	parts     bool
+	heldParts int
+	probe     uint64
+	ctx       context.Context
+	cut       context.CancelCauseFunc
+	body      io.ReadCloser
 	// toCluster is the request, unless that went to a neighbour.
 	toCluster *http.Request
 	// reading is set while the edge waits for a frame. quiet counts the checks since the last byte, and starved those
 	// since the last frame.
 	reading        atomic.Bool
 	quiet, starved atomic.Int64
-	// promised is set while the sender's last word is that it waits for the frame itself.
+	// promised is set while the sender's last word is that it waits for the bytes itself.
 	promised atomic.Bool
 	// arrived counts the bytes since the last sample.
 	arrived atomic.Int64
 	// accepted is set once the sender has begun its answer.
 	accepted bool
-	// filled is how many bytes of the next frame have arrived. The first inherited of them came by earlier streams.
-	filled, inherited int
+	// unverified is how many bytes have arrived of the current part or whole frame.
+	unverified int
 }
 
-// isHeldUp reports whether the sender is alive, and waits for the frame itself.
+// isHeldUp reports whether the sender is alive, and waits for the bytes itself.
 func (s *stream) isHeldUp() bool {
 	return s.promised.Load() && s.quiet.Load() <= int64(waitingInterval/watchInterval)+1
 }
@@ -91,87 +90,126 @@ func (s *stream) watch(patience time.Duration) {
 	}
 }
 
-// read fills in the next frame and verifies it.
-func (s *stream) read(frame []byte) error {
-	if err := s.receive(frame); err != nil {
+// read completes the frame of an assembly.
+func (s *stream) read(a *assembly) error {
+	s.starved.Store(0)
+	s.reading.Store(true)
+	defer s.reading.Store(false)
+	if err := s.receive(a); err != nil {
+		s.store.detours.discarded.Add(int64(s.unverified))
+		if errors.Is(err, errWrong) {
+			s.store.wrong.Add(1)
+			return fmt.Errorf("frame %d: %w", s.next, err)
+		}
+		if errors.Is(err, io.EOF) {
+			err = fmt.Errorf("the sender has ended the stream before frame %d", s.next)
+		}
 		return cmp.Or(context.Cause(s.ctx), err)
 	}
-	content, signature := splitFrame(frame)
-	if !s.store.cfg.Client.IsSigned(purposeFrame, blobOf(s.grant).statement(s.next, content), signature) {
-		s.store.wrong.Add(1)
-		why := errWrong
-		if s.inherited > 0 {
-			why = errMixed
-		}
-		s.discard()
-		return fmt.Errorf("frame %d: %w", s.next, why)
+	fetched := &s.store.fromCluster
+	if s.isFromNeighbour() {
+		fetched = &s.store.fromNeighbours
 	}
-	s.filled, s.inherited = 0, 0
-	if s.next++; s.isFromNeighbour() {
-		s.store.fromNeighbours.Add(uint64(len(content)))
-	} else {
-		s.store.fromCluster.Add(uint64(len(content)))
+	fetched.Add(contentSize(uint64(len(a.frame))))
+	s.next++
+	return nil
+}
+
+func (s *stream) receive(a *assembly) error {
+	if s.body == nil {
+		if err := s.connect(); err != nil {
+			return err
+		}
+	}
+	for a.missing > 0 {
+		mark, err := s.awaitBytes()
+		if err != nil {
+			return err
+		}
+		if mark != markPart {
+			return s.receiveWhole(a)
+		}
+		if err := s.receivePart(a); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// discard drops what has arrived of the next frame, and takes it off the delay account.
-func (s *stream) discard() {
-	s.store.detours.discarded.Add(int64(s.filled))
-	s.filled, s.inherited = 0, 0
+func (s *stream) receivePart(a *assembly) error {
+	length, err := s.readByte()
+	if err != nil {
+		return err
+	}
+	state := make([]byte, length)
+	if _, err := io.ReadFull(s.body, state); err != nil {
+		return err
+	}
+	if err := s.fill(a.nextPart().bytes); err != nil {
+		return err
+	}
+	if !a.acceptPart(state) {
+		return errWrong
+	}
+	s.unverified = 0
+	return nil
 }
 
-func (s *stream) receive(frame []byte) (err error) {
-	s.starved.Store(0)
-	s.reading.Store(true)
-	defer s.reading.Store(false)
-	if s.body == nil {
-		err = s.connect()
+// receiveWhole takes a frame in one piece, which replaces the parts that other senders have brought.
+func (s *stream) receiveWhole(a *assembly) error {
+	s.store.detours.discarded.Add(int64(a.held() * partBytes))
+	a.begin(a.index)
+	if err := s.fill(a.frame); err != nil {
+		return err
 	}
-	if err == nil {
-		err = s.awaitFrame()
+	if !a.acceptWhole() {
+		return errWrong
 	}
-	for err == nil && s.filled < len(frame) {
-		var n int
-		n, err = s.body.Read(frame[s.filled:min(len(frame), s.filled+readBytes)])
-		s.filled += n
+	s.unverified = 0
+	return nil
+}
+
+// fill reads bytes of a frame, and counts them as they arrive.
+func (s *stream) fill(bytes []byte) error {
+	for s.unverified < len(bytes) {
+		n, err := s.body.Read(bytes[s.unverified:min(len(bytes), s.unverified+readBytes)])
+		s.unverified += n
 		s.quiet.Store(0)
 		s.arrived.Add(int64(n))
 		s.store.received.Add(uint64(n))
 		s.store.detours.arrived.Add(int64(n))
-	}
-	switch {
-	case s.filled == len(frame):
-		return nil
-	case errors.Is(err, io.EOF):
-		return fmt.Errorf("the sender has ended the stream before frame %d", s.next)
-	}
-	return err
-}
-
-// awaitFrame reads the marks before a frame. A node's pauses count as silence, since another node may do better.
-func (s *stream) awaitFrame() error {
-	defer s.promised.Store(false)
-	for mark := make([]byte, 1); ; {
-		if _, err := io.ReadFull(s.body, mark); err != nil {
+		if err != nil && s.unverified < len(bytes) {
 			return err
 		}
-		switch {
-		case mark[0] == markPause:
+	}
+	return nil
+}
+
+// awaitBytes reads marks up to one that announces bytes. A node's pauses count as silence, since another node may do better.
+func (s *stream) awaitBytes() (mark byte, err error) {
+	defer s.promised.Store(false)
+	for {
+		switch mark, err = s.readByte(); {
+		case err != nil:
+			return 0, err
+		case mark == markPause:
 			s.store.notePause(s.grant.Digest)
-		case mark[0] == markExpired && s.isFromNeighbour():
-			return errExpired
-		case mark[0] == markRest:
-			return nil
-		case mark[0] != markWaiting:
-			s.discard()
-			return nil
+		case mark == markExpired && s.isFromNeighbour():
+			return 0, errExpired
+		case mark != markWaiting:
+			return mark, nil
 		}
 		if s.isFromNeighbour() {
 			s.promised.Store(true)
 			s.quiet.Store(0)
 		}
 	}
+}
+
+func (s *stream) readByte() (byte, error) {
+	var one [1]byte
+	_, err := io.ReadFull(s.body, one[:])
+	return one[0], err
 }
 
 func (s *stream) connect() error {
@@ -198,7 +236,7 @@ func (s *stream) connect() error {
 func (s *stream) request() (*http.Response, error) {
 	const path = edgewire.Prefix + PathFrames
 	want, err := json.Marshal(Want{
-		Right: cmp.Or(s.from.Ticket, s.grant.Signed), From: s.next, Skip: uint64(s.inherited), Pauses: s.pauses, Probe: s.probe,
+		Right: cmp.Or(s.from.Ticket, s.grant.Signed), From: s.next, Parts: s.parts, HeldParts: uint8(s.heldParts), Probe: s.probe,
 	})
 	if err != nil {
 		return nil, err

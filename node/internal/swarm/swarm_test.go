@@ -153,7 +153,7 @@ func TestASlowLinkIsNotSilent(t *testing.T) {
 		slow.ctx, slow.cut = context.WithCancelCause(t.Context())
 		defer slow.close()
 		go slow.watch(neighbourPatience.First)
-		r.must(slow.read(make([]byte, frameBytes)))
+		r.must(slow.readFrame())
 	})
 }
 
@@ -174,7 +174,7 @@ func TestSendersDropARemovedEdge(t *testing.T) {
 	for _, sender := range []string{"a node", "a neighbour"} {
 		nettest.Subtest(t, sender, func(t *testing.T) {
 			r := newHeldRig(t)
-			g, frame := r.blob(3*mib), make([]byte, frameBytes)
+			g := r.blob(3 * mib)
 			s, remove := &stream{store: r.edge(roomy), grant: g}, func() { r.refuses.Store(true) }
 			if sender == "a neighbour" {
 				parent := r.line(g, 1)[0]
@@ -184,11 +184,11 @@ func TestSendersDropARemovedEdge(t *testing.T) {
 			s.ctx, s.cut = context.WithCancelCause(t.Context())
 			defer s.close()
 			for range mib / contentBytes {
-				r.must(s.read(frame))
+				r.must(s.readFrame())
 			}
 			remove()
 			r.release()
-			if s.read(frame) == nil {
+			if s.readFrame() == nil {
 				t.Error("the edge gets another frame")
 			}
 		})
@@ -233,7 +233,7 @@ func TestNeighboursNeedATicket(t *testing.T) {
 			r.must(err)
 			s := &stream{store: child, grant: g, from: Assignment{Parent: chain.Parent{ID: from, Address: parent.cfg.Address}, Ticket: signed}}
 			s.ctx, s.cut = context.WithCancelCause(t.Context())
-			if err := s.read(make([]byte, blobOf(g).frameSize(0))); (err == nil) != (name == "valid") {
+			if err := s.readFrame(); (err == nil) != (name == "valid") {
 				t.Errorf("%s: the read returns %v", name, err)
 			}
 			s.close()
