@@ -47,6 +47,8 @@ type Report struct {
 	Size uint64 `json:"size,omitempty"`
 	// Rate is how many bytes a second it receives, of all blobs together.
 	Rate uint64 `json:"rate"`
+	// ClusterRate is how many it would get from the cluster, by its own measurement. It is 0 without one.
+	ClusterRate uint64 `json:"cluster_rate,omitempty"`
 	// Parent is the edge that it was last told to read from. Fault is set if that has failed.
 	Parent Parent `json:"parent,omitzero"`
 	Fault  Fault  `json:"fault,omitempty"`

@@ -43,6 +43,7 @@ type delayAccount struct {
 }
 
 func (a *delayAccount) add(s sample) {
+	a.watchCrowd(s)
 	switch {
 	case s.parentIsFaster && a.mayRetry():
 		a.retryParents(s)
@@ -61,17 +62,19 @@ func (a *delayAccount) add(s sample) {
 func (a *delayAccount) chargeNeighbours(s sample) {
 	a.neighbours.add(s)
 	a.paused += s.paused / time.Duration(s.streams)
+	lost := a.neighbours.lostAgainst(max(s.bestRate, a.clusterRate()))
+	a.paused = min(a.paused, max(0, lost)) // Pauses that have cost nothing must not excuse a later delay.
 	if s.heldUp {
 		a.held += sampleInterval
 	}
-	if s.bestRate > 0 && s.bestRate < noiseFactor*a.clusterRate { // An error of measurement must not add up to a lead.
-		a.clusterRate = max(a.clusterRate, min(s.bestRate, a.neighbours.rate()))
+	if s.bestRate > 0 && s.bestRate < noiseFactor*a.measured { // An error of measurement must not add up to a lead.
+		a.measured = max(a.measured, min(s.bestRate, a.neighbours.rate()))
 	}
 }
 
 // dropLead keeps only the time that was lost, so that no later measurement turns the bytes so far into a lead.
 func (a *delayAccount) dropLead() {
-	lost := time.Duration(a.behind() * float64(time.Second))
+	lost := a.neighbours.lostAgainst(a.clusterRate())
 	if lost <= 0 || a.overdue {
 		*a = delayAccount{wary: a.wary}
 		return
@@ -95,22 +98,8 @@ func (a *delayAccount) renew() {
 	*a = fresh
 }
 
-func (a *delayAccount) reasonToProbe(downloads int) probeReason {
-	switch {
-	case a.trust == trustNone:
-		return noReason
-	case a.clusterRate == 0, downloads > a.connections, a.crawled >= doubtAfter.Seconds():
-		return toMeasure
-	case a.behind() >= 0 && a.crawled >= probeAfter.Seconds():
-		return toFindCrowd
-	case !a.confirmed && a.held == 0:
-		return toConfirm
-	}
-	return noReason
-}
-
 func (a *delayAccount) mayRetry() bool {
-	return a.trust == trustNone && a.clusterRate > 0 && !a.areParentsSlow()
+	return a.trust == trustNone && a.clusterRate() > 0 && !a.areParentsSlow()
 }
 
 // areParentsSlow reports whether parents that were not held up have used up a retry too.
@@ -120,7 +109,7 @@ func (a *delayAccount) areParentsSlow() bool {
 
 // retryParents ends a detour, and leaves the parents enough time for their next part.
 func (a *delayAccount) retryParents(s sample) {
-	retry := max(minRetry.Seconds(), s.partTime(a.clusterRate))
+	retry := max(minRetry.Seconds(), s.partTime(a.clusterRate()))
 	a.forgiven += a.delay(s) - maxDelay.Seconds() + retry
 	a.trust = trustAnswering
 }
@@ -140,12 +129,7 @@ func (a *delayAccount) judge(s sample) trust {
 }
 
 // behind returns how many seconds less the cluster would have taken. That is all of them until its rate is known.
-func (a *delayAccount) behind() float64 {
-	if a.clusterRate == 0 {
-		return a.neighbours.waited.Seconds()
-	}
-	return a.neighbours.waited.Seconds() - a.neighbours.bytes/a.clusterRate
-}
+func (a *delayAccount) behind() float64 { return a.neighbours.lostAgainst(a.clusterRate()).Seconds() }
 
 // delay returns the seconds that count against the neighbours.
 func (a *delayAccount) delay(s sample) float64 {
@@ -160,10 +144,10 @@ func (a *delayAccount) patience(s sample) float64 {
 	}
 	hops := float64(s.ahead - 1)
 	grace := maxGrace.Seconds() * hops / (hops + 1)
-	if a.clusterRate == 0 || s.chainRate <= crowdedFactor*a.clusterRate {
+	if a.clusterRate() == 0 || s.chainRate <= crowdedFactor*a.clusterRate() {
 		return grace
 	}
-	hop := max(sampleInterval.Seconds(), s.partTime(a.clusterRate))
-	gain := s.missing/a.clusterRate - crowdedFactor*s.missing/s.chainRate
+	hop := max(sampleInterval.Seconds(), s.partTime(a.clusterRate()))
+	gain := s.missing/a.clusterRate() - crowdedFactor*s.missing/s.chainRate
 	return grace + min(hops*hop, gain/2)
 }

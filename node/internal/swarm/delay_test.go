@@ -20,7 +20,7 @@ func (a *delayAccount) waitOut(s sample) (waited time.Duration) {
 }
 
 func accountWith(clusterRate float64) *delayAccount {
-	return &delayAccount{gauge: gauge{clusterRate: clusterRate}}
+	return &delayAccount{gauge: gauge{measured: clusterRate}}
 }
 
 // inChain returns a sample of an edge that gets so many bytes a second, in a swarm that has seen hostRate.
@@ -98,12 +98,12 @@ func TestALeadIsNotSpentOnSilentParents(t *testing.T) {
 }
 
 func TestProbesBecomeRare(t *testing.T) {
-	for rate, want := range map[float64]int{hostRate: 1, hostRate / 10: 9} {
+	for rate, want := range map[float64]int{hostRate: 2, hostRate / 10: 9} {
 		var account delayAccount
 		probes := 0
 		for range accountLife / sampleInterval {
 			account.add(inChain(1, rate))
-			if account.takeClusterProbe(account.reasonToProbe(1), 1) {
+			if account.takeClusterProbe(1) {
 				account.noteProbe(hostRate / 100)
 				probes++
 			}

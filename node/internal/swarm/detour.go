@@ -26,8 +26,8 @@ type detours struct {
 	// trust is the account's verdict. The others count bytes, and each markPause, since the last sample.
 	trust                      atomic.Int32
 	arrived, discarded, pauses atomic.Int64
-	// begun counts the detours.
-	begun atomic.Uint64
+	// begun counts the detours, and measured is the account's own measurement of the cluster's rate.
+	begun, measured atomic.Uint64
 
 	mu      sync.Mutex // guards what follows
 	guides  []*guide
@@ -86,6 +86,7 @@ func (d *detours) step(account *delayAccount) bool {
 		d.running = false
 		d.probe = nil
 		d.trust.Store(int32(trustAll))
+		d.measured.Store(0)
 		return false
 	}
 	if len(d.guides) == 0 && time.Since(d.lastLeft) >= leadIdle {
@@ -111,6 +112,7 @@ func (d *detours) step(account *delayAccount) bool {
 
 // publish makes the account's verdict known to the downloads, and to the operator. The caller holds the lock.
 func (d *detours) publish(account *delayAccount) {
+	d.measured.Store(uint64(account.measured))
 	before := trust(d.trust.Swap(int32(account.trust)))
 	if (before == trustNone) == (account.trust == trustNone) {
 		return
@@ -129,7 +131,7 @@ func (d *detours) publish(account *delayAccount) {
 	d.store.cfg.Log.Info().
 		Strs("neighbours", parents).
 		Uint64("neighbour_bytes_per_second", uint64(account.neighbours.rate())).
-		Uint64("cluster_bytes_per_second", uint64(account.clusterRate)).
+		Uint64("cluster_bytes_per_second", uint64(account.clusterRate())).
 		Msg(message)
 }
 
@@ -141,6 +143,12 @@ func (d *detours) finishProbe(account *delayAccount) (parentIsFaster bool) {
 	}
 	d.probe = nil
 	account.noteProbe(p.clusterRate)
+	if p.ofCluster {
+		d.measured.Store(uint64(account.measured))
+		for _, g := range d.guides {
+			g.reportSoon()
+		}
+	}
 	return p.parentIsFaster
 }
 
@@ -151,10 +159,10 @@ func (d *detours) startProbe(account *delayAccount) {
 	}
 	answering := slices.IndexFunc(d.guides, (*guide).hasAnsweringParent)
 	g := d.guides[max(0, answering)]
-	clusterRate := account.clusterRate
+	clusterRate := account.clusterRate()
 	p := &probe{}
 	switch {
-	case account.takeClusterProbe(account.reasonToProbe(len(d.guides)), len(d.guides)):
+	case account.trust != trustNone && account.takeClusterProbe(len(d.guides)):
 		p.ofCluster = true
 		downloads := account.connections
 		d.store.work.Go(func() { p.measureCluster(g, downloads) })

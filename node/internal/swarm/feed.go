@@ -46,7 +46,7 @@ type feed struct {
 func (s *Store) newFeed(grant edgewire.Grant, shared bool) *feed {
 	f := &feed{store: s, grant: grant, assembly: newAssembly(blobOf(grant), s.isSigned)}
 	if shared && s.shares(grant) {
-		f.guide = &guide{store: s, grant: grant, reporting: make(chan struct{}, 1)}
+		f.guide = &guide{store: s, grant: grant, urgent: make(chan struct{}, 1), reporting: make(chan struct{}, 1)}
 	}
 	return f
 }

@@ -6,10 +6,10 @@ import (
 )
 
 const (
-	// The cluster is probed after probeAfter with neighbours, and when they crawl. The pauses double from probePause on.
+	// The cluster is probed after probeAfter with neighbours. The pauses between probes double from probePause on.
 	probeAfter = 700 * time.Millisecond
 	probePause = 2 * time.Second
-	// The measured rate may be too low if they have crawled for doubtAfter.
+	// The measured rate may be too low if neighbours have crawled for doubtAfter.
 	doubtAfter = 4 * time.Second
 	// usualDownloads is how many layers docker and containerd pull at a time.
 	usualDownloads = 3
@@ -17,32 +17,32 @@ const (
 	crawlShare = 2
 )
 
-// probeReason says what a probe of the cluster is for.
-type probeReason int
-
-const (
-	noReason probeReason = iota
-	// toMeasure is for a rate that is unknown or doubted.
-	toMeasure
-	// toFindCrowd is for an edge that is falling behind, since many others may be about to turn to the cluster too.
-	toFindCrowd
-	// toConfirm is for an edge whose parents never wait. They seem as fast as the cluster if that stalls during a probe.
-	toConfirm
-)
-
 // gauge knows the cluster's rate, and when to probe.
+//
+// A rate that is too low excuses slow neighbours, and the cluster may stall during any measurement. So the edge relies
+// on none alone. It takes the median of its crowd if that is higher, and outside a crowd it probes again.
 type gauge struct {
-	// clusterRate is in bytes a second, and 0 until it has been measured. More connections than were used may get more.
-	clusterRate float64
+	// measured is the edge's own result, in bytes a second, and 0 without one. More connections than were used may get more.
+	measured    float64
 	connections int
-	// reason is why the last probe was made, and confirmed is set once that was toConfirm.
-	reason    probeReason
+	// median is what the edge's crowd expects, or 0. inCrowd is set once the edge has been in one.
+	median  float64
+	inCrowd bool
+	// confirmed is set if a probe has followed the measurement that has last set or lowered the rate.
 	confirmed bool
 	// crawled is how many seconds neighbours have lately lost by crawling.
 	crawled float64
 	trial   trial
 	// The first counts the time with neighbours, and the second that of detours.
 	clusterProbes, parentProbes schedule
+}
+
+// clusterRate returns the bytes a second that the edge expects from the cluster, and 0 until it has measured that.
+func (g *gauge) clusterRate() float64 {
+	if g.measured == 0 {
+		return 0
+	}
+	return max(g.measured, g.median)
 }
 
 // schedule spaces probes out, so that they cost an ever smaller share of a download.
@@ -57,11 +57,16 @@ func (s *schedule) take() bool {
 	return true
 }
 
+func (g *gauge) watchCrowd(s sample) {
+	g.inCrowd = g.inCrowd || s.inCrowd
+	g.median = cmp.Or(s.medianRate, g.median)
+}
+
 func (g *gauge) watchNeighbours(s sample) {
 	g.clusterProbes.since += sampleInterval
 	g.trial = trial{}
-	if g.clusterRate > 0 {
-		explained := s.paused.Seconds() + crawlShare*s.bytes/max(s.bestRate, g.clusterRate)
+	if g.measured > 0 {
+		explained := s.paused.Seconds() + crawlShare*s.bytes/max(s.bestRate, g.clusterRate())
 		g.crawled = max(0, g.crawled+sampleInterval.Seconds()-explained)
 	}
 }
@@ -69,35 +74,32 @@ func (g *gauge) watchNeighbours(s sample) {
 // watchDetour takes a sample of a detour. The neighbours had so many streams before it.
 func (g *gauge) watchDetour(s sample, streams int) {
 	g.parentProbes.since += sampleInterval
-	rate := g.trial.add(s, g.clusterRate)
+	rate := g.trial.add(s, g.measured)
 	withAllStreams := rate * float64(streams) / float64(s.streams) // Each connection may have a limit of its own.
-	g.clusterRate = max(rate, min(g.clusterRate, withAllStreams))
+	rate = max(rate, min(g.measured, withAllStreams))
+	if rate < g.measured {
+		g.confirmed = false
+		g.clusterProbes = schedule{}
+	}
+	g.measured = rate
 	g.connections = cmp.Or(g.trial.connections, g.connections)
 }
 
-// takeClusterProbe reports whether the cluster should be probed now.
-func (g *gauge) takeClusterProbe(reason probeReason, downloads int) bool {
-	if reason == noReason || !g.clusterProbes.take() {
+// takeClusterProbe reports whether the cluster should be probed now. In a crowd, no probe is repeated without a reason:
+// an edge that probes alone gets more than its share, and its needless detour would slow down the first edge.
+func (g *gauge) takeClusterProbe(downloads int) bool {
+	isUnchecked := g.measured == 0 || !g.inCrowd && !g.confirmed
+	isDoubted := downloads > g.connections || g.crawled >= doubtAfter.Seconds()
+	if !isUnchecked && !isDoubted || !g.clusterProbes.take() {
 		return false
 	}
-	g.reason = reason
-	g.confirmed = g.confirmed || reason == toConfirm
-	if reason == toMeasure {
-		g.crawled = 0
-	}
+	g.crawled = 0
 	g.connections = max(downloads, usualDownloads)
 	return true
 }
 
-// noteProbe takes a probe's rate, which is 0 after a failure.
+// noteProbe takes a probe's rate, which is 0 after a failure. Only a detour lowers the rate.
 func (g *gauge) noteProbe(rate float64) {
-	switch {
-	case rate == 0:
-	case g.reason == toFindCrowd: // An edge that probes alone gets more than its share.
-		g.clusterRate = min(g.clusterRate, rate)
-	case g.reason == toConfirm:
-		g.clusterRate = max(g.clusterRate, rate)
-	default:
-		g.clusterRate = rate
-	}
+	g.confirmed = g.confirmed || rate > 0 && g.measured > 0
+	g.measured = max(g.measured, rate)
 }

@@ -3,33 +3,48 @@ package swarm
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
-// Slow clients can fill a node's window for a moment. A measurement at that time must not excuse slow neighbours.
+// A node may stall for a moment. A measurement at that time must not excuse slow neighbours.
 func TestAStallOfTheClusterIsNotTakenForItsRate(t *testing.T) {
 	needtest.Slow(t, "it makes dozens of pulls")
-	const stall = 600 * time.Millisecond
-	for _, percent := range []int{10, 60} {
-		for at := stall / 2; at < 7*stall; at += stall / 2 {
-			nettest.Subtest(t, fmt.Sprint("parent at ", percent, " percent, stall after ", at), func(t *testing.T) {
-				r := newRig(t)
-				parent, s, g := r.edge(roomy), r.edge(roomy), r.blob(12*mib)
-				r.must(r.pull(parent, g))
-				r.links.limit(parent.cfg.Address, remoteRate*percent/100, 0)
-				r.links.limit(s.cfg.Address, 0, remoteRate)
-				time.AfterFunc(at, func() { r.links.limit(r.cluster, remoteRate/20, 0) })
-				time.AfterFunc(at+stall, func() { r.links.limit(r.cluster, 0, 0) })
-				began := time.Now()
-				r.must(r.pull(s, g))
-				direct := stall + time.Duration(g.Size)*time.Second/remoteRate
-				if delay := time.Since(began) - direct; delay > promisedDelay {
-					t.Errorf("the parent costs %s", delay)
+	const size = 8 * mib
+	for name, slowDown := range map[string]func(r *rig, parent *Store, g edgewire.Grant, rate int){
+		"sends": func(r *rig, parent *Store, g edgewire.Grant, rate int) {
+			r.must(r.pull(parent, g))
+			r.links.limit(parent.cfg.Address, rate, 0)
+		},
+		"receives": func(r *rig, parent *Store, g edgewire.Grant, rate int) {
+			r.links.limit(parent.cfg.Address, 0, rate)
+			go func() { _ = r.pull(parent, g) }() // It ends with the test.
+		},
+	} {
+		for _, percent := range []int{10, 55} {
+			for _, stall := range []time.Duration{600 * time.Millisecond, 2 * time.Second} {
+				for at := 300 * time.Millisecond; at < 4*time.Second; at += 400 * time.Millisecond {
+					nettest.Subtest(t, fmt.Sprint("parent ", name, " ", percent, " percent, stall of ", stall, " after ", at), func(t *testing.T) {
+						r := newRig(t)
+						parent, s, g := r.edge(roomy), r.edge(roomy), r.blob(size)
+						slowDown(r, parent, g, remoteRate*percent/100)
+						synctest.Wait()
+						r.links.limit(s.cfg.Address, 0, remoteRate)
+						time.AfterFunc(at, func() { r.links.limit(r.cluster, remoteRate/20, 0) })
+						time.AfterFunc(at+stall, func() { r.links.limit(r.cluster, 0, 0) })
+						began := time.Now()
+						r.must(r.pull(s, g))
+						delay := time.Since(began) - stall - size*time.Second/remoteRate
+						if delay > promisedDelay || s.Stats().FromCluster == size && s.Stats().Detours == 0 {
+							t.Errorf("the parent costs %s, and the edge says %+v", delay, s.Stats())
+						}
+					})
 				}
-			})
+			}
 		}
 	}
 }
@@ -65,8 +80,8 @@ func TestWhatADetourMeasures(t *testing.T) {
 		for _, round := range c.rounds {
 			account.addFor(trialRound, round)
 		}
-		if account.clusterRate != c.want {
-			t.Errorf("%s: the rate is %.0f, want %.0f", name, account.clusterRate, c.want)
+		if account.clusterRate() != c.want {
+			t.Errorf("%s: the rate is %.0f, want %.0f", name, account.clusterRate(), c.want)
 		}
 	}
 }

@@ -46,6 +46,9 @@ type guide struct {
 	// current is the tracker's last answer, and the cluster while the feed has no parent.
 	current atomic.Pointer[Assignment]
 
+	// urgent has an element if the next report should not wait for its time.
+	urgent chan struct{}
+
 	// reporting has an element during a report, so that answers take effect in order. It guards what follows.
 	reporting chan struct{}
 	// received is the store's count at the time of the last report.
@@ -164,7 +167,7 @@ func (g *guide) ask(parent chain.Parent, fault chain.Fault) <-chan struct{} {
 func (g *guide) run(ctx context.Context) {
 	pause := minInterval
 	g.checkParent(ctx)
-	for loop.Sleep(ctx, pause) == nil {
+	for g.awaitReport(ctx, pause) {
 		g.reporting <- struct{}{}
 		if next, err := g.store.track(ctx, g.grant, g.report(g.current.Load().Parent, "")); err == nil || isRefusal(err) {
 			g.current.Store(&next) // After a refusal the feed turns to the cluster, which refuses it too.
@@ -175,12 +178,32 @@ func (g *guide) run(ctx context.Context) {
 	}
 }
 
+// awaitReport waits until a report is due, and reports whether the guide goes on.
+func (g *guide) awaitReport(ctx context.Context, pause time.Duration) bool {
+	select {
+	case <-time.After(pause):
+	case <-g.urgent:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+func (g *guide) reportSoon() {
+	select {
+	case g.urgent <- struct{}{}:
+	default:
+	}
+}
+
 // report returns the next report. The caller has filled reporting.
 func (g *guide) report(parent chain.Parent, fault chain.Fault) chain.Report {
 	received := g.store.received.Load()
 	rate := float64(received-g.received) / max(minInterval, time.Since(g.reported)).Seconds()
 	g.received, g.reported = received, time.Now()
-	return chain.Report{Offset: g.offset.Load(), Size: g.grant.Size, Rate: uint64(rate), Parent: parent, Fault: fault}
+	return chain.Report{
+		Offset: g.offset.Load(), Size: g.grant.Size, Rate: uint64(rate), ClusterRate: g.store.detours.measured.Load(),
+		Parent: parent, Fault: fault,
+	}
 }
 
 func (g *guide) close() {

@@ -14,11 +14,11 @@ type parentPace struct {
 // lags reports whether the parent has cost maxDelay against one connection to the cluster. It allows for TCP, which
 // shares a link unevenly.
 func (p *parentPace) lags(cluster *gauge) bool {
-	if cluster.clusterRate == 0 {
+	if cluster.clusterRate() == 0 {
 		return false
 	}
-	due := clearShare * cluster.clusterRate / float64(max(cluster.connections, p.streams))
-	return p.waited.Seconds()-p.bytes/due >= maxDelay.Seconds()
+	due := clearShare * cluster.clusterRate() / float64(max(cluster.connections, p.streams))
+	return p.lostAgainst(due) >= maxDelay
 }
 
 // watchPace samples one download, and has it avoid a parent that lags. The caller holds the lock.

@@ -24,6 +24,8 @@ type links struct {
 
 	mu    sync.Mutex // guards what follows
 	hosts map[string]*hostLink
+	// pairRates limits each connection from a sender to a receiver.
+	pairRates map[[2]string]int
 }
 
 type hostLink struct {
@@ -50,7 +52,7 @@ func (l *lane) queue(bytes int) time.Duration {
 }
 
 func newLinks(t *testing.T) *links {
-	return &links{Network: cmp.Or(nettest.Of(t), nettest.New()), t: t, hosts: map[string]*hostLink{}}
+	return &links{Network: cmp.Or(nettest.Of(t), nettest.New()), t: t, hosts: map[string]*hostLink{}, pairRates: map[[2]string]int{}}
 }
 
 // listen adds a host.
@@ -80,10 +82,17 @@ func (l *links) limitConnections(host string, rate int) {
 	l.hosts[host].connectionRate = rate
 }
 
+// limitPair limits each connection from one host to another. A rate of 0 lifts that.
+func (l *links) limitPair(sender, receiver string, rate int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pairRates[[2]string{sender, receiver}] = rate
+}
+
 func (l *links) queue(sender, receiver string, bytes int) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	connection := lane{rate: l.hosts[sender].connectionRate}
+	connection := lane{rate: cmp.Or(l.pairRates[[2]string{sender, receiver}], l.hosts[sender].connectionRate)}
 	return max(connection.queue(bytes), l.hosts[sender].up.queue(bytes), l.hosts[receiver].down.queue(bytes))
 }
 

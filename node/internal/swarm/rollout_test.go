@@ -157,6 +157,14 @@ func (r *rollOut) stutter(edge *Store) {
 	}
 }
 
+// stall has the cluster send some hosts next to nothing while they first probe it.
+func (r *rollOut) stall(edges ...*Store) {
+	for _, edge := range edges {
+		r.links.limitPair(r.cluster, edge.cfg.Address, hostRate/50)
+		time.AfterFunc(2*probeAfter, func() { r.links.limitPair(r.cluster, edge.cfg.Address, 0) })
+	}
+}
+
 // addStuckChain puts neighbours ahead of all hosts that only ever promise a frame.
 func (r *rollOut) addStuckChain(length int) {
 	for _, layer := range r.layers {
@@ -188,6 +196,7 @@ var rollOutFaults = map[string]func(r *rollOut){
 	"all become isolated":        func(r *rollOut) { r.isolate(midway, r.edges...) },
 	"all wait for the tracker":   func(r *rollOut) { r.trackerHangs.Store(true) },
 	"the first is fast":          func(r *rollOut) { r.links.limit(r.edges[0].cfg.Address, 4*hostRate, 4*hostRate) },
+	"a stall spoils some probes": func(r *rollOut) { r.slowDown(0, 55, 55, r.edges[0]); r.stall(r.edges[1:3]...) },
 	"thirty are stuck":           func(r *rollOut) { r.addStuckChain(30) },
 }
 

@@ -12,7 +12,7 @@ import (
 const sampleInterval = 50 * time.Millisecond
 
 // unknownPosition is for trackers of earlier releases, which name none.
-var unknownPosition = chain.Position{Ahead: 1000, ChainRate: math.MaxUint64}
+var unknownPosition = chain.Position{Ahead: 1000, ChainRate: math.MaxUint64, IsCrowd: true}
 
 // sample is what the downloads of an edge did during one sampleInterval.
 type sample struct {
@@ -34,6 +34,9 @@ type sample struct {
 	// These are the highest that the trackers have named.
 	ahead               int
 	bestRate, chainRate float64
+	// inCrowd is set if one of the swarms is a crowd. medianRate is the lowest rate that a crowd expects from the cluster, or 0.
+	inCrowd    bool
+	medianRate float64
 }
 
 // addDownload adds what a download is waiting for, if anything. The tracker counts as a parent that is held up.
@@ -56,6 +59,10 @@ func (s *sample) addDownload(g *guide) {
 		s.ahead = max(s.ahead, position.Ahead)
 		s.bestRate = max(s.bestRate, float64(position.BestRate))
 		s.chainRate = max(s.chainRate, float64(position.ChainRate))
+		s.inCrowd = s.inCrowd || position.IsCrowd
+		if median := float64(position.ClusterRate); median > 0 {
+			s.medianRate = min(median, cmp.Or(s.medianRate, median))
+		}
 	}
 }
 
@@ -77,3 +84,11 @@ func (t *transfer) add(s sample) {
 }
 
 func (t *transfer) rate() float64 { return t.bytes / max(sampleInterval, t.waited).Seconds() }
+
+// lostAgainst returns how much sooner the bytes would have come at a rate. If that is 0, all the time counts.
+func (t *transfer) lostAgainst(rate float64) time.Duration {
+	if rate == 0 {
+		return t.waited
+	}
+	return t.waited - time.Duration(t.bytes/rate*float64(time.Second))
+}
