@@ -69,13 +69,19 @@ func onFleet(measure func(*fleet, context.Context) ([]finding, error)) trial {
 			return nil, fmt.Errorf("push the image: %w", err)
 		}
 		findings, err := measure(f, ctx)
-		for _, h := range f.hosts {
-			if h.edge != nil {
-				err = errors.Join(err, h.edge.kill())
-			}
-		}
-		return findings, err
+		return findings, errors.Join(err, f.killEdges())
 	}
+}
+
+// killEdges leaves all hosts without an edge.
+func (f *fleet) killEdges() (err error) {
+	for _, h := range f.hosts {
+		if h.edge != nil {
+			err = errors.Join(err, h.edge.kill())
+			h.edge = nil
+		}
+	}
+	return err
 }
 
 // startEdges gives each host an edge with an empty cache.
@@ -114,6 +120,14 @@ func (f *fleet) pullDirectly(ctx context.Context, h *fleetHost) error {
 	return f.image.pull(ctx, h.keeper, f.cluster.registry().URLs...)
 }
 
+// puller returns what has a host pull through the edge that it has now, or else from the nodes.
+func (f *fleet) puller(ctx context.Context, h *fleetHost) func() error {
+	if h.edge == nil {
+		return func() error { return f.pullDirectly(ctx, h) }
+	}
+	return func() error { return f.image.pull(ctx, h.keeper, "http://"+edgeMirror) }
+}
+
 // pullAlone measures the first host's pull from the nodes.
 func (f *fleet) pullAlone(ctx context.Context) (seconds float64, err error) {
 	began := time.Now()
@@ -129,13 +143,11 @@ func (f *fleet) rollOut(ctx context.Context) (seconds float64, findings []findin
 	began, failures := time.Now(), make([]error, len(f.hosts))
 	var pulls sync.WaitGroup
 	for i, h := range f.hosts {
-		switch {
-		case h.edge == nil:
-			pulls.Go(func() { failures[i] = f.pullDirectly(ctx, h) })
-		case h.doomed:
-			go func() { _ = f.image.pull(ctx, h.keeper, "http://"+edgeMirror) }() // ends with ctx
-		default:
-			pulls.Go(func() { failures[i] = f.image.pull(ctx, h.keeper, "http://"+edgeMirror) })
+		pull := f.puller(ctx, h)
+		if h.doomed {
+			go func() { _ = pull() }() // ends with ctx
+		} else {
+			pulls.Go(func() { failures[i] = pull() })
 		}
 	}
 	pulls.Wait()

@@ -13,8 +13,8 @@ const (
 	promisedDelaySeconds = 3
 )
 
-// withSlowHosts compares the pulls of healthy hosts among slow ones with a pull from the nodes. Those have ample links,
-// so edges have nothing to gain.
+// withSlowHosts compares the pulls of healthy hosts among slow ones, with edges and without. The nodes have ample links,
+// so edges have nothing to gain. The run without them comes last, when the nodes' caches are warmest.
 func (f *fleet) withSlowHosts(ctx context.Context) ([]finding, error) {
 	if len(f.hosts) < slowHostShare {
 		return nil, fmt.Errorf("--fleet-hosts: the slow hosts need at least %d hosts", slowHostShare)
@@ -34,8 +34,16 @@ func (f *fleet) withSlowHosts(ctx context.Context) ([]finding, error) {
 	}
 	alone, aloneErr := f.pullAlone(ctx)
 	seconds, findings, err := f.rollOut(ctx)
+	if err := errors.Join(aloneErr, err, f.killEdges()); err != nil {
+		return findings, err
+	}
+	direct, directFindings, err := f.rollOut(ctx)
+	for _, found := range directFindings {
+		found.What = "without edges: " + found.What
+		findings = append(findings, found)
+	}
 	return append(findings,
 		finding{What: "one host alone, without an edge", Measured: fmt.Sprintf("%.1f s", alone)},
-		bounded("seconds more for the last healthy host", seconds-alone, promisedDelaySeconds),
-	), errors.Join(aloneErr, err)
+		bounded("seconds more with edges for the last healthy host", seconds-direct, promisedDelaySeconds),
+	), err
 }

@@ -107,7 +107,7 @@ func longRows(o *options) []row {
 		standbyRow(),
 		fleetRow(o, "edges", "hosts with edges pull one image at once", (*fleet).withEdges),
 		fleetRow(o, "edge-faults", "the same while edges die, freeze and send wrong bytes, and a node dies", (*fleet).withFaults),
-		fleetRow(o, "edge-delay", "the same while a third of the hosts are slow, and the nodes have ample links", (*fleet).withSlowHosts),
+		fleetRow(o, "edge-delay", "the same with and without edges, while a third of the hosts are slow and the nodes have ample links", (*fleet).withSlowHosts),
 		fleetRow(o, "no-edges", "the same hosts pull from the nodes", (*fleet).withoutEdges),
 	}, strainRows(o)...)
 }
