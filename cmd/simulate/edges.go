@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// hopSeconds is what an edge needs to verify, store and pass on a frame, apart from the time on the wire.
+	// hopSeconds is what an edge needs to verify and pass on a part of a frame, apart from the time on the wire.
 	hopSeconds = 0.0005
 	// noticeSeconds is how long an edge takes to give up a parent that has fallen silent.
 	noticeSeconds = 2
@@ -26,7 +26,7 @@ type fleet struct {
 	hosts, rack int
 	// bytes is the blob's size, and link the bytes a second of each host and node.
 	bytes, link float64
-	// atOnce is how many layers share each link, which makes every frame take so many times as long.
+	// atOnce is how many layers share each link, which makes every part take so many times as long.
 	atOnce float64
 	// dying hosts fall silent at random times during the first half of a pull. Slow ones have slowShare of a link.
 	dying, slow int
@@ -102,7 +102,7 @@ func (r *fleetRun) move(h *edgeHost) {
 		h.heard, h.speed = r.now, min(h.link, p.link/float64(p.children))
 		if p != &r.cluster {
 			r.move(p)
-			h.speed = min(h.speed, max(0, p.position-r.atOnce*chain.FrameBytes-p.speed*hopSeconds-h.position)/r.step)
+			h.speed = min(h.speed, max(0, p.position-r.atOnce*chain.PartBytes-p.speed*hopSeconds-h.position)/r.step)
 		}
 		got := min(h.speed*r.step, r.bytes-h.position)
 		if p == &r.cluster {

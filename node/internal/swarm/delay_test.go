@@ -98,19 +98,45 @@ func TestALeadIsNotSpentOnSilentParents(t *testing.T) {
 }
 
 func TestProbesBecomeRare(t *testing.T) {
-	for rate, want := range map[float64]int{hostRate: 2, hostRate / 10: 9} {
+	for _, c := range []struct {
+		rate    float64
+		inCrowd bool
+		want    int
+	}{{hostRate, true, 1}, {hostRate, false, 2}, {hostRate / 10, true, 9}} {
 		var account delayAccount
+		s := inChain(1, c.rate)
+		s.inCrowd = c.inCrowd
 		probes := 0
 		for range accountLife / sampleInterval {
-			account.add(inChain(1, rate))
+			account.add(s)
 			if account.takeClusterProbe(1) {
 				account.noteProbe(hostRate / 100)
 				probes++
 			}
 		}
-		if probes != want {
-			t.Errorf("at %.0f bytes a second there are %d probes, want %d", rate, probes, want)
+		if probes != c.want {
+			t.Errorf("%+v: there are %d probes", c, probes)
 		}
+	}
+}
+
+func TestTheCrowdsMedianOnlyRaisesTheRate(t *testing.T) {
+	for _, c := range []struct{ own, median float64 }{{hostRate / 10, hostRate}, {hostRate, hostRate / 10}} {
+		s := inChain(1, hostRate/2)
+		s.medianRate = c.median
+		if lost := accountWith(c.own).waitOut(s) / 2; lost > promisedDelay {
+			t.Errorf("%+v: a chain at half of the cluster's rate costs %s", c, lost)
+		}
+	}
+}
+
+func TestPausesThatCostNothingExcuseNothing(t *testing.T) {
+	account := accountWith(hostRate)
+	paused := inChain(1, hostRate)
+	paused.paused = sampleInterval
+	account.addFor(time.Minute, paused)
+	if waited := account.waitOut(inChain(1, 0)); waited > promisedDelay {
+		t.Errorf("the edge waits for %s", waited)
 	}
 }
 
