@@ -2,8 +2,8 @@ package chain
 
 import "slices"
 
-// A crowd has at least minCrowd edges. The first maxSampled speak for it.
-const minCrowd, maxSampled = 5, 15
+// An edge is in a crowd if minCrowd edges are fetching within crowdHops of it in its chain. They have begun at about the same time.
+const minCrowd, crowdHops = 5, 7
 
 // Position tells an edge what it may expect of its chain.
 type Position struct {
@@ -13,7 +13,7 @@ type Position struct {
 	BestRate uint64 `json:"best_rate,omitempty"`
 	// ChainRate is the mean of the highest rates of those edges ahead that have received anything.
 	ChainRate uint64 `json:"chain_rate,omitempty"`
-	// IsCrowd is set if so many edges are fetching that they can check each other's measurements. At least half of them
+	// IsCrowd is set if so many edges around it are fetching that they can check each other's measurements. At least half of them
 	// then expect ClusterRate from the cluster.
 	IsCrowd     bool   `json:"is_crowd,omitempty"`
 	ClusterRate uint64 `json:"cluster_rate,omitempty"`
@@ -31,7 +31,7 @@ func (s *Swarm) Position(id string) Position {
 		}
 	}
 	position.ChainRate = peaks / max(1, receivers)
-	if rates := s.sampleClusterRates(); len(rates) >= minCrowd {
+	if rates := s.byID[id].clusterRatesAround(); len(rates) >= minCrowd {
 		slices.Sort(rates)
 		position.IsCrowd = true
 		position.ClusterRate = rates[len(rates)/2]
@@ -39,15 +39,18 @@ func (s *Swarm) Position(id string) Position {
 	return position
 }
 
-// sampleClusterRates returns what the edges expect from the cluster that have been fetching longest. It includes the
-// zeros of those that are still measuring, since the highest results come in first.
-func (s *Swarm) sampleClusterRates() (rates []uint64) {
-	for _, m := range s.members {
-		if m.reported && !m.Done {
-			rates = append(rates, m.ClusterRate)
-		}
-		if len(rates) == maxSampled {
-			break
+// clusterRatesAround returns what the edges within crowdHops of m expect from the cluster, if they are fetching. It includes
+// the zeros of those that are still measuring, since the highest results come in first. m may be nil.
+func (m *member) clusterRatesAround() (rates []uint64) {
+	first, count := m, 1+crowdHops
+	for first != nil && first.parent != nil && count <= 2*crowdHops {
+		first = first.parent
+		count++
+	}
+	for other := first; other != nil && count > 0; other = other.child {
+		count--
+		if other.reported && !other.Done {
+			rates = append(rates, other.ClusterRate)
 		}
 	}
 	return rates

@@ -63,6 +63,7 @@ func (a *assembly) acceptPart(state []byte) bool {
 		return false
 	}
 	before := checksum(running.Sum(nil))
+	state = saveState(running) // Only what is in the hash is proven, and may be passed on.
 	running.Write(a.nextPart().content)
 	after := checksum(running.Sum(nil))
 	isRight := after == a.proven
@@ -81,7 +82,9 @@ func (a *assembly) publish(state []byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.missing--
-	a.states[a.missing] = state
+	if a.missing > 0 {
+		a.states[a.missing] = state
+	}
 	close(a.grown)
 	a.grown = make(chan struct{})
 }

@@ -99,17 +99,17 @@ func TestALeadIsNotSpentOnSilentParents(t *testing.T) {
 
 func TestProbesBecomeRare(t *testing.T) {
 	for _, c := range []struct {
-		rate    float64
-		inCrowd bool
-		want    int
-	}{{hostRate, true, 1}, {hostRate, false, 2}, {hostRate / 10, true, 9}} {
+		rate, median float64
+		isSecond     bool
+		want         int
+	}{{hostRate, 1, false, 1}, {hostRate, 1, true, 2}, {hostRate, 0, false, 2}, {hostRate / 10, 1, false, 9}} {
 		var account delayAccount
 		s := inChain(1, c.rate)
-		s.inCrowd = c.inCrowd
+		s.medianRate = c.median
 		probes := 0
 		for range accountLife / sampleInterval {
 			account.add(s)
-			if account.takeClusterProbe(1) {
+			if account.takeClusterProbe(1, c.isSecond) {
 				account.noteProbe(hostRate / 100)
 				probes++
 			}
@@ -126,6 +126,35 @@ func TestTheCrowdsMedianOnlyRaisesTheRate(t *testing.T) {
 		s.medianRate = c.median
 		if lost := accountWith(c.own).waitOut(s) / 2; lost > promisedDelay {
 			t.Errorf("%+v: a chain at half of the cluster's rate costs %s", c, lost)
+		}
+	}
+}
+
+func TestADetourOverrulesTheMedian(t *testing.T) {
+	account := accountWith(hostRate / 10)
+	s := inChain(1, hostRate/2)
+	s.medianRate = hostRate
+	account.waitOut(s)
+	account.addFor(fullTrial, onDetour(hostRate/10))
+	if account.trust == trustNone {
+		t.Error("the edge stays with a cluster that is slower than its neighbours")
+	}
+}
+
+func TestWhichCheckCountsInACrowd(t *testing.T) {
+	const share = hostRate / 10
+	for found, want := range map[float64]float64{1.1 * hostRate: share, 2 * hostRate: 2 * hostRate} {
+		account := accountWith(share)
+		account.connections = usualDownloads
+		s := inChain(1, hostRate)
+		s.inCrowd = true
+		account.addFor(probePause, s)
+		if !account.takeClusterProbe(1, true) {
+			t.Fatal("the edge makes no check")
+		}
+		account.noteProbe(found)
+		if got := account.clusterRate(); got != want {
+			t.Errorf("after a check that finds %.0f, the rate is %.0f, want %.0f", found, got, want)
 		}
 	}
 }

@@ -1,8 +1,10 @@
 package swarm
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"testing"
@@ -72,30 +74,35 @@ func TestASlowClusterSendsOneCopy(t *testing.T) {
 	})
 }
 
-func TestEdgesOfEarlierReleasesGetNoPauses(t *testing.T) {
+func TestEdgesOfEarlierReleasesGetOnlyWholeFrames(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) {
 		r := newHeldRig(t)
 		g := r.blob(2 * mib)
-		r.line(g, 1)
+		r.links.limit(r.line(g, 1)[0].cfg.Address, 0, remoteRate)
 		s := r.edge(roomy)
 		fromNode, fromParent := &stream{store: s, grant: g}, &stream{store: s, grant: g}
 		r.must(s.cfg.Client.Call(t.Context(), PathTrack, Progress{g.Signed, chain.Report{Address: s.cfg.Address}}, &fromParent.from))
+		if !fromParent.isFromNeighbour() {
+			t.Fatal("the edge gets no parent")
+		}
 		time.AfterFunc(time.Second, r.release)
 		var reads errgroup.Group
 		for _, source := range []*stream{fromNode, fromParent} {
 			source.ctx, source.cut = context.WithCancelCause(t.Context())
 			defer source.close()
-			reads.Go(func() (err error) {
-				for err == nil && source.next <= mib/contentBytes {
-					err = source.readFrame()
+			r.must(source.connect())
+			reads.Go(func() error {
+				answer, err := io.ReadAll(source.body)
+				for frame := range slices.Chunk(r.stream(g), 1+frameBytes) {
+					var isNext bool
+					if answer, isNext = bytes.CutPrefix(bytes.TrimLeft(answer, string(rune(markWaiting))), frame); !isNext {
+						return fmt.Errorf("the answer of %q lacks a whole frame", source.from.Parent.Address)
+					}
 				}
 				return err
 			})
 		}
 		r.must(reads.Wait())
-		if got := s.detours.pauses.Load(); got > 0 {
-			t.Errorf("the edge got %d marks that it did not ask for", got)
-		}
 	})
 }
 

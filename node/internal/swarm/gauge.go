@@ -19,17 +19,20 @@ const (
 
 // gauge knows the cluster's rate, and when to probe.
 //
-// A rate that is too low excuses slow neighbours, and the cluster may stall during any measurement. So the edge relies
-// on none alone. It takes the median of its crowd if that is higher, and outside a crowd it probes again.
+// A rate that is too low excuses slow neighbours, and the cluster may stall during a measurement. So the edge checks
+// its result against the median of its crowd, or else by a further probe.
 type gauge struct {
 	// measured is the edge's own result, in bytes a second, and 0 without one. More connections than were used may get more.
 	measured    float64
 	connections int
-	// median is what the edge's crowd expects, or 0. inCrowd is set once the edge has been in one.
-	median  float64
-	inCrowd bool
-	// confirmed is set if a probe has followed the measurement that has last set or lowered the rate.
-	confirmed bool
+	// median is what the edge's crowd expects, or 0. It is ignored once a detour has given a precise result.
+	median    float64
+	isPrecise bool
+	// checked is set if a probe has followed the measurement that has last set or lowered the rate.
+	checked bool
+	// inCrowd is set once the edge has been in one. There, a mere check counts only if it is clearly above bestRate.
+	inCrowd, onlyChecks bool
+	bestRate            float64
 	// crawled is how many seconds neighbours have lately lost by crawling.
 	crawled float64
 	trial   trial
@@ -39,8 +42,8 @@ type gauge struct {
 
 // clusterRate returns the bytes a second that the edge expects from the cluster, and 0 until it has measured that.
 func (g *gauge) clusterRate() float64 {
-	if g.measured == 0 {
-		return 0
+	if g.measured == 0 || g.isPrecise {
+		return g.measured
 	}
 	return max(g.measured, g.median)
 }
@@ -60,12 +63,14 @@ func (s *schedule) take() bool {
 func (g *gauge) watchCrowd(s sample) {
 	g.inCrowd = g.inCrowd || s.inCrowd
 	g.median = cmp.Or(s.medianRate, g.median)
+	g.bestRate = max(g.bestRate, s.bestRate)
 }
 
 func (g *gauge) watchNeighbours(s sample) {
 	g.clusterProbes.since += sampleInterval
 	g.trial = trial{}
 	if g.measured > 0 {
+		g.clusterProbes.since -= s.paused / time.Duration(s.streams) // The neighbours can't show their rate meanwhile.
 		explained := s.paused.Seconds() + crawlShare*s.bytes/max(s.bestRate, g.clusterRate())
 		g.crawled = max(0, g.crawled+sampleInterval.Seconds()-explained)
 	}
@@ -78,28 +83,35 @@ func (g *gauge) watchDetour(s sample, streams int) {
 	withAllStreams := rate * float64(streams) / float64(s.streams) // Each connection may have a limit of its own.
 	rate = max(rate, min(g.measured, withAllStreams))
 	if rate < g.measured {
-		g.confirmed = false
+		g.checked = false
 		g.clusterProbes = schedule{}
 	}
 	g.measured = rate
+	g.isPrecise = g.isPrecise || g.trial.isPrecise
 	g.connections = cmp.Or(g.trial.connections, g.connections)
 }
 
-// takeClusterProbe reports whether the cluster should be probed now. In a crowd, no probe is repeated without a reason:
-// an edge that probes alone gets more than its share, and its needless detour would slow down the first edge.
-func (g *gauge) takeClusterProbe(downloads int) bool {
-	isUnchecked := g.measured == 0 || !g.inCrowd && !g.confirmed
-	isDoubted := downloads > g.connections || g.crawled >= doubtAfter.Seconds()
-	if !isUnchecked && !isDoubted || !g.clusterProbes.take() {
+// takeClusterProbe reports whether the cluster should be probed now. The second edge of a chain checks its result even
+// if there is a median: a stall may have spoiled all probes, and a slow first edge shows in no other way.
+func (g *gauge) takeClusterProbe(downloads int, isSecond bool) bool {
+	needsCheck := !g.checked && (g.median == 0 || isSecond)
+	isDoubted := g.measured == 0 || downloads > g.connections || g.crawled >= doubtAfter.Seconds()
+	if !needsCheck && !isDoubted || !g.clusterProbes.take() {
 		return false
 	}
-	g.crawled = 0
+	g.onlyChecks = !isDoubted
+	if isDoubted {
+		g.crawled = 0
+	}
 	g.connections = max(downloads, usualDownloads)
 	return true
 }
 
-// noteProbe takes a probe's rate, which is 0 after a failure. Only a detour lowers the rate.
+// noteProbe takes a probe's rate, which is 0 after a failure. Only a detour lowers the rate. An edge that probes alone
+// gets more than its share of a crowded cluster, and its needless detour would slow down the first edge, and so all others.
 func (g *gauge) noteProbe(rate float64) {
-	g.confirmed = g.confirmed || rate > 0 && g.measured > 0
-	g.measured = max(g.measured, rate)
+	g.checked = g.checked || rate > 0 && g.measured > 0
+	if !g.inCrowd || !g.onlyChecks || clearShare*rate > g.bestRate {
+		g.measured = max(g.measured, rate)
+	}
 }

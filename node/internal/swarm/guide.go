@@ -51,9 +51,9 @@ type guide struct {
 
 	// reporting has an element during a report, so that answers take effect in order. It guards what follows.
 	reporting chan struct{}
-	// received is the store's count at the time of the last report.
-	received uint64
-	reported time.Time
+	// rate is what the edge has last reported. It was measured when the store's count was received.
+	rate, received uint64
+	measured       time.Time
 }
 
 // shares reports whether the edge exchanges a blob with its neighbours.
@@ -67,6 +67,7 @@ func (g *guide) advance(ctx context.Context, index uint64) {
 	if g.ctx == nil {
 		g.ctx, g.stop = context.WithCancel(ctx)
 		g.received = g.store.received.Load()
+		g.measured = time.Now()
 		answered := g.ask(chain.Parent{}, "")
 		g.store.detours.add(g)
 		g.work.Go(func() {
@@ -197,11 +198,14 @@ func (g *guide) reportSoon() {
 
 // report returns the next report. The caller has filled reporting.
 func (g *guide) report(parent chain.Parent, fault chain.Fault) chain.Report {
-	received := g.store.received.Load()
-	rate := float64(received-g.received) / max(minInterval, time.Since(g.reported)).Seconds()
-	g.received, g.reported = received, time.Now()
+	if since := time.Since(g.measured); since >= minInterval {
+		received := g.store.received.Load()
+		g.rate = uint64(float64(received-g.received) / since.Seconds())
+		g.received = received
+		g.measured = time.Now()
+	}
 	return chain.Report{
-		Offset: g.offset.Load(), Size: g.grant.Size, Rate: uint64(rate), ClusterRate: g.store.detours.measured.Load(),
+		Offset: g.offset.Load(), Size: g.grant.Size, Rate: g.rate, ClusterRate: g.store.detours.measured.Load(),
 		Parent: parent, Fault: fault,
 	}
 }

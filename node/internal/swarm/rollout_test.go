@@ -197,6 +197,7 @@ var rollOutFaults = map[string]func(r *rollOut){
 	"all wait for the tracker":   func(r *rollOut) { r.trackerHangs.Store(true) },
 	"the first is fast":          func(r *rollOut) { r.links.limit(r.edges[0].cfg.Address, 4*hostRate, 4*hostRate) },
 	"a stall spoils some probes": func(r *rollOut) { r.slowDown(0, 55, 55, r.edges[0]); r.stall(r.edges[1:3]...) },
+	"a stall spoils all probes":  func(r *rollOut) { r.slowDown(0, 55, 55, r.edges[0]); r.stall(r.edges[1:]...) },
 	"thirty are stuck":           func(r *rollOut) { r.addStuckChain(30) },
 }
 

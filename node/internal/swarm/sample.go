@@ -37,6 +37,8 @@ type sample struct {
 	// inCrowd is set if one of the swarms is a crowd. medianRate is the lowest rate that a crowd expects from the cluster, or 0.
 	inCrowd    bool
 	medianRate float64
+	// isSecond is set if a parent is the first edge of its chain.
+	isSecond bool
 }
 
 // addDownload adds what a download is waiting for, if anything. The tracker counts as a parent that is held up.
@@ -59,6 +61,7 @@ func (s *sample) addDownload(g *guide) {
 		s.ahead = max(s.ahead, position.Ahead)
 		s.bestRate = max(s.bestRate, float64(position.BestRate))
 		s.chainRate = max(s.chainRate, float64(position.ChainRate))
+		s.isSecond = s.isSecond || position.Ahead == 1
 		s.inCrowd = s.inCrowd || position.IsCrowd
 		if median := float64(position.ClusterRate); median > 0 {
 			s.medianRate = min(median, cmp.Or(s.medianRate, median))

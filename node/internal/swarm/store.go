@@ -40,7 +40,7 @@ type Stats struct {
 	Blobs, Bytes, LimitBytes uint64
 	// These count the bytes of blobs.
 	FromCluster, FromNeighbours, ToNeighbours uint64
-	// Replaced counts the parents that failed, and WrongPieces the frames whose signature did not match.
+	// Replaced counts the parents that failed, and WrongPieces the frames and parts that failed their verification.
 	Replaced, WrongPieces uint64
 	// Detours counts how often the edge has turned to the cluster because its neighbours were slower.
 	Detours uint64

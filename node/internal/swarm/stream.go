@@ -59,8 +59,8 @@ type stream struct {
 	promised atomic.Bool
 	// arrived counts the bytes since the last sample.
 	arrived atomic.Int64
-	// accepted is set once the sender has begun its answer.
-	accepted bool
+	// accepted is set once the sender has begun its answer, and sendsParts once that has had a part.
+	accepted, sendsParts bool
 	// unverified is how many bytes have arrived of the current part or whole frame.
 	unverified int
 }
@@ -126,9 +126,13 @@ func (s *stream) receive(a *assembly) error {
 		if err != nil {
 			return err
 		}
-		if mark != markPart {
+		if mark == markFrame && !s.sendsParts {
 			return s.receiveWhole(a)
 		}
+		if mark != markPart {
+			return errWrong
+		}
+		s.sendsParts = true
 		if err := s.receivePart(a); err != nil {
 			return err
 		}

@@ -38,11 +38,13 @@ func TestTheNextSenderCompletesAFrame(t *testing.T) {
 		change   func(message []byte) []byte
 		repeated uint64
 	}{
-		"the cluster":        {cluster, intact, 0},
-		"a neighbour":        {neighbour, intact, 0},
-		"an earlier release": {earlierRelease, intact, sent * partBytes},
-		"within a part":      {neighbour, func(message []byte) []byte { return message[:len(message)-1] }, partBytes - 1},
-		"after wrong bytes":  {neighbour, func(message []byte) []byte { message[len(message)-1]++; return message }, partBytes},
+		"the cluster":          {cluster, intact, 0},
+		"a neighbour":          {neighbour, intact, 0},
+		"an earlier release":   {earlierRelease, intact, sent * partBytes},
+		"within a part":        {neighbour, func(message []byte) []byte { return message[:len(message)-1] }, partBytes - 1},
+		"after a wrong mark":   {neighbour, func(message []byte) []byte { message[0] = 0xff; return message }, 0},
+		"after a frame's mark": {neighbour, func(message []byte) []byte { message[0] = markFrame; return message }, 0},
+		"after wrong bytes":    {neighbour, func(message []byte) []byte { message[len(message)-1]++; return message }, partBytes},
 	} {
 		nettest.Subtest(t, name, func(t *testing.T) {
 			r := newRig(t)
