@@ -109,7 +109,7 @@ func TestProbesBecomeRare(t *testing.T) {
 		probes := 0
 		for range accountLife / sampleInterval {
 			account.add(s)
-			if account.takeClusterProbe(1, c.isSecond) {
+			if account.takeClusterProbe(1, c.isSecond, 0) {
 				account.noteProbe(hostRate / 100)
 				probes++
 			}
@@ -149,13 +149,32 @@ func TestWhichCheckCountsInACrowd(t *testing.T) {
 		s := inChain(1, hostRate)
 		s.inCrowd = true
 		account.addFor(probePause, s)
-		if !account.takeClusterProbe(1, true) {
+		if !account.takeClusterProbe(1, true, 0) {
 			t.Fatal("the edge makes no check")
 		}
 		account.noteProbe(found)
 		if got := account.clusterRate(); got != want {
 			t.Errorf("after a check that finds %.0f, the rate is %.0f, want %.0f", found, got, want)
 		}
+	}
+}
+
+func TestTheFrontOfAStuckChainProbesFirst(t *testing.T) {
+	var before time.Duration
+	for _, ahead := range []int{2, 3, 30} {
+		account := accountWith(hostRate / 100)
+		account.connections = usualDownloads
+		account.checked = true
+		account.addFor(time.Minute, inChain(ahead, hostRate))
+		s := inChain(ahead, 0)
+		var waited time.Duration
+		for ; !account.takeClusterProbe(1, false, account.patience(s)) && waited < accountLife; waited += sampleInterval {
+			account.add(s)
+		}
+		if waited < before+time.Second || waited == accountLife {
+			t.Errorf("with %d ahead the edge probes after %s, and further in front after %s", ahead, waited, before)
+		}
+		before = waited
 	}
 }
 

@@ -98,7 +98,7 @@ func (d *detours) step(account *delayAccount) bool {
 		s.paused = time.Duration(d.pauses.Swap(0)) * pauseUnit
 		s.parentIsFaster = d.finishProbe(account)
 		account.add(s)
-		d.startProbe(account, s.isSecond)
+		d.startProbe(account, s)
 	}
 	d.publish(account)
 	for _, g := range d.guides {
@@ -153,7 +153,7 @@ func (d *detours) finishProbe(account *delayAccount) (parentIsFaster bool) {
 }
 
 // startProbe starts a probe if one is due. The caller holds the lock, and there is a guide.
-func (d *detours) startProbe(account *delayAccount, isSecond bool) {
+func (d *detours) startProbe(account *delayAccount, s sample) {
 	if d.probe != nil {
 		return
 	}
@@ -162,7 +162,7 @@ func (d *detours) startProbe(account *delayAccount, isSecond bool) {
 	clusterRate := account.clusterRate()
 	p := &probe{}
 	switch {
-	case account.trust != trustNone && account.takeClusterProbe(len(d.guides), isSecond):
+	case account.trust != trustNone && account.takeClusterProbe(len(d.guides), s.isSecond, account.patience(s)):
 		p.ofCluster = true
 		downloads := account.connections
 		d.store.work.Go(func() { p.measureCluster(g, downloads) })

@@ -92,10 +92,11 @@ func (g *gauge) watchDetour(s sample, streams int) {
 }
 
 // takeClusterProbe reports whether the cluster should be probed now. The second edge of a chain checks its result even
-// if there is a median: a stall may have spoiled all probes, and a slow first edge shows in no other way.
-func (g *gauge) takeClusterProbe(downloads int, isSecond bool) bool {
+// if there is a median: a stall may have spoiled all probes, and a slow first edge shows in no other way. Edges with
+// more seconds of patience doubt later, so that one near the fault can get the chain going before they do.
+func (g *gauge) takeClusterProbe(downloads int, isSecond bool, patience float64) bool {
 	needsCheck := !g.checked && (g.median == 0 || isSecond)
-	isDoubted := g.measured == 0 || downloads > g.connections || g.crawled >= doubtAfter.Seconds()
+	isDoubted := g.measured == 0 || downloads > g.connections || g.crawled >= doubtAfter.Seconds()+patience
 	if !needsCheck && !isDoubted || !g.clusterProbes.take() {
 		return false
 	}
