@@ -106,10 +106,11 @@ func TestProbesBecomeRare(t *testing.T) {
 		var account delayAccount
 		s := inChain(1, c.rate)
 		s.medianRate = c.median
+		s.isSecond = c.isSecond
 		probes := 0
 		for range accountLife / sampleInterval {
 			account.add(s)
-			if account.takeClusterProbe(1, c.isSecond, 0) {
+			if account.takeClusterProbe(1, 0) {
 				account.noteProbe(hostRate / 100)
 				probes++
 			}
@@ -149,7 +150,7 @@ func TestWhichCheckCountsInACrowd(t *testing.T) {
 		s := inChain(1, hostRate)
 		s.inCrowd = true
 		account.addFor(probePause, s)
-		if !account.takeClusterProbe(1, true, 0) {
+		if !account.takeClusterProbe(1, 0) {
 			t.Fatal("the edge makes no check")
 		}
 		account.noteProbe(found)
@@ -168,7 +169,7 @@ func TestTheFrontOfAStuckChainProbesFirst(t *testing.T) {
 		account.addFor(time.Minute, inChain(ahead, hostRate))
 		s := inChain(ahead, 0)
 		var waited time.Duration
-		for ; !account.takeClusterProbe(1, false, account.patience(s)) && waited < accountLife; waited += sampleInterval {
+		for ; !account.takeClusterProbe(1, account.patience(s)) && waited < accountLife; waited += sampleInterval {
 			account.add(s)
 		}
 		if waited < before+time.Second || waited == accountLife {

@@ -162,7 +162,7 @@ func (d *detours) startProbe(account *delayAccount, s sample) {
 	clusterRate := account.clusterRate()
 	p := &probe{}
 	switch {
-	case account.trust != trustNone && account.takeClusterProbe(len(d.guides), s.isSecond, account.patience(s)):
+	case account.trust != trustNone && account.takeClusterProbe(len(d.guides), account.patience(s)):
 		p.ofCluster = true
 		downloads := account.connections
 		d.store.work.Go(func() { p.measureCluster(g, downloads) })

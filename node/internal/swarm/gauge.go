@@ -28,7 +28,7 @@ type gauge struct {
 	// median is what the edge's crowd expects, or 0. It is ignored once a detour has given a precise result.
 	median    float64
 	isPrecise bool
-	// checked is set if a probe has followed the measurement that has last set or lowered the rate.
+	// checked is set if a median or a probe has followed the measurement that has last set or lowered the rate.
 	checked bool
 	// inCrowd is set once the edge has been in one. There, a mere check counts only if it is clearly above bestRate.
 	inCrowd, onlyChecks bool
@@ -60,17 +60,20 @@ func (s *schedule) take() bool {
 	return true
 }
 
+// watchCrowd takes what the trackers say. A median is no check for the second edge of a chain: a stall may have spoiled
+// all probes, and a slow first edge shows in no other way.
 func (g *gauge) watchCrowd(s sample) {
 	g.inCrowd = g.inCrowd || s.inCrowd
 	g.median = cmp.Or(s.medianRate, g.median)
 	g.bestRate = max(g.bestRate, s.bestRate)
+	g.checked = g.checked || g.measured > 0 && s.medianRate > 0 && !s.isSecond
 }
 
 func (g *gauge) watchNeighbours(s sample) {
 	g.clusterProbes.since += sampleInterval
 	g.trial = trial{}
 	if g.measured > 0 {
-		g.clusterProbes.since -= s.paused / time.Duration(s.streams) // The neighbours can't show their rate meanwhile.
+		g.clusterProbes.since -= s.paused // The neighbours can't show their rate meanwhile.
 		explained := s.paused.Seconds() + crawlShare*s.bytes/max(s.bestRate, g.clusterRate())
 		g.crawled = max(0, g.crawled+sampleInterval.Seconds()-explained)
 	}
@@ -91,13 +94,11 @@ func (g *gauge) watchDetour(s sample, streams int) {
 	g.connections = cmp.Or(g.trial.connections, g.connections)
 }
 
-// takeClusterProbe reports whether the cluster should be probed now. The second edge of a chain checks its result even
-// if there is a median: a stall may have spoiled all probes, and a slow first edge shows in no other way. Edges with
-// more seconds of patience doubt later, so that one near the fault can get the chain going before they do.
-func (g *gauge) takeClusterProbe(downloads int, isSecond bool, patience float64) bool {
-	needsCheck := !g.checked && (g.median == 0 || isSecond)
+// takeClusterProbe reports whether the cluster should be probed now. Edges with more seconds of patience doubt their
+// rate later, so that one near a fault can get the chain going before they do.
+func (g *gauge) takeClusterProbe(downloads int, patience float64) bool {
 	isDoubted := g.measured == 0 || downloads > g.connections || g.crawled >= doubtAfter.Seconds()+patience
-	if !needsCheck && !isDoubted || !g.clusterProbes.take() {
+	if g.checked && !isDoubted || !g.clusterProbes.take() {
 		return false
 	}
 	g.onlyChecks = !isDoubted
