@@ -15,6 +15,8 @@ import (
 const (
 	// StandbyLevel is the level from which a cluster can follow another, or be followed.
 	StandbyLevel = 4
+	// followedLevel is the newest level that has changed what standbys get. TestStandbyProtocolIsFrozen fails when it must rise.
+	followedLevel = 4
 	// siteName is that of the only record in siteTable.
 	siteName = "own"
 	// maxOnlyHere bounds the changes that a Site lists.
@@ -169,3 +171,7 @@ func (s *Store) LocalChangesSince(logIndex uint64) (first []*proto.Change, count
 	})
 	return first, count, err
 }
+
+// FollowedLevel returns the level that sites tell each other. A cluster can follow another whose FollowedLevel is not above its own,
+// so a level that changes nothing for standbys stops none.
+func (s *Store) FollowedLevel() uint32 { return min(s.Level(), followedLevel) }

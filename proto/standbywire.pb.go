@@ -30,8 +30,9 @@ type SiteGreeting struct {
 	Family  string                 `protobuf:"bytes,2,opt,name=family,proto3" json:"family,omitempty"`
 	Epoch   uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Role    SiteRole               `protobuf:"varint,4,opt,name=role,proto3,enum=atoll.v1.SiteRole" json:"role,omitempty"`
-	Level   uint32                 `protobuf:"varint,5,opt,name=level,proto3" json:"level,omitempty"`
-	Url     string                 `protobuf:"bytes,6,opt,name=url,proto3" json:"url,omitempty"`
+	// The cluster's level, or the newest one below it that has changed what standbys get.
+	Level uint32 `protobuf:"varint,5,opt,name=level,proto3" json:"level,omitempty"`
+	Url   string `protobuf:"bytes,6,opt,name=url,proto3" json:"url,omitempty"`
 	// Set if it requires logins.
 	Logins    bool           `protobuf:"varint,7,opt,name=logins,proto3" json:"logins,omitempty"`
 	Promotion *SitePromotion `protobuf:"bytes,8,opt,name=promotion,proto3" json:"promotion,omitempty"`

@@ -126,7 +126,7 @@ func (s *Site) currentSite(ctx context.Context) (*proto.Site, error) {
 
 func (s *Site) greeting(site *proto.Site) *proto.SiteGreeting {
 	return &proto.SiteGreeting{
-		Cluster: s.Store.ClusterID(), Level: s.Store.Level(), LogIndex: s.Store.LocalLogIndex(), Logins: s.Logins,
+		Cluster: s.Store.ClusterID(), Level: s.Store.FollowedLevel(), LogIndex: s.Store.LocalLogIndex(), Logins: s.Logins,
 		Family: site.GetFamily(), Epoch: site.GetEpoch(), Role: site.GetRole(), Url: site.GetUrl(), Promotion: site.GetPromotion(),
 		PartnerCluster: site.GetPartner().GetCluster(), PartnerUrl: site.GetPartner().GetUrl(), BytesPerSecond: site.GetBytesPerSecond(),
 	}

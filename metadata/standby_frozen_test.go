@@ -1,0 +1,49 @@
+package metadata
+
+import (
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// followedAtRelease has the kinds of records that a standby of the last release gets, their fields, and those of the sites' messages.
+// At a release, -rewrite writes it anew.
+const followedAtRelease = "testdata/followed-at-release"
+
+func describeFollowed() string {
+	lines := map[string]protoreflect.FullName{}
+	collectFields((&proto.SiteRequest{}).ProtoReflect().Descriptor(), lines, nil)
+	collectFields((&proto.SiteAnswer{}).ProtoReflect().Descriptor(), lines, nil)
+	for name, kind := range followedKinds() {
+		lines["kind "+name] = ""
+		if kind.Message != nil {
+			collectFields(kind.Message.ProtoReflect().Descriptor(), lines, nil)
+		}
+	}
+	return strings.Join(slices.Sorted(maps.Keys(lines)), "\n") + "\n"
+}
+
+// A standby that does not know a record or a field would serve images without a restriction, so it must not follow then.
+func TestStandbyProtocolIsFrozen(t *testing.T) {
+	if *rewrite {
+		noError(t, os.WriteFile(followedAtRelease, []byte(describeFollowed()), 0o644))
+	}
+	content, err := os.ReadFile(followedAtRelease)
+	noError(t, err)
+	released, today := string(content), describeFollowed()
+	for line := range strings.Lines(released) {
+		if !strings.Contains("\n"+today, "\n"+line) {
+			t.Errorf("standbys of the last release need %q, which is gone", strings.TrimSpace(line))
+		}
+	}
+	if today != released && followedLevel <= releasedLevel {
+		t.Errorf("standbys get something that the last release does not know: keep it from them, or raise followedLevel, which stops them: %s",
+			firstDifference(released, today))
+	}
+}
