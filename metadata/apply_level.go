@@ -21,7 +21,7 @@ const (
 	// OldestLevel is the level of the first release, and of a state without a log.
 	OldestLevel uint32 = 1
 	// NewestLevel is the newest level that this program knows.
-	NewestLevel uint32 = 4
+	NewestLevel uint32 = 5
 	// HoldLevel is the level from which the settings say whether an operator holds back the next one.
 	HoldLevel uint32 = 2
 

@@ -96,6 +96,9 @@ func foundRelease(t *testing.T, r *release) (*releasedCluster, *releasedContent)
 	if r.level >= 3 { // This comes first, since fillLevel2 records what the commands show.
 		content.level3 = c.fillLevel3()
 	}
+	if r.level >= 4 {
+		c.fillLevel4()
+	}
 	if r.level >= 2 {
 		content.level2 = c.fillLevel2(content)
 	}

@@ -51,6 +51,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 	load.check()
 	content.level2.checkUpgraded(c)
 	content.level3.check(c)
+	c.checkLevel4()
 	c.checkEdges(content, edge, c.startEdge(released, content.level3.edgeToken, "late"))
 
 	last := c.nodes[len(c.nodes)-1]
@@ -66,11 +67,11 @@ func TestUpgradeNodeByNode(t *testing.T) {
 }
 
 // All nodes of a release are stopped, and started with this program. One of them then goes back in time, to
-// before it heard that the upgrade is final, and to that release, which can't go on, and spoils nothing. A
-// backup of the release goes into a new cluster.
+// before it heard that the upgrade is final, and to that release, which can't go on, and spoils nothing. An
+// edge of the release works, and a backup of it goes into a new cluster.
 func TestUpgradeAllAtOnce(t *testing.T) {
 	besideOthers(t)
-	for _, r := range []*release{firstRelease, secondRelease, lastRelease} {
+	for _, r := range []*release{firstRelease, secondRelease, thirdRelease, lastRelease} {
 		t.Run(r.version, func(t *testing.T) {
 			t.Parallel()
 			upgradeAllAtOnce(t, r)
@@ -102,6 +103,10 @@ func upgradeAllAtOnce(t *testing.T, r *release) {
 	c.waitWell()
 	content.check(c)
 	c.sameState()
+	if content.level3 != nil {
+		c.balance()
+		c.checkEdges(content, c.startEdge(released, content.level3.edgeToken, "old"))
+	}
 
 	restored := foundCluster(t, present, 1)
 	restored.waitLevel(newestLevel)
@@ -112,6 +117,11 @@ func upgradeAllAtOnce(t *testing.T, r *release) {
 	}
 	if content.level3 != nil {
 		content.level3.check(restored)
+	}
+	if r.level >= 4 {
+		c.checkLevel4()
+		c.wantShown("second", "keys list") // Backups leave out the standby's token.
+		restored.checkLevel4()
 	}
 }
 

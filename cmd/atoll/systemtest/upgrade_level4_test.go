@@ -1,0 +1,84 @@
+package systemtest
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+)
+
+// fillLevel4 stores what release 0.4.0 can store, and 0.3.0 can't: an exception for a package, a group of edges with an earlier key,
+// a standby's token and a setting. It builds on fillLevel3.
+func (c *releasedCluster) fillLevel4() {
+	c.t.Helper()
+	c.operate("gate", "except", "payments/**", "--package=openssh", "--ttl=30d", "--reason=no image runs sshd")
+	c.operate("edge", "group", "rotate", "gpu")
+	c.operate("standby", "token", "--name=second")
+	c.operate("settings", "set", "auth.stale-as-anonymous", "true")
+}
+
+// checkLevel4 looks for those records of fillLevel4 that a backup has too. checkEdges uses the group's keys.
+func (c *releasedCluster) checkLevel4() {
+	c.t.Helper()
+	c.wantShown("openssh", "gate list")
+	c.wantShown("auth.stale-as-anonymous true", "settings list")
+}
+
+// wantShown wants a command to print these words, with any spaces between them.
+func (c *releasedCluster) wantShown(words, line string) {
+	c.t.Helper()
+	shown := c.operate(strings.Fields(line)...)
+	if !strings.Contains(strings.Join(strings.Fields(shown), " "), words) {
+		c.t.Errorf("atoll %s should show %q, and shows:\n%s", line, words, shown)
+	}
+}
+
+// A standby of the last release goes on following a primary whose upgrade is final. Another one begins to follow only then,
+// and takes over in a planned switch.
+func TestStandbyOfTheLastRelease(t *testing.T) {
+	besideOthers(t)
+	released, present := lastRelease.program(t), program(t, "atoll")
+	primary := foundCluster(t, released, 1)
+	secret := primary.operate("robot", "create", "ci", "--push=team/**")
+	before, after, last := imageOf("", stripedBytes), imageOf("", stripedBytes), imageOf("", stripedBytes)
+	must(t, primary.client("ci", secret).pushImage(releasedRepository, "before", before))
+	early := primary.startStandby(released, "early")
+
+	primary.stop(primary.nodes...)
+	primary.startAll(present)
+	primary.operate("upgrade", "finish")
+	primary.waitLevel(newestLevel)
+	must(t, primary.client("ci", secret).pushImage(releasedRepository, "after", after))
+	primary.operate("gate", "ban", releasedRepository+":before", "--reason=it has a key")
+	late := primary.startStandby(released, "late")
+
+	for _, standby := range []*releasedCluster{early, late} {
+		standby.awaitPrimary()
+		standby.waitLevel(lastRelease.level)
+		client := standby.client("ci", secret)
+		must(t, client.pullImage(releasedRepository, "after", after))
+		if err := client.pullImage(releasedRepository, "before", before); statusOf(err) != http.StatusForbidden {
+			t.Errorf("a pull of a banned image from a standby: %v", err)
+		}
+	}
+
+	late.operate("standby", "promote")
+	must(t, late.client("ci", secret).pushImage(releasedRepository, "last", last))
+	primary.awaitPrimary()
+	must(t, primary.client("ci", secret).pullImage(releasedRepository, "last", last))
+}
+
+// startStandby founds a cluster of one node that follows this one, and waits for its first copy.
+func (c *releasedCluster) startStandby(program, name string) *releasedCluster {
+	c.t.Helper()
+	token := fileWith(c.t, c.operate("standby", "token", "--name="+name))
+	standby := foundCluster(c.t, program, 1)
+	standby.operate("standby", "follow", "http://"+c.nodes[0].registry, "--token-file="+token)
+	standby.awaitPrimary()
+	return standby
+}
+
+// awaitPrimary waits until a standby has all that its primary has acknowledged.
+func (c *releasedCluster) awaitPrimary() {
+	c.t.Helper()
+	c.operate("standby", "status", "--wait=2m")
+}
