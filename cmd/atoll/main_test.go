@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
+	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/ramdisk"
 )
 
 func TestMain(m *testing.M) {
+	proctest.OverlapWaits()
 	ramdisk.Use()
 	os.Exit(m.Run())
 }

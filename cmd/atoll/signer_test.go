@@ -80,11 +80,11 @@ func (s *signing) attach(repository string, artifacts ...signtest.Artifact) {
 // The parts share a cluster and run in any order, so each keeps its signers to its own repositories.
 func TestSigners(t *testing.T) {
 	shared := startSite(t, 1)
-	for name, test := range map[string]func(*signing){
-		"cosign": testCosign, "kinds of keys": testKindsOfKeys, "notation": testNotation, "changes": testSignerChanges, "files": testSignersInFiles,
-	} {
-		t.Run(name, func(t *testing.T) { test(shared.signing(t)) })
-	}
+	t.Run("cosign", func(t *testing.T) { testCosign(shared.signing(t)) })
+	t.Run("kinds of keys", func(t *testing.T) { testKindsOfKeys(shared.signing(t)) })
+	t.Run("notation", func(t *testing.T) { testNotation(shared.signing(t)) })
+	t.Run("changes", func(t *testing.T) { testSignerChanges(shared.signing(t)) })
+	t.Run("files", func(t *testing.T) { testSignersInFiles(shared.signing(t)) })
 }
 
 func testCosign(s *signing) {

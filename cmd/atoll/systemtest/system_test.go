@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -30,18 +29,8 @@ import (
 // module is where the program is.
 const module = "github.com/atollregistry/atoll"
 
-// clustersAtOnce is how many tests run side by side, unless -parallel says it: they wait for nodes more than they compute.
-const clustersAtOnce = "4"
-
 func TestMain(m *testing.M) {
-	flag.Parse()
-	given := false
-	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
-	if !given {
-		if err := flag.Set("test.parallel", clustersAtOnce); err != nil {
-			panic(err)
-		}
-	}
+	proctest.OverlapWaits()
 	if *layerGB == 0 { // A measurement keeps the priority that it was given.
 		giveWay()
 	}
