@@ -1,4 +1,4 @@
-# Every change runs .ci/run. Once a week, each slow command of docs/testing.md runs in a job of its own.
+# Every change runs .ci/run. Each job of .ci/full runs every night, and each job of .ci/slow once a week, all side by side.
 name: CI
 
 on:
@@ -6,8 +6,14 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 2 * * 0"
+    - cron: "17 2 * * *"
+    - cron: "47 3 * * 0"
   workflow_dispatch:
+    inputs:
+      script:
+        description: The script whose jobs run
+        type: choice
+        options: [full, slow]
 
 permissions:
   contents: read
@@ -18,12 +24,13 @@ jobs:
     outputs:
       list: ${{ steps.list.outputs.list }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
       - id: list
+        shell: bash
         env:
-          SLOW: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+          SCRIPT: ${{ inputs.script || (github.event.schedule == '47 3 * * 0' && 'slow') || (github.event.schedule && 'full') || 'run' }}
         run: |
-          { echo .ci/run; if [ "$SLOW" = true ]; then .ci/slow --list; fi; } |
+          if [ "$SCRIPT" = run ]; then echo run; else ".ci/$SCRIPT" --list | sed "s/^/$SCRIPT /"; fi |
             jq --raw-input --slurp --raw-output '"list=" + (split("\n")[:-1] | tojson)' >> "$GITHUB_OUTPUT"
 
   run:
@@ -33,7 +40,7 @@ jobs:
       fail-fast: false
       matrix:
         command: ${{ fromJSON(needs.commands.outputs.list) }}
-    # Two slow commands need more than 40 GB of disk. The repository's variable RUNNER can name a larger machine.
+    # Some slow jobs need more than 40 GB of disk. The repository's variable RUNNER can name a larger machine.
     runs-on: ${{ vars.RUNNER || 'ubuntu-latest' }}
     timeout-minutes: 300
     # The tests need Debian's packages, and root for network namespaces, mounts and a Docker engine of their own.
@@ -42,10 +49,38 @@ jobs:
       options: --privileged --init --shm-size 8g
       volumes:
         - /var/lib/docker
+    env:
+      GOCACHE: /cache/go-build
+      GOLANGCI_LINT_CACHE: /cache/golangci-lint
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           fetch-depth: 0 # The tests of upgrades build earlier releases.
+      - name: Cache the tools
+        uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        with:
+          path: |
+            /usr/local/bin/gotestsum
+            /usr/local/bin/versitygw
+            /usr/local/bin/helm
+            /usr/local/bin/oras
+            /usr/local/bin/cosign
+            /usr/local/bin/notation
+          key: tools-${{ hashFiles('.ci/install') }}
+      # A cache can't be updated, so each week begins a new one from the last. Slow jobs would crowd the others out of the store.
+      - id: week
+        run: date +week=%G-%V >> "$GITHUB_OUTPUT"
+      - name: Cache modules and compiled packages
+        if: ${{ !startsWith(matrix.command, 'slow') }}
+        uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        with:
+          path: |
+            /cache
+            /go/pkg/mod
+          key: go-${{ matrix.command }}-${{ hashFiles('go.sum') }}-${{ steps.week.outputs.week }}
+          restore-keys: |
+            go-${{ matrix.command }}-
+            go-run-
       - name: Start Docker
         run: |
           git config --global --add safe.directory '*'
@@ -56,4 +91,4 @@ jobs:
         shell: bash
         env:
           COMMAND: ${{ matrix.command }}
-        run: if [ "$COMMAND" = .ci/run ]; then .ci/run; else .ci/slow "$COMMAND"; fi
+        run: .ci/$COMMAND

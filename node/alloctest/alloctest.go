@@ -37,7 +37,7 @@ const (
 // Check fails for each function that allocates more than it may. -v shows the counts.
 func Check(t *testing.T, list func(testing.TB) []Function) {
 	if RaceDetector {
-		t.Skip("the race detector allocates, too: .ci/run has a step without it")
+		t.Skip("the race detector allocates, too: the quick tests run without it")
 	}
 	for _, f := range list(t) {
 		count, bound := 0, f.Allocs+f.Allocs/slack

@@ -1,0 +1,87 @@
+# What .ci/run, .ci/full and .ci/slow share: the environment, the timing of steps, and the steps that several of them have.
+
+# With CI set, a test that lacks something it needs fails instead of skipping.
+export CI=true
+# Every run runs every test, also where the last run's results are still known. All is compiled as releases are, so that a package
+# is compiled once, and once more for the race detector. golangci-lint does all that go vet does, so that no test has to again.
+export GOFLAGS='-count=1 -trimpath -vet=off'
+export CGO_ENABLED=0
+
+golangci=github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+
+step_times=()
+failed_steps=()
+
+# step NAME COMMAND...: runs a command and records how long it took. The next steps run even if it fails.
+step() {
+	local name=$1 began=$SECONDS outcome=ok
+	shift
+	printf '\n== %s\n' "$name"
+	if ! "$@"; then
+		outcome=FAILED
+		failed_steps+=("$name")
+	fi
+	step_times+=("$(printf '%5d s  %-6s  %s' $((SECONDS - began)) $outcome "$name")")
+	printf '== %s\n' "${step_times[-1]}"
+}
+
+# finish prints the time of each step, and ends the script.
+finish() {
+	printf '\n== steps\n'
+	printf '%s\n' "${step_times[@]}"
+	printf '%5d s  in all\n' "$SECONDS"
+	exit $((${#failed_steps[@]} > 0))
+}
+
+finish_if_failed() {
+	[ ${#failed_steps[@]} = 0 ] || finish
+}
+
+# run_jobs [--list | JOB...]: calls the script's run_job for the given jobs, or for all in its array all_jobs.
+run_jobs() {
+	local job
+	if [ "${1-}" = --list ]; then
+		printf '%s\n' "${all_jobs[@]}"
+		exit
+	fi
+	[ $# -gt 0 ] || set -- "${all_jobs[@]}"
+	for job; do
+		if ! printf '%s\n' "${all_jobs[@]}" | grep -Fx -- "$job" >/dev/null; then
+			printf 'There is no job "%s". The jobs are: %s\n' "$job" "${all_jobs[*]}" >&2
+			exit 2
+		fi
+	done
+	step 'install what is missing' .ci/install
+	finish_if_failed
+	for job; do
+		run_job "$job"
+	done
+	finish
+}
+
+# protoc's own version stands in the generated files and may differ.
+generated() {
+	go generate ./proto || return 1
+	local changed
+	changed=$(git diff -I '^// .*protoc ' -- proto)
+	[ -z "$changed" ] || { printf '%s\n' "$changed"; return 1; }
+}
+
+formatted() {
+	local files
+	files=$(git ls-files '*.go' | grep -v '\.pb\.go$' | xargs gofmt -l) || return 1
+	[ -z "$files" ] || { printf 'not formatted:\n%s\n' "$files"; return 1; }
+}
+
+sources() {
+	step 'gofmt' formatted
+	step 'go.mod is tidy' go mod tidy -diff
+	step 'modules are those of go.sum' go mod verify
+	step 'generated code is up to date' generated
+	step 'golangci-lint and go vet' go run "$golangci" run
+}
+
+# A mix of faults, while a cluster of the last release is upgraded.
+faults() {
+	go run ./jepsen --nemesis mix --two --time 60s --seed 1
+}
