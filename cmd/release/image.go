@@ -19,7 +19,7 @@ const imageUser = 65532
 
 var imageFolders = []string{"backup/", "certs/", "data/", "tmp/"}
 
-// image is what deploy/Dockerfile describes, for one architecture.
+// image is what deploy/Dockerfile describes, with the licences, for one architecture.
 type image struct {
 	manifest, config, layer oci.Descriptor
 	blobs                   tree
@@ -54,12 +54,13 @@ func (r *release) labels() map[string]string {
 	}
 }
 
-func (r *release) newImage(arch string, program []byte) image {
-	var folders []tar.Header
+func (r *release) newImage(arch string, program []byte, common tree) image {
+	files := tree{"atoll": program, "licenses/LICENSE": common["LICENSE"], "licenses/" + noticesFile: common[noticesFile]}
+	folders := []tar.Header{{Name: "licenses/", Mode: 0o755}}
 	for _, name := range imageFolders {
 		folders = append(folders, tar.Header{Name: name, Mode: 0o755, Uid: imageUser, Gid: imageUser})
 	}
-	layer, platform := r.tar(tree{"atoll": program}, folders...), oci.Platform{OS: "linux", Architecture: arch}
+	layer, platform := r.tar(files, folders...), oci.Platform{OS: "linux", Architecture: arch}
 	i := image{blobs: tree{}}
 	i.layer = i.blobs.addBlob(oci.MediaTypeImageLayerGzip, r.compress(layer))
 	i.config = i.blobs.addBlob(oci.MediaTypeImageConfig, encode(struct {

@@ -1,4 +1,5 @@
-// Command release makes all files of a release: packages, archives, the image, the Helm chart, and their checksums. It needs only Go, on Linux.
+// Command release makes all files of a release: packages, archives, the image, the Helm chart, an SBOM, and their checksums. That
+// needs only Go, on Linux. With -publish, it also signs them with cosign, and uploads them.
 package main
 
 import (
@@ -42,6 +43,9 @@ func run(ctx context.Context, args []string, progress io.Writer) (err error) {
 	flags.StringVar(&r.native, "program", "", "`file` of atoll for this machine, if it is built already")
 	flags.StringVar(&r.maintainer, "maintainer", noMaintainer, "name and `address` of who answers for the packages")
 	flags.IntVar(&r.gzipLevel, "gzip", 6, "`level` of compression, from 0 for a quick try to 9")
+	flags.StringVar(&r.registry, "publish", "", "sign the release, and push image and chart below this `place`, such as ghcr.io/team")
+	flags.StringVar(&r.key, "key", "", "cosign's `key` for -publish, with its password in COSIGN_PASSWORD (default: sign keyless)")
+	flags.StringVar(&r.github, "github", "", "with -publish, upload the files to a release of this `OWNER/REPOSITORY`")
 	platforms := flags.String("platforms", allPlatforms, "`list` of systems to build for")
 	formats := flags.String("formats", allFormats, "`list` of what to make; packages and images are for Linux")
 	if err := flags.Parse(args); err != nil {
@@ -71,7 +75,13 @@ func run(ctx context.Context, args []string, progress io.Writer) (err error) {
 	if runtime.GOOS != "linux" {
 		return errors.New("run it on Linux: only there does atoll have all the commands that its manual is made of")
 	}
-	return r.make(ctx)
+	if err := r.checkPublishFlags(); err != nil {
+		return err
+	}
+	if err := r.make(ctx); err != nil || r.registry == "" {
+		return err
+	}
+	return r.publish(ctx)
 }
 
 // choose returns the words of a list, each once and in the order of all.

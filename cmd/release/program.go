@@ -29,6 +29,11 @@ func (r *release) identify(ctx context.Context) error {
 		return err
 	}
 	r.top = strings.TrimSpace(string(top))
+	if r.registry != "" {
+		if err := r.requireTag(ctx); err != nil {
+			return err
+		}
+	}
 	var linked commit
 	if r.native == "" && isLinked(r.top) {
 		if linked, err = checkedOut(ctx, r.top); err != nil {
@@ -89,8 +94,13 @@ func (r *release) build(ctx context.Context, platform string) (path string, err 
 	system, arch, _ := strings.Cut(platform, "/")
 	path = filepath.Join(r.work, "atoll-"+system+"-"+arch)
 	argv := slices.Concat([]string{"go", "build", "-trimpath", "-buildvcs=auto", "-o", path}, r.buildFlags, []string{"./cmd/atoll"})
-	_, err = output(ctx, r.top, []string{"CGO_ENABLED=0", "GOOS=" + system, "GOARCH=" + arch}, argv...)
+	_, err = output(ctx, r.top, buildEnv(platform), argv...)
 	return path, err
+}
+
+func buildEnv(platform string) []string {
+	system, arch, _ := strings.Cut(platform, "/")
+	return []string{"CGO_ENABLED=0", "GOOS=" + system, "GOARCH=" + arch}
 }
 
 // output runs a command, without the settings of atoll that the environment may have.

@@ -20,6 +20,9 @@ type release struct {
 	gzipLevel          int
 	progress           io.Writer
 
+	// registry is empty unless the release is published. Without a key, it is signed keyless.
+	registry, key, github string
+
 	// top is the repository's folder, work a temporary one.
 	top, work string
 	// native is the program for this machine.
@@ -56,7 +59,7 @@ func (r *release) make(ctx context.Context) (err error) {
 	for name, content := range r.made.sorted() {
 		sums = fmt.Appendf(sums, "%x  %s\n", sha256.Sum256(content), name)
 	}
-	r.made["SHA256SUMS"] = sums
+	r.made[sumsFile] = sums
 	if err := r.made.write(r.out); err != nil {
 		return err
 	}
@@ -73,6 +76,14 @@ func (r *release) pack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	modules, err := r.linkedModules(ctx)
+	if err != nil {
+		return err
+	}
+	if common[noticesFile], err = notices(modules); err != nil {
+		return err
+	}
+	r.addSBOM(modules)
 	var images []image
 	for _, platform := range r.platforms {
 		system, arch, _ := strings.Cut(platform, "/")
@@ -93,7 +104,7 @@ func (r *release) pack(ctx context.Context) error {
 			return err
 		}
 		if r.wants("image") {
-			images = append(images, r.newImage(arch, program))
+			images = append(images, r.newImage(arch, program, common))
 		}
 	}
 	if len(images) > 0 {

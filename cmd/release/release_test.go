@@ -157,7 +157,7 @@ func TestFiles(t *testing.T) {
 	t.Parallel()
 	needRelease(t, "dpkg-deb", "rpm", "groff", "skopeo", "systemd-analyze")
 	sh := newShell(t)
-	sh.run(`cd $DIST; sha256sum --check SHA256SUMS`, ".deb: OK", ".rpm: OK", ".tar.gz: OK", "oci.tar: OK", ".tgz: OK")
+	sh.run(`cd $DIST; sha256sum --check SHA256SUMS`, ".deb: OK", ".rpm: OK", ".tar.gz: OK", "oci.tar: OK", ".tgz: OK", ".cdx.json: OK")
 
 	sh.run(`dpkg-deb --raw-extract $DIST/*.deb deb; cat deb/DEBIAN/{control,conffiles,templates}`,
 		"Version: 1.2.0~test.1", "Maintainer: "+testMaintainer, "Architecture: "+runtime.GOARCH, "/etc/atoll.yaml", "atoll/purge-data")
@@ -169,6 +169,16 @@ func TestFiles(t *testing.T) {
 	sh.run(`tar -xOf $DIST/*.tgz atoll/Chart.yaml`, "\nversion: "+testVersion, "\nappVersion: "+testVersion)
 	sh.run(`skopeo --insecure-policy copy --all oci-archive:$(ls $DIST/*_oci.tar):`+testVersion+` oci:copy:one; skopeo inspect oci:copy:one`,
 		`"org.opencontainers.image.version": "`+testVersion, `"Architecture": "`+runtime.GOARCH)
+
+	// The notices and the SBOM name exactly the modules that the program says it has, and Go.
+	sh.run(`go version -m deb/usr/bin/atoll | awk 'NR == 1 {print "stdlib", substr($2, 3)} $1 == "dep" {print $2, $3}' | sort > linked
+		sed -n 's/^======== \(.*\): .*/\1/p' deb/usr/share/doc/atoll/` + noticesFile + ` | sort -u | diff linked -
+		grep -oP '"library","name":"\K[^"]*","version":"[^"]*' $DIST/*.cdx.json | sed 's/",.*"/ /' | sort | diff linked -`)
+	sh.run(`mkdir image; tar -xf $DIST/*_docker_*.tar -C image; tar -xf image/$(grep -oP 'Layers":\["\K[^"]*' image/manifest.json) -C image
+		cmp image/licenses/LICENSE $TOP/LICENSE
+		for folder in atoll_* deb/usr/share/doc/atoll; do cmp $folder/`+noticesFile+` image/licenses/`+noticesFile+`; done
+		rpm --dbpath $PWD/db -qlp $DIST/*.rpm; grep ^======== image/licenses/`+noticesFile,
+		"/usr/share/doc/atoll/"+noticesFile, ": PATENTS", ": NOTICE", ": zstd/internal/xxhash/LICENSE.txt")
 
 	sh.run(`systemd-analyze security --offline=true --threshold=19 deb/lib/systemd/system/atoll.service`)
 	sh.run(`systemd-analyze security --offline=true --threshold=19 deb/lib/systemd/system/atoll-edge.service`)
@@ -195,15 +205,20 @@ func TestFiles(t *testing.T) {
 
 func TestWrongFlags(t *testing.T) {
 	for args, want := range map[string]string{
-		"-platforms linux/mips":                "is none of linux/amd64,",
-		"-formats deb,":                        "is none of deb,",
-		"-formats deb -platforms darwin/arm64": "nothing to make",
-		"-version ../1":                        "is not like 1.2.0",
-		"-maintainer ann@example.net":          "is not like 'Ann Lee",
-		"-gzip 10":                             "from 0 to 9",
-		"deb":                                  "is not a flag",
-		"-out .":                               "has files already",
-		"-program main.go":                     "-program: ",
+		"-platforms linux/mips":                  "is none of linux/amd64,",
+		"-formats deb,":                          "is none of deb,",
+		"-formats deb -platforms darwin/arm64":   "nothing to make",
+		"-version ../1":                          "is not like 1.2.0",
+		"-maintainer ann@example.net":            "is not like 'Ann Lee",
+		"-gzip 10":                               "from 0 to 9",
+		"deb":                                    "is not a flag",
+		"-out .":                                 "has files already",
+		"-key cosign.key":                        "add -publish",
+		"-publish https://127.0.0.1/team":        "is not like registry.example.net/team",
+		"-publish 127.0.0.1/team -github team":   "is not like OWNER/REPOSITORY",
+		"-publish 127.0.0.1/team -program atoll": "leave out -program",
+		"-publish 127.0.0.1/team -formats deb":   "needs the formats image and chart",
+		"-program main.go":                       "-program: ",
 	} {
 		err := run(t.Context(), append([]string{"-out", t.TempDir()}, strings.Fields(args)...), io.Discard)
 		if err == nil || !strings.Contains(err.Error(), want) {

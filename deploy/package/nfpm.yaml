@@ -1,5 +1,5 @@
 # For 'go run ./cmd/release', which sets the variables and runs nfpm in a folder with the program,
-# what the program has written (man, completion, atoll.yaml), and copies of docs and deploy.
+# what the program has written (man, completion, atoll.yaml), the notices of its modules, and copies of docs and deploy.
 name: atoll
 arch: ${ARCH}
 version: ${VERSION}
@@ -37,6 +37,7 @@ contents:
   - {dst: /usr/share/doc/atoll, type: dir}
   - {src: "*.md", dst: /usr/share/doc/atoll/}
   - {src: LICENSE, dst: /usr/share/doc/atoll/copyright}
+  - {src: THIRD-PARTY-NOTICES.txt, dst: /usr/share/doc/atoll/}
   - {dst: /usr/share/doc/atoll/docs, type: dir}
   - {src: docs/*, dst: /usr/share/doc/atoll/docs/}
 
