@@ -61,7 +61,7 @@ func (r *release) compareOnGitHub(ctx context.Context) (githubRelease, error) {
 func (r *release) uploadToGitHub(ctx context.Context, page githubRelease) error {
 	isNew := page.URL == ""
 	if isNew {
-		notes := fmt.Sprintf("Read the [changes](%[1]s/CHANGELOG.md), and [verify your download](%[1]s/docs/install.md#download-and-verify).",
+		notes := fmt.Sprintf("Read the [changes](%[1]s/CHANGELOG.md), and [verify downloads](%[1]s/docs/install.md#download-and-verify).",
 			"https://github.com/"+r.github+"/blob/"+r.gitTag())
 		if _, err := r.gh(ctx, "create", "--draft", "--verify-tag", "--title=atoll "+r.version, "--notes="+notes); err != nil {
 			return err
@@ -83,8 +83,8 @@ func (r *release) uploadToGitHub(ctx context.Context, page githubRelease) error 
 		if err != nil {
 			return err
 		}
-		flags := []string{"--draft=false", fmt.Sprint("--prerelease=", isPreRelease(r.gitTag())), fmt.Sprint("--latest=", latest == r.gitTag())}
-		if _, err := r.gh(ctx, "edit", flags...); err != nil {
+		preRelease := fmt.Sprint("--prerelease=", isPreRelease(r.gitTag()))
+		if _, err := r.gh(ctx, "edit", "--draft=false", preRelease, fmt.Sprint("--latest=", latest == r.gitTag())); err != nil {
 			return err
 		}
 	}

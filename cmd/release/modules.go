@@ -28,7 +28,8 @@ func (r *release) linkedModules(ctx context.Context) ([]*module, error) {
 		return nil, err
 	}
 	version, root, _ := strings.Cut(strings.TrimSpace(string(settings)), "\n")
-	modules := []*module{{Path: standardLibrary, Version: strings.TrimPrefix(version, "go"), Dir: root, folders: map[string]bool{".": true}}}
+	version = strings.TrimPrefix(version, "go")
+	modules := []*module{{Path: standardLibrary, Version: version, Dir: root, folders: map[string]bool{".": true}}}
 
 	byPath := map[string]*module{}
 	for _, platform := range r.platforms {
