@@ -319,7 +319,7 @@ func TestTable(t *testing.T) {
 			Figures: []history.Figures{{Workload: "register", Kind: "put", Gap: gap(2)}, {Workload: "register", Kind: "get", Gap: gap(1)}}},
 		{Mutant: "local-reads", Nemesis: "none", Workloads: "register", Began: time.Unix(30, 0)},
 		{Mutant: "local-reads", Nemesis: "none", Workloads: "register", Began: time.Unix(31, 0), Anomalies: []workload.Anomaly{{Workload: "register", Kind: workload.NotLinearizable}}},
-		{Mutant: "listing-skips", Nemesis: "none", Workloads: "listing", Began: time.Unix(32, 0), Anomalies: []workload.Anomaly{{Workload: "run", Kind: tooLittle}}},
+		{Mutant: "listing-skips", Nemesis: "none", Workloads: "listing", Began: time.Unix(32, 0), Anomalies: []workload.Anomaly{{Workload: "run", Kind: notRecovered}}},
 	} {
 		encoded, err := json.Marshal(v)
 		if err != nil {

@@ -11,12 +11,11 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/atollregistry/atoll/jepsen/cluster"
 	"github.com/atollregistry/atoll/jepsen/mutant"
 	"github.com/atollregistry/atoll/jepsen/workload"
 )
 
-// mutants tests programs with known bugs, each under the nemesis that should reveal it. Each verdict must be invalid.
+// mutants tests programs with known bugs, each under the nemesis that should reveal it. Each must cause an anomaly of its own list.
 func mutants(ctx context.Context, o *options) (code int, err error) {
 	chosen := mutant.All()
 	if o.mutant != "" {
@@ -28,12 +27,9 @@ func mutants(ctx context.Context, o *options) (code int, err error) {
 	var missed []error
 	for _, m := range chosen {
 		caught, err := runMutant(ctx, o, m)
-		if err == nil && caught == "" {
-			err = errors.New("not caught")
-		}
 		if err != nil {
 			missed = append(missed, fmt.Errorf("mutant %s: %w", m.Name, err))
-			caught = "NOT CAUGHT: " + err.Error()
+			caught = "NOT CAUGHT: " + firstLine(err.Error())
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", m.Name, m.Nemesis, caught)
 		if ctx.Err() != nil {
@@ -59,7 +55,7 @@ func findMutants(names string) ([]mutant.Mutant, error) {
 	return found, nil
 }
 
-// runMutant tests a mutant with several seeds, and returns what caught it, or "".
+// runMutant tests a mutant with several seeds, and returns what caught it. It fails if nothing did.
 func runMutant(ctx context.Context, o *options, m mutant.Mutant) (string, error) {
 	own := *o
 	own.mutant, own.nemesis, own.workloads = m.Name, m.Nemesis, strings.Join(m.Workloads, ",")
@@ -68,21 +64,40 @@ func runMutant(ctx context.Context, o *options, m mutant.Mutant) (string, error)
 	if err != nil {
 		return "", err
 	}
+	var others []workload.Anomaly
 	for try := range o.seeds {
 		own.seed = o.seed + uint64(try)
 		v, err := one(ctx, &own, program, previous)
-		switch {
-		case errors.Is(err, cluster.ErrEnded), errors.Is(err, cluster.ErrNotSo):
-			// The bug prevents even a new cluster.
-			return "no cluster formed: " + firstLine(err.Error()), nil
-		case err != nil:
-			return "", err
+		if err != nil {
+			return "", fmt.Errorf("the run with seed %d has no verdict: %w", own.seed, err)
 		}
-		if caught := kinds(v.Anomalies); caught != "" {
+		if caught := kinds(causedBy(m, v.Anomalies)); caught != "" {
 			return caught, nil
 		}
+		others = append(others, v.Anomalies...)
 	}
-	return "", nil
+	return "", notCaught(m, others)
+}
+
+// causedBy returns the anomalies that a mutant should cause.
+func causedBy(m mutant.Mutant, anomalies []workload.Anomaly) []workload.Anomaly {
+	return slices.DeleteFunc(slices.Clone(anomalies), func(a workload.Anomaly) bool {
+		return !slices.ContainsFunc(m.Causes, func(s mutant.Symptom) bool {
+			return a.Kind == s.Kind && strings.Contains(a.Workload+": "+a.What, s.Words)
+		})
+	})
+}
+
+// notCaught says what a mutant should have caused, and what its runs found instead.
+func notCaught(m mutant.Mutant, others []workload.Anomaly) error {
+	var wanted []string
+	for _, s := range m.Causes {
+		wanted = append(wanted, strings.TrimSuffix(s.Kind+": "+s.Words, ": "))
+	}
+	if found := kinds(others); found != "" {
+		return fmt.Errorf("it should cause one of %q, but its runs failed only for other reasons: %s; see their run.log", wanted, found)
+	}
+	return fmt.Errorf("it should cause one of %q, but its runs found nothing: raise --time or --seeds", wanted)
 }
 
 // kinds lists the kinds of anomalies with their numbers, without tooLittle, which is no fault of the program.

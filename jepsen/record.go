@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/jepsen/mutant"
 	"github.com/atollregistry/atoll/jepsen/workload"
 )
 
@@ -35,7 +36,8 @@ type Record struct {
 	// Faults counts all faults, Effects those with a visible effect.
 	Faults  int `json:"faults"`
 	Effects int `json:"effects"`
-	// Anomalies counts all, Lost those that are lost writes. Caught lists their kinds with their numbers.
+	// Anomalies counts all, Lost those that are lost writes. Caught lists their kinds with their numbers; for a mutant,
+	// only those that it should cause.
 	Anomalies int    `json:"anomalies"`
 	Lost      int    `json:"lost"`
 	Caught    string `json:"caught,omitempty"`
@@ -54,6 +56,9 @@ func (v *Verdict) record() Record {
 		Began: v.Began.UTC().Truncate(time.Second), Program: v.Program, Previous: v.Previous, Mutant: v.Mutant, Workloads: v.Workloads, Nemesis: v.Nemesis, Two: v.Two,
 		Seed: v.Seed, Nodes: v.Nodes, Topology: v.Topology, Floating: v.Floating, Time: v.Time, Operations: v.Operations,
 		Anomalies: len(v.Anomalies), Caught: kinds(v.Anomalies), Settled: v.Settled,
+	}
+	if m, ok := mutant.Named(v.Mutant); ok {
+		r.Caught = kinds(causedBy(m, v.Anomalies))
 	}
 	for kind, count := range v.Faults {
 		r.Faults += count

@@ -321,7 +321,7 @@ func (r *run) find(what string, err error) {
 	kind := notRecovered
 	switch {
 	case errors.Is(err, cluster.ErrDiverged):
-		kind = "states differ"
+		kind = statesDiffer
 	case errors.Is(err, cluster.ErrLost):
 		kind = workload.Lost
 	}

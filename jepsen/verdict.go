@@ -21,6 +21,10 @@ import (
 const (
 	// notRecovered: the cluster did not recover after the faults were healed.
 	notRecovered = "not recovered"
+	// statesDiffer: two nodes have different states at the same log index.
+	statesDiffer = "states differ"
+	// endedByItself: a process ended without a fault that allows it.
+	endedByItself = "ended by itself"
 	// exitSlack is how long after a fault the end of a node may still be due to it.
 	exitSlack = 20 * time.Second
 	// maxExits bounds the anomalies for ends of one node.
@@ -186,7 +190,7 @@ func (r *run) judgeExits(faults []history.Fault) {
 			continue
 		}
 		if told[exit.Node]++; told[exit.Node] <= maxExits {
-			r.verdict.anomaly("ended by itself", "%s ended at %s (%s), which no fault explains: %s", exit.Node, at.Round(time.Millisecond), exit.How, lastLines(exit.Tail))
+			r.verdict.anomaly(endedByItself, "%s ended at %s (%s), which no fault explains: %s", exit.Node, at.Round(time.Millisecond), exit.How, lastLines(exit.Tail))
 		}
 	}
 }

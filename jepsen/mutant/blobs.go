@@ -16,6 +16,7 @@ func brokenShards() []Mutant {
 `, New: ""}},
 		Workloads: []string{"images"},
 		Nemesis:   "power-all",
+		Causes:    ofKinds("lost", "shard gone"),
 		Catches:   "lost: what was pushed in the last seconds has its names and no bytes. With fewer nodes without power parity makes up for it",
 	}, {
 		Name:   "shard-no-folder-fsync",
@@ -29,6 +30,7 @@ func brokenShards() []Mutant {
 			New: "\tw.disk.open.forget(w.header.ID)\n"}},
 		Workloads: []string{"images"},
 		Nemesis:   "power-all",
+		Causes:    ofKinds("lost", "shard gone"),
 		Catches: "lost, in few runs: any later fsync of a new file commits ext4's journal, and the name with it, " +
 			"so that only the very last pushes are gone, if there were no others at the time",
 	}, {
@@ -40,6 +42,7 @@ func brokenShards() []Mutant {
 	return nil`}},
 		Workloads: []string{"images"},
 		Nemesis:   "rot-shards",
+		Causes:    ofKinds("wrong bytes"),
 		Catches:   "wrong bytes",
 	}, {
 		Name:   "repair-trusts-files",
@@ -52,6 +55,7 @@ func brokenShards() []Mutant {
 			New: `	return s.disks.Renew(id)`}},
 		Workloads: []string{"images"},
 		Nemesis:   "rot-shards",
+		Causes:    append(ofKinds("lost"), notRecovered("all shards are whole")...),
 		Catches: "redundancy not restored: a scrub after the repair finds the same shards damaged again; " +
 			"lost, if other shards of the same blobs rot later",
 	}}
@@ -69,6 +73,7 @@ func brokenExtents() []Mutant {
 `, New: ""}},
 		Workloads: []string{"images", "uploads"},
 		Nemesis:   "kill",
+		Causes:    ofKinds("shard gone"),
 		Catches:   "records without shards: a node comes upon shards that are missing although no disk was touched",
 	}, {
 		Name:   "parity-short",
@@ -77,6 +82,7 @@ func brokenExtents() []Mutant {
 			Old: "m := ParityShards(len(nodes), r.Parity)", New: "m := min(1, ParityShards(len(nodes), r.Parity))"}},
 		Workloads: []string{"images"},
 		Nemesis:   "none",
+		Causes:    notRecovered("can be read back without as many nodes"),
 		Catches:   "the closing checks: nothing that has more than one data shard can be read without two nodes",
 	}, {
 		Name:   "degraded-unlisted",
@@ -86,6 +92,7 @@ func brokenExtents() []Mutant {
 			New: `if len(e.GetDamagedShards()) > 0 {`}},
 		Workloads: []string{"images", "uploads"},
 		Nemesis:   "late-holder",
+		Causes:    notRecovered("can be read back without as many nodes"),
 		Catches:   "redundancy not restored: blobs pushed while a holder was late stay a shard short, and can't be read in the end without two nodes",
 	}}
 }
@@ -99,6 +106,7 @@ func brokenCache() []Mutant {
 			New: `c.blobOf(fmt.Sprintf("sha256:%064d", r.Size), r.Size)`}},
 		Workloads: []string{"images"},
 		Nemesis:   "none",
+		Causes:    ofKinds("wrong bytes"),
 		Catches:   "wrong bytes: a layer comes as another one of its size. Manifests do not, since they are compared with their digests",
 	}}
 }

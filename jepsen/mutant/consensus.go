@@ -18,6 +18,7 @@ func brokenWrites() []Mutant {
 		Patches:   logNoSync,
 		Workloads: []string{"register", "images"},
 		Nemesis:   "power-all",
+		Causes:    ofKinds("lost", "not linearizable", "ended by itself"),
 		Catches: "lost, not linearizable: a majority forgets the last entries, and so does the state, which was synced before them; " +
 			"or a node that does not come back, since it finds its log damaged",
 	}, {
@@ -28,6 +29,7 @@ func brokenWrites() []Mutant {
 		}),
 		Workloads: []string{"register", "images"},
 		Nemesis:   "power-all",
+		Causes:    ofKinds("lost", "not linearizable", "ended by itself"),
 		Catches:   "lost, not linearizable; or a node that does not come back, since its state is damaged",
 	}, {
 		Name:   "ack-lost-lead",
@@ -44,6 +46,7 @@ func brokenWrites() []Mutant {
 			answered`}},
 		Workloads: []string{"register", "images", "uploads"},
 		Nemesis:   "isolate-leader",
+		Causes:    ofKinds("not linearizable", "lost"),
 		Catches:   "not linearizable, lost: the entries are in no majority's log, and give way to those of the next leader",
 	}, {
 		Name:   "ack-impatient",
@@ -57,6 +60,7 @@ func brokenWrites() []Mutant {
 		return outcome{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, context.Cause(ctx))`}},
 		Workloads: []string{"register", "images"},
 		Nemesis:   "isolate-leader",
+		Causes:    ofKinds("not linearizable", "lost"),
 		Catches:   "not linearizable, lost: a leader that is cut off leads for 500 ms more",
 	}}
 }
@@ -69,6 +73,7 @@ func brokenReads() []Mutant {
 			Old: "index, err := r.localReads.join(ctx)", New: "index, err := r.raft.CommitIndex(), error(nil)"}},
 		Workloads: []string{"register", "quorumless"},
 		Nemesis:   "latency",
+		Causes:    ofKinds("not linearizable", "stale"),
 		Catches:   "not linearizable, and almost at once: followers learn of a commit later than the client does",
 	}, {
 		Name:   "unconfirmed-leader",
@@ -83,6 +88,7 @@ func brokenReads() []Mutant {
 `, New: ""}},
 		Workloads: []string{"register", "quorumless"},
 		Nemesis:   "strand-leader",
+		Causes:    ofKinds("not linearizable", "stale"),
 		Catches:   "not linearizable: a leader that waits for its disk does not look at its lease, and serves reads beside its successor",
 	}, {
 		Name:   "joined-round",
@@ -96,6 +102,7 @@ func brokenReads() []Mutant {
 		},
 		Workloads: []string{"register", "quorumless"},
 		Nemesis:   "latency",
+		Causes:    ofKinds("not linearizable", "stale"),
 		Catches:   "not linearizable: what was acknowledged while the round was under way is not seen",
 	}}
 }

@@ -15,6 +15,7 @@ func brokenGarbage() []Mutant {
 		},
 		Workloads: []string{"collect"},
 		Nemesis:   "none",
+		Causes:    ofKinds("dangling"),
 		Catches: "dangling: of two images of a repository that share a layer one is deleted, and a grace later the layer is; " +
 			"the cluster stops if the other is deleted after that",
 	}, {
@@ -24,6 +25,7 @@ func brokenGarbage() []Mutant {
 			Old: "min(outages.Cutoff(now, ages.Grace).UnixMilli(), s.heldFrom())", New: "min(now.UnixMilli(), s.heldFrom())"}},
 		Workloads: []string{"collect", "images"},
 		Nemesis:   "none",
+		Causes:    ofKinds("refused", "lost"),
 		Catches:   "refused: the manifest of an image whose layers were pushed or found a moment before; lost, for blobs without a manifest",
 	}, {
 		Name:   "clock-backwards",
@@ -32,6 +34,7 @@ func brokenGarbage() []Mutant {
 			Old: "if c.now = max(unixMS, clock); c.now == clock {", New: "if c.now = unixMS; c.now <= clock {"}},
 		Workloads: []string{"collect"},
 		Nemesis:   "clock",
+		Causes:    ofKinds("refused"),
 		Catches:   "refused: blobs through a node whose clock is behind by more than the grace are collected before their manifest comes",
 	}, {
 		Name:   "sweep-at-once",
@@ -41,6 +44,7 @@ func brokenGarbage() []Mutant {
 			New: "\t\tid := shard.ShardID\n\t\tif s.disk.Remove(id.Extent[:], id.Number) == nil {\n\t\t\tremoved++\n\t\t\tcontinue\n\t\t}\n"}},
 		Workloads: []string{"images", "uploads"},
 		Nemesis:   "latency",
+		Causes:    ofKinds("shard gone", "lost"),
 		Catches:   "records without shards: those that were swept between their name and their record; lost, after a pause of the node that records them",
 	}, {
 		Name:   "moved-shards-kept",
@@ -50,6 +54,7 @@ func brokenGarbage() []Mutant {
 			New: `live[i] = number < len(holders) && holders[number] != "" && shard.GetNodeId() != ""`}},
 		Workloads: []string{"images"},
 		Nemesis:   "drain",
+		Causes:    notRecovered("no shard is there that no record names"),
 		Catches:   "leaked shards; also after a node was away for longer than down-after",
 	}}
 }

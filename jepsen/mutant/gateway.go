@@ -19,6 +19,7 @@ func brokenGateway() []Mutant {
 `}},
 		Workloads: []string{"multitag"},
 		Nemesis:   "kill",
+		Causes:    ofKinds("torn"),
 		Catches:   "torn: readers meet some of the tags moved, and after a kill on the way it stays so",
 	}, {
 		Name:   "listing-skips",
@@ -33,7 +34,8 @@ func brokenGateway() []Mutant {
 		},
 		Workloads: []string{"listing"},
 		Nemesis:   "none",
-		Catches:   "lost or not linearizable: a tag that was there all the time is on no page. It takes lists of several pages",
+		Causes:    ofKinds("lost", "stale"),
+		Catches:   "lost or stale: a tag that was there all the time is on no page. It takes lists of several pages",
 	}, {
 		Name:   "manifests-by-size",
 		Breaks: "a node's cache takes manifests of one size for each other, and nobody compares them with their digests",
@@ -47,6 +49,7 @@ func brokenGateway() []Mutant {
 		},
 		Workloads: []string{"images"},
 		Nemesis:   "none",
+		Causes:    ofKinds("wrong bytes"),
 		Catches:   "wrong bytes: a manifest comes as another one of its size. It takes large ones, which are no part of the state",
 	}, {
 		Name:   "gate-fails-open",
@@ -56,6 +59,7 @@ func brokenGateway() []Mutant {
 			New: "if err != nil || passes || cutOff || "}},
 		Workloads: []string{"gate"},
 		Nemesis:   "halves",
+		Causes:    ofKinds("forbidden"),
 		Catches:   "forbidden: a node that is cut off serves an unsigned image by its digest",
 	}}
 }

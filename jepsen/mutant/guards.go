@@ -15,6 +15,7 @@ func brokenCopies() []Mutant {
 			Old: "\tif g.clearance != nil && allows(g.clearance) {\n", New: "\tif g.clearance == nil || allows(g.clearance) {\n"}},
 		Workloads: []string{"register"},
 		Nemesis:   "rollback",
+		Causes:    ofKinds("not linearizable", "ended by itself"),
 		Catches:   "not linearizable: it elects a node that has missed the last writes; ended by itself: the nodes that have them",
 	}, {
 		Name:   "rolled-back-never-votes",
@@ -23,6 +24,7 @@ func brokenCopies() []Mutant {
 			Old: "&proto.Clearance{MayVote: true}, 0", New: "&proto.Clearance{}, 0"}},
 		Workloads: []string{"register"},
 		Nemesis:   "rollback-most",
+		Causes:    notRecovered("has caught up after its rollback"),
 		Catches:   "not recovered: the guard keeps the cluster down",
 	}, {
 		Name:   "lost-writes-overwritten",
@@ -33,6 +35,7 @@ func brokenCopies() []Mutant {
 		},
 		Workloads: []string{"register"},
 		Nemesis:   "rollback-unseen",
+		Causes:    notRecovered("it has writes that the cluster has lost", "atoll rescue"),
 		Catches:   "not recovered: the node does not stop, or too late to name the rescue",
 	}, {
 		Name:   "clone-admitted",
@@ -41,6 +44,7 @@ func brokenCopies() []Mutant {
 			Old: "\treturn second.NonceCount <= 1 && first.NonceCount+second.NonceCount > 0\n", New: "\treturn false\n"}},
 		Workloads: []string{"register"},
 		Nemesis:   "clone",
+		Causes:    notRecovered("the copy of"),
 		Catches:   "not recovered: the copy goes on running",
 	}}
 }
@@ -53,6 +57,7 @@ func brokenElections() []Mutant {
 			Old: "sync, terms-ledAt)", New: "0*sync, 0)"}},
 		Workloads: []string{"register"},
 		Nemesis:   "slowest-election",
+		Causes:    notRecovered("a leader serves"),
 		Catches:   "not recovered: a candidate gives up before anybody has stored a vote for it",
 	}}
 }
@@ -66,6 +71,7 @@ func brokenZones() []Mutant {
 		Workloads: []string{"images"},
 		Nemesis:   "lose-zone",
 		Topology:  "zones",
+		Causes:    notRecovered("survives the loss of any zone", "all blobs can be read without"),
 		Catches:   "not recovered: the status never says that any zone may be lost, or blobs are lost without zone a",
 	}, {
 		Name:   "votes-ignore-zones",
@@ -77,6 +83,7 @@ func brokenZones() []Mutant {
 		Workloads: []string{"register"},
 		Nemesis:   "lose-zone",
 		Topology:  "zones",
+		Causes:    notRecovered("survives the loss of any zone", "a leader serves"),
 		Catches:   "not recovered: the status never says that any zone may be lost, or no leader serves without zone a",
 	}}
 }

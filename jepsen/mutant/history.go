@@ -15,6 +15,7 @@ func brokenHistory() []Mutant {
 		return c.dropManifest(`}},
 		Workloads: []string{"retention"},
 		Nemesis:   "none",
+		Causes:    ofKinds("dangling"),
 		Catches:   "dangling: the part that a kept index shares with one that has gone",
 	}, {
 		Name:   "restore-moves-immutable",
@@ -23,6 +24,7 @@ func brokenHistory() []Mutant {
 			Old: "return c.checkTagMoves(repository, []string{tag}, command.GetDigest())", New: "return nil"}},
 		Workloads: []string{"retention"},
 		Nemesis:   "none",
+		Causes:    ofKinds("forbidden"),
 		Catches:   "forbidden: the first such restore",
 	}, {
 		Name:   "quota-before-log",
@@ -41,6 +43,7 @@ func brokenHistory() []Mutant {
 		},
 		Workloads: []string{"retention"},
 		Nemesis:   "none",
+		Causes:    ofKinds("forbidden"),
 		Catches:   "forbidden: more tags than the quota allows, after pushes at the same time",
 	}, {
 		Name:   "events-after-commit",
@@ -54,6 +57,7 @@ func brokenHistory() []Mutant {
 		},
 		Workloads: []string{"feed"},
 		Nemesis:   "none",
+		Causes:    ofKinds("stale"),
 		Catches:   "stale: the feed lacks a push that was acknowledged",
 	}}
 }

@@ -20,6 +20,7 @@ func brokenCommands() []Mutant {
 			New: `	return s.readContent(ctx, read)`}},
 		Workloads: []string{"register", "listing", "quorumless"},
 		Nemesis:   "halves",
+		Causes:    ofKinds("not linearizable", "stale"),
 		Catches:   "not linearizable: who is faithful to a node of the minority sees old tags",
 	}, {
 		Name:   "upload-size-unchecked",
@@ -31,7 +32,8 @@ func brokenCommands() []Mutant {
 `, New: ""}},
 		Workloads: []string{"uploads"},
 		Nemesis:   "none",
-		Catches:   "not linearizable: both get 202 for the same range; wrong bytes, since the hash is that of one of them",
+		Causes:    ofKinds("not linearizable", "torn"),
+		Catches:   "not linearizable: both get 202 for the same range; torn, since the hash is that of one of them",
 	}, {
 		Name:   "if-match-ignored",
 		Breaks: "a tag that must point at a certain digest may point at any",
@@ -41,6 +43,7 @@ func brokenCommands() []Mutant {
 `, New: ""}},
 		Workloads: []string{"register"},
 		Nemesis:   "none",
+		Causes:    ofKinds("not linearizable"),
 		Catches:   "not linearizable: a swap succeeds although the tag is something else",
 	}, {
 		Name:   "request-forgotten",
@@ -49,8 +52,9 @@ func brokenCommands() []Mutant {
 			Old: "return c.value(bucketRequests, id)", New: "return c.value(bucketRequestOrder, id)"}},
 		Workloads: []string{"register", "uploads"},
 		Nemesis:   "isolate-leader",
-		Catches: "not linearizable: a tag goes back to what it was set to before, or a swap that was carried out is refused; " +
-			"refused, for a chunk that the upload has already",
+		Causes:    ofKinds("not linearizable"),
+		Catches: "not linearizable: a tag goes back to what it was set to before, or a swap that was carried out is refused, " +
+			"or a chunk that the upload has already",
 	}, {
 		Name:   "marker-forgotten",
 		Breaks: "a finished upload leaves no marker, so that its PUT can't be repeated",
@@ -68,7 +72,8 @@ func brokenCommands() []Mutant {
 	return c.remove(bucketUploads, keyOf(id))`}},
 		Workloads: []string{"uploads"},
 		Nemesis:   "kill",
-		Catches:   "refused: 404 for a PUT that was carried out, and whose answer was lost",
+		Causes:    ofKinds("not linearizable", "torn"),
+		Catches:   "not linearizable, torn: 404 for a PUT that was carried out, and whose answer was lost",
 	}}
 }
 
@@ -81,6 +86,7 @@ func brokenStates() []Mutant {
 		},
 		Workloads: []string{"register"},
 		Nemesis:   "none",
+		Causes:    ofKinds("states differ", "ended by itself"),
 		Catches:   "states differ on nodes, at once; or nodes that stop, if three happen to agree. If all five differ, nobody stops by itself",
 	}, {
 		Name:   "restore-loses-tags",
@@ -98,6 +104,7 @@ func brokenStates() []Mutant {
 `}},
 		Workloads: []string{"register", "listing"},
 		Nemesis:   "wipe",
+		Causes:    ofKinds("not linearizable", "stale", "states differ"),
 		Catches: "not linearizable: 404 for tags that are there; states differ on nodes, or the node stops, once a tag is set again. " +
 			"It takes a node that comes back behind the log: with the tuning, some seconds of load",
 	}}
@@ -114,6 +121,7 @@ func brokenLevels() []Mutant {
 		},
 		Workloads: []string{"register"},
 		Nemesis:   "mixed-versions",
+		Causes:    ofKinds("ended by itself"),
 		Catches:   "nodes of the release before end by themselves, again and again: they must not pass over what they do not know",
 	}}
 }

@@ -18,8 +18,34 @@ type Mutant struct {
 	Nemesis string
 	// Topology is the one that it takes; empty for any that suits the nemesis.
 	Topology string
-	// Catches says by which verdict it is found, and what that takes.
+	// Causes are the anomalies that the bug leads to. A run has caught it only if the verdict has one of them.
+	Causes []Symptom
+	// Catches says in words how it is found, and what that takes.
 	Catches string
+}
+
+// Symptom describes an anomaly of a verdict.
+type Symptom struct {
+	// Kind is the kind of the anomaly.
+	Kind string
+	// Words, unless empty, are a part of its description, or of the name of the check that found it.
+	Words string
+}
+
+// ofKinds returns symptoms that any anomaly of these kinds has.
+func ofKinds(kinds ...string) (symptoms []Symptom) {
+	for _, kind := range kinds {
+		symptoms = append(symptoms, Symptom{Kind: kind})
+	}
+	return symptoms
+}
+
+// notRecovered returns a symptom for each wait that must time out. The kind alone would say little, since a slow machine causes it too.
+func notRecovered(waits ...string) (symptoms []Symptom) {
+	for _, words := range waits {
+		symptoms = append(symptoms, Symptom{Kind: "not recovered", Words: words})
+	}
+	return symptoms
 }
 
 // All returns the mutants, layer by layer. Each forms a cluster, and serves clients well

@@ -37,7 +37,7 @@ func TestMutantsAreWholeAndDiffer(t *testing.T) {
 			t.Errorf("name %q is there twice, or empty", m.Name)
 		}
 		seen[m.Name] = true
-		if m.Breaks == "" || m.Catches == "" || len(m.Patches) == 0 || len(m.Workloads) == 0 {
+		if m.Breaks == "" || m.Catches == "" || len(m.Causes) == 0 || len(m.Patches) == 0 || len(m.Workloads) == 0 {
 			t.Errorf("%s: something is missing", m.Name)
 		}
 		for _, workload := range m.Workloads {
