@@ -134,7 +134,7 @@ func (o *options) complete() error {
 		return errors.New("--floating needs network namespaces: run it as root, without --loopback")
 	}
 	if o.floating {
-		o.previous = none // The previous release has no floating addresses.
+		o.previous = none // Releases before 0.4.0 have no floating addresses.
 	}
 	var err error
 	if o.out, err = filepath.Abs(o.out); err != nil {

@@ -115,9 +115,11 @@ func brokenLevels() []Mutant {
 		Name:   "level-ignored",
 		Breaks: "commands have what the next level brings while nodes of the release before are in the cluster",
 		Patches: []Patch{
-			// The field must be one that the last release does not know.
-			{File: "metadata/store.go", Old: "\tcommand.RequestId = id[:]\n", New: "\tcommand.RequestId, command.MakesRoom = id[:], true\n"},
-			{File: "metadata/apply_level.go", Old: "\tif level == NewestLevel {\n", New: "\tif level <= NewestLevel {\n"},
+			// No release knows the field with this number. The mutant passes over it, as if it did.
+			{File: "metadata/store.go",
+				Old: "\tcommand.RequestId = id[:]\n",
+				New: "\tcommand.RequestId = id[:]\n\tcommand.ProtoReflect().SetUnknown([]byte{0xf8, 0xff, 0xff, 0x7f, 1})\n"},
+			{File: "metadata/apply_command.go", Old: "\tif len(m.GetUnknown()) > 0 {\n", New: "\tif false {\n"},
 		},
 		Workloads: []string{"register"},
 		Nemesis:   "mixed-versions",

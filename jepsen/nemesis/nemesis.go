@@ -97,7 +97,7 @@ type Nemesis struct {
 
 	// solitary is true if atoll's promise holds only without another fault at the same time.
 	solitary bool
-	// upgraded is true if the previous release makes no such promise, so that the fault waits for the end of an upgrade.
+	// upgraded is true if some earlier release makes no such promise, so that the fault waits for the end of an upgrade.
 	upgraded bool
 	// timed is true if the fault tests how soon clients are served. It comes alone in its own turn, and may accompany others.
 	timed bool
@@ -176,7 +176,7 @@ func Run(ctx context.Context, f *Field, nemeses []Nemesis, two bool, length time
 	if mixed >= 0 {
 		early := slices.DeleteFunc(slices.Clone(nemeses), func(n Nemesis) bool { return n.upgraded })
 		for i := range early {
-			early[i].timed = false // The previous release promises no time.
+			early[i].timed = false // Releases before 0.4.0 promise no time, and long faults would crowd out the others.
 		}
 		if err := f.runMixed(ctx, nemeses[mixed], early, two, length/2); err != nil || ctx.Err() != nil {
 			return err
