@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 func create(t *testing.T) (*Log, string) {
@@ -160,7 +162,7 @@ func TestWriteErrors(t *testing.T) {
 	}
 	t.Run("full disk", func(t *testing.T) {
 		if _, err := os.Stat("/dev/full"); err != nil {
-			t.Skip(err)
+			needtest.Missing(t, err.Error())
 		}
 		l, err := Create("/dev/full")
 		if err != nil {

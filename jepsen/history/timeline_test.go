@@ -144,6 +144,9 @@ func TestTimelineBounded(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			ops, failed := randomOps(clients, count, c.bad, c.slow)
+			if c.bad > 0 && failed == 0 {
+				t.Fatal("no failure was drawn")
+			}
 			var faults []Fault
 			for i := range 100 {
 				faults = append(faults, Fault{Kind: "kill", Target: fmt.Sprint("n", i), Begin: s(float64(6 * i)), End: s(float64(6*i + 3))})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/jepsen/history"
 	"github.com/atollregistry/atoll/jepsen/netlab"
 )
@@ -100,10 +101,8 @@ func TestStruckIn(t *testing.T) {
 
 // Calls of a process are counted that strace let fail or wait.
 func TestTracer(t *testing.T) {
-	f := testField()
-	if !f.has(NeedTrace) {
-		t.Skip("it needs " + string(NeedTrace))
-	}
+	needtest.Root(t)
+	needtest.Programs(t, "strace")
 	process := exec.Command("sh", "-c", "while :; do sync; done")
 	if err := process.Start(); err != nil {
 		t.Fatal(err)

@@ -60,6 +60,18 @@ func TestStreamOverBadLinks(t *testing.T) {
 	for i := range sent {
 		sent[i] = byte(random.Uint32())
 	}
+	// One stream may outrun the changes of the links.
+	waittest.For(t, patience, "packets were lost, delayed and doubled", func() bool {
+		echoOverBadLinks(t, network, conn, sent)
+		there := network.Counters()[Pair{"n1", "n2"}]
+		back := network.Counters()[Pair{"n2", "n1"}]
+		return there.Dropped+back.Dropped > 0 && there.Delayed+back.Delayed > 0 && there.Duplicated+back.Duplicated > 0
+	})
+}
+
+// echoOverBadLinks sends bytes, and changes the links while it reads them back.
+func echoOverBadLinks(t *testing.T, network *Network, conn net.Conn, sent []byte) {
+	t.Helper()
 	written := make(chan error, 1)
 	go func() {
 		_, err := conn.Write(sent)

@@ -79,6 +79,9 @@ func tryOn(t *testing.T, b *blobFake, w Workload, kinds ...string) []Anomaly {
 	for _, kind := range slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return !missing(kind) }) {
 		t.Errorf("no %s was acknowledged in %s", kind, fakeTime)
 	}
+	if b.flaky > 0 && !slices.ContainsFunc(env.History.Ops(), func(op history.Op) bool { return op.Outcome == history.Unknown }) {
+		t.Error("the registry is flaky, but no outcome was unknown")
+	}
 	return anomalies
 }
 

@@ -156,7 +156,9 @@ func TestHealthyRegistryHasNoAnomalies(t *testing.T) {
 				}
 				kinds[op.Kind]++
 			}
-			t.Log(kinds)
+			if kinds[model.Put] == 0 || len(kinds) < 2 {
+				t.Errorf("the operations are %v, want writes and others", kinds)
+			}
 		})
 	}
 }

@@ -3,6 +3,7 @@ package workload
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -27,15 +28,26 @@ func TestSearchEnds(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, wrong := range []bool{false, true} {
 		ops := uncertain(random, wrong)
+		wantUncertain(t, ops)
 		got, err := model.Linearizable(model.Register(), model.RegisterOperations(ops), model.SearchBound)
 		if err != nil || got == wrong {
 			t.Errorf("wrong %v: linearizable is %v, %v", wrong, got, err)
 		}
 		ops = uncertainSet(random, wrong)
+		wantUncertain(t, ops)
 		got, err = model.Linearizable(model.Set(), model.SetOperations(ops), model.SearchBound)
 		if err != nil || got == wrong {
 			t.Errorf("set, wrong %v: linearizable is %v, %v", wrong, got, err)
 		}
+	}
+}
+
+// wantUncertain fails unless a history has as many unknown outcomes as a key may get.
+func wantUncertain(t *testing.T, ops []history.Op) {
+	t.Helper()
+	unknown := slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return op.Outcome != history.Unknown })
+	if len(unknown) < model.UnknownPerKey {
+		t.Errorf("%d unknown outcomes were drawn, want at least %d", len(unknown), model.UnknownPerKey)
 	}
 }
 
