@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/jepsen/cluster"
@@ -46,18 +47,36 @@ func (r *run) disturb(ctx context.Context) error {
 	faults := r.faults(ctx)
 	for end := time.Now().Add(r.Time); time.Now().Before(end); {
 		for place, i := range random.Perm(len(faults)) {
-			if place%3 != 2 {
+			alone := place%3 != 2
+			if alone {
 				if err := r.heal(ctx); err != nil || !wait() {
 					return cmp.Or(err, ctx.Err())
 				}
 			}
 			r.Cluster.Log("%s", faults[i].name)
+			before := r.damage()
 			if err := faults[i].begin(); err != nil || !wait() {
 				return cmp.Or(err, ctx.Err())
+			}
+			if alone && r.damage() <= before { // Another fault may have left nothing to break.
+				r.find("too little was done: %q ended no process and dropped no packet", faults[i].name)
 			}
 		}
 	}
 	return r.heal(ctx)
+}
+
+// damage is the sum of the nodes that are down and the packets that were dropped so far.
+func (r *run) damage() (sum int64) {
+	for _, n := range slices.Concat(r.primary.Members(), r.standby.Members()) {
+		if n.Pid() == 0 {
+			sum++
+		}
+	}
+	for _, packets := range r.Network.Counters() {
+		sum += packets.Dropped
+	}
+	return sum
 }
 
 // heal ends all faults, and waits until all nodes are ready.
