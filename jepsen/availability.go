@@ -45,20 +45,36 @@ type evidence struct {
 	nodes    int
 }
 
+// evidence returns what has happened so far.
+func (r *run) evidence() evidence {
+	return evidence{
+		ops: r.history.Ops(), faults: r.history.Faults(), phases: r.history.Phases(), previous: r.verdict.Previous, nodes: r.verdict.Nodes,
+	}
+}
+
 // service says how the requests fared that had to be served during a fault.
 type service struct {
 	fault history.Fault
-	asked int
+	// asked are all of them, in the order of their calls.
+	asked []history.Op
 	// slowest is the longest wait of a probe.
 	slowest time.Duration
 	// missed are those that were not served, in the order of their calls.
 	missed []history.Op
 }
 
-// isOutage reports whether the promise was broken.
-func (s service) isOutage() bool {
-	return len(s.missed) >= outageMisses && s.missed[len(s.missed)-1].Call-s.missed[0].Call >= outageSpread
+// isOutage reports whether requests, in the order of their calls, are enough to break a promise if they are not served.
+func isOutage(ops []history.Op) bool {
+	return len(ops) >= outageMisses && ops[len(ops)-1].Call-ops[0].Call >= outageSpread
 }
+
+// isConclusive reports whether an outage would have been found, even one that outlasts the time which the cluster has to react.
+func (s service) isConclusive() bool {
+	late := slices.DeleteFunc(slices.Clone(s.asked), func(op history.Op) bool { return op.Call < s.fault.Begin+promisedTime })
+	return hadEffect(s.fault) && isOutage(late)
+}
+
+func byCall(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) }
 
 // availability returns the service during each fault for which there is a promise.
 func availability(e evidence) []service {
@@ -68,7 +84,7 @@ func availability(e evidence) []service {
 		if !promised || e.compounded(i) {
 			continue
 		}
-		if s := serviceDuring(fault, e.ops); s.asked > 0 {
+		if s := serviceDuring(fault, e.ops); len(s.asked) > 0 {
 			services = append(services, s)
 		}
 	}
@@ -117,7 +133,8 @@ func lingers(kind string) bool {
 }
 
 // isOwed reports whether a request had to be served: by the other nodes from promisedTime on or, if a link is only full, by all nodes
-// at once. Other programs may leave that link less than the log needs. Its node may refuse then, if it has told the balancer.
+// at once. Other programs may leave that link less than the log needs. Its node may refuse then, if it has told the balancer,
+// and judgeReturn bounds how long.
 func isOwed(op history.Op, fault history.Fault) bool {
 	if fault.Kind == fullLink {
 		return !op.Unready || !fault.Names(op.Node)
@@ -132,7 +149,7 @@ func serviceDuring(fault history.Fault, ops []history.Op) service {
 		if !isOwed(op, fault) || op.Call < fault.Begin || op.Call >= fault.End {
 			continue
 		}
-		s.asked++
+		s.asked = append(s.asked, op)
 		if isProbe(op) {
 			s.slowest = max(s.slowest, waited(op, fault))
 		}
@@ -140,7 +157,8 @@ func serviceDuring(fault history.Fault, ops []history.Op) service {
 			s.missed = append(s.missed, op)
 		}
 	}
-	slices.SortFunc(s.missed, func(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) })
+	slices.SortFunc(s.asked, byCall)
+	slices.SortFunc(s.missed, byCall)
 	return s
 }
 
@@ -168,18 +186,38 @@ func isMissed(op history.Op, fault history.Fault) bool {
 }
 
 // judgeAvailability logs the service during each fault with a promise, and adds an anomaly for each outage.
-func (r *run) judgeAvailability(ops []history.Op, faults []history.Fault) {
+func (r *run) judgeAvailability(e evidence) {
 	v := r.verdict
-	for _, s := range availability(evidence{ops: ops, faults: faults, phases: r.history.Phases(), previous: v.Previous, nodes: v.Nodes}) {
+	for _, s := range availability(e) {
+		r.judgeReturn(e, s.fault)
 		began := s.fault.Begin
 		r.say("availability during %s of %s at %.0f s: %d of %d requests were not served, and the slowest probe waited %.1f s",
-			s.fault.Kind, s.fault.Target, began.Seconds(), len(s.missed), s.asked, s.slowest.Seconds())
-		if !s.isOutage() {
+			s.fault.Kind, s.fault.Target, began.Seconds(), len(s.missed), len(s.asked), s.slowest.Seconds())
+		if !isOutage(s.missed) {
 			continue
 		}
 		last := s.missed[len(s.missed)-1]
 		v.anomaly(unavailable, "%d requests were not served during %s of %s at %.0f s; the last was %s %s on %s, sent %.0f s into the fault, with status %d after %.1f s %s",
 			len(s.missed), s.fault.Kind, s.fault.Target, began.Seconds(),
 			last.Workload, last.Kind, last.Node, (last.Call - began).Seconds(), last.Status, (last.Return - last.Call).Seconds(), last.Error)
+	}
+}
+
+// judgeReturn adds an anomaly if a node stays unready for more than promisedTime after its links were repaired.
+func (r *run) judgeReturn(e evidence, fault history.Fault) {
+	if !slices.Contains(impairments, fault.Kind) {
+		return
+	}
+	var late []history.Op
+	for _, op := range e.ops {
+		struckAgain := func(next history.Fault) bool { return next.Begin > fault.End && next.Begin <= op.Return }
+		if op.Unready && fault.Names(op.Node) && op.Call >= fault.End+promisedTime && !slices.ContainsFunc(e.faults, struckAgain) {
+			late = append(late, op)
+		}
+	}
+	slices.SortFunc(late, byCall)
+	if isOutage(late) {
+		r.verdict.anomaly(unavailable, "%s was still unready %.0f s after the end of %s at %.0f s, and must be back within %s",
+			fault.Target, (late[len(late)-1].Call - fault.End).Seconds(), fault.Kind, fault.End.Seconds(), promisedTime)
 	}
 }

@@ -70,7 +70,33 @@ func TestOutages(t *testing.T) {
 		{"slow blobs on a full link", full, sentAt(answered("probes", "blob", 0, 20), 101, 103, 105), false},
 	} {
 		r := testRun(t)
-		r.judgeAvailability(test.ops, []history.Fault{test.fault})
+		r.judgeAvailability(evidence{ops: test.ops, faults: []history.Fault{test.fault}})
+		if r.verdict.Broken() != test.outage {
+			t.Errorf("%s: anomalies %v", test.name, r.verdict.Anomalies)
+		}
+	}
+}
+
+func TestUnreadinessIsBounded(t *testing.T) {
+	full := faultOf("full-link", "n2", 100, 135)
+	unready := answered("probes", "put", 503, 1)
+	unready.Unready = true
+	for _, test := range []struct {
+		name    string
+		faults  []history.Fault
+		seconds []int
+		outage  bool
+	}{
+		{"back in time", []history.Fault{full}, []int{130, 140, 145, 149}, false},
+		{"back too late", []history.Fault{full}, []int{150, 152, 154}, true},
+		{"late before the next fault", []history.Fault{full, faultOf("kill", "n2", 160, 165)}, []int{150, 152, 154}, true},
+		{"struck again", []history.Fault{full, faultOf("kill", "n2", 148, 155)}, []int{150, 152, 154}, false},
+		{"late after a blocked port", []history.Fault{faultOf("block-port", "n2", 100, 135)}, []int{150, 152, 154}, true},
+	} {
+		served := answered("probes", "put", 201, 1)
+		served.Node = "n1"
+		r := testRun(t)
+		r.judgeAvailability(evidence{ops: append(sentAt(served, 120), sentAt(unready, test.seconds...)...), faults: test.faults})
 		if r.verdict.Broken() != test.outage {
 			t.Errorf("%s: anomalies %v", test.name, r.verdict.Anomalies)
 		}
@@ -106,7 +132,7 @@ func TestWhenAvailabilityIsPromised(t *testing.T) {
 }
 
 func TestJudgedFaultsExist(t *testing.T) {
-	for _, name := range slices.Concat(absences, impairments) {
+	for _, name := range slices.Concat(absences, longAbsences, impairments) {
 		if _, err := nemesis.Find(name); err != nil {
 			t.Error(err)
 		}

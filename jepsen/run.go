@@ -288,6 +288,9 @@ func (r *run) work(ctx context.Context, env *workload.Env, field *nemesis.Field)
 		all.Go(func() { faults[i] = w.Run(clients, env) })
 	}
 	err := nemesis.Run(ctx, field, r.nemeses, r.options.two, r.options.time)
+	if err == nil {
+		err = r.addMissingFaults(ctx, field)
+	}
 	if err != nil && isVerdict(err) {
 		r.find("nemesis", err)
 		err = nil

@@ -100,11 +100,12 @@ func (v *Verdict) anomaly(kind, format string, args ...any) {
 // judge completes the verdict. whole is false for an interrupted run.
 func (r *run) judge(c *cluster.Cluster, whole bool) {
 	v := r.verdict
-	ops, faults := r.history.Ops(), r.history.Faults()
+	seen := r.evidence()
+	ops, faults := seen.ops, seen.faults
 	v.Operations, v.Faults, v.Effects = make(map[string]Counts), make(map[string]int), make(map[string]int)
 	for _, fault := range faults {
 		v.Faults[fault.Kind]++
-		if fault.Effect != history.NoEffect {
+		if hadEffect(fault) {
 			v.Effects[fault.Kind]++
 		}
 	}
@@ -118,12 +119,13 @@ func (r *run) judge(c *cluster.Cluster, whole bool) {
 	}
 	r.judgeExits(faults)
 	r.judgeLogs(faults, ids)
-	r.judgeAvailability(ops, faults)
+	r.judgeAvailability(seen)
 	if slices.ContainsFunc(v.Anomalies, func(a workload.Anomaly) bool { return a.Kind == notRecovered }) {
 		return // the rest would follow from it
 	}
 	if whole {
 		r.judgeAmount(writes)
+		r.judgeCoverage(seen)
 	}
 	r.judgeFailures(ops, faults)
 	for _, recovery := range v.Recoveries {
@@ -157,7 +159,7 @@ func (v *Verdict) count(ops []history.Op) (writes map[string]int) {
 	return writes
 }
 
-// judgeAmount finds workloads that did too little, and runs whose faults had no effect.
+// judgeAmount finds workloads that did too little.
 func (r *run) judgeAmount(writes map[string]int) {
 	v := r.verdict
 	seconds := (v.Measured.End - v.Measured.Begin).Seconds()
@@ -168,9 +170,6 @@ func (r *run) judgeAmount(writes map[string]int) {
 		if rate := float64(writes[w.Name()]) / seconds; rate < minimumWrites {
 			v.anomaly(tooLittle, "%s had %.2f acknowledged writes per second, less than %.2f: the run shows nothing", w.Name(), rate, minimumWrites)
 		}
-	}
-	if len(r.nemeses) > 0 && len(v.Effects) == 0 {
-		v.anomaly(tooLittle, "no fault had an effect: %v", v.Faults)
 	}
 }
 

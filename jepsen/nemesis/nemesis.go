@@ -192,6 +192,14 @@ func Run(ctx context.Context, f *Field, nemeses []Nemesis, two bool, length time
 	return f.rounds(ctx, nemeses, two)
 }
 
+// Once injects a fault of any of some nemeses after the usual pause, together with one of partners if one fits. It fails like Run.
+func Once(ctx context.Context, f *Field, nemeses, partners []Nemesis) error {
+	if !f.hold(ctx, calm/2, calm*3/2) {
+		return nil
+	}
+	return f.round(ctx, nemeses[f.Rand.IntN(len(nemeses))], partners, true)
+}
+
 // rounds injects one fault after another, in random order, until ctx ends.
 func (f *Field) rounds(ctx context.Context, nemeses []Nemesis, two bool) error {
 	var order []Nemesis
@@ -255,20 +263,25 @@ func (f *Field) recovered(ctx context.Context, whole bool) error {
 
 // partner chooses a nemesis that may coincide with another one, or none.
 func (f *Field) partner(first Nemesis, nemeses []Nemesis, two bool) *Nemesis {
-	if !two || first.solitary || first.timed {
-		return nil
-	}
-	gentle := func(n Nemesis) bool { return n.Group == Links || n.Group == Clocks }
-	var fit []Nemesis
-	for _, n := range nemeses {
-		if n.Group != first.Group && !n.solitary && (gentle(n) || gentle(first)) {
-			fit = append(fit, n)
-		}
-	}
-	if len(fit) == 0 {
+	fit := first.Partners(nemeses)
+	if !two || len(fit) == 0 {
 		return nil
 	}
 	return &fit[f.Rand.IntN(len(fit))]
+}
+
+// Partners returns those of some nemeses that may accompany this one in its turn.
+func (n Nemesis) Partners(nemeses []Nemesis) (fit []Nemesis) {
+	if n.solitary || n.timed {
+		return nil
+	}
+	gentle := func(n Nemesis) bool { return n.Group == Links || n.Group == Clocks }
+	for _, other := range nemeses {
+		if other.Group != n.Group && !other.solitary && (gentle(other) || gentle(n)) {
+			fit = append(fit, other)
+		}
+	}
+	return fit
 }
 
 // strike injects one or two faults.
