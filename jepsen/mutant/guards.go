@@ -2,9 +2,9 @@ package mutant
 
 import "slices"
 
-// brokenGuards are mutants that don't survive a restored or cloned machine, slow disks or the loss of a zone.
+// brokenGuards are mutants that don't survive a restored or cloned machine, slow disks, the loss of a zone or a half-broken network.
 func brokenGuards() []Mutant {
-	return slices.Concat(brokenCopies(), brokenElections(), brokenZones())
+	return slices.Concat(brokenCopies(), brokenElections(), brokenZones(), brokenHealth())
 }
 
 func brokenCopies() []Mutant {
@@ -85,5 +85,36 @@ func brokenZones() []Mutant {
 		Topology:  "zones",
 		Causes:    notRecovered("survives the loss of any zone", "a leader serves"),
 		Catches:   "not recovered: the status never says that any zone may be lost, or no leader serves without zone a",
+	}}
+}
+
+func brokenHealth() []Mutant {
+	return []Mutant{{
+		Name:   "impaired-leader-stays",
+		Breaks: "a leader that the others can't call goes on leading",
+		Patches: []Patch{{File: "node/network.go",
+			Old: "return p.health != nil && p.health.IsImpaired(id)", New: "return false"}},
+		Workloads: []string{"probes"},
+		Nemesis:   "block-port",
+		Causes:    []Symptom{{Kind: "unavailable", Words: "requests were not served during"}},
+		Catches:   "unavailable: its heartbeats keep the others from electing. It takes a fault that hits the leader",
+	}, {
+		Name:   "unready-lingers",
+		Breaks: "a node that was set aside stays unready for 30 s after its network is repaired",
+		Patches: []Patch{
+			{File: "node/readiness.go", Old: "\tjoined  atomic.Bool\n", New: "\tasideAt atomic.Int64\n\tjoined  atomic.Bool\n"},
+			{File: "node/readiness.go",
+				Old: "\t\terr = r.impaired()\n",
+				New: `		if err = r.impaired(); err != nil {
+			r.asideAt.Store(time.Now().Unix())
+		} else if time.Now().Unix() < r.asideAt.Load()+30 {
+			err = errFull
+		}
+`},
+		},
+		Workloads: []string{"probes"},
+		Nemesis:   "block-port",
+		Causes:    []Symptom{{Kind: "unavailable", Words: "was still unready"}},
+		Catches:   "unavailable: it is ready in time for the next fault, but later than promised",
 	}}
 }

@@ -24,12 +24,12 @@ import (
 const atollRoot = "../.."
 
 func TestMutantsAreWholeAndDiffer(t *testing.T) {
-	workloads := []string{"register", "images", "uploads", "collect", "listing", "multitag", "quorumless", "retention", "feed", "gate"}
+	workloads := []string{"register", "images", "uploads", "collect", "listing", "multitag", "quorumless", "retention", "feed", "gate", "probes"}
 	nemeses := []string{
 		"none", "kill", "kill-leader", "kill-all", "pause", "pause-leader", "halves", "isolate-leader", "one-way", "bridge", "flap",
 		"latency", "loss", "reorder", "bandwidth", "slow-disk", "late-holder", "strand-leader", "full-disk", "eio-read", "eio-sync", "power-one", "power-some", "power-all",
 		"rot-shards", "rot-log", "rot-state", "rot-snapshot", "wipe", "clock", "membership", "drain", "replace", "rolling", "mixed-versions",
-		"rollback", "rollback-most", "rollback-unseen", "clone", "slow-election", "slowest-election", "lose-zone",
+		"rollback", "rollback-most", "rollback-unseen", "clone", "slow-election", "slowest-election", "lose-zone", "block-port",
 	}
 	seen := make(map[string]bool)
 	for _, m := range All() {
