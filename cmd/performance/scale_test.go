@@ -19,7 +19,7 @@ var scaleProgram = flag.String("scale-program", "", "the atoll that TestScale me
 func TestScale(t *testing.T) {
 	needtest.Slow(t, "it fills three nodes, and restarts them several times")
 	if err := checkDisk(defaultFolder); err != nil {
-		t.Skip(err)
+		needtest.Missing(t, err.Error())
 	}
 	folder, err := os.MkdirTemp(defaultFolder, "atoll-scale-")
 	if err != nil {

@@ -19,7 +19,7 @@ func TestCrowdOnFullLinks(t *testing.T) {
 		needtest.Missing(t, fmt.Sprintf("it takes root, iproute2, nftables and procps: %v", err))
 	}
 	if err := checkDisk(defaultFolder); err != nil {
-		t.Skip(err)
+		needtest.Missing(t, err.Error())
 	}
 	cmd := exec.CommandContext(t.Context(), "go", "run", ".", "--only=crowd", "--cases=image-30$", "--duration=6s", "--distribution=none")
 	out, err := cmd.CombinedOutput()
