@@ -1,28 +1,23 @@
 package advisory
 
 import (
-	"cmp"
-	"errors"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 )
 
-// realRecords has samples of OSV's export. They are not part of the repository, since some of their licenses don't allow that.
-const realRecords = "../../../shared/advisories"
-
+// The records are not part of the repository, since some of their licenses don't allow that.
 func TestRealRecords(t *testing.T) {
-	folder := cmp.Or(os.Getenv("ATOLL_TEST_ADVISORIES"), realRecords)
-	if _, err := os.Stat(filepath.Dir(folder)); folder == realRecords && errors.Is(err, os.ErrNotExist) {
+	folder := os.Getenv("ATOLL_TEST_ADVISORIES")
+	if folder == "" {
 		t.Skip("no samples of OSV's export: name a folder with them in ATOLL_TEST_ADVISORIES")
 	}
 	entries, err := os.ReadDir(folder)
 	must(t, err)
 	tested := checkExport(t, folder, realCases)
 	for _, entry := range entries {
-		if entry.IsDir() && slices.Contains(Ecosystems(), entry.Name()) && !tested[entry.Name()] && folder == realRecords {
-			t.Errorf("no case has a record of %s", entry.Name())
+		if entry.IsDir() && slices.Contains(Ecosystems(), entry.Name()) && !tested[entry.Name()] {
+			t.Logf("no case has a record of %s", entry.Name()) // A whole export has more ecosystems than the cases.
 		}
 	}
 }
