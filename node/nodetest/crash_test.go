@@ -28,6 +28,8 @@ const (
 	// step at which it is to die: not every node has a part in each. Of the points of
 	// an operation, one in crashUnreached may not be reached by then.
 	crashRounds, crashUnreached = 6, 10
+	// crashCandidates bounds how many points of an operation are tried in search of one that is reached.
+	crashCandidates = 5
 	// crashImages is how many images stay, for every check to read.
 	crashImages = 2
 )
@@ -53,14 +55,16 @@ type crashOperation struct {
 	do func(*crashTrial) error
 	// deletes says that do deletes what was acknowledged.
 	deletes bool
+	// diskStep is a step that some node must go through, or the watch does not see the disks.
+	diskStep string
 }
 
 func crashOperations() []crashOperation {
 	return []crashOperation{
-		{name: "push", prepare: func(*crashTrial) {}, do: (*crashTrial).push},
-		{name: "repair", prepare: (*crashTrial).harm, do: (*crashTrial).mend},
-		{name: "drain", prepare: func(x *crashTrial) { x.pushAnother(2) }, do: (*crashTrial).drain},
-		{name: "collect", prepare: func(x *crashTrial) { x.pushAnother(1) }, do: (*crashTrial).collect, deletes: true},
+		{name: "push", prepare: func(*crashTrial) {}, do: (*crashTrial).push, diskStep: "rename"},
+		{name: "repair", prepare: (*crashTrial).harm, do: (*crashTrial).mend, diskStep: "rename"},
+		{name: "drain", prepare: func(x *crashTrial) { x.pushAnother(2) }, do: (*crashTrial).drain, diskStep: "rename"},
+		{name: "collect", prepare: func(x *crashTrial) { x.pushAnother(1) }, do: (*crashTrial).collect, deletes: true, diskStep: "remove shard"},
 	}
 }
 
@@ -95,8 +99,9 @@ func TestCrashPoints(t *testing.T) {
 	s := &crashSeries{t: t, crashCluster: startCrashCluster(t)}
 	for _, operation := range crashOperations() {
 		var points []crashPoint
+		drawnLeads := random.IntN(2) == 0
 		for _, leads := range []bool{false, true} {
-			if *crashPoints != "some" || random.IntN(2) == 0 == leads {
+			if *crashPoints != "some" || leads == drawnLeads {
 				points = append(points, s.trace(operation, leads)...)
 			}
 		}
@@ -108,20 +113,36 @@ func TestCrashPoints(t *testing.T) {
 		switch *crashPoints {
 		case "some":
 			random.Shuffle(len(points), func(i, j int) { points[i], points[j] = points[j], points[i] })
-			points = points[:min(len(points), 1)]
+			s.tryOne(points[:min(len(points), crashCandidates)])
 		case "list":
 			for _, p := range points {
 				t.Log(p)
 			}
-			continue
+		default:
+			s.tryAll(points)
 		}
-		s.tryAll(points)
+	}
+	if *crashPoints != "list" && s.crashes == 0 {
+		t.Errorf("no node has crashed: -crash-points=list names the points, and -crash-only is %q", *crashOnly)
 	}
 	s.checkState()
 	s.checkContent()
 }
 
-// tryAll tries points of one operation.
+// tryOne tries points of one operation until one is reached. Only -crash-only leaves an operation without points.
+func (s *crashSeries) tryOne(points []crashPoint) {
+	s.t.Helper()
+	for _, p := range points {
+		if s.try(p) {
+			return
+		}
+	}
+	if len(points) > 0 {
+		s.t.Fatalf("no node has crashed at any of these points in %d rounds: %v", crashRounds, points)
+	}
+}
+
+// tryAll tries points of one operation, most of which must be reached.
 func (s *crashSeries) tryAll(points []crashPoint) {
 	s.t.Helper()
 	var unreached []crashPoint
@@ -134,7 +155,7 @@ func (s *crashSeries) tryAll(points []crashPoint) {
 	if len(unreached) > 0 {
 		s.t.Logf("not reached in %d rounds: %v", crashRounds, unreached)
 	}
-	if len(unreached)*crashUnreached > len(points)+crashUnreached {
+	if len(unreached)*crashUnreached > len(points)+crashUnreached || 2*len(unreached) > len(points) {
 		s.t.Errorf("%d of %d points were not reached", len(unreached), len(points))
 	}
 }
@@ -144,6 +165,8 @@ type crashSeries struct {
 	*crashCluster
 	t     *testing.T
 	count uint64
+	// crashes counts the points that were reached.
+	crashes int
 	// images are the repositories of the images that are there, one image in each.
 	images []string
 }
@@ -203,19 +226,40 @@ func (s *crashSeries) trace(operation crashOperation, leads bool) (points []cras
 	if err := x.do(operation); err != nil {
 		s.t.Fatalf("%s: %v", operation.name, err)
 	}
+	traces := s.collectTraces(operation)
 	for _, role := range []crashRole{roleSubject, roleLeader, roleHelper} {
 		if x.roles[role] == nil || leads && role != roleSubject {
 			continue // it does the same as if another one led
 		}
-		var counts []StepCount
-		x.roles[role].mustAsk("Trace", true, &counts)
-		for _, c := range counts {
+		for _, c := range traces[x.roles[role]] {
 			for n := 1; n <= min(c.Count, crashRepeats); n++ {
 				points = append(points, crashPoint{operation, leads, role, CrashAt{Step: c.Step, N: n}})
 			}
 		}
 	}
+	if len(points) == 0 {
+		s.t.Fatalf("%s has no crash points", operation.name)
+	}
 	return points
+}
+
+// collectTraces returns the steps that each node has gone through. They must include the disks and the state machine.
+func (s *crashSeries) collectTraces(operation crashOperation) map[*crashNode][]StepCount {
+	s.t.Helper()
+	traces := map[*crashNode][]StepCount{}
+	var all []StepCount
+	for _, n := range s.nodes {
+		var counts []StepCount
+		n.mustAsk("Trace", true, &counts)
+		traces[n] = counts
+		all = append(all, counts...)
+	}
+	for _, step := range []string{operation.diskStep, "apply"} {
+		if !slices.ContainsFunc(all, func(c StepCount) bool { return strings.HasPrefix(c.Step, step) }) {
+			s.t.Fatalf("%s: no node has gone through the step %q, only through %v", operation.name, step, all)
+		}
+	}
+	return traces
 }
 
 // complete does an operation without a crash, and checks what is left.
@@ -274,6 +318,7 @@ func (s *crashSeries) try(p crashPoint) (reached bool) {
 			s.t.Fatal(err)
 		}
 	}
+	s.crashes++
 	x.revive(p.operation)
 	s.t.Logf("%s, round %d, %s", p, rounds, time.Since(began).Round(10*time.Millisecond))
 	return true

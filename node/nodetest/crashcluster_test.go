@@ -56,7 +56,7 @@ func startCrashCluster(t *testing.T) *crashCluster {
 	c := &crashCluster{Cluster: &Cluster{t: t}}
 	c.Members = c.configure(crashNodes, crashNodes, []func(*node.Config){func(cfg *node.Config) {
 		cfg.Collect = node.CollectConfig{Grace: crashGrace, Interval: time.Hour}
-	}})
+	}, withoutHistory}) // History would keep deleted images, and a collection would remove no shard.
 	dir := t.TempDir()
 	for _, m := range c.Members {
 		n := &crashNode{Member: m, file: filepath.Join(dir, m.Config.Name+".json"), log: filepath.Join(dir, m.Config.Name+".log")}
