@@ -126,6 +126,7 @@ func TestJournaledLogKeepsWhatWasAppended(t *testing.T) {
 			d := openDiskOfLog(t, t.TempDir())
 			var want []*raft.Log
 			next, term := uint64(1), uint64(1)
+			drawn := map[string]bool{}
 			for range 150 {
 				if random.IntN(20) == 0 {
 					d.wholeBlocks() // until it is opened again
@@ -141,26 +142,31 @@ func TestJournaledLogKeepsWhatWasAppended(t *testing.T) {
 					d.has(t, logs...)
 					d.has(t, want[random.IntN(len(want))], want[random.IntN(len(want))])
 					continue
-				case n < 33: // the front is cut off
+				case n < 33:
+					drawn["the front is cut off"] = true
 					cut := random.IntN(len(want))
 					if err := d.log.DeleteRange(want[0].Index, want[cut].Index); err != nil {
 						t.Fatal(err)
 					}
 					want = want[cut+1:]
-				case n < 35: // another leader had other entries
+				case n < 35:
+					drawn["another leader had other entries"] = true
 					from := random.IntN(len(want))
 					if err := d.log.DeleteRange(want[from].Index, want[len(want)-1].Index); err != nil {
 						t.Fatal(err)
 					}
 					next, want, term = want[from].Index, slices.Clone(want[:from]), term+1
-				case n < 36: // a snapshot took the log's place
+				case n < 36:
+					drawn["a snapshot took the log's place"] = true
 					if err := d.log.DeleteRange(0, next); err != nil {
 						t.Fatal(err)
 					}
 					want, next = nil, next+uint64(random.IntN(1000))
 				case n < 38:
+					drawn["a crash"] = true
 					d = openDiskOfLog(t, d.crash(t))
 				default:
+					drawn["a restart"] = true
 					if err := d.log.Close(); err != nil {
 						t.Fatal(err)
 					}
@@ -169,6 +175,9 @@ func TestJournaledLogKeepsWhatWasAppended(t *testing.T) {
 				d.holds(t, want)
 			}
 			d.holds(t, want)
+			if len(drawn) < 5 {
+				t.Errorf("of five kinds of steps, the seed has drawn only %v", drawn)
+			}
 		})
 	}
 }

@@ -1,7 +1,7 @@
 package consensus
 
 import (
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,19 +73,22 @@ func testSnapshotIsRepeatedAfterALateInstall(t *testing.T) {
 		first, _ := leader.storage.logs.FirstIndex()
 		return first > 1
 	})
-	var once sync.Once
+	var stoodStill atomic.Bool
 	c.wrapMachine = func(j *diary) {
 		j.beforeRestore = func() error {
-			once.Do(func() { // The machine stands still.
+			if !stoodStill.Swap(true) {
 				c.callDelay.Store(int64(2 * probeTimeout))
 				time.Sleep(2 * leader.cfg.NetworkTimeout)
-			})
+			}
 			return nil
 		}
 	}
 	late := c.start("n4")
 	c.add("n4")
 	waittest.For(t, testTimeout, "the snapshot is installed", func() bool { return late.raft.LastIndex() > 0 })
+	if !stoodStill.Load() {
+		t.Fatal("the machine has not stood still while it was restored")
+	}
 	c.callDelay.Store(0)
 	c.insist(leader, "add y")
 	c.agree()

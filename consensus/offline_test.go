@@ -117,6 +117,9 @@ func TestCrashWhileRecovering(t *testing.T) {
 				copyFolder(t, dir, filepath.Join(images, fmt.Sprint(len(steps))))
 			})
 			c.leadsAlone(survivor.id)
+			if len(steps) == 0 {
+				t.Fatal("the recovery has named no step to crash at")
+			}
 			for i, step := range steps {
 				t.Log("crash after:", step)
 				if err := errors.Join(os.RemoveAll(dir), os.Rename(filepath.Join(images, fmt.Sprint(i+1)), dir)); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -131,7 +132,8 @@ func testLeaderKilledUnderLoad(t *testing.T) {
 	}
 	for range 3 {
 		leader := c.leader()
-		waittest.For(t, testTimeout, "some load", func() bool { return survivor.applied.index() > leader.applied.index()/2 })
+		idle := survivor.applied.index()
+		waittest.For(t, testTimeout, "some load", func() bool { return survivor.applied.index() > idle })
 		if leader == survivor {
 			// The library gives a handover one election timeout, which it can miss under load.
 			waittest.For(t, testTimeout, "the survivor hands over", func() bool { return !leader.IsLeader() || leader.TransferLeadership(c.ctx()) == nil })
@@ -144,6 +146,9 @@ func testLeaderKilledUnderLoad(t *testing.T) {
 	}
 	end()
 	c.agree()
+	if !slices.ContainsFunc(counts, func(p proposer) bool { return p.unknown > 0 }) {
+		t.Error("no leader was killed while a proposal was under way")
+	}
 	for i, p := range counts {
 		got := survivor.machine.count(fmt.Sprintf("p%d", i))
 		if got < p.acknowledged || got > p.acknowledged+p.unknown {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,25 +16,51 @@ import (
 )
 
 var (
-	faultSeeds = flag.Uint64("seeds", 8, "TestRandomFaults runs the seeds from 1 to this one")
+	faultSeeds = flag.Uint64("seeds", usualFaultSeeds, "TestRandomFaults runs the seeds from 1 to this one")
 	faultSeed  = flag.Uint64("seed", 0, "TestRandomFaults runs only this seed")
 )
 
 const (
-	faultsPerSeed = 10
+	// usualFaultSeeds is how many seeds draw every fault between them.
+	usualFaultSeeds = 8
+	faultsPerSeed   = 10
 	// longestFaultPause is the most time between two faults, unless availability is checked. It is enough for an election.
 	longestFaultPause = 1500 * time.Millisecond
 	// longestOutage is how long a healthy majority may take to acknowledge a write.
 	longestOutage = 20 * time.Second
 )
 
+// randomFault is something that a nemesis does.
+type randomFault struct {
+	name   string
+	inject func(*nemesis)
+}
+
+var randomFaults = []randomFault{
+	{"crash", (*nemesis).crash}, {"restart", (*nemesis).restart}, {"partition", (*nemesis).partition},
+	{"one-way cut", (*nemesis).cutOneWay}, {"slow link", (*nemesis).slowDown},
+	{"healing", (*nemesis).healLinks}, {"start", (*nemesis).startCrashed},
+}
+
 // Under random faults no acknowledged write is lost, no read is stale, and a healthy majority accepts writes.
 // A seed fixes the faults and their order. It does not fix Raft's random timeouts, nor the order in which goroutines run.
 func TestRandomFaults(t *testing.T) {
 	t.Parallel()
+	var drawn sync.Map
+	var finished atomic.Int64
 	run := func(seed uint64) {
-		nettest.Subtest(t, fmt.Sprint("seed ", seed), func(t *testing.T) { testRandomFaults(t, seed) })
+		nettest.Subtest(t, fmt.Sprint("seed ", seed), func(t *testing.T) {
+			testRandomFaults(t, seed, &drawn)
+			finished.Add(1)
+		})
 	}
+	t.Cleanup(func() {
+		for _, fault := range randomFaults {
+			if _, found := drawn.Load(fault.name); !found && finished.Load() >= usualFaultSeeds {
+				t.Errorf("no seed has drawn a %s", fault.name)
+			}
+		}
+	})
 	if *faultSeed != 0 {
 		run(*faultSeed)
 		return
@@ -42,7 +70,8 @@ func TestRandomFaults(t *testing.T) {
 	}
 }
 
-func testRandomFaults(t *testing.T, seed uint64) {
+// testRandomFaults stores the names of its faults in drawn.
+func testRandomFaults(t *testing.T, seed uint64, drawn *sync.Map) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	size := []int{3, 3, 5}[random.IntN(3)]
 	snapshots := random.IntN(2) == 0
@@ -55,9 +84,10 @@ func testRandomFaults(t *testing.T, seed uint64) {
 	})
 	n := &nemesis{cluster: c, random: random, began: time.Now(), load: startWorkload(c), badLinks: make(map[[2]string]bool)}
 
-	faults := []func(){n.crash, n.restart, n.partition, n.cutOneWay, n.slowDown, n.healLinks, n.startCrashed}
 	for range faultsPerSeed {
-		faults[random.IntN(len(faults))]()
+		fault := randomFaults[random.IntN(len(randomFaults))]
+		drawn.Store(fault.name, true)
+		fault.inject(n)
 		time.Sleep(n.durationUpTo(longestFaultPause))
 		// Without a check, the next fault may hit a cluster that has not recovered yet.
 		if random.IntN(2) == 0 && n.hasHealthyMajority(nil, c.ids()) {
@@ -69,6 +99,12 @@ func testRandomFaults(t *testing.T, seed uint64) {
 	n.startCrashed()
 	for _, id := range c.ids() {
 		n.awaitWrite(id)
+	}
+	n.await("a read is checked", func() bool { return n.load.checkedReads.Load() > 0 })
+	if snapshots {
+		n.await("a node takes a snapshot", func() bool {
+			return slices.ContainsFunc(c.ids(), func(id string) bool { return c.nodes[id].storage.logs.record.Load() != nil })
+		})
 	}
 	n.load.stop()
 	n.await("all nodes have caught up", func() bool {
@@ -86,6 +122,14 @@ type nemesis struct {
 	load   *workload
 	// badLinks are cut or slow.
 	badLinks map[[2]string]bool
+	// partitions are those that have not healed yet.
+	partitions []partitioned
+}
+
+// partitioned is a minority that has been cut off.
+type partitioned struct {
+	ids   []string
+	since time.Time
 }
 
 func (n *nemesis) logf(format string, args ...any) {
@@ -144,6 +188,7 @@ func (n *nemesis) partition() {
 			n.cut(b, a)
 		}
 	}
+	n.partitions = append(n.partitions, partitioned{ids[:minority], time.Now()})
 }
 
 func (n *nemesis) cutOneWay() {
@@ -167,6 +212,12 @@ func (n *nemesis) slowDown() {
 
 // healLinks leaves connections open, so that old messages arrive late.
 func (n *nemesis) healLinks() {
+	for _, p := range n.partitions {
+		if n.load.hasWrittenSince(p.since.Add(time.Nanosecond), p.ids) {
+			n.t.Errorf("one of %v has acknowledged a write without a majority, or the partition has cut nothing", p.ids)
+		}
+	}
+	n.partitions = nil
 	n.logf("heal all links")
 	for link := range n.badLinks {
 		n.network.SetSpeed(link[0], link[1], lan)

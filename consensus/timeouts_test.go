@@ -66,9 +66,13 @@ func testElectionOnSlowDisks(t *testing.T) {
 	c.agree()
 	for _, log := range logs {
 		log.takes.Store(int64(400 * time.Millisecond))
+		log.writes.Store(0)
 	}
 	c.leader().kill()
 	leader := c.leader()
+	if logs[leader.id].writes.Load() == 0 {
+		t.Error("the new leader has written no vote to its slow disk")
+	}
 	c.insist(leader, "add y")
 	waittest.For(t, testTimeout, "the leader's heartbeats are as frequent as before", func() bool {
 		return leader.raft.ReloadableConfig().HeartbeatTimeout == leader.cfg.HeartbeatTimeout

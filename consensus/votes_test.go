@@ -145,6 +145,7 @@ func largestSpread(members seats, most int) (largest int) {
 // there can be.
 func TestVotesConverge(t *testing.T) {
 	rules := voteRules{maxVoters: 5}
+	var settled, spread, unspread int
 	for seed := range uint64(1500) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		zones := 1 + random.IntN(5)
@@ -166,6 +167,7 @@ func TestVotesConverge(t *testing.T) {
 			if !members.voters().haveQuorum() {
 				continue
 			}
+			settled++
 			wasSpread := members.voters().areSpread()
 			if steps := settle(t, rules, members); wasSpread && !members.voters().areSpread() && len(members.where(seat.keepsUp)) == len(members) {
 				t.Fatalf("seed %d: %s has undone the spread: %+v", seed, steps, members)
@@ -176,6 +178,11 @@ func TestVotesConverge(t *testing.T) {
 		}
 		settle(t, rules, members)
 		voters, want := members.voters(), largestSpread(members, rules.maxVoters)
+		if want > 0 {
+			spread++
+		} else {
+			unspread++
+		}
 		switch {
 		case want > 0 && (len(voters) != want || largestSpread(voters, want) != want):
 			t.Fatalf("seed %d: %d voters could be spread: %+v", seed, want, members)
@@ -184,5 +191,8 @@ func TestVotesConverge(t *testing.T) {
 		case slices.ContainsFunc(members, func(s seat) bool { return s.Witness && !s.voter }):
 			t.Fatalf("seed %d: the witness has no vote: %+v", seed, members)
 		}
+	}
+	if min(settled, spread, unspread) < 100 {
+		t.Errorf("too few cases: %d faults left a quorum, %d clusters can spread their votes and %d can't", settled, spread, unspread)
 	}
 }

@@ -22,6 +22,8 @@ type workload struct {
 	// stops has a function for each node that ends its client.
 	stops map[string]func()
 	keys  atomic.Int64
+	// checkedReads counts the reads that were compared with an acknowledged write.
+	checkedReads atomic.Int64
 
 	mu           sync.Mutex // guards what follows
 	writes       []clientWrite
@@ -84,7 +86,11 @@ func (w *workload) read(ctx context.Context, node *testNode) {
 	w.mu.Lock()
 	key := w.acknowledged
 	w.mu.Unlock()
-	if key != "" && node.ReadIndex(ctx) == nil && node.machine.count(key) == 0 {
+	if key == "" || node.ReadIndex(ctx) != nil {
+		return
+	}
+	w.checkedReads.Add(1)
+	if node.machine.count(key) == 0 {
 		w.t.Errorf("a read on %s misses %s, which was acknowledged before", node.id, key)
 	}
 }

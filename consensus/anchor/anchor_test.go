@@ -24,6 +24,8 @@ type database struct {
 	anchor *Anchor
 	random *rand.Rand
 	want   map[string]string
+	// torn counts the power failures that have left a mix of old and new sectors.
+	torn int
 }
 
 var bucketName = []byte("bucket")
@@ -159,6 +161,9 @@ func (d *database) comesBack(before, after, anchor []byte, want map[string]strin
 			}
 		}
 	}
+	if !bytes.Equal(left, after) && !bytes.HasPrefix(left, before) {
+		d.torn++
+	}
 	dir := d.t.TempDir()
 	if err := errors.Join(os.WriteFile(filepath.Join(dir, "db"), left, 0o600), os.WriteFile(filepath.Join(dir, File), anchor, 0o600)); err != nil {
 		d.t.Fatal(err)
@@ -208,6 +213,9 @@ func TestPowerFailure(t *testing.T) {
 				t.Fatalf("moved in %d steps: %v", steps, err)
 			}
 			d.comesBack(newDB, d.file("db"), d.file(File), newWant)
+		}
+		if d.torn == 0 {
+			t.Errorf("seed %d: no power failure has torn the database", seed)
 		}
 	}
 }
