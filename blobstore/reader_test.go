@@ -127,11 +127,11 @@ func TestReadHolderFails(t *testing.T) {
 		"killed":  func(n *testNode) { n.cut() },
 		"stalled": func(n *testNode) { n.freeze() },
 		"wiped": func(n *testNode) {
-			n.store.disks.All[0].CloseFiles()
 			files, _ := filepath.Glob(filepath.Join(n.cfg.Dir, "??", "*.?"))
 			for _, file := range files {
 				_ = os.Remove(file)
 			}
+			n.store.disks.All[0].CloseFiles() // Any earlier, a read under way would open its file again.
 		},
 	}
 	for _, nodes := range []int{3, 6} {
@@ -144,9 +144,11 @@ func TestReadHolderFails(t *testing.T) {
 						cfg.StallTimeout, cfg.HedgeDelay = testStall, testHedge
 					})
 					b := c.nodes[0].push(300_000, 1)
-					victim := c.others(c.nodes[0])[0]
+					// The holder of a data shard asks for the other data shards, and for parity only if one of them fails.
+					e := b.extents[0]
+					via, victim := c.holderOf(e, 0), c.holderOf(e, 1)
 					defer victim.heal()
-					reader, err := c.nodes[0].store.Read(context.Background(), b.extents, 0, 300_000)
+					reader, err := via.store.Read(context.Background(), b.extents, 0, 300_000)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -155,6 +157,7 @@ func TestReadHolderFails(t *testing.T) {
 					if _, err := io.ReadFull(reader, head); err != nil {
 						t.Fatal(err)
 					}
+					parityBefore := c.sentParity(e)
 					fault(victim)
 					began := time.Now()
 					rest, err := io.ReadAll(reader)
@@ -164,6 +167,9 @@ func TestReadHolderFails(t *testing.T) {
 					if !bytes.Equal(append(head, rest...), b.content) {
 						t.Error("read other bytes than were written")
 					}
+					if c.sentParity(e)-parityBefore < int64(testConfig().CellBytes) {
+						t.Error("the read has needed no parity, so it has not met the fault")
+					}
 					// The first group is hedged, the others do not even ask.
 					if took := time.Since(began); took > 5*testStall {
 						t.Errorf("the rest took %s", took)
@@ -172,6 +178,14 @@ func TestReadHolderFails(t *testing.T) {
 			}
 		}
 	}
+}
+
+// sentParity returns how many bytes the holders of an extent's parity shards have sent.
+func (c *testCluster) sentParity(e *proto.Extent) (sent int64) {
+	for _, holder := range e.GetHolders()[e.GetLayout().GetDataShards():] {
+		sent += c.node(holder).sent.Load()
+	}
+	return sent
 }
 
 // TestReadTwoDeadHolders has m = 2, with one dead before and one in the middle.

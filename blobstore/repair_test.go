@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -364,11 +365,16 @@ func testReencodeWaitsForASlowNode(t *testing.T) {
 	c.nodes[3].setDown(true)
 	slow := c.nodes[4].store.disks.All[0]
 	sync := slow.Calls.Sync
+	var delayed atomic.Bool
 	slow.Calls.Sync = func(f *os.File) error {
+		delayed.Store(true)
 		time.Sleep(20 * testHedge) // A busy hard disk among flash.
 		return sync(f)
 	}
 	c.nodes[0].mustRepair(&proto.RepairTask{Extent: e, Reencode: true})
+	if !delayed.Load() {
+		t.Error("the slow node has synced nothing")
+	}
 }
 
 // TestRepairKeepsTheParity: where a dead node was removed and none has come in its

@@ -99,7 +99,9 @@ func TestScrubThenRepair(t *testing.T) {
 		}
 	}
 	victim.store.disks.All[0].CloseFiles()
-	victim.mustPass()
+	if last := victim.mustPass(); last.Damaged == 0 {
+		t.Fatalf("of %d harmed shards, the scrub has found %+v", i, last)
+	}
 	defer c.nodes[0].lead()()
 	c.waitWhole(c.nodes[1], blobs...)
 }

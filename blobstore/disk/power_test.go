@@ -120,6 +120,9 @@ func TestPowerFailure(t *testing.T) {
 		})
 		f.losePower(t)
 		all.Wait()
+		if _, err := disktest.Write(d, disktest.NewShard(255, 16, 40)); err == nil {
+			t.Fatal("the disk takes a shard without power")
+		}
 		if err := d.Close(); err != nil {
 			t.Fatal(err)
 		}

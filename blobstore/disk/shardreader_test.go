@@ -11,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -189,7 +190,7 @@ func openFilesBelow(t *testing.T, dir string) int {
 	t.Helper()
 	entries, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
-		t.Skipf("no /proc: %v", err)
+		needtest.Missing(t, "no /proc: "+err.Error())
 	}
 	count := 0
 	for _, entry := range entries {

@@ -199,6 +199,9 @@ func TestEveryCallMayFail(t *testing.T) {
 				faults.inject(d)
 				s := disktest.NewShard(1, 64<<10, 2<<20+1)
 				_, err := disktest.Write(d, s)
+				if len(faults.calls) == 0 {
+					t.Fatal("the write has made no call that can fail")
+				}
 				if len(faults.calls) <= failAt {
 					if err != nil {
 						t.Fatalf("without a fault: %v", err)

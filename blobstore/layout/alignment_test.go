@@ -317,8 +317,10 @@ func (m *model) loseNode(i int) {
 
 // Random clusters begin without the zone rule, get it, and lose zones and nodes in turn.
 func TestZoneRuleHoldsInRandomClusters(t *testing.T) {
+	var tried, zoned int
 	for seed := range uint64(200) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			tried++
 			m := newModel(t, seed)
 			m.rules.Redundancy = byNode
 			m.write()
@@ -330,6 +332,7 @@ func TestZoneRuleHoldsInRandomClusters(t *testing.T) {
 				}
 				return
 			}
+			zoned++
 			m.settle()
 			if !m.write() {
 				t.Fatal("pushes are refused")
@@ -343,5 +346,8 @@ func TestZoneRuleHoldsInRandomClusters(t *testing.T) {
 				m.loseNode(m.random.IntN(len(m.nodes)))
 			}
 		})
+	}
+	if zoned < tried/4 {
+		t.Errorf("only %d of %d clusters protect zones, and have lost some", zoned, tried)
 	}
 }
