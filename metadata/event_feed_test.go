@@ -141,13 +141,19 @@ func TestFeedHasEveryChangeOnce(t *testing.T) {
 	if !needtest.All() {
 		histories = 3
 	}
-	for range histories {
+	t.Run("fixed seed", func(t *testing.T) {
+		if seen, overtaken := testFeed(t, rand.New(rand.NewPCG(1, 0))); seen < 50 || overtaken == 0 {
+			t.Errorf("the readers have seen %d changes on their way, and %d readers have missed dropped ones", seen, overtaken)
+		}
+	})
+	for range histories - 1 {
 		seed := rand.Uint64()
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { testFeed(t, rand.New(rand.NewPCG(seed, 0))) })
 	}
 }
 
-func testFeed(t *testing.T, random *rand.Rand) {
+// testFeed returns how many changes the readers have seen while they went from node to node, and how many readers have missed dropped ones.
+func testFeed(t *testing.T, random *rand.Rand) (seen, overtaken int) {
 	log, now := &replicatedLog{}, time.UnixMilli(1_000_000)
 	var stores []*Store
 	for range 3 {
@@ -227,12 +233,17 @@ func testFeed(t *testing.T, random *rand.Rand) {
 	}
 	for i, reader := range readers {
 		want := model.changes
+		seen += len(reader.got)
+		if !slices.Equal(reader.got, want[:min(len(want), len(reader.got))]) {
+			t.Errorf("on its way, reader %d has seen\n%q\nof the changes\n%q", i, reader.got, want)
+		}
 		if gone := reader.read(t, stores[0], random); gone {
 			oldest, err := stores[0].OldestPlace()
 			if err != nil || dropped == 0 {
 				t.Fatal("nothing is gone", err)
 			}
 			reader.at, reader.got, want = oldest, nil, model.changes[dropped:]
+			overtaken++
 		}
 		for reader.at != stores[0].NewestPlace() {
 			reader.read(t, stores[0], random)
@@ -242,6 +253,7 @@ func testFeed(t *testing.T, random *rand.Rand) {
 		}
 	}
 	checkInvariants(t, log.machines[0])
+	return seen, overtaken
 }
 
 // TestFeedKnowsWhatIsGone: a reader is told that it has missed something only if it has.

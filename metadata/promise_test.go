@@ -51,6 +51,8 @@ type world struct {
 	// referrers are those that were there at the last check, with their subjects.
 	referrers map[name]name
 	pushed    int
+	// happened has the troubles and outcomes that the run has come to.
+	happened map[string]bool
 }
 
 type name struct{ repository, digest string }
@@ -73,11 +75,12 @@ func (n *promiseNode) clock() time.Time { return n.w.now.Add(n.skew) }
 // ReadIndex brings the node up to date, by snapshot now and then.
 func (n *promiseNode) ReadIndex(context.Context) error {
 	from := n.w.nodes[n.w.rand.IntN(promiseNodes)]
-	if applied, _ := n.machine.Applied(); n.w.rand.IntN(200) == 0 {
+	if applied, _ := n.machine.Applied(); n.w.rand.IntN(20) == 0 {
 		if ahead, _ := from.machine.Applied(); ahead > applied {
 			if err := n.machine.Restore(bytes.NewReader(snapshotOf(n.w.t, from.machine))); err != nil {
 				return err
 			}
+			n.w.happened["a snapshot"] = true
 		}
 	}
 	_, err := n.apply()
@@ -99,7 +102,8 @@ func (n *promiseNode) apply() (result []byte, err error) {
 
 func (n *promiseNode) Propose(_ context.Context, command []byte) ([]byte, uint64, error) {
 	result, err := n.commit(command)
-	if err == nil && n.w.rand.IntN(100) == 0 {
+	if err == nil && n.w.rand.IntN(30) == 0 {
+		n.w.happened["a lost answer"] = true
 		return nil, 0, io.ErrUnexpectedEOF // the answer is lost, and the store asks again
 	}
 	return result, uint64(len(n.w.log)), err
@@ -124,6 +128,11 @@ func TestCollectionKeepsItsPromises(t *testing.T) {
 				w.step(w.nodes[w.rand.IntN(promiseNodes)])
 				w.check()
 			}
+			for _, what := range []string{"a snapshot", "a lost answer", "a late command", "a promise that holds", "a collection", "a referrer"} {
+				if isFixed := seed <= 2; isFixed && !w.happened[what] {
+					t.Errorf("the run has not come to %s", what)
+				}
+			}
 			w.end()
 		})
 	}
@@ -133,6 +142,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{
 		t: t, rand: rand.New(rand.NewPCG(seed, 0)), now: time.UnixMilli(1_700_000_000_000),
 		blobs: map[name]time.Time{}, manifests: map[name]time.Time{}, deleted: map[name]bool{}, referrers: map[name]name{},
+		happened: map[string]bool{},
 	}
 	for i := range promiseNodes {
 		n := &promiseNode{w: w, machine: openMachine(t, t.TempDir()), skew: time.Duration(i-1) * promiseSkew}
@@ -156,6 +166,7 @@ func (w *world) deliver() {
 		if _, err := w.nodes[w.rand.IntN(promiseNodes)].commit(late.data); err != nil {
 			w.t.Fatal(err)
 		}
+		w.happened["a late command"] = true
 	}
 	w.late = waiting
 }
@@ -313,8 +324,13 @@ func (w *world) check() {
 func (w *world) checkPromises(v view) error {
 	for b, kept := range map[bucket]map[name]time.Time{bucketLinks: w.blobs, bucketManifests: w.manifests} {
 		for what, until := range kept {
-			if found, err := v.has(b, keyOf(what.repository, what.digest)); err != nil || !found && w.now.Before(until) {
+			switch found, err := v.has(b, keyOf(what.repository, what.digest)); {
+			case err != nil || !found && w.now.Before(until):
 				w.t.Errorf("%v is gone from %s, and was promised for %s more (%v)", what, b, until.Sub(w.now), err)
+			case !found:
+				w.happened["a collection"] = true
+			case w.now.Before(until):
+				w.happened["a promise that holds"] = true
 			}
 		}
 	}
@@ -341,6 +357,7 @@ func (w *world) checkManifests(v view) error {
 		repository, digest := splitRepositoryKey(string(key))
 		if manifest.GetSubject() != "" {
 			w.referrers[name{repository, digest}] = name{repository, manifest.GetSubject()}
+			w.happened["a referrer"] = true
 		}
 		for _, blob := range manifest.GetBlobs() {
 			if found, err := v.has(bucketLinks, keyOf(repository, blob.GetDigest())); err != nil || !found {

@@ -46,11 +46,11 @@ func TestRepositoryNames(t *testing.T) {
 		default:
 			pushBlob(t, s, name, "blob", "n1")
 		}
-		if i%3 == 0 {
-			continue // so that several changes come together
-		}
 		if i == 150 {
 			s.machine.names.forget()
+		}
+		if i%3 == 0 {
+			continue // so that several changes come together
 		}
 		names, err := s.RepositoryNames(t.Context())
 		if err != nil {

@@ -24,6 +24,7 @@ func TestUsageIsExact(t *testing.T) {
 			k, random := openKeeper(t, OldestLevel), rand.New(rand.NewPCG(seed, 1))
 			other, log := openMachine(t, copyState(t, k.machine, nil)), &keptLog{localLog: k.local}
 			k.log = log
+			accepted := 0
 			for step := 0; step < 200 && !t.Failed(); step++ {
 				k.advance(time.Duration(random.IntN(8)) * time.Hour)
 				switch {
@@ -37,9 +38,16 @@ func TestUsageIsExact(t *testing.T) {
 					k.pass(5 * day)
 					checkInvariants(t, k.machine)
 				}
-				if err := k.anything(random); errors.Is(err, ErrInvalid) || k.machine.usable() != nil {
+				err := k.anything(random)
+				if errors.Is(err, ErrInvalid) || k.machine.usable() != nil {
 					t.Fatalf("step %d: %v", step, err)
 				}
+				if err == nil {
+					accepted++
+				}
+			}
+			if accepted < 60 {
+				t.Errorf("only %d steps were accepted, which leaves little to count", accepted)
 			}
 			_, err := other.Apply(log.entries)
 			noError(t, err)

@@ -160,6 +160,7 @@ func TestProjectAnswersAgree(t *testing.T) {
 	c, random := company(t), rand.New(rand.NewPCG(1, 2))
 	names := []string{"base", "base-x/go", "base/go", "base/open", "oss/tool", "pay", "pay.x/a", "pay/api", "pay/open", "payroll/api", "releases/api"}
 	pick := func(from ...string) string { return from[random.IntN(len(from))] }
+	allowed := 0
 	for range 2000 {
 		var who Subject
 		switch random.IntN(4) {
@@ -180,6 +181,7 @@ func TestProjectAnswersAgree(t *testing.T) {
 			}
 			if rights.Has(Pull) {
 				readable = append(readable, name)
+				allowed++
 			} else if c.PullsAll(who, "**") || c.PullsAll(who, ProjectName(name)+"/**") {
 				t.Fatalf("%+v is said to pull all around %s, but not that", who, name)
 			}
@@ -187,6 +189,9 @@ func TestProjectAnswersAgree(t *testing.T) {
 		if got := c.Readable(who, names); !slices.Equal(got, readable) {
 			t.Fatalf("%+v reads %v, want %v", who, got, readable)
 		}
+	}
+	if refused := 2000*len(names) - allowed; min(allowed, refused) < 1000 {
+		t.Errorf("%d pulls are allowed and %d refused, want many of each", allowed, refused)
 	}
 }
 

@@ -123,6 +123,7 @@ func drawnCluster(t *testing.T, random *rand.Rand) (*Compiled, []Subject) {
 // A survey of one repository says exactly what requests get. That of a project says nothing that does not hold, and leaves nothing out.
 func TestSurveyAgreesWithRights(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
+	reasons := 0
 	for round := range 150 {
 		c, subjects := drawnCluster(t, random)
 		for _, who := range subjects {
@@ -138,6 +139,7 @@ func TestSurveyAgreesWithRights(t *testing.T) {
 						t.Fatalf("round %d: %s has %s in %s, but %+v in the project", round, who, want, first+rest, whole)
 					}
 					listed := survey.Reasons()
+					reasons += len(one.Reasons)
 					for _, r := range one.Reasons {
 						same := func(l Reason) bool {
 							return l.Rule == r.Rule && l.Rights == r.Rights && strings.EqualFold(l.Subject, r.Subject)
@@ -149,5 +151,8 @@ func TestSurveyAgreesWithRights(t *testing.T) {
 				}
 			}
 		}
+	}
+	if reasons < 1000 {
+		t.Errorf("the drawn clusters give only %d reasons for a permission", reasons)
 	}
 }
