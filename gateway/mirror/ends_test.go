@@ -24,7 +24,7 @@ func TestOvertakenTagDoesNotCountAsMoved(t *testing.T) {
 	to.Image("app", "", []byte("second"))
 	to.On("PUT", registrytest.Status(http.StatusCreated))
 	from.Image("app", "latest", []byte("second"))
-	to.On("HEAD .*/latest", registrytest.Before(func() { from.Image("app", "latest", []byte("third")) }))
+	to.Inject(t, "HEAD .*/latest", registrytest.Before(func() { from.Image("app", "latest", []byte("third")) }))
 
 	report, err := transfer.Copy(t.Context(), source, patientTarget{target, source, map[string]string{"app": "app"}}, []transfer.Selection{{From: "app", To: "app"}}, transfer.Options{})
 	if puts := to.Count("PUT .*/latest"); err != nil || puts > 0 || report.Tags > 0 || len(listed(report)) > 0 {

@@ -27,7 +27,7 @@ func TestHeadersOfManifestsAreOfNoUse(t *testing.T) {
 	r := registrytest.New(t, registrytest.Options{})
 	image := r.Image("app", "v1")
 	for _, header := range [][2]string{{digestHeader, ""}, {digestHeader, "md5:00"}, {"Content-Type", ""}, {"Content-Type", "text/plain; ;"}} {
-		mend := r.On("/manifests/", registrytest.Header(header[0], header[1]))
+		mend := r.Inject(t, "/manifests/", registrytest.Header(header[0], header[1]))
 		app := newClient(t, Config{URL: r.URL, Role: Source}).Repository("app")
 		if found, err := app.Resolve(t.Context(), "v1"); found.Digest != image.Digest {
 			t.Errorf("with %q, the tag is at %q: %v", header, found.Digest, err)

@@ -46,7 +46,7 @@ func TestClient(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.fault != nil {
-				defer r.On("", c.fault)()
+				defer r.Inject(t, "", c.fault)()
 			}
 			client, err := New(c.cfg)
 			if err != nil {

@@ -33,7 +33,7 @@ func TestHeadIsRefused(t *testing.T) {
 	r := registrytest.New(t, registrytest.Options{})
 	image, empty := r.Image("app", "v1", registrytest.Layer("a", 1000)), r.Blob("app", "text/plain", nil)
 	for _, status := range append([]int{http.StatusNotFound}, notOffered...) {
-		mend := r.On("HEAD ", registrytest.Status(status))
+		mend := r.Inject(t, "HEAD ", registrytest.Status(status))
 		app := newClient(t, Config{URL: r.URL, Role: Source}).Repository("app")
 		for _, blob := range []v1.Descriptor{image.Layers[0], empty} {
 			if found, err := app.Blobs().Resolve(t.Context(), blob.Digest.String()); err != nil || found.Size != blob.Size {
@@ -54,7 +54,7 @@ func TestHeadersAreMissing(t *testing.T) {
 	for name, fault := range map[string]registrytest.Fault{"Accept-Ranges": registrytest.Cut(100), "Content-Length": nil} {
 		mend := func() {}
 		if fault != nil {
-			mend = r.On("GET .*/blobs/", fault)
+			mend = r.Inject(t, "GET .*/blobs/", fault)
 		}
 		address := serve(t, func(w http.ResponseWriter, q *http.Request) { r.ServeHTTP(withoutHeader{w, name}, q) })
 		app := newClient(t, Config{URL: address, Role: Upstream}).Repository("app")
@@ -79,7 +79,7 @@ func TestReferrersAreRefused(t *testing.T) {
 	signature := r.Referrer("app", image.Descriptor, "application/signature", []byte("signed"))
 	r.Index("app", "sha256-"+image.Digest.Encoded(), signature.Descriptor)
 	for _, status := range notOffered {
-		mend := r.On("/referrers/", registrytest.Status(status))
+		mend := r.Inject(t, "/referrers/", registrytest.Status(status))
 		var found []v1.Descriptor
 		err := newClient(t, Config{URL: r.URL, Role: Upstream}).Repository("app").Referrers(t.Context(), image.Descriptor, "", func(page []v1.Descriptor) error {
 			found = append(found, page...)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync/atomic"
+	"testing"
 )
 
 // Fault answers a request in the registry's place. next gives the right answer.
@@ -29,6 +30,21 @@ func (r *Registry) On(pattern string, fault Fault) (mend func()) {
 		defer r.mu.Unlock()
 		r.rules = slices.DeleteFunc(r.rules, func(other *rule) bool { return other == added })
 	}
+}
+
+// Inject is On for a fault that leaves no sign in the result. The test fails at its end if the fault has met no request.
+func (r *Registry) Inject(t testing.TB, pattern string, fault Fault) (mend func()) {
+	t.Helper()
+	var met atomic.Bool
+	t.Cleanup(func() {
+		if !met.Load() {
+			t.Errorf("no request has met the fault at %q: correct the pattern", pattern)
+		}
+	})
+	return r.On(pattern, func(w http.ResponseWriter, q *http.Request, next http.HandlerFunc) {
+		met.Store(true)
+		fault(w, q, next)
+	})
 }
 
 // Times limits a fault to the first n requests.

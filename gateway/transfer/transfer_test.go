@@ -117,7 +117,7 @@ func TestSourceMisbehaves(t *testing.T) {
 			r, source := start(t)
 			image := r.Image("app", "v1", registrytest.Layer("file", 100_000))
 			r.Image("app", "v2", []byte("sound"))
-			r.On(strings.NewReplacer("LAYER", image.Layers[0].Digest.String(), "IMAGE", "manifests/"+image.Digest.String()).Replace(test.request), test.fault)
+			r.Inject(t, strings.NewReplacer("LAYER", image.Layers[0].Digest.String(), "IMAGE", "manifests/"+image.Digest.String()).Replace(test.request), test.fault)
 			report, written := carry(t, source)
 			tags := strings.Join(must(written.Tags(t.Context(), "app")), " ")
 			if test.want == "" && (tags != "v1 v2" || len(report.Findings) > 0) ||
@@ -164,7 +164,7 @@ func (u *unlisting) PutManifest(_ context.Context, _ string, manifest transfer.M
 func TestUnlistedReferrerIsPushedAgain(t *testing.T) {
 	from, source := start(t)
 	to, end := start(t)
-	to.On("referrers/", registrytest.Status(http.StatusNotFound))
+	to.Inject(t, "referrers/", registrytest.Status(http.StatusNotFound))
 	var image, signature registrytest.Image
 	for _, r := range []*registrytest.Registry{from, to} {
 		image = r.Image("app", "v1")

@@ -203,7 +203,7 @@ func (r cachedRegistry) awaitTag(d v1.Descriptor, warning string) {
 	})
 }
 
-func followsTags(_ *testing.T, r cachedRegistry) {
+func followsTags(t *testing.T, r cachedRegistry) {
 	first, second := r.Image("app", "v1", Bytes(1, 100)), r.Image("app", "", Bytes(2, 100))
 	mend := r.On("GET", registrytest.Before(func() { r.Tag("app", "v1", second.Digest) }))
 	r.pull("app", "v1", first)
@@ -229,7 +229,7 @@ func followsTags(_ *testing.T, r cachedRegistry) {
 	close(release)
 	r.awaitTag(first.Descriptor, "")
 
-	r.On("HEAD", registrytest.Header("Docker-Content-Digest", ""))
+	r.Inject(t, "HEAD", registrytest.Header("Docker-Content-Digest", ""))
 	r.awaitTag(r.Image("app", "v1", Bytes(3, 100)).Descriptor, "")
 }
 
@@ -250,8 +250,8 @@ func servesNoLies(t *testing.T, r cachedRegistry) {
 		}
 		mend()
 	}
-	r.On("GET", registrytest.Header("Docker-Content-Digest", Digest(nil))) // What counts is the digest of the content.
-	r.On(layer, registrytest.Cut(100_000))
+	r.Inject(t, "GET", registrytest.Header("Docker-Content-Digest", Digest(nil))) // What counts is the digest of the content.
+	r.Inject(t, layer, registrytest.Cut(100_000))
 	if _, body, err := r.m.Do("GET", "/v2/lies/app/"+layer, nil, http.Header{"Range": {"bytes=7-"}}); err != nil || !bytes.Equal(body, Bytes(4, 300_000)[7:]) {
 		t.Errorf("a range over broken connections: %d bytes, %v", len(body), err)
 	}

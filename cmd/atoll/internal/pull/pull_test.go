@@ -235,7 +235,7 @@ func TestAnInterruptedPullContinues(t *testing.T) {
 			check(t, os.WriteFile(l.parts()[0], make([]byte, begun), 0o600))
 			want += len(weights)
 		}
-		l.On("GET .*/blobs/", registrytest.Times(1, registrytest.Cut(1000)))
+		l.Inject(t, "GET .*/blobs/", registrytest.Times(1, registrytest.Cut(1000)))
 		if done := l.pull(); done.FromCluster != uint64(want) {
 			t.Errorf("damaged %t: fetched %d bytes, want %d", damaged, done.FromCluster, want)
 		}
@@ -286,7 +286,7 @@ func TestAnEdgeGetsNoPassword(t *testing.T) {
 	for _, scheme := range []string{"Basic", "Bearer"} {
 		l, edge := newLab(t), newLab(t)
 		l.push(l.raw("a", "1"))
-		edge.On(".", registrytest.Status(http.StatusUnauthorized, "Www-Authenticate", fmt.Sprintf("%s realm=%q", scheme, edge.URL+"/token")))
+		edge.Inject(t, ".", registrytest.Status(http.StatusUnauthorized, "Www-Authenticate", fmt.Sprintf("%s realm=%q", scheme, edge.URL+"/token")))
 		l.pull("--edge", edge.URL, "--user=gpu", "--password-file", password)
 		for _, q := range edge.Requests(".") {
 			if _, _, sent := q.BasicAuth(); sent {
