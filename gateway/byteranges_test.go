@@ -212,6 +212,9 @@ func TestMultipartReadErrors(t *testing.T) {
 	for _, after := range []int{0, 1, 99999} {
 		r.blobs.failReads(blobstore.ErrTooFewShards, after)
 		response, err := r.try(http.MethodGet, "/v2/a/blobs/"+digest, nil, "Range", "bytes=0-99999,600000-700000")
+		if err != nil && after == 0 {
+			t.Fatalf("at once: %v", err)
+		}
 		if err != nil {
 			continue // not even the header arrived
 		}
