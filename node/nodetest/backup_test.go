@@ -252,6 +252,9 @@ func TestBackupWhileARepositoryDropsABlob(t *testing.T) {
 	if err != nil || summary.FaultCount+summary.Deleted > 0 {
 		t.Errorf("backup: %+v %v", summary, err)
 	}
+	if _, _, err := m.expect(http.StatusNotFound, "HEAD", "/v2/a/tmp/manifests/"+image, nil); err != nil {
+		t.Fatalf("the repository has dropped nothing during the backup: %v", err)
+	}
 	for _, content := range [][]byte{shared, []byte(large)} {
 		hex := strings.TrimPrefix(Digest(content), "sha256:")
 		if copied, err := os.ReadFile(filepath.Join(to, "blobs", "sha256", hex[:2], hex)); err != nil || !bytes.Equal(copied, content) {

@@ -29,6 +29,9 @@ func TestBackupByHandBesideDeletions(t *testing.T) {
 	n.meanwhile.Store(new(doomed()))
 	whole, err := to.Backup(t.Context(), n.cfg.Data[0], true, false)
 	n.must(err)
+	if n.meanwhile.Load() != nil {
+		t.Fatal("no blob was deleted during the backup")
+	}
 
 	drops := make(chan func(), 1)
 	drops <- doomed()

@@ -351,6 +351,13 @@ func testFlippedBitsAreNeverServed(t *testing.T) {
 		FlipBit(t, file)
 	}
 	c.checkContent()
+	c.Eventually(settleTimeout, "a read has met a flipped bit", func() error {
+		repair, err := node.FetchRepair(t.Context(), c.Leader().Config.Home())
+		if err == nil && repair.DegradedExtents == 0 && repair.Done == 0 {
+			err = errors.New("no shard is reported or repaired")
+		}
+		return err
+	})
 }
 
 func TestRefusalsAtStart(t *testing.T) { nettest.Run(t, testRefusalsAtStart) }

@@ -102,6 +102,9 @@ func (l *load) without(members ...*Member) {
 func (l *load) end() (requests int) {
 	l.stop()
 	l.running.Wait()
+	if l.done == 0 {
+		l.cluster.t.Error("the load has made no request")
+	}
 	return l.done
 }
 
@@ -242,6 +245,9 @@ func watchRedundancy(t *testing.T, members []*Member) (stop func()) {
 		cancel()
 		<-done
 		t.Logf("looked %d times, at %d extents", looks, extents)
+		if extents == 0 {
+			t.Error("the watch has seen no extent")
+		}
 	}
 }
 

@@ -341,9 +341,12 @@ func testAuthorityRotation(t *testing.T) {
 	if err != nil { // it may be over by now
 		wantError(t, err, "is already being rotated")
 	}
-	for range 2 {
+	for crash := range 2 {
 		leader := c.Leader()
 		l.without(leader)
+		if status, err := node.FetchAuthority(t.Context(), leader.Config.Home()); crash == 0 && (err != nil || status.State == "settled") {
+			t.Fatalf("the rotation must be under way when the leader dies: %+v, %v", status, err)
+		}
 		leader.Crash()
 		leader.Start()
 		leader.WaitReady()

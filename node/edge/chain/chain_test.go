@@ -174,6 +174,7 @@ func TestSilentEdgesAreForgotten(t *testing.T) {
 func TestNoReportsMakeACycle(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	name := func() string { return fmt.Sprintf("%c%d", 'a'+random.IntN(3), random.IntN(3)) }
+	longest := 0
 	for range 300 {
 		s := begin(t, "")
 		for range 200 {
@@ -187,9 +188,13 @@ func TestNoReportsMakeACycle(t *testing.T) {
 					if steps > s.Len() || m.parent.child != m || s.byID[m.parent.id] != m.parent {
 						t.Fatalf("%s and its parent %s are in no proper chain", m.id, m.parent.id)
 					}
+					longest = max(longest, steps+1)
 				}
 			}
 		}
+	}
+	if longest < 4 {
+		t.Errorf("the longest chain has only %d links", longest)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ func TestBucketBehindAProxyWithoutSizesAndRanges(t *testing.T) {
 	s := s3test.Start(t)
 	p, content := open(t, inBucket(s, s3test.Bucket)), random(200<<10)
 	write(t, p, "file", content)
+	var cut atomic.Bool
 	s.SetFault(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		if !strings.HasSuffix(r.URL.Path, "/file") {
 			next.ServeHTTP(w, r)
@@ -28,11 +30,15 @@ func TestBucketBehindAProxyWithoutSizesAndRanges(t *testing.T) {
 		_, _ = w.Write(content[:100<<10])
 		w.(http.Flusher).Flush()
 		if r.Method == http.MethodGet && r.Header.Get("Range") == "" {
+			cut.Store(true)
 			panic(http.ErrAbortHandler)
 		}
 		_, _ = w.Write(content[100<<10:])
 	})
 	wantContent(t, p, "file", content)
+	if !cut.Load() {
+		t.Error("the proxy has cut no answer")
+	}
 }
 
 func TestFaultOfAnObjectOrOfTheServer(t *testing.T) {

@@ -17,7 +17,10 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-var seeds = flag.Uint64("seeds", 4, "how many seeds TestRandomHistories tries")
+// usualSeeds are known to draw every kind of step.
+const usualSeeds = 4
+
+var seeds = flag.Uint64("seeds", usualSeeds, "how many seeds TestRandomHistories tries")
 
 func TestNothingWaitsBehindALayer(t *testing.T) {
 	run(t, func(w *world) {
@@ -133,20 +136,27 @@ func TestRandomHistories(t *testing.T) {
 			run(t, func(w *world) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				w.second.Must(w.follow(w.second, "main", false))
+				var happened happenings
 				for range 5 {
 					for range 40 {
-						w.randomStep(random)
+						w.randomStep(random, &happened)
 					}
 					w.held.Clear()
 					w.awaitEqual(w.main, w.second)
+				}
+				if seed < usualSeeds && min(happened.deletions, happened.heldLayers, happened.newLeaders, happened.lostFeeds) == 0 {
+					w.Errorf("the seed lacks a kind of step: %+v", happened)
 				}
 			})
 		})
 	}
 }
 
+// happenings counts the steps that make following hard.
+type happenings struct{ deletions, heldLayers, newLeaders, lostFeeds int }
+
 // randomStep ignores the refusals of what does not exist.
-func (w *world) randomStep(random *rand.Rand) {
+func (w *world) randomStep(random *rand.Rand, happened *happenings) {
 	ctx, store := w.Context(), w.main.Store
 	repository, tag := fmt.Sprint("app", random.IntN(2)), fmt.Sprint("v", random.IntN(4))
 	layer := strings.Repeat(fmt.Sprint(random.IntN(9)), 2500)
@@ -155,7 +165,9 @@ func (w *world) randomStep(random *rand.Rand) {
 	case 0:
 		_ = store.DeleteTag(ctx, repository, tag, nil)
 	case 1, 2:
-		_ = store.DeleteManifest(ctx, repository, current.GetDigest(), nil)
+		if store.DeleteManifest(ctx, repository, current.GetDigest(), nil) == nil {
+			happened.deletions++
+		}
 	case 3:
 		_ = store.DeleteForever(ctx, repository, tag, nil)
 	case 4:
@@ -170,12 +182,15 @@ func (w *world) randomStep(random *rand.Rand) {
 		_ = store.DescribeRepository(ctx, repository, &tag, nil)
 	case 9:
 		w.held.Store(digest.FromString(layer).String(), true)
+		happened.heldLayers++
 	case 10:
 		w.second.stop()
 		if random.IntN(3) == 0 {
 			w.forgetFeed()
+			happened.lostFeeds++
 		}
 		w.newLeader(w.second)
+		happened.newLeaders++
 	case 11, 12, 13:
 		time.Sleep(time.Duration(random.IntN(4000)) * time.Millisecond)
 		synctest.Wait()

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,12 +36,14 @@ func TestManyBadNeighboursDelayManyLayersOnce(t *testing.T) {
 			r := newRig(t)
 			s := r.edge(roomy)
 			const layers = 10
+			var asked atomic.Bool
 			began := time.Now()
 			for range layers {
 				g := r.blob(mib)
 				answer := c.answer(r.stream(g))
 				for range 4 {
 					r.pretend(g, func(w http.ResponseWriter, _ *http.Request) {
+						asked.Store(true)
 						for part := range slices.Chunk(answer, c.chunk) {
 							w.Write(part)
 							if http.NewResponseController(w).Flush() != nil || loop.Sleep(t.Context(), 2*sampleInterval) != nil {
@@ -54,6 +57,9 @@ func TestManyBadNeighboursDelayManyLayersOnce(t *testing.T) {
 			}
 			if took := time.Since(began); took > promisedDelay {
 				t.Errorf("the layers take %s, and no time from the cluster", took)
+			}
+			if !asked.Load() {
+				t.Error("the edge has asked no bad neighbour")
 			}
 		})
 	}

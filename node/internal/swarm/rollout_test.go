@@ -213,6 +213,9 @@ func TestRollOuts(t *testing.T) {
 				share := min(hostRate, clusterRate/(len(r.edges)-len(r.impaired)))
 				direct := float64(r.bytes) / float64(share)
 				t.Logf("%s: %.1f s, %+.1f s against the cluster, %.1f copies", t.Name(), took, took-direct, r.copies())
+				if took <= midway.Seconds() {
+					t.Errorf("the pulls end after %.1f s, before some faults begin: give more -roll-out-layers", took)
+				}
 				if took > direct+promisedDelay.Seconds() {
 					t.Errorf("a pull takes %.1f s, and %.1f s from the cluster", took, direct)
 				}

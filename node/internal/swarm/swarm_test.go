@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -114,11 +115,16 @@ func TestBadNeighboursAreReplaced(t *testing.T) {
 			r := newRig(t)
 			s, g := r.edge(roomy), r.blob(mib)
 			answer := c.answer(r.stream(g), r.stream(r.blob(mib)))
+			var asked atomic.Bool
 			r.pretend(g, func(w http.ResponseWriter, _ *http.Request) {
+				asked.Store(true)
 				w.Write(answer)
 				<-t.Context().Done()
 			})
 			r.must(r.pull(s, g))
+			if !asked.Load() {
+				t.Error("the edge has not asked the bad neighbour")
+			}
 			if got := s.Stats(); got.WrongPieces != c.wrong || got.FromCluster == 0 {
 				t.Errorf("the edge says %+v", got)
 			}
@@ -259,10 +265,17 @@ func TestANodeThatFailsAfterAPauseIsLeft(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) {
 		r := newRig(t)
 		listener := r.links.listen()
-		broken := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte{markPause}) })}
+		var asked atomic.Bool
+		broken := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			asked.Store(true)
+			w.Write([]byte{markPause})
+		})}
 		go func() { _ = broken.Serve(listener) }()
 		defer broken.Close()
-		for range 10 { // Each begins with a random node.
+		for edges := 0; !asked.Load(); edges++ { // Each begins with a random one of two nodes.
+			if edges == 100 {
+				t.Fatal("no edge has asked the broken node")
+			}
 			s := r.open(r.config(roomy, "http://"+listener.Addr().String()))
 			r.must(r.pull(s, r.blob(100)))
 		}
