@@ -17,8 +17,11 @@ import (
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 
+// usualGateSeeds, from 1 on, are known to stop and to open images.
+const usualGateSeeds = 2
+
 var (
-	gateSeeds = flag.Uint64("gate-seeds", 2, "TestGatesNeverSurprise tries so many seeds")
+	gateSeeds = flag.Uint64("gate-seeds", usualGateSeeds, "TestGatesNeverSurprise tries so many seeds")
 	gateSeed  = flag.Uint64("gate-seed", 1, "TestGatesNeverSurprise begins with this seed")
 )
 
@@ -276,6 +279,9 @@ func TestGatesNeverSurprise(t *testing.T) {
 				w.observe()
 			}
 			t.Logf("the steps have named %d stops and %d openings", w.stops, w.openings)
+			if isUsual := seed >= 1 && seed <= usualGateSeeds; isUsual && min(w.stops, w.openings) == 0 {
+				t.Error("the steps must both stop and open images, or the test shows nothing")
+			}
 		})
 	}
 }

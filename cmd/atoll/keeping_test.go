@@ -15,7 +15,12 @@ import (
 	"github.com/atollregistry/atoll/gateway/registrytest"
 )
 
-var keepingSeeds = flag.Uint64("keeping-seeds", 2, "TestNothingGoesThatShouldStay tries so many seeds")
+// usualKeepingSeeds are known to take each of keepingWays.
+const usualKeepingSeeds = 2
+
+var keepingWays = []string{"a signature", "another tag", "an import", "a mirror", "a restored repository", "a restored tag", "the rules"}
+
+var keepingSeeds = flag.Uint64("keeping-seeds", usualKeepingSeeds, "TestNothingGoesThatShouldStay tries so many seeds")
 
 // modelImage is an image with one tag, as docs/retention.md speaks of it.
 type modelImage struct {
@@ -38,6 +43,8 @@ type keeping struct {
 	newest                     int
 	releases, labels, pinsSome bool
 	gone                       int
+	// taken has the steps that were drawn, and the ways that they took.
+	taken map[string]bool
 }
 
 func (k *keeping) newImage(created string) *modelImage {
@@ -98,10 +105,12 @@ func (k *keeping) copyImages() {
 	}
 	if k.IntN(2) == 0 {
 		k.atoll("import --overwrite " + k.source.URL)
+		k.taken["an import"] = true
 	} else {
 		k.atoll("mirror add other --repositories app --from " + k.source.URL)
 		k.atoll("mirror run other")
 		k.atoll("mirror remove other")
+		k.taken["a mirror"] = true
 	}
 	for _, tag := range offered {
 		k.source.Delete("app", tag)
@@ -157,10 +166,12 @@ func (k *keeping) undo() {
 	case k.IntN(2) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(k.images)), k.isPinned):
 		k.atoll("delete app")
 		k.atoll("repository restore app")
+		k.taken["a restored repository"] = true
 	default:
 		k.atoll("delete app@" + image.digest)
 		k.nextMoment()
 		k.atoll("tag restore app:" + image.tag)
+		k.taken["a restored tag"] = true
 		k.made++
 		image.age = k.made
 	}
@@ -198,6 +209,7 @@ func TestNothingGoesThatShouldStay(t *testing.T) {
 	for seed := range *keepingSeeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			k := &keeping{site: startSite(t, 1), Rand: rand.New(rand.NewPCG(seed, 0)), source: registrytest.New(t, registrytest.Options{}), images: map[string]*modelImage{}}
+			k.taken = map[string]bool{}
 			steps := map[string]func(){
 				"a push": k.pushImage, "a signature": k.sign, "a copy": k.copyImages, "the rules": k.applyRules, "another tag": k.tryAnotherTag, "an undo": k.undo,
 			}
@@ -210,12 +222,18 @@ func TestNothingGoesThatShouldStay(t *testing.T) {
 					k.check("the restore of a backup")
 				}
 				steps[name]()
+				k.taken[name] = true
 				k.check(fmt.Sprintf("step %d, %s", i, name))
 			}
 			if k.applyRules(); k.gone == 0 {
 				t.Error("the rules have taken nothing, so the test shows nothing")
 			}
 			k.check("the last rules")
+			for _, way := range keepingWays {
+				if seed < usualKeepingSeeds && !k.taken[way] {
+					t.Errorf("the seed has not drawn %s", way)
+				}
+			}
 		})
 	}
 }

@@ -118,13 +118,15 @@ func TestWebhookLosesNothing(t *testing.T) {
 	c := startDev(t, filepath.Join(t.TempDir(), "data"))
 	count, host := pushCount(6*time.Second), c.host("")
 	var receiver tagReceiver
-	var requests, pushed atomic.Int64
+	var requests, pushed, cut, refused atomic.Int64
 	tenths := func() int { return int(pushed.Load()) * 10 / count }
 	c.addWebhook("ci", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case tenths()/2 == 1:
+			cut.Add(1)
 			panic(http.ErrAbortHandler)
 		case requests.Add(1)%5 == 0:
+			refused.Add(1)
 			w.WriteHeader(http.StatusBadGateway)
 		default:
 			receiver.ServeHTTP(w, r)
@@ -146,6 +148,7 @@ func TestWebhookLosesNothing(t *testing.T) {
 			t.Fatal("pushes don't go on")
 		}
 	}
+	proctest.Eventually(t, proctest.CommandTimeout+*webhookTime, "the receiver has cut a connection", func() bool { return cut.Load() > 0 })
 	for range 2 {
 		awaitDue()
 		leader := c.leader()
@@ -159,6 +162,9 @@ func TestWebhookLosesNothing(t *testing.T) {
 	c.restartAll()
 	_, repeated := receiver.await(t, count)
 	t.Logf("%d pushes have arrived in order, %d twice", count, repeated)
+	if refused.Load() == 0 {
+		t.Error("the receiver has refused no event")
+	}
 }
 
 func percentile(times []time.Duration, p int) time.Duration {

@@ -141,6 +141,9 @@ func TestListsThatChangeWhileTheyAreRead(t *testing.T) {
 			return false
 		})
 		got, err := list[named](t.Context(), connect(t, s, "admin", harbortest.Password), "/labels?scope=g")
+		if c.times > 0 && moves.Load() == 0 {
+			t.Errorf("%s: the list has not changed while it was read", name)
+		}
 		if (err != nil) != c.incomplete || err == nil && (len(got) != c.want || got[len(got)-1].Name != "l259") {
 			t.Errorf("%s: %d entries, %v", name, len(got), err)
 		}
