@@ -18,17 +18,22 @@ import (
 	projectcommands "github.com/atollregistry/atoll/cmd/atoll/internal/projects"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/pull"
 	"github.com/atollregistry/atoll/cmd/bench"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/api/edges"
+	"github.com/atollregistry/atoll/gateway/api/entries"
 	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/gateway/api/gates"
+	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/gateway/api/signers"
+	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
@@ -193,6 +198,18 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll signer change", nil, signers.Signer{}},
 		{"atoll signer show", nil, signers.Signer{}},
 		{"atoll signer remove", nil, signers.Signer{}},
+		{"atoll address list", []string{}, []addresses.FloatingAddress{}},
+		{"atoll address add", nil, api.List[addresses.FloatingAddress]{}},
+		{"atoll address remove", nil, struct{}{}},
+		{"atoll ca registry", nil, operator.RegistryCA{}},
+		{"atoll edge group rotate", []string{"gpu"}, edges.EdgeGroup{}},
+		{"atoll keys list", []string{}, []keys.Key{}},
+		{"atoll refuse", nil, entries.RefusedEntry{}},
+		{"atoll standby token", []string{"--name=second"}, standbys.StandbyToken{}},
+		{"atoll standby status", []string{}, standbys.SiteStatus{}},
+		{"atoll standby remove", []string{"second"}, standbys.SiteStatus{}},
+		{"atoll standby follow", nil, standbys.SiteStatus{}},
+		{"atoll standby promote", nil, standbys.SiteStatus{}},
 	}
 }
 
@@ -293,6 +310,8 @@ func typeName(of reflect.Type) string {
 		return "transferReport"
 	case reflect.TypeFor[debug.Report]():
 		return "debugReport"
+	case reflect.TypeFor[api.List[addresses.FloatingAddress]]():
+		return "addressList"
 	}
 	switch home := path.Base(of.PkgPath()); home {
 	case "diagnosis", "packages", "pull", "vulnerabilities": // Their types have names like Status, which others have too.

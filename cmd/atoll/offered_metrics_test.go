@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"io/fs"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,6 +14,7 @@ var (
 	metricType   = regexp.MustCompile(`(?m)^# TYPE (\S+) (\S+)$`)
 	metricSample = regexp.MustCompile(`(?m)^([a-z_]+)(?:\{(.*)\})? \S+$`)
 	metricLabel  = regexp.MustCompile(`([a-z_]+)="((?:[^"\\]|\\.)*)"`)
+	metricName   = regexp.MustCompile(`"(atoll_(?:address|edge|gateway_ca|standby)_[a-z_]*[a-z])"`)
 )
 
 // metricWords are the labels whose values are a few words that alerts are written with.
@@ -43,5 +46,25 @@ func offeredMetrics(t *testing.T, today offers, text string) {
 			is += " by " + strings.Join(by, ", ")
 		}
 		today.add(t, "metric "+metric[1], is)
+	}
+}
+
+// offeredMetricNames lists the metrics of edges, standbys, floating addresses and the registry's CA by their names in the source,
+// since the node of this test has none of those.
+func offeredMetricNames(t *testing.T, today offers) {
+	t.Helper()
+	sources := os.DirFS("../../node")
+	err := fs.WalkDir(sources, ".", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		source, err := fs.ReadFile(sources, path)
+		for _, name := range metricName.FindAllSubmatch(source, -1) {
+			today.add(t, "metric-name "+string(name[1]), "")
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -42,6 +42,7 @@ func TestOffered(t *testing.T) {
 	offeredJSON(t, today)
 	offeredPages(t, today)
 	offeredByNode(t, today)
+	offeredMetricNames(t, today)
 	comments, offered := readOffers(t, offeredFile)
 	if *updateOffered && !t.Failed() {
 		writeOffers(t, offeredFile, comments, offered, today)
