@@ -69,9 +69,10 @@ func isOutage(ops []history.Op) bool {
 }
 
 // isConclusive reports whether an outage would have been found, even one that outlasts the time which the cluster has to react.
+// Only probes count, since other requests may hang without being missed.
 func (s service) isConclusive() bool {
-	late := slices.DeleteFunc(slices.Clone(s.asked), func(op history.Op) bool { return op.Call < s.fault.Begin+promisedTime })
-	return hadEffect(s.fault) && isOutage(late)
+	provesNothing := func(op history.Op) bool { return !isProbe(op) || op.Call < s.fault.Begin+promisedTime }
+	return hadEffect(s.fault) && isOutage(slices.DeleteFunc(slices.Clone(s.asked), provesNothing))
 }
 
 func byCall(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) }

@@ -29,8 +29,11 @@ func (r *run) withoutUpgrade() []nemesis.Nemesis {
 }
 
 // unjudged returns the nemeses of which one fault has yet to be judged for availability: impairments if the run has any, since they
-// are harder to survive, and else long absences.
+// are harder to survive, and else long absences. A run without probes is not about availability.
 func (r *run) unjudged(e evidence) []nemesis.Nemesis {
+	if !slices.ContainsFunc(e.ops, isProbe) {
+		return nil
+	}
 	wanted := named(r.nemeses, impairments...)
 	if len(wanted) == 0 {
 		wanted = named(r.nemeses, longAbsences...)
@@ -89,7 +92,7 @@ func (r *run) judgeCoverage(e evidence) {
 		v.anomaly(tooLittle, "no fault of --nemesis had an effect, of %v: raise --time", v.Faults)
 	}
 	if len(r.unjudged(e)) > 0 {
-		v.anomaly(tooLittle, "availability was judged during none of the faults %v: see run.log, and add probes to --workload", v.Faults)
+		v.anomaly(tooLittle, "availability was judged during none of the faults %v: see run.log", v.Faults)
 	}
 	if len(r.unpaired(e.faults)) > 0 {
 		v.anomaly(tooLittle, "no two of the faults %v overlapped in spite of --two: raise --time", v.Faults)

@@ -58,6 +58,7 @@ func TestRunsMustTestWhatWasAsked(t *testing.T) {
 			t.Fatal(err)
 		}
 		seen := evidence{ops: sentAt(answered("probes", "put", 201, 1), 116, 120, 125), faults: test.faults, phases: test.phases, nodes: 5}
+		seen.ops = append(seen.ops, sentAt(answered("register", "put", 201, 1), 121, 125, 130)...)
 		if test.phases != nil {
 			seen.previous = "old"
 		}
