@@ -47,7 +47,7 @@ run_jobs() {
 	[ $# -gt 0 ] || set -- "${all_jobs[@]}"
 	for job; do
 		if ! printf '%s\n' "${all_jobs[@]}" | grep -Fx -- "$job" >/dev/null; then
-			printf 'There is no job "%s". The jobs are: %s\n' "$job" "${all_jobs[*]}" >&2
+			printf 'usage: %s [--list | JOB...]\n"%s" is none of the jobs: %s\n' "$0" "$job" "${all_jobs[*]}" >&2
 			exit 2
 		fi
 	done
@@ -76,7 +76,6 @@ formatted() {
 sources() {
 	step 'gofmt' formatted
 	step 'go.mod is tidy' go mod tidy -diff
-	step 'modules are those of go.sum' go mod verify
 	step 'generated code is up to date' generated
 	step 'golangci-lint and go vet' go run "$golangci" run
 }

@@ -3,6 +3,10 @@ updates:
   - package-ecosystem: gomod
     directory: /
     schedule: {interval: weekly}
+    allow:
+      - {dependency-type: direct}
+      # Go marks a tool's module as indirect, and Dependabot passes over those by default.
+      - {dependency-name: google.golang.org/grpc/cmd/protoc-gen-go-grpc, dependency-type: all}
     groups:
       modules:
         patterns: ["*"]
@@ -19,7 +23,6 @@ updates:
     directory: /deploy/package
     schedule: {interval: monthly}
     allow:
-      # Go marks a tool's module as indirect, and Dependabot passes over those by default.
       - {dependency-name: github.com/goreleaser/nfpm/v2, dependency-type: all}
     groups:
       packaging:
