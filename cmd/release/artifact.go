@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"path/filepath"
 
+	"github.com/opencontainers/go-digest"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"go.yaml.in/yaml/v3"
 	"oras.land/oras-go/v2"
@@ -65,8 +67,16 @@ func (r *release) chartArtifact(ctx context.Context) (*artifact, error) {
 	return newArtifact(source, root, r.registry+"/charts/atoll:"+r.tag())
 }
 
-// newArtifact takes the login from Docker's configuration, as cosign does.
 func newArtifact(source content.ReadOnlyStorage, root oci.Descriptor, reference string) (*artifact, error) {
+	repository, err := newRepository(reference)
+	if err != nil {
+		return nil, err
+	}
+	return &artifact{source: source, root: root, repository: repository}, nil
+}
+
+// newRepository takes the login from Docker's configuration, as cosign does.
+func newRepository(reference string) (*remote.Repository, error) {
 	repository, err := remote.NewRepository(reference)
 	if err != nil {
 		return nil, err
@@ -76,21 +86,31 @@ func newArtifact(source content.ReadOnlyStorage, root oci.Descriptor, reference 
 		return nil, fmt.Errorf("read Docker's logins: %w", err)
 	}
 	repository.Client = &auth.Client{Client: retry.DefaultClient, Cache: auth.NewCache(), Credential: credentials.Credential(logins)}
-	return &artifact{source: source, root: root, repository: repository}, nil
+	return repository, nil
+}
+
+// publishedDigest returns what the tag in a repository's reference names, or "" if there is no such tag.
+func publishedDigest(ctx context.Context, repository *remote.Repository) (digest.Digest, error) {
+	name := repository.Reference
+	there, err := repository.Resolve(ctx, name.Reference)
+	switch {
+	case err == nil || errors.Is(err, errdef.ErrNotFound):
+		return there.Digest, nil
+	case errors.As(err, &x509.UnknownAuthorityError{}):
+		return "", fmt.Errorf("look for %s: set SSL_CERT_FILE to the certificate of the registry's CA: %w", name, err)
+	}
+	return "", fmt.Errorf("look for %s: check the address, and the login from 'cosign login %s': %w", name, name.Registry, err)
 }
 
 // compare fails if the tag names something else.
 func (a *artifact) compare(ctx context.Context) error {
-	name := a.repository.Reference
-	there, err := a.repository.Resolve(ctx, name.Reference)
-	if errors.Is(err, errdef.ErrNotFound) {
-		return nil
+	there, err := publishedDigest(ctx, a.repository)
+	if err != nil || there == "" {
+		return err
 	}
-	if err != nil {
-		return fmt.Errorf("look for %s, which needs 'cosign login %s' first: %w", name, name.Registry, err)
-	}
-	if there.Digest != a.root.Digest {
-		return fmt.Errorf("%s is published as %s, and this build is %s: release it under a new version", name, there.Digest, a.root.Digest)
+	if there != a.root.Digest {
+		return fmt.Errorf("%s is published as %s, and this build is %s: release it under a new version",
+			a.repository.Reference, there, a.root.Digest)
 	}
 	a.isTagged = true
 	return nil

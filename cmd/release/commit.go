@@ -38,7 +38,8 @@ func checkedOut(ctx context.Context, top string) (commit, error) {
 	}
 	c := commit{id: id, time: time.Unix(seconds, 0).UTC()}
 	c.version = fmt.Sprintf("v0.0.0-%s-%.12s", c.time.Format("20060102150405"), id)
-	listed, err := output(ctx, top, nil, "git", "tag", "--points-at=HEAD", "--sort=-version:refname", "--list", "v*")
+	const rcIsOlder = "versionsort.suffix=-" // than the release, which git otherwise sorts first
+	listed, err := output(ctx, top, nil, "git", "-c", rcIsOlder, "tag", "--points-at=HEAD", "--sort=-version:refname", "--list", "v*")
 	if err != nil {
 		return commit{}, err
 	}

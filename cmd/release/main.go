@@ -43,7 +43,7 @@ func run(ctx context.Context, args []string, progress io.Writer) (err error) {
 	flags.StringVar(&r.native, "program", "", "`file` of atoll for this machine, if it is built already")
 	flags.StringVar(&r.maintainer, "maintainer", noMaintainer, "name and `address` of who answers for the packages")
 	flags.IntVar(&r.gzipLevel, "gzip", 6, "`level` of compression, from 0 for a quick try to 9")
-	flags.StringVar(&r.registry, "publish", "", "sign the release, and push image and chart below this `place`, such as ghcr.io/team")
+	flags.StringVar(&r.registry, "publish", "", "sign the release, and push image and chart below this `place`, such as ghcr.io/team; needs both formats")
 	flags.StringVar(&r.key, "key", "", "cosign's `key` for -publish, with its password in COSIGN_PASSWORD (default: sign keyless)")
 	flags.StringVar(&r.github, "github", "", "with -publish, upload the files to a release of this `OWNER/REPOSITORY`")
 	platforms := flags.String("platforms", allPlatforms, "`list` of systems to build for")

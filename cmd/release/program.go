@@ -33,6 +33,9 @@ func (r *release) identify(ctx context.Context) error {
 		if err := r.requireTag(ctx); err != nil {
 			return err
 		}
+		if err := r.checkAccess(ctx); err != nil {
+			return err
+		}
 	}
 	var linked commit
 	if r.native == "" && isLinked(r.top) {
@@ -87,7 +90,7 @@ func (r *release) program(ctx context.Context, platform string) ([]byte, error) 
 	return os.ReadFile(path)
 }
 
-// build compiles as docs/security.md does, so that everybody can compare the result with their own. The flag -buildvcs overrides
+// build compiles as .github/SECURITY.md says, so that everybody can compare the result with their own. The flag -buildvcs overrides
 // GOFLAGS; with "auto", a copy of the sources without their history can be built, too.
 func (r *release) build(ctx context.Context, platform string) (path string, err error) {
 	fmt.Fprintln(r.progress, "building atoll for", platform)

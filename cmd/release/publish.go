@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,11 +68,12 @@ func (r *release) requireTag(ctx context.Context) error {
 		return fmt.Errorf("-publish needs a clone of the repository: %w", err)
 	}
 	if strings.HasSuffix(head.version, "+dirty") {
-		return fmt.Errorf("%s has changes that are not committed: see 'git status', and publish from a clean clone", r.top)
+		return fmt.Errorf("%s has new or changed files that are not committed: see 'git status', and keep keys and secrets elsewhere", r.top)
 	}
-	if r.version == "" {
-		r.version = head.version
+	if r.version == "" && strings.HasPrefix(head.version, "v0.0.0-") {
+		return fmt.Errorf("commit %.12s has no version tag: give it one, as with 'git tag v1.2.0', or check out a tag", head.id)
 	}
+	r.version = cmp.Or(r.version, head.version)
 	r.version = strings.TrimPrefix(r.version, "v")
 	if !publishedVersion.MatchString(r.gitTag()) {
 		return fmt.Errorf("%s can't be published: use a tag like v1.2.0 or v1.2.0-rc.1", r.gitTag())
@@ -84,6 +86,21 @@ func (r *release) requireTag(ctx context.Context) error {
 		return fmt.Errorf("commit %.12s does not have the tag %s: check out the tag of the version to publish", head.id, r.gitTag())
 	}
 	return nil
+}
+
+// checkAccess tries the key and the registry, so that a mistake shows before the build.
+func (r *release) checkAccess(ctx context.Context) error {
+	if r.key != "" {
+		if _, err := output(ctx, "", nil, "cosign", "public-key", "--key="+r.key); err != nil {
+			return fmt.Errorf("-key: check that %s is a private key of cosign, and that COSIGN_PASSWORD has its password: %w", r.key, err)
+		}
+	}
+	image, err := newRepository(r.imageRepository() + ":" + r.tag())
+	if err != nil {
+		return err
+	}
+	_, err = publishedDigest(ctx, image)
+	return err
 }
 
 func (r *release) gitTag() string { return "v" + r.version }
@@ -115,6 +132,7 @@ func (r *release) publish(ctx context.Context) error {
 	if err := r.cosign(ctx, "sign-blob", "--bundle="+filepath.Join(r.out, signatureFile), filepath.Join(r.out, sumsFile)); err != nil {
 		return err
 	}
+	fmt.Fprintln(r.progress, "signed the checksums in", filepath.Join(r.out, signatureFile))
 	// The tag comes last, so that it never names something unsigned.
 	for _, a := range artifacts {
 		if err := a.push(ctx); err != nil {

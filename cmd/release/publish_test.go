@@ -80,6 +80,11 @@ func TestPublish(t *testing.T) {
 	const publish = `cd clone; rm -rf dist; DOCKER_CONFIG=../ci release -platforms ` + nativePlatform + ` -gzip 0 \
 		-publish $REGISTRY/team -key ../cosign.key -github team/atoll`
 
+	t.Log("mistakes show before the build")
+	sh.refuse(`export COSIGN_PASSWORD=wrong; `+publish, "COSIGN_PASSWORD has its password")
+	sh.refuse(`unset SSL_CERT_FILE; `+publish, "set SSL_CERT_FILE")
+	sh.run(`[ -z "$(ls clone/dist)" ]`)
+
 	t.Log("a run breaks off, and the next builds the same and finishes it")
 	sh.refuse(`touch github/broken; `+publish, "HTTP 502")
 	sh.run(`rm github/broken; cat github/*.draft`, "true")
@@ -125,10 +130,11 @@ func newTaggedRepository(t *testing.T, tags string) (sh shell, dir string) {
 func TestOnlyCleanTagsArePublished(t *testing.T) {
 	sh, dir := newTaggedRepository(t, "")
 	for _, step := range []struct{ script, version, want string }{
-		{"", "", "does not have the tag v0.0.0-"},
+		{"", "", "has no version tag"},
 		{"git tag v1.2.0", "", "accepted 1.2.0"},
 		{"", "v1.2.1", "does not have the tag v1.2.1"},
 		{"git tag v1.2.0-rc.1", "1.2.0-rc.1", "accepted 1.2.0-rc.1"},
+		{"", "", "accepted 1.2.0"},
 		{"git tag v1.02.0", "v1.02.0", "use a tag like"},
 		{"git tag v1.2.0+mine", "v1.2.0+mine", "use a tag like"},
 		{"touch new", "v1.2.0", "not committed"},
@@ -141,7 +147,7 @@ func TestOnlyCleanTagsArePublished(t *testing.T) {
 		if err != nil {
 			got = err.Error()
 		}
-		if !strings.Contains(got, step.want) {
+		if got != step.want && (err == nil || !strings.Contains(got, step.want)) {
 			t.Errorf("-version %q after %q: %s, want %q", step.version, step.script, got, step.want)
 		}
 	}
