@@ -8,9 +8,9 @@ import (
 
 // The records are not part of the repository, since some of their licenses don't allow that.
 func TestRealRecords(t *testing.T) {
-	folder := os.Getenv("ATOLL_TEST_ADVISORIES")
+	folder := os.Getenv("TESTS_ADVISORIES")
 	if folder == "" {
-		t.Skip("no samples of OSV's export: name a folder with them in ATOLL_TEST_ADVISORIES")
+		t.Skip("no samples of OSV's export: name a folder with them in TESTS_ADVISORIES")
 	}
 	entries, err := os.ReadDir(folder)
 	must(t, err)
