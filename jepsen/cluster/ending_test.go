@@ -19,7 +19,11 @@ func script(t *testing.T, text string) *Node {
 	t.Helper()
 	dir := t.TempDir()
 	program := filepath.Join(dir, "program")
-	if err := os.WriteFile(program, []byte("#!/bin/sh\n"+text+"\n"), 0o700); err != nil {
+	// A process that another test forks now would inherit the open file, and running it would fail with "text file busy".
+	syscall.ForkLock.RLock()
+	err := os.WriteFile(program, []byte("#!/bin/sh\n"+text+"\n"), 0o700)
+	syscall.ForkLock.RUnlock()
+	if err != nil {
 		t.Fatal(err)
 	}
 	n := &Node{Name: "n1", program: program, host: Loopback("127.77.0.250"), exited: make(chan struct{})}
