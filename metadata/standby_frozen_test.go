@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"flag"
 	"maps"
 	"os"
 	"slices"
@@ -13,8 +14,9 @@ import (
 )
 
 // followedAtRelease has the kinds of records that a standby of the last release gets, their fields, and those of the sites' messages.
-// At a release, -rewrite writes it anew.
 const followedAtRelease = "testdata/followed-at-release"
+
+var freezeFollowed = flag.Bool("freeze-followed", false, "at a release, write "+followedAtRelease+" anew")
 
 func describeFollowed() string {
 	lines := map[string]protoreflect.FullName{}
@@ -31,7 +33,7 @@ func describeFollowed() string {
 
 // A standby that does not know a record or a field would serve images without a restriction, so it must not follow then.
 func TestStandbyProtocolIsFrozen(t *testing.T) {
-	if *rewrite {
+	if *freezeFollowed {
 		noError(t, os.WriteFile(followedAtRelease, []byte(describeFollowed()), 0o644))
 	}
 	content, err := os.ReadFile(followedAtRelease)
