@@ -17,7 +17,7 @@ func TestRealRecords(t *testing.T) {
 	tested := checkExport(t, folder, realCases)
 	for _, entry := range entries {
 		if entry.IsDir() && slices.Contains(Ecosystems(), entry.Name()) && !tested[entry.Name()] {
-			t.Logf("no case has a record of %s", entry.Name()) // A whole export has more ecosystems than the cases.
+			t.Errorf("no case has a record of %s", entry.Name())
 		}
 	}
 }
