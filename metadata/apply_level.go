@@ -36,6 +36,8 @@ const (
 // raise_level and the fields of InitCluster, which begin a level. What is inside a listed field needs no entry of its own.
 // declareCommand adds the commands and their actions.
 var fieldLevels = map[protoreflect.FullName]uint32{
+	"atoll.v1.Node.maintenance_until_unix_ms": maintenanceLevel,
+
 	"atoll.v1.Checkpoint.outages": outagesLevel,
 	"atoll.v1.Import.outages":     outagesLevel,
 

@@ -49,6 +49,8 @@ type commandTx struct {
 	work int
 	// dropped are the extents that became garbage in this transaction.
 	dropped []DroppedExtent
+	// replaced are the shards that repair has taken off the records in it.
+	replaced []*proto.ShardRef
 	// collected are the records that expired in this transaction.
 	collected []collectedRecord
 	// republish is set when the transaction changes something that the machine publishes: nodes, cluster id,
@@ -138,7 +140,7 @@ func (c *commandTx) carryOut(command *proto.Command) (*proto.Result, error) {
 	c.account, c.changes, c.about = command.GetAccount(), 0, ""
 	c.command, c.cause = command, proto.ChangeCause_CHANGE_CAUSE_UNSPECIFIED
 	clear(c.growth)
-	dropped, collected, names := len(c.dropped), len(c.collected), len(c.names)
+	dropped, replaced, collected, names := len(c.dropped), len(c.replaced), len(c.collected), len(c.names)
 	err := c.admit(command)
 	if err == nil {
 		err = c.setClock(command.GetTimeUnixMs())
@@ -162,7 +164,7 @@ func (c *commandTx) carryOut(command *proto.Command) (*proto.Result, error) {
 		err = c.noteClockStep()
 	}
 	if refused := (*refusal)(nil); errors.As(err, &refused) {
-		c.dropped, c.collected, c.names = c.dropped[:dropped], c.collected[:collected], c.names[:names]
+		c.dropped, c.replaced, c.collected, c.names = c.dropped[:dropped], c.replaced[:replaced], c.collected[:collected], c.names[:names]
 		return refused.result, errors.Join(c.rollBack(), c.discardOverQuota(refused.result.GetQuota()))
 	}
 	return c.result, err

@@ -50,6 +50,7 @@ func (c *commandTx) putNode(command *proto.PutNode) error {
 	node := pb.Clone(command.GetNode()).(*proto.Node)
 	node.State, node.JoinedUnixMs = proto.NodeState_NODE_STATE_ACTIVE, c.now
 	node.Liveness, node.LivenessUnixMs, node.LostWritesUnixMs = proto.Liveness_LIVENESS_UNSPECIFIED, 0, 0
+	node.MaintenanceUntilUnixMs = 0
 	var old proto.Node
 	known, err := c.record(bucketNodes, keyOf(node.GetId()), &old)
 	if err != nil {
@@ -64,6 +65,7 @@ func (c *commandTx) putNode(command *proto.PutNode) error {
 		}
 		node.State, node.JoinedUnixMs = old.GetState(), old.GetJoinedUnixMs()
 		node.Liveness, node.LivenessUnixMs, node.LostWritesUnixMs = old.GetLiveness(), old.GetLivenessUnixMs(), old.GetLostWritesUnixMs()
+		node.MaintenanceUntilUnixMs = old.GetMaintenanceUntilUnixMs()
 	}
 	if command.GetReplacesId() != "" {
 		if err := c.replaceNode(command.GetReplacesId(), node); err != nil {

@@ -47,6 +47,9 @@ func (c *commandTx) moveShards(command *proto.MoveShards) error {
 		if !allowed {
 			continue
 		}
+		if move.GetFrom() != move.GetTo() {
+			c.noteReplaced(record.GetExtent(), int(move.GetShardNumber()))
+		}
 		if err := c.moveShard(&record, int(move.GetShardNumber()), move.GetTo()); err != nil {
 			return err
 		}
@@ -135,6 +138,9 @@ func (c *commandTx) replaceExtent(command *proto.ReplaceExtent) error {
 	}
 	if err := c.dropExtents([][]byte{id}); err != nil {
 		return err
+	}
+	for number := range old.GetExtent().GetHolders() {
+		c.noteReplaced(old.GetExtent(), number)
 	}
 	return c.recordExtents(command.GetExtents(), &proto.ExtentRecord{Owner: old.GetOwner()})
 }

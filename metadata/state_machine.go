@@ -35,6 +35,8 @@ type MachineConfig struct {
 	// Dropped is called with extents that have become garbage, once they are off the records. After a crash it may be
 	// called again for the same extents, or never. It must not block. It may be nil.
 	Dropped func([]DroppedExtent)
+	// Replaced is like Dropped, for the shards that repair has moved away from a node, or whose extent it has stored again.
+	Replaced func([]*proto.ShardRef)
 	// Verify makes OpenMachine read and check the whole state, which takes time in proportion to its size.
 	Verify bool
 	// CheckRoom is called before ReceiveState writes each few MiB, which gives up with its error. It may be nil.
@@ -314,6 +316,9 @@ func (m *Machine) announce(c *commandTx) (err error) {
 	m.collected.add(c.collected)
 	if err == nil && m.cfg.Dropped != nil && len(c.dropped) > 0 {
 		m.cfg.Dropped(c.dropped)
+	}
+	if err == nil && m.cfg.Replaced != nil && len(c.replaced) > 0 {
+		m.cfg.Replaced(c.replaced)
 	}
 	return err
 }

@@ -276,7 +276,9 @@ type RepairTask struct {
 	// The shard to rebuild; ignored with reencode.
 	ShardNumber uint32 `protobuf:"varint,2,opt,name=shard_number,json=shardNumber,proto3" json:"shard_number,omitempty"`
 	// Store the whole extent again, in the layout that suits the cluster now.
-	Reencode      bool `protobuf:"varint,3,opt,name=reencode,proto3" json:"reencode,omitempty"`
+	Reencode bool `protobuf:"varint,3,opt,name=reencode,proto3" json:"reencode,omitempty"`
+	// With reencode, the nodes on which the leader has reserved space. No other gets a shard. Missing from 0.4.0 and before.
+	Holders       []string `protobuf:"bytes,4,rep,name=holders,proto3" json:"holders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -330,6 +332,13 @@ func (x *RepairTask) GetReencode() bool {
 		return x.Reencode
 	}
 	return false
+}
+
+func (x *RepairTask) GetHolders() []string {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
 }
 
 type RepairResponse struct {
@@ -661,7 +670,9 @@ type ShardAnswer struct {
 	// For a read: the checksum of each returned cell, as stored in the shard file's trailer.
 	CellChecksums []uint32 `protobuf:"fixed32,3,rep,packed,name=cell_checksums,json=cellChecksums,proto3" json:"cell_checksums,omitempty"`
 	// For a write that is durable: size of the shard file.
-	FileBytes     uint64 `protobuf:"varint,4,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"`
+	FileBytes uint64 `protobuf:"varint,4,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"`
+	// For a write that is accepted: the bytes that the disk keeps free for the shard; 0 if any shard fits, and from 0.4.0 and before.
+	PromisedBytes uint64 `protobuf:"varint,5,opt,name=promised_bytes,json=promisedBytes,proto3" json:"promised_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -724,6 +735,13 @@ func (x *ShardAnswer) GetFileBytes() uint64 {
 	return 0
 }
 
+func (x *ShardAnswer) GetPromisedBytes() uint64 {
+	if x != nil {
+		return x.PromisedBytes
+	}
+	return 0
+}
+
 var File_blobstore_proto protoreflect.FileDescriptor
 
 const file_blobstore_proto_rawDesc = "" +
@@ -744,12 +762,13 @@ const file_blobstore_proto_rawDesc = "" +
 	"\adamaged\x18\x05 \x01(\x04R\adamaged\x12\x18\n" +
 	"\amissing\x18\x06 \x01(\x04R\amissing\";\n" +
 	"\rRepairRequest\x12*\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x14.atoll.v1.RepairTaskR\x05tasks\"u\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x14.atoll.v1.RepairTaskR\x05tasks\"\x8f\x01\n" +
 	"\n" +
 	"RepairTask\x12(\n" +
 	"\x06extent\x18\x01 \x01(\v2\x10.atoll.v1.ExtentR\x06extent\x12!\n" +
 	"\fshard_number\x18\x02 \x01(\rR\vshardNumber\x12\x1a\n" +
-	"\breencode\x18\x03 \x01(\bR\breencode\"(\n" +
+	"\breencode\x18\x03 \x01(\bR\breencode\x12\x18\n" +
+	"\aholders\x18\x04 \x03(\tR\aholders\"(\n" +
 	"\x0eRepairResponse\x12\x16\n" +
 	"\x06errors\x18\x01 \x03(\tR\x06errors\"w\n" +
 	"\vShardHeader\x12\x1b\n" +
@@ -774,13 +793,14 @@ const file_blobstore_proto_rawDesc = "" +
 	"timeout_ms\x18\x03 \x01(\x04R\ttimeoutMs\x12.\n" +
 	"\x04read\x18\x04 \x01(\v2\x1a.atoll.v1.ReadShardRequestR\x04read\x12+\n" +
 	"\x05write\x18\x05 \x01(\v2\x15.atoll.v1.ShardHeaderR\x05write\x12 \n" +
-	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"}\n" +
+	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"\xa4\x01\n" +
 	"\vShardAnswer\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12%\n" +
 	"\x0ecell_checksums\x18\x03 \x03(\aR\rcellChecksums\x12\x1d\n" +
 	"\n" +
-	"file_bytes\x18\x04 \x01(\x04R\tfileBytes2\x7f\n" +
+	"file_bytes\x18\x04 \x01(\x04R\tfileBytes\x12%\n" +
+	"\x0epromised_bytes\x18\x05 \x01(\x04R\rpromisedBytes2\x7f\n" +
 	"\x06Shards\x12;\n" +
 	"\x06Repair\x12\x17.atoll.v1.RepairRequest\x1a\x18.atoll.v1.RepairResponse\x128\n" +
 	"\x05Scrub\x12\x16.atoll.v1.ScrubRequest\x1a\x17.atoll.v1.ScrubResponseB&Z$github.com/atollregistry/atoll/protob\x06proto3"

@@ -488,6 +488,7 @@ type Command struct {
 	//	*Command_PutSettings
 	//	*Command_AdvanceEra
 	//	*Command_SetLostWrites
+	//	*Command_SetMaintenance
 	//	*Command_PutLayerState
 	//	*Command_PutLayerStates
 	//	*Command_RetryLayers
@@ -990,6 +991,15 @@ func (x *Command) GetSetLostWrites() *SetLostWrites {
 	if x != nil {
 		if x, ok := x.Body.(*Command_SetLostWrites); ok {
 			return x.SetLostWrites
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetMaintenance() *SetMaintenance {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetMaintenance); ok {
+			return x.SetMaintenance
 		}
 	}
 	return nil
@@ -1579,6 +1589,10 @@ type Command_SetLostWrites struct {
 	SetLostWrites *SetLostWrites `protobuf:"bytes,56,opt,name=set_lost_writes,json=setLostWrites,proto3,oneof"`
 }
 
+type Command_SetMaintenance struct {
+	SetMaintenance *SetMaintenance `protobuf:"bytes,57,opt,name=set_maintenance,json=setMaintenance,proto3,oneof"`
+}
+
 type Command_PutLayerState struct {
 	PutLayerState *PutLayerState `protobuf:"bytes,200,opt,name=put_layer_state,json=putLayerState,proto3,oneof"`
 }
@@ -1844,6 +1858,8 @@ func (*Command_PutSettings) isCommand_Body() {}
 func (*Command_AdvanceEra) isCommand_Body() {}
 
 func (*Command_SetLostWrites) isCommand_Body() {}
+
+func (*Command_SetMaintenance) isCommand_Body() {}
 
 func (*Command_PutLayerState) isCommand_Body() {}
 
@@ -4737,6 +4753,60 @@ func (x *SetLostWrites) GetLost() bool {
 	return false
 }
 
+// SetMaintenance begins, prolongs or ends the maintenance of a node. From level 5 on.
+type SetMaintenance struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// How long it lasts from the command's time on; 0 ends it.
+	DurationMs    int64 `protobuf:"varint,2,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMaintenance) Reset() {
+	*x = SetMaintenance{}
+	mi := &file_command_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMaintenance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMaintenance) ProtoMessage() {}
+
+func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
+func (*SetMaintenance) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *SetMaintenance) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SetMaintenance) GetDurationMs() int64 {
+	if x != nil {
+		return x.DurationMs
+	}
+	return 0
+}
+
 // PutSettings changes the cluster's settings, if they are still those that the proposer saw.
 type PutSettings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4748,7 +4818,7 @@ type PutSettings struct {
 
 func (x *PutSettings) Reset() {
 	*x = PutSettings{}
-	mi := &file_command_proto_msgTypes[44]
+	mi := &file_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4760,7 +4830,7 @@ func (x *PutSettings) String() string {
 func (*PutSettings) ProtoMessage() {}
 
 func (x *PutSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[44]
+	mi := &file_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4773,7 +4843,7 @@ func (x *PutSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSettings.ProtoReflect.Descriptor instead.
 func (*PutSettings) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{44}
+	return file_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PutSettings) GetSettings() *Settings {
@@ -4800,7 +4870,7 @@ type AdvanceEra struct {
 
 func (x *AdvanceEra) Reset() {
 	*x = AdvanceEra{}
-	mi := &file_command_proto_msgTypes[45]
+	mi := &file_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4812,7 +4882,7 @@ func (x *AdvanceEra) String() string {
 func (*AdvanceEra) ProtoMessage() {}
 
 func (x *AdvanceEra) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[45]
+	mi := &file_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4825,7 +4895,7 @@ func (x *AdvanceEra) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceEra.ProtoReflect.Descriptor instead.
 func (*AdvanceEra) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{45}
+	return file_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AdvanceEra) GetFrom() uint64 {
@@ -4851,7 +4921,7 @@ type PutAccount struct {
 
 func (x *PutAccount) Reset() {
 	*x = PutAccount{}
-	mi := &file_command_proto_msgTypes[46]
+	mi := &file_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4863,7 +4933,7 @@ func (x *PutAccount) String() string {
 func (*PutAccount) ProtoMessage() {}
 
 func (x *PutAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[46]
+	mi := &file_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4876,7 +4946,7 @@ func (x *PutAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccount.ProtoReflect.Descriptor instead.
 func (*PutAccount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{46}
+	return file_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PutAccount) GetAccount() *Account {
@@ -4920,7 +4990,7 @@ type DeleteAccount struct {
 
 func (x *DeleteAccount) Reset() {
 	*x = DeleteAccount{}
-	mi := &file_command_proto_msgTypes[47]
+	mi := &file_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4932,7 +5002,7 @@ func (x *DeleteAccount) String() string {
 func (*DeleteAccount) ProtoMessage() {}
 
 func (x *DeleteAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[47]
+	mi := &file_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4945,7 +5015,7 @@ func (x *DeleteAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAccount.ProtoReflect.Descriptor instead.
 func (*DeleteAccount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{47}
+	return file_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DeleteAccount) GetName() string {
@@ -4986,7 +5056,7 @@ type RecordAccountUse struct {
 
 func (x *RecordAccountUse) Reset() {
 	*x = RecordAccountUse{}
-	mi := &file_command_proto_msgTypes[48]
+	mi := &file_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4998,7 +5068,7 @@ func (x *RecordAccountUse) String() string {
 func (*RecordAccountUse) ProtoMessage() {}
 
 func (x *RecordAccountUse) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[48]
+	mi := &file_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5011,7 +5081,7 @@ func (x *RecordAccountUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAccountUse.ProtoReflect.Descriptor instead.
 func (*RecordAccountUse) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{48}
+	return file_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RecordAccountUse) GetUses() []*AccountUse {
@@ -5032,7 +5102,7 @@ type PutPolicy struct {
 
 func (x *PutPolicy) Reset() {
 	*x = PutPolicy{}
-	mi := &file_command_proto_msgTypes[49]
+	mi := &file_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5044,7 +5114,7 @@ func (x *PutPolicy) String() string {
 func (*PutPolicy) ProtoMessage() {}
 
 func (x *PutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[49]
+	mi := &file_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5057,7 +5127,7 @@ func (x *PutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicy.ProtoReflect.Descriptor instead.
 func (*PutPolicy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{49}
+	return file_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PutPolicy) GetPolicy() *Policy {
@@ -5084,7 +5154,7 @@ type PutSession struct {
 
 func (x *PutSession) Reset() {
 	*x = PutSession{}
-	mi := &file_command_proto_msgTypes[50]
+	mi := &file_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5096,7 +5166,7 @@ func (x *PutSession) String() string {
 func (*PutSession) ProtoMessage() {}
 
 func (x *PutSession) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[50]
+	mi := &file_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5109,7 +5179,7 @@ func (x *PutSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSession.ProtoReflect.Descriptor instead.
 func (*PutSession) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{50}
+	return file_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PutSession) GetSession() *Session {
@@ -5129,7 +5199,7 @@ type DeleteSession struct {
 
 func (x *DeleteSession) Reset() {
 	*x = DeleteSession{}
-	mi := &file_command_proto_msgTypes[51]
+	mi := &file_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5141,7 +5211,7 @@ func (x *DeleteSession) String() string {
 func (*DeleteSession) ProtoMessage() {}
 
 func (x *DeleteSession) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[51]
+	mi := &file_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5154,7 +5224,7 @@ func (x *DeleteSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSession.ProtoReflect.Descriptor instead.
 func (*DeleteSession) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{51}
+	return file_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DeleteSession) GetSha256() []byte {
@@ -5174,7 +5244,7 @@ type PutLogin struct {
 
 func (x *PutLogin) Reset() {
 	*x = PutLogin{}
-	mi := &file_command_proto_msgTypes[52]
+	mi := &file_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5186,7 +5256,7 @@ func (x *PutLogin) String() string {
 func (*PutLogin) ProtoMessage() {}
 
 func (x *PutLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[52]
+	mi := &file_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5199,7 +5269,7 @@ func (x *PutLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutLogin.ProtoReflect.Descriptor instead.
 func (*PutLogin) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{52}
+	return file_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PutLogin) GetLogin() *LoginRecord {
@@ -5219,7 +5289,7 @@ type PutTokenKey struct {
 
 func (x *PutTokenKey) Reset() {
 	*x = PutTokenKey{}
-	mi := &file_command_proto_msgTypes[53]
+	mi := &file_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5231,7 +5301,7 @@ func (x *PutTokenKey) String() string {
 func (*PutTokenKey) ProtoMessage() {}
 
 func (x *PutTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[53]
+	mi := &file_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5244,7 +5314,7 @@ func (x *PutTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTokenKey.ProtoReflect.Descriptor instead.
 func (*PutTokenKey) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{53}
+	return file_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PutTokenKey) GetKey() *TokenKey {
@@ -5265,7 +5335,7 @@ type PutAuthority struct {
 
 func (x *PutAuthority) Reset() {
 	*x = PutAuthority{}
-	mi := &file_command_proto_msgTypes[54]
+	mi := &file_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5277,7 +5347,7 @@ func (x *PutAuthority) String() string {
 func (*PutAuthority) ProtoMessage() {}
 
 func (x *PutAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[54]
+	mi := &file_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5290,7 +5360,7 @@ func (x *PutAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAuthority.ProtoReflect.Descriptor instead.
 func (*PutAuthority) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{54}
+	return file_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PutAuthority) GetAuthority() *ClusterAuthority {
@@ -5316,7 +5386,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_command_proto_msgTypes[55]
+	mi := &file_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5328,7 +5398,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[55]
+	mi := &file_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5341,7 +5411,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{55}
+	return file_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PutJoinToken) GetToken() *JoinToken {
@@ -5364,7 +5434,7 @@ type RedeemJoinToken struct {
 
 func (x *RedeemJoinToken) Reset() {
 	*x = RedeemJoinToken{}
-	mi := &file_command_proto_msgTypes[56]
+	mi := &file_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5376,7 +5446,7 @@ func (x *RedeemJoinToken) String() string {
 func (*RedeemJoinToken) ProtoMessage() {}
 
 func (x *RedeemJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[56]
+	mi := &file_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5389,7 +5459,7 @@ func (x *RedeemJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemJoinToken.ProtoReflect.Descriptor instead.
 func (*RedeemJoinToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{56}
+	return file_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RedeemJoinToken) GetId() string {
@@ -5422,7 +5492,7 @@ type DeleteJoinToken struct {
 
 func (x *DeleteJoinToken) Reset() {
 	*x = DeleteJoinToken{}
-	mi := &file_command_proto_msgTypes[57]
+	mi := &file_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5434,7 +5504,7 @@ func (x *DeleteJoinToken) String() string {
 func (*DeleteJoinToken) ProtoMessage() {}
 
 func (x *DeleteJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[57]
+	mi := &file_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5447,7 +5517,7 @@ func (x *DeleteJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJoinToken.ProtoReflect.Descriptor instead.
 func (*DeleteJoinToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{57}
+	return file_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DeleteJoinToken) GetId() string {
@@ -5468,7 +5538,7 @@ type PutRegistryCertificate struct {
 
 func (x *PutRegistryCertificate) Reset() {
 	*x = PutRegistryCertificate{}
-	mi := &file_command_proto_msgTypes[58]
+	mi := &file_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5480,7 +5550,7 @@ func (x *PutRegistryCertificate) String() string {
 func (*PutRegistryCertificate) ProtoMessage() {}
 
 func (x *PutRegistryCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[58]
+	mi := &file_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5493,7 +5563,7 @@ func (x *PutRegistryCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRegistryCertificate.ProtoReflect.Descriptor instead.
 func (*PutRegistryCertificate) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{58}
+	return file_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PutRegistryCertificate) GetCertificate() *RegistryCertificate {
@@ -5540,7 +5610,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_command_proto_msgTypes[59]
+	mi := &file_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5552,7 +5622,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[59]
+	mi := &file_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5565,7 +5635,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{59}
+	return file_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Expire) GetUploadsBeforeUnixMs() int64 {
@@ -5657,7 +5727,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_command_proto_msgTypes[60]
+	mi := &file_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5669,7 +5739,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[60]
+	mi := &file_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5682,7 +5752,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{60}
+	return file_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Checkpoint) GetPreviousIndex() uint64 {
@@ -5730,7 +5800,7 @@ type QuotaExcess struct {
 
 func (x *QuotaExcess) Reset() {
 	*x = QuotaExcess{}
-	mi := &file_command_proto_msgTypes[61]
+	mi := &file_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5742,7 +5812,7 @@ func (x *QuotaExcess) String() string {
 func (*QuotaExcess) ProtoMessage() {}
 
 func (x *QuotaExcess) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[61]
+	mi := &file_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5755,7 +5825,7 @@ func (x *QuotaExcess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaExcess.ProtoReflect.Descriptor instead.
 func (*QuotaExcess) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{61}
+	return file_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *QuotaExcess) GetScope() string {
@@ -5842,7 +5912,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_command_proto_msgTypes[62]
+	mi := &file_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5854,7 +5924,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[62]
+	mi := &file_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5867,7 +5937,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{62}
+	return file_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Result) GetRefusal() Refusal {
@@ -6053,7 +6123,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_command_proto_msgTypes[63]
+	mi := &file_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6065,7 +6135,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[63]
+	mi := &file_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6078,7 +6148,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{63}
+	return file_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Change) GetSerial() uint64 {
@@ -6272,7 +6342,7 @@ type RefusedEvent struct {
 
 func (x *RefusedEvent) Reset() {
 	*x = RefusedEvent{}
-	mi := &file_command_proto_msgTypes[64]
+	mi := &file_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6284,7 +6354,7 @@ func (x *RefusedEvent) String() string {
 func (*RefusedEvent) ProtoMessage() {}
 
 func (x *RefusedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[64]
+	mi := &file_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6297,7 +6367,7 @@ func (x *RefusedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedEvent.ProtoReflect.Descriptor instead.
 func (*RefusedEvent) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{64}
+	return file_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RefusedEvent) GetLogIndex() uint64 {
@@ -6350,7 +6420,7 @@ type SetEventAside struct {
 
 func (x *SetEventAside) Reset() {
 	*x = SetEventAside{}
-	mi := &file_command_proto_msgTypes[65]
+	mi := &file_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6362,7 +6432,7 @@ func (x *SetEventAside) String() string {
 func (*SetEventAside) ProtoMessage() {}
 
 func (x *SetEventAside) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[65]
+	mi := &file_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6375,7 +6445,7 @@ func (x *SetEventAside) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEventAside.ProtoReflect.Descriptor instead.
 func (*SetEventAside) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{65}
+	return file_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SetEventAside) GetName() string {
@@ -6420,7 +6490,7 @@ type AdoptRecords struct {
 
 func (x *AdoptRecords) Reset() {
 	*x = AdoptRecords{}
-	mi := &file_command_proto_msgTypes[66]
+	mi := &file_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6432,7 +6502,7 @@ func (x *AdoptRecords) String() string {
 func (*AdoptRecords) ProtoMessage() {}
 
 func (x *AdoptRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[66]
+	mi := &file_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6445,7 +6515,7 @@ func (x *AdoptRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptRecords.ProtoReflect.Descriptor instead.
 func (*AdoptRecords) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{66}
+	return file_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AdoptRecords) GetSiteRevision() uint64 {
@@ -6483,7 +6553,7 @@ const file_command_proto_rawDesc = "" +
 	"\rcommand.proto\x12\batoll.v1\x1a\raddress.proto\x1a\x0eadvisory.proto\x1a\vclock.proto\x1a\n" +
 	"edge.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
-	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xc9-\n" +
+	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x8e.\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -6551,7 +6621,8 @@ const file_command_proto_rawDesc = "" +
 	"\fput_settings\x186 \x01(\v2\x15.atoll.v1.PutSettingsH\x00R\vputSettings\x127\n" +
 	"\vadvance_era\x187 \x01(\v2\x14.atoll.v1.AdvanceEraH\x00R\n" +
 	"advanceEra\x12A\n" +
-	"\x0fset_lost_writes\x188 \x01(\v2\x17.atoll.v1.SetLostWritesH\x00R\rsetLostWrites\x12B\n" +
+	"\x0fset_lost_writes\x188 \x01(\v2\x17.atoll.v1.SetLostWritesH\x00R\rsetLostWrites\x12C\n" +
+	"\x0fset_maintenance\x189 \x01(\v2\x18.atoll.v1.SetMaintenanceH\x00R\x0esetMaintenance\x12B\n" +
 	"\x0fput_layer_state\x18\xc8\x01 \x01(\v2\x17.atoll.v1.PutLayerStateH\x00R\rputLayerState\x12E\n" +
 	"\x10put_layer_states\x18\x8d\x02 \x01(\v2\x18.atoll.v1.PutLayerStatesH\x00R\x0eputLayerStates\x12;\n" +
 	"\fretry_layers\x18\xc9\x01 \x01(\v2\x15.atoll.v1.RetryLayersH\x00R\vretryLayers\x12E\n" +
@@ -6855,7 +6926,11 @@ const file_command_proto_rawDesc = "" +
 	"\r_seen_unix_ms\"3\n" +
 	"\rSetLostWrites\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04lost\x18\x02 \x01(\bR\x04lost\"m\n" +
+	"\x04lost\x18\x02 \x01(\bR\x04lost\"A\n" +
+	"\x0eSetMaintenance\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
+	"\vduration_ms\x18\x02 \x01(\x03R\n" +
+	"durationMs\"m\n" +
 	"\vPutSettings\x12.\n" +
 	"\bsettings\x18\x01 \x01(\v2\x12.atoll.v1.SettingsR\bsettings\x12.\n" +
 	"\bprevious\x18\x02 \x01(\v2\x12.atoll.v1.SettingsR\bprevious\" \n" +
@@ -7097,7 +7172,7 @@ func file_command_proto_rawDescGZIP() []byte {
 }
 
 var file_command_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
+var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_command_proto_goTypes = []any{
 	(Refusal)(0),                   // 0: atoll.v1.Refusal
 	(ChangeAction)(0),              // 1: atoll.v1.ChangeAction
@@ -7146,100 +7221,101 @@ var file_command_proto_goTypes = []any{
 	(*ReportShards)(nil),           // 44: atoll.v1.ReportShards
 	(*SetLiveness)(nil),            // 45: atoll.v1.SetLiveness
 	(*SetLostWrites)(nil),          // 46: atoll.v1.SetLostWrites
-	(*PutSettings)(nil),            // 47: atoll.v1.PutSettings
-	(*AdvanceEra)(nil),             // 48: atoll.v1.AdvanceEra
-	(*PutAccount)(nil),             // 49: atoll.v1.PutAccount
-	(*DeleteAccount)(nil),          // 50: atoll.v1.DeleteAccount
-	(*RecordAccountUse)(nil),       // 51: atoll.v1.RecordAccountUse
-	(*PutPolicy)(nil),              // 52: atoll.v1.PutPolicy
-	(*PutSession)(nil),             // 53: atoll.v1.PutSession
-	(*DeleteSession)(nil),          // 54: atoll.v1.DeleteSession
-	(*PutLogin)(nil),               // 55: atoll.v1.PutLogin
-	(*PutTokenKey)(nil),            // 56: atoll.v1.PutTokenKey
-	(*PutAuthority)(nil),           // 57: atoll.v1.PutAuthority
-	(*PutJoinToken)(nil),           // 58: atoll.v1.PutJoinToken
-	(*RedeemJoinToken)(nil),        // 59: atoll.v1.RedeemJoinToken
-	(*DeleteJoinToken)(nil),        // 60: atoll.v1.DeleteJoinToken
-	(*PutRegistryCertificate)(nil), // 61: atoll.v1.PutRegistryCertificate
-	(*Expire)(nil),                 // 62: atoll.v1.Expire
-	(*Checkpoint)(nil),             // 63: atoll.v1.Checkpoint
-	(*QuotaExcess)(nil),            // 64: atoll.v1.QuotaExcess
-	(*Result)(nil),                 // 65: atoll.v1.Result
-	(*Change)(nil),                 // 66: atoll.v1.Change
-	(*RefusedEvent)(nil),           // 67: atoll.v1.RefusedEvent
-	(*SetEventAside)(nil),          // 68: atoll.v1.SetEventAside
-	(*AdoptRecords)(nil),           // 69: atoll.v1.AdoptRecords
-	(*ClientRequest)(nil),          // 70: atoll.v1.ClientRequest
-	(*DescribeRepository)(nil),     // 71: atoll.v1.DescribeRepository
-	(*PutSummaries)(nil),           // 72: atoll.v1.PutSummaries
-	(*PutLayerState)(nil),          // 73: atoll.v1.PutLayerState
-	(*PutLayerStates)(nil),         // 74: atoll.v1.PutLayerStates
-	(*RetryLayers)(nil),            // 75: atoll.v1.RetryLayers
-	(*QueueOldLayers)(nil),         // 76: atoll.v1.QueueOldLayers
-	(*PutSigner)(nil),              // 77: atoll.v1.PutSigner
-	(*DeleteSigner)(nil),           // 78: atoll.v1.DeleteSigner
-	(*PutEdgeGroup)(nil),           // 79: atoll.v1.PutEdgeGroup
-	(*DeleteEdgeGroup)(nil),        // 80: atoll.v1.DeleteEdgeGroup
-	(*ActivateFeed)(nil),           // 81: atoll.v1.ActivateFeed
-	(*NoteFeedRefresh)(nil),        // 82: atoll.v1.NoteFeedRefresh
-	(*AnnounceFindings)(nil),       // 83: atoll.v1.AnnounceFindings
-	(*Admit)(nil),                  // 84: atoll.v1.Admit
-	(*NoteExemptRead)(nil),         // 85: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),              // 86: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),           // 87: atoll.v1.DeleteRuling
-	(*PutMirror)(nil),              // 88: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 89: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 90: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 91: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 92: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 93: atoll.v1.AdvanceWebhooks
-	(*PutUpstream)(nil),            // 94: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 95: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 96: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 97: atoll.v1.DeleteProject
-	(*PutFloatingAddresses)(nil),   // 98: atoll.v1.PutFloatingAddresses
-	(*PutSite)(nil),                // 99: atoll.v1.PutSite
-	(*PutStandbyToken)(nil),        // 100: atoll.v1.PutStandbyToken
-	(*DeleteStandbyToken)(nil),     // 101: atoll.v1.DeleteStandbyToken
-	(*PutStandbyReport)(nil),       // 102: atoll.v1.PutStandbyReport
-	(*PutProvenance)(nil),          // 103: atoll.v1.PutProvenance
-	(*Recovery)(nil),               // 104: atoll.v1.Recovery
-	(*Node)(nil),                   // 105: atoll.v1.Node
-	(NodeState)(0),                 // 106: atoll.v1.NodeState
-	(*Extent)(nil),                 // 107: atoll.v1.Extent
-	(*HashState)(nil),              // 108: atoll.v1.HashState
-	(*Manifest)(nil),               // 109: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 110: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 111: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 112: atoll.v1.Tag
-	(*Settings)(nil),               // 113: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 114: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 115: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 116: atoll.v1.Outage
-	(*Activity)(nil),               // 117: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 118: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 119: atoll.v1.Usage
-	(*SigningKey)(nil),             // 120: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 121: atoll.v1.ShardRef
-	(Liveness)(0),                  // 122: atoll.v1.Liveness
-	(*Account)(nil),                // 123: atoll.v1.Account
-	(*AccountUse)(nil),             // 124: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 125: atoll.v1.Policy
-	(*Session)(nil),                // 126: atoll.v1.Session
-	(*LoginRecord)(nil),            // 127: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 128: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 129: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 130: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 131: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 132: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 133: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 134: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 135: atoll.v1.WebhookAnswer
-	(*FollowedRecord)(nil),         // 136: atoll.v1.FollowedRecord
-	(*StandbyProgress)(nil),        // 137: atoll.v1.StandbyProgress
+	(*SetMaintenance)(nil),         // 47: atoll.v1.SetMaintenance
+	(*PutSettings)(nil),            // 48: atoll.v1.PutSettings
+	(*AdvanceEra)(nil),             // 49: atoll.v1.AdvanceEra
+	(*PutAccount)(nil),             // 50: atoll.v1.PutAccount
+	(*DeleteAccount)(nil),          // 51: atoll.v1.DeleteAccount
+	(*RecordAccountUse)(nil),       // 52: atoll.v1.RecordAccountUse
+	(*PutPolicy)(nil),              // 53: atoll.v1.PutPolicy
+	(*PutSession)(nil),             // 54: atoll.v1.PutSession
+	(*DeleteSession)(nil),          // 55: atoll.v1.DeleteSession
+	(*PutLogin)(nil),               // 56: atoll.v1.PutLogin
+	(*PutTokenKey)(nil),            // 57: atoll.v1.PutTokenKey
+	(*PutAuthority)(nil),           // 58: atoll.v1.PutAuthority
+	(*PutJoinToken)(nil),           // 59: atoll.v1.PutJoinToken
+	(*RedeemJoinToken)(nil),        // 60: atoll.v1.RedeemJoinToken
+	(*DeleteJoinToken)(nil),        // 61: atoll.v1.DeleteJoinToken
+	(*PutRegistryCertificate)(nil), // 62: atoll.v1.PutRegistryCertificate
+	(*Expire)(nil),                 // 63: atoll.v1.Expire
+	(*Checkpoint)(nil),             // 64: atoll.v1.Checkpoint
+	(*QuotaExcess)(nil),            // 65: atoll.v1.QuotaExcess
+	(*Result)(nil),                 // 66: atoll.v1.Result
+	(*Change)(nil),                 // 67: atoll.v1.Change
+	(*RefusedEvent)(nil),           // 68: atoll.v1.RefusedEvent
+	(*SetEventAside)(nil),          // 69: atoll.v1.SetEventAside
+	(*AdoptRecords)(nil),           // 70: atoll.v1.AdoptRecords
+	(*ClientRequest)(nil),          // 71: atoll.v1.ClientRequest
+	(*DescribeRepository)(nil),     // 72: atoll.v1.DescribeRepository
+	(*PutSummaries)(nil),           // 73: atoll.v1.PutSummaries
+	(*PutLayerState)(nil),          // 74: atoll.v1.PutLayerState
+	(*PutLayerStates)(nil),         // 75: atoll.v1.PutLayerStates
+	(*RetryLayers)(nil),            // 76: atoll.v1.RetryLayers
+	(*QueueOldLayers)(nil),         // 77: atoll.v1.QueueOldLayers
+	(*PutSigner)(nil),              // 78: atoll.v1.PutSigner
+	(*DeleteSigner)(nil),           // 79: atoll.v1.DeleteSigner
+	(*PutEdgeGroup)(nil),           // 80: atoll.v1.PutEdgeGroup
+	(*DeleteEdgeGroup)(nil),        // 81: atoll.v1.DeleteEdgeGroup
+	(*ActivateFeed)(nil),           // 82: atoll.v1.ActivateFeed
+	(*NoteFeedRefresh)(nil),        // 83: atoll.v1.NoteFeedRefresh
+	(*AnnounceFindings)(nil),       // 84: atoll.v1.AnnounceFindings
+	(*Admit)(nil),                  // 85: atoll.v1.Admit
+	(*NoteExemptRead)(nil),         // 86: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),              // 87: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),           // 88: atoll.v1.DeleteRuling
+	(*PutMirror)(nil),              // 89: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 90: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 91: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 92: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 93: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 94: atoll.v1.AdvanceWebhooks
+	(*PutUpstream)(nil),            // 95: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 96: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 97: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 98: atoll.v1.DeleteProject
+	(*PutFloatingAddresses)(nil),   // 99: atoll.v1.PutFloatingAddresses
+	(*PutSite)(nil),                // 100: atoll.v1.PutSite
+	(*PutStandbyToken)(nil),        // 101: atoll.v1.PutStandbyToken
+	(*DeleteStandbyToken)(nil),     // 102: atoll.v1.DeleteStandbyToken
+	(*PutStandbyReport)(nil),       // 103: atoll.v1.PutStandbyReport
+	(*PutProvenance)(nil),          // 104: atoll.v1.PutProvenance
+	(*Recovery)(nil),               // 105: atoll.v1.Recovery
+	(*Node)(nil),                   // 106: atoll.v1.Node
+	(NodeState)(0),                 // 107: atoll.v1.NodeState
+	(*Extent)(nil),                 // 108: atoll.v1.Extent
+	(*HashState)(nil),              // 109: atoll.v1.HashState
+	(*Manifest)(nil),               // 110: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 111: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 112: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 113: atoll.v1.Tag
+	(*Settings)(nil),               // 114: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 115: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 116: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 117: atoll.v1.Outage
+	(*Activity)(nil),               // 118: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 119: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 120: atoll.v1.Usage
+	(*SigningKey)(nil),             // 121: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 122: atoll.v1.ShardRef
+	(Liveness)(0),                  // 123: atoll.v1.Liveness
+	(*Account)(nil),                // 124: atoll.v1.Account
+	(*AccountUse)(nil),             // 125: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 126: atoll.v1.Policy
+	(*Session)(nil),                // 127: atoll.v1.Session
+	(*LoginRecord)(nil),            // 128: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 129: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 130: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 131: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 132: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 133: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 134: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 135: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 136: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 137: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 138: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
-	70,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
+	71,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
 	4,   // 1: atoll.v1.Command.init_cluster:type_name -> atoll.v1.InitCluster
 	7,   // 2: atoll.v1.Command.put_node:type_name -> atoll.v1.PutNode
 	8,   // 3: atoll.v1.Command.set_node_state:type_name -> atoll.v1.SetNodeState
@@ -7256,14 +7332,14 @@ var file_command_proto_depIdxs = []int32{
 	25,  // 14: atoll.v1.Command.renew_manifest:type_name -> atoll.v1.RenewManifest
 	22,  // 15: atoll.v1.Command.delete_tags_of:type_name -> atoll.v1.DeleteTagsOf
 	23,  // 16: atoll.v1.Command.delete_repository:type_name -> atoll.v1.DeleteRepository
-	71,  // 17: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
-	72,  // 18: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
+	72,  // 17: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
+	73,  // 18: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
 	26,  // 19: atoll.v1.Command.restore_tag:type_name -> atoll.v1.RestoreTag
 	28,  // 20: atoll.v1.Command.restore_missing:type_name -> atoll.v1.RestoreMissing
 	29,  // 21: atoll.v1.Command.prune:type_name -> atoll.v1.Prune
 	32,  // 22: atoll.v1.Command.forget_tag:type_name -> atoll.v1.ForgetTag
-	62,  // 23: atoll.v1.Command.expire:type_name -> atoll.v1.Expire
-	63,  // 24: atoll.v1.Command.checkpoint:type_name -> atoll.v1.Checkpoint
+	63,  // 23: atoll.v1.Command.expire:type_name -> atoll.v1.Expire
+	64,  // 24: atoll.v1.Command.checkpoint:type_name -> atoll.v1.Checkpoint
 	40,  // 25: atoll.v1.Command.put_signing_key:type_name -> atoll.v1.PutSigningKey
 	31,  // 26: atoll.v1.Command.drop_history:type_name -> atoll.v1.DropHistory
 	33,  // 27: atoll.v1.Command.collect_now:type_name -> atoll.v1.CollectNow
@@ -7274,132 +7350,133 @@ var file_command_proto_depIdxs = []int32{
 	43,  // 32: atoll.v1.Command.replace_extent:type_name -> atoll.v1.ReplaceExtent
 	44,  // 33: atoll.v1.Command.report_shards:type_name -> atoll.v1.ReportShards
 	45,  // 34: atoll.v1.Command.set_liveness:type_name -> atoll.v1.SetLiveness
-	47,  // 35: atoll.v1.Command.put_settings:type_name -> atoll.v1.PutSettings
-	48,  // 36: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
+	48,  // 35: atoll.v1.Command.put_settings:type_name -> atoll.v1.PutSettings
+	49,  // 36: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
 	46,  // 37: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
-	73,  // 38: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
-	74,  // 39: atoll.v1.Command.put_layer_states:type_name -> atoll.v1.PutLayerStates
-	75,  // 40: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
-	76,  // 41: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
-	49,  // 42: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
-	50,  // 43: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
-	52,  // 44: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
-	56,  // 45: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
-	53,  // 46: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
-	54,  // 47: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
-	55,  // 48: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
-	77,  // 49: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
-	78,  // 50: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
-	79,  // 51: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
-	80,  // 52: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
-	57,  // 53: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
-	58,  // 54: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
-	59,  // 55: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
-	60,  // 56: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
-	61,  // 57: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
-	5,   // 58: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	81,  // 59: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
-	82,  // 60: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
-	83,  // 61: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
-	84,  // 62: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
-	85,  // 63: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
-	86,  // 64: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
-	87,  // 65: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
-	88,  // 66: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	89,  // 67: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	90,  // 68: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	91,  // 69: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	92,  // 70: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	93,  // 71: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
-	68,  // 72: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	94,  // 73: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	95,  // 74: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
-	19,  // 75: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	96,  // 76: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	97,  // 77: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
-	51,  // 78: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	98,  // 79: atoll.v1.Command.put_floating_addresses:type_name -> atoll.v1.PutFloatingAddresses
-	99,  // 80: atoll.v1.Command.put_site:type_name -> atoll.v1.PutSite
-	100, // 81: atoll.v1.Command.put_standby_token:type_name -> atoll.v1.PutStandbyToken
-	101, // 82: atoll.v1.Command.delete_standby_token:type_name -> atoll.v1.DeleteStandbyToken
-	102, // 83: atoll.v1.Command.put_standby_report:type_name -> atoll.v1.PutStandbyReport
-	69,  // 84: atoll.v1.Command.adopt_records:type_name -> atoll.v1.AdoptRecords
-	103, // 85: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
-	104, // 86: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	105, // 87: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	106, // 88: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	107, // 89: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	108, // 90: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 91: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	107, // 92: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 93: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	109, // 94: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	107, // 95: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 96: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 97: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	110, // 98: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 99: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	111, // 100: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 101: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 102: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 103: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 104: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	112, // 105: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	112, // 106: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 107: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 108: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 109: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 110: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	66,  // 111: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 112: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	39,  // 113: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	113, // 114: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	114, // 115: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	115, // 116: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	116, // 117: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 118: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	117, // 119: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	118, // 120: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	119, // 121: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	120, // 122: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	42,  // 123: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	107, // 124: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	121, // 125: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	122, // 126: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	113, // 127: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	113, // 128: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	123, // 129: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	123, // 130: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	123, // 131: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	124, // 132: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	125, // 133: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	126, // 134: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	127, // 135: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	128, // 136: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	129, // 137: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	130, // 138: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	131, // 139: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	132, // 140: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	116, // 141: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 142: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	64,  // 143: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 144: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 145: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	112, // 146: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	133, // 147: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	70,  // 148: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	134, // 149: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	66,  // 150: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	135, // 151: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	67,  // 152: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	136, // 153: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	66,  // 154: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	137, // 155: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	156, // [156:156] is the sub-list for method output_type
-	156, // [156:156] is the sub-list for method input_type
-	156, // [156:156] is the sub-list for extension type_name
-	156, // [156:156] is the sub-list for extension extendee
-	0,   // [0:156] is the sub-list for field type_name
+	47,  // 38: atoll.v1.Command.set_maintenance:type_name -> atoll.v1.SetMaintenance
+	74,  // 39: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
+	75,  // 40: atoll.v1.Command.put_layer_states:type_name -> atoll.v1.PutLayerStates
+	76,  // 41: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
+	77,  // 42: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
+	50,  // 43: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
+	51,  // 44: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
+	53,  // 45: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
+	57,  // 46: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
+	54,  // 47: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
+	55,  // 48: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
+	56,  // 49: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
+	78,  // 50: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
+	79,  // 51: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
+	80,  // 52: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
+	81,  // 53: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
+	58,  // 54: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
+	59,  // 55: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
+	60,  // 56: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
+	61,  // 57: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
+	62,  // 58: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
+	5,   // 59: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
+	82,  // 60: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
+	83,  // 61: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
+	84,  // 62: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
+	85,  // 63: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
+	86,  // 64: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
+	87,  // 65: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
+	88,  // 66: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
+	89,  // 67: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	90,  // 68: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	91,  // 69: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	92,  // 70: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	93,  // 71: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	94,  // 72: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	69,  // 73: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
+	95,  // 74: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	96,  // 75: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	19,  // 76: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
+	97,  // 77: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	98,  // 78: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	52,  // 79: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
+	99,  // 80: atoll.v1.Command.put_floating_addresses:type_name -> atoll.v1.PutFloatingAddresses
+	100, // 81: atoll.v1.Command.put_site:type_name -> atoll.v1.PutSite
+	101, // 82: atoll.v1.Command.put_standby_token:type_name -> atoll.v1.PutStandbyToken
+	102, // 83: atoll.v1.Command.delete_standby_token:type_name -> atoll.v1.DeleteStandbyToken
+	103, // 84: atoll.v1.Command.put_standby_report:type_name -> atoll.v1.PutStandbyReport
+	70,  // 85: atoll.v1.Command.adopt_records:type_name -> atoll.v1.AdoptRecords
+	104, // 86: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
+	105, // 87: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	106, // 88: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	107, // 89: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	108, // 90: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	109, // 91: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 92: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	108, // 93: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 94: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	110, // 95: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	108, // 96: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 97: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 98: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	111, // 99: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 100: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	112, // 101: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 102: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 103: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 104: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 105: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	113, // 106: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	113, // 107: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 108: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 109: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 110: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 111: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	67,  // 112: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 113: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	39,  // 114: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	114, // 115: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	115, // 116: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	116, // 117: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	117, // 118: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 119: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	118, // 120: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	119, // 121: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	120, // 122: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	121, // 123: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	42,  // 124: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	108, // 125: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	122, // 126: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	123, // 127: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	114, // 128: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	114, // 129: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	124, // 130: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	124, // 131: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	124, // 132: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	125, // 133: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	126, // 134: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	127, // 135: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	128, // 136: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	129, // 137: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	130, // 138: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	131, // 139: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	132, // 140: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	133, // 141: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	117, // 142: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 143: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	65,  // 144: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 145: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 146: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	113, // 147: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	134, // 148: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	71,  // 149: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	135, // 150: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	67,  // 151: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	136, // 152: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	68,  // 153: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	137, // 154: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	67,  // 155: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	138, // 156: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	157, // [157:157] is the sub-list for method output_type
+	157, // [157:157] is the sub-list for method input_type
+	157, // [157:157] is the sub-list for extension type_name
+	157, // [157:157] is the sub-list for extension extendee
+	0,   // [0:157] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7461,6 +7538,7 @@ func file_command_proto_init() {
 		(*Command_PutSettings)(nil),
 		(*Command_AdvanceEra)(nil),
 		(*Command_SetLostWrites)(nil),
+		(*Command_SetMaintenance)(nil),
 		(*Command_PutLayerState)(nil),
 		(*Command_PutLayerStates)(nil),
 		(*Command_RetryLayers)(nil),
@@ -7512,15 +7590,15 @@ func file_command_proto_init() {
 	}
 	file_command_proto_msgTypes[23].OneofWrappers = []any{}
 	file_command_proto_msgTypes[42].OneofWrappers = []any{}
-	file_command_proto_msgTypes[46].OneofWrappers = []any{}
 	file_command_proto_msgTypes[47].OneofWrappers = []any{}
+	file_command_proto_msgTypes[48].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_command_proto_rawDesc), len(file_command_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   67,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -462,7 +462,13 @@ type HeartbeatResponse struct {
 	StateFile *StateFileReport `protobuf:"bytes,148,opt,name=state_file,json=stateFile,proto3" json:"state_file,omitempty"`
 	Addresses *AddressReport   `protobuf:"bytes,300,opt,name=addresses,proto3" json:"addresses,omitempty"`
 	// Like problems, for what does not make the cluster degraded. Missing from 0.3.0 and before.
-	Notes         []string `protobuf:"bytes,310,rep,name=notes,proto3" json:"notes,omitempty"`
+	Notes []string `protobuf:"bytes,310,rep,name=notes,proto3" json:"notes,omitempty"`
+	// Bytes of replaced shards that are about to be deleted. This and the next two are missing from 0.4.0 and before.
+	ReturningBytes uint64 `protobuf:"varint,320,opt,name=returning_bytes,json=returningBytes,proto3" json:"returning_bytes,omitempty"`
+	// Bytes that have to be deleted before any is free for shards.
+	OverdrawnBytes uint64 `protobuf:"varint,321,opt,name=overdrawn_bytes,json=overdrawnBytes,proto3" json:"overdrawn_bytes,omitempty"`
+	// True while clients push at the node, or try to.
+	Pushing       bool `protobuf:"varint,322,opt,name=pushing,proto3" json:"pushing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -747,6 +753,27 @@ func (x *HeartbeatResponse) GetNotes() []string {
 		return x.Notes
 	}
 	return nil
+}
+
+func (x *HeartbeatResponse) GetReturningBytes() uint64 {
+	if x != nil {
+		return x.ReturningBytes
+	}
+	return 0
+}
+
+func (x *HeartbeatResponse) GetOverdrawnBytes() uint64 {
+	if x != nil {
+		return x.OverdrawnBytes
+	}
+	return 0
+}
+
+func (x *HeartbeatResponse) GetPushing() bool {
+	if x != nil {
+		return x.Pushing
+	}
+	return false
 }
 
 // Links says which members a node does not reach. All others have answered it a moment ago.
@@ -1942,7 +1969,11 @@ type RepairProgress struct {
 	// Extents that can't be repaired with the existing nodes, by reason.
 	Waiting map[string]uint32 `protobuf:"bytes,5,rep,name=waiting,proto3" json:"waiting,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The error of the last failed task.
-	LastError     string `protobuf:"bytes,6,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
+	LastError string `protobuf:"bytes,6,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
+	// The space that the waiting extents lack. This and the next are missing from 0.4.0 and before.
+	MissingBytes uint64 `protobuf:"varint,7,opt,name=missing_bytes,json=missingBytes,proto3" json:"missing_bytes,omitempty"`
+	// Extents that lack the layout of new ones, as of the last search.
+	Outdated      uint64 `protobuf:"varint,8,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2017,6 +2048,20 @@ func (x *RepairProgress) GetLastError() string {
 		return x.LastError
 	}
 	return ""
+}
+
+func (x *RepairProgress) GetMissingBytes() uint64 {
+	if x != nil {
+		return x.MissingBytes
+	}
+	return 0
+}
+
+func (x *RepairProgress) GetOutdated() uint64 {
+	if x != nil {
+		return x.Outdated
+	}
+	return 0
 }
 
 type CheckStopRequest struct {
@@ -2730,7 +2775,7 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\x88\v\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xf7\v\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -2772,7 +2817,10 @@ const file_node_proto_rawDesc = "" +
 	"\n" +
 	"state_file\x18\x94\x01 \x01(\v2\x19.atoll.v1.StateFileReportR\tstateFile\x126\n" +
 	"\taddresses\x18\xac\x02 \x01(\v2\x17.atoll.v1.AddressReportR\taddresses\x12\x15\n" +
-	"\x05notes\x18\xb6\x02 \x03(\tR\x05notes\"\xe1\x02\n" +
+	"\x05notes\x18\xb6\x02 \x03(\tR\x05notes\x12(\n" +
+	"\x0freturning_bytes\x18\xc0\x02 \x01(\x04R\x0ereturningBytes\x12(\n" +
+	"\x0foverdrawn_bytes\x18\xc1\x02 \x01(\x04R\x0eoverdrawnBytes\x12\x19\n" +
+	"\apushing\x18\xc2\x02 \x01(\bR\apushing\"\xe1\x02\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +
@@ -2882,7 +2930,7 @@ const file_node_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\x02 \x01(\x04R\tfreeBytes\x12%\n" +
 	"\x0ecapacity_bytes\x18\x03 \x01(\x04R\rcapacityBytes\x12\x14\n" +
-	"\x05fault\x18\x04 \x01(\tR\x05fault\"\xf4\x02\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05fault\"\xb5\x03\n" +
 	"\x0eRepairProgress\x12?\n" +
 	"\arunning\x18\x01 \x03(\v2%.atoll.v1.RepairProgress.RunningEntryR\arunning\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\x04R\x04done\x12\x1d\n" +
@@ -2891,7 +2939,9 @@ const file_node_proto_rawDesc = "" +
 	"\x06failed\x18\x04 \x01(\x04R\x06failed\x12?\n" +
 	"\awaiting\x18\x05 \x03(\v2%.atoll.v1.RepairProgress.WaitingEntryR\awaiting\x12\x1d\n" +
 	"\n" +
-	"last_error\x18\x06 \x01(\tR\tlastError\x1a:\n" +
+	"last_error\x18\x06 \x01(\tR\tlastError\x12#\n" +
+	"\rmissing_bytes\x18\a \x01(\x04R\fmissingBytes\x12\x1a\n" +
+	"\boutdated\x18\b \x01(\x04R\boutdated\x1a:\n" +
 	"\fRunningEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a:\n" +

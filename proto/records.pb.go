@@ -2456,8 +2456,10 @@ type Node struct {
 	// When the leader found that this node has acknowledged writes which the cluster has lost; 0 if it has none. From
 	// level 3 on.
 	LostWritesUnixMs int64 `protobuf:"varint,14,opt,name=lost_writes_unix_ms,json=lostWritesUnixMs,proto3" json:"lost_writes_unix_ms,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Until when the node is in maintenance. From level 5 on.
+	MaintenanceUntilUnixMs int64 `protobuf:"varint,15,opt,name=maintenance_until_unix_ms,json=maintenanceUntilUnixMs,proto3" json:"maintenance_until_unix_ms,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *Node) Reset() {
@@ -2584,6 +2586,13 @@ func (x *Node) GetWitness() bool {
 func (x *Node) GetLostWritesUnixMs() int64 {
 	if x != nil {
 		return x.LostWritesUnixMs
+	}
+	return 0
+}
+
+func (x *Node) GetMaintenanceUntilUnixMs() int64 {
+	if x != nil {
+		return x.MaintenanceUntilUnixMs
 	}
 	return 0
 }
@@ -4864,7 +4873,7 @@ const file_records_proto_rawDesc = "" +
 	"\tlog_index\x18\x02 \x01(\x04R\blogIndex\x12\x1a\n" +
 	"\bcomplete\x18\x03 \x01(\bR\bcomplete\x12\"\n" +
 	"\rbegan_unix_ms\x18\x04 \x01(\x03R\vbeganUnixMs\x12\x1c\n" +
-	"\tabandoned\x18\x05 \x01(\bR\tabandoned\"\xf7\x03\n" +
+	"\tabandoned\x18\x05 \x01(\bR\tabandoned\"\xb2\x04\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12'\n" +
@@ -4880,7 +4889,8 @@ const file_records_proto_rawDesc = "" +
 	"\bliveness\x18\v \x01(\x0e2\x12.atoll.v1.LivenessR\bliveness\x12(\n" +
 	"\x10liveness_unix_ms\x18\f \x01(\x03R\x0elivenessUnixMs\x12\x18\n" +
 	"\awitness\x18\r \x01(\bR\awitness\x12-\n" +
-	"\x13lost_writes_unix_ms\x18\x0e \x01(\x03R\x10lostWritesUnixMs\"\xb7\x01\n" +
+	"\x13lost_writes_unix_ms\x18\x0e \x01(\x03R\x10lostWritesUnixMs\x129\n" +
+	"\x19maintenance_until_unix_ms\x18\x0f \x01(\x03R\x16maintenanceUntilUnixMs\"\xb7\x01\n" +
 	"\bRecovery\x12*\n" +
 	"\x11former_cluster_id\x18\x01 \x01(\tR\x0fformerClusterId\x12\x1d\n" +
 	"\n" +

@@ -1,0 +1,90 @@
+package metadata
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// Holders delete the shards that repair has replaced within seconds, and readers that miss them look up the record again.
+
+// replacedLevel is the level at which all nodes' readers do that.
+const replacedLevel = 5
+
+// noteReplaced has a shard's holder told that it is leaving the records.
+func (c *commandTx) noteReplaced(e *proto.Extent, number int) {
+	if holder := e.GetHolders()[number]; holder != "" && c.level >= replacedLevel {
+		c.replaced = append(c.replaced, &proto.ShardRef{ExtentId: e.GetId(), ShardNumber: uint32(number), NodeId: holder})
+	}
+}
+
+// extentsOfOwner returns the ids of all extents of the blob, upload or list of packages that owns an extent; none if that is gone.
+func (v view) extentsOfOwner(owned *proto.ExtentRecord) ([][]byte, error) {
+	if digest := owned.GetBlobDigest(); digest != "" {
+		blob, err := findRecord[*proto.BlobRecord](v, bucketBlobs, keyOf(digest))
+		return blob.GetExtentIds(), err
+	}
+	if digest := owned.GetLayerDigest(); digest != "" {
+		layer, err := findRecord[*proto.LayerState](v, bucketLayers, keyOf(digest))
+		return layer.GetList().GetExtentIds(), err
+	}
+	upload, err := findRecord[*proto.UploadRecord](v, bucketUploads, keyOf(owned.GetUploadId()))
+	if err != nil || upload == nil {
+		return nil, err
+	}
+	return v.uploadExtents(owned.GetUploadId(), upload, 0)
+}
+
+// FollowExtent returns a function that looks up the extents that hold the bytes of this one, and all after it in its blob, however
+// repair has replaced them by then. It returns nil if the extent is not in this node's state. The function fails with
+// ErrExtentUnknown if the bytes are no longer on record, or with ErrUnavailable.
+func (s *Store) FollowExtent(id []byte) func(context.Context) ([]*proto.Extent, error) {
+	var record proto.ExtentRecord
+	var offset uint64
+	err := s.machine.view(func(v view) error {
+		if found, err := v.record(bucketExtents, id, &record); err != nil || !found {
+			return err
+		}
+		ids, err := v.extentsOfOwner(&record)
+		if err != nil {
+			return err
+		}
+		at := slices.IndexFunc(ids, func(other []byte) bool { return bytes.Equal(other, id) })
+		before, err := v.bareExtents(ids[:max(0, at)])
+		offset, _ = sizeOf(0, before)
+		return err
+	})
+	if err != nil || record.GetExtent() == nil {
+		return nil
+	}
+	return func(ctx context.Context) (extents []*proto.Extent, err error) {
+		err = s.readContent(ctx, func(v view) error {
+			extents, err = v.ownersExtentsFrom(&record, offset)
+			return err
+		})
+		return extents, err
+	}
+}
+
+// ownersExtentsFrom returns the extents of an extent's owner from the one that begins at an offset on.
+func (v view) ownersExtentsFrom(owned *proto.ExtentRecord, offset uint64) ([]*proto.Extent, error) {
+	ids, err := v.extentsOfOwner(owned)
+	if err != nil {
+		return nil, err
+	}
+	extents, err := v.extents(ids)
+	if err != nil {
+		return nil, err
+	}
+	var begins uint64
+	for i, e := range extents {
+		if begins == offset {
+			return extents[i:], nil
+		}
+		begins += e.GetSize()
+	}
+	return nil, fmt.Errorf("%w: the bytes of extent %x are no longer on record", ErrExtentUnknown, owned.GetExtent().GetId())
+}
