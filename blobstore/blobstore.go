@@ -60,6 +60,7 @@ type Store struct {
 	server  *link.Service
 	links   *link.Links
 	log     zerolog.Logger
+	opened  time.Time
 
 	// These are the constants of the same names, except in tests.
 	nodeWait, reconnectWait, memoryWait, patience time.Duration
@@ -85,6 +86,7 @@ type Store struct {
 	// damaged counts the shards that were found lost or corrupt when read.
 	damaged atomic.Uint64
 	held    heldBytes
+	pushes  pushes
 
 	mu     sync.Mutex // guards closed and running, and keeps work.Add from following work.Wait
 	closed bool
@@ -112,6 +114,7 @@ func Open(cfg Config, cluster Cluster, catalog Catalog) (*Store, error) {
 		erasure:   &layout.Erasure{},
 		pace:      newPace(func() uint64 { return catalog.LocalSettings().GetRepairBytesPerSecond() }),
 		log:       cfg.Logger,
+		opened:    time.Now(),
 		nodeWait:  nodeWait,
 		diskReads: make(chan struct{}, cfg.MaxShardReads),
 		fetches:   make(chan struct{}, maxFetches),
@@ -166,23 +169,6 @@ func (s *Store) watch(ctx context.Context, d *Disk) {
 	for range loop.Ticks(ctx, lostDiskInterval) {
 		s.CompareShards()
 	}
-}
-
-// Space returns the bytes free for new shards on this node, without the reserve, and the capacity that the node offers,
-// which includes the shards that are on record here. Disks that are out of service or can't be queried count for
-// neither.
-func (s *Store) Space() (free, capacity uint64) {
-	free, capacity = s.disks.Space()
-	if s.cfg.CapacityBytes == 0 {
-		return free, capacity
-	}
-	usage, err := s.catalog.ShardUsage()
-	if err != nil {
-		s.log.Error().Err(err).Msg("cannot read what this node holds; it offers no space for new shards")
-		return 0, capacity
-	}
-	held := usage[s.cluster.Self()].GetBytes()
-	return min(free, capacity-min(capacity, held)), capacity
 }
 
 // Disks returns the status of every shard folder, in no order.

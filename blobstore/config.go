@@ -22,6 +22,10 @@ type Config struct {
 	Logger   zerolog.Logger
 	// Level returns the cluster's level. If it is nil, the level counts as the newest.
 	Level func() uint32
+	// HistoryBytes returns the size of the blobs that would be evicted for a push. It may be nil.
+	HistoryBytes func() uint64
+	// Follow returns the lookup for the blob that an extent is part of, or nil if the extent is not on record. It may be nil.
+	Follow func(extentID []byte) Lookup
 
 	// CellBytes is the size of a cell in new extents, except in the last stripe. At most MaxCellBytes. Existing extents
 	// keep theirs.

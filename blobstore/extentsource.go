@@ -95,7 +95,7 @@ type extentSources struct {
 func (e *extentSources) of(s *Store, p part) *extentSource {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.last == nil || !slices.Equal(e.last.id, p.extent.GetId()) {
+	if e.last == nil || !e.last.isOf(p.extent) {
 		e.last = s.newExtentSource(p.extent, p.layout)
 		e.last.repairs = e.repairs
 		if e.rotates {
@@ -181,6 +181,7 @@ func (s *Store) noteFailure(source *extentSource, number int, err error) {
 	source.distrust(number)
 	node := source.holders[number]
 	switch {
+	case errors.Is(err, ErrShardUnknown) && !s.isRecorded(source, number): // Repair has replaced it.
 	case errors.Is(err, ErrChecksum), errors.Is(err, ErrShardUnknown), errors.Is(err, ErrDisk):
 		// A disk error is taken to be about this one file. The node itself is well, and watches its own disks.
 		s.damaged.Add(1)

@@ -63,7 +63,7 @@ func (s *Store) openExtent(ctx context.Context, plan extentPlan) (*extentWriter,
 			return nil, errors.Join(err, refused)
 		}
 		w := s.newExtentWriter(ctx, placed.layout, placed.nodes)
-		w.patient, w.plannedFull, w.zones = plan.patient, plan.full, placed.zones
+		w.patient, w.plannedFull, w.zones = plan.patient, placed.full, placed.zones
 		if err := w.waitOpen(ctx); err != nil {
 			w.drop()
 			return nil, err
@@ -83,22 +83,31 @@ func (s *Store) openExtent(ctx context.Context, plan extentPlan) (*extentWriter,
 type placement struct {
 	layout layout.Layout
 	nodes  []string
+	// full are the nodes that were left out although they report room.
+	full []string
 	// zones is the view of the cluster if it keeps the zone rule and this placement follows it, and otherwise nil.
 	zones *layout.Survey
 }
 
-// planExtent chooses layout and nodes. While too few nodes are healthy, it waits. Then it also considers the nodes to
-// avoid, which may have recovered, but never those without room, since waiting gives them none.
+// planExtent chooses layout and nodes. While too few nodes are healthy, or a push lacks room that is about to be freed, it waits.
+// Then it also considers the nodes that lacked that.
 func (s *Store) planExtent(ctx context.Context, plan extentPlan) (placement, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.nodeWait)
 	defer cancel()
-	for {
+	for expectsRoom := false; ; {
 		placed, err := s.place(plan)
-		if !errors.Is(err, ErrInsufficientNodes) {
+		placed.full = plan.full
+		pause := nodePoll
+		switch {
+		case errors.Is(err, ErrInsufficientNodes):
+			plan.avoid = nil
+		case errors.Is(err, ErrNoSpace) && !plan.patient && (expectsRoom || s.expectsRoom(plan)):
+			expectsRoom, pause = true, roomPoll
+			plan.avoid, plan.full = nil, nil
+		default:
 			return placed, err
 		}
-		plan.avoid = nil
-		if cause := loop.Sleep(ctx, nodePoll); cause != nil {
+		if cause := loop.Sleep(ctx, pause); cause != nil {
 			return placement{}, errors.Join(err, cause)
 		}
 	}
@@ -145,8 +154,8 @@ func (s *Store) placeOn(nodes []NodeInfo, plan extentPlan) (placement, error) {
 	return placed, nil
 }
 
-// nodePoll is how often the nodes are checked while too few are healthy.
-const nodePoll = 100 * time.Millisecond
+// nodePoll is how often the nodes are checked while too few are healthy. roomPoll is that for room, which they report less often.
+const nodePoll, roomPoll = 100 * time.Millisecond, time.Second
 
 // nodesWithout returns the nodes, with those to avoid marked as unhealthy and those without room as full. All of them
 // still count for the redundancy.
@@ -245,6 +254,17 @@ func (w *extentWriter) newCells(st *stripe, data [][]byte) []*cell {
 		cells[shard].checksum = layout.CellChecksum(w.id, uint32(shard), number, bytes)
 	}
 	return cells
+}
+
+// isFull reports whether another stripe would exceed the size of an extent, or the space that a holder has promised. An extent that
+// is stored again has its space reserved, and stays in one piece.
+func (w *extentWriter) isFull() bool {
+	if w.patient {
+		return false
+	}
+	next := w.layout.Size + uint64(w.layout.StripeBytes())
+	exceeds := func(h *holder) bool { return h.promised > 0 && next/uint64(w.layout.Data) > h.promised }
+	return next > uint64(w.store.cfg.MaxExtentBytes) || slices.ContainsFunc(w.holders, exceeds)
 }
 
 // hasFailed reports whether a holder has failed, so that the extent should end.

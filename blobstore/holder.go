@@ -34,8 +34,9 @@ type holder struct {
 	// dropped is set before cells is closed if the extent is no longer wanted.
 	dropped bool
 
-	// opened is closed when the node has accepted the shard.
-	opened chan struct{}
+	// opened is closed when the node has accepted the shard, and promised it so many bytes; 0 means any number.
+	opened   chan struct{}
+	promised uint64
 	// settled is closed when err is final; nil means that the shard is durable. changed receives one value then.
 	settled chan struct{}
 	changed chan<- struct{}
@@ -108,6 +109,7 @@ func (h *holder) feed(ctx context.Context) error {
 		return fmt.Errorf("open: %w", err)
 	}
 	defer sink.close()
+	h.promised = sink.promised()
 	close(h.opened)
 	trailer := &proto.ShardTrailer{}
 	beat := time.NewTicker(link.BeatInterval)

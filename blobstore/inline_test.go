@@ -320,7 +320,7 @@ func TestInlineIsOnlyWhatIsPushed(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	b := c.nodes[0].push(100, 1)
 	c.nodes[0].store.cfg.InlineBlobBytes = testInline
-	again, err := c.nodes[0].store.reencode(t.Context(), b.extents[0])
+	again, err := c.nodes[0].store.reencode(t.Context(), b.extents[0], extentPlan{key: "again", patient: true})
 	if err != nil || len(again) != 1 || layout.IsInline(again[0]) {
 		t.Errorf("stored again: %v, %v", again, err)
 	}

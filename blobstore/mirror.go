@@ -21,6 +21,9 @@ import (
 type mirrorReader struct {
 	store *Store
 	ctx   context.Context
+	blob  blobRecord
+	// limit is where the range ends in the blob.
+	limit uint64
 	// parts are still to be read. They are nil once rest reads them.
 	parts []part
 	// rest reads everything left as verified bytes, for callers that can't take a file.
@@ -39,7 +42,7 @@ func (s *Store) readMirror(ctx context.Context, extents []*proto.Extent, offset,
 	if err != nil {
 		return nil, fmt.Errorf("read blob: %w", err)
 	}
-	return &mirrorReader{store: s, ctx: ctx, parts: parts, end: end}, nil
+	return &mirrorReader{store: s, ctx: ctx, blob: s.follow(extents, length), limit: offset + length, parts: parts, end: end}, nil
 }
 
 // Read implements io.Reader.
@@ -58,19 +61,19 @@ func (r *mirrorReader) readRest() (err error) {
 	if r.rest != nil {
 		return nil
 	}
-	var extents []*proto.Extent
-	var offset, length uint64
-	for i, p := range r.parts {
-		if i == 0 {
-			offset = p.offset
-		}
-		extents, length = append(extents, p.extent), length+p.length
-	}
-	r.rest, err = r.store.Read(r.ctx, extents, offset, length)
+	r.rest, err = r.store.readFrom(r.ctx, nil, r.blob, r.limit-r.left(), r.left())
 	if err == nil {
 		r.parts = nil
 	}
 	return err
+}
+
+// left returns the bytes of the parts.
+func (r *mirrorReader) left() (bytes uint64) {
+	for _, p := range r.parts {
+		bytes += p.length
+	}
+	return bytes
 }
 
 // WriteTo implements io.WriterTo. If w is a cache.Sender, it gets the files of intact shards.
@@ -104,7 +107,7 @@ func (r *mirrorReader) sendPart(sender cache.Sender, w io.Writer) (written int64
 	if p.length == 0 {
 		return written, nil
 	}
-	direct, err := r.store.Read(r.ctx, []*proto.Extent{p.extent}, p.offset, p.length)
+	direct, err := r.store.readFrom(r.ctx, nil, r.blob, r.limit-r.left(), p.length)
 	if err != nil {
 		return written, err
 	}

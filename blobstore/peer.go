@@ -19,6 +19,8 @@ var errStalled = errors.New("no progress")
 // shardSink writes one shard to the node that is to hold it. It is for one goroutine. Cancelling the context that it
 // was opened with ends a hanging call, unless a local disk hangs.
 type shardSink interface {
+	// promised returns how large the shard may become; 0 for no bound.
+	promised() uint64
 	// write appends cells and releases them.
 	write(cells []*cell) error
 	// beat sends a sign of life. It fails if the shard can't become durable any more.
@@ -36,7 +38,12 @@ func (s *Store) openSink(ctx context.Context, node string, header *proto.ShardHe
 		if err != nil {
 			return nil, err
 		}
-		return &diskSink{writer: writer}, nil
+		promise, err := writer.Promise()
+		if err != nil {
+			writer.Abort()
+			return nil, err
+		}
+		return &diskSink{writer: writer, promise: promise}, nil
 	}
 	writer, err := s.links.CreateWatched(ctx, node, header, progress)
 	if err != nil {
@@ -61,9 +68,12 @@ func (s *Store) connTo(node string) (grpc.ClientConnInterface, error) {
 // diskSink is a shardSink on this node's disk.
 type diskSink struct {
 	writer    *ShardWriter
+	promise   uint64
 	pieces    [][]byte
 	checksums []uint32
 }
+
+func (d *diskSink) promised() uint64 { return d.promise }
 
 func (d *diskSink) write(cells []*cell) error {
 	d.pieces, d.checksums = d.pieces[:0], d.checksums[:0]
@@ -85,6 +95,8 @@ func (d *diskSink) close() { d.writer.Abort() }
 
 // peerSink is a shardSink on another node.
 type peerSink struct{ writer *link.ShardWriter }
+
+func (p peerSink) promised() uint64 { return p.writer.Promised() }
 
 func (p peerSink) write(cells []*cell) error {
 	data := make([][]byte, 0, len(cells))

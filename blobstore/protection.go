@@ -1,7 +1,6 @@
 package blobstore
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -35,12 +34,9 @@ type heldBytes struct {
 	byNode map[string]*proto.ShardUsage
 }
 
-// nodes returns the cluster's data nodes. If there are zones, it adds what each node holds.
+// nodes returns the cluster's data nodes, with what each holds.
 func (s *Store) nodes() []NodeInfo {
 	nodes := s.cluster.Nodes()
-	if !slices.ContainsFunc(nodes, func(n NodeInfo) bool { return n.Zone != "" }) {
-		return nodes
-	}
 	s.held.mu.Lock()
 	defer s.held.mu.Unlock()
 	if time.Since(s.held.read) >= heldFor {

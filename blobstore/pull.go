@@ -55,9 +55,10 @@ func (s *Store) Pull(ctx context.Context, digest string, extents []*proto.Extent
 	if offset > size || length > size-offset {
 		return nil, fmt.Errorf("read blob: %d bytes from %d of %d: %w", length, offset, size, ErrInvalid)
 	}
+	blob := s.follow(extents, size)
 	from := func(sources *extentSources) cache.Source {
 		return func(read context.Context, offset, length uint64) (io.ReadCloser, error) {
-			return s.readFrom(traces.For(read, ctx), sources, extents, offset, length)
+			return s.readFrom(traces.For(read, ctx), sources, blob, offset, length)
 		}
 	}
 	request := cache.Request{

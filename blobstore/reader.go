@@ -25,15 +25,15 @@ const (
 // byte is read. Every cell is verified; missing, late and corrupt ones are rebuilt from others of their stripe.
 //
 // The reader fails with ErrTooFewShards if that is impossible, with ErrClosed, or when ctx ends; all bytes returned
-// before are good. Its WriteTo writes cells without copying them. The reader is for one goroutine and must be closed.
+// before are good. It follows extents that repair replaces meanwhile. Its WriteTo writes cells without copying them. The reader is for one goroutine and must be closed.
 // Read fails with ErrInvalid if the range is not in the blob.
 func (s *Store) Read(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
-	return s.readFrom(ctx, nil, extents, offset, length)
+	return s.readFrom(ctx, nil, s.follow(extents, length), offset, length)
 }
 
 // readFrom is Read for one of several reads that share what they learn about holders, unless sources is nil.
-func (s *Store) readFrom(ctx context.Context, sources *extentSources, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
-	parts, err := cutParts(extents, offset, length)
+func (s *Store) readFrom(ctx context.Context, sources *extentSources, blob blobRecord, offset, length uint64) (io.ReadCloser, error) {
+	parts, err := cutParts(blob.extents, offset, length)
 	if err != nil {
 		return nil, fmt.Errorf("read blob: %w", err)
 	}
@@ -46,9 +46,7 @@ func (s *Store) readFrom(ctx context.Context, sources *extentSources, extents []
 	}
 	s.readers.Add(1)
 	return &reader{
-		store: s, parts: parts, end: end, cancelled: ctx.Done(),
-		start: func(g *group) { s.goWork(func() { g.fetch(ctx) }) },
-		cause: func() error { return context.Cause(ctx) },
+		store: s, ctx: ctx, blob: blob, offset: offset, limit: offset + length, parts: parts, end: end,
 	}, nil
 }
 
@@ -91,16 +89,17 @@ func cutParts(extents []*proto.Extent, offset, length uint64) ([]part, error) {
 // reader reads a range of a blob, group by group.
 type reader struct {
 	store *Store
-	parts []part
+	ctx   context.Context
+	blob  blobRecord
+	// offset is that of the next byte in the blob, and limit where the range ends.
+	offset, limit uint64
+	parts         []part
 	// ahead are the groups being fetched or read, in order.
 	ahead []*group
 	err   error
-	// start begins to fetch a group, cause returns why the context has ended, and end ends it.
-	start     func(*group)
-	cancelled <-chan struct{}
-	cause     func() error
-	end       func()
-	closed    bool
+	// end ends ctx.
+	end    func()
+	closed bool
 }
 
 // Read implements io.Reader.
@@ -113,7 +112,7 @@ func (r *reader) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	n := copy(p, piece)
-	r.ahead[0].consume(n)
+	r.consume(n)
 	return n, nil
 }
 
@@ -129,7 +128,7 @@ func (r *reader) WriteTo(w io.Writer) (written int64, err error) {
 		}
 		n, err := w.Write(piece)
 		written += int64(n)
-		r.ahead[0].consume(n)
+		r.consume(n)
 		if err == nil && n < len(piece) {
 			err = io.ErrShortWrite
 		}
@@ -138,6 +137,13 @@ func (r *reader) WriteTo(w io.Writer) (written int64, err error) {
 		}
 	}
 }
+
+func (r *reader) consume(n int) {
+	r.ahead[0].consume(n)
+	r.offset += uint64(n)
+}
+
+func (r *reader) start(g *group) { r.store.goWork(func() { g.fetch(r.ctx) }) }
 
 // next returns bytes of the first group, which the caller has to consume, or io.EOF.
 func (r *reader) next() ([]byte, error) {
@@ -154,8 +160,11 @@ func (r *reader) next() ([]byte, error) {
 		first := r.ahead[0]
 		select {
 		case <-first.done:
-		case <-r.cancelled:
-			r.err = fmt.Errorf("read blob: %w", r.cause())
+		case <-r.ctx.Done():
+			r.err = fmt.Errorf("read blob: %w", context.Cause(r.ctx))
+			continue
+		}
+		if errors.Is(first.err, ErrTooFewShards) && r.relocate(first.source) {
 			continue
 		}
 		if first.err != nil {
@@ -206,11 +215,16 @@ func (r *reader) Close() error {
 		r.err = fmt.Errorf("read blob: reader closed: %w", ErrInvalid)
 	}
 	r.end()
+	r.dropGroups()
+	r.store.readers.Add(-1)
+	return nil
+}
+
+// dropGroups waits for the fetches, which end with ctx even if a disk hangs, and drops all that is left to read.
+func (r *reader) dropGroups() {
 	for _, g := range r.ahead {
-		<-g.done // closed at once, even if a disk hangs: see group.fetch
+		<-g.done
 		g.release()
 	}
 	r.ahead, r.parts = nil, nil
-	r.store.readers.Add(-1)
-	return nil
 }

@@ -32,10 +32,10 @@ func (a *appender) rescue(ctx context.Context, extent *proto.Extent, cause error
 
 // reencode stores an extent again, in the layout and on the nodes that suit the cluster now. It returns the new
 // extents, which are durable with all their shards but not recorded. It fails like Append.
-func (s *Store) reencode(ctx context.Context, extent *proto.Extent) ([]*proto.Extent, error) {
+func (s *Store) reencode(ctx context.Context, extent *proto.Extent, plan extentPlan) ([]*proto.Extent, error) {
 	extents, err := s.storeAgain(ctx, extent, func(source io.Reader) *appender {
-		a := s.newAppender(string(extent.GetId()), &pacedReader{ctx, s.pace, source}, nil)
-		a.again = extentPlan{parity: int(extent.GetLayout().GetParityShards()), patient: true}
+		a := s.newAppender(plan.key, &pacedReader{ctx, s.pace, source}, nil)
+		a.again, a.full = plan, plan.full
 		return a
 	})
 	if err != nil {
@@ -51,7 +51,7 @@ func (s *Store) reencode(ctx context.Context, extent *proto.Extent) ([]*proto.Ex
 
 // storeAgain reads an extent back and stores it with the appender that newAppender returns.
 func (s *Store) storeAgain(ctx context.Context, extent *proto.Extent, newAppender func(io.Reader) *appender) ([]*proto.Extent, error) {
-	source, err := s.readFrom(ctx, &extentSources{repairs: true}, []*proto.Extent{extent}, 0, extent.GetSize())
+	source, err := s.readFrom(ctx, &extentSources{repairs: true}, blobRecord{extents: []*proto.Extent{extent}}, 0, extent.GetSize())
 	if err != nil {
 		return nil, fmt.Errorf("store extent %x again: %w", extent.GetId(), err)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -60,6 +61,7 @@ func (s *Store) Repair(ctx context.Context, tasks []*proto.RepairTask) ([]error,
 func (s *Store) repairAll(ctx context.Context, tasks []*proto.RepairTask) []error {
 	errs := make([]error, len(tasks))
 	moves := &moveBatch{catalog: s.catalog, recorded: time.Now()}
+	settled := s.sweeps.Expect(tasks)
 	var group errgroup.Group
 	group.SetLimit(int(max(1, s.catalog.LocalSettings().GetRepairConcurrency())))
 	for i, task := range tasks {
@@ -78,6 +80,9 @@ func (s *Store) repairAll(ctx context.Context, tasks []*proto.RepairTask) []erro
 			}
 		}
 	}
+	if !moves.inDoubt.Load() {
+		settled()
+	}
 	return errs
 }
 
@@ -85,7 +90,7 @@ func (s *Store) repairAll(ctx context.Context, tasks []*proto.RepairTask) []erro
 func (s *Store) repairOne(ctx context.Context, task *proto.RepairTask, moves *moveBatch) error {
 	extent, number := task.GetExtent(), int(task.GetShardNumber())
 	if task.GetReencode() {
-		return s.replaceExtent(ctx, extent)
+		return s.replaceExtent(ctx, extent, task.GetHolders())
 	}
 	era := s.catalog.Era() // must come before the sweep can see the shard's file
 	if err := s.rebuildShard(ctx, extent, number); err != nil {
@@ -96,24 +101,32 @@ func (s *Store) repairOne(ctx context.Context, task *proto.RepairTask, moves *mo
 	})
 }
 
-// replaceExtent stores an extent again and records the result. It fails with ErrInsufficientNodes if that gains
-// nothing: the leader may reach nodes that this one does not, and would otherwise request it again and again.
-func (s *Store) replaceExtent(ctx context.Context, extent *proto.Extent) error {
+// replaceExtent stores an extent again on the holders that the leader has reserved space on, and records the result. It fails with
+// ErrInsufficientNodes if that gains nothing: the leader may reach nodes that this one does not, and would otherwise request it again
+// and again.
+func (s *Store) replaceExtent(ctx context.Context, extent *proto.Extent, holders []string) error {
 	l, err := layout.Of(extent)
 	if err != nil {
 		return err
 	}
 	v := layout.NewSurvey(s.rules(), s.nodes())
+	plan := extentPlan{key: string(extent.GetId()), small: l.Size <= uint64(s.cfg.SmallBlobBytes), parity: l.Parity, patient: true}
+	for _, n := range v.Nodes {
+		if len(holders) > 0 && !slices.Contains(holders, n.ID) { // A leader of 0.4.0 names none.
+			plan.full = append(plan.full, n.ID)
+		}
+	}
 	if len(v.Condition(extent, l).Lost) == 0 {
-		planned, err := v.Replacement(extent, l)
+		placed, err := s.place(plan)
 		if err != nil {
 			return fmt.Errorf("store extent %x again: %w", extent.GetId(), err)
 		}
-		if !v.Gains(extent, l, planned) {
-			return noGain(extent, planned.GetLayout())
+		fresh := &proto.Layout{DataShards: uint32(placed.layout.Data), ParityShards: uint32(placed.layout.Parity)}
+		if !v.Gains(extent, l, &proto.Extent{Layout: fresh, Holders: placed.nodes}) {
+			return noGain(extent, fresh)
 		}
 	}
-	extents, err := s.reencode(ctx, extent)
+	extents, err := s.reencode(ctx, extent, plan)
 	if err != nil {
 		return err
 	}
@@ -144,6 +157,8 @@ const movesInterval = 2 * time.Second
 // moveBatch collects moves and records them together.
 type moveBatch struct {
 	catalog Catalog
+	// inDoubt says that a command has failed, and may still be recorded.
+	inDoubt atomic.Bool
 
 	mu       sync.Mutex
 	moves    []*proto.ShardMove
@@ -174,6 +189,7 @@ func (b *moveBatch) record(ctx context.Context) error {
 		return nil
 	}
 	if _, err := b.catalog.MoveShards(ctx, moves); err != nil {
+		b.inDoubt.Store(true)
 		return fmt.Errorf("record %d shards: %w", len(moves), err)
 	}
 	return nil

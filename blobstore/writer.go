@@ -54,6 +54,8 @@ type Recorded struct {
 func (s *Store) Append(ctx context.Context, from Progress, r io.Reader, record func(context.Context, Recorded) error) (
 	to Progress, tail []*proto.Extent, tailFrom uint64, err error,
 ) {
+	s.pushes.begin()
+	defer s.pushes.end(s.opened)
 	return s.append(ctx, from, r, record, uint64(s.cfg.InlineBlobBytes))
 }
 
@@ -243,8 +245,7 @@ func (a *appender) stream(ctx context.Context, w *extentWriter, st *stripe) erro
 			err = w.write(st)
 		}
 		st.release()
-		full := w.layout.Size+uint64(w.layout.StripeBytes()) > uint64(a.store.cfg.MaxExtentBytes)
-		if err != nil || a.ended || slow || full || w.hasFailed() || w.isHeldUp(a.plan(false)) {
+		if err != nil || a.ended || slow || w.isFull() || w.hasFailed() || w.isHeldUp(a.plan(false)) {
 			return err
 		}
 		if err := a.gather(); err != nil || a.ended {

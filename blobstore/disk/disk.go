@@ -56,6 +56,10 @@ type Disk struct {
 	names sync.Mutex
 	// writers has a token for each shard that is being written.
 	writers chan struct{}
+	// promised is what those writers were promised and have not written yet.
+	promised atomic.Int64
+	// device identifies the file system.
+	device uint64
 	// opened is when the disk was opened, and failed the time from then to its last error, in nanoseconds; 0 for none. Both are
 	// monotonic.
 	opened time.Time
@@ -114,6 +118,11 @@ func Open(cfg Config) (*Disk, error) {
 	if _, _, err := d.Space(); err != nil {
 		return nil, fmt.Errorf("open shard folder %s: %w", d.dir, err)
 	}
+	info, err := os.Stat(d.dir)
+	if err != nil {
+		return nil, fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
+	}
+	d.device, _ = linux.FileID(info)
 	return d, nil
 }
 
@@ -303,65 +312,6 @@ func (d *Disk) List(folder byte, page func([]layout.ShardID) error) error {
 			return err
 		}
 	}
-}
-
-// Space returns the bytes free for new shards, without the reserve and endRoomBytes, and the capacity. While the disk rests after an
-// error, nothing is free. Error: ErrDisk.
-func (d *Disk) Space() (free, capacity uint64, err error) {
-	free, total, reserve, err := d.room()
-	if err != nil {
-		return 0, 0, fmt.Errorf("read free disk space: %w", err)
-	}
-	capacity = total - min(total, reserve)
-	if d.capacityBytes > 0 {
-		capacity = d.capacityBytes
-	}
-	if d.resting() {
-		free = 0
-	}
-	return min(free-min(free, d.endRoom), capacity), capacity, nil
-}
-
-// RequireSpace fails with ErrNoSpace if that many more bytes would use up the reserve. Writers call it before every write: it costs next to
-// nothing, and others write to the file system as well.
-func (d *Disk) RequireSpace(bytes int) error {
-	free, _, reserve, err := d.room()
-	if err != nil {
-		return err
-	}
-	if free <= uint64(bytes) {
-		if err := CheckInodes(d.dir); err != nil {
-			return fmt.Errorf("%w: %w", err, layout.ErrNoSpace)
-		}
-		return fmt.Errorf("%d bytes are free besides the reserve of %d: %w", free, reserve, layout.ErrNoSpace)
-	}
-	return nil
-}
-
-// CacheRoom returns the bytes free besides the reserve, for files that give way to shards. It fails while the disk accepts no shards.
-func (d *Disk) CacheRoom() (uint64, error) {
-	if fault := d.Retired(); fault != nil {
-		return 0, fault
-	}
-	if d.resting() {
-		return 0, ErrDisk
-	}
-	free, _, _, err := d.room()
-	return free, err
-}
-
-// room returns the file system's free bytes without the reserve, its size, and the reserve.
-func (d *Disk) room() (free, total, reserve uint64, err error) {
-	free, total, err = d.Calls.Space(d.dir)
-	if err != nil {
-		return 0, 0, 0, d.fault(err)
-	}
-	var state uint64
-	if d.stateBytes != nil {
-		state = d.stateBytes()
-	}
-	reserve = Reserve(total, d.reserveBytes, state)
-	return free - min(free, reserve), total, reserve, nil
 }
 
 // Close closes the files kept open for reading. Reads in progress continue; later calls fail with ErrClosed.

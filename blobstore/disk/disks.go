@@ -177,19 +177,6 @@ func (s *Disks) Status() []DiskStatus {
 	return status
 }
 
-// Space returns the sum of Disk.Space over all disks in service. One that can't tell counts as full.
-func (s *Disks) Space() (free, capacity uint64) {
-	for _, d := range s.Serving() {
-		f, c, err := d.Space()
-		if err != nil {
-			s.logger.Error().Err(err).Str("folder", d.dir).Msg("cannot read free disk space")
-			continue
-		}
-		free, capacity = free+f, capacity+c
-	}
-	return free, capacity
-}
-
 // Create begins a new shard on the disk that has an old file of it, or otherwise by rendezvous hashing, weighted by free space, so that disks
 // fill evenly. If that disk fails or is full, it tries the next one. Errors are those of Disk.Create.
 func (s *Disks) Create(header *proto.ShardHeader) (*ShardWriter, error) {

@@ -77,6 +77,12 @@ func TestDisksFillEvenly(t *testing.T) {
 	for i, free := range []uint64{3 << 40, 1 << 40, 0} {
 		s.All[i].Calls.Space = func(string) (uint64, uint64, error) { return free, 4 << 40, nil }
 	}
+	if free, _ := s.Space(); free > 3<<40 {
+		t.Errorf("%d bytes are free in three folders of one file system", free)
+	}
+	for i, d := range s.All {
+		d.device = uint64(i)
+	}
 	counts := make([]int, 3)
 	var shards []*disktest.Shard
 	for i := range 200 {

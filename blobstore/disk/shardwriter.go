@@ -32,6 +32,8 @@ type ShardWriter struct {
 	// settled, and has been told to drop that before dropped from its cache.
 	offset, started, settled, dropped int64
 	failed                            bool
+	// promised is what is left of its promise.
+	promised int64
 	// named is called when the shard is durable under its name; it may be nil.
 	named func()
 }
@@ -159,6 +161,7 @@ func (w *ShardWriter) write(pieces ...[]byte) error {
 	}
 	for _, piece := range pieces {
 		w.offset += int64(len(piece))
+		w.redeem(int64(len(piece)))
 	}
 	return nil
 }
@@ -265,6 +268,7 @@ func (w *ShardWriter) Abort() {
 		_ = w.disk.Calls.Remove(name)
 		w.file = nil
 	}
+	w.redeem(w.promised)
 	<-w.disk.writers
 	w.disk = nil
 }

@@ -9,14 +9,6 @@ import (
 
 // This file decides how existing extents are brought into line with the zone rule (protection.go).
 
-const (
-	// A node's headroom is a headroomShare of its capacity, or maxHeadroom if that is less. Alignment and the repair of a
-	// zone's outage leave it free. It is twice the room below which history is deleted early, so they cost neither
-	// history nor pushes.
-	headroomShare = 10
-	maxHeadroom   = 32 << 30
-)
-
 // KeepsZones reports whether the cluster keeps the zone rule: see Protection.Zones.
 func (v *Survey) KeepsZones() bool { return v.keepsZones }
 
@@ -44,56 +36,39 @@ func (v *Survey) followsZoneRule(extent *proto.Extent) bool {
 	return v.SurvivesZoneLoss(int(extent.GetLayout().GetDataShards()), extent.GetHolders())
 }
 
-// Replacement returns the layout and the holders that an extent would get if it were stored again now. It fails with
-// ErrInsufficientNodes or ErrNoSpace.
-func (v *Survey) Replacement(extent *proto.Extent, l Layout) (*proto.Extent, error) {
-	fresh, err := v.LayoutNow(l)
-	if err != nil {
-		return nil, err
+// IsSettled reports whether every zone is there, and no node is expected back at any moment. Otherwise whatever is done to improve
+// an extent might have to be done twice.
+func (v *Survey) IsSettled() bool {
+	return !v.zoneAway && !slices.ContainsFunc(v.Nodes, func(n NodeInfo) bool { return !n.Healthy && !n.Down })
+}
+
+// MayAlign reports whether this is a time to bring extents into line: the cluster keeps the zone rule, and is settled.
+func (v *Survey) MayAlign() bool { return v.keepsZones && v.IsSettled() }
+
+// Align is PlanAlignment, and reserves the space for the job.
+//
+// Deprecated: use PlanAlignment and Reserve, which let the most urgent jobs have the space.
+func (v *Survey) Align(extent *proto.Extent, past Failure) (*Job, error) {
+	todo, err := v.PlanAlignment(extent, past)
+	if todo != nil && !v.Reserve(todo) {
+		return nil, ErrNoSpace
 	}
-	holders, err := Place(v.Nodes, string(extent.GetId()), int(fresh.GetDataShards()+fresh.GetParityShards()))
-	return &proto.Extent{Size: l.Size, Layout: fresh, Holders: holders}, err
+	return todo, err
 }
 
-// Gains reports whether it is worth replacing an extent, whose layout is l. It always is if shards are lost. Otherwise the
-// replacement must not give up the zone rule, and must get off draining nodes, follow the rule for the first time, or
-// have a better layout.
-func (v *Survey) Gains(extent *proto.Extent, l Layout, replacement *proto.Extent) bool {
-	c := v.Condition(extent, l)
-	followed, follows := v.keepsZones && v.followsZoneRule(extent), v.keepsZones && v.followsZoneRule(replacement)
-	switch {
-	case len(c.Lost) > 0:
-		return true
-	case followed && !follows:
-		return false
-	case len(c.Leaving) > 0:
-		return true
-	case follows && !followed:
-		return int(replacement.GetLayout().GetParityShards()) >= min(l.Parity, ParityShards(len(v.Nodes), v.Rules.Parity))
-	}
-	return BetterLayout(replacement.GetLayout(), extent.GetLayout())
-}
-
-// MayAlign reports whether this is a time to bring extents into line: the cluster keeps the zone rule, every zone is
-// there, and no node is expected back at any moment. Otherwise the work might have to be done twice.
-func (v *Survey) MayAlign() bool {
-	return v.keepsZones && !v.zoneAway && !slices.ContainsFunc(v.Nodes, func(n NodeInfo) bool { return !n.Healthy && !n.Down })
-}
-
-// Align returns the next job that brings an extent into line, and reserves the space for it. There is none for an extent
-// that is in line, or that Plan has work for. Call it only if MayAlign. It fails with ErrInsufficientNodes or ErrNoSpace
-// if the extent has to wait.
+// PlanAlignment returns the next job that brings an extent into line. There is none for an extent that is in line, or that Plan has
+// work for. Call it only if MayAlign. It fails with ErrInsufficientNodes or ErrNoSpace if the extent has to wait.
 //
 // An extent is out of line if a zone holds more than m of its shards, or if it has a makeshift layout.
 //
 // Each job lowers the number of shards in a crowded zone, or ends with an extent in line. Repair and rebalancing undo
 // neither, so shards don't move back and forth.
-func (v *Survey) Align(extent *proto.Extent, past Failure) (*Job, error) {
+func (v *Survey) PlanAlignment(extent *proto.Extent, past Failure) (*Job, error) {
 	l, err := Of(extent)
 	if err != nil {
 		return nil, nil //nolint:nilerr // It is inline, or its record contradicts itself and can't be made better.
 	}
-	if c := v.Condition(extent, l); len(c.Lost)+len(c.Leaving) > 0 {
+	if v.needsRepair(extent, l) {
 		return nil, nil
 	}
 	makeshift := v.isMakeshift(l)
@@ -128,7 +103,7 @@ func (v *Survey) isMakeshift(l Layout) bool {
 // alone would not bring the extent into line.
 func (v *Survey) spread(extent *proto.Extent, l Layout, failed []string) *Job {
 	inZone := v.shardsByZone(extent.GetHolders())
-	fits := func(n NodeInfo) bool { return inZone[n.Zone] < l.Parity && hasHeadroom(n, l.ShardBytes()) }
+	fits := func(n NodeInfo) bool { return inZone[n.Zone] < l.Parity && CanTake(n, extent, l) }
 	places := slices.Clone(extent.GetHolders())
 	for _, n := range v.Nodes {
 		if fits(n) && !slices.Contains(extent.GetHolders(), n.ID) {
@@ -150,7 +125,6 @@ func (v *Survey) spread(extent *proto.Extent, l Layout, failed []string) *Job {
 		}
 	}
 	to := v.newHolder(extent, l, number, failed, fits)
-	v.reserve(to, l.ShardBytes())
 	return &Job{Task: &proto.RepairTask{Extent: extent, ShardNumber: uint32(number)}, Node: to, Spare: l.Parity, Bytes: l.ShardBytes()}
 }
 
@@ -160,60 +134,8 @@ func (v *Survey) storeInLine(extent *proto.Extent, l Layout, failed []string) (*
 	if err != nil {
 		return nil, err
 	}
-	perNode := int64(l.Size / uint64(replacement.GetLayout().GetDataShards()))
-	cramped := slices.ContainsFunc(replacement.GetHolders(), func(id string) bool {
-		n := *v.ByID[id]
-		if perNode*int64(len(replacement.GetHolders())) < l.ShardBytes()*int64(l.Shards()) {
-			// This gives space back. It may use half of the headroom, since an outage may have taken all the rest.
-			return !HasRoom(n, perNode+headroom(n)/2)
-		}
-		return !hasHeadroom(n, perNode)
-	})
-	if cramped || !v.followsZoneRule(replacement) {
+	if !v.followsZoneRule(replacement) || !v.Gains(extent, l, replacement) {
 		return nil, fmt.Errorf("spread extent %x over the zones: %w", extent.GetId(), ErrNoSpace)
 	}
-	node, err := v.reencoder(extent, l, failed)
-	if err != nil {
-		return nil, err
-	}
-	for _, id := range replacement.GetHolders() {
-		v.reserve(id, perNode)
-	}
-	return &Job{Task: &proto.RepairTask{Extent: extent, Reencode: true}, Node: node, Spare: l.Parity, Bytes: int64(l.Size)}, nil
-}
-
-// hasHeadroom reports whether a node can take a shard that is not urgent. The old shards keep their space until the
-// sweep, so without a margin alignment could fill the disks.
-func hasHeadroom(n NodeInfo, bytes int64) bool {
-	return !n.Down && HasRoom(n, bytes+headroom(n))
-}
-
-func headroom(n NodeInfo) int64 { return int64(min(roomOf(n)/headroomShare, maxHeadroom)) }
-
-// onlyLacksAZone reports whether all that is wrong with an extent is that a protected zone is away.
-func (v *Survey) onlyLacksAZone(extent *proto.Extent, c Condition) bool {
-	otherCause := func(number int) bool {
-		holder := v.ByID[extent.GetHolders()[number]]
-		return holder == nil || slices.ContainsFunc(v.Nodes, func(n NodeInfo) bool { return n.Zone == holder.Zone && n.Healthy })
-	}
-	return v.zoneAway && len(c.Leaving) == 0 && !slices.ContainsFunc(c.Lost, otherCause)
-}
-
-// reserveAboveHeadroom reserves the space for a job, unless that would take the headroom of a node. It reports whether it did.
-func (v *Survey) reserveAboveHeadroom(todo *Job, l Layout) bool {
-	nodes, bytes := []string{todo.Node}, todo.Bytes
-	if todo.Task.GetReencode() {
-		replacement, err := v.Replacement(todo.Task.GetExtent(), l)
-		if err != nil {
-			return false
-		}
-		nodes, bytes = replacement.GetHolders(), int64(l.Size/uint64(replacement.GetLayout().GetDataShards()))
-	}
-	if slices.ContainsFunc(nodes, func(id string) bool { return !hasHeadroom(*v.ByID[id], bytes) }) {
-		return false
-	}
-	for _, id := range nodes {
-		v.reserve(id, bytes)
-	}
-	return true
+	return v.replace(extent, replacement, failed), nil
 }

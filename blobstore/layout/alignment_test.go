@@ -89,7 +89,7 @@ func TestPlanKeepsTheZoneRule(t *testing.T) {
 func TestAlign(t *testing.T) {
 	for _, test := range []zoneCase{
 		{nodes: threeRacks, extent: "4+2 a1 a2 b1 b2 c1 c2"},
-		{nodes: threeRacks, extent: "2+1 a1 b1 c1"},                    // More parity is for 'atoll rebalance --reencode'.
+		{nodes: threeRacks, extent: "2+1 a1 b1 c1"},                    // More parity is for Improve.
 		{nodes: threeRacks, extent: "5+2 a1 a2 a3 b1 b2 c1 -"},         // Repair comes first.
 		{nodes: threeRacks, extent: "4+2 a1 a2 a3 b1 b2 c1", to: "c2"}, // One move is enough.
 		{nodes: threeRacks, extent: "5+2 a1 a2 a3 b1 b2 c1 c2", again: "4+2"},
@@ -101,7 +101,7 @@ func TestAlign(t *testing.T) {
 		{nodes: "a1 a2 a3 b1 c1", redundancy: byZone, extent: "1+1 b1 c1", again: "2+2"},
 		{nodes: "a1 a2 b1:full b2:full", redundancy: byZone, extent: "1+1 a1 a2", why: ErrNoSpace},
 	} {
-		test.check(t, func(v *Survey, e *proto.Extent) (*Job, error) { return v.Align(e, Failure{}) })
+		test.check(t, func(v *Survey, e *proto.Extent) (*Job, error) { return v.PlanAlignment(e, Failure{}) })
 	}
 }
 
@@ -122,12 +122,12 @@ func TestAlignLeavesRoomForPushes(t *testing.T) {
 	}
 }
 
-// The capacity on record is that of a node's first disk, which may be a small one for the metadata.
+// The capacity on record may be that of a node's first disk, which may be a small one for the metadata.
 func TestAlignLeavesRoomOnANodeWithSeveralDisks(t *testing.T) {
 	v := zonedSurvey(t, threeRacks, auto, -1)
 	n := v.ByID["c2"]
 	n.CapacityBytes, n.HeldBytes, n.FreeBytes = 1<<30, 95<<30, 5<<30
-	if todo, why := v.Align(extentOn(t, "5+2 a1 a2 a3 b1 b2 c1 c2"), Failure{}); !errors.Is(why, ErrNoSpace) {
+	if todo, why := v.PlanAlignment(extentOn(t, "5+2 a1 a2 a3 b1 b2 c1 c2"), Failure{}); why != nil || slices.Contains(todo.Task.GetHolders(), "c2") {
 		t.Errorf("with a twentieth of a node free, the job is %v: %v", todo, why)
 	}
 }
@@ -143,9 +143,9 @@ func TestOutageLeavesRoomForPushes(t *testing.T) {
 	for _, test := range []zoneCase{
 		{nodes: withoutA, extent: "4+2 a1 a2 b1 b2 c1 c2", why: ErrNoSpace},
 		{nodes: withoutA, extent: "1+2 a1 b1 c1", why: ErrNoSpace},
-		// Other losses are repaired with the last free byte.
+		// A damaged shard's successor takes no more space.
 		{nodes: withoutA, extent: "2+2 b1! b2 c1 c2", to: "b1"},
-		{nodes: "a1:down a2 a3 b1 b2 c1 c2", extent: "4+2 a1 a2 b1 b2 c1 c2", to: "a3"},
+		{nodes: "a1:down a2 a3 b1 b2 c1 c2", extent: "4+2 a1 a2 b1 b2 c1 c2", why: ErrNoSpace},
 	} {
 		test.check(t, func(v *Survey, e *proto.Extent) (*Job, error) {
 			cramp(v)
@@ -155,14 +155,17 @@ func TestOutageLeavesRoomForPushes(t *testing.T) {
 	}
 	v, e := zonedSurvey(t, withoutA, auto, -1), extentOn(t, "4+2 a1 a2 b1 b2 c1 c2")
 	v.ByID["b1"].FreeBytes = uint64(headroom(*v.ByID["b1"])) + e.GetSize() + 1 // room for two shards of 2+2
-	for i, want := range []Need{NeedLayout, NeedLayout, NeedNode} {
-		if need, _, _ := v.Plan(e, Failure{}); need != want {
-			t.Errorf("extent %d of one search needs %v, want %v", i+1, need, want)
+	for i, want := range []bool{true, true, false} {
+		if _, todo, why := v.Plan(e, Failure{}); why != nil || v.Reserve(todo) != want {
+			t.Errorf("extent %d of one search gets its space: %t, want %t (%v)", i+1, !want, want, why)
 		}
 	}
 	zoneCase{nodes: threeRacks, extent: "2+2 b1 b2 c1 c2", again: "4+2"}.check(t, func(v *Survey, e *proto.Extent) (*Job, error) {
 		cramp(v)
-		return v.Align(e, Failure{})
+		for _, id := range []string{"a1", "a2"} { // Only the nodes that gain a shard need room beyond their headroom.
+			v.ByID[id].FreeBytes += e.GetSize()
+		}
+		return v.PlanAlignment(e, Failure{})
 	})
 }
 
@@ -229,7 +232,7 @@ func (m *model) settle() {
 			v := m.survey()
 			need, todo, _ := v.Plan(e, Failure{})
 			if need == NeedNothing && v.MayAlign() {
-				todo, _ = v.Align(e, Failure{})
+				todo, _ = v.PlanAlignment(e, Failure{})
 			}
 			if todo == nil {
 				break

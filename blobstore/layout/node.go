@@ -16,10 +16,13 @@ type NodeInfo struct {
 	Draining bool
 	// FreeBytes is the space for new shards, without the node's reserve.
 	FreeBytes uint64
-	// CapacityBytes is the node's weight in placement. 0 counts as 1.
+	// ReturningBytes are those of replaced shards, which will be free in a few seconds.
+	ReturningBytes uint64
+	// OverdrawnBytes have to be deleted before any are free, since other files have taken part of the reserve.
+	OverdrawnBytes uint64
+	// CapacityBytes is that of all the node's disks, and its weight in placement. 0 counts as 1.
 	CapacityBytes uint64
-	// HeldBytes is the size of the shards that the records place on the node. It matters only where there are zones. The
-	// store fills it in.
+	// HeldBytes is the size of the shards that the records place on the node. The store fills it in.
 	HeldBytes uint64
 }
 

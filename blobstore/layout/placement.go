@@ -24,33 +24,40 @@ func Place(nodes []NodeInfo, key string, wanted int) ([]string, error) {
 	if err := checkNodes(nodes, wanted); err != nil {
 		return nil, fmt.Errorf("place %d shards: %w", wanted, err)
 	}
-	type candidate struct {
-		NodeInfo
-		score float64
-	}
 	candidates := make([]candidate, 0, len(nodes))
 	for _, n := range nodes {
 		if takesShards(n) {
-			candidates = append(candidates, candidate{NodeInfo: n, score: Rendezvous(n, key)})
+			candidates = append(candidates, candidate{id: n.ID, zone: n.Zone, score: Rendezvous(n, key)})
 		}
 	}
+	return placeByScore(candidates, wanted), nil
+}
+
+// candidate is a node that takes shards.
+type candidate struct {
+	id, zone string
+	score    float64
+}
+
+// placeByScore returns the ids of so many candidates. Each is the best one in the zones that have the fewest so far.
+func placeByScore(candidates []candidate, wanted int) []string {
 	slices.SortFunc(candidates, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(b.score, a.score), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(b.score, a.score), cmp.Compare(a.id, b.id))
 	})
 	placed := make([]string, 0, wanted)
 	inZone := make(map[string]int)
 	for len(placed) < wanted {
 		best := 0
 		for i := range candidates {
-			if inZone[candidates[i].Zone] < inZone[candidates[best].Zone] {
+			if inZone[candidates[i].zone] < inZone[candidates[best].zone] {
 				best = i
 			}
 		}
-		placed = append(placed, candidates[best].ID)
-		inZone[candidates[best].Zone]++
+		placed = append(placed, candidates[best].id)
+		inZone[candidates[best].zone]++
 		candidates = slices.Delete(candidates, best, best+1)
 	}
-	return placed, nil
+	return placed
 }
 
 // Rendezvous returns a node's score for a key, by which Place ranks nodes.

@@ -132,10 +132,6 @@ func (zs zones) add(nodes []NodeInfo) zones {
 	return zs
 }
 
-// roomOf returns the bytes of shards that a node could hold in all. What it holds and has free is less than that while old
-// shards wait for the sweep or the node is away, and its capacity is less if it has several disks.
-func roomOf(n NodeInfo) uint64 { return max(n.CapacityBytes, n.HeldBytes+n.FreeBytes) }
-
 func (zs zones) members() (sum int) {
 	for _, z := range zs {
 		sum += z.members

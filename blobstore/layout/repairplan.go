@@ -35,6 +35,8 @@ type Job struct {
 	Spare int
 	// Bytes is how much will be written.
 	Bytes int64
+	// replacement is what an extent that is stored again is to become.
+	replacement *proto.Extent
 }
 
 // Hopeless reports whether the extent seems unreadable now. The job is tried all the same: another node may reach a
@@ -65,6 +67,8 @@ type Survey struct {
 	ByID  map[string]*NodeInfo
 	// keepsZones is Protection.Zones, and zoneAway says that one of the protected zones does not answer.
 	keepsZones, zoneAway bool
+	// promised has the bytes that jobs may still write, and lowest the least free space during those that were booked, by node id.
+	promised, lowest map[string]int64
 }
 
 // NewSurvey returns a survey with the rules for new extents and the nodes, which it keeps.
@@ -127,23 +131,13 @@ func (v *Survey) Condition(extent *proto.Extent, l Layout) Condition {
 // It keeps the zone rule, and stores the extent again if a shard can't be placed under it. Only a lost shard may go to a
 // zone that has m already, since it is better there than nowhere: while a zone is away, or if nothing else helps.
 //
-// Making up for a zone can take twice the space in the others, and the loss of a zone must not stop pushes. So such jobs
-// leave the nodes their headroom, and Plan reserves their space in the survey.
+// Every job leaves the nodes their headroom (space.go). Plan reserves no space: Reserve does.
 func (v *Survey) Plan(extent *proto.Extent, past Failure) (need Need, todo *Job, why error) {
 	l, err := Of(extent)
 	if err != nil {
 		return NeedNode, nil, err
 	}
 	c := v.Condition(extent, l)
-	need, todo, why = v.firstJob(extent, l, c, past)
-	if todo != nil && v.onlyLacksAZone(extent, c) && !v.reserveAboveHeadroom(todo, l) {
-		return NeedNode, nil, fmt.Errorf("the remaining room is kept for pushes while a zone is away: %w", ErrNoSpace)
-	}
-	return need, todo, why
-}
-
-// firstJob is Plan for an extent whose layout and condition are known.
-func (v *Survey) firstJob(extent *proto.Extent, l Layout, c Condition, past Failure) (need Need, todo *Job, why error) {
 	order := c.shardsToHandle(past.Attempts)
 	if len(order) == 0 {
 		return NeedNothing, nil, nil
@@ -161,12 +155,8 @@ func (v *Survey) firstJob(extent *proto.Extent, l Layout, c Condition, past Fail
 	if todo = shardJob(v.zoneAway); todo != nil {
 		return NeedShard, todo, nil
 	}
-	node, why := v.reencoder(extent, l, past.Nodes)
+	replacement, why := v.Replacement(extent, l)
 	if v.keepsZones {
-		var replacement *proto.Extent
-		if why == nil {
-			replacement, why = v.Replacement(extent, l)
-		}
 		if why != nil || !v.followsZoneRule(replacement) {
 			if todo = shardJob(true); todo != nil {
 				return NeedShard, todo, nil
@@ -179,8 +169,9 @@ func (v *Survey) firstJob(extent *proto.Extent, l Layout, c Condition, past Fail
 	if why != nil {
 		return NeedNode, nil, why
 	}
-	task := &proto.RepairTask{Extent: extent, ShardNumber: uint32(order[0]), Reencode: true}
-	return NeedLayout, &Job{Task: task, Node: node, Spare: c.urgency(order[0], l), Bytes: int64(l.Size)}, nil
+	todo = v.replace(extent, replacement, past.Nodes)
+	todo.Task.ShardNumber, todo.Spare = uint32(order[0]), c.urgency(order[0], l)
+	return NeedLayout, todo, nil
 }
 
 // objection returns why a cluster that keeps the zone rule had better not replace an extent, or nil.
@@ -228,13 +219,18 @@ func HasRoom(node NodeInfo, bytes int64) bool {
 	return takesShards(node) && node.FreeBytes > uint64(bytes)
 }
 
+// CanTake reports whether a node has the room for a shard of an extent, whose layout is l, without costing pushes theirs.
+func CanTake(node NodeInfo, extent *proto.Extent, l Layout) bool {
+	return claimOn(node, extent, l, l.ShardBytes()).fits(node)
+}
+
 // nodeForShard returns the node that is to get a shard, or an empty string if there is none. That is the shard's holder
 // if it is well and has lost it, otherwise a node without a shard of the extent, from the zone with the fewest. Nodes
 // that have failed are used only if there is no other, since they may fail every time. Without anyZone, the
 // shard enters no zone that has m already.
 func (v *Survey) nodeForShard(extent *proto.Extent, l Layout, number int, failed []string, anyZone bool) string {
 	holder := v.ByID[extent.GetHolders()[number]]
-	inPlace := holder != nil && !holder.Down && HasRoom(*holder, l.ShardBytes())
+	inPlace := holder != nil && CanTake(*holder, extent, l)
 	if inPlace && !slices.Contains(failed, holder.ID) {
 		return holder.ID
 	}
@@ -264,7 +260,7 @@ func (v *Survey) newHolder(extent *proto.Extent, l Layout, number int, failed []
 	inZone := v.otherShardsByZone(extent, number)
 	best, bestScore := "", 0.0
 	for _, node := range v.Nodes {
-		if node.Down || !HasRoom(node, l.ShardBytes()) || slices.Contains(extent.GetHolders(), node.ID) || !allowed(node) {
+		if slices.Contains(extent.GetHolders(), node.ID) || !CanTake(node, extent, l) || !allowed(node) {
 			continue
 		}
 		score := Rendezvous(node, string(extent.GetId()))
@@ -286,108 +282,4 @@ func CmpFailed(failed []string, a, b string) int {
 		return -1
 	}
 	return 1
-}
-
-// reencoder returns the node that is to store an extent again, in the layout that the remaining nodes allow. Nodes that
-// have failed are used only if there is no other. It fails with ErrInsufficientNodes or ErrNoSpace.
-func (v *Survey) reencoder(extent *proto.Extent, l Layout, failed []string) (string, error) {
-	fresh, err := v.LayoutNow(l)
-	if err != nil {
-		return "", err
-	}
-	perNode := l.Size / uint64(fresh.GetDataShards())
-	best, bestScore, roomy := "", 0.0, 0
-	for _, node := range v.Nodes {
-		if node.Down || !HasRoom(node, int64(perNode)) {
-			continue
-		}
-		roomy++
-		score := Rendezvous(node, string(extent.GetId()))
-		if best == "" || cmp.Or(CmpFailed(failed, node.ID, best), cmp.Compare(bestScore, score)) < 0 {
-			best, bestScore = node.ID, score
-		}
-	}
-	if wanted := int(fresh.GetDataShards() + fresh.GetParityShards()); roomy < wanted {
-		return "", fmt.Errorf("%d of %d nodes have space for %d bytes each: %w", roomy, wanted, perNode, ErrNoSpace)
-	}
-	return best, nil
-}
-
-// LayoutNow returns the layout that an extent would get if it were stored again.
-func (v *Survey) LayoutNow(l Layout) (*proto.Layout, error) {
-	return choose(v.Nodes, l.Size <= uint64(v.Rules.SmallBlobBytes), l.Parity, v.Rules, v.keepsZones)
-}
-
-// Improve returns the job that gives an extent with all its shards a better layout, or nil if there is none. It fails
-// with ErrInsufficientNodes or ErrNoSpace if no layout can be chosen, or the better one has no room.
-func (v *Survey) Improve(extent *proto.Extent, past Failure) (*Job, error) {
-	if IsInline(extent) {
-		return nil, nil
-	}
-	l, err := Of(extent)
-	if err != nil {
-		return nil, nil //nolint:nilerr // Storing a contradictory record again does not make it better.
-	}
-	fresh, err := v.LayoutNow(l)
-	if err != nil {
-		return nil, err
-	}
-	if !BetterLayout(fresh, extent.GetLayout()) {
-		return nil, nil
-	}
-	if replacement, err := v.Replacement(extent, l); err != nil || !v.Gains(extent, l, replacement) {
-		return nil, err
-	}
-	node, err := v.reencoder(extent, l, past.Nodes)
-	if err != nil {
-		return nil, err
-	}
-	return &Job{Task: &proto.RepairTask{Extent: extent, Reencode: true}, Node: node, Spare: l.Parity, Bytes: int64(l.Size)}, nil
-}
-
-// BetterLayout reports whether an extent is worth storing again: the new layout survives more losses, or as many and
-// takes less space.
-func BetterLayout(fresh, old *proto.Layout) bool {
-	return cmp.Or(
-		cmp.Compare(fresh.GetParityShards(), old.GetParityShards()), cmp.Compare(fresh.GetDataShards(), old.GetDataShards()),
-	) > 0
-}
-
-// Book plans what an extent needs and reserves the space for it. Storing an extent again also frees the space of its
-// old shards, though only after the sweep.
-func (v *Survey) Book(extent *proto.Extent) error {
-	what, todo, why := v.Plan(extent, Failure{})
-	switch what {
-	case NeedNode:
-		return why
-	case NeedShard:
-		v.reserve(todo.Node, todo.Bytes)
-	case NeedLayout:
-		l, err := Of(extent)
-		if err != nil {
-			return err
-		}
-		replacement, err := v.Replacement(extent, l)
-		if err != nil {
-			return err
-		}
-		for _, id := range replacement.GetHolders() {
-			grows := int64(l.Size / uint64(replacement.GetLayout().GetDataShards()))
-			if slices.Contains(extent.GetHolders(), id) {
-				grows -= l.ShardBytes()
-			}
-			v.reserve(id, grows)
-		}
-	}
-	return nil
-}
-
-// reserve reserves space on a node, or returns it if bytes is negative.
-func (v *Survey) reserve(nodeID string, bytes int64) {
-	node := v.ByID[nodeID]
-	if bytes > int64(node.FreeBytes) {
-		node.FreeBytes = 0
-		return
-	}
-	node.FreeBytes = uint64(int64(node.FreeBytes) - bytes)
 }

@@ -78,7 +78,8 @@ func TestPlan(t *testing.T) {
 		{nodes: "a b:draining c d", extent: "2+1 a b! c", need: NeedShard, shard: 1, on: "d", spare: 0},
 		{nodes: "a b:full c d", extent: "2+1 a b! c", need: NeedShard, shard: 1, on: "d", spare: 0},
 		{nodes: "a b:tight c d", extent: "2+1 a b! c", need: NeedShard, shard: 1, on: "d", spare: 0},
-		{nodes: "a b:tight c", extent: "2+1 a b! c", need: NeedNode, why: ErrNoSpace},
+		{nodes: "a b:tight c", extent: "2+1 a b! c", need: NeedLayout, on: "a c", spare: 0},
+		{nodes: "a b:tight c:tight", extent: "2+1 a b! c", need: NeedNode, why: ErrNoSpace},
 		// What is lost comes before what leaves, which is not urgent.
 		{nodes: "a:draining b c d e", extent: "2+1 a b -", need: NeedShard, shard: 2, on: "d e c", spare: 0},
 		{nodes: "a:draining b c d", extent: "2+1 a b c", need: NeedShard, shard: 0, on: "d", spare: 1},
@@ -198,11 +199,13 @@ func TestDrainNeedsRoom(t *testing.T) {
 	for _, test := range []struct {
 		nodes, extent string
 		extents       int
-		free          uint64 // on each node
+		free          uint64 // on each node, beyond its headroom
 		want          error
 	}{
 		{nodes: "a:draining b c d", extent: "2+1 a b c", extents: 10, free: 260_000},
-		{nodes: "a:draining b c d", extent: "2+1 a b c", extents: 11, free: 260_000, want: ErrNoSpace},
+		// Once d has ten, the others are stored anew on b and c.
+		{nodes: "a:draining b c d", extent: "2+1 a b c", extents: 19, free: 260_000},
+		{nodes: "a:draining b c d", extent: "2+1 a b c", extents: 20, free: 260_000, want: ErrNoSpace},
 		{nodes: "a:draining b c d:full", extent: "2+1 a b c", extents: 1, free: 60_000},
 		// No other node is left: what is on b and c is stored anew, and grows by half.
 		{nodes: "a:draining b c", extent: "2+1 a b c", extents: 8, free: 260_000},
@@ -214,7 +217,7 @@ func TestDrainNeedsRoom(t *testing.T) {
 	} {
 		v := surveyOf(t, test.nodes)
 		for i := range v.Nodes {
-			v.Nodes[i].FreeBytes = min(v.Nodes[i].FreeBytes, test.free)
+			v.Nodes[i].FreeBytes = min(v.Nodes[i].FreeBytes, test.free+uint64(headroom(v.Nodes[i])))
 		}
 		var err error
 		for i := 0; i < test.extents && err == nil; i++ {

@@ -73,6 +73,9 @@ type ShardHeader struct {
 	data, parity, CellBytes uint32
 }
 
+// DataShards returns k.
+func (h ShardHeader) DataShards() int { return int(h.data) }
+
 // NewShardHeader checks a header. It fails with ErrInvalid if no shard can have it.
 func NewShardHeader(h *proto.ShardHeader) (ShardHeader, error) {
 	id, err := NewShardID(h.GetExtentId(), h.GetShardNumber())

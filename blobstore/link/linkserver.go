@@ -244,7 +244,11 @@ func (s *Service) answerWrite(l *link, header *proto.ShardHeader) bool {
 		return reply(l, nil, err)
 	}
 	defer w.Abort()
-	if !reply(l, &proto.ShardAnswer{}, nil) {
+	promised, err := w.Promise()
+	if err != nil {
+		return reply(l, nil, err)
+	}
+	if !reply(l, &proto.ShardAnswer{PromisedBytes: promised}, nil) {
 		return false
 	}
 	trailer, err := s.receiveShard(l, w)

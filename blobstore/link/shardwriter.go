@@ -58,6 +58,9 @@ func (w *ShardWriter) await(span traces.Span) {
 	span.End(w.err)
 }
 
+// Promised returns how large the node lets the shard become; 0 for no bound.
+func (w *ShardWriter) Promised() uint64 { return w.call.answer.GetPromisedBytes() }
+
 // Write appends bytes of the shard's cells. The caller may reuse them afterwards.
 func (w *ShardWriter) Write(pieces ...[]byte) error { return w.send(nil, pieces...) }
 

@@ -96,3 +96,56 @@ func TestRebalanceKeepsTheZoneRule(t *testing.T) {
 		}
 	}
 }
+
+// A cluster has grown from one node to five, by way of three.
+func grownCluster() (*upkeeptest.Records, []layout.NodeInfo) {
+	records := upkeeptest.NewRecords()
+	for word, holders := range map[string][]string{"aaaa": {"node-0", "node-1", "node-2"}, "bbbb": {"node-0", "node-1"}, "cccc": {"node-0"}} {
+		for _, e := range mirrored(word, 600, holders...) {
+			e.Size, e.Layout.ParityShards = 100_000, uint32(len(holders)-1)
+			records.Put(e)
+		}
+	}
+	return records, append(fourNodes(), layout.NodeInfo{ID: "node-4", Healthy: true, FreeBytes: 1 << 40, CapacityBytes: 1 << 40})
+}
+
+func TestLeastProtectedConvergeFirst(t *testing.T) {
+	records, nodes := grownCluster()
+	records.Settings.RebalancePaused = true
+	r, _ := clockedRepairer(records, nodes)
+	level := uint32(convergeLevel)
+	r.Level = func() uint32 { return level }
+	if planned := r.Plan(t.Context()); len(planned) > 0 {
+		t.Fatalf("%d jobs while rebalancing is paused", countJobs(planned))
+	}
+	records.Settings.RebalancePaused, level = false, convergeLevel-1
+	if r.Plan(t.Context()); statusOf(r).Outdated > 0 {
+		t.Fatal("extents are converted during the upgrade")
+	}
+	r, _ = clockedRepairer(records, nodes)
+	var order []uint32
+	for planned := r.Plan(t.Context()); len(planned) > 0 && len(order) < 1800; planned = r.Plan(t.Context()) {
+		for node, jobs := range planned {
+			for _, j := range jobs {
+				old := j.Task.GetExtent()
+				order = append(order, old.GetLayout().GetParityShards())
+				fresh := &proto.Extent{Id: old.GetId(), Size: old.GetSize(), Holders: j.Task.GetHolders(), Layout: &proto.Layout{DataShards: 3, ParityShards: 2, CellBytes: 4096}}
+				records.Put(fresh)
+			}
+			r.settle(batchResult{node: node, errs: make([]error, len(jobs))})
+		}
+	}
+	if len(order) != 1800 || !slices.IsSorted(order) {
+		t.Errorf("%d extents were converted, by their parity in the order %v", len(order), slices.Compact(order))
+	}
+}
+
+// While a node is down, only protection is worth the work, which may have to be done again.
+func TestOnlyExposedExtentsConvergeWithoutANode(t *testing.T) {
+	records, nodes := grownCluster()
+	nodes[4].Healthy, nodes[4].Down = false, true
+	r, _ := clockedRepairer(records, nodes)
+	if planned := r.Plan(t.Context()); countJobs(planned) == 0 || statusOf(r).Outdated != 1200 {
+		t.Errorf("%d jobs, and the status is %+v", countJobs(planned), statusOf(r))
+	}
+}

@@ -2,7 +2,6 @@ package upkeep
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -18,69 +17,8 @@ const (
 	improveRest = 20 * time.Second
 )
 
-// planImprovement plans improvements while nothing is wrong: better layouts for extents that have outdated ones, if the
-// settings ask for that, and moves off nodes that are fuller than others.
-func (r *Repairer) planImprovement(ctx context.Context, v *layout.Survey, idle map[string]bool) (map[string][]layout.Job, error) {
-	settings := r.Catalog.LocalSettings()
-	if settings.GetReencode() && r.mayLook(reencodeList) {
-		planned, done, err := r.planReencode(v, idle)
-		if done {
-			r.Log.Info().Msg("every extent has the layout that a new one would get")
-			err = r.Catalog.ChangeSettings(ctx, func(s *proto.Settings) { s.Reencode = false })
-		}
-		if err != nil || len(planned) > 0 {
-			return planned, err
-		}
-	}
-	if settings.GetRebalancePaused() || !r.mayLook(rebalanceLists) {
-		return nil, nil
-	}
-	return r.planRebalance(v, idle)
-}
-
-// reencodeList is the name of the list of all extents. The names of rebalance's lists begin with rebalanceLists.
-const reencodeList, rebalanceLists = "reencode", "rebalance "
-
-// mayLook reports whether it is time for a search of this kind.
-func (r *Repairer) mayLook(kind string) bool { return !r.now().Before(r.notBefore[kind]) }
-
-// lookLater postpones the next search of this kind after one in vain.
-func (r *Repairer) lookLater(kind string) { r.notBefore[kind] = r.now().Add(improveRest) }
-
-// planReencode looks for extents that could have a better layout. done is set when it has gone through all extents and
-// found none.
-func (r *Repairer) planReencode(v *layout.Survey, idle map[string]bool) (planned map[string][]layout.Job, done bool, err error) {
-	b := newBatches(idle)
-	after := r.cursors[reencodeList]
-	for looked := 0; looked < scanExtents && !b.full(); {
-		extents, err := r.Catalog.Extents(after, scanPage)
-		if err != nil {
-			return nil, false, fmt.Errorf("list extents: %w", err)
-		}
-		for _, extent := range extents {
-			looked++
-			todo, why := v.Improve(extent, r.failed[keyOfExtent(extent)])
-			r.improvable = r.improvable || todo != nil || why != nil
-			if todo != nil && r.mayTry(extent) {
-				b.add(*todo)
-				r.improving = true
-			}
-			if after = extent.GetId(); b.full() {
-				break
-			}
-		}
-		if len(extents) < scanPage && !b.full() {
-			if r.improvable && !r.improving {
-				r.lookLater(reencodeList)
-			}
-			done, r.improvable, r.improving = !r.improvable, false, false
-			delete(r.cursors, reencodeList)
-			return b.cut(), done, nil
-		}
-	}
-	r.cursors[reencodeList] = after
-	return b.cut(), false, nil
-}
+// rebalanceLists is what the names of rebalance's lists begin with.
+const rebalanceLists = "rebalance "
 
 // load is a node's share of the shards, including planned moves.
 type load struct {
@@ -96,10 +34,13 @@ func byFill(x, y *load) int {
 }
 
 // planRebalance looks for shards to move off nodes that are fuller than others, fullest first.
-func (r *Repairer) planRebalance(v *layout.Survey, idle map[string]bool) (map[string][]layout.Job, error) {
+func (r *Repairer) planRebalance(v *layout.Survey, b *batches) error {
+	if r.Catalog.LocalSettings().GetRebalancePaused() || r.now().Before(r.rebalanceNotBefore) {
+		return nil
+	}
 	usage, err := r.Catalog.ShardUsage()
 	if err != nil {
-		return nil, fmt.Errorf("ask what nodes hold: %w", err)
+		return fmt.Errorf("ask what nodes hold: %w", err)
 	}
 	loads := make([]*load, 0, len(v.Nodes))
 	for _, node := range v.Nodes {
@@ -111,18 +52,17 @@ func (r *Repairer) planRebalance(v *layout.Survey, idle map[string]bool) (map[st
 		if !r.unbalanced(from, loads[0]) {
 			continue
 		}
-		b := newBatches(idle)
 		looked, err := r.planMoves(v, from, loads, b)
-		if planned := b.cut(); err != nil || len(planned) > 0 {
-			return planned, err
+		if err != nil || len(b.jobs) > 0 {
+			return err
 		}
 		// All shards of this node may have to stay where they are.
 		stuck, sawAll = true, sawAll && looked < maxRebalanceScan
 	}
 	if stuck && sawAll {
-		r.lookLater(rebalanceLists)
+		r.rebalanceNotBefore = r.now().Add(improveRest)
 	}
-	return nil, nil
+	return nil
 }
 
 // planMoves looks for shards to move off one node, and returns how many it has looked at.
@@ -131,8 +71,8 @@ func (r *Repairer) planMoves(v *layout.Survey, from *load, loads []*load, b *bat
 		return r.Catalog.ExtentsOn(from.node.ID, after, limit)
 	}}
 	err = r.scan(list, func(extent *proto.Extent) bool {
-		if j := r.planMove(v, extent, from, loads); j != nil {
-			b.add(*j)
+		if j := r.planMove(v, extent, from, loads); j != nil && b.idle[j.Node] && !b.add(*j) {
+			return false
 		}
 		looked++
 		return looked < maxRebalanceScan && r.unbalanced(from, slices.MinFunc(loads, byFill))
@@ -167,7 +107,7 @@ func (r *Repairer) planMove(v *layout.Survey, extent *proto.Extent, from *load, 
 	for _, candidate := range loads {
 		node := candidate.node
 		crowded := node.Zone != from.node.Zone && inZone[node.Zone] >= inZone[from.node.Zone]
-		if slices.Contains(extent.GetHolders(), node.ID) || crowded || !layout.HasRoom(node, l.ShardBytes()) {
+		if slices.Contains(extent.GetHolders(), node.ID) || crowded || !layout.CanTake(node, extent, l) {
 			continue
 		}
 		if to == nil || cmp.Or(layout.CmpFailed(failed, node.ID, to.node.ID), cmp.Compare(candidate.fill(), to.fill())) < 0 {

@@ -1,6 +1,6 @@
 // Package upkeep keeps shards whole and where they belong, and deletes others.
 //
-// The leader's Repairer (repairer.go, alignment.go, rebalance.go) searches the records for shards that are missing or
+// The leader's Repairer (repairer.go, convergence.go, rebalance.go) searches the records for shards that are missing or
 // misplaced, and makes nodes rebuild or move them. Each node's Scrub (scrub.go) reads its shards regularly and reports
 // (report.go) damaged and lost ones. Its Sweeps (sweeps.go, sweep.go) delete shards without a record. Package layout
 // decides what an extent needs, and package blobstore rebuilds shards.
@@ -11,7 +11,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -53,6 +52,12 @@ type RepairStatus struct {
 	Failed    uint64 `json:"failed"`
 	// Waiting counts the extents in the last search that can't be repaired with the existing nodes, by reason.
 	Waiting map[string]int `json:"waiting,omitempty"`
+	// MissingBytes is about how much space the nodes lack for those that wait for it.
+	MissingBytes uint64 `json:"missing_bytes,omitempty"`
+	// Outdated counts the extents that lack the layout of new ones, as of the last pass over all.
+	Outdated uint64 `json:"outdated,omitempty"`
+	// Promised has the bytes that running and recent tasks write, by node id.
+	Promised map[string]int64 `json:"-"`
 	// LastError is the error of the last failed task.
 	LastError string `json:"last_error,omitempty"`
 }
@@ -95,15 +100,13 @@ type Repairer struct {
 	inWork map[extentKey]bool
 	failed map[extentKey]layout.Failure
 	// cursors are the places where the next search of each list begins.
-	cursors map[string][]byte
-	results chan batchResult
-	status  RepairStatus
-	// improvable is set if the current pass over all extents has found one whose layout is outdated or can't be judged
-	// now, and improving if it has found a job for one.
-	improvable, improving bool
-	// notBefore is the time until which improvements are not searched for, by kind.
-	notBefore map[string]time.Time
-	alignment alignment
+	cursors     map[string][]byte
+	results     chan batchResult
+	status      RepairStatus
+	promises    promises
+	convergence convergence
+	// rebalanceNotBefore postpones the search for moves after one in vain.
+	rebalanceNotBefore time.Time
 }
 
 // batchResult is the result of a batch.
@@ -145,7 +148,7 @@ func NewRepairer(work RepairWork) *Repairer {
 		RepairWork: work, now: time.Now,
 		busy: make(map[string][]layout.Job), resting: make(map[string]time.Time),
 		inWork: make(map[extentKey]bool), failed: make(map[extentKey]layout.Failure),
-		cursors: make(map[string][]byte), results: make(chan batchResult), notBefore: make(map[string]time.Time),
+		cursors: make(map[string][]byte), results: make(chan batchResult),
 	}
 }
 
@@ -156,41 +159,53 @@ func (r *Repairer) publish() {
 	for node, jobs := range r.busy {
 		status.Running[node] = len(jobs)
 	}
-	status.Waiting = maps.Clone(r.status.Waiting)
+	status.Waiting = make(map[string]int)
+	last := r.convergence.last
+	for _, waiting := range []map[string]int{r.status.Waiting, last.stuck} {
+		for reason, extents := range waiting {
+			status.Waiting[reason] += extents
+		}
+	}
+	status.MissingBytes += last.missingBytes
+	status.Outdated = uint64(last.outdated)
+	status.Promised = r.promises.byNode(r.now())
 	r.Publish(&status)
 }
 
-// Plan returns a batch for each idle node for which it finds work. Missing shards come first, then those that have to
-// leave their nodes, then extents that are out of line with the zone rule. Better layouts and balance come last, and only
-// while all else is well.
+// Plan returns a batch for each idle node for which it finds work, and promises it the space. Missing shards come first, then
+// those that have to leave their nodes. Better layouts and then balance come last, and only while there is no other work.
 func (r *Repairer) Plan(ctx context.Context) map[string][]layout.Job {
 	rules := r.Rules
 	rules.Redundancy = r.Catalog.LocalSettings().GetRedundancy()
 	v := layout.NewSurvey(rules, r.Nodes())
-	idle := r.idle(v)
-	if len(idle) == 0 || ctx.Err() != nil {
+	for node, bytes := range r.promises.byNode(r.now()) {
+		v.Promise(node, bytes)
+	}
+	r.convergence.follow(r.aimNow(v))
+	b := newBatches(v, r.idle(v))
+	if len(b.idle) == 0 || ctx.Err() != nil {
 		return nil
 	}
-	batches, err := r.planRepair(v, idle)
-	quiet := func() bool { return err == nil && len(batches) == 0 && len(r.busy) == 0 && len(r.status.Waiting) == 0 }
-	if !r.mayAlign(v) {
-		r.alignment.pass, r.alignment.notBefore = alignmentPass{}, time.Time{} // It begins anew as soon as it may.
-	} else if quiet() {
-		batches, err = r.planAlignment(v, idle)
+	repairs, err := r.planRepair(v)
+	b.addMostUrgent(repairs)
+	quiet := func() bool { return err == nil && len(repairs)+len(b.jobs)+len(r.busy) == 0 }
+	if quiet() {
+		err = r.planConvergence(ctx, v, b)
 	}
 	if quiet() && v.AllWell() {
-		batches, err = r.planImprovement(ctx, v, idle)
+		err = r.planRebalance(v, b)
 	}
 	if err != nil {
 		r.Log.Warn().Err(err).Msg("cannot search for extents to repair, will try again")
 	}
-	for node, jobs := range batches {
+	for node, jobs := range b.jobs {
 		r.busy[node] = jobs
+		r.promises.begin(node, jobs)
 		for _, j := range jobs {
 			r.inWork[keyOfExtent(j.Task.GetExtent())] = true
 		}
 	}
-	return batches
+	return b.jobs
 }
 
 // idle returns the nodes that can be given work.
@@ -204,28 +219,43 @@ func (r *Repairer) idle(v *layout.Survey) map[string]bool {
 	return idle
 }
 
-// planRepair looks for extents with shards that are missing or have to leave their nodes.
-func (r *Repairer) planRepair(v *layout.Survey, idle map[string]bool) (map[string][]layout.Job, error) {
-	r.status.Waiting = make(map[string]int)
-	b := newBatches(idle)
+// repairSearch has the findings of one search for extents with shards that are missing or have to leave their nodes.
+type repairSearch struct {
+	jobs []layout.Job
+	// cramped are the extents of the current list that wait for space.
+	cramped sample
+}
+
+// planRepair returns the jobs that such a search finds, and notes in the status what has to wait.
+func (r *Repairer) planRepair(v *layout.Survey) ([]layout.Job, error) {
+	r.status.Waiting, r.status.MissingBytes = make(map[string]int), 0
+	var search repairSearch
 	seen := make(map[extentKey]bool)
 	lists := r.lists(v)
 	for _, list := range lists {
+		search.cramped = sample{}
 		found, vain := 0, 0
+		start := r.cursors[list.name]
+		covered := 1.0
 		err := r.scan(list, func(extent *proto.Extent) bool {
-			if key := keyOfExtent(extent); !seen[key] && r.planExtent(v, extent, b) {
+			if key := keyOfExtent(extent); !seen[key] && r.planExtent(v, extent, &search) {
 				found++
 			} else {
 				vain++
 			}
 			seen[keyOfExtent(extent)] = true
-			return found < scanExtents/len(lists) && vain < scanVain/len(lists)
+			goesOn := found < scanExtents/len(lists) && vain < scanVain/len(lists)
+			if !goesOn {
+				covered = shareOfIDs(start, extent.GetId())
+			}
+			return goesOn
 		})
 		if err != nil {
 			return nil, err
 		}
+		r.status.MissingBytes += search.cramped.missingForRepair(v, covered)
 	}
-	return b.cut(), nil
+	return search.jobs, nil
 }
 
 // lists returns the lists that have all extents in need of something.
@@ -242,21 +272,29 @@ func (r *Repairer) lists(v *layout.Survey) []extentList {
 }
 
 // planExtent adds the job that an extent needs, if any, and reports whether it is likely to succeed.
-func (r *Repairer) planExtent(v *layout.Survey, extent *proto.Extent, b *batches) bool {
+func (r *Repairer) planExtent(v *layout.Survey, extent *proto.Extent, search *repairSearch) bool {
 	if !r.mayTry(extent) {
 		return false
 	}
-	switch what, todo, why := v.Plan(extent, r.failed[keyOfExtent(extent)]); what {
-	case layout.NeedNothing:
-		return false
-	case layout.NeedNode:
+	_, todo, why := v.Plan(extent, r.failed[keyOfExtent(extent)])
+	if why != nil {
 		r.status.Waiting[waitingFor(why)]++
-		return false
-	default:
-		b.add(*todo)
-		return !todo.Hopeless()
 	}
+	if errors.Is(why, layout.ErrNoSpace) {
+		search.cramped.add(extent)
+	}
+	if todo == nil {
+		return false
+	}
+	search.jobs = append(search.jobs, *todo)
+	return !todo.Hopeless()
 }
+
+// Reasons in RepairStatus.Waiting that have remedies of their own.
+const (
+	WaitsForRoom       = "no room on the nodes that could take it"
+	WaitsAfterFailures = "attempts fail"
+)
 
 // waitingFor describes briefly why an extent can't be repaired now.
 func waitingFor(why error) string {
@@ -264,9 +302,11 @@ func waitingFor(why error) string {
 	case errors.Is(why, layout.ErrZoneAway):
 		return "a zone is away"
 	case errors.Is(why, layout.ErrNoSpace):
-		return "no room on the nodes that could take it"
+		return WaitsForRoom
 	case errors.Is(why, layout.ErrInsufficientNodes):
 		return "too few healthy nodes"
+	case errors.Is(why, errFailing):
+		return WaitsAfterFailures
 	}
 	return "its record makes no sense"
 }
@@ -328,6 +368,7 @@ func (r *Repairer) carryOut(ctx context.Context, node string, jobs []layout.Job)
 func (r *Repairer) settle(result batchResult) {
 	jobs := r.busy[result.node]
 	delete(r.busy, result.node)
+	r.promises.end(result.node, r.now())
 	var last error
 	failed := 0
 	for i, j := range jobs {

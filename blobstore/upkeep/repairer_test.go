@@ -59,14 +59,16 @@ func TestRepairWaitsForANode(t *testing.T) {
 // TestRepairMostUrgentFirst: of what a node is given, the extents with the fewest
 // shards to spare come first, and those that can't be read last.
 func TestRepairMostUrgentFirst(t *testing.T) {
-	b := newBatches(map[string]bool{"a": true})
+	b := newBatches(layout.NewSurvey(layout.Rules{}, fourNodes()), map[string]bool{"node-0": true})
+	task := &proto.RepairTask{Extent: mirrored("pair", 1, "node-2", "")[0]}
+	jobs := []layout.Job{{Task: task, Node: "node-1"}}
 	for _, spare := range []int{2, -2, 0, -1, 1} {
-		b.add(layout.Job{Node: "a", Spare: spare, Bytes: batchBytes / 4})
+		jobs = append(jobs, layout.Job{Task: task, Node: "node-0", Spare: spare, Bytes: batchBytes / 4})
 	}
-	b.add(layout.Job{Node: "busy", Spare: 0})
-	planned := b.cut()
+	b.addMostUrgent(jobs)
+	planned := b.jobs
 	var order []int
-	for _, j := range planned["a"] {
+	for _, j := range planned["node-0"] {
 		order = append(order, j.Spare)
 	}
 	if !slices.Equal(order, []int{0, 1, 2, -1}) || len(planned) != 1 {
@@ -224,15 +226,16 @@ func TestRebalanceGoesRoundTheFullest(t *testing.T) {
 	}
 	nodes[0].CapacityBytes = 11_000_000 // A small, old disk: 90 % of it are full.
 	look := func() map[string][]layout.Job {
-		planned, err := r.planRebalance(layout.NewSurvey(r.Rules, nodes), idle)
-		if err != nil {
+		b := newBatches(layout.NewSurvey(r.Rules, nodes), idle)
+		if err := r.planRebalance(b.survey, b); err != nil {
 			t.Fatal(err)
 		}
-		return planned
+		return b.jobs
 	}
-	if planned := look(); len(planned) > 0 || r.mayLook(rebalanceLists) {
-		t.Errorf("planned %v; looks again at once: %v", planned, r.mayLook(rebalanceLists))
+	if planned := look(); len(planned) > 0 || !r.rebalanceNotBefore.After(time.Now()) {
+		t.Errorf("planned %v; looks again at %v", planned, r.rebalanceNotBefore)
 	}
+	r.rebalanceNotBefore = time.Time{}
 	for _, e := range mirrored("pair", 100, "node-1", "node-2") {
 		e.Size = 200_000
 		records.Put(e)
@@ -249,21 +252,81 @@ func TestReencodeWaitsForRoom(t *testing.T) {
 	records.Put(&proto.Extent{
 		Id: []byte("0123456789abcdef"), Size: 500_000, Layout: &proto.Layout{DataShards: 1, ParityShards: 1, CellBytes: 4096}, Holders: []string{"a", "b"},
 	})
-	r := NewRepairer(work(records, nil))
-	idle := make(map[string]bool)
+	records.Settings.Reencode = true
 	var nodes []layout.NodeInfo
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
-		idle[id] = true
 		nodes = append(nodes, layout.NodeInfo{ID: id, Healthy: true, FreeBytes: 10_000, CapacityBytes: 1 << 30})
 	}
-	v := layout.NewSurvey(r.Rules, nodes)
-	if planned, done, err := r.planReencode(v, idle); len(planned) > 0 || done || err != nil || r.mayLook(reencodeList) {
-		t.Errorf("without room: planned %v, done %v (%v); looks again at once: %v", planned, done, err, r.mayLook(reencodeList))
+	r, clock := clockedRepairer(records, nodes)
+	planned := r.Plan(t.Context())
+	if status := statusOf(r); len(planned) > 0 || !records.Settings.Reencode || status.Waiting[WaitsForRoom] != 1 || status.MissingBytes == 0 {
+		t.Errorf("without room: planned %v, and the status is %+v", planned, status)
 	}
-	for i := range v.Nodes {
-		v.Nodes[i].FreeBytes = 1 << 30
+	for i := range nodes {
+		nodes[i].FreeBytes = 1 << 30
 	}
-	if planned, done, err := r.planReencode(v, idle); len(planned) != 1 || done || err != nil {
-		t.Errorf("with room: planned %v, done %v (%v)", planned, done, err)
+	if planned := r.Plan(t.Context()); len(planned) > 0 {
+		t.Errorf("it looks again at once: %v", planned)
+	}
+	*clock = clock.Add(improveRest)
+	if planned := r.Plan(t.Context()); len(planned) != 1 || !records.Settings.Reencode {
+		t.Errorf("with room: planned %v", planned)
+	}
+}
+
+// clockedRepairer returns a repairer with a clock of its own.
+func clockedRepairer(records Catalog, nodes []layout.NodeInfo) (*Repairer, *time.Time) {
+	r := NewRepairer(work(records, func() []layout.NodeInfo { return slices.Clone(nodes) }))
+	now := time.Now()
+	r.now = func() time.Time { return now }
+	return r, &now
+}
+
+func statusOf(r *Repairer) (status RepairStatus) {
+	r.Publish = func(published *RepairStatus) { status = *published }
+	r.publish()
+	return status
+}
+
+func countJobs(planned map[string][]layout.Job) (count int) {
+	for _, jobs := range planned {
+		count += len(jobs)
+	}
+	return count
+}
+
+// The space of a batch is not given out again, neither while it runs nor before the nodes have reported what it wrote.
+func TestSpaceIsPromisedOnce(t *testing.T) {
+	records, nodes := upkeeptest.NewRecords(), fourNodes()[:3]
+	for _, e := range mirrored("wide", 20, "node-0", "node-1", "node-2") {
+		e.Size, e.Layout.DataShards = 10_000, 2
+		records.Put(e)
+	}
+	for i := range nodes {
+		nodes[i].CapacityBytes, nodes[i].FreeBytes = 1_000_000, 135_000 // three new shards beyond the headroom
+	}
+	nodes[2].Healthy, nodes[2].Down = false, true
+	r, clock := clockedRepairer(records, nodes)
+	first := r.Plan(t.Context())
+	if running := r.Plan(t.Context()); countJobs(first) != 3 || countJobs(running) != 0 {
+		t.Fatalf("%d jobs, and %d more while these run", countJobs(first), countJobs(running))
+	}
+	for node, jobs := range first {
+		r.settle(batchResult{node: node, errs: make([]error, len(jobs))})
+	}
+	if planned := r.Plan(t.Context()); len(planned) > 0 {
+		t.Errorf("%d jobs by reports from before the batch", countJobs(planned))
+	}
+	*clock = clock.Add(reportLag)
+	if planned := r.Plan(t.Context()); countJobs(planned) != 3 {
+		t.Errorf("%d jobs once the reports are fresh", countJobs(planned))
+	}
+
+	nodes[0].FreeBytes, nodes[1].FreeBytes = 100_000, 100_000
+	r, _ = clockedRepairer(records, nodes)
+	r.Plan(t.Context())
+	// On each of two nodes, 19 extents add 5,000 bytes, and the last one needs 10,000 beside its old shard.
+	if status := statusOf(r); status.Waiting[WaitsForRoom] != 20 || status.MissingBytes != 2*(19*5000+10_000) {
+		t.Errorf("at the headroom, the status is %+v", status)
 	}
 }

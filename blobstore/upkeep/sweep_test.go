@@ -35,6 +35,12 @@ type testCatalog struct {
 	era                 uint64
 }
 
+func (c *testCatalog) Era() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.era
+}
+
 func (c *testCatalog) LiveShards(_ context.Context, shards []*proto.ShardRef) ([]bool, uint64, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -31,11 +31,13 @@ type droppedShard struct {
 
 // Sweeps are the sweeps of a node's disks. Safe for concurrent use.
 type Sweeps struct {
-	node string
-	all  []*sweep
-	log  zerolog.Logger
+	node    string
+	catalog Catalog
+	all     []*sweep
+	log     zerolog.Logger
 	// wake says that dropped may have shards.
-	wake chan struct{}
+	wake     chan struct{}
+	replaced replacedShards
 
 	mu sync.Mutex // guards dropped
 	// dropped has the shards from Dropped.
@@ -45,7 +47,9 @@ type Sweeps struct {
 // NewSweeps returns the sweeps of a node's disks. Each makes one round in every interval, and keeps suspects for the
 // grace.
 func NewSweeps(node string, disks *disk.Disks, catalog Catalog, interval, grace time.Duration, log zerolog.Logger) *Sweeps {
-	s := &Sweeps{node: node, log: log, wake: make(chan struct{}, 1)}
+	s := &Sweeps{node: node, catalog: catalog, log: log, wake: make(chan struct{}, 1)}
+	s.replaced.wake = make(chan struct{}, 1)
+	s.replaced.expected = make(map[layout.ShardID]uint64)
 	for _, d := range disks.All {
 		s.all = append(s.all, newSweep(node, d, disks, catalog, interval, grace, log))
 	}
@@ -59,6 +63,7 @@ func (s *Sweeps) Run(ctx context.Context) {
 	for _, sweep := range s.all {
 		all.Go(func() { sweep.run(ctx) })
 	}
+	all.Go(func() { s.handleReplaced(ctx) })
 	s.handleDropped(ctx)
 }
 

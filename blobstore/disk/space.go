@@ -1,0 +1,140 @@
+package disk
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/atollregistry/atoll/blobstore/layout"
+)
+
+// This file measures the space of disks, and divides what is left among the shards that are being written.
+
+const (
+	// A writer is promised at least minPromiseBytes, whatever others were promised, since most of them write far less. An extent
+	// of ampleExtentBytes needs no bound.
+	minPromiseBytes  = 1 << 20
+	ampleExtentBytes = 1 << 30
+)
+
+// Space returns the bytes free for new shards, without the reserve and endRoomBytes, and the capacity. While the disk rests after an
+// error, nothing is free. Error: ErrDisk.
+func (d *Disk) Space() (free, capacity uint64, err error) {
+	free, total, reserve, err := d.room()
+	if err != nil {
+		return 0, 0, fmt.Errorf("read free disk space: %w", err)
+	}
+	capacity = total - min(total, reserve)
+	if d.capacityBytes > 0 {
+		capacity = d.capacityBytes
+	}
+	if d.resting() {
+		free = 0
+	}
+	return min(free-min(free, d.endRoom), capacity), capacity, nil
+}
+
+// RequireSpace fails with ErrNoSpace if that many more bytes would use up the reserve. Writers call it before every write: it costs next to
+// nothing, and others write to the file system as well.
+func (d *Disk) RequireSpace(bytes int) error {
+	free, _, reserve, err := d.room()
+	if err != nil {
+		return err
+	}
+	if free <= uint64(bytes) {
+		if err := CheckInodes(d.dir); err != nil {
+			return fmt.Errorf("%w: %w", err, layout.ErrNoSpace)
+		}
+		return fmt.Errorf("%d bytes are free besides the reserve of %d: %w", free, reserve, layout.ErrNoSpace)
+	}
+	return nil
+}
+
+// CacheRoom returns the bytes free besides the reserve, for files that give way to shards. It fails while the disk accepts no shards.
+func (d *Disk) CacheRoom() (uint64, error) {
+	if fault := d.Retired(); fault != nil {
+		return 0, fault
+	}
+	if d.resting() {
+		return 0, ErrDisk
+	}
+	free, _, _, err := d.room()
+	return free, err
+}
+
+// room returns the file system's free bytes without the reserve, its size, and the reserve.
+func (d *Disk) room() (free, total, reserve uint64, err error) {
+	free, total, reserve, err = d.measure()
+	return free - min(free, reserve), total, reserve, err
+}
+
+// measure is room with the reserve among the free bytes.
+func (d *Disk) measure() (free, total, reserve uint64, err error) {
+	free, total, err = d.Calls.Space(d.dir)
+	if err != nil {
+		return 0, 0, 0, d.fault(err)
+	}
+	var state uint64
+	if d.stateBytes != nil {
+		state = d.stateBytes()
+	}
+	return free, total, Reserve(total, d.reserveBytes, state), nil
+}
+
+// Promise returns how large a shard of unknown size may become, or 0 if any fits. The writer ends its extent there, since the bytes
+// of a push are gone once they are sent, and can't be placed again if the disks fill up under it. Errors: ErrNoSpace, ErrDisk.
+func (w *ShardWriter) Promise() (uint64, error) {
+	d := w.disk
+	free, _, reserve, err := d.room()
+	if err != nil {
+		return 0, err
+	}
+	if free <= d.endRoom {
+		return 0, fmt.Errorf("create shard %s: %d bytes are free besides the reserve of %d: %w", w.header.ID, free, reserve, layout.ErrNoSpace)
+	}
+	ample := ampleExtentBytes / int64(w.header.DataShards())
+	share := (int64(free) - d.promised.Load()) / int64(len(d.writers)+1)
+	w.promised = min(max(share, minPromiseBytes), ample)
+	d.promised.Add(w.promised)
+	if w.promised == ample {
+		return 0, nil
+	}
+	return uint64(w.promised), nil
+}
+
+// redeem takes bytes off the writer's promise.
+func (w *ShardWriter) redeem(bytes int64) {
+	bytes = min(bytes, w.promised)
+	w.promised -= bytes
+	w.disk.promised.Add(-bytes)
+}
+
+// Space returns the sum of Disk.Space over all disks in service. One that can't tell counts as full. Folders on one file system share
+// its space, unless the operator has set the capacity.
+func (s *Disks) Space() (free, capacity uint64) {
+	var counted []uint64
+	for _, d := range s.Serving() {
+		if d.capacityBytes == 0 && slices.Contains(counted, d.device) {
+			continue
+		}
+		f, c, err := d.Space()
+		if err != nil {
+			s.logger.Error().Err(err).Str("folder", d.dir).Msg("cannot read free disk space")
+			continue
+		}
+		free, capacity = free+f, capacity+c
+		counted = append(counted, d.device)
+	}
+	return free, capacity
+}
+
+// Overdrawn returns how many bytes have to be deleted from a disk before one has space for shards.
+func (s *Disks) Overdrawn() uint64 {
+	least := uint64(math.MaxInt64 / 2) // Deleting does not help a node without a working disk.
+	for _, d := range s.Serving() {
+		if free, _, reserve, err := d.measure(); err == nil && !d.resting() {
+			least = min(least, reserve+d.endRoom-min(free, reserve+d.endRoom))
+		}
+	}
+	return least
+}

@@ -1,0 +1,107 @@
+package layout
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// spaceSurvey returns nodes of 1,000 bytes with so many free. A letter of zones is each one's zone, and all else is shards.
+func spaceSurvey(zones string, redundancy proto.Redundancy, parity int, free ...uint64) *Survey {
+	nodes := make([]NodeInfo, len(free))
+	for i, bytes := range free {
+		nodes[i] = NodeInfo{ID: fmt.Sprint(i), Healthy: true, CapacityBytes: 1000, FreeBytes: bytes, HeldBytes: 1000 - bytes}
+		if zones != "" {
+			nodes[i].Zone = zones[i : i+1]
+		}
+	}
+	return NewSurvey(Rules{CellBytes: 4096, MaxDataShards: 8, Parity: parity, Redundancy: redundancy}, nodes)
+}
+
+func TestPushable(t *testing.T) {
+	for _, test := range []struct {
+		name string
+		v    *Survey
+		want uint64
+	}{
+		{"one node", spaceSurvey("", auto, -1, 9), 9},
+		{"equal disks", spaceSurvey("", auto, -1, 9, 9, 9), 18},
+		{"a large disk", spaceSurvey("", auto, -1, 9, 9, 900), 18},
+		{"a full disk, so two copies", spaceSurvey("", auto, -1, 9, 9, 0), 9},
+		{"small disks fill up first", spaceSurvey("", auto, -1, 10, 10, 500, 500), 30 + 490 - 5},
+		{"a small zone", spaceSurvey("aabbc", byZone, 1, 9, 9, 9, 9, 3), (6 - 1) + (6 - 1) + 9 - 1},
+		{"too few nodes", spaceSurvey("", auto, 1, 9), 0},
+	} {
+		if got := test.v.Pushable(); got != test.want {
+			t.Errorf("%s: %d bytes, want %d", test.name, got, test.want)
+		}
+	}
+}
+
+// The margin of these nodes is 50 bytes.
+func TestEviction(t *testing.T) {
+	with := func(v *Survey, change func(last *NodeInfo)) *Survey {
+		change(&v.Nodes[len(v.Nodes)-1])
+		return v
+	}
+	const history = 200
+	for _, test := range []struct {
+		name     string
+		v        *Survey
+		from, to uint64
+	}{
+		{"room everywhere", spaceSurvey("", auto, -1, 500), 0, 0},
+		{"the only node", spaceSurvey("", auto, -1, 20), 31, 32},
+		{"one of three", spaceSurvey("", auto, -1, 500, 500, 20), 0, 0},
+		{"one that the parity needs", spaceSurvey("", auto, 2, 500, 500, 20), 20, 32},
+		{"two of three", spaceSurvey("", auto, -1, 500, 20, 20), 50, 64},
+		{"two of four, beside two that take pushes", spaceSurvey("", auto, -1, 900, 900, 0, 0), 0, 0},
+		{"one of two zones", spaceSurvey("aab", byZone, 1, 500, 500, 20), 30, 64},
+		{"pushes go to the other zone", spaceSurvey("aab", auto, 1, 500, 500, 20), 0, 0},
+		{"replaced shards are about to go", with(spaceSurvey("", auto, -1, 20), func(n *NodeInfo) { n.ReturningBytes = 40 }), 0, 0},
+		{"pushes lack a node, not space", with(spaceSurvey("", auto, -1, 20, 20), func(n *NodeInfo) { n.Healthy = false }), 0, 0},
+		{"other files have taken more than history has", with(spaceSurvey("", auto, -1, 0), func(n *NodeInfo) { n.OverdrawnBytes = 300 }), 0, 0},
+		{"the node holds no shards", with(spaceSurvey("", auto, -1, 500, 0), func(n *NodeInfo) { n.HeldBytes = 0 }), 0, 0},
+		{"all of it makes some room", with(spaceSurvey("", auto, -1, 0), func(n *NodeInfo) { n.OverdrawnBytes = 180 }), history, history},
+		{"a small share of a large disk", with(spaceSurvey("", auto, -1, 0), func(n *NodeInfo) { n.FreeBytes, n.CapacityBytes = 20<<30, 20<<40 }), 0, 0},
+	} {
+		if got := test.v.Eviction(history); got < test.from || got > test.to {
+			t.Errorf("%s: %d bytes are evicted, want %d to %d", test.name, got, test.from, test.to)
+		}
+	}
+}
+
+// Only work that gives its space back may use the headroom.
+func TestHeadroomIsForPushes(t *testing.T) {
+	for _, test := range []struct {
+		name, nodes, extent string
+		lostDisk            bool
+		why                 error
+	}{
+		{name: "a node is down", nodes: "a b c:down", extent: "2+1 a b c", why: ErrNoSpace},
+		{name: "a drain", nodes: "a b c:draining d", extent: "2+1 a b c", why: ErrNoSpace},
+		{name: "more parity", nodes: "a b c d e", extent: "2+1 a b c", why: ErrNoSpace},
+		{name: "a lost disk", nodes: "a b c", extent: "2+1 a b! c", lostDisk: true, why: ErrNoSpace},
+		{name: "a damaged shard", nodes: "a b c", extent: "2+1 a b! c"},
+		{name: "a layout that takes less on each holder", nodes: "a b c", extent: "1+1 a b"},
+	} {
+		v, e := surveyOf(t, test.nodes), extentOn(t, test.extent)
+		for i, n := range v.Nodes {
+			if test.why != nil || holds(n.ID, []*proto.Extent{e}) {
+				v.Nodes[i].FreeBytes = uint64(headroom(n))
+			}
+			if test.lostDisk {
+				v.Nodes[i].HeldBytes = n.CapacityBytes
+			}
+		}
+		_, todo, why := v.Plan(e, Failure{})
+		if todo == nil && why == nil {
+			todo, why = v.Improve(e, Failure{})
+		}
+		if !errors.Is(why, test.why) || why == nil && (todo == nil || !v.Reserve(todo)) {
+			t.Errorf("%s: the job is %v: %v", test.name, todo, why)
+		}
+	}
+}

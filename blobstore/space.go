@@ -1,0 +1,102 @@
+package blobstore
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/blobstore/upkeep"
+)
+
+// This file measures the node's space, and answers questions about the cluster's from the one account in package layout.
+
+// pushLasts is how long a node counts as pushed to after an append has ended. It outlasts a heartbeat and the leader's next look.
+const pushLasts = 10 * time.Second
+
+// pushes knows whether clients push here.
+type pushes struct {
+	running atomic.Int64
+	// ended is when the last one did, since the store was opened; 0 for never.
+	ended atomic.Int64
+}
+
+func (p *pushes) begin() { p.running.Add(1) }
+
+func (p *pushes) end(since time.Time) {
+	p.ended.Store(max(1, int64(time.Since(since))))
+	p.running.Add(-1)
+}
+
+// IsPushedTo reports whether a client is pushing at this node, or has just tried to.
+func (s *Store) IsPushedTo() bool {
+	if s.pushes.running.Load() > 0 {
+		return true
+	}
+	ended := time.Duration(s.pushes.ended.Load())
+	return ended > 0 && time.Since(s.opened)-ended < pushLasts
+}
+
+// Space returns the bytes free for new shards on this node, without the reserve, and the capacity that the node offers,
+// which includes the shards that are on record here. Disks that are out of service or can't be queried count for
+// neither.
+func (s *Store) Space() (free, capacity uint64) {
+	free, capacity = s.disks.Space()
+	if s.cfg.CapacityBytes == 0 {
+		return free, capacity
+	}
+	usage, err := s.catalog.ShardUsage()
+	if err != nil {
+		s.log.Error().Err(err).Msg("cannot read what this node holds; it offers no space for new shards")
+		return 0, capacity
+	}
+	held := usage[s.cluster.Self()].GetBytes()
+	return min(free, capacity-min(capacity, held)), capacity
+}
+
+// Own returns this node's space: free, returning and overdrawn bytes, and its capacity.
+func (s *Store) Own() NodeInfo {
+	var own NodeInfo
+	own.FreeBytes, own.CapacityBytes = s.Space()
+	if s.cfg.CapacityBytes == 0 { // A capacity that is set is used up by what is on record, and replaced shards are not.
+		own.ReturningBytes = s.sweeps.Returning()
+	}
+	if own.FreeBytes == 0 {
+		own.OverdrawnBytes = s.disks.Overdrawn()
+	}
+	return own
+}
+
+// Pushable returns how many bytes of large blobs can be pushed now, at least.
+func (s *Store) Pushable() uint64 { return layout.NewSurvey(s.rules(), s.nodes()).Pushable() }
+
+// Healing says whether the cluster has the room to heal after losing its largest node.
+type Healing = upkeep.Healing
+
+// ShortageError says how much space is missing for some work.
+type ShortageError = upkeep.ShortageError
+
+// Healing fails with ErrInsufficientNodes if too few nodes would be left for any repair, or with the catalog's error.
+func (s *Store) Healing() (Healing, error) {
+	return upkeep.ForecastHealing(s.rules(), s.nodes(), s.catalog)
+}
+
+// Eviction returns how many bytes of blobs should go so that pushes keep their room, if at most so many can. It returns 0 if pushes
+// have room, and if none would succeed even then. What repair has just written counts as free: history does not pay for it.
+func (s *Store) Eviction(evictable uint64) uint64 {
+	v := layout.NewSurvey(s.rules(), s.nodes())
+	status, _ := s.RepairStatus()
+	for node, bytes := range status.Promised {
+		v.Promise(node, bytes)
+	}
+	return v.Eviction(evictable)
+}
+
+// expectsRoom reports whether a push that finds no room is about to get some, from replaced shards or from history.
+func (s *Store) expectsRoom(plan extentPlan) bool {
+	nodes := s.nodesWithout(plan)
+	if slices.ContainsFunc(nodes, func(n NodeInfo) bool { return n.Healthy && n.ReturningBytes > n.OverdrawnBytes }) {
+		return true
+	}
+	return s.cfg.HistoryBytes != nil && layout.NewSurvey(s.rules(), nodes).Eviction(s.cfg.HistoryBytes()) > 0
+}

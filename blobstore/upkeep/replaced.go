@@ -1,0 +1,184 @@
+package upkeep
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/atollregistry/atoll/blobstore/disk"
+	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/proto"
+	"github.com/atollregistry/atoll/proto/eras"
+)
+
+// This file deletes the shards that repair has replaced, without the sweep's wait for eras. Such a shard was on record. If its
+// extent was stored again, no record can name it any more. If it was moved, only a move that this node proposes can.
+
+// replacedGrace lets most readers finish. The others look up the record again.
+const replacedGrace = 5 * time.Second
+
+// replacedShards are the shards that wait for their grace.
+type replacedShards struct {
+	// wake says that told may have shards, and bytes is the size of the files that were found for them.
+	wake  chan struct{}
+	bytes atomic.Int64
+
+	mu   sync.Mutex // guards what follows
+	told []layout.ShardID
+	// expected has the shards whose move to this node may yet be recorded, with the era in which that began.
+	expected map[layout.ShardID]uint64
+}
+
+// replacedFile is the file that a replaced shard had when the node was told.
+type replacedFile struct {
+	id    layout.ShardID
+	sweep *sweep
+	file  disk.FileIdentity
+}
+
+// Replaced tells the sweeps of shards that repair has taken off the records. Those on this node are deleted within seconds. Replaced
+// does not block, and the sweeps find the shards of missed calls by themselves.
+func (s *Sweeps) Replaced(shards []*proto.ShardRef) {
+	r := &s.replaced
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, shard := range shards {
+		id, err := layout.NewShardID(shard.GetExtentId(), shard.GetShardNumber())
+		if err != nil || shard.GetNodeId() != s.node || len(r.told) >= maxDropped {
+			continue
+		}
+		r.told = append(r.told, id)
+		select {
+		case r.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Returning returns the bytes of the replaced shards that are about to be deleted.
+func (s *Sweeps) Returning() uint64 { return uint64(s.replaced.bytes.Load()) }
+
+// Expect says that this node is about to have the shards of these tasks recorded here. It must come before their files are
+// touched. The caller calls settled once no move can be recorded any more; otherwise the shards are expected until the era is over.
+func (s *Sweeps) Expect(tasks []*proto.RepairTask) (settled func()) {
+	r, era := &s.replaced, s.catalog.Era()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, began := range r.expected {
+		if eras.IsOver(began+1, era) { // Its task may have begun in the era after that of its batch.
+			delete(r.expected, id)
+		}
+	}
+	var added []layout.ShardID
+	for _, task := range tasks {
+		id, err := layout.NewShardID(task.GetExtent().GetId(), task.GetShardNumber())
+		if err != nil || task.GetReencode() {
+			continue
+		}
+		if _, known := r.expected[id]; !known {
+			added = append(added, id)
+		}
+		r.expected[id] = era
+	}
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for _, id := range added {
+			delete(r.expected, id)
+		}
+	}
+}
+
+// handleReplaced deletes the shards from Replaced after their grace, until ctx ends.
+func (s *Sweeps) handleReplaced(ctx context.Context) {
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.replaced.wake:
+		}
+		files, bytes := s.findReplaced()
+		s.replaced.bytes.Add(bytes)
+		waiting.Go(func() {
+			defer s.replaced.bytes.Add(-bytes)
+			if loop.Sleep(ctx, replacedGrace) != nil {
+				return
+			}
+			for some := range slices.Chunk(files, droppedAtOnce) {
+				if err := s.deleteReplaced(ctx, some); err != nil {
+					s.log.Debug().Err(err).Msg("cannot delete replaced shards now; the sweep will")
+				}
+			}
+		})
+		_ = loop.Sleep(ctx, replacedGrace/50) // More shards gather meanwhile, and the loop notices the end of ctx.
+	}
+}
+
+// findReplaced returns the files of the shards that the node was told of, and their size.
+func (s *Sweeps) findReplaced() (files []replacedFile, bytes int64) {
+	s.replaced.mu.Lock()
+	told := s.replaced.told
+	s.replaced.told = nil
+	s.replaced.mu.Unlock()
+	for _, sweep := range s.all {
+		if sweep.disk.Retired() != nil {
+			continue
+		}
+		for _, id := range told {
+			if file, err := sweep.disk.Identify(id); err == nil {
+				files = append(files, replacedFile{id, sweep, file})
+				bytes += file.Bytes
+			}
+		}
+	}
+	return files, bytes
+}
+
+// deleteReplaced deletes the files that no move brings back. One that has begun is expected, one that has ended is on record, and one
+// that begins later makes its shard a new file.
+func (s *Sweeps) deleteReplaced(ctx context.Context, files []replacedFile) error {
+	s.replaced.mu.Lock()
+	files = slices.DeleteFunc(slices.Clone(files), func(f replacedFile) bool {
+		_, expected := s.replaced.expected[f.id]
+		return expected
+	})
+	s.replaced.mu.Unlock()
+	shards := make([]*proto.ShardRef, len(files))
+	for i, f := range files {
+		shards[i] = &proto.ShardRef{ExtentId: f.id.Extent[:], ShardNumber: f.id.Number, NodeId: s.node}
+	}
+	live, _, err := s.catalog.LiveShards(ctx, shards)
+	if err != nil {
+		return err
+	}
+	var faults []error
+	for i, f := range files {
+		if live[i] {
+			continue
+		}
+		if err := f.sweep.removeEarly(f.id, f.file); !errors.Is(err, disk.ErrShardUnknown) {
+			faults = append(faults, err)
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// removeEarly deletes a shard's file, which then is no suspect any more. Errors are those of Disk.RemoveFile.
+func (s *sweep) removeEarly(id layout.ShardID, file disk.FileIdentity) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.disk.RemoveFile(id, file); err != nil {
+		return err
+	}
+	if known, ok := s.suspects[id.Extent[0]][id]; ok {
+		delete(s.suspects[id.Extent[0]], id)
+		s.countSuspects(-1, -known.file.Bytes)
+	}
+	return nil
+}
