@@ -35,6 +35,9 @@ func (p *parts) unreadyForAddresses() error {
 	if err := p.ready.forWrites(); err != nil {
 		return err
 	}
+	if p.yieldsForMaintenance(p.self.Id) {
+		return errMaintenance
+	}
 	return p.ready.impaired()
 }
 

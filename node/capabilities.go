@@ -43,7 +43,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		registryCACapability(c, p.issuer),
 		keyCapability(c, p.issuer),
 		listingCapability(c),
-		trendCapability(c),
+		trendCapability(c, p.operations),
 		projectCapability(c, gatekeeper, p.operations),
 		permissionCapability(p.operations),
 		gateCapability,

@@ -13,12 +13,13 @@ import (
 
 // heartbeat describes this node for the others.
 func (p *parts) heartbeat() *atoll.HeartbeatResponse {
-	free, capacity := p.blobs.Space()
+	own := p.ownInfo()
 	applied, _ := p.machine.Applied()
 	checkpoint, hash := p.machine.Checkpoint()
 	unrecorded, unrecordedBytes := p.blobs.UnrecordedShards()
 	stats := &atoll.HeartbeatResponse{
-		NodeId: p.self.Id, FreeBytes: free, CapacityBytes: capacity, AppliedIndex: applied,
+		NodeId: p.self.Id, AppliedIndex: applied,
+		FreeBytes: own.FreeBytes, CapacityBytes: own.CapacityBytes, ReturningBytes: own.ReturningBytes, OverdrawnBytes: own.OverdrawnBytes,
 		CheckpointIndex: checkpoint, CheckpointHash: hash,
 		Closing: p.ready.closing.Load(), Ready: p.ready.forWrites() == nil, Full: p.fullness.now(),
 		Repair: operator.RepairProgress(p.blobs), Disks: diskReports(p.blobs),
@@ -30,6 +31,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 	p.credentials.Describe(stats)
 	stats.StateFile = p.compactor.Report()
 	stats.Addresses = p.floating.Report()
+	stats.Pushing = p.blobs.IsPushedTo()
 	stats.Apply = p.machine.ApplyReport()
 	stats.LogDiskFull = p.shortages.logSpace.IsFull()
 	stats.Problems = append(stats.Problems, p.shortages.problems()...)
@@ -37,10 +39,12 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 	return stats
 }
 
-// room returns the heartbeat's FreeBytes and Closing.
-func (p *parts) room() (freeBytes uint64, closing bool) {
-	freeBytes, _ = p.blobs.Space()
-	return freeBytes, p.ready.closing.Load()
+// ownInfo returns what placement needs of the heartbeat.
+func (p *parts) ownInfo() blobstore.NodeInfo {
+	own := p.blobs.Own()
+	own.ReturningBytes += p.stateRoom.BorrowedBytes()
+	own.Healthy = !p.ready.closing.Load()
+	return own
 }
 
 // hear adopts another node's decision to hold an upgrade, and its refusals of log entries.

@@ -55,7 +55,7 @@ type parts struct {
 	applier    applier // machine, as the replica has it
 	replica    *consensus.Replica
 	halts      *halt.Applier                   // between replica and applier
-	sweeps     atomic.Pointer[blobstore.Store] // blobs, for noteDropped and noteCaughtUp
+	sweeps     atomic.Pointer[blobstore.Store] // blobs, for noteDropped, noteReplaced and noteCaughtUp
 	eraLength  time.Duration                   // of leadership
 	membership *membership.Service
 	operations *operator.Operations
@@ -158,6 +158,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	// what they pushed does not exist. So the whole state is verified first, unless that would take long.
 	p.machine, err = metadata.OpenMachine(metadata.MachineConfig{
 		Dir: filepath.Join(dir, datafolder.StateDir), Logger: p.component("metadata"), Fatal: n.die, Published: p.notePublished, Dropped: p.noteDropped,
+		Replaced:     p.noteReplaced,
 		Verify:       n.rescuing || statefile.IsSmall(dir),
 		CheckRoom:    func() error { return p.stateRoom.CheckTransfer() },
 		AfterCommand: n.seams.AfterCommand,
@@ -186,7 +187,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	cfg.Whereabouts, cfg.Places, cfg.KeepVoters = p.addresses.AddressesOf, p.nodePlaces, p.keepsVoters
 	cfg.WholeBlocks = func() bool { return p.machine.Level() >= wholeBlocksLevel }
 	cfg.GuardRollbacks, cfg.CaughtUp = func() bool { return p.machine.Level() >= guardLevel }, p.noteCaughtUp
-	cfg.Impaired = p.isImpaired
+	cfg.Impaired = func(id string) bool { return p.isImpaired(id) || p.yieldsForMaintenance(id) }
 	cfg.Streamer = p.machine
 	cfg.TrailingBytes = p.stateRoom.LogBytes
 	cfg.ScaleTimeouts(cmp.Or(p.cfg.Cluster.ElectionTimeout, settings.DefaultElectionTimeout))
@@ -277,7 +278,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	p.fullness = &fullness{taken: p.places.Taken, elsewhere: func() bool { return p.peers.HavePlaces() }}
 	p.ready = &readiness{readIndex: p.replica.ReadIndex, crowded: p.fullness.isCrowded, witness: p.cfg.Witness, halted: p.machine.Halted}
 	p.peers = peers.New(p.self.Id, p.pool, p.members, p.component("peers"))
-	p.peers.OwnHeartbeat, p.peers.OwnRoom, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.room, p.lineage, p.hear
+	p.peers.OwnHeartbeat, p.peers.OwnInfo, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.ownInfo, p.lineage, p.hear
 	p.openHealth()
 	p.openAddresses()
 	hold, err := upgrade.OpenHold(p.folder.Path)
@@ -296,6 +297,8 @@ func (p *parts) openServices(n *Node) (err error) {
 	cfg.ScrubPeriod, cfg.ScrubBytesPerSecond = p.cfg.Scrub.Period, p.cfg.Scrub.BytesPerSecond
 	cfg.CacheDir, cfg.CacheBytes = filepath.Join(p.folder.Path, datafolder.CacheDir), p.cfg.CacheBytes
 	cfg.Level = p.store.Level
+	cfg.Follow = p.store.FollowExtent
+	cfg.HistoryBytes = p.evictableBytes
 	cfg.StateBytes = p.stateRoom.StateBytes
 	if !n.rescuing { // The cache may have the only copy of a blob whose record the cluster has lost.
 		cfg.IsDeleted = p.store.LacksBlob
@@ -356,5 +359,12 @@ func (p *parts) noteDropped(dropped []metadata.DroppedExtent) {
 	}
 	for _, d := range dropped {
 		blobs.Dropped(d.Extent, d.Unread)
+	}
+}
+
+// noteReplaced is noteDropped for the shards that repair has replaced.
+func (p *parts) noteReplaced(shards []*atoll.ShardRef) {
+	if blobs := p.sweeps.Load(); blobs != nil {
+		blobs.Replaced(shards)
 	}
 }

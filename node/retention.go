@@ -8,11 +8,11 @@ import (
 	"github.com/atollregistry/atoll/node/space"
 )
 
-// openRetention applies the rules of retention, counts pulls for them, and evicts history when the disks fill up.
+// openRetention applies the rules of retention, counts pulls for them, and evicts history when pushes need its room.
 func openRetention(c *core) (*space.Keeper, capability) {
 	keeper := space.New(c.store, c.component("space"))
 	keeper.ReadFrom(c.blobs)
-	keepRoom := func(ctx context.Context) { keeper.KeepRoom(ctx, c.rooms, c.cfg.Parity) }
+	keepRoom := func(ctx context.Context) { keeper.Evict(ctx, c.eviction) }
 	return keeper, capability{
 		routes:   keeper.Register,
 		metrics:  []prometheus.Collector{keeper},

@@ -1,10 +1,5 @@
 package node
 
-import (
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/space"
-)
-
 // spareBytes returns the room for temporary files in the first data folder, whose reserve the log needs. Other disks don't help.
 func (c *core) spareBytes() uint64 {
 	spare, err := c.stateRoom.SpareBytes()
@@ -15,16 +10,19 @@ func (c *core) spareBytes() uint64 {
 	return spare
 }
 
-// rooms returns the space of the nodes that take shards.
-func (c *core) rooms() (rooms []space.Room) {
-	for _, member := range c.peers.Members() {
-		stats, _, ok := c.peers.LastHeartbeat(member.Id)
-		if member.Id == c.peers.Self() {
-			stats, ok = c.peers.OwnHeartbeat(), true
-		}
-		if ok && !member.Witness && operator.StateOf(member, c.peers.Reachable(member.Id)) == operator.StateActive {
-			rooms = append(rooms, space.Room{Free: stats.FreeBytes, Capacity: stats.CapacityBytes, Zone: member.Zone})
-		}
+// evictableBytes returns the size of the history that would give way to a push.
+func (c *core) evictableBytes() uint64 {
+	all, _ := c.store.LocalUsage("**") // What is not counted yet is not evicted.
+	if !c.store.IsPrimary() {
+		return 0
 	}
-	return rooms
+	return all.GetHistoryBytes()
+}
+
+// eviction returns how many bytes of blobs should go, if at most so many can. That is none unless clients push.
+func (c *core) eviction(evictable uint64) uint64 {
+	if !c.blobs.IsPushedTo() && !c.peers.OthersArePushedTo() {
+		return 0
+	}
+	return c.blobs.Eviction(evictable)
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/apply"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/edges"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/nodes"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/projects"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/pull"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/refuse"
@@ -112,7 +113,7 @@ func newRootCommand() *cobra.Command {
 		}},
 		cli.Section{Title: "Add and remove nodes", Commands: []*cobra.Command{
 			cluster.NewTokenCommand(), cluster.NewDrainCommand(), cluster.NewRemoveCommand(), cluster.NewRepairCommand(), cluster.NewRebalanceCommand(),
-			cluster.NewContinueCommand(), cluster.NewAuthorityCommand(), cluster.NewCertsCommand(),
+			nodes.NewCommand(), cluster.NewContinueCommand(), cluster.NewAuthorityCommand(), cluster.NewCertsCommand(),
 		}},
 		cli.Section{Title: "Look after images", Commands: []*cobra.Command{
 			contents.NewRepositoryCommand(), contents.NewTagCommand(), contents.NewImageCommand(), contents.NewSearchCommand(), contents.NewFindCommand(), contents.NewCopyCommand(),

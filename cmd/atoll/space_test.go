@@ -329,6 +329,10 @@ func TestHistoryGivesWayToFullDisks(t *testing.T) {
 	m.Config.Capacity = 4*layerBytes + 8<<10
 	m.Start()
 	m.WaitReady()
+	s.atoll("image list app --deleted", recent, old)
+	if _, err := s.PushBlob("app", nodetest.Bytes(100, 100), m); err != nil { // History goes only while clients push.
+		t.Fatal(err)
+	}
 	s.awaitLayers(3)
 	s.atoll("image list app --deleted", recent, "!"+old)
 }

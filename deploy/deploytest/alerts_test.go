@@ -40,6 +40,7 @@ import (
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/edge"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/proto"
@@ -119,6 +120,30 @@ func TestAlertsOfACluster(t *testing.T) {
 	p.expect("two are dead", "AtollNoQuorum", "AtollScrapeFailing")
 	n1.Crash()
 	p.expect("all are dead", "AtollDown")
+}
+
+func TestAlertsOfMaintenanceAndRoom(t *testing.T) {
+	runsNodes(t)
+	needPromtool(t)
+	c := nodetest.Start(t, 3, func(cfg *node.Config) { cfg.Capacity = 10 * layerBytes })
+	p, n1, n3 := watch(t, c), c.Members[0], c.Members[2]
+	for seed := range uint64(9) {
+		if seed == 7 {
+			p.expect("there is room to heal")
+		}
+		_, err := c.PushImage("app", "latest", [][]byte{nodetest.Bytes(seed, layerBytes)}, n1)
+		check(t, err)
+	}
+	p.expect("the disks are nearly half full", "AtollNoRoomToHeal")
+
+	call := socket.Node(n1.Config.Home()).Call
+	_, err := operator.BeginMaintenanceOp.Call(t.Context(), call, operator.BeginMaintenanceInput{Node: n3.Config.Name, For: "1h", Force: true})
+	check(t, err)
+	n3.Stop()
+	p.expect("a node is in maintenance")
+	_, err = operator.EndMaintenanceOp.Call(t.Context(), call, operator.AboutNode{Node: n3.Config.Name})
+	check(t, err)
+	p.expect("that has ended", "AtollNodeDown", "AtollScrapeFailing", "AtollBlobsDegraded", "AtollFewerFailuresSurvived")
 }
 
 // Without parity, a zone takes blobs with it while the others keep their quorum.

@@ -105,7 +105,9 @@ groups:
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/backup.md#on-a-schedule
 
       - alert: AtollNodeDown
-        expr: max by (namespace, job, name) (atoll_node_state{state=~"unreachable|down"} and on (namespace, job, instance) atoll_ready == 1) == 1
+        expr: |-
+          max by (namespace, job, name) (atoll_node_state{state=~"unreachable|down"} and on (namespace, job, instance) atoll_ready == 1) == 1
+          unless on (namespace, job, name) atoll_node_maintenance == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -123,7 +125,9 @@ groups:
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#addresses-change
 
       - alert: AtollScrapeFailing
-        expr: up{job=~"atoll|.*atoll.*-nodes"} == 0 and on (namespace, job) up == 1
+        expr: |-
+          up{job=~"atoll|.*atoll.*-nodes"} == 0 and on (namespace, job) up == 1
+          unless on (namespace, job) atoll_only_maintenance == 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -141,7 +145,9 @@ groups:
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#changing-settings
 
       - alert: AtollBlobsDegraded
-        expr: max by (namespace, job) (atoll_blobs{condition="degraded"} and on (namespace, job, instance) atoll_ready == 1) > 0
+        expr: |-
+          max by (namespace, job) (atoll_blobs{condition="degraded"} and on (namespace, job, instance) atoll_ready == 1) > 0
+          unless on (namespace, job) atoll_only_maintenance == 1
         for: 60m
         labels: {severity: warning}
         annotations:
@@ -150,16 +156,20 @@ groups:
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#a-node-does-not-answer
 
       - alert: AtollFewerFailuresSurvived
-        expr: max by (namespace, job) ((atoll_survives_nodes_expected - atoll_survives_nodes) and on (namespace, job, instance) atoll_ready == 1) > 0
+        expr: |-
+          max by (namespace, job) ((atoll_survives_nodes_expected - atoll_survives_nodes) and on (namespace, job, instance) atoll_ready == 1) > 0
+          unless on (namespace, job) atoll_only_maintenance == 1
         for: 60m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} survives the loss of fewer nodes than it should."
-          description: "'atoll status' says what it survives, and why. Bring missing nodes back, or convert old blobs with 'atoll rebalance --reencode'."
+          description: "'atoll status' says what it survives, and why. Bring missing nodes back, or add the space that old blobs lack for more parity."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#what-the-cluster-survives
 
       - alert: AtollZoneLossNotSurvived
-        expr: max by (namespace, job) ((atoll_survives_zone_expected - atoll_survives_zone) and on (namespace, job, instance) atoll_ready == 1) > 0
+        expr: |-
+          max by (namespace, job) ((atoll_survives_zone_expected - atoll_survives_zone) and on (namespace, job, instance) atoll_ready == 1) > 0
+          unless on (namespace, job) atoll_only_maintenance == 1
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -220,6 +230,18 @@ groups:
           summary: Node {{ $labels.name }} is {{ $value | humanizePercentage }} full.
           description: Add a node or disk space. 'atoll usage' shows which repositories use the space.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#full-disks
+
+      - alert: AtollNoRoomToHeal
+        expr: |-
+          max by (namespace, job) (
+            (atoll_heal_spare_bytes <= ignoring (scope) 0.1 * atoll_usage_bytes{scope="**"}) and on (namespace, job, instance) atoll_ready == 1
+          )
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} lacks the room to heal after losing its largest node, or will once it has grown by a tenth."
+          description: Add a node or disk space. 'atoll status' says how much is left or missing.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/space.md#room-to-heal
 
       - alert: AtollNodeFull
         expr: max by (namespace, job, name) (atoll_node_full and on (namespace, job, instance) atoll_ready == 1) == 1

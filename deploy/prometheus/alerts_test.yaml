@@ -637,3 +637,16 @@ tests:
       - expr: ALERTS
         eval_time: 11m
         exp_samples: [{labels: 'ALERTS{alertname="AtollDown",alertstate="firing",severity="critical",namespace="b",job="atoll-nodes"}', value: 1}]
+
+  - name: AtollNoRoomToHeal
+    interval: 1m
+    input_series:
+      - {series: 'atoll_ready{job="atoll",instance="n1"}', values: 1x40}
+      - {series: 'atoll_usage_bytes{job="atoll",instance="n1",scope="**"}', values: 1000x40}
+      - {series: 'atoll_heal_spare_bytes{job="atoll",instance="n1"}', values: 101x9 99x30}
+    alert_rule_test:
+      - {alertname: AtollNoRoomToHeal, eval_time: 39m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollNoRoomToHeal"}
+        eval_time: 40m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollNoRoomToHeal",alertstate="firing",severity="warning",job="atoll"}', value: 1}]

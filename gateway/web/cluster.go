@@ -28,6 +28,8 @@ type repair struct {
 	DoneBytes       uint64            `json:"done_bytes"`
 	Failed          uint64            `json:"failed"`
 	Waiting         map[string]uint32 `json:"waiting"`
+	MissingBytes    uint64            `json:"missing_bytes"`
+	OutdatedExtents uint64            `json:"outdated_extents"`
 	LastError       string            `json:"last_error"`
 }
 
@@ -51,6 +53,13 @@ func (p *Pages) controlCluster(w http.ResponseWriter, r *http.Request) error {
 		"drain": query("/drain", "node", name), "undrain": query("/drain", "node", name, "cancel", "true"),
 		"remove": query("/remove", "node", name), "scrub": "/scrub", "compact": "/compact", "abandon": "/restore/abandon",
 	}[what]
+	method := http.MethodPost
+	switch what {
+	case "maintain":
+		method, path = http.MethodPut, query("/maintenance", "node", name, "for", r.PostFormValue("for"))
+	case "unmaintain":
+		method, path = http.MethodDelete, query("/maintenance", "node", name)
+	}
 	if path == "" {
 		return errForm
 	}
@@ -61,7 +70,7 @@ func (p *Pages) controlCluster(w http.ResponseWriter, r *http.Request) error {
 	if what != "remove" {
 		into = nil
 	}
-	err := p.ask(r, http.MethodPost, path, nil, into)
+	err := p.ask(r, method, path, nil, into)
 	if err == nil && removal.Refusal != "" {
 		err = refusedForm(removal.Refusal)
 	}

@@ -80,6 +80,7 @@ var menuSections = []menuSection{
 
 // done are the sentences after a form, by what the address says: no text from there gets into a page.
 var done = map[string]string{
+	"maintain": "Maintenance has begun: the node may be stopped.", "unmaintain": "Maintenance has ended.",
 	"drain": "Drain started: the node's shards move to other nodes.", "undrain": "Drain cancelled.", "remove": "Node removed.",
 	"abandon": "The restore is abandoned. What it has restored stays.",
 	"compact": "Compaction started: the nodes take turns.",

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/addresses"
+	trendsapi "github.com/atollregistry/atoll/gateway/api/trends"
 	"github.com/atollregistry/atoll/gateway/web/wording"
 )
 
@@ -47,6 +48,7 @@ type node struct {
 	Disks         []disk     `json:"disks"`
 	Release       string     `json:"release"`
 	Draining      bool       `json:"draining"`
+	Maintenance   *time.Time `json:"maintenance_until"`
 	StateFile     *stateFile `json:"state_file"`
 }
 
@@ -84,8 +86,10 @@ type status struct {
 		Quorum bool `json:"quorum"`
 	} `json:"works"`
 	Space struct {
-		FreeBytes     uint64 `json:"free_bytes"`
-		CapacityBytes uint64 `json:"capacity_bytes"`
+		FreeBytes     uint64             `json:"free_bytes"`
+		CapacityBytes uint64             `json:"capacity_bytes"`
+		PushableBytes uint64             `json:"pushable_bytes"`
+		Healing       *trendsapi.Healing `json:"healing"`
 	} `json:"space"`
 	// Survival is nil while it is not known what may fail.
 	Survival *struct {

@@ -346,6 +346,7 @@ func (f *Formation) isMember() bool {
 		// The cluster decides these.
 		expected.State, expected.JoinedUnixMs = node.State, node.JoinedUnixMs
 		expected.Liveness, expected.LivenessUnixMs, expected.LostWritesUnixMs = node.Liveness, node.LivenessUnixMs, node.LostWritesUnixMs
+		expected.MaintenanceUntilUnixMs = node.MaintenanceUntilUnixMs
 		return pb.Equal(node, expected)
 	})
 }

@@ -121,6 +121,8 @@ var apiRoles = []roleRequest{
 
 	{"GET /status", "/status", "", operators, ""},
 	{"POST /collect", "/collect?dry-run=true", "", operators, ""},
+	{"PUT /maintenance", "/maintenance?node=none&for=1h", "", operators, ""},
+	{"DELETE /maintenance", "/maintenance?node=none", "", operators, ""},
 	{"GET /drain", "/drain?node=none", "", operators, ""},
 	{"POST /drain", "/drain?node=none", "", operators, ""},
 	{"POST /remove", "/remove?node=none", "", operators, ""},

@@ -33,6 +33,7 @@ func (o *Operations) Register(a *api.API) {
 		}
 		return o.StartDrain(ctx, in.Node)
 	})
+	o.registerMaintenance(g)
 	RemoveNodeOp.HandlePointer(g, func(ctx context.Context, in *RemoveNodeInput) (*Removal, error) {
 		return o.Remove(ctx, in.Node, in.Force)
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -100,6 +101,10 @@ func (o *Operations) tryDrain(ctx context.Context, name string) (warning string,
 		}
 		return o.Blobs.CheckDrain(ctx, member.Id)
 	})
+	if shortage, ok := errors.AsType[*blobstore.ShortageError](err); ok {
+		return "", socket.Refusal(fmt.Sprintf("can't drain node %s: the other nodes can't hold its shards: about %s are missing beside the room that is kept for pushes: %s",
+			name, policy.FormatBytes(shortage.MissingBytes), o.departure(member).roomRemedy()))
+	}
 	if errors.Is(err, blobstore.ErrInsufficientNodes) || errors.Is(err, blobstore.ErrNoSpace) {
 		return "", socket.Refusal(fmt.Sprintf("can't drain node %s: the other nodes can't hold its shards: %v: %s", name, err,
 			o.departure(member).roomRemedy()))

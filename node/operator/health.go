@@ -31,7 +31,7 @@ func (s *Status) judge(in situation) {
 	s.judgeAway(in)
 	s.judgeDisks()
 	switch {
-	case s.Blobs.Degraded == 0:
+	case s.Blobs.Degraded == 0, in.onlyMaintenance:
 	case !s.Works.Quorum:
 		worsen(HealthDegraded, "%d blobs lack shards, but can be read; there is no repair without a quorum", s.Blobs.Degraded)
 	case !s.Works.Repair:
@@ -40,7 +40,7 @@ func (s *Status) judge(in situation) {
 		worsen(HealthDegraded, "%d blobs lack shards: 'atoll repair' shows the progress of their repair", s.Blobs.Degraded)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(s.Waiting)) {
-		worsen(HealthDegraded, "%d extents can't be repaired or moved: %s: %s", s.Waiting[reason], reason, s.waitingRemedy())
+		worsen(HealthDegraded, "%d extents can't be repaired or moved: %s: %s", s.Waiting[reason], reason, s.waitingRemedy(reason))
 	}
 	for _, fault := range s.clockFaults {
 		worsen(HealthDegraded, "%s: synchronise the clocks by NTP; until then tokens and certificates may be refused, and little garbage is collected", fault)

@@ -102,7 +102,9 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 		status.Nodes[i].Shards, status.Nodes[i].ShardBytes = usage[n.UUID].GetShards(), usage[n.UUID].GetBytes()
 	}
 	status.Space = spaceOf(status.Nodes)
+	status.Space.PushableBytes, status.Space.Healing = new(o.Blobs.Pushable()), o.Healing()
 	in := situation{writes: o.Ready(), placement: o.Blobs.CheckPush(), staleTags: o.Store.AvailableReads(), downAfter: o.DownAfter}
+	in.onlyMaintenance = o.onlyMaintenance(status.Nodes)
 	p, err := o.prospects(ctx, status.Nodes, votesOf(status.Nodes).hasQuorum(in.writes), patience)
 	if err != nil {
 		return nil, err
@@ -113,7 +115,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 	}
 	status.Unrecorded = unrecorded(o.heartbeats())
 	if progress, _ := o.repairProgress(); progress != nil {
-		status.Waiting = progress.Waiting
+		status.Waiting, status.Space.MissingBytes = progress.Waiting, progress.MissingBytes
 	}
 	status.noteCertificates(o.Peers.Holdings())
 	status.clockFaults = o.Peers.ClockFaults()
@@ -122,6 +124,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 	status.judgeSurvival(p)
 	status.judgeZones(p)
 	status.noteAlignment(p)
+	status.judgeConvergence(p, o.Store.LocalSettings())
 	status.noteRecovery(o.Store.Recoveries())
 	status.noteAlone(o.Store.LocalNodes(), o.Join)
 	status.noteCollect(o.heartbeats())
@@ -191,6 +194,9 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status) NodeS
 		SetAside: o.Peers.Health != nil && o.Peers.Health.IsSetAside(member.Id),
 		returned: reachable && member.Liveness == atoll.Liveness_LIVENESS_DOWN,
 	}
+	if o.Peers.InMaintenance(member) {
+		s.MaintenanceUntil = api.OptionalTime(member.MaintenanceUntilUnixMs)
+	}
 	for _, m := range raft.Members {
 		if m.ID == member.Id {
 			s.Voter = m.Voter
@@ -202,6 +208,7 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status) NodeS
 	}
 	if ok {
 		s.LastContactMS, s.AppliedIndex, s.FreeBytes = age.Milliseconds(), stats.AppliedIndex, stats.FreeBytes
+		s.CapacityBytes = cmp.Or(stats.CapacityBytes, s.CapacityBytes)
 		s.StateFile = stateFileOf(stats.StateFile)
 		s.filledByOthers = stats.LogDiskFull
 		s.Release = cmp.Or(stats.Release, upgrade.UnknownRelease)

@@ -29,7 +29,9 @@ type situation struct {
 	placement error
 	// staleTags says that this node answers reads of tags without a quorum.
 	staleTags bool
-	downAfter time.Duration
+	// onlyMaintenance says that all shards that are out of reach are on nodes in maintenance.
+	onlyMaintenance bool
+	downAfter       time.Duration
 }
 
 // votes is the state of the voters, as one node sees it.
@@ -161,13 +163,17 @@ func (s *Status) judgeUnready(in situation) {
 func (s *Status) judgeAway(in situation) {
 	for _, zone := range zonesOf(s.Nodes) {
 		all := s.namesOf(func(n NodeStatus) bool { return n.Zone == zone })
-		if len(all) > 1 && !slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.Zone == zone && (!n.isSilent() || n.runs) }) {
+		if len(all) > 1 && !slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool {
+			return n.Zone == zone && (!n.isSilent() || n.runs || n.MaintenanceUntil != nil)
+		}) {
 			s.worsen(HealthDegraded, "no node of zone %s answers (%s): check its power and network", zone, strings.Join(all, ", "))
 		}
 	}
 	for _, n := range s.Nodes {
 		switch {
 		case n.LostWrites != nil:
+		case n.MaintenanceUntil != nil:
+			s.noteMaintenance(n)
 		case n.State == StateDown && !n.isSilent():
 			s.worsen(HealthDegraded, "node %s answers again, but counts as down until a quorum has recorded that", n.ID)
 		case (n.SetAside || n.losesPackets) && n.State == StateUnreachable: // It runs, and has a problem that says what is wrong.

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/upkeep"
+	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // remedy returns the one thing to do first; empty if nothing fails for clients, or if it mends itself. A quorum comes first,
@@ -86,12 +88,26 @@ func (s *Status) placementRemedy(in situation) string {
 }
 
 // waitingRemedy says what to do for extents whose repair waits.
-func (s *Status) waitingRemedy() string {
+func (s *Status) waitingRemedy(reason string) string {
 	zones := zonesOf(slices.DeleteFunc(slices.Clone(s.Nodes), func(n NodeStatus) bool { return n.Witness }))
 	if at := slices.IndexFunc(zones, s.zoneIsAway); at >= 0 {
 		return fmt.Sprintf("bring zone %s back, or remove its nodes if it is gone for good", zones[at])
 	}
-	return "add nodes or space, or end a drain with 'atoll drain --cancel'"
+	if reason == upkeep.WaitsAfterFailures {
+		return "'atoll repair' shows the last error"
+	}
+	var steps []string
+	if down := s.namesOf(func(n NodeStatus) bool { return n.isSilent() && n.Shards > 0 }); len(down) > 0 {
+		steps = append(steps, "bring "+listOf(down, "and")+" back")
+	}
+	if slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.Draining }) {
+		steps = append(steps, "end a drain with 'atoll drain --cancel'")
+	}
+	if reason != upkeep.WaitsForRoom || s.Space == nil || s.Space.MissingBytes == 0 {
+		return listOf(append(steps, "add nodes or space"), "or")
+	}
+	steps = append(steps, "add nodes or space", "delete images forever")
+	return fmt.Sprintf("about %s are missing beside the room that is kept for pushes: %s", policy.FormatBytes(s.Space.MissingBytes), listOf(steps, "or"))
 }
 
 // linkRemedy says which link to mend, those of this node first; empty if none is known to be broken.

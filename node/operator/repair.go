@@ -36,6 +36,10 @@ type Repair struct {
 	Failed    uint64 `json:"failed"`
 	// Waiting counts the extents that can't be repaired with the present nodes, by reason.
 	Waiting map[string]uint32 `json:"waiting,omitempty"`
+	// MissingBytes is about how much space the nodes lack for those that wait for it.
+	MissingBytes uint64 `json:"missing_bytes,omitempty"`
+	// OutdatedExtents lacked the layout of new ones when the leader last went through all.
+	OutdatedExtents uint64 `json:"outdated_extents,omitempty"`
 	// LastError is that of the last task that failed.
 	LastError string         `json:"last_error,omitempty"`
 	Settings  RepairSettings `json:"settings"`
@@ -181,6 +185,7 @@ func (o *Operations) Repair() (*Repair, error) {
 	}
 	repair.Done, repair.DoneBytes, repair.Failed = progress.Done, progress.DoneBytes, progress.Failed
 	repair.Waiting, repair.LastError = progress.Waiting, progress.LastError
+	repair.MissingBytes, repair.OutdatedExtents = progress.MissingBytes, progress.Outdated
 	return repair, nil
 }
 
@@ -207,6 +212,7 @@ func RepairProgress(blobs *blobstore.Store) *atoll.RepairProgress {
 	progress := &atoll.RepairProgress{
 		Running: make(map[string]uint32), Waiting: make(map[string]uint32),
 		Done: status.Done, DoneBytes: status.DoneBytes, Failed: status.Failed, LastError: status.LastError,
+		MissingBytes: status.MissingBytes, Outdated: status.Outdated,
 	}
 	for id, extents := range status.Running {
 		progress.Running[id] = uint32(extents)

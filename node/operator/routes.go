@@ -105,8 +105,8 @@ type RemoveNodeInput struct {
 type ChangeRepairInput struct {
 	BytesPerSecond  string `query:"bytes-per-second" doc:"What each node may rebuild or move at most; 0 for no bound."`
 	Concurrency     string `query:"concurrency" doc:"How many extents each node works on at once."`
-	RebalancePaused string `query:"rebalance-paused" enum:"true,false" doc:"Move no shards for the sake of balance."`
-	Reencode        string `query:"reencode" enum:"true,false" doc:"Give all blobs the layout that new ones get."`
+	RebalancePaused string `query:"rebalance-paused" enum:"true,false" doc:"Move no shards for the sake of balance, and give no blob a better layout."`
+	Reencode        string `query:"reencode" enum:"true,false" doc:"Give all blobs the layout that new ones get, even while rebalancing is paused."`
 }
 
 // CreateJoinTokenInput is the input of CreateJoinTokenOp.

@@ -4,13 +4,14 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/addresses"
+	"github.com/atollregistry/atoll/gateway/api/trends"
 )
 
 // Health is the cluster's state in one word.
 type Health string
 
 const (
-	// HealthOK: every node answers and all blobs have all their shards.
+	// HealthOK: every node answers and all blobs have all their shards, apart from nodes in maintenance.
 	HealthOK Health = "ok"
 	// HealthDegraded: all blobs can be read, but nodes, shards or space are missing.
 	HealthDegraded Health = "degraded"
@@ -115,6 +116,12 @@ type Space struct {
 	// FreeBytes is the space for new shards, without the reserves.
 	FreeBytes     uint64 `json:"free_bytes"`
 	CapacityBytes uint64 `json:"capacity_bytes"`
+	// PushableBytes is how many bytes of large layers can be pushed now, at least; nil from 0.4.0 and before.
+	PushableBytes *uint64 `json:"pushable_bytes,omitempty"`
+	// Healing is nil while a node does not answer, and with too few nodes for any repair.
+	Healing *trends.Healing `json:"healing,omitempty"`
+	// MissingBytes is about how much space the nodes lack for the extents that wait for it.
+	MissingBytes uint64 `json:"missing_bytes,omitempty"`
 }
 
 // NodeStatus is one member of the cluster.
@@ -182,6 +189,8 @@ type NodeStatus struct {
 	ignoresZones bool
 	// Draining says that the node is being drained, whatever its state.
 	Draining bool `json:"draining,omitempty"`
+	// MaintenanceUntil is when its maintenance ends; nil if it is in none.
+	MaintenanceUntil *time.Time `json:"maintenance_until,omitempty"`
 	// PID is the process id, known only for the node that answered.
 	PID int `json:"pid,omitempty"`
 }

@@ -116,6 +116,8 @@ func (o *Operations) faultOf(member *atoll.Node, asked time.Time) string {
 	switch {
 	case member.LostWritesUnixMs != 0:
 		return "has stopped with writes that the cluster has lost"
+	case o.Peers.InMaintenance(member):
+		return "is in maintenance"
 	case !ok || time.Now().Add(-age).Before(asked):
 		return "does not answer"
 	case stats.Closing:

@@ -250,7 +250,7 @@ func (s *Status) noteAlignment(p prospects) {
 		}
 		s.note("%d extents would not survive the loss of a zone yet: they are brought into line %s", p.stored.Exposed, when)
 	}
-	v, expected := votesOf(p.nodes), p.expected()
+	v := votesOf(p.nodes)
 	spreads := p.protection.Zones && places(p.nodes) >= 3 && v.present == v.seats
 	for _, zone := range zonesOf(p.nodes) {
 		if in := p.votesIn(zone); spreads && v.seats-in < v.needed() {
@@ -258,14 +258,33 @@ func (s *Status) noteAlignment(p prospects) {
 				zone, in, v.seats)
 		}
 	}
+}
+
+// convergeLevel is the level from which stored extents get the layout of new ones by themselves.
+const convergeLevel = 5
+
+// judgeConvergence adds the extents that have fewer parity shards than new ones. They are a problem unless their conversion proceeds.
+func (s *Status) judgeConvergence(p prospects, settings *atoll.Settings) {
+	if p.stored == nil || slices.ContainsFunc(p.nodes, NodeStatus.isAway) {
+		return
+	}
 	var thin uint64
 	for parity, extents := range p.stored.ByParity {
-		if parity < expected.Nodes {
+		if parity < p.nextParity {
 			thin += extents
 		}
 	}
-	if thin > 0 {
-		s.note("%d extents have fewer parity shards than new ones, and survive fewer failures: 'atoll rebalance --reencode' converts them", thin)
+	const lack = "%d extents have fewer parity shards than new ones, and survive fewer failures: "
+	switch requested := settings.GetReencode(); {
+	case thin == 0:
+	case !requested && s.Level < convergeLevel:
+		s.note(lack+"'atoll rebalance --reencode' converts them", thin)
+	case !requested && settings.GetRebalancePaused():
+		s.worsen(HealthDegraded, lack+"their conversion is paused: run 'atoll rebalance --resume'", thin)
+	case len(s.Waiting) > 0: // That is a problem of its own.
+		s.note(lack+"they are converted as far as that is possible", thin)
+	default:
+		s.note(lack+"they are being converted, and 'atoll repair' shows the progress", thin)
 	}
 }
 
@@ -277,6 +296,8 @@ func (o *Operations) Metrics() prometheus.Collector {
 	return scrape.Func(func(out scrape.Output) {
 		o.exportBlobs(out)
 		o.exportSurvival(out)
+		o.exportRoom(out)
+		o.exportMaintenance(out)
 	})
 }
 

@@ -1,6 +1,8 @@
 package peers
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
@@ -10,7 +12,7 @@ import (
 // Nodes implements blobstore.Cluster: the members that hold shards, with their latest state. Witnesses are left out.
 func (p *Watcher) Nodes() []blobstore.NodeInfo {
 	members := p.Members()
-	free, closing := p.OwnRoom()
+	own := p.ownInfo()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
@@ -27,12 +29,48 @@ func (p *Watcher) Nodes() []blobstore.NodeInfo {
 			CapacityBytes: member.CapacityBytes,
 		}
 		if member.Id == p.id {
-			info.Healthy, info.FreeBytes = !closing, free
+			info.Healthy = own.Healthy
+			setSpace(&info, own)
 		} else if known := p.known[member.Id]; known != nil && known.stats != nil {
-			info.Healthy, info.FreeBytes = known.isHealthy(now), known.stats.FreeBytes
+			info.Healthy = known.isHealthy(now)
+			setSpace(&info, blobstore.NodeInfo{
+				FreeBytes: known.stats.FreeBytes, CapacityBytes: known.stats.CapacityBytes,
+				ReturningBytes: known.stats.ReturningBytes, OverdrawnBytes: known.stats.OverdrawnBytes,
+			})
 			info.SetAside = p.isSetAside(member.Id)
 		}
 		infos = append(infos, info)
 	}
 	return infos
+}
+
+// ownInfo returns this node's health and space.
+func (p *Watcher) ownInfo() blobstore.NodeInfo {
+	if p.OwnInfo != nil {
+		return p.OwnInfo()
+	}
+	free, closing := p.OwnRoom()
+	return blobstore.NodeInfo{Healthy: !closing, FreeBytes: free}
+}
+
+// setSpace sets what a node has measured. The capacity on record stays only if it has no working disk.
+func setSpace(info *blobstore.NodeInfo, measured blobstore.NodeInfo) {
+	info.FreeBytes = measured.FreeBytes
+	info.ReturningBytes = measured.ReturningBytes
+	info.OverdrawnBytes = measured.OverdrawnBytes
+	info.CapacityBytes = cmp.Or(measured.CapacityBytes, info.CapacityBytes)
+}
+
+// pushingLevel is the newest level of the first release that reports whether clients push.
+const pushingLevel = 5
+
+// OthersArePushedTo reports whether clients push at another node, or may do so without its telling.
+func (p *Watcher) OthersArePushedTo() bool {
+	for _, member := range p.Members() {
+		stats, age, ok := p.LastHeartbeat(member.Id)
+		if ok && age < HealthyFor && !member.Witness && (stats.Pushing || !slices.Contains(stats.Levels, pushingLevel)) {
+			return true
+		}
+	}
+	return false
 }

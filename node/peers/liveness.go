@@ -21,6 +21,8 @@ type Sighting struct {
 	answered bool
 	// closing says that its last answer announced a stop.
 	closing bool
+	// inMaintenance says that an operator has it waited for.
+	inMaintenance bool
 	// Silence is how long this process has asked without an answer, by its own clock.
 	Silence time.Duration
 }
@@ -30,7 +32,7 @@ type Sighting struct {
 // leader; but one that has only just begun to watch, or whose clock is wrong, first waits
 // for DownSilence itself. A record from a clock that was ahead can't make it wait for
 // longer than downAfter of silence. For a node that has answered this process only the
-// process's own monotonic clock counts: setting a clock makes no node down.
+// process's own monotonic clock counts: setting a clock makes no node down. A node in maintenance is not down.
 func (s Sighting) Liveness(downAfter time.Duration) atoll.Liveness {
 	patience := HealthyFor
 	if s.closing {
@@ -45,11 +47,16 @@ func (s Sighting) Liveness(downAfter time.Duration) atoll.Liveness {
 		return atoll.Liveness_LIVENESS_UNSPECIFIED
 	case s.Silence < patience:
 		return s.recorded // this process has just started: keep what is recorded
-	case s.recorded == atoll.Liveness_LIVENESS_UNSPECIFIED:
+	case s.recorded == atoll.Liveness_LIVENESS_UNSPECIFIED, s.inMaintenance:
 		return atoll.Liveness_LIVENESS_UNREACHABLE
 	case s.recorded == atoll.Liveness_LIVENESS_UNREACHABLE && s.Silence >= DownSilence && gone >= downAfter:
 		return atoll.Liveness_LIVENESS_DOWN
 	default:
 		return s.recorded
 	}
+}
+
+// InMaintenance reports whether a member is in maintenance now.
+func (p *Watcher) InMaintenance(member *atoll.Node) bool {
+	return member.MaintenanceUntilUnixMs != 0 && p.Now().UnixMilli() < member.MaintenanceUntilUnixMs
 }

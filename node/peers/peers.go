@@ -48,7 +48,9 @@ type Watcher struct {
 	Members func() []*atoll.Node
 	// OwnHeartbeat returns this node's own heartbeat.
 	OwnHeartbeat func() *atoll.HeartbeatResponse
-	// OwnRoom returns what Nodes needs of that, which is asked for each blob.
+	// OwnInfo returns what Nodes needs of that, which is asked for each blob: whether the node is healthy, and its space.
+	OwnInfo func() blobstore.NodeInfo
+	// OwnRoom returns part of that, if OwnInfo is nil.
 	OwnRoom func() (freeBytes uint64, closing bool)
 	// Lineage returns that of this node's cluster.
 	Lineage func() lineage.Lineage
@@ -350,6 +352,7 @@ func (p *Watcher) Sighting(member *atoll.Node) Sighting {
 		return seen
 	}
 	seen.Silence = p.Silence(member.Id)
+	seen.inMaintenance = p.InMaintenance(member)
 	if stats, _, ok := p.LastHeartbeat(member.Id); ok {
 		seen.answered, seen.closing = true, stats.Closing
 	}

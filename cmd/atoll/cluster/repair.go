@@ -57,11 +57,11 @@ func NewRebalanceCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebalance",
 		Short: "Show how full the nodes are, or pause rebalancing",
-		Long: `Show how full the nodes are. While nothing needs repair, the leader moves shards from
-full nodes to emptier ones. --pause stops that for the whole cluster until --resume.
+		Long: `Show how full the nodes are. While nothing needs repair, the leader gives stored data the
+layout of new data, for example after the cluster has grown, and moves shards from full
+nodes to emptier ones. --pause stops both for the whole cluster until --resume.
 
---reencode rewrites data that would get a better layout today, for example after the
-cluster grew from three nodes to six. --reencode=false stops that.`,
+--reencode converts all data once even while that is paused. --reencode=false ends the request.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := cli.NotBoth(cmd, "pause", "resume"); err != nil {
@@ -85,9 +85,9 @@ cluster grew from three nodes to six. --reencode=false stops that.`,
 			return cli.Print(cmd, repair, func(w io.Writer) error { return printBalance(w, repair, status) })
 		},
 	}
-	cmd.Flags().BoolVar(&pause, "pause", false, "stop moving shards between nodes")
-	cmd.Flags().BoolVar(&resume, "resume", false, "move shards again")
-	cmd.Flags().BoolVar(&reencode, "reencode", false, "rewrite data that would get a better layout today")
+	cmd.Flags().BoolVar(&pause, "pause", false, "stop converting data and moving shards between nodes")
+	cmd.Flags().BoolVar(&resume, "resume", false, "convert data and move shards again")
+	cmd.Flags().BoolVar(&reencode, "reencode", false, "convert all data once, even while paused")
 	return cli.ForCluster(cmd)
 }
 
@@ -120,6 +120,12 @@ func printRepair(w io.Writer, r *node.Repair) error {
 	}
 	for _, reason := range slices.Sorted(maps.Keys(r.Waiting)) {
 		fmt.Fprintf(table, "waiting\t%d extents: %s\n", r.Waiting[reason], reason)
+	}
+	if r.MissingBytes > 0 {
+		fmt.Fprintf(table, "missing\tabout %s, beside the room that is kept for pushes\n", input.FormatBytes(r.MissingBytes))
+	}
+	if r.OutdatedExtents > 0 {
+		fmt.Fprintf(table, "outdated\t%d extents lack the layout of new ones\n", r.OutdatedExtents)
 	}
 	if r.LastError != "" {
 		fmt.Fprintf(table, "last error\t%s\n", r.LastError)

@@ -141,6 +141,12 @@ func printStatus(w io.Writer, s *node.Status) error {
 	if s.Space != nil {
 		line("space", fmt.Sprintf("%s free of %s, on %d of %d nodes",
 			input.FormatBytes(s.Space.FreeBytes), input.FormatBytes(s.Space.CapacityBytes), s.Space.Nodes, len(dataNodes(s))))
+		if s.Space.PushableBytes != nil {
+			line("room", input.FormatBytes(*s.Space.PushableBytes)+" of images can still be pushed")
+		}
+		if s.Space.Healing != nil {
+			line("healing", s.Space.Healing.Summary)
+		}
 	}
 	for _, n := range s.Nodes {
 		if n.ID == s.Node && n.StateFile != nil {
@@ -229,6 +235,9 @@ func role(n node.NodeStatus) string {
 	}
 	if n.SetAside {
 		word += " (set aside)"
+	}
+	if n.MaintenanceUntil != nil {
+		word += " (maintenance)"
 	}
 	if n.RolledBack {
 		word += " (rolled back)"

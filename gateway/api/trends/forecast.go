@@ -33,19 +33,30 @@ type Room struct {
 	// Bytes is the size of the blobs that fit beside the reserves, and Factor how many times their size they take.
 	Bytes  uint64
 	Factor float64
+	// Healing is nil while it is not known.
+	Healing *Healing
+}
+
+// Healing says whether the cluster has the room to heal after losing its largest node.
+type Healing struct {
+	Node         string `json:"node" doc:"The name of the largest node."`
+	Summary      string `json:"summary" doc:"The answer in words."`
+	MissingBytes uint64 `json:"missing_bytes" doc:"The space that the other nodes lack together; 0 if the cluster would heal."`
+	SpareBytes   uint64 `json:"spare_bytes" doc:"How many more bytes of large blobs can be stored before it would not."`
 }
 
 // Forecast says when the disks will be full.
 type Forecast struct {
-	Outlook      string  `json:"outlook" doc:"filling; far, if that takes more than five years; steady, without growth; full; early, with fewer than 7 whole days to go by; or unknown, while a node does not answer."`
-	Summary      string  `json:"summary" doc:"The outlook as a sentence."`
-	DaysLeft     uint64  `json:"days_left,omitempty" doc:"In how many days the disks will be full, if they are filling."`
-	BytesPerDay  int64   `json:"bytes_per_day" doc:"The average growth, without parity."`
-	MeasuredDays int     `json:"measured_days" doc:"Over how many whole days that was measured."`
-	Bytes        uint64  `json:"bytes" doc:"What the cluster holds, with history and without parity."`
-	HistoryBytes uint64  `json:"history_bytes" doc:"The part of bytes that only history keeps. It counts as room, since it is evicted before the disks are full."`
-	RoomBytes    uint64  `json:"room_bytes" doc:"How many more bytes of large blobs fit, beside their parity and the reserves, on the nodes and in the zones that their shards need."`
-	Factor       float64 `json:"factor" doc:"The space that a large blob takes, as a multiple of its size."`
+	Outlook      string   `json:"outlook" doc:"filling; far, if that takes more than five years; steady, without growth; full; early, with fewer than 7 whole days to go by; or unknown, while a node does not answer."`
+	Summary      string   `json:"summary" doc:"The outlook as a sentence."`
+	DaysLeft     uint64   `json:"days_left,omitempty" doc:"In how many days the disks will be full, if they are filling."`
+	BytesPerDay  int64    `json:"bytes_per_day" doc:"The average growth, without parity."`
+	MeasuredDays int      `json:"measured_days" doc:"Over how many whole days that was measured."`
+	Bytes        uint64   `json:"bytes" doc:"What the cluster holds, with history and without parity."`
+	HistoryBytes uint64   `json:"history_bytes" doc:"The part of bytes that only history keeps. It counts as room, since it is evicted before the disks are full."`
+	RoomBytes    uint64   `json:"room_bytes" doc:"How many more bytes of large blobs fit, beside their parity and the reserves, on the nodes and in the zones that their shards need."`
+	Factor       float64  `json:"factor" doc:"The space that a large blob takes, as a multiple of its size."`
+	Healing      *Healing `json:"healing,omitempty" doc:"Missing while a node does not answer, and with too few nodes for any repair."`
 }
 
 func (r routes) getForecast(ctx context.Context, _ *struct{}) (Forecast, error) {
@@ -71,7 +82,7 @@ func growthOf(days []Day) (bytesPerDay int64, measured int) {
 
 // forecastOf needs at least one day, which is today.
 func forecastOf(days []Day, history uint64, room Room) Forecast {
-	f := Forecast{Bytes: days[len(days)-1].Bytes, HistoryBytes: history, RoomBytes: room.Bytes, Factor: room.Factor}
+	f := Forecast{Bytes: days[len(days)-1].Bytes, HistoryBytes: history, RoomBytes: room.Bytes, Factor: room.Factor, Healing: room.Healing}
 	f.BytesPerDay, f.MeasuredDays = growthOf(days)
 	left := room.Bytes + history
 	switch {

@@ -81,10 +81,10 @@ func (c *Compactor) Run(ctx context.Context) {
 	}
 }
 
-// hasRoomFor reports whether a copy is known to fit. A request tries anyway, since much may have been deleted since the last check.
+// hasRoomFor reports whether a copy is known to fit beside pushes. A request tries anyway, since much may have been deleted since the last check.
 func (c *Compactor) hasRoomFor(liveBytes uint64) bool {
 	free, needed := c.Room.forCopy(liveBytes)
-	return c.Room.Machine.Verified() && free >= needed
+	return c.Room.Machine.Verified() && free >= needed && !c.Room.costsPushes(liveBytes)
 }
 
 func (c *Compactor) isRequested() bool {

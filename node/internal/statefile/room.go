@@ -40,6 +40,21 @@ func (r *Room) StateBytes() uint64 {
 	return file - min(file, r.copied.Load())
 }
 
+// BorrowedBytes returns the part of a compaction's copy that counts as used, since the operator's reserve does not shrink for it.
+func (r *Room) BorrowedBytes() uint64 {
+	if r.ReserveBytes == 0 {
+		return 0
+	}
+	return r.copied.Load()
+}
+
+// costsPushes reports whether a copy would leave pushes less than the base reserve. The default reserve holds a copy, so that
+// takes none of their room.
+func (r *Room) costsPushes(bytes uint64) bool {
+	free, total, err := r.Space(r.Dir)
+	return err == nil && r.ReserveBytes > 0 && free < bytes+r.ReserveBytes+disk.Reserve(total, 0, 0)
+}
+
 // SpareBytes returns the free space beside the reserve.
 func (r *Room) SpareBytes() (uint64, error) {
 	free, total, err := r.Space(r.Dir)

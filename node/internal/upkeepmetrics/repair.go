@@ -44,6 +44,8 @@ func exportRepair(out scrape.Output, repair *operator.Repair) {
 	out.Counter("atoll_repair_done_total", "Tasks of repair, drain and rebalance done since the leader took over.").Set(float64(repair.Done))
 	out.Counter("atoll_repair_failed_total", "Tasks that failed since the leader took over, and will be retried.").Set(float64(repair.Failed))
 	out.Counter("atoll_repair_bytes_total", "Bytes written by the tasks done.").Set(float64(repair.DoneBytes))
+	out.Gauge("atoll_repair_missing_bytes", "Space that the nodes lack for the extents that wait for it.").Set(float64(repair.MissingBytes))
+	out.Gauge("atoll_repair_outdated_extents", "Extents that lack the layout of new ones.").Set(float64(repair.OutdatedExtents))
 	for name, extents := range repair.Running {
 		out.Gauge("atoll_repair_running", "Extents that a node is working on.", "name").Set(float64(extents), name)
 	}
