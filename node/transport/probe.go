@@ -20,6 +20,8 @@ const (
 	probeGrowth   = 4
 	probeTime     = 300 * time.Millisecond
 	maxProbeBytes = 8 << 20
+	// warmRoundTrips is how many round trips TCP may need for an exchange while it speeds up, with room for jitter.
+	warmRoundTrips = 8
 	// probePatience is how long a probe may move no byte, and probeLife how long a node serves it.
 	probePatience = 3 * time.Second
 	probeLife     = time.Minute
@@ -72,9 +74,11 @@ func (l *Listener) answerProbe(conn net.Conn) error {
 type Probe struct {
 	// RoundTrip is that of a small packet.
 	RoundTrip time.Duration
-	conn      *tls.Conn
-	stop      func() bool
-	last      probeAnswer
+	// Distance is the round trip when no queue is in the way, if the caller knows it. It makes the measurements longer.
+	Distance time.Duration
+	conn     *tls.Conn
+	stop     func() bool
+	last     probeAnswer
 }
 
 // Throughput is the result of a probe in one direction, in bytes per second.
@@ -124,7 +128,7 @@ func (p *Probe) measure(request func(bytes uint32) probeRequest, total *uint64) 
 		if err != nil {
 			return Throughput{}, err
 		}
-		enough := probeTime + 2*p.RoundTrip
+		enough := probeTime + 2*p.RoundTrip + warmRoundTrips*p.Distance
 		if took >= enough || bytes >= maxProbeBytes {
 			all := max(*total-before, uint64(bytes))
 			return Throughput{Probe: uint64(float64(bytes) / took.Seconds()), Link: uint64(float64(all) / took.Seconds())}, nil

@@ -21,11 +21,14 @@ const (
 	slowFactor = 4
 	// fastBytesPerSecond is never slow, so that machines of different ages can share a cluster: 200 Mbit/s.
 	fastBytesPerSecond = 25_000_000
+	// fastBytesPerRoundTrip is never slow either, since it may be TCP's windows that hold a distant node back, and not its link.
+	fastBytesPerRoundTrip = 256 << 10
 	// probePause is the least time between two probes of a node, and probeTimeout the most that an operator's may take.
 	probePause   = 8 * time.Second
 	probeTimeout = 20 * time.Second
-	// verdictTimeout is how long the probes for a verdict may take.
-	verdictTimeout = 4 * time.Second
+	// verdictTimeout is how long the probes for a verdict may take, besides verdictRoundTrips.
+	verdictTimeout    = 4 * time.Second
+	verdictRoundTrips = 80
 	// doubtsPerProbe is how many times in a row a node must be doubtful, since reports lag behind when a load begins.
 	doubtsPerProbe = 4
 	// ownSpeedLife is how long the speed of this node's full link is the measure for others.
@@ -42,7 +45,9 @@ type probeResult struct {
 	repeated bool
 	// bytesPerSecond is what its link carried in the slower direction; 0 if that is not known.
 	bytesPerSecond uint64
-	fault          *atoll.LinkFault
+	// distance is the round trip to the node when no queue is in the way.
+	distance time.Duration
+	fault    *atoll.LinkFault
 }
 
 // isDoubtful reports whether a node that answers is worth a probe: it is accused already, or work waits for it although it moves
@@ -60,6 +65,11 @@ func isDoubtful(node member, members []member, expected uint64) bool {
 
 func isSlow(bytesPerSecond, usual uint64) bool {
 	return bytesPerSecond < min(fastBytesPerSecond, usual/slowFactor)
+}
+
+// isSlowAt is isSlow for a link whose round trip takes so long.
+func isSlowAt(distance time.Duration, bytesPerSecond, usual uint64) bool {
+	return isSlow(bytesPerSecond, usual) && float64(bytesPerSecond)*distance.Seconds() < fastBytesPerRoundTrip
 }
 
 // probeDoubtful probes the nodes that are silent or doubtful, until ctx ends.
@@ -127,7 +137,7 @@ func (r probeResult) mayRepeat(v verdict) bool {
 func (r probeResult) after(last probeResult) probeResult {
 	r.found = r.at
 	r.repeated = r.at.Sub(last.at) < probePause
-	stillSlow := isSlow(r.bytesPerSecond, last.fault.GetUsualBytesPerSecond())
+	stillSlow := isSlowAt(r.distance, r.bytesPerSecond, last.fault.GetUsualBytesPerSecond())
 	if r.fault == nil && stillSlow && r.at.Sub(last.found) < faultLife {
 		r.fault = last.fault
 		r.found = last.found
@@ -137,11 +147,16 @@ func (r probeResult) after(last probeResult) probeResult {
 
 // probe finds out what is wrong with the link to a node. It is slow only if this node's link to a third one is much faster.
 func (m *Monitor) probe(ctx context.Context, id string) probeResult {
-	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
+	thirds := slices.DeleteFunc(m.soundPeers(), func(node *atoll.Node) bool { return node.Id == id })
+	distance := m.peers.RoundTrip(id)
+	farthest := distance
+	if len(thirds) > 0 {
+		farthest = max(distance, m.peers.RoundTrip(thirds[0].Id))
+	}
+	ctx, cancel := context.WithTimeout(ctx, verdictTimeout+verdictRoundTrips*farthest)
 	defer cancel()
 	var usualOut, usualIn transport.Throughput
 	var comparing sync.WaitGroup
-	thirds := slices.DeleteFunc(m.soundPeers(), func(node *atoll.Node) bool { return node.Id == id })
 	if len(thirds) > 0 && m.peers.Reachable(id) {
 		comparing.Go(func() { usualOut, usualIn, _ = m.measureBothWays(ctx, thirds[0].Id) }) // What is not measured is 0, and accuses nobody.
 	}
@@ -153,17 +168,17 @@ func (m *Monitor) probe(ctx context.Context, id string) probeResult {
 		return probeResult{fault: lostPackets(err)}
 	}
 	if usualOut.Probe == 0 {
-		return probeResult{bytesPerSecond: min(outbound.Link, inbound.Link)}
+		return probeResult{bytesPerSecond: min(outbound.Link, inbound.Link), distance: distance}
 	}
 	// If a node answers heartbeats and yet a probe does not get through, its link is full, and its traffic is all that it can carry.
 	traffic := m.peers.LinksOf(id).GetBytesPerSecond()
 	outbound.Link = cmp.Or(outbound.Link, traffic)
 	inbound.Link = cmp.Or(inbound.Link, traffic)
-	result := probeResult{bytesPerSecond: min(outbound.Link, inbound.Link)}
+	result := probeResult{bytesPerSecond: min(outbound.Link, inbound.Link), distance: distance}
 	fault := &atoll.LinkFault{
 		Kind:                atoll.LinkFault_KIND_SLOW,
-		Receiving:           isSlow(outbound.Link, usualOut.Probe),
-		Sending:             isSlow(inbound.Link, usualIn.Probe),
+		Receiving:           isSlowAt(distance, outbound.Link, usualOut.Probe),
+		Sending:             isSlowAt(distance, inbound.Link, usualIn.Probe),
 		BytesPerSecond:      result.bytesPerSecond,
 		UsualBytesPerSecond: max(usualOut.Probe, usualIn.Probe),
 	}
@@ -197,9 +212,15 @@ func (m *Monitor) measureBothWays(ctx context.Context, id string) (outbound, inb
 
 func (m *Monitor) openProbe(ctx context.Context, id string) (*transport.Probe, error) {
 	for _, node := range m.peers.Members() {
-		if node.Id == id {
-			return m.pool.OpenProbe(ctx, node.ClusterAddress)
+		if node.Id != id {
+			continue
 		}
+		probe, err := m.pool.OpenProbe(ctx, node.ClusterAddress)
+		if err != nil {
+			return nil, err
+		}
+		probe.Distance = m.peers.RoundTrip(id)
+		return probe, nil
 	}
 	return nil, fmt.Errorf("node %s is not a member of the cluster", id)
 }

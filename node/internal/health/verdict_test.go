@@ -107,6 +107,23 @@ func TestSlowNodeStaysSlowUntilItIsFaster(t *testing.T) {
 	}
 }
 
+func TestDistanceIsNoFault(t *testing.T) {
+	const usual = 500e6
+	slow := probeResult{found: time.Now(), fault: &atoll.LinkFault{Kind: atoll.LinkFault_KIND_SLOW, UsualBytesPerSecond: usual}}
+	for next, want := range map[probeResult]bool{
+		{distance: time.Millisecond, bytesPerSecond: 12e6}:        true,
+		{distance: 100 * time.Millisecond, bytesPerSecond: 12e6}:  false,
+		{distance: 200 * time.Millisecond, bytesPerSecond: 3e6}:   false,
+		{distance: 200 * time.Millisecond, bytesPerSecond: 1.2e6}: true,
+	} {
+		next.at = slow.found
+		found := isSlowAt(next.distance, next.bytesPerSecond, usual)
+		if stays := next.after(slow).fault != nil; found != want || stays != want {
+			t.Errorf("%d bytes a second at %s: found slow %t, stays slow %t", next.bytesPerSecond, next.distance, found, stays)
+		}
+	}
+}
+
 func TestProbeThatDisagreesIsRepeatedOnce(t *testing.T) {
 	accused := judge(membersOf("abc", "b<c"))["c"]
 	first := probeResult{at: time.Now()}.after(probeResult{})
