@@ -174,6 +174,9 @@ func (s *Store) watch(ctx context.Context, d *Disk) {
 // Disks returns the status of every shard folder, in no order.
 func (s *Store) Disks() []DiskStatus { return s.disks.Status() }
 
+// ServingDisks returns the disks that are in service, for measuring their speed.
+func (s *Store) ServingDisks() []*disk.Disk { return s.disks.Serving() }
+
 // DamagedShards returns how often this node has found a shard lost or corrupt, on its own disks or on other nodes.
 func (s *Store) DamagedShards() uint64 { return s.damaged.Load() }
 

@@ -32,7 +32,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		eventCapability,
 		operatorCapability(p.operations),
 		contentCapability(c, upstreams, verifier, inventory, gatekeeper, finder),
-		networkCapability(p.health),
+		networkCapability(p.health, p.blobs),
 		addressCapability(c, p.floating),
 		shortageCapability(p.shortages),
 		stateFileCapability(c, p.compactor),

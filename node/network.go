@@ -5,13 +5,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/node/internal/health"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// openHealth connects the verdict on the nodes' networks with those who follow it.
+// openHealth connects the verdict on the nodes' networks and disks with those who follow it.
 func (p *parts) openHealth() {
 	p.health = health.New(p.peers, p.pool, p.replica, p.component("network"))
 	p.peers.Health = p.health
@@ -21,8 +22,9 @@ func (p *parts) openHealth() {
 // isImpaired is for consensus, which is opened first.
 func (p *parts) isImpaired(id string) bool { return p.health != nil && p.health.IsImpaired(id) }
 
-func networkCapability(monitor *health.Monitor) capability {
-	return capability{serve: monitor.Run, problems: monitor.Problems, metrics: []prometheus.Collector{scrape.Func(monitor.Export)}}
+func networkCapability(monitor *health.Monitor, blobs *blobstore.Store) capability {
+	serve := func(ctx context.Context) error { return monitor.Run(ctx, blobs.ServingDisks()) }
+	return capability{serve: serve, problems: monitor.Problems, metrics: []prometheus.Collector{scrape.Func(monitor.Export)}}
 }
 
 // networkService implements atoll.NetworkServer.

@@ -69,7 +69,7 @@ func (x LinkFault_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LinkFault_Kind.Descriptor instead.
 func (LinkFault_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{7, 0}
+	return file_node_proto_rawDescGZIP(), []int{8, 0}
 }
 
 type IdentifyRequest struct {
@@ -789,8 +789,12 @@ type Links struct {
 	Busy bool `protobuf:"varint,4,opt,name=busy,proto3" json:"busy,omitempty"`
 	// The node's traffic in the direction that has more.
 	BytesPerSecond uint64 `protobuf:"varint,5,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The node's slowest disk, if it is slower than any sound one. This and the rest is missing from 0.4.0 and before.
+	SlowDisk *SlowDisk `protobuf:"bytes,60,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
+	// What a probe gets from the node's slowest disk; 0 unless another node reports a slow one.
+	DiskBytesPerSecond uint64 `protobuf:"varint,61,opt,name=disk_bytes_per_second,json=diskBytesPerSecond,proto3" json:"disk_bytes_per_second,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Links) Reset() {
@@ -858,6 +862,83 @@ func (x *Links) GetBytesPerSecond() uint64 {
 	return 0
 }
 
+func (x *Links) GetSlowDisk() *SlowDisk {
+	if x != nil {
+		return x.SlowDisk
+	}
+	return nil
+}
+
+func (x *Links) GetDiskBytesPerSecond() uint64 {
+	if x != nil {
+		return x.DiskBytesPerSecond
+	}
+	return 0
+}
+
+// SlowDisk is a data folder for which shards wait.
+type SlowDisk struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Folder string                 `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
+	// False if it is slow at writing.
+	Reading bool `protobuf:"varint,2,opt,name=reading,proto3" json:"reading,omitempty"`
+	// The most that it can have moved.
+	BytesPerSecond uint64 `protobuf:"varint,3,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *SlowDisk) Reset() {
+	*x = SlowDisk{}
+	mi := &file_node_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SlowDisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SlowDisk) ProtoMessage() {}
+
+func (x *SlowDisk) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SlowDisk.ProtoReflect.Descriptor instead.
+func (*SlowDisk) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SlowDisk) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *SlowDisk) GetReading() bool {
+	if x != nil {
+		return x.Reading
+	}
+	return false
+}
+
+func (x *SlowDisk) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
 // What is wrong with the way to another node, or with the way back.
 type LinkFault struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -874,7 +955,7 @@ type LinkFault struct {
 
 func (x *LinkFault) Reset() {
 	*x = LinkFault{}
-	mi := &file_node_proto_msgTypes[7]
+	mi := &file_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -886,7 +967,7 @@ func (x *LinkFault) String() string {
 func (*LinkFault) ProtoMessage() {}
 
 func (x *LinkFault) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[7]
+	mi := &file_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -899,7 +980,7 @@ func (x *LinkFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkFault.ProtoReflect.Descriptor instead.
 func (*LinkFault) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{7}
+	return file_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LinkFault) GetKind() LinkFault_Kind {
@@ -945,7 +1026,7 @@ type EchoMessage struct {
 
 func (x *EchoMessage) Reset() {
 	*x = EchoMessage{}
-	mi := &file_node_proto_msgTypes[8]
+	mi := &file_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1038,7 @@ func (x *EchoMessage) String() string {
 func (*EchoMessage) ProtoMessage() {}
 
 func (x *EchoMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[8]
+	mi := &file_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1051,7 @@ func (x *EchoMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EchoMessage.ProtoReflect.Descriptor instead.
 func (*EchoMessage) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{8}
+	return file_node_proto_rawDescGZIP(), []int{9}
 }
 
 // The fields are those of redirect.Offer.
@@ -986,7 +1067,7 @@ type OfferPullRequest struct {
 
 func (x *OfferPullRequest) Reset() {
 	*x = OfferPullRequest{}
-	mi := &file_node_proto_msgTypes[9]
+	mi := &file_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -998,7 +1079,7 @@ func (x *OfferPullRequest) String() string {
 func (*OfferPullRequest) ProtoMessage() {}
 
 func (x *OfferPullRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[9]
+	mi := &file_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1011,7 +1092,7 @@ func (x *OfferPullRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferPullRequest.ProtoReflect.Descriptor instead.
 func (*OfferPullRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{9}
+	return file_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *OfferPullRequest) GetDigest() string {
@@ -1051,7 +1132,7 @@ type OfferPullResponse struct {
 
 func (x *OfferPullResponse) Reset() {
 	*x = OfferPullResponse{}
-	mi := &file_node_proto_msgTypes[10]
+	mi := &file_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1063,7 +1144,7 @@ func (x *OfferPullResponse) String() string {
 func (*OfferPullResponse) ProtoMessage() {}
 
 func (x *OfferPullResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[10]
+	mi := &file_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1076,7 +1157,7 @@ func (x *OfferPullResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferPullResponse.ProtoReflect.Descriptor instead.
 func (*OfferPullResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{10}
+	return file_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OfferPullResponse) GetAccepted() bool {
@@ -1095,7 +1176,7 @@ type MeasureLinkRequest struct {
 
 func (x *MeasureLinkRequest) Reset() {
 	*x = MeasureLinkRequest{}
-	mi := &file_node_proto_msgTypes[11]
+	mi := &file_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1107,7 +1188,7 @@ func (x *MeasureLinkRequest) String() string {
 func (*MeasureLinkRequest) ProtoMessage() {}
 
 func (x *MeasureLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[11]
+	mi := &file_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1120,7 +1201,7 @@ func (x *MeasureLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureLinkRequest.ProtoReflect.Descriptor instead.
 func (*MeasureLinkRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{11}
+	return file_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MeasureLinkRequest) GetNodeId() string {
@@ -1144,7 +1225,7 @@ type MeasureLinkResponse struct {
 
 func (x *MeasureLinkResponse) Reset() {
 	*x = MeasureLinkResponse{}
-	mi := &file_node_proto_msgTypes[12]
+	mi := &file_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1237,7 @@ func (x *MeasureLinkResponse) String() string {
 func (*MeasureLinkResponse) ProtoMessage() {}
 
 func (x *MeasureLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[12]
+	mi := &file_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1250,7 @@ func (x *MeasureLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureLinkResponse.ProtoReflect.Descriptor instead.
 func (*MeasureLinkResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{12}
+	return file_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MeasureLinkResponse) GetRoundTripUs() int64 {
@@ -1233,7 +1314,7 @@ type BackupReport struct {
 
 func (x *BackupReport) Reset() {
 	*x = BackupReport{}
-	mi := &file_node_proto_msgTypes[13]
+	mi := &file_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1326,7 @@ func (x *BackupReport) String() string {
 func (*BackupReport) ProtoMessage() {}
 
 func (x *BackupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[13]
+	mi := &file_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1339,7 @@ func (x *BackupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReport.ProtoReflect.Descriptor instead.
 func (*BackupReport) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{13}
+	return file_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BackupReport) GetFolder() string {
@@ -1345,7 +1426,7 @@ type CollectSettings struct {
 
 func (x *CollectSettings) Reset() {
 	*x = CollectSettings{}
-	mi := &file_node_proto_msgTypes[14]
+	mi := &file_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1357,7 +1438,7 @@ func (x *CollectSettings) String() string {
 func (*CollectSettings) ProtoMessage() {}
 
 func (x *CollectSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[14]
+	mi := &file_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1370,7 +1451,7 @@ func (x *CollectSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectSettings.ProtoReflect.Descriptor instead.
 func (*CollectSettings) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{14}
+	return file_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CollectSettings) GetGraceMs() int64 {
@@ -1414,7 +1495,7 @@ type UpgradeHold struct {
 
 func (x *UpgradeHold) Reset() {
 	*x = UpgradeHold{}
-	mi := &file_node_proto_msgTypes[15]
+	mi := &file_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1426,7 +1507,7 @@ func (x *UpgradeHold) String() string {
 func (*UpgradeHold) ProtoMessage() {}
 
 func (x *UpgradeHold) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[15]
+	mi := &file_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1439,7 +1520,7 @@ func (x *UpgradeHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeHold.ProtoReflect.Descriptor instead.
 func (*UpgradeHold) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{15}
+	return file_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UpgradeHold) GetHeld() bool {
@@ -1466,7 +1547,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_node_proto_msgTypes[16]
+	mi := &file_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1559,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[16]
+	mi := &file_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1572,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{16}
+	return file_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RenewRequest) GetSigningRequest() []byte {
@@ -1510,7 +1591,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_node_proto_msgTypes[17]
+	mi := &file_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1522,7 +1603,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[17]
+	mi := &file_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1535,7 +1616,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{17}
+	return file_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RenewResponse) GetIssued() *IssuedCertificate {
@@ -1560,7 +1641,7 @@ type IssuedCertificate struct {
 
 func (x *IssuedCertificate) Reset() {
 	*x = IssuedCertificate{}
-	mi := &file_node_proto_msgTypes[18]
+	mi := &file_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1572,7 +1653,7 @@ func (x *IssuedCertificate) String() string {
 func (*IssuedCertificate) ProtoMessage() {}
 
 func (x *IssuedCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[18]
+	mi := &file_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1585,7 +1666,7 @@ func (x *IssuedCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssuedCertificate.ProtoReflect.Descriptor instead.
 func (*IssuedCertificate) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{18}
+	return file_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *IssuedCertificate) GetChain() [][]byte {
@@ -1632,7 +1713,7 @@ type EnrollRequest struct {
 
 func (x *EnrollRequest) Reset() {
 	*x = EnrollRequest{}
-	mi := &file_node_proto_msgTypes[19]
+	mi := &file_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1644,7 +1725,7 @@ func (x *EnrollRequest) String() string {
 func (*EnrollRequest) ProtoMessage() {}
 
 func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[19]
+	mi := &file_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1657,7 +1738,7 @@ func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollRequest.ProtoReflect.Descriptor instead.
 func (*EnrollRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{19}
+	return file_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *EnrollRequest) GetTokenId() string {
@@ -1738,7 +1819,7 @@ type Preflight struct {
 
 func (x *Preflight) Reset() {
 	*x = Preflight{}
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1750,7 +1831,7 @@ func (x *Preflight) String() string {
 func (*Preflight) ProtoMessage() {}
 
 func (x *Preflight) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1763,7 +1844,7 @@ func (x *Preflight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Preflight.ProtoReflect.Descriptor instead.
 func (*Preflight) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{20}
+	return file_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Preflight) GetClusterId() string {
@@ -1830,7 +1911,7 @@ type EnrollResponse struct {
 
 func (x *EnrollResponse) Reset() {
 	*x = EnrollResponse{}
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1842,7 +1923,7 @@ func (x *EnrollResponse) String() string {
 func (*EnrollResponse) ProtoMessage() {}
 
 func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1855,7 +1936,7 @@ func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollResponse.ProtoReflect.Descriptor instead.
 func (*EnrollResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{21}
+	return file_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *EnrollResponse) GetIssued() *IssuedCertificate {
@@ -1901,7 +1982,7 @@ type DiskReport struct {
 
 func (x *DiskReport) Reset() {
 	*x = DiskReport{}
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1913,7 +1994,7 @@ func (x *DiskReport) String() string {
 func (*DiskReport) ProtoMessage() {}
 
 func (x *DiskReport) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1926,7 +2007,7 @@ func (x *DiskReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReport.ProtoReflect.Descriptor instead.
 func (*DiskReport) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{22}
+	return file_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DiskReport) GetFolder() string {
@@ -1980,7 +2061,7 @@ type RepairProgress struct {
 
 func (x *RepairProgress) Reset() {
 	*x = RepairProgress{}
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2073,7 @@ func (x *RepairProgress) String() string {
 func (*RepairProgress) ProtoMessage() {}
 
 func (x *RepairProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2086,7 @@ func (x *RepairProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairProgress.ProtoReflect.Descriptor instead.
 func (*RepairProgress) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{23}
+	return file_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RepairProgress) GetRunning() map[string]uint32 {
@@ -2072,7 +2153,7 @@ type CheckStopRequest struct {
 
 func (x *CheckStopRequest) Reset() {
 	*x = CheckStopRequest{}
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2084,7 +2165,7 @@ func (x *CheckStopRequest) String() string {
 func (*CheckStopRequest) ProtoMessage() {}
 
 func (x *CheckStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2097,7 +2178,7 @@ func (x *CheckStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStopRequest.ProtoReflect.Descriptor instead.
 func (*CheckStopRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{24}
+	return file_node_proto_rawDescGZIP(), []int{25}
 }
 
 type CheckStopResponse struct {
@@ -2110,7 +2191,7 @@ type CheckStopResponse struct {
 
 func (x *CheckStopResponse) Reset() {
 	*x = CheckStopResponse{}
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2122,7 +2203,7 @@ func (x *CheckStopResponse) String() string {
 func (*CheckStopResponse) ProtoMessage() {}
 
 func (x *CheckStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2135,7 +2216,7 @@ func (x *CheckStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStopResponse.ProtoReflect.Descriptor instead.
 func (*CheckStopResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{25}
+	return file_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CheckStopResponse) GetReasons() []string {
@@ -2153,7 +2234,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2165,7 +2246,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2178,7 +2259,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{26}
+	return file_node_proto_rawDescGZIP(), []int{27}
 }
 
 type ListTasksResponse struct {
@@ -2190,7 +2271,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2202,7 +2283,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2215,7 +2296,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{27}
+	return file_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -2237,7 +2318,7 @@ type ListTaskFaultsRequest struct {
 
 func (x *ListTaskFaultsRequest) Reset() {
 	*x = ListTaskFaultsRequest{}
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2249,7 +2330,7 @@ func (x *ListTaskFaultsRequest) String() string {
 func (*ListTaskFaultsRequest) ProtoMessage() {}
 
 func (x *ListTaskFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2262,7 +2343,7 @@ func (x *ListTaskFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListTaskFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{28}
+	return file_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListTaskFaultsRequest) GetId() string {
@@ -2296,7 +2377,7 @@ type ListTaskFaultsResponse struct {
 
 func (x *ListTaskFaultsResponse) Reset() {
 	*x = ListTaskFaultsResponse{}
-	mi := &file_node_proto_msgTypes[29]
+	mi := &file_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2389,7 @@ func (x *ListTaskFaultsResponse) String() string {
 func (*ListTaskFaultsResponse) ProtoMessage() {}
 
 func (x *ListTaskFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[29]
+	mi := &file_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2402,7 @@ func (x *ListTaskFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListTaskFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{29}
+	return file_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListTaskFaultsResponse) GetFaults() []*TaskFault {
@@ -2347,7 +2428,7 @@ type EndTaskRequest struct {
 
 func (x *EndTaskRequest) Reset() {
 	*x = EndTaskRequest{}
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2359,7 +2440,7 @@ func (x *EndTaskRequest) String() string {
 func (*EndTaskRequest) ProtoMessage() {}
 
 func (x *EndTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2372,7 +2453,7 @@ func (x *EndTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTaskRequest.ProtoReflect.Descriptor instead.
 func (*EndTaskRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{30}
+	return file_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *EndTaskRequest) GetId() string {
@@ -2390,7 +2471,7 @@ type EndTaskResponse struct {
 
 func (x *EndTaskResponse) Reset() {
 	*x = EndTaskResponse{}
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2402,7 +2483,7 @@ func (x *EndTaskResponse) String() string {
 func (*EndTaskResponse) ProtoMessage() {}
 
 func (x *EndTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2415,7 +2496,7 @@ func (x *EndTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTaskResponse.ProtoReflect.Descriptor instead.
 func (*EndTaskResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{31}
+	return file_node_proto_rawDescGZIP(), []int{32}
 }
 
 // Task is long work that a node does for an operator.
@@ -2447,7 +2528,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2459,7 +2540,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2472,7 +2553,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{32}
+	return file_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Task) GetId() string {
@@ -2575,7 +2656,7 @@ type TaskFault struct {
 
 func (x *TaskFault) Reset() {
 	*x = TaskFault{}
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2587,7 +2668,7 @@ func (x *TaskFault) String() string {
 func (*TaskFault) ProtoMessage() {}
 
 func (x *TaskFault) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2600,7 +2681,7 @@ func (x *TaskFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFault.ProtoReflect.Descriptor instead.
 func (*TaskFault) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{33}
+	return file_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TaskFault) GetKind() string {
@@ -2644,7 +2725,7 @@ type LineCall struct {
 
 func (x *LineCall) Reset() {
 	*x = LineCall{}
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2656,7 +2737,7 @@ func (x *LineCall) String() string {
 func (*LineCall) ProtoMessage() {}
 
 func (x *LineCall) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2669,7 +2750,7 @@ func (x *LineCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LineCall.ProtoReflect.Descriptor instead.
 func (*LineCall) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{34}
+	return file_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LineCall) GetMethod() string {
@@ -2698,7 +2779,7 @@ type LineAnswer struct {
 
 func (x *LineAnswer) Reset() {
 	*x = LineAnswer{}
-	mi := &file_node_proto_msgTypes[35]
+	mi := &file_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2710,7 +2791,7 @@ func (x *LineAnswer) String() string {
 func (*LineAnswer) ProtoMessage() {}
 
 func (x *LineAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[35]
+	mi := &file_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2723,7 +2804,7 @@ func (x *LineAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LineAnswer.ProtoReflect.Descriptor instead.
 func (*LineAnswer) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{35}
+	return file_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LineAnswer) GetCode() uint32 {
@@ -2820,19 +2901,25 @@ const file_node_proto_rawDesc = "" +
 	"\x05notes\x18\xb6\x02 \x03(\tR\x05notes\x12(\n" +
 	"\x0freturning_bytes\x18\xc0\x02 \x01(\x04R\x0ereturningBytes\x12(\n" +
 	"\x0foverdrawn_bytes\x18\xc1\x02 \x01(\x04R\x0eoverdrawnBytes\x12\x19\n" +
-	"\apushing\x18\xc2\x02 \x01(\bR\apushing\"\xe1\x02\n" +
+	"\apushing\x18\xc2\x02 \x01(\bR\apushing\"\xc5\x03\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +
 	"\tcongested\x18\x03 \x03(\tR\tcongested\x12\x12\n" +
 	"\x04busy\x18\x04 \x01(\bR\x04busy\x12(\n" +
-	"\x10bytes_per_second\x18\x05 \x01(\x04R\x0ebytesPerSecond\x1a;\n" +
+	"\x10bytes_per_second\x18\x05 \x01(\x04R\x0ebytesPerSecond\x12/\n" +
+	"\tslow_disk\x18< \x01(\v2\x12.atoll.v1.SlowDiskR\bslowDisk\x121\n" +
+	"\x15disk_bytes_per_second\x18= \x01(\x04R\x12diskBytesPerSecond\x1a;\n" +
 	"\rSilentMsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1aN\n" +
 	"\vFaultsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12)\n" +
-	"\x05value\x18\x02 \x01(\v2\x13.atoll.v1.LinkFaultR\x05value:\x028\x01\"\x9b\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x13.atoll.v1.LinkFaultR\x05value:\x028\x01\"f\n" +
+	"\bSlowDisk\x12\x16\n" +
+	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x18\n" +
+	"\areading\x18\x02 \x01(\bR\areading\x12(\n" +
+	"\x10bytes_per_second\x18\x03 \x01(\x04R\x0ebytesPerSecond\"\x9b\x02\n" +
 	"\tLinkFault\x12,\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x18.atoll.v1.LinkFault.KindR\x04kind\x12\x1c\n" +
 	"\treceiving\x18\x02 \x01(\bR\treceiving\x12\x18\n" +
@@ -3021,7 +3108,7 @@ func file_node_proto_rawDescGZIP() []byte {
 }
 
 var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_node_proto_goTypes = []any{
 	(LinkFault_Kind)(0),            // 0: atoll.v1.LinkFault.Kind
 	(*IdentifyRequest)(nil),        // 1: atoll.v1.IdentifyRequest
@@ -3031,102 +3118,104 @@ var file_node_proto_goTypes = []any{
 	(*HeartbeatRequest)(nil),       // 5: atoll.v1.HeartbeatRequest
 	(*HeartbeatResponse)(nil),      // 6: atoll.v1.HeartbeatResponse
 	(*Links)(nil),                  // 7: atoll.v1.Links
-	(*LinkFault)(nil),              // 8: atoll.v1.LinkFault
-	(*EchoMessage)(nil),            // 9: atoll.v1.EchoMessage
-	(*OfferPullRequest)(nil),       // 10: atoll.v1.OfferPullRequest
-	(*OfferPullResponse)(nil),      // 11: atoll.v1.OfferPullResponse
-	(*MeasureLinkRequest)(nil),     // 12: atoll.v1.MeasureLinkRequest
-	(*MeasureLinkResponse)(nil),    // 13: atoll.v1.MeasureLinkResponse
-	(*BackupReport)(nil),           // 14: atoll.v1.BackupReport
-	(*CollectSettings)(nil),        // 15: atoll.v1.CollectSettings
-	(*UpgradeHold)(nil),            // 16: atoll.v1.UpgradeHold
-	(*RenewRequest)(nil),           // 17: atoll.v1.RenewRequest
-	(*RenewResponse)(nil),          // 18: atoll.v1.RenewResponse
-	(*IssuedCertificate)(nil),      // 19: atoll.v1.IssuedCertificate
-	(*EnrollRequest)(nil),          // 20: atoll.v1.EnrollRequest
-	(*Preflight)(nil),              // 21: atoll.v1.Preflight
-	(*EnrollResponse)(nil),         // 22: atoll.v1.EnrollResponse
-	(*DiskReport)(nil),             // 23: atoll.v1.DiskReport
-	(*RepairProgress)(nil),         // 24: atoll.v1.RepairProgress
-	(*CheckStopRequest)(nil),       // 25: atoll.v1.CheckStopRequest
-	(*CheckStopResponse)(nil),      // 26: atoll.v1.CheckStopResponse
-	(*ListTasksRequest)(nil),       // 27: atoll.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),      // 28: atoll.v1.ListTasksResponse
-	(*ListTaskFaultsRequest)(nil),  // 29: atoll.v1.ListTaskFaultsRequest
-	(*ListTaskFaultsResponse)(nil), // 30: atoll.v1.ListTaskFaultsResponse
-	(*EndTaskRequest)(nil),         // 31: atoll.v1.EndTaskRequest
-	(*EndTaskResponse)(nil),        // 32: atoll.v1.EndTaskResponse
-	(*Task)(nil),                   // 33: atoll.v1.Task
-	(*TaskFault)(nil),              // 34: atoll.v1.TaskFault
-	(*LineCall)(nil),               // 35: atoll.v1.LineCall
-	(*LineAnswer)(nil),             // 36: atoll.v1.LineAnswer
-	nil,                            // 37: atoll.v1.Links.SilentMsEntry
-	nil,                            // 38: atoll.v1.Links.FaultsEntry
-	nil,                            // 39: atoll.v1.Preflight.SettingsEntry
-	nil,                            // 40: atoll.v1.Preflight.UnreachableEntry
-	nil,                            // 41: atoll.v1.RepairProgress.RunningEntry
-	nil,                            // 42: atoll.v1.RepairProgress.WaitingEntry
-	(*Recovery)(nil),               // 43: atoll.v1.Recovery
-	(*ApplyReport)(nil),            // 44: atoll.v1.ApplyReport
-	(*Node)(nil),                   // 45: atoll.v1.Node
-	(*StateFileReport)(nil),        // 46: atoll.v1.StateFileReport
-	(*AddressReport)(nil),          // 47: atoll.v1.AddressReport
+	(*SlowDisk)(nil),               // 8: atoll.v1.SlowDisk
+	(*LinkFault)(nil),              // 9: atoll.v1.LinkFault
+	(*EchoMessage)(nil),            // 10: atoll.v1.EchoMessage
+	(*OfferPullRequest)(nil),       // 11: atoll.v1.OfferPullRequest
+	(*OfferPullResponse)(nil),      // 12: atoll.v1.OfferPullResponse
+	(*MeasureLinkRequest)(nil),     // 13: atoll.v1.MeasureLinkRequest
+	(*MeasureLinkResponse)(nil),    // 14: atoll.v1.MeasureLinkResponse
+	(*BackupReport)(nil),           // 15: atoll.v1.BackupReport
+	(*CollectSettings)(nil),        // 16: atoll.v1.CollectSettings
+	(*UpgradeHold)(nil),            // 17: atoll.v1.UpgradeHold
+	(*RenewRequest)(nil),           // 18: atoll.v1.RenewRequest
+	(*RenewResponse)(nil),          // 19: atoll.v1.RenewResponse
+	(*IssuedCertificate)(nil),      // 20: atoll.v1.IssuedCertificate
+	(*EnrollRequest)(nil),          // 21: atoll.v1.EnrollRequest
+	(*Preflight)(nil),              // 22: atoll.v1.Preflight
+	(*EnrollResponse)(nil),         // 23: atoll.v1.EnrollResponse
+	(*DiskReport)(nil),             // 24: atoll.v1.DiskReport
+	(*RepairProgress)(nil),         // 25: atoll.v1.RepairProgress
+	(*CheckStopRequest)(nil),       // 26: atoll.v1.CheckStopRequest
+	(*CheckStopResponse)(nil),      // 27: atoll.v1.CheckStopResponse
+	(*ListTasksRequest)(nil),       // 28: atoll.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),      // 29: atoll.v1.ListTasksResponse
+	(*ListTaskFaultsRequest)(nil),  // 30: atoll.v1.ListTaskFaultsRequest
+	(*ListTaskFaultsResponse)(nil), // 31: atoll.v1.ListTaskFaultsResponse
+	(*EndTaskRequest)(nil),         // 32: atoll.v1.EndTaskRequest
+	(*EndTaskResponse)(nil),        // 33: atoll.v1.EndTaskResponse
+	(*Task)(nil),                   // 34: atoll.v1.Task
+	(*TaskFault)(nil),              // 35: atoll.v1.TaskFault
+	(*LineCall)(nil),               // 36: atoll.v1.LineCall
+	(*LineAnswer)(nil),             // 37: atoll.v1.LineAnswer
+	nil,                            // 38: atoll.v1.Links.SilentMsEntry
+	nil,                            // 39: atoll.v1.Links.FaultsEntry
+	nil,                            // 40: atoll.v1.Preflight.SettingsEntry
+	nil,                            // 41: atoll.v1.Preflight.UnreachableEntry
+	nil,                            // 42: atoll.v1.RepairProgress.RunningEntry
+	nil,                            // 43: atoll.v1.RepairProgress.WaitingEntry
+	(*Recovery)(nil),               // 44: atoll.v1.Recovery
+	(*ApplyReport)(nil),            // 45: atoll.v1.ApplyReport
+	(*Node)(nil),                   // 46: atoll.v1.Node
+	(*StateFileReport)(nil),        // 47: atoll.v1.StateFileReport
+	(*AddressReport)(nil),          // 48: atoll.v1.AddressReport
 }
 var file_node_proto_depIdxs = []int32{
-	43, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
-	44, // 1: atoll.v1.IdentifyResponse.apply:type_name -> atoll.v1.ApplyReport
-	45, // 2: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
+	44, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
+	45, // 1: atoll.v1.IdentifyResponse.apply:type_name -> atoll.v1.ApplyReport
+	46, // 2: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
 	7,  // 3: atoll.v1.HeartbeatRequest.links:type_name -> atoll.v1.Links
-	24, // 4: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
-	23, // 5: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
-	16, // 6: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
-	15, // 7: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
+	25, // 4: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
+	24, // 5: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
+	17, // 6: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
+	16, // 7: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
 	7,  // 8: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
-	44, // 9: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
-	14, // 10: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
-	46, // 11: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
-	47, // 12: atoll.v1.HeartbeatResponse.addresses:type_name -> atoll.v1.AddressReport
-	37, // 13: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
-	38, // 14: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
-	0,  // 15: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
-	19, // 16: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	39, // 17: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
-	45, // 18: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
-	40, // 19: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
-	19, // 20: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	21, // 21: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
-	41, // 22: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
-	42, // 23: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
-	33, // 24: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
-	34, // 25: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
-	8,  // 26: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
-	1,  // 27: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
-	3,  // 28: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
-	5,  // 29: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
-	17, // 30: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
-	25, // 31: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
-	27, // 32: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
-	29, // 33: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
-	31, // 34: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
-	9,  // 35: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
-	10, // 36: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
-	12, // 37: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
-	2,  // 38: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
-	4,  // 39: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
-	6,  // 40: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
-	18, // 41: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
-	26, // 42: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
-	28, // 43: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
-	30, // 44: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
-	32, // 45: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
-	9,  // 46: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
-	11, // 47: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
-	13, // 48: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
-	38, // [38:49] is the sub-list for method output_type
-	27, // [27:38] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	45, // 9: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
+	15, // 10: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
+	47, // 11: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
+	48, // 12: atoll.v1.HeartbeatResponse.addresses:type_name -> atoll.v1.AddressReport
+	38, // 13: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
+	39, // 14: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
+	8,  // 15: atoll.v1.Links.slow_disk:type_name -> atoll.v1.SlowDisk
+	0,  // 16: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
+	20, // 17: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	40, // 18: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
+	46, // 19: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
+	41, // 20: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
+	20, // 21: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	22, // 22: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
+	42, // 23: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
+	43, // 24: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
+	34, // 25: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
+	35, // 26: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
+	9,  // 27: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
+	1,  // 28: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
+	3,  // 29: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
+	5,  // 30: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
+	18, // 31: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
+	26, // 32: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
+	28, // 33: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
+	30, // 34: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
+	32, // 35: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
+	10, // 36: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
+	11, // 37: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
+	13, // 38: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
+	2,  // 39: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
+	4,  // 40: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
+	6,  // 41: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
+	19, // 42: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
+	27, // 43: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
+	29, // 44: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
+	31, // 45: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
+	33, // 46: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
+	10, // 47: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
+	12, // 48: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
+	14, // 49: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
+	39, // [39:50] is the sub-list for method output_type
+	28, // [28:39] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -3144,7 +3233,7 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   42,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -49,6 +49,7 @@ type Disk struct {
 	Calls         Calls
 	open          *openShards
 	written       *writtenPages
+	load          load
 	// writeBehind is writeBehindBytes, and endRoom endRoomBytes; less in tests.
 	writeBehind int64
 	endRoom     uint64

@@ -53,7 +53,7 @@ func (s *OpenShard) readCells(request *proto.ReadShardRequest, room func(size in
 	if err != nil {
 		return nil, nil, fmt.Errorf("read shard %s: %w", id, err)
 	}
-	if err := readFull(s.file, data, s.Layout.CellOffset(int(first))); err != nil {
+	if err := s.Disk.read(s.file, data, s.Layout.CellOffset(int(first))); err != nil {
 		s.Forget()
 		return nil, nil, fmt.Errorf("read shard %s: %w", id, err)
 	}
@@ -99,7 +99,7 @@ func (s *OpenShard) Forget() { s.Disk.open.forget(s.id) }
 
 // ReadCell reads a cell into buf and verifies its checksum. Errors: ErrChecksum, ErrDisk.
 func (s *OpenShard) ReadCell(cell int, buf []byte) error {
-	if err := readFull(s.file, buf, s.Layout.CellOffset(cell)); err != nil {
+	if err := s.Disk.read(s.file, buf, s.Layout.CellOffset(cell)); err != nil {
 		return err
 	}
 	run := layout.ShardRun{ExtentID: s.id.Extent[:], Layout: s.Layout, Number: int(s.id.Number), First: cell, Cells: 1}

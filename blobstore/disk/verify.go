@@ -26,7 +26,7 @@ func (d *Disk) Verify(id layout.ShardID, wait func(bytes int) error) (size int64
 		if err := wait(len(cells)); err != nil {
 			return size, err
 		}
-		err := readFull(content, cells, l.CellOffset(run.First))
+		err := d.read(content, cells, l.CellOffset(run.First))
 		if err == nil {
 			err = run.Verify(checksums[run.First:run.First+run.Cells], cells)
 		}

@@ -201,7 +201,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "The network of node {{ $labels.name }} only half works: {{ $labels.fault }}, {{ $labels.direction }}."
+          summary: "Node {{ $labels.name }} only half works: {{ $labels.fault }}, {{ $labels.direction }}."
           description: The other nodes avoid it. 'atoll status' says what to check.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/network.md
 

@@ -126,7 +126,7 @@ func (w *stepWatch) reached(step string) {
 // disk sees the steps of the blob store. What a step leaves behind is the same as
 // what the next one finds, so that only the last of a row counts when it is done.
 func (w *stepWatch) disk(step blobstore.Step) {
-	if filepath.Base(step.Path) == "probe" {
+	if file := filepath.Base(step.Path); file == "probe" || file == "speed" {
 		return // of the disk's health, now and then
 	}
 	w.mu.Lock()

@@ -151,7 +151,7 @@ type NodeStatus struct {
 	// asked, or down if it has not answered the leader for so long that its shards are
 	// being rebuilt on other nodes.
 	State string `json:"state"`
-	// SetAside says that its network only half works, so that the other nodes avoid it. The problems say why.
+	// SetAside says that its network or a disk only half works, so that the other nodes avoid it. The problems say why.
 	SetAside bool `json:"set_aside,omitempty"`
 	// losesPackets says that large packets are lost between it and the node that was asked.
 	losesPackets bool

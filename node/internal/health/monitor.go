@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/peers"
@@ -29,7 +30,7 @@ const (
 	unreadyAfter = 10 * time.Second
 )
 
-// Monitor watches this node's links, and judges all nodes. Safe for concurrent use.
+// Monitor watches this node's links and disks, and judges all nodes. Safe for concurrent use.
 type Monitor struct {
 	peers    *peers.Watcher
 	pool     *transport.Pool
@@ -40,6 +41,7 @@ type Monitor struct {
 
 	mu      sync.Mutex // guards what follows
 	traffic traffic
+	disks   []*diskWatch
 	// probed has the last probe of each node, by id.
 	probed map[string]probeResult
 }
@@ -65,12 +67,20 @@ func New(watcher *peers.Watcher, pool *transport.Pool, replica *consensus.Replic
 	return m
 }
 
-// Run works until ctx ends.
-func (m *Monitor) Run(ctx context.Context) error {
+// Run watches the links and these disks until ctx ends.
+func (m *Monitor) Run(ctx context.Context, disks []*disk.Disk) error {
 	var others sync.WaitGroup
 	defer others.Wait()
 	others.Go(func() { m.pool.Pacer.Run(ctx, m.queueDelay) })
 	others.Go(func() { m.probeDoubtful(ctx) })
+	reasons := func() diskReasons { return reasonsIn(*m.verdicts.Load(), m.peers.Self()) }
+	for _, d := range disks {
+		watch := &diskWatch{disk: d, log: m.log}
+		m.mu.Lock()
+		m.disks = append(m.disks, watch)
+		m.mu.Unlock()
+		others.Go(func() { watch.run(ctx, reasons) })
+	}
 	for loop.Sleep(ctx, judgeInterval) == nil {
 		m.pool.Pacer.Yield(!m.replica.IsLed())
 		m.sampleTraffic()
@@ -146,6 +156,9 @@ func (m *Monitor) sampleTraffic() {
 func (m *Monitor) Report(links *atoll.Links) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	for _, watch := range m.disks {
+		watch.report(links)
+	}
 	links.Busy = time.Since(m.traffic.clientsFull) < fullFor
 	links.BytesPerSecond = m.traffic.bytesPerSecond
 	links.Congested = slices.Collect(maps.Keys(m.traffic.nodesFull))
@@ -176,7 +189,7 @@ func (m *Monitor) Unready(zone string) error {
 	switch {
 	case v.isolatedFor >= unreadyAfter:
 		return fmt.Errorf("no contact with a majority of the voters for %s", v.isolatedFor.Round(time.Second))
-	case v.setAside && (v.fault != faultSlow || slices.ContainsFunc(m.peers.Members(), takesOver)):
+	case v.setAside && (!v.isSlow() || slices.ContainsFunc(m.peers.Members(), takesOver)):
 		return fmt.Errorf("set aside, since %s", v.explain())
 	}
 	return nil

@@ -21,7 +21,7 @@ func describe(verdicts map[string]verdict) (problems, notes []string) {
 		switch {
 		case v.setAside:
 			problems = append(problems, fmt.Sprintf("node %s is set aside, since %s", v.name, v.explain()))
-		case v.fault == faultSlow:
+		case v.isSlow():
 			notes = append(notes, v.explain())
 		case v.fault != "":
 			problems = append(problems, v.explain())
@@ -55,6 +55,10 @@ func (v verdict) explain() string {
 	case faultSlow:
 		return fmt.Sprintf("the network %s carries %.1f Mbit/s, and other links %.0f Mbit/s: check the network card, cable and switch port of %s"+more,
 			way, megabits(v.bytesPerSecond), megabits(v.usualBytesPerSecond), v.name)
+	case faultSlowDisk:
+		return fmt.Sprintf("disk %s of %s is %s at most %.1f MB/s, and those of other nodes %.0f MB/s: "+
+			"check the drive and what else uses it, or replace it (docs/network.md)",
+			v.slowDisk.Folder, v.name, v.direction(), float64(v.bytesPerSecond)/1e6, float64(v.usualBytesPerSecond)/1e6)
 	case faultLargePackets:
 		return fmt.Sprintf("large packets %s are lost: give the machines and all devices between them the same MTU"+more, way)
 	}
@@ -63,11 +67,15 @@ func (v verdict) explain() string {
 
 func megabits(bytes uint64) float64 { return float64(bytes) * 8 / 1e6 }
 
-func (c complaint) direction() string {
+func (v verdict) direction() string {
 	switch {
-	case c.receiving && c.sending:
+	case v.fault == faultSlowDisk && v.slowDisk.Reading:
+		return "reading"
+	case v.fault == faultSlowDisk:
+		return "writing"
+	case v.receiving && v.sending:
 		return "both"
-	case c.sending:
+	case v.sending:
 		return "outbound"
 	}
 	return "inbound"
@@ -78,7 +86,7 @@ func (m *Monitor) Export(out scrape.Output) {
 	out.Gauge("atoll_network_busy", "1 while transfers fill this node's network link, so that its clients take turns.").
 		SetBool(m.verdictOn(m.peers.Self()).busy)
 	aside := out.Gauge("atoll_network_set_aside",
-		"1 for a node that is set aside because its network only half works, with the fault and its direction at that node; otherwise 0.", "name", "fault", "direction")
+		"1 for a node that is set aside because its network or a disk only half works, with the fault and its direction at that node; otherwise 0.", "name", "fault", "direction")
 	for _, v := range *m.verdicts.Load() {
 		if v.setAside {
 			aside.Set(1, v.name, v.fault, v.direction())

@@ -1,6 +1,6 @@
-// Package health decides which nodes only half work. Each node watches its links (monitor.go, probes.go) and tells the others in its
-// heartbeats, and each comes to the same verdict from what all report (verdict.go). Placement, redirects, readiness, leadership and
-// the status read that verdict. DESIGN.md has the reasons.
+// Package health decides which nodes only half work. Each node watches its links (monitor.go, probes.go) and disks (disks.go), and
+// tells the others in its heartbeats. Each comes to the same verdict from what all report (verdict.go). Placement, redirects,
+// readiness, leadership and the status read that verdict. DESIGN.md has the reasons.
 package health
 
 import (
@@ -13,11 +13,12 @@ import (
 // failedAfter is how long heartbeats must have gone unanswered for a link to count as broken.
 const failedAfter = 4 * time.Second
 
-// Faults of a node's network, as labels of metrics.
+// Faults of a node, as labels of metrics.
 const (
 	faultBlocked      = "blocked"
 	faultLargePackets = "large-packets"
 	faultSlow         = "slow"
+	faultSlowDisk     = "slow-disk"
 )
 
 // member is a node with its report.
@@ -40,16 +41,20 @@ type complaint struct {
 	fault string
 	// receiving and sending are the directions at the accused node.
 	receiving, sending bool
-	// bytesPerSecond and usualBytesPerSecond are set for faultSlow.
+	// bytesPerSecond and usualBytesPerSecond are set for faultSlow and faultSlowDisk.
 	bytesPerSecond, usualBytesPerSecond uint64
 	// by has the names of the nodes that complain.
 	by []string
 }
 
+// isSlow reports whether the accused node does all its work, but slowly.
+func (c complaint) isSlow() bool { return c.fault == faultSlow || c.fault == faultSlowDisk }
+
 // complaintAbout returns false if this member has none. A node without any sign of life is dead, which is not judged here.
 func (m member) complaintAbout(other member) (complaint, bool) {
 	found := m.links.GetFaults()[other.id]
 	silent := m.silenceOf(other) >= failedAfter
+	slowDisk := other.links.GetSlowDisk()
 	c := complaint{receiving: found.GetReceiving(), sending: found.GetSending()}
 	switch {
 	case found.GetKind() == atoll.LinkFault_KIND_SLOW && other.links != nil:
@@ -60,6 +65,8 @@ func (m member) complaintAbout(other member) (complaint, bool) {
 		c.fault = faultLargePackets
 	case silent && other.links != nil && other.silenceOf(m) == 0:
 		c = complaint{fault: faultBlocked, receiving: true}
+	case slowDisk != nil && m.id != other.id && isSlow(slowDisk.BytesPerSecond, m.links.GetDiskBytesPerSecond()):
+		c = complaint{fault: faultSlowDisk, bytesPerSecond: slowDisk.BytesPerSecond, usualBytesPerSecond: m.links.GetDiskBytesPerSecond()}
 	}
 	return c, c.fault != ""
 }
@@ -75,6 +82,8 @@ type verdict struct {
 	isolatedFor time.Duration
 	// busy says that its link is full of useful work.
 	busy bool
+	// slowDisk is what the node itself reports, or nil. It is a fault only in comparison with the disks of others.
+	slowDisk *atoll.SlowDisk
 }
 
 // judge returns the verdicts by id. The members must be in the same order on all nodes.
@@ -98,6 +107,7 @@ func judge(members []member) map[string]verdict {
 			spareVoters--
 		}
 		v.busy = accused.links.GetBusy() && !v.setAside
+		v.slowDisk = accused.links.GetSlowDisk()
 		verdicts[accused.id] = v
 	}
 	return verdicts

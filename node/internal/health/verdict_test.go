@@ -11,7 +11,7 @@ import (
 
 // membersOf returns voters with one-letter names. Each word of the story is a fact: "a-b" says that a gets no answer from b, "a<b" that
 // it sends to b slowly, "a#b" that large packets from b are lost, "a~b" that its lane to b is full, "a!" that it is busy, "a*" that
-// it has just started, and "a?" that it is not heard from.
+// it has just started, "a?" that it is not heard from, "a_" that its disk reads slowly, and "a^" that its disk is fast.
 func membersOf(names, story string) (members []member) {
 	for name := range strings.SplitSeq(names, "") {
 		links := &atoll.Links{SilentMs: map[string]int64{}, Faults: map[string]*atoll.LinkFault{}, BytesPerSecond: 1e6}
@@ -28,6 +28,10 @@ func membersOf(names, story string) (members []member) {
 			m.links.Faults[other] = &atoll.LinkFault{Kind: atoll.LinkFault_KIND_LOSES_LARGE_PACKETS, Sending: true}
 		case '~':
 			m.links.Congested = append(m.links.Congested, other)
+		case '_':
+			m.links.SlowDisk = &atoll.SlowDisk{Folder: "/data", Reading: true, BytesPerSecond: 1e6}
+		case '^':
+			m.links.DiskBytesPerSecond = 200e6
 		case '!':
 			m.links.Busy = true
 		case '*':
@@ -54,6 +58,10 @@ func TestVerdicts(t *testing.T) {
 		{"nor is that of a minority", "abcde", "a<e b<e", "", "", "from a, b to e"},
 		{"needed for the quorum", "abcde", "a<c b<c d? e?", "", "", "from a, b to c"},
 		{"all accuse all", "abc", "a<b a<c b<a b<c c<a c<b", "a", "", "node a is set aside"},
+		{"slow disk", "abc", "a^ b^ c_", "c", "", "disk /data of c is reading at most 1.0 MB/s, and those of other nodes 200 MB/s"},
+		{"its own word does not count", "abc", "a^ c^ c_", "", "", "disk /data of c"},
+		{"nothing to compare a disk with", "abc", "c_", "", "", ""},
+		{"slow disk that the quorum needs", "abcde", "a^ b^ c_ d? e?", "", "", "disk /data of c"},
 		{"two rooms and a witness", "abcdw", "a-c a-d b-c b-d c-a c-b d-a d-b", "", "", ""},
 	} {
 		verdicts := judge(membersOf(test.nodes, test.story))
