@@ -157,7 +157,7 @@ func (g *guard) beforeVote(voter raft.Server, term, lastTerm, lastIndex uint64) 
 	if err != nil {
 		return err
 	}
-	if now, _ := g.history.get(); contradicts(now.Terms, answer.Own.Committed) {
+	if g.divergesFrom(answer.Own.Committed, answer.Terms) {
 		return fmt.Errorf("node %s has committed entries that this node's log can't contain", voter.ID)
 	}
 	return g.checkVote(term, lastTerm, lastIndex)
@@ -168,8 +168,11 @@ func (g *guard) beforeVote(voter raft.Server, term, lastTerm, lastIndex uint64) 
 func (g *guard) checkFollower(follower raft.Server, term uint64) error {
 	ctx := context.Background()
 	answer, err := g.compare(ctx, follower, &proto.CompareHistoryRequest{}, grpc.WaitForReady(true))
-	if err != nil || answer.Own.Term > term {
-		return err // Raft's next message shows that this node no longer leads.
+	if err != nil {
+		return err
+	}
+	if answer.Own.Term > term {
+		return g.checkLaterTerm(follower, answer, term)
 	}
 	if err := g.checkTerm(term); err != nil {
 		return err // The answer has shown that this node is the one that lacks something.
@@ -191,6 +194,24 @@ func (g *guard) checkFollower(follower raft.Server, term uint64) error {
 		return fmt.Errorf("node %s: %w", follower.ID, ErrWritesLost)
 	}
 	return nil
+}
+
+// checkLaterTerm returns nil if Raft may learn of a follower's later term, which deposes this node. A term of a history that the
+// cluster has lost deposes nobody. The leader tells that follower to stop, once a majority has confirmed that the cluster is on its side.
+func (g *guard) checkLaterTerm(follower raft.Server, answer *proto.CompareHistoryResponse, term uint64) error {
+	if !answer.LostWrites && !g.divergesFrom(answer.Own.Committed, answer.Terms) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), g.replica.cfg.ConfirmTimeout)
+	defer cancel()
+	if err := g.replica.confirm(ctx, term); err != nil {
+		return err
+	}
+	verdict := &proto.LogVerdict{Term: answer.Own.Term, LostWrites: true} // A node ignores verdicts of earlier terms.
+	if _, err := g.compare(ctx, follower, &proto.CompareHistoryRequest{Process: answer.Process, Verdict: verdict}); err != nil {
+		return err
+	}
+	return fmt.Errorf("node %s: %w", follower.ID, ErrWritesLost)
 }
 
 // lacks reports whether the log ends before a position, or has an entry of another term there.

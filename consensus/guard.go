@@ -49,7 +49,7 @@ type guard struct {
 	checkedIn uint64
 	// answers has each other node's answer to the latest call; nil if that has failed.
 	answers map[raft.ServerID]*proto.CompareHistoryResponse
-	// lostAt has the time of each node's latest answer, if that said that it has lost writes.
+	// lostAt has the time of each node's latest answer or call that said that it has lost writes, until it answers otherwise.
 	lostAt map[raft.ServerID]time.Time
 }
 
@@ -153,13 +153,27 @@ func (g *guard) describe(caller string) *proto.CompareHistoryResponse {
 	return answer
 }
 
+// divergesFrom reports whether this node and another one have each committed something that the other lacks. Only the node with the
+// later term may have the terms that show it, so those of both are consulted.
+func (g *guard) divergesFrom(committed *proto.LogPosition, terms []*proto.TermStart) bool {
+	now, _ := g.history.get()
+	return contradicts(now.Terms, committed) || contradicts(terms, g.committed())
+}
+
 // hear takes a call of another node.
 func (g *guard) hear(request *proto.CompareHistoryRequest) {
 	g.on.Store(true)
 	if now, _ := g.history.get(); watermarkOf(now.Watermarks, request.CallerId).GetToken() != request.CallerToken {
 		g.news.Store(true)
 	}
-	g.examine(request.CallerId, request.Watermarks)
+	if request.CallerLostWrites {
+		g.mu.Lock()
+		g.lostAt[raft.ServerID(request.CallerId)] = time.Now()
+		g.mu.Unlock()
+	}
+	if !g.divergesFrom(request.CallerCommitted, request.CallerTerms) {
+		g.examine(request.CallerId, request.Watermarks)
+	}
 	if request.Process != g.process {
 		return
 	}
@@ -299,6 +313,10 @@ func (g *guard) stopWithLostWrites() {
 
 // remember takes another node's answer, or nil if there was none.
 func (g *guard) remember(id raft.ServerID, answer *proto.CompareHistoryResponse) {
+	diverges := answer != nil && g.divergesFrom(answer.Own.Committed, answer.Terms)
+	if diverges {
+		answer.Watermarks = nil // They are of another history, and must not be passed on.
+	}
 	g.mu.Lock()
 	g.answers[id] = answer
 	if answer.GetLostWrites() {
@@ -307,7 +325,7 @@ func (g *guard) remember(id raft.ServerID, answer *proto.CompareHistoryResponse)
 		delete(g.lostAt, id)
 	}
 	g.mu.Unlock()
-	if answer == nil || answer.LostWrites {
+	if answer == nil || answer.LostWrites || diverges {
 		return
 	}
 	g.examine(string(id), answer.Watermarks)
@@ -346,5 +364,10 @@ func (s *historyService) CompareHistory(_ context.Context, request *proto.Compar
 		return nil, toStatus(errOtherNode)
 	}
 	r.guard.hear(request)
-	return r.guard.describe(request.CallerId), nil
+	answer := r.guard.describe(request.CallerId)
+	if request.CallerCommitted != nil {
+		now, _ := r.guard.history.get()
+		answer.Terms = termsFrom(now.Terms, request.CallerCommitted.Term)
+	}
+	return answer, nil
 }

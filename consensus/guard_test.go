@@ -279,7 +279,35 @@ func (c *cluster) mustKeepLostWrites(id, command string) {
 	c.insist(c.leader(), "the others go on")
 }
 
-// Two nodes are restored to the same time while the third is away, so nobody can notice.
+// loseWrites restores n2 and n3 to the same time while n1 is away, so nobody can notice. Only n1 has the command "acknowledged" then.
+// The lost history has so many elections, and the new one so many writes.
+func (c *cluster) loseWrites(elections, writes int) {
+	c.t.Helper()
+	c.write("known to all")
+	c.nodes["n3"].kill()
+	restores := []func(){c.backUp("n2")}
+	c.nodes["n2"].kill()
+	restores = append(restores, c.backUp("n3"))
+	c.start("n2")
+	for range elections {
+		waittest.For(c.t, testTimeout, "another leader", func() bool { return c.leader().TransferLeadership(c.ctx()) == nil })
+	}
+	for range 4 {
+		c.insist(c.leader(), "acknowledged")
+	}
+	c.write("acknowledged")
+	c.nodes["n1"].kill()
+	for _, restore := range restores {
+		restore()
+	}
+	c.start("n2")
+	c.start("n3")
+	for range writes {
+		c.insist(c.leader(), "of the new history")
+	}
+	c.awaitSound("known to all")
+}
+
 func TestNodeWithLostWritesStopsAndKeepsThem(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
@@ -297,31 +325,49 @@ func TestNodeWithLostWritesStopsAndKeepsThem(t *testing.T) {
 					cfg.SnapshotInterval, cfg.SnapshotThreshold, cfg.TrailingLogs = 20*time.Millisecond, 10, 5
 				}
 			})
-			c.write("known to all")
-			c.nodes["n3"].kill()
-			restores := []func(){c.backUp("n2")}
-			c.nodes["n2"].kill()
-			restores = append(restores, c.backUp("n3"))
-			c.start("n2")
-			for range test.elections {
-				waittest.For(t, testTimeout, "another leader", func() bool { return c.leader().TransferLeadership(c.ctx()) == nil })
-			}
-			for range 4 {
-				c.insist(c.leader(), "acknowledged")
-			}
-			c.write("acknowledged")
-			c.nodes["n1"].kill()
-			for _, restore := range restores {
-				restore()
-			}
-			c.start("n2")
-			c.start("n3")
-			for range test.writes {
-				c.insist(c.leader(), "of the new history")
-			}
-			c.awaitSound("known to all")
+			c.loseWrites(test.elections, test.writes)
 			c.mustKeepLostWrites("n1", "acknowledged")
 		})
+	}
+}
+
+func TestNodeWithLostWritesLeavesTheOthersTheirLeader(t *testing.T) {
+	t.Parallel()
+	for firewall, blocks := range map[string]struct{ in, out bool }{
+		"no firewall": {}, "it can't be called": {in: true}, "it can't call": {out: true},
+	} {
+		for history, terms := range map[string]struct{ lost, since int }{
+			"the same term": {0, 0}, "a later term": {4, 0}, "an earlier term": {0, 4},
+		} {
+			nettest.Subtest(t, firewall+", "+history, func(t *testing.T) {
+				c := form(t, 3, nil)
+				c.loseWrites(terms.lost, 1)
+				for range terms.since {
+					waittest.For(t, testTimeout, "another leader", func() bool { return c.leader().TransferLeadership(c.ctx()) == nil })
+				}
+				c.write("of the new history")
+				leader, address := c.leader(), c.nodes["n1"].address
+				term := leader.raft.CurrentTerm()
+				var refused atomic.Bool
+				c.network.firewall.Store(new(func(from, to string) bool {
+					refuses := blocks.in && to == address || blocks.out && from == "n1"
+					refused.CompareAndSwap(false, refuses)
+					return refuses
+				}))
+				c.mustKeepLostWrites("n1", "acknowledged")
+				if refused.Load() != (blocks.in || blocks.out) {
+					t.Error("the firewall has refused nothing")
+				}
+				if !leader.leads(term) {
+					t.Errorf("%s led term %d, and now %s leads term %d", leader.id, term, c.leader().id, leader.raft.CurrentTerm())
+				}
+				for _, id := range []string{"n2", "n3"} {
+					if now, _ := c.nodes[id].guard.history.get(); now.Generation != 0 || now.NextGeneration != 0 {
+						t.Errorf("%s has stopped counting for a quorum", id)
+					}
+				}
+			})
+		}
 	}
 }
 

@@ -25,6 +25,14 @@ var lan = nettest.Speed{Delay: time.Millisecond}
 type testNetwork struct {
 	*nettest.Network
 	cut map[[2]string]bool
+	// firewall, if set, reports whether a node's new connections to a Raft address, and to its gRPC, are refused.
+	firewall atomic.Pointer[func(from, address string) bool]
+}
+
+// refuses asks the firewall.
+func (n *testNetwork) refuses(from, address string) bool {
+	firewall := n.firewall.Load()
+	return firewall != nil && (*firewall)(from, address)
 }
 
 // newTestNetwork returns a network without delay if the test runs on the real clock.
@@ -93,6 +101,7 @@ type endpoint struct {
 	callsFail atomic.Bool
 
 	group    func() string
+	refused  func(address string) bool
 	host     nettest.Host
 	listener net.Listener
 
@@ -103,6 +112,9 @@ type endpoint struct {
 func (e *endpoint) Accept() (net.Conn, error) { return e.listener.Accept() }
 
 func (e *endpoint) Dial(address string, timeout time.Duration) (net.Conn, error) {
+	if e.refused(address) {
+		return nil, net.ErrClosed
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	return e.host.Dial(ctx, "tcp", address)
@@ -120,6 +132,9 @@ func (e *endpoint) Conn(address string) (grpc.ClientConnInterface, error) {
 	conn, err := grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			if e.refused(address) {
+				return nil, net.ErrClosed
+			}
 			return e.host.Dial(ctx, "tcp", grpcAddress(address))
 		}),
 		grpc.WithConnectParams(grpc.ConnectParams{

@@ -67,6 +67,7 @@ func (g *guard) survey(ctx context.Context) (quiet bool) {
 	own, voters := answers[raft.ServerID(g.replica.cfg.NodeID)], votersAnswers(members, answers)
 	if g.isOutvoted(voters) {
 		g.stopWithLostWrites()
+		g.compareAll(ctx, members) // This tells the others, who may be unable to call this node.
 		return false
 	}
 	// Only the node with the most complete log is sure to know who the voters are.
@@ -91,12 +92,11 @@ func (g *guard) knowsItsAccuser(members []raft.Server) bool {
 }
 
 // isOutvoted reports whether most voters have committed commands that contradict this node's log. A leader would tell it so, but
-// this node's higher term may keep them from having one.
+// they may have none, or none that can call this node.
 func (g *guard) isOutvoted(voters []*proto.CompareHistoryResponse) bool {
-	now, _ := g.history.get()
 	against := 0
 	for _, answer := range voters {
-		if !answer.GetLostWrites() && contradicts(now.Terms, answer.GetOwn().GetCommitted()) {
+		if !answer.GetLostWrites() && g.divergesFrom(answer.GetOwn().GetCommitted(), answer.GetTerms()) {
 			against++
 		}
 	}
@@ -159,10 +159,7 @@ func (g *guard) compare(ctx context.Context, server raft.Server, request *proto.
 	r := g.replica
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.ConfirmTimeout)
 	defer cancel()
-	request.NodeId, request.CallerId, request.Watermarks = string(server.ID), r.cfg.NodeID, g.watermarksOf(string(server.ID))
-	if _, saved := g.history.get(); len(saved.Tokens) > 0 {
-		request.CallerToken = saved.Tokens[len(saved.Tokens)-1]
-	}
+	g.introduce(request, server.ID)
 	type result struct {
 		answer *proto.CompareHistoryResponse
 		err    error
@@ -190,6 +187,19 @@ func (g *guard) compare(ctx context.Context, server raft.Server, request *proto.
 	}
 	g.remember(server.ID, nil)
 	return nil, fmt.Errorf("compare histories with node %s: %w", server.ID, errors.Join(errs...))
+}
+
+// introduce adds to a request what this node knows of itself, and of the node that is meant.
+func (g *guard) introduce(request *proto.CompareHistoryRequest, to raft.ServerID) {
+	request.NodeId, request.CallerId, request.Watermarks = string(to), g.replica.cfg.NodeID, g.watermarksOf(string(to))
+	now, saved := g.history.get()
+	if len(saved.Tokens) > 0 {
+		request.CallerToken = saved.Tokens[len(saved.Tokens)-1]
+	}
+	request.CallerCommitted, request.CallerLostWrites = g.committed(), now.LostWrites
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	request.CallerTerms = termsFrom(now.Terms, g.answers[to].GetOwn().GetCommitted().GetTerm())
 }
 
 // watermarksOf returns what this node and those that it reaches remember of a node. So the node hears of it even if it does not

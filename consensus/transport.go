@@ -94,6 +94,9 @@ func (t transport) appendChecked(to raft.Server, args *raft.AppendEntriesRequest
 		}
 		err = t.NetworkTransport.AppendEntries(to.ID, nodeAt(to.ID, to.Address), args, resp)
 	}
+	if err == nil && resp.Term > args.Term && t.guard.isOn() { // This answer would depose the leader.
+		return false, t.guard.checkFollower(to, args.Term)
+	}
 	if isAnswer(err, errFork) {
 		t.guard.restart()
 	}

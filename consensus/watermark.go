@@ -127,6 +127,11 @@ func withTerms(known []*proto.TermStart, more ...*proto.TermStart) []*proto.Term
 	return all[max(0, len(all)-maxTerms):]
 }
 
+// termsFrom returns the starts of a term and of all later ones.
+func termsFrom(terms []*proto.TermStart, first uint64) []*proto.TermStart {
+	return slices.DeleteFunc(slices.Clone(terms), func(t *proto.TermStart) bool { return t.Term < first })
+}
+
 // beganAt returns when a term began; 0 if that is not known.
 func beganAt(terms []*proto.TermStart, term uint64) int64 {
 	if at := slices.IndexFunc(terms, func(t *proto.TermStart) bool { return t.Term == term }); at >= 0 {

@@ -718,11 +718,17 @@ type CompareHistoryRequest struct {
 	// The watermarks of the node that is meant, as the caller and others remember them.
 	Watermarks []*Watermark `protobuf:"bytes,4,rep,name=watermarks,proto3" json:"watermarks,omitempty"`
 	// The process that the next two fields are meant for: CompareHistoryResponse.process of an earlier answer.
-	Process       uint64      `protobuf:"fixed64,5,opt,name=process,proto3" json:"process,omitempty"`
-	Clearance     *Clearance  `protobuf:"bytes,6,opt,name=clearance,proto3" json:"clearance,omitempty"`
-	Verdict       *LogVerdict `protobuf:"bytes,7,opt,name=verdict,proto3" json:"verdict,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Process   uint64      `protobuf:"fixed64,5,opt,name=process,proto3" json:"process,omitempty"`
+	Clearance *Clearance  `protobuf:"bytes,6,opt,name=clearance,proto3" json:"clearance,omitempty"`
+	Verdict   *LogVerdict `protobuf:"bytes,7,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	// The last entry that the caller knows to be committed. This and the rest is missing from 0.4.0 and before.
+	CallerCommitted *LogPosition `protobuf:"bytes,70,opt,name=caller_committed,json=callerCommitted,proto3" json:"caller_committed,omitempty"`
+	// The terms of the caller's committed log, from the one that the other node has last named as committed.
+	CallerTerms []*TermStart `protobuf:"bytes,71,rep,name=caller_terms,json=callerTerms,proto3" json:"caller_terms,omitempty"`
+	// As CompareHistoryResponse.lost_writes, for a node that can't be called.
+	CallerLostWrites bool `protobuf:"varint,72,opt,name=caller_lost_writes,json=callerLostWrites,proto3" json:"caller_lost_writes,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *CompareHistoryRequest) Reset() {
@@ -804,6 +810,27 @@ func (x *CompareHistoryRequest) GetVerdict() *LogVerdict {
 	return nil
 }
 
+func (x *CompareHistoryRequest) GetCallerCommitted() *LogPosition {
+	if x != nil {
+		return x.CallerCommitted
+	}
+	return nil
+}
+
+func (x *CompareHistoryRequest) GetCallerTerms() []*TermStart {
+	if x != nil {
+		return x.CallerTerms
+	}
+	return nil
+}
+
+func (x *CompareHistoryRequest) GetCallerLostWrites() bool {
+	if x != nil {
+		return x.CallerLostWrites
+	}
+	return false
+}
+
 // Clearance tells a node that was rolled back what it may have promised, according to enough of the other voters.
 type Clearance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -871,7 +898,7 @@ func (x *Clearance) GetMayVote() bool {
 // LogVerdict is a leader's finding whether its log has all entries that a node knows to be committed.
 type LogVerdict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The leader's term.
+	// The leader's term; or the node's, if that is later and of a history that the cluster has lost.
 	Term uint64 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
 	// True if the leader lacks some of those entries.
 	LostWrites bool `protobuf:"varint,2,opt,name=lost_writes,json=lostWrites,proto3" json:"lost_writes,omitempty"`
@@ -945,7 +972,9 @@ type CompareHistoryResponse struct {
 	// What it remembers of the caller and the other voters.
 	Watermarks []*Watermark `protobuf:"bytes,5,rep,name=watermarks,proto3" json:"watermarks,omitempty"`
 	// True if it has writes that the cluster has lost, and is about to stop.
-	LostWrites    bool `protobuf:"varint,6,opt,name=lost_writes,json=lostWrites,proto3" json:"lost_writes,omitempty"`
+	LostWrites bool `protobuf:"varint,6,opt,name=lost_writes,json=lostWrites,proto3" json:"lost_writes,omitempty"`
+	// The terms of its committed log, from that of caller_committed. Missing from 0.4.0 and before.
+	Terms         []*TermStart `protobuf:"bytes,70,rep,name=terms,proto3" json:"terms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1020,6 +1049,13 @@ func (x *CompareHistoryResponse) GetLostWrites() bool {
 		return x.LostWrites
 	}
 	return false
+}
+
+func (x *CompareHistoryResponse) GetTerms() []*TermStart {
+	if x != nil {
+		return x.Terms
+	}
+	return nil
 }
 
 // RaftHistory is the content of a node's file raft/history, from level 3 on.
@@ -1189,7 +1225,7 @@ const file_consensus_proto_rawDesc = "" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\"\n" +
 	"\rbegan_unix_ns\x18\x03 \x01(\x03R\vbeganUnixNs\x12#\n" +
-	"\rprevious_term\x18\x04 \x01(\x04R\fpreviousTerm\"\xa2\x02\n" +
+	"\rprevious_term\x18\x04 \x01(\x04R\fpreviousTerm\"\xca\x03\n" +
 	"\x15CompareHistoryRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1b\n" +
 	"\tcaller_id\x18\x02 \x01(\tR\bcallerId\x12!\n" +
@@ -1199,7 +1235,10 @@ const file_consensus_proto_rawDesc = "" +
 	"watermarks\x12\x18\n" +
 	"\aprocess\x18\x05 \x01(\x06R\aprocess\x121\n" +
 	"\tclearance\x18\x06 \x01(\v2\x13.atoll.v1.ClearanceR\tclearance\x12.\n" +
-	"\averdict\x18\a \x01(\v2\x14.atoll.v1.LogVerdictR\averdict\"e\n" +
+	"\averdict\x18\a \x01(\v2\x14.atoll.v1.LogVerdictR\averdict\x12@\n" +
+	"\x10caller_committed\x18F \x01(\v2\x15.atoll.v1.LogPositionR\x0fcallerCommitted\x126\n" +
+	"\fcaller_terms\x18G \x03(\v2\x13.atoll.v1.TermStartR\vcallerTerms\x12,\n" +
+	"\x12caller_lost_writes\x18H \x01(\bR\x10callerLostWrites\"e\n" +
 	"\tClearance\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12)\n" +
 	"\x04last\x18\x02 \x01(\v2\x15.atoll.v1.LogPositionR\x04last\x12\x19\n" +
@@ -1209,7 +1248,7 @@ const file_consensus_proto_rawDesc = "" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x1f\n" +
 	"\vlost_writes\x18\x02 \x01(\bR\n" +
 	"lostWrites\x12)\n" +
-	"\x05terms\x18\x03 \x03(\v2\x13.atoll.v1.TermStartR\x05terms\"\xfb\x01\n" +
+	"\x05terms\x18\x03 \x03(\v2\x13.atoll.v1.TermStartR\x05terms\"\xa6\x02\n" +
 	"\x16CompareHistoryResponse\x12%\n" +
 	"\x03own\x18\x01 \x01(\v2\x13.atoll.v1.WatermarkR\x03own\x12\x1f\n" +
 	"\vrolled_back\x18\x02 \x01(\bR\n" +
@@ -1220,7 +1259,8 @@ const file_consensus_proto_rawDesc = "" +
 	"watermarks\x18\x05 \x03(\v2\x13.atoll.v1.WatermarkR\n" +
 	"watermarks\x12\x1f\n" +
 	"\vlost_writes\x18\x06 \x01(\bR\n" +
-	"lostWrites\"\xbf\x02\n" +
+	"lostWrites\x12)\n" +
+	"\x05terms\x18F \x03(\v2\x13.atoll.v1.TermStartR\x05terms\"\xbf\x02\n" +
 	"\vRaftHistory\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x1e\n" +
 	"\n" +
@@ -1281,28 +1321,31 @@ var file_consensus_proto_depIdxs = []int32{
 	9,  // 1: atoll.v1.CompareHistoryRequest.watermarks:type_name -> atoll.v1.Watermark
 	12, // 2: atoll.v1.CompareHistoryRequest.clearance:type_name -> atoll.v1.Clearance
 	13, // 3: atoll.v1.CompareHistoryRequest.verdict:type_name -> atoll.v1.LogVerdict
-	8,  // 4: atoll.v1.Clearance.last:type_name -> atoll.v1.LogPosition
-	10, // 5: atoll.v1.LogVerdict.terms:type_name -> atoll.v1.TermStart
-	9,  // 6: atoll.v1.CompareHistoryResponse.own:type_name -> atoll.v1.Watermark
-	8,  // 7: atoll.v1.CompareHistoryResponse.last:type_name -> atoll.v1.LogPosition
-	9,  // 8: atoll.v1.CompareHistoryResponse.watermarks:type_name -> atoll.v1.Watermark
-	9,  // 9: atoll.v1.RaftHistory.watermarks:type_name -> atoll.v1.Watermark
-	10, // 10: atoll.v1.RaftHistory.terms:type_name -> atoll.v1.TermStart
-	0,  // 11: atoll.v1.Consensus.Propose:input_type -> atoll.v1.ProposeRequest
-	2,  // 12: atoll.v1.Consensus.ReadIndex:input_type -> atoll.v1.ReadIndexRequest
-	4,  // 13: atoll.v1.Consensus.ConfirmTerm:input_type -> atoll.v1.ConfirmTermRequest
-	6,  // 14: atoll.v1.Consensus.RaftStats:input_type -> atoll.v1.RaftStatsRequest
-	11, // 15: atoll.v1.History.CompareHistory:input_type -> atoll.v1.CompareHistoryRequest
-	1,  // 16: atoll.v1.Consensus.Propose:output_type -> atoll.v1.ProposeResponse
-	3,  // 17: atoll.v1.Consensus.ReadIndex:output_type -> atoll.v1.ReadIndexResponse
-	5,  // 18: atoll.v1.Consensus.ConfirmTerm:output_type -> atoll.v1.ConfirmTermResponse
-	7,  // 19: atoll.v1.Consensus.RaftStats:output_type -> atoll.v1.RaftStatsResponse
-	14, // 20: atoll.v1.History.CompareHistory:output_type -> atoll.v1.CompareHistoryResponse
-	16, // [16:21] is the sub-list for method output_type
-	11, // [11:16] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	8,  // 4: atoll.v1.CompareHistoryRequest.caller_committed:type_name -> atoll.v1.LogPosition
+	10, // 5: atoll.v1.CompareHistoryRequest.caller_terms:type_name -> atoll.v1.TermStart
+	8,  // 6: atoll.v1.Clearance.last:type_name -> atoll.v1.LogPosition
+	10, // 7: atoll.v1.LogVerdict.terms:type_name -> atoll.v1.TermStart
+	9,  // 8: atoll.v1.CompareHistoryResponse.own:type_name -> atoll.v1.Watermark
+	8,  // 9: atoll.v1.CompareHistoryResponse.last:type_name -> atoll.v1.LogPosition
+	9,  // 10: atoll.v1.CompareHistoryResponse.watermarks:type_name -> atoll.v1.Watermark
+	10, // 11: atoll.v1.CompareHistoryResponse.terms:type_name -> atoll.v1.TermStart
+	9,  // 12: atoll.v1.RaftHistory.watermarks:type_name -> atoll.v1.Watermark
+	10, // 13: atoll.v1.RaftHistory.terms:type_name -> atoll.v1.TermStart
+	0,  // 14: atoll.v1.Consensus.Propose:input_type -> atoll.v1.ProposeRequest
+	2,  // 15: atoll.v1.Consensus.ReadIndex:input_type -> atoll.v1.ReadIndexRequest
+	4,  // 16: atoll.v1.Consensus.ConfirmTerm:input_type -> atoll.v1.ConfirmTermRequest
+	6,  // 17: atoll.v1.Consensus.RaftStats:input_type -> atoll.v1.RaftStatsRequest
+	11, // 18: atoll.v1.History.CompareHistory:input_type -> atoll.v1.CompareHistoryRequest
+	1,  // 19: atoll.v1.Consensus.Propose:output_type -> atoll.v1.ProposeResponse
+	3,  // 20: atoll.v1.Consensus.ReadIndex:output_type -> atoll.v1.ReadIndexResponse
+	5,  // 21: atoll.v1.Consensus.ConfirmTerm:output_type -> atoll.v1.ConfirmTermResponse
+	7,  // 22: atoll.v1.Consensus.RaftStats:output_type -> atoll.v1.RaftStatsResponse
+	14, // 23: atoll.v1.History.CompareHistory:output_type -> atoll.v1.CompareHistoryResponse
+	19, // [19:24] is the sub-list for method output_type
+	14, // [14:19] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_consensus_proto_init() }

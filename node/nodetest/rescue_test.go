@@ -305,3 +305,44 @@ func testRescueOnAWitness(t *testing.T) {
 	n2.wantTag("app", "kept", kept)
 	c.must(n2.Read(Acked{Repository: "app", Digest: Digest(Bytes(1, 1<<20))}))
 }
+
+func TestLostWritesBehindAFirewall(t *testing.T) {
+	for name, firewall := range map[string]func(c *Cluster, m *Member){
+		"it can't be called": (*Cluster).Firewall,
+		"it can't call": func(c *Cluster, m *Member) {
+			c.others(m, func(_, other *Member) { c.links.setOneWay(m, other, true) })
+		},
+	} {
+		nettest.Subtest(t, name, func(t *testing.T) {
+			c := Start(t, 3)
+			n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
+			var lost string
+			var machine consensus.StateMachine
+			var before uint64
+			n2.Options = []node.Option{node.WithSeams(node.Seams{Machine: func(inner consensus.StateMachine) consensus.StateMachine {
+				machine = inner
+				return inner
+			}})}
+			c.loseWrites(n1, []*Member{n2, n3}, func() { lost = n1.pushSeeded("app", "lost", 1, 100) }, func() {
+				n2.pushSeeded("app", "since", 2, 100)
+				_, before = machine.Applied()
+				firewall(c, n1)
+			})
+			c.Eventually(FormTimeout, "the cluster knows of the lost writes", func() error {
+				if !n2.keepsAllShards() {
+					return errors.New("it does not")
+				}
+				return nil
+			})
+			n3.pushSeeded("app", "afterwards", 3, 100)
+			c.catchUp(n2)
+			if _, after := machine.Applied(); after != before {
+				t.Errorf("the term has changed from %d to %d", before, after)
+			}
+			c.Rejoin(n1)
+			_, err := n1.rescue(false)
+			c.must(err)
+			n2.wantTag("app", "lost", lost)
+		})
+	}
+}
