@@ -122,6 +122,8 @@ type Replica struct {
 	guard      *guard
 	// slowestPreVote is the longest time, in nanoseconds, that a voter has taken to answer since this node last had a leader.
 	slowestPreVote atomic.Int64
+	// lastReadIndex is the log index that a read has last had to wait for.
+	lastReadIndex atomic.Uint64
 	// failedInstalls has the raft.ServerID of each node to which the last snapshot could not be sent in time.
 	failedInstalls sync.Map
 }

@@ -19,6 +19,9 @@ var (
 	// ErrNoQuorum means that no leader could prove within the time allowed that
 	// it still leads, so that a linearizable read was not possible.
 	ErrNoQuorum = errors.New("no quorum")
+	// ErrBehind means that there is a leader with a quorum, but that this node has not applied within the time allowed what a
+	// linearizable read must show.
+	ErrBehind = errors.New("behind the cluster and catching up")
 	// ErrNotLeader means that only the leader can do this and this node is not the leader. Nothing was done.
 	ErrNotLeader = errors.New("not the leader")
 	// ErrCommandRefused means that the leader did not append the command because the state machine would not accept it.

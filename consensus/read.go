@@ -16,7 +16,7 @@ import (
 )
 
 // ReadIndex returns when the local state machine shows everything that was acknowledged on any node before the call. It works on
-// any node, and waits up to Config.ReadTimeout for a leader. Error: ErrNoQuorum.
+// any node, and waits up to Config.ReadTimeout for a leader. Errors: ErrNoQuorum, ErrBehind.
 //
 // The library's VerifyLeader is not sufficient: it counts nodes without a vote, and answers sent before the call. Here the leader
 // notes its commit index and then asks the voters for their term. If a majority is still in the leader's term, no later leader
@@ -30,15 +30,30 @@ func (r *Replica) ReadIndex(ctx context.Context) error {
 		elected := r.election.Next() // first: an election may be what ends the attempt
 		index, err := r.localReads.join(ctx)
 		if err == nil {
+			r.lastReadIndex.Store(index)
 			err = r.applied.wait(ctx, index)
 		}
 		if err == nil {
 			return nil
 		}
 		if ended := r.pause(ctx, elected); ended != nil {
-			return fmt.Errorf("read index: %w: %w (%w)", ErrNoQuorum, ended, err)
+			cause := ErrNoQuorum
+			if r.Lag() > 0 {
+				cause = ErrBehind
+			}
+			return fmt.Errorf("read index: %w: %w (%w)", cause, ended, err)
 		}
 	}
+}
+
+// Lag returns how many log entries this node has yet to apply for its latest read. It is 0 without a leader, since reads then wait
+// for a quorum.
+func (r *Replica) Lag() uint64 {
+	if !r.IsLed() {
+		return 0
+	}
+	needed := r.lastReadIndex.Load()
+	return needed - min(needed, r.applied.index())
 }
 
 // fetchIndex gets a read index from the leader, which may be this node.

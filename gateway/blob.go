@@ -50,7 +50,7 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 	}
 	header.Set("Docker-Content-Digest", x.reference)
 	if stale.Happened() {
-		x.warnStale()
+		x.warnStale(stale.Behind())
 	}
 	if match := x.r.Header.Get("If-None-Match"); match != "" && headers.MatchesETag(match, etag) {
 		return x.reply(http.StatusNotModified)

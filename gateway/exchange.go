@@ -186,8 +186,12 @@ func requestID(r *http.Request) string {
 	return id
 }
 
-// warnStale marks a response that was read without a quorum. No cache may keep it.
-func (x *exchange) warnStale() {
-	headers.Warn(x.w.Header(), "the cluster has no quorum: this may be out of date")
+// warnStale marks a response that was read without a quorum, or on a node that is behind. No cache may keep it.
+func (x *exchange) warnStale(behind bool) {
+	cause := "the cluster has no quorum"
+	if behind {
+		cause = "this node is behind the cluster"
+	}
+	headers.Warn(x.w.Header(), cause+": this may be out of date")
 	x.w.Header().Set("Cache-Control", "no-store, no-transform")
 }

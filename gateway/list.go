@@ -78,7 +78,7 @@ func (g *gateway) listTags(ctx context.Context, x *exchange) error {
 		return fmt.Errorf("list tags: %w", err)
 	}
 	if stale.Happened() {
-		x.warnStale()
+		x.warnStale(stale.Behind())
 	}
 	if tags, more = p.cut(tags, more); more {
 		next := url.Values{"n": {strconv.Itoa(p.entries)}, "last": {tags[len(tags)-1]}}
@@ -102,7 +102,7 @@ func (g *gateway) listRepositories(ctx context.Context, x *exchange) error {
 		return fmt.Errorf("list repositories: %w", err)
 	}
 	if stale.Happened() {
-		x.warnStale()
+		x.warnStale(stale.Behind())
 	}
 	if repositories, more = p.cut(repositories, more); more {
 		next := url.Values{"n": {strconv.Itoa(p.entries)}, "last": {repositories[len(repositories)-1]}}

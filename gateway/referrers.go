@@ -59,7 +59,7 @@ func (g *gateway) listReferrers(ctx context.Context, x *exchange) error {
 		}
 	}
 	if stale.Happened() {
-		x.warnStale()
+		x.warnStale(stale.Behind())
 	}
 	if list.full {
 		next := url.Values{"last": {list.last}}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -81,6 +82,8 @@ var (
 var (
 	// ErrUnavailable: there is no leader or no quorum. A write that fails with this was not carried out.
 	ErrUnavailable = errors.New("metadata unavailable")
+	// ErrBehind comes with ErrUnavailable if there is a quorum, but this node has not caught up with it in time.
+	ErrBehind = consensus.ErrBehind
 	// ErrUnverified: a deletion was not proposed, since this node's state has not passed its first check.
 	ErrUnverified = errors.New("this node is still checking its state, and deletes nothing by it: use another node, or try again later")
 	// ErrOutcomeUnknown: the write may have been carried out, or may yet be.

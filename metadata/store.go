@@ -181,7 +181,7 @@ func (s *Store) readContent(ctx context.Context, read func(view) error) error {
 	case indexErr == nil:
 		return err
 	case err == nil:
-		NoteStale(ctx)
+		noteStale(ctx, errors.Is(indexErr, ErrBehind))
 		return nil
 	case !IsAbsent(err):
 		return err

@@ -276,7 +276,7 @@ type raftNetwork struct {
 // openServices opens the blob store and the servers on top of everything.
 func (p *parts) openServices(n *Node) (err error) {
 	p.fullness = &fullness{taken: p.places.Taken, elsewhere: func() bool { return p.peers.HavePlaces() }}
-	p.ready = &readiness{readIndex: p.replica.ReadIndex, crowded: p.fullness.isCrowded, witness: p.cfg.Witness, halted: p.machine.Halted}
+	p.ready = &readiness{readIndex: p.replica.ReadIndex, lag: p.replica.Lag, crowded: p.fullness.isCrowded, witness: p.cfg.Witness, halted: p.machine.Halted}
 	p.peers = peers.New(p.self.Id, p.pool, p.members, p.component("peers"))
 	p.peers.OwnHeartbeat, p.peers.OwnInfo, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.ownInfo, p.lineage, p.hear
 	p.openHealth()

@@ -30,6 +30,8 @@ const (
 // readiness knows what this node can serve at the moment.
 type readiness struct {
 	readIndex func(context.Context) error
+	// lag returns how many log entries such a read waits for; nil for none.
+	lag func() uint64
 	// crowded reports whether clients are better off on another node; nil for never.
 	crowded func() bool
 	// impaired returns what is wrong with this node's network; nil for never.
@@ -129,13 +131,18 @@ func (r *readiness) forWrites() error {
 		return fmt.Errorf("%w at a log entry", metadata.ErrHalted)
 	}
 	last := r.lastRead.Load()
+	if last != nil && time.Since(*last) <= readinessGrace {
+		return nil
+	}
+	if r.lag != nil {
+		if entries := r.lag(); entries > 0 {
+			return fmt.Errorf("%w, with %d log entries to go: wait; if that lasts, check its disk, processor time and network", consensus.ErrBehind, entries)
+		}
+	}
 	if last == nil {
 		return fmt.Errorf("%w yet", operator.ErrNoMajority)
 	}
-	if age := time.Since(*last); age > readinessGrace {
-		return fmt.Errorf("%w for %s", operator.ErrNoMajority, age.Round(time.Second))
-	}
-	return nil
+	return fmt.Errorf("%w for %s", operator.ErrNoMajority, time.Since(*last).Round(time.Second))
 }
 
 var (
