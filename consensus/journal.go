@@ -171,11 +171,10 @@ func (j *journal) write(record []byte) error {
 	if _, err := j.file.WriteAt(record, j.at(j.area)+j.offset); err != nil {
 		return err
 	}
-	began := time.Now()
+	defer j.syncs.measure(1)()
 	if err := datasync(j.file); err != nil {
 		return err
 	}
-	j.syncs.add(time.Since(began))
 	j.offset += roundUp(int64(len(record)), recordAlign)
 	return nil
 }

@@ -104,9 +104,8 @@ func (s *stableStore) GetUint64(key []byte) (uint64, error) {
 
 // write stores a value durably, or does not return.
 func (s *stableStore) write(key, value []byte) {
-	began := time.Now()
+	defer s.disk.syncs.measure(setSyncs)()
 	s.disk.write("write vote or term", func() error { return s.disk.Set(key, seal(key, value)) })
-	s.disk.syncs.add(time.Since(began) / setSyncs)
 }
 
 // read returns a stored value. It does not return if the value is damaged.

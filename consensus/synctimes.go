@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -13,7 +14,12 @@ const (
 	syncSamples = 5
 	// notableSync is the time from which a sync may matter to an election.
 	notableSync = 50 * time.Millisecond
+	// stallTick is how often a process checks during a sync that it can run.
+	stallTick = 20 * time.Millisecond
 )
+
+// syncTime is how long a sync took, and for how much of that time the process waited for a processor.
+type syncTime struct{ took, stalled time.Duration }
 
 // syncTimes remembers how long the latest syncs of the log took. Safe for concurrent use.
 type syncTimes struct {
@@ -21,36 +27,97 @@ type syncTimes struct {
 	slow loop.Signal
 
 	mu     sync.Mutex // guards both
-	latest [syncSamples]time.Duration
+	latest [syncSamples]syncTime
 	count  int
 }
 
 func newSyncTimes() *syncTimes { return &syncTimes{} }
 
-func (s *syncTimes) add(took time.Duration) {
+// measure times a write with so many syncs, until end is called.
+func (s *syncTimes) measure(syncs time.Duration) (end func()) {
+	began, watch := time.Now(), watchStalls()
+	return func() {
+		stalled := watch.stop()
+		s.add(syncTime{took: time.Since(began) / syncs, stalled: stalled / syncs})
+	}
+}
+
+func (s *syncTimes) add(one syncTime) {
 	s.mu.Lock()
-	s.latest[s.count%syncSamples] = took
+	s.latest[s.count%syncSamples] = one
 	s.count++
 	s.mu.Unlock()
-	if took >= notableSync {
+	if one.took >= notableSync {
 		s.slow.Raise()
 	}
 }
 
-// estimates returns the median of the latest syncs, and the second slowest, which follows a disk that turns slow sooner. A single
-// stall shows in neither.
-func (s *syncTimes) estimates() (median, cautious time.Duration) {
+// estimates returns the median of a part of the latest syncs, and the second longest, which follows a disk that turns slow sooner. A
+// single slow sync shows in neither.
+func (s *syncTimes) estimates(part func(syncTime) time.Duration) (median, cautious time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	sorted := slices.Sorted(slices.Values(s.latest[:min(s.count, syncSamples)]))
-	if len(sorted) < 2 {
+	if s.count < 2 {
 		return 0, 0
 	}
-	return sorted[(len(sorted)-1)/2], sorted[len(sorted)-2]
+	var parts []time.Duration
+	for _, one := range s.latest[:min(s.count, syncSamples)] {
+		parts = append(parts, part(one))
+	}
+	slices.Sort(parts)
+	return parts[(len(parts)-1)/2], parts[len(parts)-2]
 }
 
-// SyncTime returns how long a sync of this node's log has lately taken.
+func (t syncTime) whole() time.Duration        { return t.took }
+func (t syncTime) forDisk() time.Duration      { return t.took - t.stalled }
+func (t syncTime) forProcessor() time.Duration { return t.stalled }
+
+// SyncTime returns how long a sync of this node's log has lately taken, without ProcessorWait.
 func (r *Replica) SyncTime() time.Duration {
-	median, _ := r.storage.disk.syncs.estimates()
+	median, _ := r.storage.disk.syncs.estimates(syncTime.forDisk)
 	return median
+}
+
+// ProcessorWait returns how long this process has lately waited for a processor during a sync of its log.
+func (r *Replica) ProcessorWait() time.Duration {
+	median, _ := r.storage.disk.syncs.estimates(syncTime.forProcessor)
+	return median
+}
+
+// stallWatch sums up by how much a repeated timer is late. A slow disk delays no timer. A limit on processor time, a busy machine and a
+// paused one all do.
+type stallWatch struct {
+	mu    sync.Mutex  // guards what follows
+	timer *time.Timer // nil after stop
+	due   time.Time
+	late  time.Duration
+}
+
+func watchStalls() *stallWatch {
+	w := &stallWatch{due: time.Now().Add(stallTick)}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.timer = time.AfterFunc(stallTick, w.tick)
+	return w
+}
+
+func (w *stallWatch) tick() {
+	runtime.Gosched() // Timers jump the queue in which a goroutine waits after its system call.
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.timer == nil {
+		return
+	}
+	w.late += time.Since(w.due)
+	w.due = time.Now().Add(stallTick)
+	w.timer.Reset(stallTick)
+}
+
+// stop returns the sum.
+func (w *stallWatch) stop() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.timer.Stop()
+	w.timer = nil
+	return w.late + max(0, time.Since(w.due))
 }

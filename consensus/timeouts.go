@@ -59,7 +59,7 @@ func (r *Replica) adaptTimeouts(ctx context.Context) {
 			ledAt = terms
 			r.slowestPreVote.Store(0)
 		}
-		_, sync := syncs.estimates()
+		_, sync := syncs.estimates(syncTime.whole)
 		sync = max(sync, 2*time.Duration(r.slowestPreVote.Load())/electionSyncs) // An election outlasts two such answers.
 		heartbeat, election := r.cfg.timeouts(r.raft.State(), sync, terms-ledAt)
 		r.reloading.Lock()

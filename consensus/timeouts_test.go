@@ -49,8 +49,8 @@ func TestSyncTimesIgnoreOneStall(t *testing.T) {
 	for i, step := range []struct{ took, median, cautious time.Duration }{
 		{1, 0, 0}, {1, 1, 1}, {1, 1, 1}, {900, 1, 1}, {1, 1, 1}, {200, 1, 200}, {200, 200, 200}, {1, 200, 200}, {1, 1, 200},
 	} {
-		syncs.add(step.took)
-		if median, cautious := syncs.estimates(); median != step.median || cautious != step.cautious {
+		syncs.add(syncTime{took: step.took})
+		if median, cautious := syncs.estimates(syncTime.whole); median != step.median || cautious != step.cautious {
 			t.Errorf("after sync %d: median %d, cautious %d", i, median, cautious)
 		}
 	}

@@ -32,6 +32,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 	stats.StateFile = p.compactor.Report()
 	stats.Addresses = p.floating.Report()
 	stats.Pushing = p.blobs.IsPushedTo()
+	stats.ProcessorWaitUs = p.replica.ProcessorWait().Microseconds()
 	stats.Apply = p.machine.ApplyReport()
 	stats.LogDiskFull = p.shortages.logSpace.IsFull()
 	stats.Problems = append(stats.Problems, p.shortages.problems()...)

@@ -84,6 +84,8 @@ func exportHeartbeat(out scrape.Output, member *atoll.Node, stats *atoll.Heartbe
 	if reachable {
 		out.Gauge("atoll_node_sync_seconds", "How long a sync of a node's Raft log has recently taken; 0 if that is not known.", "name").
 			Set((time.Duration(stats.SyncUs) * time.Microsecond).Seconds(), member.Name)
+		out.Gauge("atoll_node_processor_wait_seconds", "How long a node has recently waited for a processor during a sync of its Raft log.", "name").
+			Set((time.Duration(stats.ProcessorWaitUs) * time.Microsecond).Seconds(), member.Name)
 		out.Gauge("atoll_node_rolled_back", "1 while a node's data folder is rolled back and the node has not caught up.", "name").
 			SetBool(stats.RolledBack, member.Name)
 	}

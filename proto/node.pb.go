@@ -454,6 +454,8 @@ type HeartbeatResponse struct {
 	// Missing from 0.3.0 and before.
 	Apply   *ApplyReport `protobuf:"bytes,34,opt,name=apply,proto3" json:"apply,omitempty"`
 	Padding []byte       `protobuf:"bytes,40,opt,name=padding,proto3" json:"padding,omitempty"`
+	// How long the node has lately waited for a processor during a sync of its Raft log. 0.4.0 and before count that in sync_us.
+	ProcessorWaitUs int64 `protobuf:"varint,70,opt,name=processor_wait_us,json=processorWaitUs,proto3" json:"processor_wait_us,omitempty"`
 	// The node's backups on a schedule; missing if it makes none.
 	Backup *BackupReport `protobuf:"bytes,135,opt,name=backup,proto3" json:"backup,omitempty"`
 	// True while the disk with the node's log and state is full, reserve and all.
@@ -718,6 +720,13 @@ func (x *HeartbeatResponse) GetPadding() []byte {
 		return x.Padding
 	}
 	return nil
+}
+
+func (x *HeartbeatResponse) GetProcessorWaitUs() int64 {
+	if x != nil {
+		return x.ProcessorWaitUs
+	}
+	return 0
 }
 
 func (x *HeartbeatResponse) GetBackup() *BackupReport {
@@ -2856,7 +2865,7 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\xf7\v\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xa3\f\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -2892,7 +2901,8 @@ const file_node_proto_rawDesc = "" +
 	"\x0ecaller_address\x18\x1c \x01(\tR\rcallerAddress\x12%\n" +
 	"\x05links\x18\x1d \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12+\n" +
 	"\x05apply\x18\" \x01(\v2\x15.atoll.v1.ApplyReportR\x05apply\x12\x18\n" +
-	"\apadding\x18( \x01(\fR\apadding\x12/\n" +
+	"\apadding\x18( \x01(\fR\apadding\x12*\n" +
+	"\x11processor_wait_us\x18F \x01(\x03R\x0fprocessorWaitUs\x12/\n" +
 	"\x06backup\x18\x87\x01 \x01(\v2\x16.atoll.v1.BackupReportR\x06backup\x12#\n" +
 	"\rlog_disk_full\x18\x88\x01 \x01(\bR\vlogDiskFull\x129\n" +
 	"\n" +

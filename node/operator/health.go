@@ -16,6 +16,9 @@ import (
 // slowSync is how long a sync of the Raft log takes on a disk that counts as slow.
 const slowSync = 100 * time.Millisecond
 
+// longProcessorWait is how long a node that lacks processor time waits for it during a sync.
+const longProcessorWait = slowSync / 2
+
 // judge sets the health, what works, the problems, worst first, and the notes.
 func (s *Status) judge(in situation) {
 	s.Health = HealthOK
@@ -112,6 +115,10 @@ func (s *Status) judgeDisks() {
 		if sync := time.Duration(n.SyncMicroseconds) * time.Microsecond; sync >= slowSync && !n.isSilent() {
 			s.note("node %s has a slow disk: a sync takes %d ms, which slows pushes and elections: give %s a faster or less busy disk "+
 				"(docs/requirements.md)", n.ID, sync.Milliseconds(), n.logFolder())
+		}
+		if wait := time.Duration(n.ProcessorWaitMicroseconds) * time.Microsecond; wait >= longProcessorWait && !n.isSilent() {
+			s.note("node %s gets too little processor time: a write to its log waits %d ms for it, which slows pushes and elections: "+
+				"raise its CPU limit, or take other work off its machine (docs/requirements.md)", n.ID, wait.Milliseconds())
 		}
 	}
 }

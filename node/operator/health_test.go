@@ -71,6 +71,15 @@ func TestJudge(t *testing.T) {
 			want: HealthOK, notes: []string{"n3 has a slow disk: a sync takes 100 ms, which slows pushes and elections: give its data folder /data "},
 		},
 		{
+			name: "a node without processor time has no slow disk",
+			status: Status{Nodes: []NodeStatus{
+				active,
+				{ID: "n2", State: StateActive, FreeBytes: 1, ProcessorWaitMicroseconds: 49_999},
+				{ID: "n3", State: StateActive, FreeBytes: 1, SyncMicroseconds: 20_000, ProcessorWaitMicroseconds: 300_000},
+			}},
+			want: HealthOK, notes: []string{"n3 gets too little processor time: a write to its log waits 300 ms"},
+		},
+		{
 			name:   "a witness is never full",
 			status: Status{Nodes: []NodeStatus{active, {ID: "w", State: StateActive, Witness: true}}},
 			want:   HealthOK,

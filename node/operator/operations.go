@@ -214,6 +214,7 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status) NodeS
 		s.Release = cmp.Or(stats.Release, upgrade.UnknownRelease)
 		s.ignoresZones = !member.Witness && !slices.Contains(stats.Levels, zoneLevel)
 		s.SyncMicroseconds, s.RolledBack = stats.SyncUs, stats.RolledBack && reachable
+		s.ProcessorWaitMicroseconds = stats.ProcessorWaitUs
 		if s.RolledBack {
 			s.Voter, s.suspended = false, s.Voter
 		}

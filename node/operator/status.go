@@ -147,6 +147,8 @@ type NodeStatus struct {
 	LostWrites *time.Time `json:"lost_writes,omitempty"`
 	// SyncMicroseconds is how long a sync of its Raft log has lately taken; 0 if that is not known.
 	SyncMicroseconds int64 `json:"sync_us,omitempty"`
+	// ProcessorWaitMicroseconds is how long it has lately waited for a processor during such a sync, on top of that.
+	ProcessorWaitMicroseconds int64 `json:"processor_wait_us,omitempty"`
 	// State is active, draining, unreachable if the node does not answer the one that was
 	// asked, or down if it has not answered the leader for so long that its shards are
 	// being rebuilt on other nodes.
