@@ -19,8 +19,10 @@ func Lock(file *os.File) error {
 	return err
 }
 
-// Writable says why this user can't write a file or folder.
-func Writable(path string) error { return unix.Access(path, unix.W_OK) }
+// Writable says why this user can't write a file or folder, with the capabilities of this process.
+func Writable(path string) error {
+	return unix.Faccessat(unix.AT_FDCWD, path, unix.W_OK, unix.AT_EACCESS)
+}
 
 // Space returns the bytes that an unprivileged process may still write to a path's file system, and its size.
 func Space(path string) (free, total uint64, err error) {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev/balancer"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/serve"
 )
 
 const (
@@ -86,6 +87,9 @@ models and signatures. That turns on --auth, unless you give --auth=false.`,
 			}
 			if err := input.CheckPath(cfg.data); err != nil {
 				return fmt.Errorf("--data: %w", err)
+			}
+			if err := serve.RunAsOwner(cmd, cfg.data); err != nil {
+				return err
 			}
 			if cmd.Flags().Changed("auth") {
 				cfg.auth = &auth

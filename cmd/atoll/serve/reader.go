@@ -11,7 +11,7 @@ const ReadLayerCommand = "read-layer"
 
 type ownProgramKey struct{}
 
-// WithOwnProgram says that this process's program calls node.ReadLayer when it gets ReadLayerCommand. Only then does serve start it.
+// WithOwnProgram says that this process's program calls node.ReadLayer when it gets ReadLayerCommand. Only then do commands start it.
 func WithOwnProgram(ctx context.Context) context.Context {
 	return context.WithValue(ctx, ownProgramKey{}, true)
 }

@@ -44,6 +44,9 @@ A node that starts without --rejoin is refused by the new cluster.`,
 			if err != nil {
 				return err
 			}
+			if err := RunAsOwner(cmd, cfg.Home()); err != nil {
+				return err
+			}
 			recovery, err := node.OpenRecovery(cfg, rejoin, cli.NewLogger(cfg.Log, cmd.ErrOrStderr()))
 			if err != nil {
 				return fmt.Errorf("recover: %w", err)

@@ -40,6 +40,9 @@ listed but not repeated. If the command fails or is cut off, run it again.`,
 			if err != nil {
 				return err
 			}
+			if err := RunAsOwner(cmd, cfg.Home()); err != nil {
+				return err
+			}
 			log := cli.NewLogger(cfg.Log, cmd.ErrOrStderr())
 			if zerolog.GlobalLevel() == zerolog.InfoLevel {
 				log = log.Level(zerolog.ErrorLevel) // The node's usual lines would bury the report.

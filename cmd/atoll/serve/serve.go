@@ -48,6 +48,9 @@ func serve(cmd *cobra.Command, _ []string) error {
 	if err != nil {
 		return err
 	}
+	if err := RunAsOwner(cmd, cfg.Home()); err != nil {
+		return err
+	}
 	out := systemd.WithPriorities(cmd.ErrOrStderr())
 	if cfg.Log.File != "" {
 		// It stays open: after a fatal error, parts of the node log until the process ends.

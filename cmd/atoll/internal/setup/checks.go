@@ -96,8 +96,11 @@ func (m *machine) checkDisk(folder string) {
 	m.judge(took >= slowSync, took > maxSync, fmt.Sprintf("a sync in %s takes %s", folder, took), "every write waits for that, so use a faster disk")
 }
 
+// probePrefix begins the name of the file of timeSync, which stays if the command is killed.
+const probePrefix = ".atoll-check-"
+
 func timeSync(folder string) (time.Duration, error) {
-	file, err := os.CreateTemp(folder, ".atoll-check-")
+	file, err := os.CreateTemp(folder, probePrefix)
 	if err != nil {
 		return 0, err
 	}

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -120,7 +121,7 @@ func claimFolder(folder string) error {
 		return err
 	}
 	entries, err := os.ReadDir(folder)
-	if err != nil || len(entries) > 1 || len(entries) == 1 && entries[0].Name() != "lost+found" {
+	if err != nil || slices.ContainsFunc(entries, isContent) {
 		return err
 	}
 	uid, gid, err := nodeUser()
@@ -128,6 +129,11 @@ func claimFolder(folder string) error {
 		return err
 	}
 	return errors.Join(os.Chown(folder, uid, gid), os.Chmod(folder, 0o700))
+}
+
+// isContent reports whether an entry keeps its folder from counting as empty.
+func isContent(entry os.DirEntry) bool {
+	return entry.Name() != "lost+found" && !strings.HasPrefix(entry.Name(), probePrefix)
 }
 
 func nodeUser() (uid, gid int, err error) {
