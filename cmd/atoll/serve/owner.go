@@ -14,9 +14,6 @@ import (
 	"github.com/atollregistry/atoll/node/datafolder"
 )
 
-// keptCapabilities let a command go on using the files and ports that only root may use.
-var keptCapabilities = []uintptr{unix.CAP_DAC_OVERRIDE, unix.CAP_FOWNER, unix.CAP_NET_BIND_SERVICE}
-
 // RunAsOwner starts the command anew, in this process, as the owner of a data folder, if root runs it on another user's. Every file
 // then belongs to that user from its creation on, wherever it is and however the command ends. Call it before anything is written.
 func RunAsOwner(cmd *cobra.Command, folder string) error {
@@ -49,7 +46,7 @@ func RunAsOwner(cmd *cobra.Command, folder string) error {
 // A folder that is missing goes by its parent.
 func ownerOf(folder string) (uid, gid int) {
 	var stat unix.Stat_t
-	if unix.Stat(filepath.Join(folder, datafolder.IdentityFile), &stat) == nil && stat.Uid != 0 {
+	if unix.Stat(filepath.Join(folder, datafolder.IdentityFile), &stat) == nil {
 		return int(stat.Uid), int(stat.Gid)
 	}
 	for errors.Is(unix.Stat(folder, &stat), unix.ENOENT) && filepath.Dir(folder) != folder {
@@ -69,21 +66,21 @@ func changeUser(uid, gid int) error {
 	return syscall.Setuid(uid)
 }
 
-// passCapabilitiesOn gives the next program of this thread those of keptCapabilities that root had.
+// passCapabilitiesOn gives the next program of this thread the capabilities that root had, which it needs for root's files, low ports
+// and floating addresses.
 func passCapabilitiesOn() error {
 	header, sets := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
 	if err := unix.Capget(&header, &sets[0]); err != nil {
 		return err
 	}
-	for _, capability := range keptCapabilities {
-		sets[0].Inheritable |= sets[0].Permitted & (1 << capability)
+	for i := range sets {
+		sets[i].Inheritable, sets[i].Effective = sets[i].Permitted, sets[i].Permitted
 	}
-	sets[0].Effective = sets[0].Inheritable & sets[0].Permitted
 	if err := unix.Capset(&header, &sets[0]); err != nil {
 		return err
 	}
-	for _, capability := range keptCapabilities {
-		if sets[0].Permitted&(1<<capability) == 0 {
+	for capability := range uintptr(64) {
+		if sets[capability/32].Permitted&(1<<(capability%32)) == 0 {
 			continue
 		}
 		if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_RAISE, capability, 0, 0); err != nil {
