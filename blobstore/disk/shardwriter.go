@@ -173,7 +173,7 @@ func (w *ShardWriter) writeBehind() error {
 	if end-w.started < w.disk.writeBehind {
 		return nil
 	}
-	defer w.disk.load.begin(end - w.settled)()
+	defer w.disk.load.begin(end - w.settled).end()
 	if err := w.disk.Calls.Writeback(w.file, w.started, end-w.started, false); err != nil {
 		return w.disk.fault(err)
 	}
@@ -210,7 +210,7 @@ func (w *ShardWriter) commit(trailer *proto.ShardTrailer) error {
 	if err := w.verify(trailer); err != nil {
 		return err
 	}
-	defer w.disk.load.begin(w.offset - w.settled)()
+	defer w.disk.load.begin(w.offset - w.settled).end()
 	if err := w.write(layout.EncodeTrailer(w.header, trailer.GetExtentSize(), w.sums)); err != nil {
 		return err
 	}

@@ -29,22 +29,30 @@ const (
 // load counts the bytes of the calls that wait for a disk, and of those that have waited. Safe for concurrent use.
 type load struct{ waiting, moved atomic.Int64 }
 
-// begin counts a call that waits for so many bytes, until end is called.
-func (l *load) begin(bytes int64) (end func()) {
-	bytes = max(bytes, seekBytes)
-	began := time.Now()
-	l.waiting.Add(bytes)
-	return func() {
-		if time.Since(began) >= cachedWithin {
-			l.moved.Add(bytes)
-		}
-		l.waiting.Add(-bytes)
+// loadCall is a call that waits for the disk.
+type loadCall struct {
+	load  *load
+	bytes int64
+	began time.Time
+}
+
+// begin counts a call that waits for so many bytes, until it ends.
+func (l *load) begin(bytes int64) loadCall {
+	call := loadCall{load: l, bytes: max(bytes, seekBytes), began: time.Now()}
+	l.waiting.Add(call.bytes)
+	return call
+}
+
+func (c loadCall) end() {
+	if time.Since(c.began) >= cachedWithin {
+		c.load.moved.Add(c.bytes)
 	}
+	c.load.waiting.Add(-c.bytes)
 }
 
 // read is readFull for the cells of a shard.
 func (d *Disk) read(file io.ReaderAt, buf []byte, offset int64) error {
-	defer d.load.begin(int64(len(buf)))()
+	defer d.load.begin(int64(len(buf))).end()
 	return readFull(file, buf, offset)
 }
 
