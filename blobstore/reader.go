@@ -25,8 +25,8 @@ const (
 // byte is read. Every cell is verified; missing, late and corrupt ones are rebuilt from others of their stripe.
 //
 // The reader fails with ErrTooFewShards if that is impossible, with ErrClosed, or when ctx ends; all bytes returned
-// before are good. It follows extents that repair replaces meanwhile. Its WriteTo writes cells without copying them. The reader is for one goroutine and must be closed.
-// Read fails with ErrInvalid if the range is not in the blob.
+// before are good. It follows extents that repair replaces meanwhile. Its WriteTo writes cells without copying them. The
+// reader is for one goroutine and must be closed. Read fails with ErrInvalid if the range is not in the blob.
 func (s *Store) Read(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
 	return s.readFrom(ctx, nil, s.follow(extents, length), offset, length)
 }

@@ -131,11 +131,11 @@ const (
 // Pushable returns how many bytes of large blobs can be pushed at least. Extents get narrower as nodes fill up, and a large disk
 // among small ones can't be filled, so this assumes that the fullest nodes are used first.
 func (v *Survey) Pushable() (bytes uint64) {
-	nodes := slices.Clone(v.Nodes)
+	nodes, byChance := slices.Clone(v.Nodes), false
 	for {
 		next, err := choose(nodes, false, 0, v.Rules, v.keepsZones)
 		if err != nil {
-			return bytes - bytes/overheadShare
+			break
 		}
 		var candidates []candidate
 		for _, n := range nodes {
@@ -155,12 +155,13 @@ func (v *Survey) Pushable() (bytes uint64) {
 				nodes[i].FreeBytes -= step
 			}
 		}
-		stored := step * uint64(next.GetDataShards())
-		if len(candidates) > len(holders) {
-			stored -= stored / chanceShare
-		}
-		bytes += stored
+		bytes += step * uint64(next.GetDataShards())
+		byChance = byChance || len(candidates) > len(holders)
 	}
+	if byChance {
+		bytes -= bytes / chanceShare
+	}
+	return bytes - bytes/overheadShare
 }
 
 // Eviction returns how many bytes of blobs should go so that pushes can be placed beyond the nodes' margins, if at most so many

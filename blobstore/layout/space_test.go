@@ -3,6 +3,7 @@ package layout
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/atollregistry/atoll/proto"
@@ -20,6 +21,37 @@ func spaceSurvey(zones string, redundancy proto.Redundancy, parity int, free ...
 	return NewSurvey(Rules{CellBytes: 4096, MaxDataShards: 8, Parity: parity, Redundancy: redundancy}, nodes)
 }
 
+// Placement goes by chance, so it is tried out: with one blob that fills the cluster, and with many small ones.
+func TestWhatIsPushableFits(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for round := range 2000 {
+		free := make([]uint64, 3+random.IntN(11))
+		for i := range free {
+			free[i] = uint64(max(0, random.IntN(1200)-200))
+		}
+		v := spaceSurvey([]string{"", "abcabcabcabca"}[round%2], auto, -1, free...)
+		promised, oneBlob := v.Pushable(), round%4 < 2
+		var pushed uint64
+		for l, err := Choose(v.Nodes, false, 0, v.Rules); err == nil; l, err = Choose(v.Nodes, false, 0, v.Rules) {
+			key, shard := fmt.Sprint(pushed), uint64(20)
+			if oneBlob {
+				key = ""
+			}
+			holders, _ := Place(v.Nodes, key, int(l.GetDataShards()+l.GetParityShards())) // Choose has found that many.
+			for _, id := range holders {
+				shard = min(shard, v.ByID[id].FreeBytes)
+			}
+			for _, id := range holders {
+				v.ByID[id].FreeBytes -= shard
+			}
+			pushed += shard * uint64(l.GetDataShards())
+		}
+		if pushed < promised {
+			t.Fatalf("round %d: %d bytes are said to fit on nodes with %v free, but only %d do", round, promised, free, pushed)
+		}
+	}
+}
+
 func TestPushable(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -31,7 +63,7 @@ func TestPushable(t *testing.T) {
 		{"a large disk", spaceSurvey("", auto, -1, 9, 9, 900), 18},
 		{"a full disk, so two copies", spaceSurvey("", auto, -1, 9, 9, 0), 9},
 		{"small disks fill up first", spaceSurvey("", auto, -1, 10, 10, 500, 500), 30 + 490 - 5},
-		{"a small zone", spaceSurvey("aabbc", byZone, 1, 9, 9, 9, 9, 3), (6 - 1) + (6 - 1) + 9 - 1},
+		{"a small zone, less a fifth for chance", spaceSurvey("aabbc", byZone, 1, 9, 9, 9, 9, 3), 21 - 4},
 		{"too few nodes", spaceSurvey("", auto, 1, 9), 0},
 	} {
 		if got := test.v.Pushable(); got != test.want {
