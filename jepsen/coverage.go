@@ -63,11 +63,17 @@ func (r *run) hadPartner(fault history.Fault, faults []history.Fault) bool {
 	})
 }
 
-// addMissingFaults injects a pair of faults, and one whose availability is judged, unless the run has had them or can't have them.
+// addMissingFaults injects a pair of faults, a long absence, and a fault whose availability is judged, unless the run has had them or can't have them.
 func (r *run) addMissingFaults(ctx context.Context, field *nemesis.Field) error {
 	if firsts := r.unpaired(r.history.Faults()); len(firsts) > 0 {
 		r.say("no two faults have overlapped yet, so two follow")
 		if err := nemesis.Once(ctx, field, firsts, r.withoutUpgrade()); err != nil {
+			return err
+		}
+	}
+	if absences := r.unrepaired(r.history.Faults()); len(absences) > 0 {
+		r.say("no node has been away for long enough to be repaired yet, so that follows")
+		if err := nemesis.Once(ctx, field, absences, nil); err != nil {
 			return err
 		}
 	}

@@ -38,7 +38,7 @@ var resets = []string{"rollback", "rollback-most", "rollback-all", "rollback-uns
 // forgetful are the faults after which a node may have less of the log than it once had.
 var forgetful = append([]string{"rot-log", "rot-state", "rot-snapshot"}, resets...)
 
-// judgeLogs finds crashes in the nodes' logs, and lost shards and rollbacks that no fault explains. ids has the nodes' ids by name.
+// judgeLogs finds crashes in the nodes' logs, and lost shards, rollbacks and evictions that no fault explains. ids has the nodes' ids by name.
 func (r *run) judgeLogs(faults []history.Fault, ids map[string]string) {
 	logs, err := filepath.Glob(filepath.Join(r.dir, "n*.log"))
 	if err != nil {
@@ -56,6 +56,9 @@ func (r *run) judgeLogs(faults []history.Fault, ids map[string]string) {
 		}
 		if found := rolledBack.Find(content); found != nil && !struck(faults, forgetful, node) {
 			r.verdict.anomaly(falseAlarm, "no fault reset or damaged the metadata of %s, but %s has %s", node, file, found)
+		}
+		if found := eviction.Find(content); found != nil && r.verdict.Filled {
+			r.verdict.anomaly(outOfSpace, "%s has %s", file, found)
 		}
 		found := slices.DeleteFunc(brokenShard.FindAll(content, -1), func(line []byte) bool {
 			return bytes.Contains(line, dyingDisk) || struck(faults, resets, holder(line, node, ids))

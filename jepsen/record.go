@@ -26,6 +26,7 @@ type Record struct {
 	Workloads string        `json:"workloads"`
 	Nemesis   string        `json:"nemesis"`
 	Floating  bool          `json:"floating,omitempty"`
+	Filled    bool          `json:"filled,omitempty"`
 	Two       bool          `json:"two,omitempty"`
 	Seed      uint64        `json:"seed"`
 	Nodes     int           `json:"nodes"`
@@ -54,7 +55,7 @@ type Record struct {
 func (v *Verdict) record() Record {
 	r := Record{
 		Began: v.Began.UTC().Truncate(time.Second), Program: v.Program, Previous: v.Previous, Mutant: v.Mutant, Workloads: v.Workloads, Nemesis: v.Nemesis, Two: v.Two,
-		Seed: v.Seed, Nodes: v.Nodes, Topology: v.Topology, Floating: v.Floating, Time: v.Time, Operations: v.Operations,
+		Seed: v.Seed, Nodes: v.Nodes, Topology: v.Topology, Floating: v.Floating, Filled: v.Filled, Time: v.Time, Operations: v.Operations,
 		Anomalies: len(v.Anomalies), Caught: kinds(v.Anomalies), Settled: v.Settled,
 	}
 	if m, ok := mutant.Named(v.Mutant); ok {

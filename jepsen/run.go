@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -64,6 +65,9 @@ func runName(o *options) string {
 	if o.floating {
 		name = "floating-" + name
 	}
+	if o.filled {
+		name = "filled-" + name
+	}
 	if o.two {
 		name = "two-" + name
 	}
@@ -105,6 +109,9 @@ func newRun(o *options, program, previous string) (*run, error) {
 	if r.nemeses, err = nemesis.Find(o.nemesis); err != nil {
 		return nil, err
 	}
+	if o.filled {
+		r.nemeses = slices.DeleteFunc(r.nemeses, func(n nemesis.Nemesis) bool { return n.Name == fullDisk })
+	}
 	if anyNeeds(r.nemeses, nemesis.NeedPrevious) {
 		r.previous = previous
 	}
@@ -117,7 +124,7 @@ func newRun(o *options, program, previous string) (*run, error) {
 	}
 	r.verdict = &Verdict{
 		Program: hash, Workloads: o.workloads, Nemesis: o.nemesis, Two: o.two, Seed: o.seed, Time: o.time, Mutant: o.mutant, Began: r.began,
-		Nodes: r.topology.founders(o), Topology: r.topology.name, Floating: o.floating,
+		Nodes: r.topology.founders(o), Topology: r.topology.name, Floating: o.floating, Filled: o.filled,
 	}
 	if r.previous != "" {
 		r.verdict.Previous = filepath.Base(r.previous)
@@ -181,6 +188,9 @@ func (r *run) clusterConfig(place *lab, images string) cluster.Config {
 	if r.options.floating {
 		config.Settings = append([]string{cluster.ListenEverywhere}, settings...)
 	}
+	if r.options.filled {
+		config.DiskBytes = filledDiskBytes
+	}
 	if r.ownBuild() {
 		config.Env = []string{mutant.ClockVariable + "=" + r.clockFile("{node}")}
 	}
@@ -224,11 +234,15 @@ func (r *run) inCluster(ctx context.Context, place *lab, c *cluster.Cluster) err
 			return err
 		}
 	}
+	if err := r.fill(ctx, c); err != nil {
+		return err
+	}
 	begin := r.history.Now()
 	err := r.work(ctx, env, field)
 	r.verdict.Measured = span{begin, r.history.Now()}
 	recovered := r.verdict.Valid()
 	if err == nil && ctx.Err() == nil && recovered {
+		err = r.checkFullness(c, "after the faults")
 		r.close(ctx, c, place)
 	}
 	faults := []error{err}

@@ -50,6 +50,9 @@ func table(w io.Writer, files []string) error {
 		if r.Floating {
 			name += ", floating addresses"
 		}
+		if r.Filled {
+			name += ", filled disks"
+		}
 		if r.Two {
 			name += ", two at a time"
 		}

@@ -57,6 +57,7 @@ type Verdict struct {
 	Workloads string        `json:"workloads"`
 	Nemesis   string        `json:"nemesis"`
 	Floating  bool          `json:"floating,omitempty"`
+	Filled    bool          `json:"filled,omitempty"`
 	Two       bool          `json:"two"`
 	Mutant    string        `json:"mutant,omitempty"`
 	Seed      uint64        `json:"seed"`
@@ -120,6 +121,7 @@ func (r *run) judge(c *cluster.Cluster, whole bool) {
 	r.judgeExits(faults)
 	r.judgeLogs(faults, ids)
 	r.judgeAvailability(seen)
+	r.judgeSpace(ops)
 	if slices.ContainsFunc(v.Anomalies, func(a workload.Anomaly) bool { return a.Kind == notRecovered }) {
 		return // the rest would follow from it
 	}
