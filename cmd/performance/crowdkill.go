@@ -58,15 +58,9 @@ func (s *strain) followRepair(ctx context.Context, ended <-chan struct{}) (findi
 			running = false
 		case <-time.After(time.Second):
 		}
-		left = 0
-		for _, n := range s.ours.living() {
-			page, err := ask(ctx, n.operations+"/metrics")
-			if err != nil {
-				return finding{}, err
-			}
-			if queued, err := seriesValue(string(page), `atoll_repair_queue{kind="down"}`); err == nil {
-				left = max(left, queued)
-			}
+		var err error
+		if left, err = s.downShards(ctx); err != nil {
+			return finding{}, err
 		}
 		lost = max(lost, left)
 	}
@@ -74,4 +68,18 @@ func (s *strain) followRepair(ctx context.Context, ended <-chan struct{}) (findi
 		What: fmt.Sprintf("repair at the crowd's end, %.0f s after the kill", time.Since(killed).Seconds()), Wanted: "proceeds", Met: left < lost,
 		Measured: fmt.Sprintf("%.0f of %.0f shards are rebuilt", lost-left, lost),
 	}, nil
+}
+
+// downShards returns how many shards are on nodes that are down.
+func (s *strain) downShards(ctx context.Context) (shards float64, err error) {
+	for _, n := range s.ours.living() {
+		page, err := ask(ctx, n.operations+"/metrics")
+		if err != nil {
+			return 0, err
+		}
+		if queued, err := seriesValue(string(page), `atoll_repair_queue{kind="down"}`); err == nil {
+			shards = max(shards, queued)
+		}
+	}
+	return shards, nil
 }

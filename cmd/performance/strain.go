@@ -42,6 +42,7 @@ func strainRows(o *options) []row {
 	return []row{
 		strainRow(o, "crowd", "crowds pull while others push and read tags", crowdCases()),
 		strainRow(o, "crowd-kill", "the same while a follower is killed", killCases()),
+		strainRow(o, "repair", "repair after a node's death, idle and beside pulls", repairCases()),
 		strainRow(o, "spread", "roll-outs of a new layer without and with redirects", spreadCases()),
 		strainRow(o, "cold-bytes", "bytes between nodes in cold pulls", coldCases()),
 		strainRow(o, "half-broken", "clients of the other nodes while one half works", halfBrokenCases()),
