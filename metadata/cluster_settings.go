@@ -8,10 +8,12 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Settings of a new cluster. The default pace of repair leaves most of a disk and of a gigabit link to clients.
+// Settings of a new cluster.
 const (
-	// DefaultRepairBytesPerSecond is Settings.repair_bytes_per_second.
+	// DefaultRepairBytesPerSecond is Settings.repair_bytes_per_second while no operator has set a rate. Nodes of 0.4.0 take it as one.
 	DefaultRepairBytesPerSecond = 64 << 20
+	// chosenDefaultRate is stored if an operator sets that very rate. Every release and level keeps to it, which a new field would not achieve.
+	chosenDefaultRate = DefaultRepairBytesPerSecond - 1
 	// DefaultRepairConcurrency is Settings.repair_concurrency.
 	DefaultRepairConcurrency = 4
 	// minRepairBytesPerSecond is the slowest pace. Below it, a change to a faster one would take minutes to show.
@@ -71,6 +73,23 @@ func (v view) settings() (*proto.Settings, error) {
 		settings.RepairBytesPerSecond, settings.RepairConcurrency = DefaultRepairBytesPerSecond, DefaultRepairConcurrency
 	}
 	return settings, err
+}
+
+// RepairRate returns the rate of repair, 0 for no limit, and whether an operator has set it. If not, repair uses what clients leave.
+func RepairRate(settings *proto.Settings) (bytesPerSecond uint64, set bool) {
+	stored := settings.GetRepairBytesPerSecond()
+	if stored == chosenDefaultRate {
+		return DefaultRepairBytesPerSecond, true
+	}
+	return stored, stored != DefaultRepairBytesPerSecond
+}
+
+// SetRepairRate puts an operator's rate into settings.
+func SetRepairRate(settings *proto.Settings, bytesPerSecond uint64) {
+	if bytesPerSecond == DefaultRepairBytesPerSecond {
+		bytesPerSecond = chosenDefaultRate
+	}
+	settings.RepairBytesPerSecond = bytesPerSecond
 }
 
 // LocalSettings returns the cluster's settings from this node's state, without asking other nodes. The message is

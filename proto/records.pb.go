@@ -2056,7 +2056,8 @@ func (x *ClientRequest) GetRegistry() string {
 // Settings apply to the whole cluster, and operators change them while it runs.
 type Settings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How many bytes of shards each node rebuilds, moves or re-encodes per second at most; 0 for no limit.
+	// How many bytes of shards each node rebuilds, moves or re-encodes per second at most; 0 for no limit. The default of 64 MiB
+	// stands for no rate: repair then uses what clients leave (metadata.RepairRate).
 	RepairBytesPerSecond uint64 `protobuf:"varint,1,opt,name=repair_bytes_per_second,json=repairBytesPerSecond,proto3" json:"repair_bytes_per_second,omitempty"`
 	// Extents that each node works on at once; at least 1.
 	RepairConcurrency uint32 `protobuf:"varint,2,opt,name=repair_concurrency,json=repairConcurrency,proto3" json:"repair_concurrency,omitempty"`

@@ -31,6 +31,10 @@ type repair struct {
 	MissingBytes    uint64            `json:"missing_bytes"`
 	OutdatedExtents uint64            `json:"outdated_extents"`
 	LastError       string            `json:"last_error"`
+	Settings        struct {
+		BytesPerSecond uint64 `json:"bytes_per_second"`
+		AutoRate       bool   `json:"auto_rate"`
+	} `json:"settings"`
 }
 
 // Left is how much there is to do.

@@ -205,6 +205,29 @@ func testReplaceOnAnotherAddress(t *testing.T) {
 
 // Every node shows how the repair is doing, which only the leader knows, and takes
 // changes of its settings for all.
+// Every rate that an operator sets holds, also the one that used to be the default, until it is taken back.
+func TestRepairRateIsSetOrAuto(t *testing.T) {
+	nettest.Run(t, func(t *testing.T) {
+		home := Start(t, 1).Members[0].Config.Home()
+		auto := node.RepairSettings{BytesPerSecond: 64 << 20, AutoRate: true, Concurrency: 4}
+		for _, step := range []struct {
+			change node.RepairChange
+			want   node.RepairSettings
+		}{
+			{node.RepairChange{Concurrency: new(uint32(4))}, auto}, // This stores the default, as earlier releases did.
+			{node.RepairChange{BytesPerSecond: new(uint64(64 << 20))}, node.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
+			{node.RepairChange{Concurrency: new(uint32(4))}, node.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
+			{node.RepairChange{BytesPerSecond: new(uint64(0))}, node.RepairSettings{Concurrency: 4}},
+			{node.RepairChange{AutoRate: true}, auto},
+		} {
+			got, err := node.ChangeRepair(t.Context(), home, step.change)
+			if err != nil || got.Settings != step.want {
+				t.Fatalf("repair is %+v, want the settings %+v (%v)", got, step.want, err)
+			}
+		}
+	})
+}
+
 func TestRepairIsShownAndChangedAnywhere(t *testing.T) {
 	nettest.Run(t, testRepairIsShownAndChangedAnywhere)
 }

@@ -47,8 +47,10 @@ type Repair struct {
 
 // RepairSettings are the cluster's settings for repair and rebalancing.
 type RepairSettings struct {
-	// BytesPerSecond bounds what each node rebuilds or moves; 0 for no bound.
+	// BytesPerSecond bounds what each node rebuilds or moves; 0 for no bound. With AutoRate, it bounds only nodes of 0.4.0.
 	BytesPerSecond uint64 `json:"bytes_per_second"`
+	// AutoRate is true while no rate is set, so that repair uses what clients leave.
+	AutoRate bool `json:"auto_rate,omitempty"`
 	// Concurrency is how many extents each node works on at a time.
 	Concurrency uint32 `json:"concurrency"`
 	// RebalancePaused stops moving shards for balance alone.
@@ -63,13 +65,22 @@ type RepairChange struct {
 	Concurrency     *uint32
 	RebalancePaused *bool
 	Reencode        *bool
+	// AutoRate takes back the rate that was set. It goes before BytesPerSecond.
+	AutoRate bool
 }
 
+// autoRate is the value of bytes-per-second for RepairChange.AutoRate.
+const autoRate = "auto"
+
 func (c RepairChange) input() ChangeRepairInput {
-	return ChangeRepairInput{
+	input := ChangeRepairInput{
 		BytesPerSecond: textOrEmpty(c.BytesPerSecond), Concurrency: textOrEmpty(c.Concurrency),
 		RebalancePaused: textOrEmpty(c.RebalancePaused), Reencode: textOrEmpty(c.Reencode),
 	}
+	if c.AutoRate {
+		input.BytesPerSecond = autoRate
+	}
+	return input
 }
 
 func textOrEmpty[T any](value *T) string {
@@ -87,6 +98,10 @@ func decodeRepairChange(query url.Values) (change RepairChange, err error) {
 		var flag bool
 		switch key {
 		case "bytes-per-second":
+			if text == autoRate {
+				change.AutoRate = true
+				continue
+			}
 			number, err = strconv.ParseUint(text, 10, 64)
 			change.BytesPerSecond = &number
 		case "concurrency":
@@ -109,8 +124,10 @@ func decodeRepairChange(query url.Values) (change RepairChange, err error) {
 }
 
 func (c RepairChange) apply(settings *atoll.Settings) {
-	if c.BytesPerSecond != nil {
-		settings.RepairBytesPerSecond = *c.BytesPerSecond
+	if c.AutoRate {
+		settings.RepairBytesPerSecond = metadata.DefaultRepairBytesPerSecond
+	} else if c.BytesPerSecond != nil {
+		metadata.SetRepairRate(settings, *c.BytesPerSecond)
 	}
 	if c.Concurrency != nil {
 		settings.RepairConcurrency = *c.Concurrency
@@ -144,8 +161,9 @@ func (o *Operations) ChangeRepair(ctx context.Context, change RepairChange) (rep
 // Repair describes the repair as far as this node knows. It needs no quorum.
 func (o *Operations) Repair() (*Repair, error) {
 	settings := o.Store.LocalSettings()
+	rate, set := metadata.RepairRate(settings)
 	repair := &Repair{Settings: RepairSettings{
-		BytesPerSecond: settings.RepairBytesPerSecond, Concurrency: settings.RepairConcurrency,
+		BytesPerSecond: rate, AutoRate: !set, Concurrency: settings.RepairConcurrency,
 		RebalancePaused: settings.RebalancePaused, Reencode: settings.Reencode,
 	}}
 	var err error

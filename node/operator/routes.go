@@ -103,7 +103,7 @@ type RemoveNodeInput struct {
 
 // ChangeRepairInput is the input of ChangeRepairOp.
 type ChangeRepairInput struct {
-	BytesPerSecond  string `query:"bytes-per-second" doc:"What each node may rebuild or move at most; 0 for no bound."`
+	BytesPerSecond  string `query:"bytes-per-second" doc:"What each node may rebuild or move at most; 0 for no bound, auto for what clients leave."`
 	Concurrency     string `query:"concurrency" doc:"How many extents each node works on at once."`
 	RebalancePaused string `query:"rebalance-paused" enum:"true,false" doc:"Move no shards for the sake of balance, and give no blob a better layout."`
 	Reencode        string `query:"reencode" enum:"true,false" doc:"Give all blobs the layout that new ones get, even while rebalancing is paused."`

@@ -63,6 +63,11 @@ limits      each node writes 64 MiB per second and repairs 4 extents at once
 			t.Errorf("repair does not say %q:\n%s", words, out.String())
 		}
 	}
+	out.Reset()
+	err := printRepair(&out, &node.Repair{Settings: node.RepairSettings{BytesPerSecond: 64 << 20, AutoRate: true}})
+	if err != nil || !strings.Contains(out.String(), "(auto)") || strings.Contains(out.String(), "MiB") {
+		t.Errorf("repair without a rate is\n%s(%v)", out.String(), err)
+	}
 }
 
 func TestPrintBalance(t *testing.T) {

@@ -24,15 +24,18 @@ func NewRepairCommand() *cobra.Command {
 		Short: "Show the progress of repair, or limit its speed",
 		Long: `Show what needs repair, what is being repaired, and what the rest waits for. --rate and
 --concurrency limit each node's share of the work; the limits hold for the whole cluster
-until they are changed again.`,
-		Example: "  atoll repair --rate 64MiB",
+until they are changed again. By default, and after --rate auto, repair uses what clients
+leave of the links.`,
+		Example: "  atoll repair --rate 64MiB\n  atoll repair --rate auto",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var change node.RepairChange
-			if cmd.Flags().Changed("rate") {
+			if rate == "auto" {
+				change.AutoRate = true
+			} else if cmd.Flags().Changed("rate") {
 				bytes, err := input.ParseBytes(rate)
 				if err != nil {
-					return fmt.Errorf("--rate: %q is not %s", rate, input.Bytes.Allowed())
+					return fmt.Errorf("--rate: %q is not %s, or auto", rate, input.Bytes.Allowed())
 				}
 				change.BytesPerSecond = new(uint64(bytes))
 			}
@@ -46,7 +49,7 @@ until they are changed again.`,
 			return cli.Print(cmd, repair, func(w io.Writer) error { return printRepair(w, repair) })
 		},
 	}
-	cmd.Flags().StringVar(&rate, "rate", "", "`BYTES` per second that each node may write, like 64MiB; 0 for no limit")
+	cmd.Flags().StringVar(&rate, "rate", "", "`BYTES` per second that each node may write, like 64MiB; 0 for no limit, auto for what clients leave")
 	cmd.Flags().Uint32Var(&concurrency, "concurrency", 0, "extents that each node repairs at once")
 	return cli.ForCluster(cmd)
 }
@@ -131,7 +134,9 @@ func printRepair(w io.Writer, r *node.Repair) error {
 		fmt.Fprintf(table, "last error\t%s\n", r.LastError)
 	}
 	rate := "any number of bytes"
-	if r.Settings.BytesPerSecond > 0 {
+	if r.Settings.AutoRate {
+		rate = "as fast as clients leave room for (auto)"
+	} else if r.Settings.BytesPerSecond > 0 {
 		rate = input.FormatBytes(r.Settings.BytesPerSecond) + " per second"
 	}
 	fmt.Fprintf(table, "limits\teach node writes %s and repairs %d extents at once\n", rate, r.Settings.Concurrency)

@@ -123,6 +123,10 @@ func settingValues(s *proto.Settings) map[string]string {
 		return policy.FormatAge(time.Duration(*ms) * time.Millisecond)
 	}
 	redundancy := map[proto.Redundancy]string{proto.Redundancy_REDUNDANCY_NODE: "node", proto.Redundancy_REDUNDANCY_ZONE: "zone"}
+	rate := "auto"
+	if bytes, set := metadata.RepairRate(s); set {
+		rate = fmt.Sprint(bytes)
+	}
 	return map[string]string{
 		"collect.grace":     age(s.CollectGraceMs),
 		"collect.untagged":  age(s.CollectUntaggedMs),
@@ -135,7 +139,7 @@ func settingValues(s *proto.Settings) map[string]string {
 		"usage.uncounted":   cmp.Or(strings.Join(s.UncountedAccounts, ","), unset),
 		"usage.metrics":     cmp.Or(strings.Join(s.UsageMetrics, ","), unset),
 		"redundancy":        cmp.Or(redundancy[s.Redundancy], "auto"),
-		"repair":            fmt.Sprintf("--rate %d --concurrency %d", s.RepairBytesPerSecond, s.RepairConcurrency),
+		"repair":            fmt.Sprintf("--rate %s --concurrency %d", rate, s.RepairConcurrency),
 		"rebalance":         fmt.Sprint("paused ", s.RebalancePaused),
 		"reencode":          fmt.Sprint(s.Reencode),
 		"inventory":         fmt.Sprint(metadata.HasInventory(s)),
