@@ -112,7 +112,7 @@ func Open(cfg Config, cluster Cluster, catalog Catalog) (*Store, error) {
 		disks:     disks,
 		buffers:   buffer.NewPool(cfg.BufferBytes),
 		erasure:   &layout.Erasure{},
-		pace:      newPace(func() uint64 { return catalog.LocalSettings().GetRepairBytesPerSecond() }),
+		pace:      newPace(func() uint64 { return catalog.LocalSettings().GetRepairBytesPerSecond() }, cfg.RepairYieldsTo),
 		log:       cfg.Logger,
 		opened:    time.Now(),
 		nodeWait:  nodeWait,

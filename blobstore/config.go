@@ -26,6 +26,9 @@ type Config struct {
 	HistoryBytes func() uint64
 	// Follow returns the lookup for the blob that an extent is part of, or nil if the extent is not on record. It may be nil.
 	Follow func(extentID []byte) Lookup
+	// RepairYieldsTo returns what the clients of the busiest node move, and whether that sets the pace of repair. If it does not, or
+	// the function is nil, the rate in the cluster's settings does.
+	RepairYieldsTo func() (clientBytesPerSecond uint64, yields bool)
 
 	// CellBytes is the size of a cell in new extents, except in the last stripe. At most MaxCellBytes. Existing extents
 	// keep theirs.

@@ -258,7 +258,14 @@ func (f *groupFetch) startRead(ctx context.Context, number int) error {
 	buf, memory := shard.buf, shard.memory
 	memory.retain()
 	f.store.goWork(func() { // ends with ctx, or when the disk answers
+		paced := f.source.repairs && read.node != f.store.cluster.Self()
+		if paced {
+			f.store.pace.beginRead()
+		}
 		err := f.store.readRun(ctx, read.node, run, buf, &read.progress)
+		if paced {
+			f.store.pace.endRead(len(buf), err)
+		}
 		f.store.hedges.end(read, err == nil)
 		memory.release()
 		f.results <- shardResult{number: number, err: err}

@@ -299,6 +299,10 @@ func (p *parts) openServices(n *Node) (err error) {
 	cfg.Level = p.store.Level
 	cfg.Follow = p.store.FollowExtent
 	cfg.HistoryBytes = p.evictableBytes
+	cfg.RepairYieldsTo = func() (uint64, bool) {
+		_, set := metadata.RepairRate(p.store.LocalSettings())
+		return p.peers.ClientLoad(), !set
+	}
 	cfg.StateBytes = p.stateRoom.StateBytes
 	if !n.rescuing { // The cache may have the only copy of a blob whose record the cluster has lost.
 		cfg.IsDeleted = p.store.LacksBlob

@@ -798,6 +798,8 @@ type Links struct {
 	Busy bool `protobuf:"varint,4,opt,name=busy,proto3" json:"busy,omitempty"`
 	// The node's traffic in the direction that has more.
 	BytesPerSecond uint64 `protobuf:"varint,5,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	// What its clients send and receive. Missing from 0.4.0 and before.
+	ClientBytesPerSecond *uint64 `protobuf:"varint,80,opt,name=client_bytes_per_second,json=clientBytesPerSecond,proto3,oneof" json:"client_bytes_per_second,omitempty"`
 	// The node's slowest disk, if it is slower than any sound one. This and the rest is missing from 0.4.0 and before.
 	SlowDisk *SlowDisk `protobuf:"bytes,60,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
 	// What a probe gets from the node's slowest disk; 0 unless another node reports a slow one.
@@ -867,6 +869,13 @@ func (x *Links) GetBusy() bool {
 func (x *Links) GetBytesPerSecond() uint64 {
 	if x != nil {
 		return x.BytesPerSecond
+	}
+	return 0
+}
+
+func (x *Links) GetClientBytesPerSecond() uint64 {
+	if x != nil && x.ClientBytesPerSecond != nil {
+		return *x.ClientBytesPerSecond
 	}
 	return 0
 }
@@ -2911,13 +2920,14 @@ const file_node_proto_rawDesc = "" +
 	"\x05notes\x18\xb6\x02 \x03(\tR\x05notes\x12(\n" +
 	"\x0freturning_bytes\x18\xc0\x02 \x01(\x04R\x0ereturningBytes\x12(\n" +
 	"\x0foverdrawn_bytes\x18\xc1\x02 \x01(\x04R\x0eoverdrawnBytes\x12\x19\n" +
-	"\apushing\x18\xc2\x02 \x01(\bR\apushing\"\xc5\x03\n" +
+	"\apushing\x18\xc2\x02 \x01(\bR\apushing\"\x9d\x04\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +
 	"\tcongested\x18\x03 \x03(\tR\tcongested\x12\x12\n" +
 	"\x04busy\x18\x04 \x01(\bR\x04busy\x12(\n" +
-	"\x10bytes_per_second\x18\x05 \x01(\x04R\x0ebytesPerSecond\x12/\n" +
+	"\x10bytes_per_second\x18\x05 \x01(\x04R\x0ebytesPerSecond\x12:\n" +
+	"\x17client_bytes_per_second\x18P \x01(\x04H\x00R\x14clientBytesPerSecond\x88\x01\x01\x12/\n" +
 	"\tslow_disk\x18< \x01(\v2\x12.atoll.v1.SlowDiskR\bslowDisk\x121\n" +
 	"\x15disk_bytes_per_second\x18= \x01(\x04R\x12diskBytesPerSecond\x1a;\n" +
 	"\rSilentMsEntry\x12\x10\n" +
@@ -2925,7 +2935,8 @@ const file_node_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1aN\n" +
 	"\vFaultsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12)\n" +
-	"\x05value\x18\x02 \x01(\v2\x13.atoll.v1.LinkFaultR\x05value:\x028\x01\"f\n" +
+	"\x05value\x18\x02 \x01(\v2\x13.atoll.v1.LinkFaultR\x05value:\x028\x01B\x1a\n" +
+	"\x18_client_bytes_per_second\"f\n" +
 	"\bSlowDisk\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x18\n" +
 	"\areading\x18\x02 \x01(\bR\areading\x12(\n" +
@@ -3237,6 +3248,7 @@ func file_node_proto_init() {
 	file_halt_proto_init()
 	file_records_proto_init()
 	file_statefile_proto_init()
+	file_node_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -107,7 +107,7 @@ func rolloutRow(random *rand.Rand, nodes int) (string, error) {
 		r.seconds, r.least, r.seconds/r.least, results[1].seconds, results[2].seconds, r.reads, r.between, r.imbalance), nil
 }
 
-const repairHead = `| nodes | at the default pace | as fast as links and disks allow | read, bytes a byte lost | busiest node, of the mean | stored anew in fewer shards, % |
+const repairHead = `| nodes | at a set rate of 64 MiB/s | as fast as links and disks allow | read, bytes a byte lost | busiest node, of the mean | stored anew in fewer shards, % |
 |-|-|-|-|-|-|`
 
 func repairRow(random *rand.Rand, nodes int) (string, error) {

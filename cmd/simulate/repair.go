@@ -11,7 +11,7 @@ import (
 // A node is lost for good. The others rebuild what it had, each at its pace.
 const (
 	heldBytes  = 1e12     // of shards on each node
-	repairPace = 64 << 20 // bytes a second, the default of Settings.repair_bytes_per_second
+	repairPace = 64 << 20 // bytes a second, a rate that an operator has set
 	// lostShards is how many shards the lost node has before its bytes are scaled to that: enough for the sizes of
 	// layers, which differ much, to even out.
 	lostShards = 50_000
@@ -19,7 +19,7 @@ const (
 
 // repairResult is what came of it, scaled to heldBytes on the lost node.
 type repairResult struct {
-	// paced is how long it takes at the default pace, free what networks and disks need without one. Seconds.
+	// paced is how long it takes at repairPace, free what networks and disks need without one. Seconds.
 	paced, free float64
 	// read are bytes read for each byte that was lost.
 	read float64

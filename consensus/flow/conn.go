@@ -104,6 +104,7 @@ func (c *Conn) send(size int, write func(offset, bytes int) (int, error)) (sent 
 		n, err := write(sent, bytes)
 		c.credit.Add(-int64(n))
 		c.lane.pacer.sent.Add(uint64(n))
+		c.lane.pacer.noteLoad(c, n)
 		sent += n
 		if err != nil || n < bytes {
 			return sent, err

@@ -30,6 +30,7 @@ type Pacer struct {
 	clients *lane
 	// sent and received count the bytes of all paced connections.
 	sent, received atomic.Uint64
+	clientLoad     load
 	// deliveredToNodes is what the other lanes have delivered since the lane of clients last looked.
 	deliveredToNodes atomic.Int64
 	// fullLanes counts the lanes in which writes wait.
@@ -50,6 +51,7 @@ type laneName struct{ node, purpose string }
 func NewPacer() *Pacer {
 	p := &Pacer{wanted: make(chan struct{}, 1), nodes: map[laneName]*lane{}}
 	p.clients = newLane(p, clientDelay)
+	p.clientLoad.looked = time.Now()
 	return p
 }
 
@@ -128,6 +130,7 @@ func (p *Pacer) wake() {
 // noteRead counts received bytes, and slows an upload down while the link has a long queue. TCP passes that on to the client.
 func (p *Pacer) noteRead(c *Conn, bytes int) {
 	p.received.Add(uint64(bytes))
+	p.noteLoad(c, bytes)
 	if c.lane != p.clients || c.unbraked.Add(int64(bytes)) < brakeBytes {
 		return
 	}

@@ -161,6 +161,7 @@ func (m *Monitor) Report(links *atoll.Links) {
 	}
 	links.Busy = time.Since(m.traffic.clientsFull) < fullFor
 	links.BytesPerSecond = m.traffic.bytesPerSecond
+	links.ClientBytesPerSecond = new(m.pool.Pacer.ClientLoad())
 	links.Congested = slices.Collect(maps.Keys(m.traffic.nodesFull))
 	links.Faults = map[string]*atoll.LinkFault{}
 	for id, result := range m.probed {
