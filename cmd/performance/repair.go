@@ -12,8 +12,8 @@ import (
 const (
 	// repairLayerBytes is the size of the layers that are repaired and pulled.
 	repairLayerBytes = 2 * mib
-	// repairWarmUp is the time from the kill to the measurement. Repair begins within it.
-	repairWarmUp = shortestDownAfter + 5*time.Second
+	// repairWarmUp is the time from the kill to the measurement. It is extended in steps until repair has begun.
+	repairWarmUp, warmUpStep = shortestDownAfter + 5*time.Second, 2 * time.Second
 	// idleCase is the case without clients.
 	idleCase = "idle"
 )
@@ -24,14 +24,17 @@ type pullLoad struct {
 	// clients is their number at each node, and share how much of the node's link they ask for.
 	clients int
 	share   float64
+	// repairs says that the dead node's shards are rebuilt meanwhile.
+	repairs bool
 }
 
 // repairCases measure each load twice with a dead node: while it is only waited for, and while its shards are rebuilt.
 func repairCases() []strainCase {
 	repairs := []string{"--down-after=" + shortestDownAfter.String()}
-	cases := []strainCase{{name: idleCase, flags: repairs, measure: pullLoad{}.besideDeadNode}}
-	for _, load := range []pullLoad{{"light", 1, 0.25}, {"full", clientsPerLink, 1}} {
+	cases := []strainCase{{name: idleCase, flags: repairs, measure: pullLoad{repairs: true}.besideDeadNode}}
+	for _, load := range []pullLoad{{name: "light", clients: 1, share: 0.25}, {name: "full", clients: clientsPerLink, share: 1}} {
 		alone := strainCase{name: load.name + "-alone", measure: load.besideDeadNode}
+		load.repairs = true
 		cases = append(cases, alone, strainCase{name: load.name + "-repair", flags: repairs, reference: alone.name, measure: load.besideDeadNode})
 	}
 	return cases
@@ -51,8 +54,7 @@ func (load pullLoad) besideDeadNode(s *strain, ctx context.Context) error {
 		return err
 	}
 	pull := s.crowd.Pull(layers)
-	load.pullFor(ctx, s, pull, repairWarmUp)
-	before, err := s.sampleRepair(ctx)
+	before, err := load.warmUp(ctx, s, pull)
 	if err != nil {
 		return err
 	}
@@ -67,10 +69,22 @@ func (load pullLoad) besideDeadNode(s *strain, ctx context.Context) error {
 	} else {
 		s.tellPulls(pulls)
 	}
-	if len(s.flags) > 0 {
+	if load.repairs {
 		s.tellRepair(before, after)
 	}
 	return s.tellElections()
+}
+
+// warmUp has the clients pull until the measurement can begin, and returns its first sample.
+func (load pullLoad) warmUp(ctx context.Context, s *strain, pull bench.Operation) (repairSample, error) {
+	killed := time.Now()
+	for length := repairWarmUp; time.Since(killed) < readyTimeout; length = warmUpStep {
+		load.pullFor(ctx, s, pull, length)
+		if sample, err := s.sampleRepair(ctx); err != nil || sample.left > 0 || !load.repairs {
+			return sample, err
+		}
+	}
+	return repairSample{}, fmt.Errorf("the killed node is not down after %s: keep the nodes' logs with --logs", readyTimeout)
 }
 
 // pullFor has the clients pull for a time.
