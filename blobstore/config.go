@@ -24,8 +24,9 @@ type Config struct {
 	Level func() uint32
 	// HistoryBytes returns the size of the blobs that would be evicted for a push. It may be nil.
 	HistoryBytes func() uint64
-	// Follow returns the lookup for the blob that an extent is part of, or nil if the extent is not on record. It may be nil.
-	Follow func(extentID []byte) Lookup
+	// Follow returns the lookup for the blob with a digest or, without one, for the blob that an extent is part of. It may be nil, and
+	// returns nil if the extent is not on record.
+	Follow func(digest string, extentID []byte) Lookup
 	// RepairYieldsTo returns what the clients of the busiest node move, and whether that sets the pace of repair. If it does not, or
 	// the function is nil, the rate in the cluster's settings does.
 	RepairYieldsTo func() (clientBytesPerSecond uint64, yields bool)

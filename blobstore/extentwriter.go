@@ -26,6 +26,8 @@ type extentPlan struct {
 	small bool
 	// parity is the number of parity shards of the extent that this one replaces; 0 if it replaces none.
 	parity int
+	// layout is the one that the leader has planned, if any.
+	layout *proto.Layout
 	// patient writers wait for every holder that makes progress, since nobody waits for them.
 	patient bool
 	// avoid are nodes that have just failed, and full those without room for the extent.
@@ -136,7 +138,10 @@ func (s *Store) place(plan extentPlan) (placement, error) {
 // placeOn places an extent on the healthy ones of these nodes.
 func (s *Store) placeOn(nodes []NodeInfo, plan extentPlan) (placement, error) {
 	v := layout.NewSurvey(s.rules(), nodes)
-	chosen, err := layout.Choose(v.Nodes, plan.small, plan.parity, v.Rules)
+	chosen, err := plan.layout, error(nil)
+	if chosen == nil {
+		chosen, err = layout.Choose(v.Nodes, plan.small, plan.parity, v.Rules)
+	}
 	if err != nil {
 		return placement{}, err
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/atollregistry/atoll/blobstore/cache"
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/proto"
 )
 
 // mirrorReader reads a blob whose extents this node has all as mirrored shards. Their files have the blob's bytes as
@@ -33,8 +32,8 @@ type mirrorReader struct {
 }
 
 // readMirror is Read for a blob that is mirrored here. Its reader can send files.
-func (s *Store) readMirror(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
-	parts, err := cutParts(extents, offset, length)
+func (s *Store) readMirror(ctx context.Context, blob blobRecord, offset, length uint64) (io.ReadCloser, error) {
+	parts, err := cutParts(blob.extents, offset, length)
 	if err != nil {
 		return nil, fmt.Errorf("read blob: %w", err)
 	}
@@ -42,7 +41,7 @@ func (s *Store) readMirror(ctx context.Context, extents []*proto.Extent, offset,
 	if err != nil {
 		return nil, fmt.Errorf("read blob: %w", err)
 	}
-	return &mirrorReader{store: s, ctx: ctx, blob: s.follow(extents, length), limit: offset + length, parts: parts, end: end}, nil
+	return &mirrorReader{store: s, ctx: ctx, blob: blob, limit: offset + length, parts: parts, end: end}, nil
 }
 
 // Read implements io.Reader.

@@ -37,6 +37,7 @@ type heldBytes struct {
 // nodes returns the cluster's data nodes, with what each holds.
 func (s *Store) nodes() []NodeInfo {
 	nodes := s.cluster.Nodes()
+	upgrading := s.cfg.Level != nil && s.cfg.Level() < replacedLevel
 	s.held.mu.Lock()
 	defer s.held.mu.Unlock()
 	if time.Since(s.held.read) >= heldFor {
@@ -49,6 +50,7 @@ func (s *Store) nodes() []NodeInfo {
 	}
 	for i := range nodes {
 		nodes[i].HeldBytes = s.held.byNode[nodes[i].ID].GetBytes()
+		nodes[i].KeepsReplaced = nodes[i].KeepsReplaced || upgrading
 	}
 	return nodes
 }

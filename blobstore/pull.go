@@ -46,16 +46,16 @@ func (s *Store) Pull(ctx context.Context, digest string, extents []*proto.Extent
 		return s.Read(ctx, extents, offset, length)
 	}
 	size := blobSize(extents)
+	blob := s.follow(digest, extents, size)
 	if size > uint64(s.cfg.SmallBlobBytes) && s.isMirroredHere(extents) {
-		return s.readMirror(ctx, extents, offset, length)
+		return s.readMirror(ctx, blob, offset, length)
 	}
 	if s.cache == nil || size <= uint64(s.cfg.SmallBlobBytes) {
-		return s.Read(ctx, extents, offset, length)
+		return s.readFrom(ctx, nil, blob, offset, length)
 	}
 	if offset > size || length > size-offset {
 		return nil, fmt.Errorf("read blob: %d bytes from %d of %d: %w", length, offset, size, ErrInvalid)
 	}
-	blob := s.follow(extents, size)
 	from := func(sources *extentSources) cache.Source {
 		return func(read context.Context, offset, length uint64) (io.ReadCloser, error) {
 			return s.readFrom(traces.For(read, ctx), sources, blob, offset, length)
@@ -68,7 +68,7 @@ func (s *Store) Pull(ctx context.Context, digest string, extents []*proto.Extent
 	}
 	cached := s.cache.Open(ctx, request)
 	if cached == nil {
-		return s.Read(ctx, extents, offset, length)
+		return s.readFrom(ctx, nil, blob, offset, length)
 	}
 	return cached, nil
 }

@@ -10,6 +10,9 @@ import (
 
 // This file lets readers follow extents that repair moves or replaces under them. The old shards are deleted within seconds.
 
+// replacedLevel is the level from which replaced shards are deleted that soon.
+const replacedLevel = 5
+
 // Lookup returns the extents that are on record now for a blob, from some extent's first byte on.
 type Lookup = func(context.Context) ([]*proto.Extent, error)
 
@@ -20,11 +23,12 @@ type blobRecord struct {
 	lookup Lookup
 }
 
-// follow returns the record for reading so many bytes of the extents. A read that is fetched at once needs no lookup.
-func (s *Store) follow(extents []*proto.Extent, length uint64) blobRecord {
+// follow returns the record for reading so many bytes of the extents. The digest is empty unless they are known to be a
+// whole blob. A read that is fetched at once needs no lookup.
+func (s *Store) follow(digest string, extents []*proto.Extent, length uint64) blobRecord {
 	blob := blobRecord{extents: extents}
 	if s.cfg.Follow != nil && len(extents) > 0 && (len(extents) > 1 || length > uint64(s.cfg.SmallBlobBytes)) {
-		blob.lookup = s.cfg.Follow(extents[0].GetId())
+		blob.lookup = s.cfg.Follow(digest, extents[0].GetId())
 	}
 	return blob
 }

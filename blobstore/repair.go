@@ -90,7 +90,7 @@ func (s *Store) repairAll(ctx context.Context, tasks []*proto.RepairTask) []erro
 func (s *Store) repairOne(ctx context.Context, task *proto.RepairTask, moves *moveBatch) error {
 	extent, number := task.GetExtent(), int(task.GetShardNumber())
 	if task.GetReencode() {
-		return s.replaceExtent(ctx, extent, task.GetHolders())
+		return s.replaceExtent(ctx, task)
 	}
 	era := s.catalog.Era() // must come before the sweep can see the shard's file
 	if err := s.rebuildShard(ctx, extent, number); err != nil {
@@ -101,16 +101,20 @@ func (s *Store) repairOne(ctx context.Context, task *proto.RepairTask, moves *mo
 	})
 }
 
-// replaceExtent stores an extent again on the holders that the leader has reserved space on, and records the result. It fails with
+// replaceExtent stores an extent again as the leader has planned and reserved space for it, and records the result. It fails with
 // ErrInsufficientNodes if that gains nothing: the leader may reach nodes that this one does not, and would otherwise request it again
 // and again.
-func (s *Store) replaceExtent(ctx context.Context, extent *proto.Extent, holders []string) error {
+func (s *Store) replaceExtent(ctx context.Context, task *proto.RepairTask) error {
+	extent, holders := task.GetExtent(), task.GetHolders()
 	l, err := layout.Of(extent)
 	if err != nil {
 		return err
 	}
 	v := layout.NewSurvey(s.rules(), s.nodes())
 	plan := extentPlan{key: string(extent.GetId()), small: l.Size <= uint64(s.cfg.SmallBlobBytes), parity: l.Parity, patient: true}
+	if planned := task.GetLayout(); planned != nil { // The cells are those of this node's buffers.
+		plan.layout = &proto.Layout{DataShards: planned.GetDataShards(), ParityShards: planned.GetParityShards(), CellBytes: uint32(s.cfg.CellBytes)}
+	}
 	for _, n := range v.Nodes {
 		if len(holders) > 0 && !slices.Contains(holders, n.ID) { // A leader of 0.4.0 names none.
 			plan.full = append(plan.full, n.ID)

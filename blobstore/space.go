@@ -70,6 +70,11 @@ func (s *Store) Own() NodeInfo {
 // Pushable returns how many bytes of large blobs can be pushed now, at least.
 func (s *Store) Pushable() uint64 { return layout.NewSurvey(s.rules(), s.nodes()).Pushable() }
 
+// PushableBeforeEviction returns how many of those bytes cost no history.
+func (s *Store) PushableBeforeEviction() uint64 {
+	return layout.NewSurvey(s.rules(), s.nodes()).PushableBeforeEviction()
+}
+
 // Healing says whether the cluster has the room to heal after losing its largest node.
 type Healing = upkeep.Healing
 

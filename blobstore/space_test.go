@@ -70,7 +70,7 @@ func TestReaderFollowsReplacedShards(t *testing.T) {
 				c := startCluster(t, nodes, nil)
 				n, lookups := c.nodes[0], 0
 				b := n.push(900_000, 1)
-				n.store.cfg.Follow = func([]byte) Lookup {
+				n.store.cfg.Follow = func(string, []byte) Lookup {
 					return func(context.Context) ([]*proto.Extent, error) {
 						lookups++
 						return c.Now(b.extents), nil

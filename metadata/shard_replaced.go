@@ -38,10 +38,13 @@ func (v view) extentsOfOwner(owned *proto.ExtentRecord) ([][]byte, error) {
 	return v.uploadExtents(owned.GetUploadId(), upload, 0)
 }
 
-// FollowExtent returns a function that looks up the extents that hold the bytes of this one, and all after it in its blob, however
-// repair has replaced them by then. It returns nil if the extent is not in this node's state. The function fails with
-// ErrExtentUnknown if the bytes are no longer on record, or with ErrUnavailable.
-func (s *Store) FollowExtent(id []byte) func(context.Context) ([]*proto.Extent, error) {
+// Follow returns a function that looks up a reader's extents again, however repair has replaced them by then: those of the blob with a
+// digest or, without a digest, those that hold the bytes of an extent and all after it. It returns nil if that extent is not in this
+// node's state. The function fails with ErrExtentUnknown if the bytes are no longer on record, or with ErrUnavailable.
+func (s *Store) Follow(digest string, id []byte) func(context.Context) ([]*proto.Extent, error) {
+	if digest != "" {
+		return s.lookup(&proto.ExtentRecord{Owner: &proto.ExtentRecord_BlobDigest{BlobDigest: digest}}, 0)
+	}
 	var record proto.ExtentRecord
 	var offset uint64
 	err := s.machine.view(func(v view) error {
@@ -60,9 +63,14 @@ func (s *Store) FollowExtent(id []byte) func(context.Context) ([]*proto.Extent, 
 	if err != nil || record.GetExtent() == nil {
 		return nil
 	}
+	return s.lookup(&record, offset)
+}
+
+// lookup waits for the newest records, since those of a node that lags name the shards that have just been missed.
+func (s *Store) lookup(owned *proto.ExtentRecord, offset uint64) func(context.Context) ([]*proto.Extent, error) {
 	return func(ctx context.Context) (extents []*proto.Extent, err error) {
-		err = s.readContent(ctx, func(v view) error {
-			extents, err = v.ownersExtentsFrom(&record, offset)
+		err = s.read(ctx, func(v view) error {
+			extents, err = v.ownersExtentsFrom(owned, offset)
 			return err
 		})
 		return extents, err
@@ -86,5 +94,5 @@ func (v view) ownersExtentsFrom(owned *proto.ExtentRecord, offset uint64) ([]*pr
 		}
 		begins += e.GetSize()
 	}
-	return nil, fmt.Errorf("%w: the bytes of extent %x are no longer on record", ErrExtentUnknown, owned.GetExtent().GetId())
+	return nil, fmt.Errorf("%w: the bytes that are being read are no longer on record", ErrExtentUnknown)
 }

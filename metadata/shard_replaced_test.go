@@ -25,7 +25,7 @@ func TestReplacedShardsAreToldAndFollowed(t *testing.T) {
 	noError(t, err)
 	first, second := extentOf("first", 2, "n1", "n2"), extentOf("second", 3, "n1", "n2")
 	noError(t, s.CommitBlob(ctx, &proto.CommitBlob{Repository: "app", Digest: digestOf("layer"), Size: 5, UploadId: upload.GetId(), Extents: []*proto.Extent{first, second}}))
-	fromFirst, fromSecond := s.FollowExtent(first.GetId()), s.FollowExtent(second.GetId())
+	fromFirst, fromSecond := s.Follow("", first.GetId()), s.Follow("", second.GetId())
 	move := func(from, to string) {
 		t.Helper()
 		_, err := s.MoveShards(ctx, []*proto.ShardMove{{ExtentId: second.GetId(), ShardNumber: 1, From: from, To: to}})
@@ -43,9 +43,12 @@ func TestReplacedShardsAreToldAndFollowed(t *testing.T) {
 
 	all, err := fromFirst(ctx)
 	noError(t, err)
+	if late, err := s.Follow(digestOf("layer"), first.GetId())(ctx); err != nil || len(late) != 3 {
+		t.Errorf("by its digest, the blob has %v: %v", late, err)
+	}
 	rest, err := fromSecond(ctx)
 	noError(t, err)
-	if len(all) != 3 || len(rest) != 1 || rest[0].GetSize() != 3 || s.FollowExtent(first.GetId()) != nil {
+	if len(all) != 3 || len(rest) != 1 || rest[0].GetSize() != 3 || s.Follow("", first.GetId()) != nil {
 		t.Errorf("the blob has %v, and %v from its second extent on", all, rest)
 	}
 }

@@ -297,7 +297,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	cfg.ScrubPeriod, cfg.ScrubBytesPerSecond = p.cfg.Scrub.Period, p.cfg.Scrub.BytesPerSecond
 	cfg.CacheDir, cfg.CacheBytes = filepath.Join(p.folder.Path, datafolder.CacheDir), p.cfg.CacheBytes
 	cfg.Level = p.store.Level
-	cfg.Follow = p.store.FollowExtent
+	cfg.Follow = p.store.Follow
 	cfg.HistoryBytes = p.evictableBytes
 	cfg.RepairYieldsTo = func() (uint64, bool) {
 		_, set := metadata.RepairRate(p.store.LocalSettings())

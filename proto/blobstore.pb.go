@@ -277,8 +277,10 @@ type RepairTask struct {
 	ShardNumber uint32 `protobuf:"varint,2,opt,name=shard_number,json=shardNumber,proto3" json:"shard_number,omitempty"`
 	// Store the whole extent again, in the layout that suits the cluster now.
 	Reencode bool `protobuf:"varint,3,opt,name=reencode,proto3" json:"reencode,omitempty"`
-	// With reencode, the nodes on which the leader has reserved space. No other gets a shard. Missing from 0.4.0 and before.
+	// With reencode, the nodes on which the leader has reserved space, and the layout that it has planned for them. Missing from
+	// 0.4.0 and before.
 	Holders       []string `protobuf:"bytes,4,rep,name=holders,proto3" json:"holders,omitempty"`
+	Layout        *Layout  `protobuf:"bytes,5,opt,name=layout,proto3" json:"layout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -337,6 +339,13 @@ func (x *RepairTask) GetReencode() bool {
 func (x *RepairTask) GetHolders() []string {
 	if x != nil {
 		return x.Holders
+	}
+	return nil
+}
+
+func (x *RepairTask) GetLayout() *Layout {
+	if x != nil {
+		return x.Layout
 	}
 	return nil
 }
@@ -762,13 +771,14 @@ const file_blobstore_proto_rawDesc = "" +
 	"\adamaged\x18\x05 \x01(\x04R\adamaged\x12\x18\n" +
 	"\amissing\x18\x06 \x01(\x04R\amissing\";\n" +
 	"\rRepairRequest\x12*\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x14.atoll.v1.RepairTaskR\x05tasks\"\x8f\x01\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x14.atoll.v1.RepairTaskR\x05tasks\"\xb9\x01\n" +
 	"\n" +
 	"RepairTask\x12(\n" +
 	"\x06extent\x18\x01 \x01(\v2\x10.atoll.v1.ExtentR\x06extent\x12!\n" +
 	"\fshard_number\x18\x02 \x01(\rR\vshardNumber\x12\x1a\n" +
 	"\breencode\x18\x03 \x01(\bR\breencode\x12\x18\n" +
-	"\aholders\x18\x04 \x03(\tR\aholders\"(\n" +
+	"\aholders\x18\x04 \x03(\tR\aholders\x12(\n" +
+	"\x06layout\x18\x05 \x01(\v2\x10.atoll.v1.LayoutR\x06layout\"(\n" +
 	"\x0eRepairResponse\x12\x16\n" +
 	"\x06errors\x18\x01 \x03(\tR\x06errors\"w\n" +
 	"\vShardHeader\x12\x1b\n" +
@@ -838,18 +848,19 @@ var file_blobstore_proto_depIdxs = []int32{
 	2,  // 1: atoll.v1.ScrubResponse.last:type_name -> atoll.v1.ScrubPass
 	4,  // 2: atoll.v1.RepairRequest.tasks:type_name -> atoll.v1.RepairTask
 	11, // 3: atoll.v1.RepairTask.extent:type_name -> atoll.v1.Extent
-	12, // 4: atoll.v1.ShardHeader.layout:type_name -> atoll.v1.Layout
-	8,  // 5: atoll.v1.ShardCall.read:type_name -> atoll.v1.ReadShardRequest
-	6,  // 6: atoll.v1.ShardCall.write:type_name -> atoll.v1.ShardHeader
-	3,  // 7: atoll.v1.Shards.Repair:input_type -> atoll.v1.RepairRequest
-	0,  // 8: atoll.v1.Shards.Scrub:input_type -> atoll.v1.ScrubRequest
-	5,  // 9: atoll.v1.Shards.Repair:output_type -> atoll.v1.RepairResponse
-	1,  // 10: atoll.v1.Shards.Scrub:output_type -> atoll.v1.ScrubResponse
-	9,  // [9:11] is the sub-list for method output_type
-	7,  // [7:9] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	12, // 4: atoll.v1.RepairTask.layout:type_name -> atoll.v1.Layout
+	12, // 5: atoll.v1.ShardHeader.layout:type_name -> atoll.v1.Layout
+	8,  // 6: atoll.v1.ShardCall.read:type_name -> atoll.v1.ReadShardRequest
+	6,  // 7: atoll.v1.ShardCall.write:type_name -> atoll.v1.ShardHeader
+	3,  // 8: atoll.v1.Shards.Repair:input_type -> atoll.v1.RepairRequest
+	0,  // 9: atoll.v1.Shards.Scrub:input_type -> atoll.v1.ScrubRequest
+	5,  // 10: atoll.v1.Shards.Repair:output_type -> atoll.v1.RepairResponse
+	1,  // 11: atoll.v1.Shards.Scrub:output_type -> atoll.v1.ScrubResponse
+	10, // [10:12] is the sub-list for method output_type
+	8,  // [8:10] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_blobstore_proto_init() }

@@ -9,8 +9,14 @@ import (
 
 // This file carries repair out on paper, to tell beforehand whether it will fit.
 
-// plenty is the free space of nodes in a cluster that lacks none.
-const plenty = 1 << 60
+const (
+	// plenty is the free space of nodes in a cluster that lacks none.
+	plenty = 1 << 60
+	// forecastErrorShare is the part of the free space that is not counted on: files have checksums, and jobs end in another order.
+	forecastErrorShare = 20
+	// pieceBytes is the size into which an extent of a sample is cut, since it stands for many that go to different nodes.
+	pieceBytes = 64 << 20
+)
 
 // Forecast is the space that repair needs for some extents, which may be a sample of those that it has work for.
 type Forecast struct {
@@ -22,7 +28,11 @@ type Forecast struct {
 
 // Forecast returns a forecast without extents. share is the part of all the work that its extents will be, up to 1.
 func (v *Survey) Forecast(share float64) *Forecast {
-	scaled := func(n NodeInfo) int64 { return headroom(n) + int64(float64(freeAtRest(n)-headroom(n))*share) }
+	scaled := func(n NodeInfo) int64 {
+		spare := freeAtRest(n) - headroom(n)
+		spare -= (max(0, spare) + headroom(n)) / forecastErrorShare
+		return headroom(n) + int64(float64(spare)*share)
+	}
 	return &Forecast{
 		actual:    v.withNodes(withFree(v.Nodes, scaled)),
 		unlimited: v.withNodes(withFree(v.Nodes, func(NodeInfo) int64 { return plenty })),
@@ -39,11 +49,21 @@ func (v *Survey) withNodes(nodes []NodeInfo) *Survey {
 
 // Add books all that an extent needs. It fails like Plan if no space would help.
 func (f *Forecast) Add(extent *proto.Extent) error {
-	err := f.actual.Book(extent)
-	if errors.Is(err, ErrNoSpace) {
-		return f.unlimited.Book(extent)
+	pieces := max(1, min(extent.GetSize()/pieceBytes, uint64(1/f.share)))
+	piece := &proto.Extent{
+		Id: extent.GetId(), Size: extent.GetSize() / pieces, Layout: extent.GetLayout(),
+		Holders: extent.GetHolders(), DamagedShards: extent.GetDamagedShards(),
 	}
-	return err
+	for range pieces {
+		err := f.actual.Book(piece)
+		if errors.Is(err, ErrNoSpace) {
+			err = f.unlimited.Book(piece)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // AddConversion books the job that a function plans for an extent, as if no space were lacking.
@@ -101,7 +121,7 @@ func (v *Survey) carryOut(todo *Job) *proto.Extent {
 	frees := make(map[*NodeInfo]int64)
 	for _, id := range replaced {
 		if n := v.ByID[id]; n != nil {
-			frees[n] = claimOn(*n, extent, l, 0).frees
+			frees[n] = claimOn(*n, extent, l, 0, false).frees
 		}
 	}
 	for _, c := range v.claims(todo) {

@@ -156,6 +156,9 @@ func (v *Survey) Plan(extent *proto.Extent, past Failure) (need Need, todo *Job,
 		return NeedShard, todo, nil
 	}
 	replacement, why := v.Replacement(extent, l)
+	if leaner := v.afterDrain(extent, l); leaner.GetLayout().GetDataShards() > replacement.GetLayout().GetDataShards() {
+		replacement, why = leaner, nil
+	}
 	if v.keepsZones {
 		if why != nil || !v.followsZoneRule(replacement) {
 			if todo = shardJob(true); todo != nil {
@@ -221,7 +224,7 @@ func HasRoom(node NodeInfo, bytes int64) bool {
 
 // CanTake reports whether a node has the room for a shard of an extent, whose layout is l, without costing pushes theirs.
 func CanTake(node NodeInfo, extent *proto.Extent, l Layout) bool {
-	return claimOn(node, extent, l, l.ShardBytes()).fits(node)
+	return claimOn(node, extent, l, l.ShardBytes(), false).fits(node)
 }
 
 // nodeForShard returns the node that is to get a shard, or an empty string if there is none. That is the shard's holder

@@ -28,7 +28,7 @@ func (v *Survey) Replacement(extent *proto.Extent, l Layout) (*proto.Extent, err
 		}
 		fits := true
 		for i, n := range nodes {
-			if takesShards(n) && !claimOn(n, extent, l, shardBytes(l.Size, fresh)).fits(n) {
+			if takesShards(n) && !claimOn(n, extent, l, shardBytes(l.Size, fresh), true).fits(n) {
 				nodes[i].FreeBytes = 0
 				fits = false
 			}
@@ -37,6 +37,34 @@ func (v *Survey) Replacement(extent *proto.Extent, l Layout) (*proto.Extent, err
 			return placeAnew(nodes, extent, fresh)
 		}
 	}
+}
+
+// lastingParity returns m for the nodes that are neither draining nor down.
+func (v *Survey) lastingParity() int {
+	staying := 0
+	for _, n := range v.Nodes {
+		if !n.Draining && !n.Down {
+			staying++
+		}
+	}
+	return ParityShards(staying, v.Rules.Parity)
+}
+
+// afterDrain returns the replacement with the parity of the cluster that is left after its drains, or nil unless that is less than
+// the extent has, and nothing has failed.
+func (v *Survey) afterDrain(extent *proto.Extent, l Layout) *proto.Extent {
+	shrunk := v.withNodes(v.Nodes)
+	shrunk.Rules.Parity = max(1, v.lastingParity())
+	if shrunk.Rules.Parity >= l.Parity || len(v.Condition(extent, l).Lost) > 0 || slices.ContainsFunc(v.Nodes, func(n NodeInfo) bool { return !n.Healthy }) {
+		return nil
+	}
+	leaner := l
+	leaner.Parity = 0
+	replacement, err := shrunk.Replacement(extent, leaner)
+	if err != nil || !v.Gains(extent, l, replacement) {
+		return nil
+	}
+	return replacement
 }
 
 func placeAnew(nodes []NodeInfo, extent *proto.Extent, fresh *proto.Layout) (*proto.Extent, error) {
@@ -51,7 +79,7 @@ func (v *Survey) replace(extent, replacement *proto.Extent, failed []string) *Jo
 		return cmp.Or(CmpFailed(failed, a, b), cmp.Compare(score(b), score(a)))
 	})
 	return &Job{
-		Task: &proto.RepairTask{Extent: extent, Reencode: true, Holders: replacement.GetHolders()},
+		Task: &proto.RepairTask{Extent: extent, Reencode: true, Holders: replacement.GetHolders(), Layout: replacement.GetLayout()},
 		Node: node, Spare: int(extent.GetLayout().GetParityShards()), Bytes: int64(extent.GetSize()), replacement: replacement,
 	}
 }
@@ -109,7 +137,7 @@ func (v *Survey) IsExposed(extent *proto.Extent) bool {
 	if IsInline(extent) {
 		return false
 	}
-	thin := int(extent.GetLayout().GetParityShards()) < ParityShards(len(v.Nodes), v.Rules.Parity)
+	thin := int(extent.GetLayout().GetParityShards()) < v.lastingParity()
 	return thin || v.keepsZones && !v.followsZoneRule(extent)
 }
 

@@ -46,15 +46,20 @@ func withFree(nodes []NodeInfo, free func(NodeInfo) int64) []NodeInfo {
 type claim struct {
 	node         string
 	bytes, frees int64
+	// anew says that the extent is stored again. A shard that is rebuilt in place takes over the old one's file.
+	anew bool
 }
 
 // floor returns the free space that a claim must leave. One that gives back what it takes may borrow from the headroom, so that a
 // full node can still have a damaged shard rebuilt, or a wasteful layout replaced.
 func (c claim) floor(n NodeInfo) int64 {
-	if c.frees >= c.bytes {
-		return min(headroom(n), freeAtRest(n)/2)
+	switch {
+	case c.frees < c.bytes:
+		return headroom(n)
+	case c.anew && n.KeepsReplaced: // One job after the other would borrow, and none would pay back.
+		return margin(n)
 	}
-	return headroom(n)
+	return min(headroom(n), freeAtRest(n)/2)
 }
 
 // fits reports whether a node has room for a claim, at the latest when the work that is under way has ended.
@@ -63,8 +68,8 @@ func (c claim) fits(n NodeInfo) bool {
 }
 
 // claimOn returns the claim of a new shard on a node, which replaces whatever shard of the extent is there.
-func claimOn(n NodeInfo, extent *proto.Extent, l Layout, bytes int64) claim {
-	c := claim{node: n.ID, bytes: bytes}
+func claimOn(n NodeInfo, extent *proto.Extent, l Layout, bytes int64, anew bool) claim {
+	c := claim{node: n.ID, bytes: bytes, anew: anew}
 	number := slices.Index(extent.GetHolders(), n.ID)
 	// If the records name more than the disks have in use, a disk is gone, and a damaged shard's file probably with it.
 	vanished := n.HeldBytes+n.FreeBytes > n.CapacityBytes && slices.Contains(extent.GetDamagedShards(), uint32(number))
@@ -92,7 +97,7 @@ func (v *Survey) claims(todo *Job) (claims []claim) {
 	l, _ := Of(extent) // There are no jobs for records that make no sense.
 	nodes, bytes := todo.Writes()
 	for _, id := range nodes {
-		claims = append(claims, claimOn(*v.ByID[id], extent, l, bytes))
+		claims = append(claims, claimOn(*v.ByID[id], extent, l, bytes, todo.replacement != nil))
 	}
 	return claims
 }
@@ -164,6 +169,14 @@ func (v *Survey) Pushable() (bytes uint64) {
 	return bytes - bytes/overheadShare
 }
 
+// PushableBeforeEviction is Pushable without the nodes' margins.
+func (v *Survey) PushableBeforeEviction() uint64 {
+	return v.withNodes(withFree(v.Nodes, func(n NodeInfo) int64 { return int64(n.FreeBytes) - margin(n) })).Pushable()
+}
+
+// lastBytes is the free space at which a node is about to refuse pushes.
+const lastBytes = 64 << 20
+
 // Eviction returns how many bytes of blobs should go so that pushes can be placed beyond the nodes' margins, if at most so many
 // can. It returns 0 if pushes have that room, and if none would succeed even then.
 func (v *Survey) Eviction(evictable uint64) uint64 {
@@ -180,8 +193,12 @@ func (v *Survey) Eviction(evictable uint64) uint64 {
 		_, err := choose(nodes, false, 0, v.Rules, v.keepsZones)
 		return err == nil
 	}
+	keep := margin
+	if !places(evictable, margin) { // Other files have taken it, and all of history is too high a price for a part.
+		keep = func(n NodeInfo) int64 { return min(margin(n), lastBytes) }
+	}
 	if !places(evictable, func(NodeInfo) int64 { return 0 }) {
 		return 0
 	}
-	return uint64(sort.Search(int(evictable), func(evicted int) bool { return places(uint64(evicted), margin) }))
+	return uint64(sort.Search(int(evictable), func(evicted int) bool { return places(uint64(evicted), keep) }))
 }

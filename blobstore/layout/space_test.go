@@ -97,10 +97,14 @@ func TestEviction(t *testing.T) {
 		{"other files have taken more than history has", with(spaceSurvey("", auto, -1, 0), func(n *NodeInfo) { n.OverdrawnBytes = 300 }), 0, 0},
 		{"the node holds no shards", with(spaceSurvey("", auto, -1, 500, 0), func(n *NodeInfo) { n.HeldBytes = 0 }), 0, 0},
 		{"all of it makes some room", with(spaceSurvey("", auto, -1, 0), func(n *NodeInfo) { n.OverdrawnBytes = 180 }), history, history},
+		{"the margin is out of reach, and pushes work", with(spaceSurvey("", auto, -1, 0), func(n *NodeInfo) { n.FreeBytes, n.CapacityBytes = 3<<30, 1<<40 }), 0, 0},
 		{"a small share of a large disk", with(spaceSurvey("", auto, -1, 0), func(n *NodeInfo) { n.FreeBytes, n.CapacityBytes = 20<<30, 20<<40 }), 0, 0},
 	} {
 		if got := test.v.Eviction(history); got < test.from || got > test.to {
 			t.Errorf("%s: %d bytes are evicted, want %d to %d", test.name, got, test.from, test.to)
+		}
+		if safe := test.v.PushableBeforeEviction(); safe > 0 && test.to > 0 || test.name == "room everywhere" && safe != 450-4 {
+			t.Errorf("%s: %d bytes are said to cost no history", test.name, safe)
 		}
 	}
 }
@@ -134,6 +138,57 @@ func TestHeadroomIsForPushes(t *testing.T) {
 		}
 		if !errors.Is(why, test.why) || why == nil && (todo == nil || !v.Reserve(todo)) {
 			t.Errorf("%s: the job is %v: %v", test.name, todo, why)
+		}
+	}
+}
+
+// While replaced shards stay, each job takes free space for hours, whatever it replaces.
+func TestBorrowingEndsAtTheMarginWhileReplacedShardsStay(t *testing.T) {
+	v, e := surveyOf(t, "a b c"), extentOn(t, "1+1 a b")
+	for i, n := range v.Nodes[:2] {
+		v.Nodes[i].FreeBytes = uint64(headroom(n))
+		v.Nodes[i].KeepsReplaced = true
+	}
+	for todo, _ := v.Improve(e, Failure{}); todo != nil; todo, _ = v.Improve(e, Failure{}) {
+		nodes, bytes := todo.Writes()
+		for _, id := range nodes {
+			v.ByID[id].FreeBytes -= uint64(bytes)
+		}
+	}
+	if a := v.Nodes[0]; int64(a.FreeBytes) <= margin(a) || int64(a.FreeBytes) > margin(a)+int64(e.GetSize()) {
+		t.Errorf("%d bytes are left, and the margin is %d", a.FreeBytes, margin(a))
+	}
+}
+
+// A sample's share of the free space is small, and must still take its large extents.
+func TestForecastOfASmallSample(t *testing.T) {
+	for spare, fits := range map[uint64]bool{100 << 30: true, 1 << 30: false} {
+		v, e := surveyOf(t, "a b c:down d e f g h i j k l m n o p"), extentOn(t, "2+1 a b c")
+		for i := range v.Nodes {
+			v.Nodes[i].CapacityBytes, v.Nodes[i].FreeBytes = 10<<40, maxHeadroom+spare
+		}
+		e.Size = 1 << 30
+		forecast := v.Forecast(0.001)
+		if err := forecast.Add(e); err != nil || (forecast.MissingBytes() == 0) != fits {
+			t.Errorf("with %d bytes to spare on each node, %d are missing: %v", spare, forecast.MissingBytes(), err)
+		}
+	}
+}
+
+// A machine is swapped in a cluster of four: the fifth node must not leave all blobs at twice their size.
+func TestSwappedMachineCostsNoSpace(t *testing.T) {
+	for _, nodes := range []string{"a b c d:draining e", "a b c d:down e"} {
+		if surveyOf(t, nodes).IsExposed(extentOn(t, "3+1 a b c e")) {
+			t.Errorf("%s: the extent is to get a second parity shard", nodes)
+		}
+	}
+	for nodes, want := range map[string]string{"a b c d:draining e": "3+1", "a b c d:down e": "2+2", "a b c:away d:draining e": "1+2"} {
+		_, todo, why := surveyOf(t, nodes).Plan(extentOn(t, "3+2 a b c d e"), Failure{})
+		if why != nil {
+			t.Fatal(why)
+		}
+		if got := fmt.Sprintf("%d+%d", todo.Task.GetLayout().GetDataShards(), todo.Task.GetLayout().GetParityShards()); got != want {
+			t.Errorf("%s: 3+2 becomes %s, want %s", nodes, got, want)
 		}
 	}
 }

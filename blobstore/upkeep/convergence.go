@@ -61,11 +61,8 @@ type convergencePass struct {
 
 func (r *Repairer) hasLevel(level uint32) bool { return r.Level == nil || r.Level() >= level }
 
-// aimNow returns what may be done for stored extents now.
+// aimNow returns what may be done for stored extents in a settled cluster.
 func (r *Repairer) aimNow(v *layout.Survey) aim {
-	if !v.IsSettled() {
-		return aim{}
-	}
 	settings := r.Catalog.LocalSettings()
 	improves := settings.GetReencode() || r.hasLevel(convergeLevel) && !settings.GetRebalancePaused()
 	fresh, _ := v.LayoutNow(layout.Layout{Size: math.MaxUint64}) // Without one, each extent says why it waits.
@@ -140,10 +137,14 @@ func (r *Repairer) converge(v *layout.Survey, extent *proto.Extent, b *batches) 
 	case why != nil && urgency < merelyWasteful:
 		pass.noteStuck(extent, why)
 	case why != nil:
-	case !r.mayTry(extent) || !b.idle[todo.Node]:
-		if urgency < merelyWasteful && r.failed[keyOfExtent(extent)].Attempts >= stuckAttempts {
+	case r.failed[keyOfExtent(extent)].Attempts >= stuckAttempts: // It is tried again, but no other extent waits for it.
+		if r.mayTry(extent) {
+			b.add(*todo)
+		}
+		if urgency < merelyWasteful {
 			pass.noteStuck(extent, errFailing)
 		}
+	case !r.mayTry(extent) || !b.idle[todo.Node]:
 	case last.ready > 0 && urgency <= last.urgency && !b.add(*todo):
 		return false
 	default:

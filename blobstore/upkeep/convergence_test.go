@@ -145,7 +145,19 @@ func TestOnlyExposedExtentsConvergeWithoutANode(t *testing.T) {
 	records, nodes := grownCluster()
 	nodes[4].Healthy, nodes[4].Down = false, true
 	r, _ := clockedRepairer(records, nodes)
-	if planned := r.Plan(t.Context()); countJobs(planned) == 0 || statusOf(r).Outdated != 1200 {
+	if planned := r.Plan(t.Context()); countJobs(planned) == 0 || statusOf(r).Outdated != 600 {
+		t.Errorf("%d jobs, and the status is %+v", countJobs(planned), statusOf(r))
+	}
+}
+
+func TestConvergenceKeepsItsPlaceWhileANodeIsAway(t *testing.T) {
+	records, nodes := grownCluster()
+	r, _ := clockedRepairer(records, nodes)
+	for node, jobs := range r.Plan(t.Context()) {
+		r.settle(batchResult{node: node, errs: make([]error, len(jobs))})
+	}
+	nodes[4].Healthy = false
+	if planned := r.Plan(t.Context()); len(planned) > 0 || statusOf(r).Outdated != 1800 {
 		t.Errorf("%d jobs, and the status is %+v", countJobs(planned), statusOf(r))
 	}
 }

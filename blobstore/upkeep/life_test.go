@@ -103,7 +103,8 @@ var events = map[string]func(w *world, zones int) (lasts time.Duration, end func
 	"compaction": func(w *world, _ int) (time.Duration, func()) {
 		m := w.pick()
 		m.copied = min(m.free(), m.size/25)
-		return time.Minute, func() { m.copied = 0 }
+		m.copiedUntil = w.now.Add(time.Minute)
+		return time.Minute, func() {}
 	},
 	"drain": (*world).drain,
 	"flood of pushes": func(w *world, _ int) (time.Duration, func()) {
@@ -147,6 +148,7 @@ func (w *world) drain(int) (time.Duration, func()) {
 		return 0, nil
 	}
 	m.draining = true
+	w.fewest--
 	return day, func() {
 		m.draining = false
 		if left, _ := w.ExtentsOn(m.id, nil, 1); len(left) == 0 {
@@ -161,8 +163,9 @@ func (w *world) drain(int) (time.Duration, func()) {
 // step lets events happen together, while clients push a little, and then ends them.
 func (w *world) step(drawn []string, zones int) {
 	w.t.Logf("%v with %s", drawn, w.describe())
-	before, machines := w.spares(), slices.Clone(w.machines)
+	before := w.spares()
 	largest, spareBytes := w.healing()
+	w.fewest = len(w.machines)
 	var ends []func()
 	var longest time.Duration
 	for _, kind := range drawn {
@@ -173,7 +176,7 @@ func (w *world) step(drawn []string, zones int) {
 		w.tick(time.Second)
 		w.tick(time.Second)
 	}
-	away := slices.DeleteFunc(machines, (*machine).runs)
+	away := slices.DeleteFunc(slices.Clone(w.machines), (*machine).runs)
 	for until := w.now.Add(longest); w.now.Before(until); w.tick(longest / 4) {
 		w.work(until, func() {
 			w.push(1 + w.random.Int64N(200<<10))
@@ -315,7 +318,9 @@ func (w *world) count(matches func(*machine) bool) (count int) {
 }
 
 // parity returns what the manual promises a new blob.
-func (w *world) parity() int { return []int{0, 0, 1, 1, 1, 2}[min(len(w.machines), 5)] }
+func (w *world) parity() int { return parityOf(len(w.machines)) }
+
+func parityOf(machines int) int { return []int{0, 0, 1, 1, 1, 2}[min(machines, 5)] }
 
 // checkRoomIsLeft is called when repair has added to a disk. It must not have brought it to where history goes.
 func (w *world) checkRoomIsLeft(m *machine, batch *running) {
@@ -336,10 +341,10 @@ func (w *world) spares() map[*image]int {
 }
 
 // checkReadable checks that no image has lost more of its protection than machines have failed. It may have lost what a new one lacks
-// in a cluster that has shrunk.
+// in a cluster that is drained.
 func (w *world) checkReadable(before map[*image]int, failed int) {
 	for owner, spare := range w.spares() {
-		if was, known := before[owner]; known && spare < min(was, w.parity())-failed {
+		if was, known := before[owner]; known && spare < min(was, parityOf(w.fewest))-failed {
 			w.t.Fatalf("an image that survived %d failures survives %d after %d: %s", was, spare, failed, w.describe())
 		}
 	}

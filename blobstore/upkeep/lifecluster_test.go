@@ -34,6 +34,7 @@ type machine struct {
 	id, zone string
 	// used is the size of the files, and copied that of a copy of the state.
 	size, used, copied int64
+	copiedUntil        time.Time
 	// released are those of the files that have left the records.
 	files, released map[string]*file
 	// pushed counts what clients have written here, and held what the records name.
@@ -99,7 +100,9 @@ type world struct {
 
 	machines []*machine
 	made     int
-	images   []*image
+	// fewest is the least number of machines that were to stay during the current step.
+	fewest int
+	images []*image
 	// extents are the records, sorted by id, and owners has their images.
 	extents []*proto.Extent
 	owners  map[*proto.Extent]*image
@@ -195,6 +198,9 @@ func (w *world) heartbeats() {
 		if !m.runs() {
 			continue
 		}
+		if w.now.After(m.copiedUntil) {
+			m.copied = 0
+		}
 		for name, f := range m.released {
 			if !w.now.Before(f.deletedAt) {
 				m.used -= f.bytes
@@ -286,13 +292,8 @@ func (w *world) carryOutJob(worker *machine, task *proto.RepairTask, batch *runn
 }
 
 func (w *world) storeAgain(task *proto.RepairTask, batch *running) error {
-	old, nodes := task.GetExtent(), w.nodes()
-	for i, n := range nodes {
-		if !mayHold(task, n.ID) {
-			nodes[i].FreeBytes = 0
-		}
-	}
-	e, err := w.place(nodes, string(old.GetId()), old.GetSize(), int(old.GetLayout().GetParityShards()))
+	old := task.GetExtent()
+	e, err := w.replacement(task)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,13 @@ func reportOf(m *machine, now time.Time) layout.NodeInfo {
 	}
 }
 
-func mayHold(task *proto.RepairTask, id string) bool { return slices.Contains(task.GetHolders(), id) }
+// replacement returns what a worker makes of an extent that it stores again.
+func (w *world) replacement(task *proto.RepairTask) (*proto.Extent, error) {
+	if slices.ContainsFunc(task.GetHolders(), func(id string) bool { return w.machine(id) == nil || !w.machine(id).runs() }) {
+		return nil, layout.ErrInsufficientNodes
+	}
+	return &proto.Extent{Id: w.newID(), Size: task.GetExtent().GetSize(), Layout: task.GetLayout(), Holders: task.GetHolders()}, nil
+}
 
 func (w *world) pushable() int64 { return int64(layout.NewSurvey(lifeRules, w.nodes()).Pushable()) }
 

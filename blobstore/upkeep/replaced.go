@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -29,8 +30,14 @@ type replacedShards struct {
 
 	mu   sync.Mutex // guards what follows
 	told []layout.ShardID
-	// expected has the shards whose move to this node may yet be recorded, with the era in which that began.
-	expected map[layout.ShardID]uint64
+	// expected has the shards whose move to this node may yet be recorded.
+	expected map[layout.ShardID]*expectation
+}
+
+// expectation counts the unsettled batches that have a shard. era is that in which the last one began.
+type expectation struct {
+	batches int
+	era     uint64
 }
 
 // replacedFile is the file that a replaced shard had when the node was told.
@@ -68,27 +75,31 @@ func (s *Sweeps) Expect(tasks []*proto.RepairTask) (settled func()) {
 	r, era := &s.replaced, s.catalog.Era()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for id, began := range r.expected {
-		if eras.IsOver(began+1, era) { // Its task may have begun in the era after that of its batch.
+	for id, expected := range r.expected {
+		if eras.IsOver(expected.era+1, era) { // Its task may have begun in the era after that of its batch.
 			delete(r.expected, id)
 		}
 	}
-	var added []layout.ShardID
+	added := make(map[layout.ShardID]*expectation)
 	for _, task := range tasks {
 		id, err := layout.NewShardID(task.GetExtent().GetId(), task.GetShardNumber())
 		if err != nil || task.GetReencode() {
 			continue
 		}
-		if _, known := r.expected[id]; !known {
-			added = append(added, id)
-		}
-		r.expected[id] = era
+		added[id] = cmp.Or(r.expected[id], &expectation{})
+	}
+	for id, expected := range added {
+		expected.batches++
+		expected.era = era
+		r.expected[id] = expected
 	}
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		for _, id := range added {
-			delete(r.expected, id)
+		for id, expected := range added {
+			if expected.batches--; expected.batches == 0 && r.expected[id] == expected {
+				delete(r.expected, id)
+			}
 		}
 	}
 }

@@ -22,7 +22,8 @@ func TestReplacedShardsGoUnlessTheyReturn(t *testing.T) {
 		refs = append(refs, &proto.ShardRef{ExtentId: id.Extent[:], ShardNumber: id.Number, NodeId: b.node})
 	}
 	b.catalog.set(1)
-	settled := s.Expect([]*proto.RepairTask{{Extent: &proto.Extent{Id: refs[1].GetExtentId()}, ShardNumber: refs[1].GetShardNumber()}})
+	move := []*proto.RepairTask{{Extent: &proto.Extent{Id: refs[1].GetExtentId()}, ShardNumber: refs[1].GetShardNumber()}}
+	firstSettled, settled := s.Expect(move), s.Expect(move)
 	s.Replaced(refs)
 	files, bytes := s.findReplaced()
 	if len(files) != 4 || bytes != 4*files[0].file.Bytes {
@@ -38,6 +39,7 @@ func TestReplacedShardsGoUnlessTheyReturn(t *testing.T) {
 	}{
 		{"without an answer", func() { b.catalog.err = disk.ErrClosed }, []byte{1, 2, 3, 4}},
 		{"while a move is expected", func() { b.catalog.err = nil }, []byte{1, 2, 3}},
+		{"while a second batch has it", firstSettled, []byte{1, 2, 3}},
 		{"after it has come to nothing", settled, []byte{1, 3}},
 	} {
 		step.before()

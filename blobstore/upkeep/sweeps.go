@@ -49,7 +49,7 @@ type Sweeps struct {
 func NewSweeps(node string, disks *disk.Disks, catalog Catalog, interval, grace time.Duration, log zerolog.Logger) *Sweeps {
 	s := &Sweeps{node: node, catalog: catalog, log: log, wake: make(chan struct{}, 1)}
 	s.replaced.wake = make(chan struct{}, 1)
-	s.replaced.expected = make(map[layout.ShardID]uint64)
+	s.replaced.expected = make(map[layout.ShardID]*expectation)
 	for _, d := range disks.All {
 		s.all = append(s.all, newSweep(node, d, disks, catalog, interval, grace, log))
 	}

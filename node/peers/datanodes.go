@@ -13,6 +13,7 @@ import (
 func (p *Watcher) Nodes() []blobstore.NodeInfo {
 	members := p.Members()
 	own := p.ownInfo()
+	awaitsRescue := slices.ContainsFunc(members, func(member *atoll.Node) bool { return member.LostWritesUnixMs != 0 })
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
@@ -27,6 +28,7 @@ func (p *Watcher) Nodes() []blobstore.NodeInfo {
 			Draining:      member.State == atoll.NodeState_NODE_STATE_DRAINING,
 			Down:          member.Liveness == atoll.Liveness_LIVENESS_DOWN,
 			CapacityBytes: member.CapacityBytes,
+			KeepsReplaced: awaitsRescue,
 		}
 		if member.Id == p.id {
 			info.Healthy = own.Healthy
