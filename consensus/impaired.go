@@ -22,7 +22,7 @@ const (
 )
 
 // errImpaired is why an impaired node does not send a message.
-var errImpaired = errors.New("this node's network or disk works badly, so it leaves leadership to others")
+var errImpaired = errors.New("this node is in maintenance, or its network or disk works badly, so it leaves leadership to others")
 
 // impairment tells the transport what not to send.
 type impairment struct {
@@ -64,7 +64,7 @@ func (r *Replica) resign(ctx context.Context) {
 	if len(others) == 0 {
 		return
 	}
-	r.log.Warn().Msg("giving up leadership, since this node's network or disk works badly")
+	r.log.Warn().Msg("giving up leadership, since this node is in maintenance, or its network or disk works badly")
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout+r.cfg.ElectionTimeout)
 	defer cancel()
 	if err := r.TransferLeadership(ctx); err != nil && len(others) >= needed {

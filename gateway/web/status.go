@@ -86,10 +86,11 @@ type status struct {
 		Quorum bool `json:"quorum"`
 	} `json:"works"`
 	Space struct {
-		FreeBytes     uint64             `json:"free_bytes"`
-		CapacityBytes uint64             `json:"capacity_bytes"`
-		PushableBytes uint64             `json:"pushable_bytes"`
-		Healing       *trendsapi.Healing `json:"healing"`
+		FreeBytes           uint64             `json:"free_bytes"`
+		CapacityBytes       uint64             `json:"capacity_bytes"`
+		PushableBytes       uint64             `json:"pushable_bytes"`
+		BeforeEvictionBytes uint64             `json:"before_eviction_bytes"`
+		Healing             *trendsapi.Healing `json:"healing"`
 	} `json:"space"`
 	// Survival is nil while it is not known what may fail.
 	Survival *struct {
@@ -130,6 +131,8 @@ var headings = map[string]string{"read-only": "Read-only", "partly-available": "
 func (s status) Sentence() string {
 	away := s.NodesAway()
 	switch {
+	case s.Condition == "ok" && away > 0:
+		return fmt.Sprintf("In maintenance: %d of %d nodes away as planned. All images can be pulled and pushed.", away, len(s.Nodes))
 	case s.Condition == "ok" && len(s.Nodes) == 1:
 		return "Healthy: the node is up and all images are whole."
 	case s.Condition == "ok":

@@ -10,6 +10,7 @@ func TestStatusInWords(t *testing.T) {
 	for _, test := range []struct{ status, sentence, atRisk string }{
 		{`{"condition":"ok","nodes":[{"leader":true}],"blobs":{"whole":7}}`, "Healthy: the node is up and all images are whole.", "none of 7"},
 		{`{"condition":"ok",` + three + `active"}]}`, "Healthy: all 3 nodes are up and all images are whole.", "none of 0"},
+		{`{"condition":"ok",` + three + `unreachable"}]}`, "In maintenance: 1 of 3 nodes away as planned. All images can be pulled and pushed.", "none of 0"},
 		{
 			`{"condition":"degraded",` + three + `down"}],"blobs":{"whole":7,"degraded":3}}`,
 			"Degraded: 1 of 3 nodes away. All images can still be pulled and pushed.", "3 of 10",

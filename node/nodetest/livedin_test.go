@@ -11,7 +11,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/socket"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 const quickDown = 15 * time.Second
@@ -95,7 +95,7 @@ func testAbsentNodeCostsNoPushAndNoHistory(t *testing.T) {
 func TestGrownClusterConvertsItsBlobs(t *testing.T) { nettest.Run(t, testGrownClusterConvertsItsBlobs) }
 
 func testGrownClusterConvertsItsBlobs(t *testing.T) {
-	c, spares := StartWithSpares(t, 1, 2)
+	c, spares := StartWithSpares(t, 1, 2, func(cfg *node.Config) { cfg.Bootstrap = cfg.Name == "n1" })
 	n1 := c.Members[0]
 	digest := n1.pushSeeded("app", "v1", 1, 300<<10)
 	pause := func(paused bool) {
@@ -124,7 +124,7 @@ func testGrownClusterConvertsItsBlobs(t *testing.T) {
 // maintain puts a member into maintenance, through another.
 func (m *Member) maintain(other *Member, lasts string) error {
 	in := operator.BeginMaintenanceInput{Node: other.Config.Name, For: lasts}
-	_, err := operator.BeginMaintenanceOp.Call(m.cluster.t.Context(), socket.Node(m.Config.Home()).Call, in)
+	_, err := operator.BeginMaintenanceOp.Call(m.cluster.t.Context(), remote.Sender(m.Config.Home()), in)
 	return err
 }
 

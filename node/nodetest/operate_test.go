@@ -203,8 +203,6 @@ func testReplaceOnAnotherAddress(t *testing.T) {
 	c.Check()
 }
 
-// Every node shows how the repair is doing, which only the leader knows, and takes
-// changes of its settings for all.
 // Every rate that an operator sets holds, also the one that used to be the default, until it is taken back.
 func TestRepairRateIsSetOrAuto(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) {
@@ -228,6 +226,8 @@ func TestRepairRateIsSetOrAuto(t *testing.T) {
 	})
 }
 
+// Every node shows how the repair is doing, which only the leader knows, and takes
+// changes of its settings for all.
 func TestRepairIsShownAndChangedAnywhere(t *testing.T) {
 	nettest.Run(t, testRepairIsShownAndChangedAnywhere)
 }

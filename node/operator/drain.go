@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -26,6 +27,8 @@ type Drain struct {
 	// Shards and Bytes are what it still holds.
 	Shards uint64 `json:"shards"`
 	Bytes  uint64 `json:"bytes"`
+	// Waiting says why some shards can't be moved now, and what to do; empty if nothing holds them up.
+	Waiting string `json:"waiting,omitempty"`
 	// Warning says what the cluster no longer survives without the node. Only the start of a drain reports that. After a
 	// request to cancel, it says that there was no drain.
 	Warning string `json:"warning,omitempty"`
@@ -42,7 +45,11 @@ func (o *Operations) Drain(ctx context.Context, name string) (*Drain, error) {
 		return nil, fmt.Errorf("count the shards of node %s: %w", name, err)
 	}
 	of := usage[member.Id]
-	return &Drain{Node: name, Draining: member.State == atoll.NodeState_NODE_STATE_DRAINING, Shards: of.GetShards(), Bytes: of.GetBytes()}, nil
+	drain := &Drain{Node: name, Draining: member.State == atoll.NodeState_NODE_STATE_DRAINING, Shards: of.GetShards(), Bytes: of.GetBytes()}
+	if progress, _ := o.repairProgress(); drain.Draining && len(progress.GetWaiting()) > 0 {
+		drain.Waiting = strings.Join(slices.Sorted(maps.Keys(progress.GetWaiting())), "; ") + ": 'atoll status' says what to do"
+	}
+	return drain, nil
 }
 
 // StartDrain begins to move all shards off a node, if the others can hold them. Drains
@@ -205,9 +212,12 @@ func (d departure) warning() string {
 	if d.witness {
 		remedy = "add a witness in its place (docs/witness.md)"
 	}
+	thinner := ""
+	if d.after.Parity < d.before.Parity && d.after.Parity > 0 {
+		thinner = fmt.Sprintf("without node %s, blobs get fewer parity shards: %d instead of %d", d.name, d.after.Parity, d.before.Parity)
+	}
 	switch {
 	case !d.before.Zones:
-		return ""
 	case d.placesBefore >= 3 && d.placesAfter < 3:
 		return fmt.Sprintf("without node %s only two zones are left, and the loss of one of them ends the quorum: %s", d.name, remedy)
 	case !d.after.Zones:
@@ -215,5 +225,5 @@ func (d departure) warning() string {
 	case len(d.after.NoPushesWithout) > len(d.before.NoPushesWithout):
 		return fmt.Sprintf("without node %s, the loss of zone %s would stop pushes: %s", d.name, listOf(d.after.NoPushesWithout, "or"), remedy)
 	}
-	return ""
+	return thinner
 }

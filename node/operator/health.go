@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -220,7 +221,7 @@ func (n NodeStatus) drainNote() string {
 	if n.Shards == 0 {
 		return fmt.Sprintf("node %s is empty: 'atoll remove %s' takes it out of the cluster", n.ID, n.ID)
 	}
-	return fmt.Sprintf("node %s is draining: %d shards with %d bytes left", n.ID, n.Shards, n.ShardBytes)
+	return fmt.Sprintf("node %s is draining: %d shards with %s left", n.ID, n.Shards, policy.FormatBytes(n.ShardBytes))
 }
 
 // ErrNoMajority says why a member can serve neither tags nor pushes.

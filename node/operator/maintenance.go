@@ -36,7 +36,7 @@ type Maintenance struct {
 	Node string `json:"node"`
 	// Until is when the maintenance ends; nil if there is none.
 	Until *time.Time `json:"until,omitempty"`
-	// Objections say why the other nodes can't do without it.
+	// Objections say why it should not be stopped.
 	Objections []string `json:"objections,omitempty"`
 	// Warning says that there was no maintenance to end.
 	Warning string `json:"warning,omitempty"`
@@ -69,7 +69,7 @@ func (o *Operations) beginMaintenance(ctx context.Context, in *BeginMaintenanceI
 		return nil, err
 	}
 	if len(objections) > 0 && !in.Force {
-		return nil, socket.Refusal(fmt.Sprintf("the cluster can't do without node %s now: %s; mend that first, or begin anyway with --force",
+		return nil, socket.Refusal(fmt.Sprintf("node %s should not be stopped now: %s; wait until that is over, or begin anyway with --force",
 			member.Name, strings.Join(objections, "; ")))
 	}
 	if err := o.Store.SetMaintenance(ctx, member.Id, lasts); err != nil {
@@ -81,26 +81,22 @@ func (o *Operations) beginMaintenance(ctx context.Context, in *BeginMaintenanceI
 	return &Maintenance{Node: member.Name, Until: api.OptionalTime(member.MaintenanceUntilUnixMs), Objections: objections}, nil
 }
 
-// objectionsTo returns why the other nodes can't do without a member. One that runs is asked, and hands over its leadership if there
-// are none.
+// objectionsTo returns why a member should not be stopped. If this node knows no reason, a member that runs is asked too, and hands over
+// its leadership.
 func (o *Operations) objectionsTo(ctx context.Context, member *atoll.Node) ([]string, error) {
-	if o.Peers.Reachable(member.Id) {
-		check, err := o.CheckStopOf(ctx, member.Name)
-		if err != nil {
+	check, err := o.checkAbsence(ctx, member)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(check.Reasons) > 0:
+	case o.Peers.Reachable(member.Id):
+		if check, err = o.CheckStopOf(ctx, member.Name); err != nil {
 			return nil, err
 		}
-		return check.Reasons, nil
+	case o.Blobs.CheckPush() != nil:
+		return []string{"pushes are refused, since too few nodes can take shards"}, nil
 	}
-	var objections []string
-	for _, other := range o.Peers.Members() {
-		if other.Id != member.Id && !o.Peers.Reachable(other.Id) {
-			objections = append(objections, fmt.Sprintf("node %s does not answer either", other.Name))
-		}
-	}
-	if o.Blobs.CheckPush() != nil {
-		objections = append(objections, "pushes are refused, since too few nodes can take shards")
-	}
-	return objections, nil
+	return check.Reasons, nil
 }
 
 func (o *Operations) endMaintenance(ctx context.Context, name string) (*Maintenance, error) {

@@ -102,7 +102,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 		status.Nodes[i].Shards, status.Nodes[i].ShardBytes = usage[n.UUID].GetShards(), usage[n.UUID].GetBytes()
 	}
 	status.Space = spaceOf(status.Nodes)
-	status.Space.PushableBytes, status.Space.Healing = new(o.Blobs.Pushable()), o.Healing()
+	o.describeRoom(status)
 	in := situation{writes: o.Ready(), placement: o.Blobs.CheckPush(), staleTags: o.Store.AvailableReads(), downAfter: o.DownAfter}
 	in.onlyMaintenance = o.onlyMaintenance(status.Nodes)
 	p, err := o.prospects(ctx, status.Nodes, votesOf(status.Nodes).hasQuorum(in.writes), patience)

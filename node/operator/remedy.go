@@ -100,8 +100,8 @@ func (s *Status) waitingRemedy(reason string) string {
 	if down := s.namesOf(func(n NodeStatus) bool { return n.isSilent() && n.Shards > 0 }); len(down) > 0 {
 		steps = append(steps, "bring "+listOf(down, "and")+" back")
 	}
-	if slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.Draining }) {
-		steps = append(steps, "end a drain with 'atoll drain --cancel'")
+	if draining := s.namesOf(func(n NodeStatus) bool { return n.Draining }); len(draining) > 0 {
+		steps = append(steps, fmt.Sprintf("end a drain with 'atoll drain %s --cancel'", draining[0]))
 	}
 	if reason != upkeep.WaitsForRoom || s.Space == nil || s.Space.MissingBytes == 0 {
 		return listOf(append(steps, "add nodes or space"), "or")

@@ -35,6 +35,17 @@ func (o *Operations) Healing() *trends.Healing {
 	return h
 }
 
+// describeRoom adds what can still be pushed and healed to a status.
+func (o *Operations) describeRoom(s *Status) {
+	pushable := o.Blobs.Pushable()
+	s.Space.PushableBytes = &pushable
+	s.Space.BeforeEvictionBytes = o.Blobs.PushableBeforeEviction()
+	s.Space.Healing = o.Healing()
+	if pushable > 0 && s.Space.BeforeEvictionBytes == 0 {
+		s.note("the disks are nearly full: only %s of images can still be pushed, at the cost of history: add nodes or space", policy.FormatBytes(pushable))
+	}
+}
+
 func (o *Operations) exportRoom(out scrape.Output) {
 	out.Gauge("atoll_pushable_bytes", "Bytes of large layers that can be pushed now, at least.").Set(float64(o.Blobs.Pushable()))
 	if h := o.Healing(); h != nil {

@@ -118,6 +118,8 @@ type Space struct {
 	CapacityBytes uint64 `json:"capacity_bytes"`
 	// PushableBytes is how many bytes of large layers can be pushed now, at least; nil from 0.4.0 and before.
 	PushableBytes *uint64 `json:"pushable_bytes,omitempty"`
+	// BeforeEvictionBytes is how many of them can be pushed before history is evicted.
+	BeforeEvictionBytes uint64 `json:"before_eviction_bytes,omitempty"`
 	// Healing is nil while a node does not answer, and with too few nodes for any repair.
 	Healing *trends.Healing `json:"healing,omitempty"`
 	// MissingBytes is about how much space the nodes lack for the extents that wait for it.

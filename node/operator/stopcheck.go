@@ -40,14 +40,31 @@ func noMajority(left, needed int) string {
 
 // CheckStop says whether this node can be stopped now. If so and it leads, it hands leadership over first.
 func (o *Operations) CheckStop(ctx context.Context) (*StopCheck, error) {
-	check := &StopCheck{Node: o.Self.Name, Reasons: []string{}}
+	check, err := o.checkAbsence(ctx, o.Self)
+	if err != nil {
+		return nil, err
+	}
+	if len(check.Reasons) == 0 && o.Replica.IsLeader() {
+		ctx, cancel := context.WithTimeout(ctx, HandOverTimeout)
+		defer cancel()
+		if err := o.Replica.TransferLeadership(ctx); err != nil && !errors.Is(err, consensus.ErrNotLeader) {
+			check.Reasons = append(check.Reasons, fmt.Sprintf("this node leads, and no other can take over: %v", err))
+		}
+	}
+	check.Ready = len(check.Reasons) == 0
+	return check, nil
+}
+
+// checkAbsence finds the reasons why the others can't do without a member.
+func (o *Operations) checkAbsence(ctx context.Context, absent *atoll.Node) (*StopCheck, error) {
+	check := &StopCheck{Node: absent.Name, Reasons: []string{}}
 	object := func(format string, args ...any) { check.Reasons = append(check.Reasons, fmt.Sprintf(format, args...)) }
 	asked, well := time.Now(), map[string]bool{}
 	o.Peers.AskAll(ctx) // so that a node that has just died does not count
 	members, voters := o.Peers.Members(), o.Replica.Status().Members
-	faults, unwell := map[string]string{}, []string{o.Self.Id}
+	faults, unwell := map[string]string{}, []string{absent.Id}
 	for _, member := range members {
-		if member.Id == o.Self.Id {
+		if member.Id == absent.Id {
 			continue
 		}
 		if faults[member.Id] = o.faultOf(member, asked); faults[member.Id] == "" {
@@ -56,9 +73,9 @@ func (o *Operations) CheckStop(ctx context.Context) (*StopCheck, error) {
 			unwell = append(unwell, member.Id)
 		}
 	}
-	together := o.Blobs.Protection().Zones && zoneMayStop(o.Self.Zone, members, voters, well)
+	together := o.Blobs.Protection().Zones && zoneMayStop(absent.Zone, members, voters, well)
 	for _, member := range members {
-		if fault := faults[member.Id]; fault != "" && (!together || member.Zone != o.Self.Zone) {
+		if fault := faults[member.Id]; fault != "" && (!together || member.Zone != absent.Zone) {
 			object("node %s %s", member.Name, fault)
 		}
 	}
@@ -68,22 +85,19 @@ func (o *Operations) CheckStop(ctx context.Context) (*StopCheck, error) {
 		object("too few data nodes would be left: pushes would be refused until this node is back")
 	}
 	if len(well) > 0 {
-		losses, err := o.Store.Losses(ctx, o.Self.Id, func(id string) bool { return !well[id] })
+		losses, err := o.Store.Losses(ctx, absent.Id, func(id string) bool { return !well[id] })
 		if err != nil {
 			return nil, fmt.Errorf("find the data that only this node has: %w", err)
 		}
-		if losses.Blobs+losses.Uploads > 0 {
-			object("%d blobs and %d uploads can't be read without this node: 'atoll repair' shows the progress of their repair", losses.Blobs, losses.Uploads)
+		const unreadable = "%d blobs and %d uploads can't be read without this node"
+		switch {
+		case losses.Blobs+losses.Uploads == 0:
+		case len(check.Reasons) > 0: // Those have to go first.
+			object(unreadable, losses.Blobs, losses.Uploads)
+		default:
+			object(unreadable+": 'atoll repair' shows the progress of their repair", losses.Blobs, losses.Uploads)
 		}
 	}
-	if len(check.Reasons) == 0 && o.Replica.IsLeader() {
-		ctx, cancel := context.WithTimeout(ctx, HandOverTimeout)
-		defer cancel()
-		if err := o.Replica.TransferLeadership(ctx); err != nil && !errors.Is(err, consensus.ErrNotLeader) {
-			object("this node leads, and no other can take over: %v", err)
-		}
-	}
-	check.Ready = len(check.Reasons) == 0
 	return check, nil
 }
 
@@ -110,7 +124,7 @@ func (o *Operations) CheckStopOf(ctx context.Context, name string) (*StopCheck, 
 	return &StopCheck{Node: name, Ready: len(answer.GetReasons()) == 0, Reasons: append([]string{}, answer.GetReasons()...)}, nil
 }
 
-// faultOf says why a member can't replace this node, by its answers since asked; empty if it can.
+// faultOf says why a member can't replace another, by its answers since asked; empty if it can.
 func (o *Operations) faultOf(member *atoll.Node, asked time.Time) string {
 	stats, age, ok := o.Peers.LastHeartbeat(member.Id)
 	switch {
@@ -118,6 +132,8 @@ func (o *Operations) faultOf(member *atoll.Node, asked time.Time) string {
 		return "has stopped with writes that the cluster has lost"
 	case o.Peers.InMaintenance(member):
 		return "is in maintenance"
+	case member.Id == o.Self.Id:
+		return ""
 	case !ok || time.Now().Add(-age).Before(asked):
 		return "does not answer"
 	case stats.Closing:

@@ -31,6 +31,8 @@ type prospects struct {
 	// nextParity and nextExposed describe a blob that is pushed now. If none can be, nextParity is that of protection.
 	nextParity  int
 	nextExposed []string
+	// lastingParity is what stored extents converge to: that of the nodes that are neither draining nor down.
+	lastingParity int
 	// noPushesWithout are the zones, and the nodes without a zone, whose loss would stop pushes, like "zone a" or "node n1".
 	noPushesWithout []string
 	// protection is that of new blobs while all nodes are there, and setting the cluster's setting redundancy.
@@ -41,6 +43,13 @@ type prospects struct {
 // prospects gathers the facts. It waits for the margin of the extents for so long at most.
 func (o *Operations) prospects(ctx context.Context, nodes []NodeStatus, quorum bool, patience time.Duration) (p prospects, err error) {
 	p = prospects{nodes: nodes, quorum: quorum, protection: o.Blobs.Protection(), setting: o.Store.LocalSettings().GetRedundancy()}
+	var leaving []string
+	for _, n := range nodes {
+		if n.Draining || n.State == StateDown {
+			leaving = append(leaving, n.UUID)
+		}
+	}
+	p.lastingParity = o.Blobs.Protection(leaving...).Parity
 	if p.nextParity, p.nextExposed, err = o.Blobs.NextPush(); err != nil {
 		p.nextParity = p.protection.Parity
 	} else {
@@ -265,12 +274,13 @@ const convergeLevel = 5
 
 // judgeConvergence adds the extents that have fewer parity shards than new ones. They are a problem unless their conversion proceeds.
 func (s *Status) judgeConvergence(p prospects, settings *atoll.Settings) {
-	if p.stored == nil || slices.ContainsFunc(p.nodes, NodeStatus.isAway) {
+	if p.stored == nil {
 		return
 	}
+	away := s.namesOf(func(n NodeStatus) bool { return n.State == StateUnreachable && !n.Witness })
 	var thin uint64
 	for parity, extents := range p.stored.ByParity {
-		if parity < p.nextParity {
+		if parity < p.lastingParity {
 			thin += extents
 		}
 	}
@@ -281,6 +291,8 @@ func (s *Status) judgeConvergence(p prospects, settings *atoll.Settings) {
 		s.note(lack+"'atoll rebalance --reencode' converts them", thin)
 	case !requested && settings.GetRebalancePaused():
 		s.worsen(HealthDegraded, lack+"their conversion is paused: run 'atoll rebalance --resume'", thin)
+	case len(away) > 0:
+		s.worsen(HealthDegraded, lack+"their conversion waits for %s", thin, listOf(away, "and"))
 	case len(s.Waiting) > 0: // That is a problem of its own.
 		s.note(lack+"they are converted as far as that is possible", thin)
 	default:

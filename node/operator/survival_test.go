@@ -69,6 +69,29 @@ func TestSurvivalIsNotGuessed(t *testing.T) {
 	}
 }
 
+func TestThinExtentsAreAProblemUnlessTheyConverge(t *testing.T) {
+	for _, test := range []struct {
+		nodes    string
+		level    uint32
+		settings *atoll.Settings
+		health   Health
+		said     string
+	}{
+		{"_* _ _ _ _", convergeLevel, nil, HealthOK, "they are being converted"},
+		{"_* _ _ _ _", convergeLevel - 1, nil, HealthOK, "'atoll rebalance --reencode' converts them"},
+		{"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true}, HealthDegraded, "their conversion is paused"},
+		{"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true, Reencode: true}, HealthOK, "they are being converted"},
+		{"_* _ _ _ _-", convergeLevel, nil, HealthDegraded, "their conversion waits for n5"},
+	} {
+		s := &Status{Nodes: sketch(test.nodes), Level: test.level, Health: HealthOK}
+		s.judgeConvergence(prospects{nodes: s.Nodes, stored: margin(1), lastingParity: 2}, test.settings)
+		said := strings.Join(append(s.Problems, s.Notes...), "\n")
+		if s.Health != test.health || !strings.HasPrefix(said, "7 extents have fewer parity") || !strings.Contains(said, test.said) {
+			t.Errorf("%+v: the health is %s: %s", test, s.Health, said)
+		}
+	}
+}
+
 func TestNotesOnZones(t *testing.T) {
 	const auto, node, zone = atoll.Redundancy_REDUNDANCY_UNSPECIFIED, atoll.Redundancy_REDUNDANCY_NODE, atoll.Redundancy_REDUNDANCY_ZONE
 	protected := blobstore.Protection{Zones: true, Data: 2, Parity: 1, ZoneData: 2}
@@ -93,7 +116,6 @@ func TestNotesOnZones(t *testing.T) {
 		{"a slip of the shift key", "a* A b", auto, protected, margin(1), Survival{1, true}, []string{"zones A and a differ only in case"}},
 		{"old extents", "a* an b c", auto, protected, margin(1, "a"), Survival{1, true}, []string{"brought into line in the background"}},
 		{"old votes", "a* a b cn", auto, protected, margin(1), Survival{1, true}, []string{"zone a has 2 of the 3 votes"}},
-		{"grown", "_* _ _ _ _", auto, blobstore.Protection{Parity: 2}, margin(1), Survival{Nodes: 2}, []string{"7 extents have fewer parity"}},
 	} {
 		s := &Status{Nodes: sketch(test.nodes), Level: zoneLevel}
 		p := prospects{nodes: s.Nodes, quorum: true, setting: test.setting, protection: test.protection, stored: test.stored}

@@ -90,6 +90,9 @@ func waitDrain(ctx context.Context, w io.Writer, data string, last *node.Drain) 
 		if d.Shards != last.Shards {
 			fmt.Fprintln(w, drainLeft(d))
 		}
+		if d.Waiting != "" && d.Waiting != last.Waiting {
+			fmt.Fprintf(w, "some shards wait: %s\n", d.Waiting)
+		}
 		*last = *d
 	}
 	return nil

@@ -142,7 +142,8 @@ func printStatus(w io.Writer, s *node.Status) error {
 		line("space", fmt.Sprintf("%s free of %s, on %d of %d nodes",
 			input.FormatBytes(s.Space.FreeBytes), input.FormatBytes(s.Space.CapacityBytes), s.Space.Nodes, len(dataNodes(s))))
 		if s.Space.PushableBytes != nil {
-			line("room", input.FormatBytes(*s.Space.PushableBytes)+" of images can still be pushed")
+			line("room", fmt.Sprintf("%s of images can still be pushed, %s of them before history is evicted",
+				input.FormatBytes(*s.Space.PushableBytes), input.FormatBytes(s.Space.BeforeEvictionBytes)))
 		}
 		if s.Space.Healing != nil {
 			line("healing", s.Space.Healing.Summary)

@@ -49,7 +49,7 @@ func TestRepairMetrics(t *testing.T) {
 	ofQueue := map[string]float64{"atoll_repair_queue degraded": 1, "atoll_repair_queue down": 2, "atoll_repair_queue draining": 3}
 	ofLeader := map[string]float64{
 		"atoll_repair_done_total": 4, "atoll_repair_failed_total": 5, "atoll_repair_bytes_total": 6,
-		"atoll_repair_running n1": 7, "atoll_repair_waiting no room": 8,
+		"atoll_repair_running n1": 7, "atoll_repair_waiting no room": 8, "atoll_repair_missing_bytes": 9, "atoll_repair_outdated_extents": 11,
 	}
 	check := func(name string, parts ...map[string]float64) {
 		t.Helper()
@@ -64,6 +64,7 @@ func TestRepairMetrics(t *testing.T) {
 	check("no leader", ofQueue, ofScrub)
 	repair.Leader, repair.Done, repair.Failed, repair.DoneBytes = "n1", 4, 5, 6
 	repair.Running, repair.Waiting = map[string]uint32{"n1": 7}, map[string]uint32{"no room": 8}
+	repair.MissingBytes, repair.OutdatedExtents = 9, 11
 	check("with a leader", ofQueue, ofLeader, ofScrub)
 	failure = errors.New("test")
 	check("without records", ofScrub)

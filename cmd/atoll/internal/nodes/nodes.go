@@ -30,7 +30,7 @@ to the others. Until the time is over, its absence starts no repair and raises n
 Shards that another failure takes are rebuilt as usual. Run it again to set a new time.`,
 		Example: "  atoll node maintenance n3 --for 4h\n  atoll node maintenance n3 --end",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := errors.Join(cli.NotBoth(cmd, "for", "end"), cli.NotBoth(cmd, "force", "end")); err != nil {
+			if err := errors.Join(cli.NotBoth(cmd, "for", "end"), cli.NotBoth(cmd, "ttl", "end"), cli.NotBoth(cmd, "force", "end")); err != nil {
 				return err
 			}
 			if end {
@@ -44,6 +44,7 @@ Shards that another failure takes are rebuilt as usual. Run it again to set a ne
 		},
 	}
 	cmd.Flags().StringVar(&in.For, "for", "", "`time` after which it ends by itself, like 4h; at most 7d")
+	cmd.Flags().StringVar(&in.For, "ttl", "", "the same as --for, with a `time`")
 	cmd.Flags().BoolVar(&end, "end", false, "end it now")
 	cmd.Flags().BoolVar(&in.Force, "force", false, "begin even if the cluster can't do without the node")
 	return cli.ForCluster(cmd)
@@ -56,7 +57,7 @@ func printMaintenance(w io.Writer, m *operator.Maintenance) error {
 	}
 	verdict := "the cluster can do without node " + m.Node
 	if len(m.Objections) > 0 {
-		verdict = fmt.Sprintf("warning: the cluster can't do without node %s: %s", m.Node, strings.Join(m.Objections, "; "))
+		verdict = fmt.Sprintf("warning: node %s should not be stopped now: %s", m.Node, strings.Join(m.Objections, "; "))
 	}
 	_, err := fmt.Fprintf(w, "%s\nnode %s is in maintenance until %s UTC\n", verdict, m.Node, m.Until.UTC().Format(time.DateTime))
 	return err
