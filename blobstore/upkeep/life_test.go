@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/node/alloctest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -24,6 +26,9 @@ const (
 // A cluster with disks of unequal size, 40 to 85 % full, lives through years of pushes, faults and changes. The leader's planner, placement
 // and the account of space are atoll's. Disks, workers and clients are a model (lifecluster_test.go), by which all is checked.
 func TestClusterLivesForYears(t *testing.T) {
+	if alloctest.RaceDetector {
+		t.Skip("it has one goroutine, and would take minutes: the quick tests run it without the race detector")
+	}
 	seen := map[string]int{}
 	for seed := range *lifeSeeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { live(t, seed, seen) })
@@ -73,6 +78,9 @@ var events = map[string]func(w *world, zones int) (lasts time.Duration, end func
 		return time.Duration(1+w.random.IntN(15)) * time.Minute, w.stop(w.pick())
 	},
 	"absence of days": func(w *world, _ int) (time.Duration, func()) { return 3 * day, w.stop(w.pick()) },
+	"absence of the largest": func(w *world, _ int) (time.Duration, func()) {
+		return day, w.stop(slices.MaxFunc(w.machines, func(a, b *machine) int { return cmp.Or(cmp.Compare(a.size, b.size), cmp.Compare(a.held, b.held)) }))
+	},
 	"maintenance": func(w *world, _ int) (time.Duration, func()) {
 		m := w.pick()
 		m.maintenanceUntil = w.now.Add(4 * time.Hour)

@@ -325,8 +325,8 @@ func TestSpaceIsPromisedOnce(t *testing.T) {
 	nodes[0].FreeBytes, nodes[1].FreeBytes = 100_000, 100_000
 	r, _ = clockedRepairer(records, nodes)
 	r.Plan(t.Context())
-	// On each of two nodes, 19 extents add 5,000 bytes, and the last one needs 10,000 beside its old shard.
-	if status := statusOf(r); status.Waiting[WaitsForRoom] != 20 || status.MissingBytes != 2*(19*5000+10_000) {
+	// On each of two nodes, 19 extents add 5,000 bytes, and the last one needs 10,000 beside its old shard. 5,000 are for errors.
+	if status := statusOf(r); status.Waiting[WaitsForRoom] != 20 || status.MissingBytes != 2*(19*5000+10_000+5000) {
 		t.Errorf("at the headroom, the status is %+v", status)
 	}
 }

@@ -46,7 +46,10 @@ func (o *Operations) Drain(ctx context.Context, name string) (*Drain, error) {
 	}
 	of := usage[member.Id]
 	drain := &Drain{Node: name, Draining: member.State == atoll.NodeState_NODE_STATE_DRAINING, Shards: of.GetShards(), Bytes: of.GetBytes()}
-	if progress, _ := o.repairProgress(); drain.Draining && len(progress.GetWaiting()) > 0 {
+	if drain.Shards == 0 || !drain.Draining {
+		return drain, nil
+	}
+	if progress, _ := o.repairProgress(); len(progress.GetWaiting()) > 0 {
 		drain.Waiting = strings.Join(slices.Sorted(maps.Keys(progress.GetWaiting())), "; ") + ": 'atoll status' says what to do"
 	}
 	return drain, nil
