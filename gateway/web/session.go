@@ -65,7 +65,7 @@ func (p *Pages) logIn(w http.ResponseWriter, r *http.Request) {
 
 // ServeNoQuorum answers a form, such as that of the login, whose sender can't be looked up without a quorum.
 func (p *Pages) ServeNoQuorum(w http.ResponseWriter, r *http.Request) {
-	const fault = "This node can't reach a quorum of its cluster. Without a quorum, nobody can log in, and nothing can be changed. " +
+	const fault = "This node can't reach a quorum of its cluster, or is behind it. Until that ends, nobody can log in here, and nothing can be changed. " +
 		"On a node's machine, 'atoll status' works and says what to do."
 	protect(w.Header())
 	w.Header().Set("Cache-Control", "no-store")

@@ -128,7 +128,7 @@ func (k *Keeper) Decide(ctx context.Context, c *gate.Case, cutOff bool) (string,
 		return k.refuse(refusedBanned, gate.ExplainBan(c.Repository, c.Digest, ban))
 	}
 	if cutOff {
-		return k.refuse(refusedCutOff, k.explainUndecided(c, "this node has no quorum to judge it: try another node, or again later"))
+		return k.refuse(refusedCutOff, k.explainUndecided(c, "this node has no quorum or is behind its cluster, so it can't judge it: try another node, or again later"))
 	}
 	return k.decide(ctx, c, subject{repository: c.Repository, from: c.Repository, digest: c.Digest, fetch: fetchLayers, enforcedOnly: true})
 }

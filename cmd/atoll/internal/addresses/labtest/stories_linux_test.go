@@ -117,6 +117,19 @@ func TestRefusalsAndNoQuorum(t *testing.T) {
 	})
 }
 
+func TestMaintenanceMovesAddresses(t *testing.T) {
+	inLab(t, func(l *lab) {
+		name := l.pick(true)
+		if len(l.held(name)) == 0 {
+			l.Fatalf("%s has no address to hand over", name)
+		}
+		l.until("$LAB_PROGRAM node maintenance " + name + " --for 1h --data n1")
+		l.until("! ip -n " + name + " address | grep deprecated")
+		l.awaitOneHolder()
+		l.awaitAnswers()
+	})
+}
+
 // TestRollingRestart gives each pull a name with one address, so that no client can hide a failure by trying another.
 func TestRollingRestart(t *testing.T) {
 	inLab(t, func(l *lab) {
