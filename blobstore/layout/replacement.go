@@ -120,6 +120,9 @@ func (v *Survey) Improve(extent *proto.Extent, past Failure) (*Job, error) {
 	if best, err := placeAnew(v.Nodes, extent, fresh); err != nil || !v.Gains(extent, l, best) {
 		return nil, err
 	}
+	if v.Condition(extent, l).spare < 0 {
+		return nil, fmt.Errorf("extent %x can't be read now: %w", extent.GetId(), ErrInsufficientNodes)
+	}
 	replacement, err := v.Replacement(extent, l)
 	if err != nil || !v.Gains(extent, l, replacement) {
 		return nil, fmt.Errorf("give extent %x a better layout: %w", extent.GetId(), ErrNoSpace)

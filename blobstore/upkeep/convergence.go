@@ -61,7 +61,7 @@ type convergencePass struct {
 
 func (r *Repairer) hasLevel(level uint32) bool { return r.Level == nil || r.Level() >= level }
 
-// aimNow returns what may be done for stored extents in a settled cluster.
+// aimNow returns what may be done for stored extents now.
 func (r *Repairer) aimNow(v *layout.Survey) aim {
 	settings := r.Catalog.LocalSettings()
 	improves := settings.GetReencode() || r.hasLevel(convergeLevel) && !settings.GetRebalancePaused()
@@ -72,17 +72,18 @@ func (r *Repairer) aimNow(v *layout.Survey) aim {
 	}
 }
 
-// follow ends the search's rest if its aim has changed.
-func (c *convergence) follow(now aim) {
+// follow ends the search's rest if its aim has changed. Without an aim, the search forgets all, unless that is because a node may be
+// back at any moment.
+func (c *convergence) follow(now aim, settled bool) {
+	if settled && !now.aligns && !now.protects {
+		*c = convergence{aim: now}
+	}
 	if now == c.aim {
 		return
 	}
 	c.aim = now
 	c.notBefore = time.Time{}
 	c.pass.mixed = c.pass.looked > 0
-	if !now.aligns && !now.protects {
-		*c = convergence{aim: now}
-	}
 }
 
 // plan returns the job that an extent needs for the aim, if any, or why it has to wait.

@@ -150,14 +150,22 @@ func TestOnlyExposedExtentsConvergeWithoutANode(t *testing.T) {
 	}
 }
 
-func TestConvergenceKeepsItsPlaceWhileANodeIsAway(t *testing.T) {
-	records, nodes := grownCluster()
-	r, _ := clockedRepairer(records, nodes)
-	for node, jobs := range r.Plan(t.Context()) {
-		r.settle(batchResult{node: node, errs: make([]error, len(jobs))})
-	}
-	nodes[4].Healthy = false
-	if planned := r.Plan(t.Context()); len(planned) > 0 || statusOf(r).Outdated != 1800 {
-		t.Errorf("%d jobs, and the status is %+v", countJobs(planned), statusOf(r))
+// A maintenance may last for days, which single copies must not wait for.
+func TestExposedExtentsConvergeWhileANodeIsAway(t *testing.T) {
+	for away, wantsJobs := range map[int]bool{4: true, 0: false} {
+		records, nodes := grownCluster()
+		nodes[away].Healthy = false
+		r, _ := clockedRepairer(records, nodes)
+		var single int
+		for _, jobs := range r.Plan(t.Context()) {
+			for _, j := range jobs {
+				if j.Task.GetExtent().GetLayout().GetParityShards() == 0 {
+					single++
+				}
+			}
+		}
+		if status := statusOf(r); (single > 0) != wantsJobs || status.Outdated != 1200 || (len(status.Waiting) == 0) != wantsJobs {
+			t.Errorf("without node %d, %d single copies are converted, and the status is %+v", away, single, status)
+		}
 	}
 }

@@ -135,14 +135,14 @@ type Healing struct {
 	MissingBytes, SpareBytes uint64
 }
 
-// ForecastHealing plans the repair of a sample of the largest node's extents. It fails with ErrInsufficientNodes if no space would
-// help, or with the catalog's error.
+// ForecastHealing plans the repair of a sample of the largest node's extents. That is the one with the most room for shards, since
+// other files may take part of a disk. It fails with ErrInsufficientNodes if no space would help, or with the catalog's error.
 func ForecastHealing(rules layout.Rules, nodes []layout.NodeInfo, catalog Catalog) (Healing, error) {
 	if len(nodes) == 0 {
 		return Healing{}, layout.ErrInsufficientNodes
 	}
 	largest := slices.MaxFunc(nodes, func(a, b layout.NodeInfo) int {
-		return cmp.Or(cmp.Compare(a.CapacityBytes, b.CapacityBytes), cmp.Compare(a.HeldBytes, b.HeldBytes), cmp.Compare(b.ID, a.ID))
+		return cmp.Or(cmp.Compare(a.HeldBytes+a.FreeBytes, b.HeldBytes+b.FreeBytes), cmp.Compare(b.ID, a.ID))
 	})
 	nodes = slices.Clone(nodes)
 	lost := &nodes[slices.Index(nodes, largest)]

@@ -79,7 +79,7 @@ var events = map[string]func(w *world, zones int) (lasts time.Duration, end func
 	},
 	"absence of days": func(w *world, _ int) (time.Duration, func()) { return 3 * day, w.stop(w.pick()) },
 	"absence of the largest": func(w *world, _ int) (time.Duration, func()) {
-		return day, w.stop(slices.MaxFunc(w.machines, func(a, b *machine) int { return cmp.Or(cmp.Compare(a.size, b.size), cmp.Compare(a.held, b.held)) }))
+		return day, w.stop(slices.MaxFunc(w.machines, func(a, b *machine) int { return cmp.Compare(a.held+a.free(), b.held+b.free()) }))
 	},
 	"maintenance": func(w *world, _ int) (time.Duration, func()) {
 		m := w.pick()
@@ -193,7 +193,7 @@ func (w *world) step(drawn []string, zones int) {
 	}
 	if len(drawn) == 1 && len(away) == 1 && away[0].id == largest && longest >= day && spareBytes > 2*lifeExtentBytes {
 		w.seen["healing foretold"]++
-		if w.status.Waiting[noRoom] > 0 {
+		if left, _ := w.ExtentsOn(largest, nil, 1); len(left) > 0 {
 			w.t.Fatalf("the status saw room to heal, with %d bytes to spare, but then says %+v: %s", spareBytes, w.status, w.describe())
 		}
 	}

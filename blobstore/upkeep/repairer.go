@@ -181,9 +181,7 @@ func (r *Repairer) Plan(ctx context.Context) map[string][]layout.Job {
 	for node, bytes := range r.promises.byNode(r.now()) {
 		v.Promise(node, bytes)
 	}
-	if v.IsSettled() { // Otherwise a node may be back at any moment, and the search keeps its place.
-		r.convergence.follow(r.aimNow(v))
-	}
+	r.convergence.follow(r.aimNow(v), v.IsSettled())
 	b := newBatches(v, r.idle(v))
 	if len(b.idle) == 0 || ctx.Err() != nil {
 		return nil
@@ -191,7 +189,7 @@ func (r *Repairer) Plan(ctx context.Context) map[string][]layout.Job {
 	repairs, err := r.planRepair(v)
 	b.addMostUrgent(repairs)
 	quiet := func() bool { return err == nil && len(repairs)+len(b.jobs)+len(r.busy) == 0 }
-	if quiet() && v.IsSettled() {
+	if quiet() {
 		err = r.planConvergence(ctx, v, b)
 	}
 	if quiet() && v.AllWell() {

@@ -14,7 +14,7 @@ func TestClientLoad(t *testing.T) {
 		p := NewPacer()
 		near, far := net.Pipe()
 		defer near.Close()
-		go io.Copy(far, far)
+		go func() { _, _ = io.Copy(far, far) }() // It ends when the pipe is closed.
 		client, node := NewConn(near), NewConn(near)
 		p.JoinClients(client)
 		p.JoinNode(node, "n2", "shards")

@@ -277,7 +277,6 @@ func (s *Status) judgeConvergence(p prospects, settings *atoll.Settings) {
 	if p.stored == nil {
 		return
 	}
-	away := s.namesOf(func(n NodeStatus) bool { return n.State == StateUnreachable && !n.Witness })
 	var thin uint64
 	for parity, extents := range p.stored.ByParity {
 		if parity < p.lastingParity {
@@ -291,8 +290,6 @@ func (s *Status) judgeConvergence(p prospects, settings *atoll.Settings) {
 		s.note(lack+"'atoll rebalance --reencode' converts them", thin)
 	case !requested && settings.GetRebalancePaused():
 		s.worsen(HealthDegraded, lack+"their conversion is paused: run 'atoll rebalance --resume'", thin)
-	case len(away) > 0:
-		s.worsen(HealthDegraded, lack+"their conversion waits for %s", thin, listOf(away, "and"))
 	case len(s.Waiting) > 0: // That is a problem of its own.
 		s.note(lack+"they are converted as far as that is possible", thin)
 	default:

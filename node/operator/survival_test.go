@@ -81,7 +81,7 @@ func TestThinExtentsAreAProblemUnlessTheyConverge(t *testing.T) {
 		{"_* _ _ _ _", convergeLevel - 1, nil, HealthOK, "'atoll rebalance --reencode' converts them"},
 		{"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true}, HealthDegraded, "their conversion is paused"},
 		{"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true, Reencode: true}, HealthOK, "they are being converted"},
-		{"_* _ _ _ _-", convergeLevel, nil, HealthDegraded, "their conversion waits for n5"},
+		{"_* _ _ _ _-", convergeLevel, &atoll.Settings{RebalancePaused: true}, HealthDegraded, "their conversion is paused"},
 	} {
 		s := &Status{Nodes: sketch(test.nodes), Level: test.level, Health: HealthOK}
 		s.judgeConvergence(prospects{nodes: s.Nodes, stored: margin(1), lastingParity: 2}, test.settings)
