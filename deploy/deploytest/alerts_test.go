@@ -136,7 +136,7 @@ func TestAlertsOfMaintenanceAndRoom(t *testing.T) {
 	}
 	p.expect("the disks are nearly half full", "AtollNoRoomToHeal")
 
-	call := socket.Node(n1.Config.Home()).Call
+	call := remote.Sender(n1.Config.Home())
 	_, err := operator.BeginMaintenanceOp.Call(t.Context(), call, operator.BeginMaintenanceInput{Node: n3.Config.Name, For: "1h", Force: true})
 	check(t, err)
 	n3.Stop()
@@ -300,9 +300,10 @@ func TestAlertsOfANode(t *testing.T) {
 	}
 	p.expectAnswers("the mirror has run", []string{"atoll_mirror_tags_total == 2"})
 	p.expect("all is well, and clients make mistakes")
-	// TestAlertsOfEdges, TestAlertsOfStandbys and TestAlertsOfAddresses have those.
+	// TestAlertsOfEdges, TestAlertsOfStandbys, TestAlertsOfAddresses and TestAlertsOfMaintenanceAndRoom have those.
 	elsewhere := func(metric string) bool {
-		return strings.HasPrefix(metric, "atoll_edge") || strings.HasPrefix(metric, "atoll_standby") || metric == "atoll_address_holders"
+		return strings.HasPrefix(metric, "atoll_edge") || strings.HasPrefix(metric, "atoll_standby") ||
+			metric == "atoll_address_holders" || metric == "atoll_heal_spare_bytes"
 	}
 	p.expectAnswers("all metrics of rules and dashboard exist", slices.DeleteFunc(metricName.FindAllString(read(t, rulesFile)+read(t, dashboardFile), -1), elsewhere))
 	p.expectAnswers("all panels show something", dashboardQueries(t))
