@@ -358,9 +358,8 @@ func faulty(id string, f *faultyLog) func(cfg *Config) {
 }
 
 // Heartbeats alone would keep a leader with a hung disk in office for ever.
-func TestHungDiskUnderTheLeader(t *testing.T) { nettest.Run(t, testHungDiskUnderTheLeader) }
-
-func testHungDiskUnderTheLeader(t *testing.T) {
+// Raft never answers a command that is in its queue when it shuts down, so a goroutine may remain, which virtual time does not allow.
+func TestHungDiskUnderTheLeader(t *testing.T) {
 	log := &faultyLog{}
 	c := form(t, 3, faulty("n1", log))
 	leader, follower := c.leader(), c.nodes["n2"]
