@@ -46,7 +46,7 @@ func (s *Store) Pull(ctx context.Context, digest string, extents []*proto.Extent
 		return s.Read(ctx, extents, offset, length)
 	}
 	size := blobSize(extents)
-	blob := s.follow(digest, extents, size)
+	blob := s.follow(digest, extents)
 	if size > uint64(s.cfg.SmallBlobBytes) && s.isMirroredHere(extents) {
 		return s.readMirror(ctx, blob, offset, length)
 	}

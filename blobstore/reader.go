@@ -28,7 +28,7 @@ const (
 // before are good. It follows extents that repair replaces meanwhile. Its WriteTo writes cells without copying them. The
 // reader is for one goroutine and must be closed. Read fails with ErrInvalid if the range is not in the blob.
 func (s *Store) Read(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
-	return s.readFrom(ctx, nil, s.follow("", extents, length), offset, length)
+	return s.readFrom(ctx, nil, s.follow("", extents), offset, length)
 }
 
 // readFrom is Read for one of several reads that share what they learn about holders, unless sources is nil.

@@ -23,11 +23,10 @@ type blobRecord struct {
 	lookup Lookup
 }
 
-// follow returns the record for reading so many bytes of the extents. The digest is empty unless they are known to be a
-// whole blob. A read that is fetched at once needs no lookup.
-func (s *Store) follow(digest string, extents []*proto.Extent, length uint64) blobRecord {
+// follow returns the record for reading the extents. The digest is empty unless they are known to be a whole blob.
+func (s *Store) follow(digest string, extents []*proto.Extent) blobRecord {
 	blob := blobRecord{extents: extents}
-	if s.cfg.Follow != nil && len(extents) > 0 && (len(extents) > 1 || length > uint64(s.cfg.SmallBlobBytes)) {
+	if s.cfg.Follow != nil && len(extents) > 0 && !areInline(extents) {
 		blob.lookup = s.cfg.Follow(digest, extents[0].GetId())
 	}
 	return blob

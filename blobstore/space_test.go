@@ -98,6 +98,28 @@ func TestReaderFollowsReplacedShards(t *testing.T) {
 	}
 }
 
+// A node that lags has the record of a small blob from before its shards were replaced.
+func TestSmallBlobIsLookedUpAgain(t *testing.T) {
+	c := startCluster(t, 3, nil)
+	n := c.nodes[0]
+	b := n.push(int(n.store.cfg.SmallBlobBytes), 1)
+	if len(b.extents) != 1 || areInline(b.extents) {
+		t.Fatalf("the blob is not one extent with shards: %v", b.extents)
+	}
+	n.store.cfg.Follow = func(string, []byte) Lookup {
+		return func(context.Context) ([]*proto.Extent, error) { return c.Now(b.extents), nil }
+	}
+	c.replaceAll(b)
+	reader, err := n.store.Pull(t.Context(), sha256Digest(b.content), b.extents, 0, uint64(len(b.content)), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	if content, err := io.ReadAll(reader); err != nil || !bytes.Equal(content, b.content) {
+		t.Errorf("%d of %d bytes: %v", len(content), len(b.content), err)
+	}
+}
+
 // replaceAll stores a blob's extents again, and deletes the old shards.
 func (c *testCluster) replaceAll(b *blob) {
 	ctx := context.Background()
