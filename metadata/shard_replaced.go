@@ -3,6 +3,7 @@ package metadata
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -19,6 +20,37 @@ func (c *commandTx) noteReplaced(e *proto.Extent, number int) {
 	if holder := e.GetHolders()[number]; holder != "" && c.level >= replacedLevel {
 		c.replaced = append(c.replaced, &proto.ShardRef{ExtentId: e.GetId(), ShardNumber: uint32(number), NodeId: holder})
 	}
+}
+
+// maxDepartedShards bounds the memory of shardsMissingFrom. The sweep finds the others.
+const maxDepartedShards = 1 << 19
+
+// shardsMissingFrom returns the shards that the state places on this node, and a later state does not. A node that was away for long
+// catches up by a snapshot, and never applies the entries that have replaced them.
+func (m *Machine) shardsMissingFrom(later *stateCopy) (departed []*proto.ShardRef) {
+	if m.cfg.Replaced == nil || later.level < replacedLevel {
+		return nil
+	}
+	node := m.cfg.NodeID
+	compare := func(before, after view) error {
+		return before.scan(bucketShardsByNode, span{prefix: keyOf(node, "")}, func(id, number []byte) error {
+			if len(departed) == maxDepartedShards {
+				return errStop
+			}
+			laterNumber, _, err := after.value(bucketShardsByNode, keyOf(node, string(id)))
+			if err == nil && !bytes.Equal(number, laterNumber) {
+				departed = append(departed, &proto.ShardRef{ExtentId: bytes.Clone(id), ShardNumber: binary.BigEndian.Uint32(number), NodeId: node})
+			}
+			return err
+		})
+	}
+	err := m.view(func(before view) error {
+		return viewDatabase(later.db, func(after view) error { return compare(before, after) })
+	})
+	if err != nil {
+		m.cfg.Logger.Warn().Err(err).Msg("cannot tell which shards were replaced while this node was away; the sweep will")
+	}
+	return departed
 }
 
 // extentsOfOwner returns the ids of all extents of the blob, upload or list of packages that owns an extent; none if that is gone.

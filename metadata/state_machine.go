@@ -37,6 +37,8 @@ type MachineConfig struct {
 	Dropped func([]DroppedExtent)
 	// Replaced is like Dropped, for the shards that repair has moved away from a node, or whose extent it has stored again.
 	Replaced func([]*proto.ShardRef)
+	// NodeID is this node's. When a snapshot replaces the state, Replaced gets those of its shards that have left the records.
+	NodeID string
 	// Verify makes OpenMachine read and check the whole state, which takes time in proportion to its size.
 	Verify bool
 	// CheckRoom is called before ReceiveState writes each few MiB, which gives up with its error. It may be nil.

@@ -73,12 +73,16 @@ func (r receivedState) Install() error {
 		m.cfg.Logger.Info().Uint64("index", r.at.logIndex).Uint64("applied", applied).Msg("ignored a snapshot older than the state")
 		return nil
 	}
+	departed := m.shardsMissingFrom(r.stateCopy)
 	return m.replaceDatabase(func() error {
 		if err := m.adopt(r.stateCopy); err != nil {
 			return err
 		}
 		m.backlogs.fail(errStateReplaced)
 		m.names.forget()
+		if len(departed) > 0 {
+			m.cfg.Replaced(departed)
+		}
 		defer m.moreChanges.Raise()
 		return m.publish(nil)
 	})

@@ -159,6 +159,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	p.machine, err = metadata.OpenMachine(metadata.MachineConfig{
 		Dir: filepath.Join(dir, datafolder.StateDir), Logger: p.component("metadata"), Fatal: n.die, Published: p.notePublished, Dropped: p.noteDropped,
 		Replaced:     p.noteReplaced,
+		NodeID:       p.self.Id,
 		Verify:       n.rescuing || statefile.IsSmall(dir),
 		CheckRoom:    func() error { return p.stateRoom.CheckTransfer() },
 		AfterCommand: n.seams.AfterCommand,
