@@ -55,6 +55,10 @@ func (c *Compactor) Report() *atoll.StateFileReport {
 		FileBytes: size.FileBytes, LiveBytes: size.LiveBytes, Verified: c.Room.Machine.Verified(), CopiedBytes: c.Room.copied.Load(),
 	}
 	report.FreeBytes, report.NeededBytes = c.Room.forCopy(c.Room.StateBytes())
+	if size.CompactionDue && report.CopiedBytes == 0 {
+		_, awaited := c.Room.besidePushes(size.LiveBytes)
+		report.NeededBytes = max(report.NeededBytes, awaited)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	report.Requested = c.requested
@@ -83,8 +87,8 @@ func (c *Compactor) Run(ctx context.Context) {
 
 // hasRoomFor reports whether a copy is known to fit beside pushes. A request tries anyway, since much may have been deleted since the last check.
 func (c *Compactor) hasRoomFor(liveBytes uint64) bool {
-	free, needed := c.Room.forCopy(liveBytes)
-	return c.Room.Machine.Verified() && free >= needed && !c.Room.costsPushes(liveBytes)
+	free, needed := c.Room.besidePushes(liveBytes)
+	return c.Room.Machine.Verified() && free >= needed
 }
 
 func (c *Compactor) isRequested() bool {

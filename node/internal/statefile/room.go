@@ -48,11 +48,14 @@ func (r *Room) BorrowedBytes() uint64 {
 	return r.copied.Load()
 }
 
-// costsPushes reports whether a copy would leave pushes less than the base reserve. The default reserve holds a copy, so that
+// besidePushes is forCopy for a copy that must leave pushes as much as the base reserve. The default reserve holds a copy, so that
 // takes none of their room.
-func (r *Room) costsPushes(bytes uint64) bool {
-	free, total, err := r.Space(r.Dir)
-	return err == nil && r.ReserveBytes > 0 && free < bytes+r.ReserveBytes+disk.Reserve(total, 0, 0)
+func (r *Room) besidePushes(bytes uint64) (free, needed uint64) {
+	free, needed = r.forCopy(bytes)
+	if _, total, err := r.Space(r.Dir); err == nil && r.ReserveBytes > 0 {
+		needed = max(needed, bytes+r.ReserveBytes+disk.Reserve(total, 0, 0))
+	}
+	return free, needed
 }
 
 // SpareBytes returns the free space beside the reserve.

@@ -132,6 +132,17 @@ func TestFullDiskIsCompactedOnlyOnRequest(t *testing.T) {
 	})
 }
 
+func TestCompactionThatWaitsForPushesSaysWhatItNeeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := newCompactor(t, 205*gib, func(context.Context) error { return nil })
+		node.Room.ReserveBytes = 200 * gib
+		node.Run(within(t, time.Minute))
+		if report := node.Report(); report.Last != nil || report.NeededBytes != 212*gib {
+			t.Errorf("the copy would take the last 5 GiB of pushes, and the report is %v", report)
+		}
+	})
+}
+
 func TestFailingCompactionsGetRarer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		attempts := 0
