@@ -139,6 +139,7 @@ func TestAlertsOfMaintenanceAndRoom(t *testing.T) {
 	call := remote.Sender(n1.Config.Home())
 	_, err := operator.BeginMaintenanceOp.Call(t.Context(), call, operator.BeginMaintenanceInput{Node: n3.Config.Name, For: "1h", Force: true})
 	check(t, err)
+	p.expectAnswers("a node that still runs silences nothing", []string{"atoll_node_maintenance == 1 and ignoring (name) atoll_only_maintenance == 0"})
 	n3.Stop()
 	p.expect("a node is in maintenance")
 	_, err = operator.EndMaintenanceOp.Call(t.Context(), call, operator.AboutNode{Node: n3.Config.Name})

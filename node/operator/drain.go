@@ -217,7 +217,7 @@ func (d departure) warning() string {
 	}
 	thinner := ""
 	if d.after.Parity < d.before.Parity && d.after.Parity > 0 {
-		thinner = fmt.Sprintf("without node %s, blobs get fewer parity shards: %d instead of %d", d.name, d.after.Parity, d.before.Parity)
+		thinner = fmt.Sprintf("without node %s, new blobs and those that a drain moves get fewer parity shards: %d instead of %d", d.name, d.after.Parity, d.before.Parity)
 	}
 	switch {
 	case !d.before.Zones:

@@ -113,9 +113,9 @@ func (o *Operations) endMaintenance(ctx context.Context, name string) (*Maintena
 	return &Maintenance{Node: name}, o.Store.CatchUp(ctx)
 }
 
-// onlyMaintenance reports whether a node is in maintenance, all others answer, and the records know of no missing shard.
+// onlyMaintenance reports whether a node in maintenance is away, all others answer, and the records know of no missing shard.
 func (o *Operations) onlyMaintenance(nodes []NodeStatus) bool {
-	planned := func(n NodeStatus) bool { return n.MaintenanceUntil != nil }
+	planned := func(n NodeStatus) bool { return n.isAway() && n.MaintenanceUntil != nil }
 	unplanned := func(n NodeStatus) bool { return n.isAway() && !planned(n) }
 	if !slices.ContainsFunc(nodes, planned) || slices.ContainsFunc(nodes, unplanned) {
 		return false
@@ -137,5 +137,5 @@ func (o *Operations) exportMaintenance(out scrape.Output) {
 	for _, n := range nodes {
 		out.Gauge("atoll_node_maintenance", "1 while a node is in maintenance.", "name").SetBool(n.MaintenanceUntil != nil, n.ID)
 	}
-	out.Gauge("atoll_only_maintenance", "1 while a node is in maintenance, all others answer, and no shard is lost.").SetBool(o.onlyMaintenance(nodes))
+	out.Gauge("atoll_only_maintenance", "1 while a node in maintenance is away, all others answer, and no shard is lost.").SetBool(o.onlyMaintenance(nodes))
 }
