@@ -30,10 +30,9 @@ type Farewell struct {
 	// vacating is the size of leaving, so that requests need no lock while it is empty.
 	vacating atomic.Int32
 
-	mu sync.Mutex // guards the fields below
-	// conns are the open connections, with the start of the current request; zero if idle.
-	conns map[net.Conn]time.Time
-	// moved is when a connection was last opened or closed, or a request began or ended; zero for never.
+	mu    sync.Mutex // guards the fields below
+	conns map[net.Conn]connState
+	// moved is when a connection was last closed; zero for never. One that a handler hijacks is no client's, and leaves no trace.
 	moved time.Time
 	// leaving has the local addresses that are being vacated.
 	leaving map[netip.Addr]*departure
@@ -41,10 +40,16 @@ type Farewell struct {
 	transfers map[netip.Addr]int
 }
 
+// connState says since when an open connection has been idle, or busy with its current request.
+type connState struct {
+	active bool
+	since  time.Time
+}
+
 // NewFarewell prepares the shutdown of a server that is not serving yet. The listener is the one it will serve, without
 // TLS.
 func NewFarewell(server *http.Server, listener net.Listener) *Farewell {
-	f := &Farewell{listener: listener, conns: make(map[net.Conn]time.Time), leaving: make(map[netip.Addr]*departure), transfers: map[netip.Addr]int{}}
+	f := &Farewell{listener: listener, conns: make(map[net.Conn]connState), leaving: make(map[netip.Addr]*departure), transfers: map[netip.Addr]int{}}
 	next := server.Handler
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.URL.Path, "/blobs/") {
@@ -64,17 +69,17 @@ func NewFarewell(server *http.Server, listener net.Listener) *Farewell {
 func (f *Farewell) note(conn net.Conn, state http.ConnState) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.moved = time.Now()
 	if len(f.leaving) > 0 {
 		f.noteLeaving(conn)
 	}
 	switch state {
-	case http.StateActive:
-		f.conns[conn] = f.moved
-	case http.StateClosed, http.StateHijacked:
+	case http.StateClosed:
+		f.moved = time.Now()
+		delete(f.conns, conn)
+	case http.StateHijacked:
 		delete(f.conns, conn)
 	default:
-		f.conns[conn] = time.Time{}
+		f.conns[conn] = connState{active: state == http.StateActive, since: time.Now()}
 	}
 }
 
@@ -84,9 +89,10 @@ func (f *Farewell) activity() (open int, running, silent time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	silent = time.Since(f.moved)
-	for _, began := range f.conns {
-		if !began.IsZero() {
-			running, silent = max(running, time.Since(began)), 0
+	for _, state := range f.conns {
+		silent = min(silent, time.Since(state.since))
+		if state.active {
+			running, silent = max(running, time.Since(state.since)), 0
 		}
 	}
 	return len(f.conns), running, silent

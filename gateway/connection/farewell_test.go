@@ -201,3 +201,15 @@ func TestFarewellAwaitsTheNextStep(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestHijackedConnectionIsNoClient(t *testing.T) {
+	for end, awaited := range map[http.ConnState]bool{http.StateIdle: true, http.StateClosed: true, http.StateHijacked: false} {
+		f, conn := NewFarewell(&http.Server{}, nil), &net.TCPConn{}
+		for _, state := range []http.ConnState{http.StateNew, http.StateActive, end} {
+			f.note(conn, state)
+		}
+		if _, _, silent := f.activity(); (silent < time.Hour) != awaited {
+			t.Errorf("after %s, clients have been silent for %s", end, silent)
+		}
+	}
+}

@@ -26,7 +26,7 @@ const (
 
 // departure is the state of an address that is being vacated.
 type departure struct {
-	// moved is Farewell.moved for this address.
+	// moved is when anything has last happened on a connection to this address.
 	moved time.Time
 	// paused is set while new connections get no answer.
 	paused bool
@@ -92,13 +92,13 @@ func (f *Farewell) activityAt(address netip.Addr) (conns []net.Conn, running, si
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	silent = time.Since(f.leaving[address].moved)
-	for conn, began := range f.conns {
+	for conn, state := range f.conns {
 		if localIP(conn) != address {
 			continue
 		}
 		conns = append(conns, conn)
-		if !began.IsZero() {
-			running, silent = max(running, time.Since(began)), 0
+		if state.active {
+			running, silent = max(running, time.Since(state.since)), 0
 		}
 	}
 	return conns, running, silent
@@ -107,7 +107,7 @@ func (f *Farewell) activityAt(address netip.Addr) (conns []net.Conn, running, si
 // noteLeaving records that something has happened on a connection. The caller holds the lock.
 func (f *Farewell) noteLeaving(conn net.Conn) {
 	if state := f.leaving[localIP(conn)]; state != nil {
-		state.moved = f.moved
+		state.moved = time.Now()
 	}
 }
 
