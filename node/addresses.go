@@ -20,7 +20,7 @@ import (
 func (p *parts) openAddresses() {
 	p.floating = &floating.Service{
 		Store: p.store, Peers: p.peers, Log: p.component("addresses"),
-		Unready: p.unreadyForAddresses, Confirmed: p.ready.isCurrent, Closing: p.ready.closing.Load,
+		Unready: p.unreadyForAddresses, Confirmed: p.ready.isCurrent, Closing: p.ready.closing.Load, ClientFault: p.health.AddressFault,
 	}
 }
 

@@ -38,6 +38,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		stateFileCapability(c, p.compactor),
 		backupCapability(p.backups, p.operations),
 		standbyCapability(c, p.issuer),
+		clientPathCapability(c, p.prober),
 		retentionCapability,
 		clockCapability(c),
 		registryCACapability(c, p.issuer),

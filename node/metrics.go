@@ -23,6 +23,7 @@ type clusterMetrics struct {
 func (m *clusterMetrics) export(out scrape.Output) {
 	own := m.node.heartbeat()
 	own.CertificateExpiresUnixMs = m.node.credentials.TLS().Expires().UnixMilli() // heartbeats leave out that of a file
+	own.CertificateIssuedUnixMs = m.node.credentials.TLS().Begins().UnixMilli()
 	out.Gauge("atoll_build_info", "1, labelled with the versions of atoll and Go.", "version", "goversion").
 		Set(1, upgrade.Release(), runtime.Version())
 	out.Gauge("atoll_ready", "1 while this node can serve tags and pushes: it is a member and reaches a majority.").SetBool(own.Ready)
@@ -33,10 +34,6 @@ func (m *clusterMetrics) export(out scrape.Output) {
 	if authority, err := identity.ParseAuthority(m.node.machine.Authority()); err == nil {
 		out.Gauge("atoll_cluster_authority_expiry_timestamp_seconds", "When the CA that signs the nodes' certificates expires, Unix time.").
 			SetTime(authority.Signer().NotAfter)
-	}
-	if m.node.certificates != nil {
-		out.Gauge("atoll_gateway_certificate_expiry_timestamp_seconds",
-			"When the certificate on the registry port expires, Unix time; 0 if there is none yet.").SetTime(m.node.certificates.NotAfter())
 	}
 
 	usage, err := m.node.store.ShardUsage()
@@ -80,6 +77,8 @@ func exportHeartbeat(out scrape.Output, member *atoll.Node, stats *atoll.Heartbe
 		out.Gauge("atoll_cluster_certificate_expiry_timestamp_seconds",
 			"When a node's certificate for the cluster port expires, Unix time.", "name").
 			Set(float64(stats.CertificateExpiresUnixMs)/1000, member.Name)
+		out.Gauge("atoll_cluster_certificate_lifetime_seconds", "How long that certificate is valid in all.", "name").
+			Set(float64(stats.CertificateExpiresUnixMs-stats.CertificateIssuedUnixMs)/1000, member.Name)
 	}
 	if reachable {
 		out.Gauge("atoll_node_sync_seconds", "How long a sync of a node's Raft log has recently taken; 0 if that is not known.", "name").

@@ -9,13 +9,16 @@ import (
 	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/node/internal/health"
 	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/node/transport"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// openHealth connects the verdict on the nodes' networks and disks with those who follow it.
-func (p *parts) openHealth() {
-	p.health = health.New(p.peers, p.pool, p.replica, p.component("network"))
+// openHealth connects the verdict on the nodes' networks, disks and clients with those who follow it.
+func (p *parts) openHealth(dial transport.Dialer) {
+	p.prober = p.newProber(dial)
+	p.health = health.New(p.peers, p.pool, p.replica, p.prober, p.component("network"))
 	p.peers.Health = p.health
+	p.peers.Unserved = p.health.Unserved
 	p.ready.impaired = func() error { return p.health.Unready(p.self.Zone) }
 }
 

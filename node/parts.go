@@ -22,6 +22,7 @@ import (
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/internal/clientpath"
 	"github.com/atollregistry/atoll/node/internal/floating"
 	"github.com/atollregistry/atoll/node/internal/halt"
 	"github.com/atollregistry/atoll/node/internal/health"
@@ -64,6 +65,7 @@ type parts struct {
 
 	// Heartbeats report on these.
 	health    *health.Monitor
+	prober    *clientpath.Prober
 	ready     *readiness
 	upgrades  *upgrade.Tracker
 	shortages shortages
@@ -280,7 +282,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	p.ready = &readiness{readIndex: p.replica.ReadIndex, lag: p.replica.Lag, crowded: p.fullness.isCrowded, witness: p.cfg.Witness, halted: p.machine.Halted}
 	p.peers = peers.New(p.self.Id, p.pool, p.members, p.component("peers"))
 	p.peers.OwnHeartbeat, p.peers.OwnInfo, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.ownInfo, p.lineage, p.hear
-	p.openHealth()
+	p.openHealth(n.dial)
 	p.openAddresses()
 	hold, err := upgrade.OpenHold(p.folder.Path)
 	if err != nil {

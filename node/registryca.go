@@ -71,5 +71,5 @@ func registryCACapability(c *core, issuer *registryca.Issuer) capability {
 
 // takesRedirects reports whether a client that is sent to another node would trust it, and be served there.
 func (p *parts) takesRedirects(member *atoll.Node) bool {
-	return p.peers.ServesClients(member) && (p.issuer == nil || p.issuer.Covers(member))
+	return p.peers.ServesClients(member) && !p.health.RedirectFails(member.Id) && (p.issuer == nil || p.issuer.Covers(member))
 }

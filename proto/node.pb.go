@@ -23,6 +23,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ClientPath_Kind int32
+
+const (
+	ClientPath_KIND_UNSPECIFIED ClientPath_Kind = 0
+	// The registry port, registry.url, or a floating address.
+	ClientPath_KIND_PORT     ClientPath_Kind = 1
+	ClientPath_KIND_REDIRECT ClientPath_Kind = 2
+	ClientPath_KIND_ADDRESS  ClientPath_Kind = 3
+)
+
+// Enum value maps for ClientPath_Kind.
+var (
+	ClientPath_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "KIND_PORT",
+		2: "KIND_REDIRECT",
+		3: "KIND_ADDRESS",
+	}
+	ClientPath_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED": 0,
+		"KIND_PORT":        1,
+		"KIND_REDIRECT":    2,
+		"KIND_ADDRESS":     3,
+	}
+)
+
+func (x ClientPath_Kind) Enum() *ClientPath_Kind {
+	p := new(ClientPath_Kind)
+	*p = x
+	return p
+}
+
+func (x ClientPath_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ClientPath_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_node_proto_enumTypes[0].Descriptor()
+}
+
+func (ClientPath_Kind) Type() protoreflect.EnumType {
+	return &file_node_proto_enumTypes[0]
+}
+
+func (x ClientPath_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ClientPath_Kind.Descriptor instead.
+func (ClientPath_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{8, 0}
+}
+
 type LinkFault_Kind int32
 
 const (
@@ -56,11 +109,11 @@ func (x LinkFault_Kind) String() string {
 }
 
 func (LinkFault_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_node_proto_enumTypes[0].Descriptor()
+	return file_node_proto_enumTypes[1].Descriptor()
 }
 
 func (LinkFault_Kind) Type() protoreflect.EnumType {
-	return &file_node_proto_enumTypes[0]
+	return &file_node_proto_enumTypes[1]
 }
 
 func (x LinkFault_Kind) Number() protoreflect.EnumNumber {
@@ -69,7 +122,7 @@ func (x LinkFault_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LinkFault_Kind.Descriptor instead.
 func (LinkFault_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{8, 0}
+	return file_node_proto_rawDescGZIP(), []int{11, 0}
 }
 
 type IdentifyRequest struct {
@@ -803,7 +856,8 @@ type Links struct {
 	// The node's slowest disk, if it is slower than any sound one. This and the rest is missing from 0.4.0 and before.
 	SlowDisk *SlowDisk `protobuf:"bytes,60,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
 	// What a probe gets from the node's slowest disk; 0 unless another node reports a slow one.
-	DiskBytesPerSecond uint64 `protobuf:"varint,61,opt,name=disk_bytes_per_second,json=diskBytesPerSecond,proto3" json:"disk_bytes_per_second,omitempty"`
+	DiskBytesPerSecond uint64       `protobuf:"varint,61,opt,name=disk_bytes_per_second,json=diskBytesPerSecond,proto3" json:"disk_bytes_per_second,omitempty"`
+	ClientPaths        *ClientPaths `protobuf:"bytes,90,opt,name=client_paths,json=clientPaths,proto3" json:"client_paths,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -894,6 +948,214 @@ func (x *Links) GetDiskBytesPerSecond() uint64 {
 	return 0
 }
 
+func (x *Links) GetClientPaths() *ClientPaths {
+	if x != nil {
+		return x.ClientPaths
+	}
+	return nil
+}
+
+// ClientPaths says how clients reach a node, and what it has found on the paths to others.
+type ClientPaths struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Own   []*ClientPath          `protobuf:"bytes,1,rep,name=own,proto3" json:"own,omitempty"`
+	// Why clients reject the node's certificate; empty if they may accept it.
+	CertificateFault string        `protobuf:"bytes,2,opt,name=certificate_fault,json=certificateFault,proto3" json:"certificate_fault,omitempty"`
+	Tried            []*PathResult `protobuf:"bytes,3,rep,name=tried,proto3" json:"tried,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *ClientPaths) Reset() {
+	*x = ClientPaths{}
+	mi := &file_node_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientPaths) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientPaths) ProtoMessage() {}
+
+func (x *ClientPaths) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientPaths.ProtoReflect.Descriptor instead.
+func (*ClientPaths) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ClientPaths) GetOwn() []*ClientPath {
+	if x != nil {
+		return x.Own
+	}
+	return nil
+}
+
+func (x *ClientPaths) GetCertificateFault() string {
+	if x != nil {
+		return x.CertificateFault
+	}
+	return ""
+}
+
+func (x *ClientPaths) GetTried() []*PathResult {
+	if x != nil {
+		return x.Tried
+	}
+	return nil
+}
+
+// ClientPath is a way on which clients reach a node.
+type ClientPath struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  ClientPath_Kind        `protobuf:"varint,1,opt,name=kind,proto3,enum=atoll.v1.ClientPath_Kind" json:"kind,omitempty"`
+	Url   string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	// The name that clients expect in the certificate; empty if that is not known.
+	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientPath) Reset() {
+	*x = ClientPath{}
+	mi := &file_node_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientPath) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientPath) ProtoMessage() {}
+
+func (x *ClientPath) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientPath.ProtoReflect.Descriptor instead.
+func (*ClientPath) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ClientPath) GetKind() ClientPath_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return ClientPath_KIND_UNSPECIFIED
+}
+
+func (x *ClientPath) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *ClientPath) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// PathResult has neither works nor a fault if no such path has ever worked for the node that reports.
+type PathResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Kind          ClientPath_Kind        `protobuf:"varint,2,opt,name=kind,proto3,enum=atoll.v1.ClientPath_Kind" json:"kind,omitempty"`
+	Url           string                 `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
+	Works         bool                   `protobuf:"varint,4,opt,name=works,proto3" json:"works,omitempty"`
+	Fault         string                 `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathResult) Reset() {
+	*x = PathResult{}
+	mi := &file_node_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathResult) ProtoMessage() {}
+
+func (x *PathResult) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathResult.ProtoReflect.Descriptor instead.
+func (*PathResult) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *PathResult) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *PathResult) GetKind() ClientPath_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return ClientPath_KIND_UNSPECIFIED
+}
+
+func (x *PathResult) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *PathResult) GetWorks() bool {
+	if x != nil {
+		return x.Works
+	}
+	return false
+}
+
+func (x *PathResult) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
 // SlowDisk is a data folder for which shards wait.
 type SlowDisk struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -908,7 +1170,7 @@ type SlowDisk struct {
 
 func (x *SlowDisk) Reset() {
 	*x = SlowDisk{}
-	mi := &file_node_proto_msgTypes[7]
+	mi := &file_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -920,7 +1182,7 @@ func (x *SlowDisk) String() string {
 func (*SlowDisk) ProtoMessage() {}
 
 func (x *SlowDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[7]
+	mi := &file_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -933,7 +1195,7 @@ func (x *SlowDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowDisk.ProtoReflect.Descriptor instead.
 func (*SlowDisk) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{7}
+	return file_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SlowDisk) GetFolder() string {
@@ -973,7 +1235,7 @@ type LinkFault struct {
 
 func (x *LinkFault) Reset() {
 	*x = LinkFault{}
-	mi := &file_node_proto_msgTypes[8]
+	mi := &file_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -985,7 +1247,7 @@ func (x *LinkFault) String() string {
 func (*LinkFault) ProtoMessage() {}
 
 func (x *LinkFault) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[8]
+	mi := &file_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -998,7 +1260,7 @@ func (x *LinkFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkFault.ProtoReflect.Descriptor instead.
 func (*LinkFault) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{8}
+	return file_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LinkFault) GetKind() LinkFault_Kind {
@@ -1044,7 +1306,7 @@ type EchoMessage struct {
 
 func (x *EchoMessage) Reset() {
 	*x = EchoMessage{}
-	mi := &file_node_proto_msgTypes[9]
+	mi := &file_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1056,7 +1318,7 @@ func (x *EchoMessage) String() string {
 func (*EchoMessage) ProtoMessage() {}
 
 func (x *EchoMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[9]
+	mi := &file_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1069,7 +1331,7 @@ func (x *EchoMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EchoMessage.ProtoReflect.Descriptor instead.
 func (*EchoMessage) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{9}
+	return file_node_proto_rawDescGZIP(), []int{12}
 }
 
 // The fields are those of redirect.Offer.
@@ -1085,7 +1347,7 @@ type OfferPullRequest struct {
 
 func (x *OfferPullRequest) Reset() {
 	*x = OfferPullRequest{}
-	mi := &file_node_proto_msgTypes[10]
+	mi := &file_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1359,7 @@ func (x *OfferPullRequest) String() string {
 func (*OfferPullRequest) ProtoMessage() {}
 
 func (x *OfferPullRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[10]
+	mi := &file_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1372,7 @@ func (x *OfferPullRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferPullRequest.ProtoReflect.Descriptor instead.
 func (*OfferPullRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{10}
+	return file_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OfferPullRequest) GetDigest() string {
@@ -1150,7 +1412,7 @@ type OfferPullResponse struct {
 
 func (x *OfferPullResponse) Reset() {
 	*x = OfferPullResponse{}
-	mi := &file_node_proto_msgTypes[11]
+	mi := &file_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1162,7 +1424,7 @@ func (x *OfferPullResponse) String() string {
 func (*OfferPullResponse) ProtoMessage() {}
 
 func (x *OfferPullResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[11]
+	mi := &file_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1175,7 +1437,7 @@ func (x *OfferPullResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferPullResponse.ProtoReflect.Descriptor instead.
 func (*OfferPullResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{11}
+	return file_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OfferPullResponse) GetAccepted() bool {
@@ -1194,7 +1456,7 @@ type MeasureLinkRequest struct {
 
 func (x *MeasureLinkRequest) Reset() {
 	*x = MeasureLinkRequest{}
-	mi := &file_node_proto_msgTypes[12]
+	mi := &file_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1206,7 +1468,7 @@ func (x *MeasureLinkRequest) String() string {
 func (*MeasureLinkRequest) ProtoMessage() {}
 
 func (x *MeasureLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[12]
+	mi := &file_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1219,7 +1481,7 @@ func (x *MeasureLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureLinkRequest.ProtoReflect.Descriptor instead.
 func (*MeasureLinkRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{12}
+	return file_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MeasureLinkRequest) GetNodeId() string {
@@ -1243,7 +1505,7 @@ type MeasureLinkResponse struct {
 
 func (x *MeasureLinkResponse) Reset() {
 	*x = MeasureLinkResponse{}
-	mi := &file_node_proto_msgTypes[13]
+	mi := &file_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1517,7 @@ func (x *MeasureLinkResponse) String() string {
 func (*MeasureLinkResponse) ProtoMessage() {}
 
 func (x *MeasureLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[13]
+	mi := &file_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1530,7 @@ func (x *MeasureLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureLinkResponse.ProtoReflect.Descriptor instead.
 func (*MeasureLinkResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{13}
+	return file_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MeasureLinkResponse) GetRoundTripUs() int64 {
@@ -1332,7 +1594,7 @@ type BackupReport struct {
 
 func (x *BackupReport) Reset() {
 	*x = BackupReport{}
-	mi := &file_node_proto_msgTypes[14]
+	mi := &file_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1344,7 +1606,7 @@ func (x *BackupReport) String() string {
 func (*BackupReport) ProtoMessage() {}
 
 func (x *BackupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[14]
+	mi := &file_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1357,7 +1619,7 @@ func (x *BackupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReport.ProtoReflect.Descriptor instead.
 func (*BackupReport) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{14}
+	return file_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BackupReport) GetFolder() string {
@@ -1444,7 +1706,7 @@ type CollectSettings struct {
 
 func (x *CollectSettings) Reset() {
 	*x = CollectSettings{}
-	mi := &file_node_proto_msgTypes[15]
+	mi := &file_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1456,7 +1718,7 @@ func (x *CollectSettings) String() string {
 func (*CollectSettings) ProtoMessage() {}
 
 func (x *CollectSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[15]
+	mi := &file_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1469,7 +1731,7 @@ func (x *CollectSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectSettings.ProtoReflect.Descriptor instead.
 func (*CollectSettings) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{15}
+	return file_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CollectSettings) GetGraceMs() int64 {
@@ -1513,7 +1775,7 @@ type UpgradeHold struct {
 
 func (x *UpgradeHold) Reset() {
 	*x = UpgradeHold{}
-	mi := &file_node_proto_msgTypes[16]
+	mi := &file_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1525,7 +1787,7 @@ func (x *UpgradeHold) String() string {
 func (*UpgradeHold) ProtoMessage() {}
 
 func (x *UpgradeHold) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[16]
+	mi := &file_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1538,7 +1800,7 @@ func (x *UpgradeHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeHold.ProtoReflect.Descriptor instead.
 func (*UpgradeHold) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{16}
+	return file_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UpgradeHold) GetHeld() bool {
@@ -1565,7 +1827,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_node_proto_msgTypes[17]
+	mi := &file_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1577,7 +1839,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[17]
+	mi := &file_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1590,7 +1852,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{17}
+	return file_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RenewRequest) GetSigningRequest() []byte {
@@ -1609,7 +1871,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_node_proto_msgTypes[18]
+	mi := &file_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1621,7 +1883,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[18]
+	mi := &file_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1634,7 +1896,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{18}
+	return file_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RenewResponse) GetIssued() *IssuedCertificate {
@@ -1659,7 +1921,7 @@ type IssuedCertificate struct {
 
 func (x *IssuedCertificate) Reset() {
 	*x = IssuedCertificate{}
-	mi := &file_node_proto_msgTypes[19]
+	mi := &file_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1933,7 @@ func (x *IssuedCertificate) String() string {
 func (*IssuedCertificate) ProtoMessage() {}
 
 func (x *IssuedCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[19]
+	mi := &file_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1946,7 @@ func (x *IssuedCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssuedCertificate.ProtoReflect.Descriptor instead.
 func (*IssuedCertificate) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{19}
+	return file_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *IssuedCertificate) GetChain() [][]byte {
@@ -1731,7 +1993,7 @@ type EnrollRequest struct {
 
 func (x *EnrollRequest) Reset() {
 	*x = EnrollRequest{}
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +2005,7 @@ func (x *EnrollRequest) String() string {
 func (*EnrollRequest) ProtoMessage() {}
 
 func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +2018,7 @@ func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollRequest.ProtoReflect.Descriptor instead.
 func (*EnrollRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{20}
+	return file_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *EnrollRequest) GetTokenId() string {
@@ -1837,7 +2099,7 @@ type Preflight struct {
 
 func (x *Preflight) Reset() {
 	*x = Preflight{}
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1849,7 +2111,7 @@ func (x *Preflight) String() string {
 func (*Preflight) ProtoMessage() {}
 
 func (x *Preflight) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1862,7 +2124,7 @@ func (x *Preflight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Preflight.ProtoReflect.Descriptor instead.
 func (*Preflight) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{21}
+	return file_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Preflight) GetClusterId() string {
@@ -1929,7 +2191,7 @@ type EnrollResponse struct {
 
 func (x *EnrollResponse) Reset() {
 	*x = EnrollResponse{}
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1941,7 +2203,7 @@ func (x *EnrollResponse) String() string {
 func (*EnrollResponse) ProtoMessage() {}
 
 func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1954,7 +2216,7 @@ func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollResponse.ProtoReflect.Descriptor instead.
 func (*EnrollResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{22}
+	return file_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *EnrollResponse) GetIssued() *IssuedCertificate {
@@ -2000,7 +2262,7 @@ type DiskReport struct {
 
 func (x *DiskReport) Reset() {
 	*x = DiskReport{}
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2012,7 +2274,7 @@ func (x *DiskReport) String() string {
 func (*DiskReport) ProtoMessage() {}
 
 func (x *DiskReport) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2025,7 +2287,7 @@ func (x *DiskReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReport.ProtoReflect.Descriptor instead.
 func (*DiskReport) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{23}
+	return file_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DiskReport) GetFolder() string {
@@ -2079,7 +2341,7 @@ type RepairProgress struct {
 
 func (x *RepairProgress) Reset() {
 	*x = RepairProgress{}
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2091,7 +2353,7 @@ func (x *RepairProgress) String() string {
 func (*RepairProgress) ProtoMessage() {}
 
 func (x *RepairProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2104,7 +2366,7 @@ func (x *RepairProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairProgress.ProtoReflect.Descriptor instead.
 func (*RepairProgress) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{24}
+	return file_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RepairProgress) GetRunning() map[string]uint32 {
@@ -2171,7 +2433,7 @@ type CheckStopRequest struct {
 
 func (x *CheckStopRequest) Reset() {
 	*x = CheckStopRequest{}
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2183,7 +2445,7 @@ func (x *CheckStopRequest) String() string {
 func (*CheckStopRequest) ProtoMessage() {}
 
 func (x *CheckStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2196,7 +2458,7 @@ func (x *CheckStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStopRequest.ProtoReflect.Descriptor instead.
 func (*CheckStopRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{25}
+	return file_node_proto_rawDescGZIP(), []int{28}
 }
 
 type CheckStopResponse struct {
@@ -2209,7 +2471,7 @@ type CheckStopResponse struct {
 
 func (x *CheckStopResponse) Reset() {
 	*x = CheckStopResponse{}
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2483,7 @@ func (x *CheckStopResponse) String() string {
 func (*CheckStopResponse) ProtoMessage() {}
 
 func (x *CheckStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2496,7 @@ func (x *CheckStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStopResponse.ProtoReflect.Descriptor instead.
 func (*CheckStopResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{26}
+	return file_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CheckStopResponse) GetReasons() []string {
@@ -2252,7 +2514,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2264,7 +2526,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2277,7 +2539,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{27}
+	return file_node_proto_rawDescGZIP(), []int{30}
 }
 
 type ListTasksResponse struct {
@@ -2289,7 +2551,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2563,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2576,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{28}
+	return file_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -2336,7 +2598,7 @@ type ListTaskFaultsRequest struct {
 
 func (x *ListTaskFaultsRequest) Reset() {
 	*x = ListTaskFaultsRequest{}
-	mi := &file_node_proto_msgTypes[29]
+	mi := &file_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2348,7 +2610,7 @@ func (x *ListTaskFaultsRequest) String() string {
 func (*ListTaskFaultsRequest) ProtoMessage() {}
 
 func (x *ListTaskFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[29]
+	mi := &file_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2361,7 +2623,7 @@ func (x *ListTaskFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListTaskFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{29}
+	return file_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListTaskFaultsRequest) GetId() string {
@@ -2395,7 +2657,7 @@ type ListTaskFaultsResponse struct {
 
 func (x *ListTaskFaultsResponse) Reset() {
 	*x = ListTaskFaultsResponse{}
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +2669,7 @@ func (x *ListTaskFaultsResponse) String() string {
 func (*ListTaskFaultsResponse) ProtoMessage() {}
 
 func (x *ListTaskFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +2682,7 @@ func (x *ListTaskFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListTaskFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{30}
+	return file_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListTaskFaultsResponse) GetFaults() []*TaskFault {
@@ -2446,7 +2708,7 @@ type EndTaskRequest struct {
 
 func (x *EndTaskRequest) Reset() {
 	*x = EndTaskRequest{}
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2458,7 +2720,7 @@ func (x *EndTaskRequest) String() string {
 func (*EndTaskRequest) ProtoMessage() {}
 
 func (x *EndTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2471,7 +2733,7 @@ func (x *EndTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTaskRequest.ProtoReflect.Descriptor instead.
 func (*EndTaskRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{31}
+	return file_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *EndTaskRequest) GetId() string {
@@ -2489,7 +2751,7 @@ type EndTaskResponse struct {
 
 func (x *EndTaskResponse) Reset() {
 	*x = EndTaskResponse{}
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +2763,7 @@ func (x *EndTaskResponse) String() string {
 func (*EndTaskResponse) ProtoMessage() {}
 
 func (x *EndTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +2776,7 @@ func (x *EndTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTaskResponse.ProtoReflect.Descriptor instead.
 func (*EndTaskResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{32}
+	return file_node_proto_rawDescGZIP(), []int{35}
 }
 
 // Task is long work that a node does for an operator.
@@ -2546,7 +2808,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2558,7 +2820,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2571,7 +2833,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{33}
+	return file_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Task) GetId() string {
@@ -2674,7 +2936,7 @@ type TaskFault struct {
 
 func (x *TaskFault) Reset() {
 	*x = TaskFault{}
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2686,7 +2948,7 @@ func (x *TaskFault) String() string {
 func (*TaskFault) ProtoMessage() {}
 
 func (x *TaskFault) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2699,7 +2961,7 @@ func (x *TaskFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFault.ProtoReflect.Descriptor instead.
 func (*TaskFault) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{34}
+	return file_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TaskFault) GetKind() string {
@@ -2743,7 +3005,7 @@ type LineCall struct {
 
 func (x *LineCall) Reset() {
 	*x = LineCall{}
-	mi := &file_node_proto_msgTypes[35]
+	mi := &file_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2755,7 +3017,7 @@ func (x *LineCall) String() string {
 func (*LineCall) ProtoMessage() {}
 
 func (x *LineCall) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[35]
+	mi := &file_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2768,7 +3030,7 @@ func (x *LineCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LineCall.ProtoReflect.Descriptor instead.
 func (*LineCall) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{35}
+	return file_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LineCall) GetMethod() string {
@@ -2797,7 +3059,7 @@ type LineAnswer struct {
 
 func (x *LineAnswer) Reset() {
 	*x = LineAnswer{}
-	mi := &file_node_proto_msgTypes[36]
+	mi := &file_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2809,7 +3071,7 @@ func (x *LineAnswer) String() string {
 func (*LineAnswer) ProtoMessage() {}
 
 func (x *LineAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[36]
+	mi := &file_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2822,7 +3084,7 @@ func (x *LineAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LineAnswer.ProtoReflect.Descriptor instead.
 func (*LineAnswer) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{36}
+	return file_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *LineAnswer) GetCode() uint32 {
@@ -2920,7 +3182,7 @@ const file_node_proto_rawDesc = "" +
 	"\x05notes\x18\xb6\x02 \x03(\tR\x05notes\x12(\n" +
 	"\x0freturning_bytes\x18\xc0\x02 \x01(\x04R\x0ereturningBytes\x12(\n" +
 	"\x0foverdrawn_bytes\x18\xc1\x02 \x01(\x04R\x0eoverdrawnBytes\x12\x19\n" +
-	"\apushing\x18\xc2\x02 \x01(\bR\apushing\"\x9d\x04\n" +
+	"\apushing\x18\xc2\x02 \x01(\bR\apushing\"\xd7\x04\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +
@@ -2929,14 +3191,36 @@ const file_node_proto_rawDesc = "" +
 	"\x10bytes_per_second\x18\x05 \x01(\x04R\x0ebytesPerSecond\x12:\n" +
 	"\x17client_bytes_per_second\x18P \x01(\x04H\x00R\x14clientBytesPerSecond\x88\x01\x01\x12/\n" +
 	"\tslow_disk\x18< \x01(\v2\x12.atoll.v1.SlowDiskR\bslowDisk\x121\n" +
-	"\x15disk_bytes_per_second\x18= \x01(\x04R\x12diskBytesPerSecond\x1a;\n" +
+	"\x15disk_bytes_per_second\x18= \x01(\x04R\x12diskBytesPerSecond\x128\n" +
+	"\fclient_paths\x18Z \x01(\v2\x15.atoll.v1.ClientPathsR\vclientPaths\x1a;\n" +
 	"\rSilentMsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1aN\n" +
 	"\vFaultsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12)\n" +
 	"\x05value\x18\x02 \x01(\v2\x13.atoll.v1.LinkFaultR\x05value:\x028\x01B\x1a\n" +
-	"\x18_client_bytes_per_second\"f\n" +
+	"\x18_client_bytes_per_second\"\x8e\x01\n" +
+	"\vClientPaths\x12&\n" +
+	"\x03own\x18\x01 \x03(\v2\x14.atoll.v1.ClientPathR\x03own\x12+\n" +
+	"\x11certificate_fault\x18\x02 \x01(\tR\x10certificateFault\x12*\n" +
+	"\x05tried\x18\x03 \x03(\v2\x14.atoll.v1.PathResultR\x05tried\"\xb3\x01\n" +
+	"\n" +
+	"ClientPath\x12-\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x19.atoll.v1.ClientPath.KindR\x04kind\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"P\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
+	"\tKIND_PORT\x10\x01\x12\x11\n" +
+	"\rKIND_REDIRECT\x10\x02\x12\x10\n" +
+	"\fKIND_ADDRESS\x10\x03\"\x92\x01\n" +
+	"\n" +
+	"PathResult\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12-\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x19.atoll.v1.ClientPath.KindR\x04kind\x12\x10\n" +
+	"\x03url\x18\x03 \x01(\tR\x03url\x12\x14\n" +
+	"\x05works\x18\x04 \x01(\bR\x05works\x12\x14\n" +
+	"\x05fault\x18\x05 \x01(\tR\x05fault\"f\n" +
 	"\bSlowDisk\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x18\n" +
 	"\areading\x18\x02 \x01(\bR\areading\x12(\n" +
@@ -3128,115 +3412,124 @@ func file_node_proto_rawDescGZIP() []byte {
 	return file_node_proto_rawDescData
 }
 
-var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_node_proto_goTypes = []any{
-	(LinkFault_Kind)(0),            // 0: atoll.v1.LinkFault.Kind
-	(*IdentifyRequest)(nil),        // 1: atoll.v1.IdentifyRequest
-	(*IdentifyResponse)(nil),       // 2: atoll.v1.IdentifyResponse
-	(*JoinRequest)(nil),            // 3: atoll.v1.JoinRequest
-	(*JoinResponse)(nil),           // 4: atoll.v1.JoinResponse
-	(*HeartbeatRequest)(nil),       // 5: atoll.v1.HeartbeatRequest
-	(*HeartbeatResponse)(nil),      // 6: atoll.v1.HeartbeatResponse
-	(*Links)(nil),                  // 7: atoll.v1.Links
-	(*SlowDisk)(nil),               // 8: atoll.v1.SlowDisk
-	(*LinkFault)(nil),              // 9: atoll.v1.LinkFault
-	(*EchoMessage)(nil),            // 10: atoll.v1.EchoMessage
-	(*OfferPullRequest)(nil),       // 11: atoll.v1.OfferPullRequest
-	(*OfferPullResponse)(nil),      // 12: atoll.v1.OfferPullResponse
-	(*MeasureLinkRequest)(nil),     // 13: atoll.v1.MeasureLinkRequest
-	(*MeasureLinkResponse)(nil),    // 14: atoll.v1.MeasureLinkResponse
-	(*BackupReport)(nil),           // 15: atoll.v1.BackupReport
-	(*CollectSettings)(nil),        // 16: atoll.v1.CollectSettings
-	(*UpgradeHold)(nil),            // 17: atoll.v1.UpgradeHold
-	(*RenewRequest)(nil),           // 18: atoll.v1.RenewRequest
-	(*RenewResponse)(nil),          // 19: atoll.v1.RenewResponse
-	(*IssuedCertificate)(nil),      // 20: atoll.v1.IssuedCertificate
-	(*EnrollRequest)(nil),          // 21: atoll.v1.EnrollRequest
-	(*Preflight)(nil),              // 22: atoll.v1.Preflight
-	(*EnrollResponse)(nil),         // 23: atoll.v1.EnrollResponse
-	(*DiskReport)(nil),             // 24: atoll.v1.DiskReport
-	(*RepairProgress)(nil),         // 25: atoll.v1.RepairProgress
-	(*CheckStopRequest)(nil),       // 26: atoll.v1.CheckStopRequest
-	(*CheckStopResponse)(nil),      // 27: atoll.v1.CheckStopResponse
-	(*ListTasksRequest)(nil),       // 28: atoll.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),      // 29: atoll.v1.ListTasksResponse
-	(*ListTaskFaultsRequest)(nil),  // 30: atoll.v1.ListTaskFaultsRequest
-	(*ListTaskFaultsResponse)(nil), // 31: atoll.v1.ListTaskFaultsResponse
-	(*EndTaskRequest)(nil),         // 32: atoll.v1.EndTaskRequest
-	(*EndTaskResponse)(nil),        // 33: atoll.v1.EndTaskResponse
-	(*Task)(nil),                   // 34: atoll.v1.Task
-	(*TaskFault)(nil),              // 35: atoll.v1.TaskFault
-	(*LineCall)(nil),               // 36: atoll.v1.LineCall
-	(*LineAnswer)(nil),             // 37: atoll.v1.LineAnswer
-	nil,                            // 38: atoll.v1.Links.SilentMsEntry
-	nil,                            // 39: atoll.v1.Links.FaultsEntry
-	nil,                            // 40: atoll.v1.Preflight.SettingsEntry
-	nil,                            // 41: atoll.v1.Preflight.UnreachableEntry
-	nil,                            // 42: atoll.v1.RepairProgress.RunningEntry
-	nil,                            // 43: atoll.v1.RepairProgress.WaitingEntry
-	(*Recovery)(nil),               // 44: atoll.v1.Recovery
-	(*ApplyReport)(nil),            // 45: atoll.v1.ApplyReport
-	(*Node)(nil),                   // 46: atoll.v1.Node
-	(*StateFileReport)(nil),        // 47: atoll.v1.StateFileReport
-	(*AddressReport)(nil),          // 48: atoll.v1.AddressReport
+	(ClientPath_Kind)(0),           // 0: atoll.v1.ClientPath.Kind
+	(LinkFault_Kind)(0),            // 1: atoll.v1.LinkFault.Kind
+	(*IdentifyRequest)(nil),        // 2: atoll.v1.IdentifyRequest
+	(*IdentifyResponse)(nil),       // 3: atoll.v1.IdentifyResponse
+	(*JoinRequest)(nil),            // 4: atoll.v1.JoinRequest
+	(*JoinResponse)(nil),           // 5: atoll.v1.JoinResponse
+	(*HeartbeatRequest)(nil),       // 6: atoll.v1.HeartbeatRequest
+	(*HeartbeatResponse)(nil),      // 7: atoll.v1.HeartbeatResponse
+	(*Links)(nil),                  // 8: atoll.v1.Links
+	(*ClientPaths)(nil),            // 9: atoll.v1.ClientPaths
+	(*ClientPath)(nil),             // 10: atoll.v1.ClientPath
+	(*PathResult)(nil),             // 11: atoll.v1.PathResult
+	(*SlowDisk)(nil),               // 12: atoll.v1.SlowDisk
+	(*LinkFault)(nil),              // 13: atoll.v1.LinkFault
+	(*EchoMessage)(nil),            // 14: atoll.v1.EchoMessage
+	(*OfferPullRequest)(nil),       // 15: atoll.v1.OfferPullRequest
+	(*OfferPullResponse)(nil),      // 16: atoll.v1.OfferPullResponse
+	(*MeasureLinkRequest)(nil),     // 17: atoll.v1.MeasureLinkRequest
+	(*MeasureLinkResponse)(nil),    // 18: atoll.v1.MeasureLinkResponse
+	(*BackupReport)(nil),           // 19: atoll.v1.BackupReport
+	(*CollectSettings)(nil),        // 20: atoll.v1.CollectSettings
+	(*UpgradeHold)(nil),            // 21: atoll.v1.UpgradeHold
+	(*RenewRequest)(nil),           // 22: atoll.v1.RenewRequest
+	(*RenewResponse)(nil),          // 23: atoll.v1.RenewResponse
+	(*IssuedCertificate)(nil),      // 24: atoll.v1.IssuedCertificate
+	(*EnrollRequest)(nil),          // 25: atoll.v1.EnrollRequest
+	(*Preflight)(nil),              // 26: atoll.v1.Preflight
+	(*EnrollResponse)(nil),         // 27: atoll.v1.EnrollResponse
+	(*DiskReport)(nil),             // 28: atoll.v1.DiskReport
+	(*RepairProgress)(nil),         // 29: atoll.v1.RepairProgress
+	(*CheckStopRequest)(nil),       // 30: atoll.v1.CheckStopRequest
+	(*CheckStopResponse)(nil),      // 31: atoll.v1.CheckStopResponse
+	(*ListTasksRequest)(nil),       // 32: atoll.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),      // 33: atoll.v1.ListTasksResponse
+	(*ListTaskFaultsRequest)(nil),  // 34: atoll.v1.ListTaskFaultsRequest
+	(*ListTaskFaultsResponse)(nil), // 35: atoll.v1.ListTaskFaultsResponse
+	(*EndTaskRequest)(nil),         // 36: atoll.v1.EndTaskRequest
+	(*EndTaskResponse)(nil),        // 37: atoll.v1.EndTaskResponse
+	(*Task)(nil),                   // 38: atoll.v1.Task
+	(*TaskFault)(nil),              // 39: atoll.v1.TaskFault
+	(*LineCall)(nil),               // 40: atoll.v1.LineCall
+	(*LineAnswer)(nil),             // 41: atoll.v1.LineAnswer
+	nil,                            // 42: atoll.v1.Links.SilentMsEntry
+	nil,                            // 43: atoll.v1.Links.FaultsEntry
+	nil,                            // 44: atoll.v1.Preflight.SettingsEntry
+	nil,                            // 45: atoll.v1.Preflight.UnreachableEntry
+	nil,                            // 46: atoll.v1.RepairProgress.RunningEntry
+	nil,                            // 47: atoll.v1.RepairProgress.WaitingEntry
+	(*Recovery)(nil),               // 48: atoll.v1.Recovery
+	(*ApplyReport)(nil),            // 49: atoll.v1.ApplyReport
+	(*Node)(nil),                   // 50: atoll.v1.Node
+	(*StateFileReport)(nil),        // 51: atoll.v1.StateFileReport
+	(*AddressReport)(nil),          // 52: atoll.v1.AddressReport
 }
 var file_node_proto_depIdxs = []int32{
-	44, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
-	45, // 1: atoll.v1.IdentifyResponse.apply:type_name -> atoll.v1.ApplyReport
-	46, // 2: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
-	7,  // 3: atoll.v1.HeartbeatRequest.links:type_name -> atoll.v1.Links
-	25, // 4: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
-	24, // 5: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
-	17, // 6: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
-	16, // 7: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
-	7,  // 8: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
-	45, // 9: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
-	15, // 10: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
-	47, // 11: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
-	48, // 12: atoll.v1.HeartbeatResponse.addresses:type_name -> atoll.v1.AddressReport
-	38, // 13: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
-	39, // 14: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
-	8,  // 15: atoll.v1.Links.slow_disk:type_name -> atoll.v1.SlowDisk
-	0,  // 16: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
-	20, // 17: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	40, // 18: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
-	46, // 19: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
-	41, // 20: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
-	20, // 21: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	22, // 22: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
-	42, // 23: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
-	43, // 24: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
-	34, // 25: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
-	35, // 26: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
-	9,  // 27: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
-	1,  // 28: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
-	3,  // 29: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
-	5,  // 30: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
-	18, // 31: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
-	26, // 32: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
-	28, // 33: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
-	30, // 34: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
-	32, // 35: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
-	10, // 36: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
-	11, // 37: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
-	13, // 38: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
-	2,  // 39: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
-	4,  // 40: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
-	6,  // 41: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
-	19, // 42: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
-	27, // 43: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
-	29, // 44: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
-	31, // 45: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
-	33, // 46: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
-	10, // 47: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
-	12, // 48: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
-	14, // 49: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
-	39, // [39:50] is the sub-list for method output_type
-	28, // [28:39] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	48, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
+	49, // 1: atoll.v1.IdentifyResponse.apply:type_name -> atoll.v1.ApplyReport
+	50, // 2: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
+	8,  // 3: atoll.v1.HeartbeatRequest.links:type_name -> atoll.v1.Links
+	29, // 4: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
+	28, // 5: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
+	21, // 6: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
+	20, // 7: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
+	8,  // 8: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
+	49, // 9: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
+	19, // 10: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
+	51, // 11: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
+	52, // 12: atoll.v1.HeartbeatResponse.addresses:type_name -> atoll.v1.AddressReport
+	42, // 13: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
+	43, // 14: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
+	12, // 15: atoll.v1.Links.slow_disk:type_name -> atoll.v1.SlowDisk
+	9,  // 16: atoll.v1.Links.client_paths:type_name -> atoll.v1.ClientPaths
+	10, // 17: atoll.v1.ClientPaths.own:type_name -> atoll.v1.ClientPath
+	11, // 18: atoll.v1.ClientPaths.tried:type_name -> atoll.v1.PathResult
+	0,  // 19: atoll.v1.ClientPath.kind:type_name -> atoll.v1.ClientPath.Kind
+	0,  // 20: atoll.v1.PathResult.kind:type_name -> atoll.v1.ClientPath.Kind
+	1,  // 21: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
+	24, // 22: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	44, // 23: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
+	50, // 24: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
+	45, // 25: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
+	24, // 26: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	26, // 27: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
+	46, // 28: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
+	47, // 29: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
+	38, // 30: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
+	39, // 31: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
+	13, // 32: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
+	2,  // 33: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
+	4,  // 34: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
+	6,  // 35: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
+	22, // 36: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
+	30, // 37: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
+	32, // 38: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
+	34, // 39: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
+	36, // 40: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
+	14, // 41: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
+	15, // 42: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
+	17, // 43: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
+	3,  // 44: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
+	5,  // 45: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
+	7,  // 46: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
+	23, // 47: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
+	31, // 48: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
+	33, // 49: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
+	35, // 50: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
+	37, // 51: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
+	14, // 52: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
+	16, // 53: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
+	18, // 54: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
+	44, // [44:55] is the sub-list for method output_type
+	33, // [33:44] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -3254,8 +3547,8 @@ func file_node_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   43,
+			NumEnums:      2,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

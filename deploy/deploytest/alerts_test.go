@@ -10,6 +10,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -87,9 +88,41 @@ func authority(t *testing.T, name string, lifetime time.Duration) (dir string) {
 
 func registryCertificate(t *testing.T, host string, lifetime time.Duration) node.RegistryCertificate {
 	t.Helper()
-	files, err := node.MakeRegistryCertificate(authority(t, "registry", lifetime), []string{host})
+	dir := authority(t, "registry", lifetime)
+	files, err := node.MakeRegistryCertificate(dir, []string{host})
 	check(t, err)
+	backdate(t, dir, files.Cert)
 	return files
+}
+
+// backdate signs a certificate again as one of 70 days ago, so that a sixth of its lifetime is about 14 days.
+func backdate(t *testing.T, authorityDir, file string) {
+	t.Helper()
+	ca, err := tls.LoadX509KeyPair(filepath.Join(authorityDir, "ca.crt"), filepath.Join(authorityDir, "ca.key"))
+	check(t, err)
+	block, rest := pem.Decode([]byte(read(t, file)))
+	leaf, err := x509.ParseCertificate(block.Bytes)
+	check(t, err)
+	leaf.NotBefore = time.Now().Add(-70 * day)
+	block.Bytes, err = x509.CreateCertificate(rand.Reader, leaf, ca.Leaf, leaf.PublicKey, ca.PrivateKey)
+	check(t, err)
+	write(t, file, string(pem.EncodeToMemory(block))+string(rest))
+}
+
+func TestAlertsOfClients(t *testing.T) {
+	runsNodes(t)
+	needPromtool(t)
+	c := nodetest.Start(t, 2, func(cfg *node.Config) {
+		certify(t, cfg, 15*day)
+		cfg.Capacity = capacity
+		cfg.Registry.URL = "https://" + cfg.Registry.Listen
+	})
+	p, n2 := watch(t, c), c.Members[1]
+	p.expect("the certificates lack the nodes' addresses", "AtollRedirectsFail")
+	n2.Stop()
+	n2.Config.Registry.PublicURL = "https://registry.example.net"
+	n2.Start()
+	p.expect("one lacks the registry's name too", "AtollRedirectsFail", "AtollClientsCannotConnect")
 }
 
 func TestAlertsOfACluster(t *testing.T) {
@@ -301,10 +334,10 @@ func TestAlertsOfANode(t *testing.T) {
 	}
 	p.expectAnswers("the mirror has run", []string{"atoll_mirror_tags_total == 2"})
 	p.expect("all is well, and clients make mistakes")
-	// TestAlertsOfEdges, TestAlertsOfStandbys, TestAlertsOfAddresses and TestAlertsOfMaintenanceAndRoom have those.
+	// TestAlertsOfEdges, TestAlertsOfStandbys, TestAlertsOfAddresses, TestAlertsOfClients and TestAlertsOfMaintenanceAndRoom have those.
 	elsewhere := func(metric string) bool {
 		return strings.HasPrefix(metric, "atoll_edge") || strings.HasPrefix(metric, "atoll_standby") ||
-			metric == "atoll_address_holders" || metric == "atoll_heal_spare_bytes"
+			strings.HasPrefix(metric, "atoll_address_") || strings.HasSuffix(metric, "_served") || metric == "atoll_heal_spare_bytes"
 	}
 	p.expectAnswers("all metrics of rules and dashboard exist", slices.DeleteFunc(metricName.FindAllString(read(t, rulesFile)+read(t, dashboardFile), -1), elsewhere))
 	p.expectAnswers("all panels show something", dashboardQueries(t))
@@ -390,8 +423,10 @@ func TestAlertsOfSettingsAndDisks(t *testing.T) {
 	restart(func(cfg *node.Config) { certify(t, cfg, 13*day) })
 	p.expect("the registry's certificate ends", "AtollCertificateExpiring")
 	restart(func(cfg *node.Config) {
-		made, err := node.MakeCertificates(node.CertificatesConfig{Dir: authority(t, "atoll", 13*day), Nodes: []string{cfg.Name}})
+		dir := authority(t, "atoll", 13*day)
+		made, err := node.MakeCertificates(node.CertificatesConfig{Dir: dir, Nodes: []string{cfg.Name}})
 		check(t, err)
+		backdate(t, dir, made[0].Cert)
 		cfg.Cluster.CA, cfg.Cluster.Cert, cfg.Cluster.Key = made[0].CA, made[0].Cert, made[0].Key
 	})
 	p.expect("the node's certificate ends", "AtollNodeCertificateExpiring")

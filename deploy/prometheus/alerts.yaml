@@ -30,6 +30,26 @@ groups:
           description: Check that most voters run and reach each other.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#most-voters-are-gone
 
+      - alert: AtollClientsCannotConnect
+        expr: |-
+          max by (namespace, job, name) (atoll_clients_served) == 0
+          or min by (namespace, job, address) (atoll_address_unserved and atoll_address_holders > 0) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients can't connect to {{ $labels.name }}{{ $labels.address }}, although its node runs."
+          description: "'atoll status' names the firewall or the certificate that keeps them out."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/clients.md#failures
+
+      - alert: AtollRedirectsFail
+        expr: max by (namespace, job, name) (atoll_redirects_served unless atoll_clients_served == 0) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.name }} gets no redirects, since its registry.url does not work.
+          description: "'atoll status' says why."
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/clients.md#failures
+
       # Nodes before 0.3.0 lack atoll_blobs_out_of_reach, so all blobs that they can't read count as lost.
       - alert: AtollBlobsLost
         expr: |-
@@ -276,21 +296,28 @@ groups:
           description: Add nodes, or raise the limit that the dashboard names.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/limits.md
 
+      # These two fire in the last sixth of a lifetime. Nodes before 0.5.0 don't report that, and get 14 days.
       - alert: AtollCertificateExpiring
-        expr: atoll_gateway_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: |-
+          atoll_gateway_certificate_expiry_timestamp_seconds - time()
+          < (clamp_max(atoll_gateway_certificate_lifetime_seconds / 6, 30 * 86400) or 0 * atoll_gateway_certificate_expiry_timestamp_seconds + 14 * 86400)
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has no TLS certificate for clients, or it expires within 14 days."
+          summary: "{{ $labels.instance }} has no TLS certificate for clients, or it expires soon."
           description: Replace the files of registry.tls. With ACME, 'atoll status' says what fails.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/security.md#certificates-from-files
 
       - alert: AtollNodeCertificateExpiring
-        expr: max by (namespace, job, name) (atoll_cluster_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        expr: |-
+          max by (namespace, job, name) (atoll_cluster_certificate_expiry_timestamp_seconds) - time()
+          < min by (namespace, job, name) (
+            clamp_max(atoll_cluster_certificate_lifetime_seconds / 6, 30 * 86400) or 0 * atoll_cluster_certificate_expiry_timestamp_seconds + 14 * 86400
+          )
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: The certificate of node {{ $labels.name }} for the cluster port expires within 14 days.
+          summary: The certificate of node {{ $labels.name }} for the cluster port expires soon.
           description: Replace cluster.cert if it is a file. Otherwise see the node's log and 'atoll ca status'.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/security.md#when-something-is-wrong
 

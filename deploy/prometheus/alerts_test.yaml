@@ -650,3 +650,50 @@ tests:
       - expr: ALERTS{alertname="AtollNoRoomToHeal"}
         eval_time: 40m
         exp_samples: [{labels: 'ALERTS{alertname="AtollNoRoomToHeal",alertstate="firing",severity="warning",job="atoll"}', value: 1}]
+
+  - name: AtollClientsCannotConnect
+    interval: 1m
+    input_series:
+      - {series: 'atoll_clients_served{job="atoll",instance="n1",name="n3"}', values: 1x9 0x2}
+    alert_rule_test:
+      - {alertname: AtollClientsCannotConnect, eval_time: 10m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollClientsCannotConnect"}
+        eval_time: 11m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollClientsCannotConnect",alertstate="firing",job="atoll",severity="critical",name="n3"}', value: 1}]
+
+  - name: an address fails at its holder
+    interval: 1m
+    input_series:
+      - {series: 'atoll_address_holders{job="atoll",instance="n1",address="10.0.0.11"}', values: 0x9 1x2}
+      - {series: 'atoll_address_unserved{job="atoll",instance="n1",address="10.0.0.11"}', values: 1x12}
+    alert_rule_test:
+      - {alertname: AtollClientsCannotConnect, eval_time: 10m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollClientsCannotConnect"}
+        eval_time: 11m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollClientsCannotConnect",alertstate="firing",job="atoll",severity="critical",address="10.0.0.11"}', value: 1}]
+
+  - name: AtollRedirectsFail
+    interval: 1m
+    input_series:
+      - {series: 'atoll_clients_served{job="atoll",instance="n1",name="n3"}', values: 0x9 1x6}
+      - {series: 'atoll_redirects_served{job="atoll",instance="n1",name="n3"}', values: 0x16}
+    alert_rule_test:
+      - {alertname: AtollRedirectsFail, eval_time: 14m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollRedirectsFail"}
+        eval_time: 15m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollRedirectsFail",alertstate="firing",job="atoll",severity="warning",name="n3"}', value: 1}]
+
+  - name: a certificate of six days
+    interval: 1m
+    input_series:
+      - {series: 'atoll_gateway_certificate_lifetime_seconds{job="atoll",instance="n1"}', values: 518400x26}
+      - {series: 'atoll_gateway_certificate_expiry_timestamp_seconds{job="atoll",instance="n1"}', values: 172800x9 86000x16}
+    alert_rule_test:
+      - {alertname: AtollCertificateExpiring, eval_time: 24m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollCertificateExpiring"}
+        eval_time: 25m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollCertificateExpiring",alertstate="firing",job="atoll",severity="warning",instance="n1"}', value: 1}]

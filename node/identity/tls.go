@@ -207,6 +207,9 @@ func (t *TLS) Trusts(authority AuthorityHash) bool { return t.trust.Load().has(a
 // Expires returns when this node's certificate expires.
 func (t *TLS) Expires() time.Time { return t.certificate.Load().Leaf.NotAfter }
 
+// Begins returns when its validity has begun.
+func (t *TLS) Begins() time.Time { return t.certificate.Load().Leaf.NotBefore }
+
 // nodeName matches valid names: the labels of host names.
 var nodeName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 

@@ -254,6 +254,7 @@ func testNodeThatWaitsToJoinIsSuperseded(t *testing.T) {
 	}
 	chosen.recoverCluster(anyStep)
 	waiting.Config.Registry.URL = "http://moved.test"
+	waiting.Config.Registry.Unchecked = true // That name is not to be looked up.
 	waiting.Start()
 	c.Eventually(FormTimeout, "the node to announce its URL", func() error {
 		identity, err := os.ReadFile(filepath.Join(waiting.Config.Home(), "node.json"))

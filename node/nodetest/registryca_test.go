@@ -20,6 +20,7 @@ func TestClusterIssuesItsCertificate(t *testing.T) {
 		cfg.Registry.PlainHTTP = false
 		cfg.Registry.TLS.Issue = []string{"registry.example"}
 		cfg.Registry.URL = "https://" + cfg.Name + ".rack.example"
+		cfg.Registry.Unchecked = true // These names are not to be looked up.
 	})
 	first, last := c.Members[0], c.Members[2]
 	var roots *x509.CertPool

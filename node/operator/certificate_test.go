@@ -9,7 +9,7 @@ import (
 )
 
 // TestRegistryCertificateIsJudged: an operator who asks how the cluster is sees that
-// clients can't connect, or soon can't, and why.
+// clients soon can't connect, and why.
 func TestRegistryCertificateIsJudged(t *testing.T) {
 	failed := &atoll.RegistryCertificate{Directory: "https://ca.example/dir", Failures: 3, Problem: "connection refused"}
 	for _, test := range []struct {
@@ -22,13 +22,12 @@ func TestRegistryCertificateIsJudged(t *testing.T) {
 		{"good, no record", time.Now().Add(30 * 24 * time.Hour), nil, nil},
 		{"an attempt is under way", time.Now().Add(30 * 24 * time.Hour), &atoll.RegistryCertificate{Failures: 1}, nil},
 		{"almost over", time.Now().Add(time.Hour), nil, []string{"expires on"}},
-		{"over", time.Now().Add(-time.Hour), nil, []string{"expired on"}},
-		{"none yet", time.Time{}, nil, []string{"no certificate for clients yet"}},
-		{"none to be had", time.Time{}, failed, []string{"no certificate for clients yet", "the last 3 attempts to get a certificate from https://ca.example/dir failed"}},
+		{"over, which is told where clients fail", time.Now().Add(-time.Hour), nil, nil},
+		{"none to be had", time.Time{}, failed, []string{"the last 3 attempts to get a certificate from https://ca.example/dir failed"}},
 		{"no new one to be had", time.Now().Add(20 * 24 * time.Hour), failed, []string{"connection refused"}},
 	} {
 		status := &Status{Health: HealthOK}
-		status.judgeRegistryCertificate(test.expires, test.record)
+		status.judgeRegistryCertificate(test.expires, 90*24*time.Hour, test.record)
 		if len(status.Problems) != len(test.want) {
 			t.Errorf("%s: %q", test.name, status.Problems)
 			continue
@@ -40,6 +39,24 @@ func TestRegistryCertificateIsJudged(t *testing.T) {
 			if !strings.Contains(status.Problems[i], want) {
 				t.Errorf("%s: %q, want %q", test.name, status.Problems[i], want)
 			}
+		}
+	}
+}
+
+func TestNoticeFollowsTheLifetime(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, test := range []struct {
+		lifetime, left  time.Duration
+		notes, problems int
+	}{
+		{lifetime: 6 * day, left: 2 * day}, {lifetime: 6 * day, left: 23 * time.Hour, problems: 1},
+		{lifetime: 45 * day, left: 13 * day}, {lifetime: 45 * day, left: 7 * day, notes: 1}, {lifetime: 45 * day, left: 2 * day, problems: 1},
+		{lifetime: 800 * day, left: 31 * day}, {lifetime: 800 * day, left: 29 * day, notes: 1},
+	} {
+		var s Status
+		s.judgeRegistryCertificate(time.Now().Add(test.left), test.lifetime, nil)
+		if len(s.Notes) != test.notes || len(s.Problems) != test.problems {
+			t.Errorf("%s of %s are left: notes %q, problems %q", test.left, test.lifetime, s.Notes, s.Problems)
 		}
 	}
 }

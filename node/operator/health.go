@@ -27,6 +27,7 @@ func (s *Status) judge(in situation) {
 	s.judgeWorks(in, v)
 	s.judgeLostWrites()
 	s.judgeQuorum(in, v)
+	s.judgeUnserved()
 	s.judgeUnreadable()
 	s.judgePlacement(in)
 	s.judgeRolledBack(v)

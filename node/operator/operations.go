@@ -192,6 +192,7 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status) NodeS
 		Leader: member.Id == raft.LeaderID, CapacityBytes: member.CapacityBytes, LastContactMS: -1,
 		State: StateOf(member, reachable), Draining: member.State == atoll.NodeState_NODE_STATE_DRAINING,
 		SetAside: o.Peers.Health != nil && o.Peers.Health.IsSetAside(member.Id),
+		Unserved: o.Peers.Unserved(member.Id),
 		returned: reachable && member.Liveness == atoll.Liveness_LIVENESS_DOWN,
 	}
 	if o.Peers.InMaintenance(member) {

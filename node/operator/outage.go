@@ -207,6 +207,7 @@ func (s *Status) conclude(in situation) {
 	default:
 		s.Condition = string(s.Health)
 	}
+	s.concludeClients()
 }
 
 // summary says what clients can do, what they can't, and whether data is gone.

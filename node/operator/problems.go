@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway"
@@ -29,12 +28,8 @@ func (s *Status) judgeOwn(warnings []error, followed map[string]Follower, certif
 		s.worsen(HealthDegraded, "fault in this node's configuration: %v", warning)
 	}
 	s.judgeFiles(followed)
-	if certificates == nil {
-		return
-	}
-	s.judgeRegistryCertificate(certificates.NotAfter(), record)
-	if file, ok := certificates.(*gateway.Certificate); ok && file.Fault() != "" {
-		s.worsen(HealthDegraded, "clients reject this node's certificate (registry.tls.cert): %s", file.Fault())
+	if certificates != nil {
+		s.judgeRegistryCertificate(certificates.NotAfter(), lifetimeOf(certificates), record)
 	}
 }
 
@@ -119,27 +114,6 @@ func (s *Status) judgeOthers(heartbeats map[string]*atoll.HeartbeatResponse) {
 		for _, note := range heartbeats[name].GetNotes() {
 			s.Notes = append(s.Notes, fmt.Sprintf("node %s reports: %s", name, note))
 		}
-	}
-}
-
-// registryCertificateNotice is how long before its expiry a certificate for clients
-// becomes a problem. Automatic renewal comes earlier.
-const registryCertificateNotice = 3 * 24 * time.Hour
-
-// judgeRegistryCertificate adds problems with the certificate that clients see on the
-// answering node, and failed attempts to get a new one.
-func (s *Status) judgeRegistryCertificate(expires time.Time, record *atoll.RegistryCertificate) {
-	switch left := time.Until(expires); {
-	case expires.IsZero():
-		s.worsen(HealthDegraded, "this node has no certificate for clients yet, so they can't connect")
-	case left < 0:
-		s.worsen(HealthDegraded, "this node's certificate for clients expired on %s: replace the files of registry.tls", expires.Format(time.DateTime))
-	case left < registryCertificateNotice:
-		s.worsen(HealthDegraded, "this node's certificate for clients expires on %s: replace the files of registry.tls", expires.Format(time.DateTime))
-	}
-	if record.GetFailures() > 0 && record.GetProblem() != "" {
-		s.worsen(HealthDegraded, "the last %d attempts to get a certificate from %s failed, most recently on %s: %s", record.GetFailures(), record.GetDirectory(),
-			time.UnixMilli(record.GetAttemptedUnixMs()).Format(time.DateTime), record.GetProblem())
 	}
 }
 

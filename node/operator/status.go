@@ -11,7 +11,7 @@ import (
 type Health string
 
 const (
-	// HealthOK: every node answers and all blobs have all their shards, apart from nodes in maintenance.
+	// HealthOK: every node answers, clients can connect, and all blobs have all their shards, apart from nodes in maintenance.
 	HealthOK Health = "ok"
 	// HealthDegraded: all blobs can be read, but nodes, shards or space are missing.
 	HealthDegraded Health = "degraded"
@@ -79,7 +79,7 @@ type Status struct {
 	Addresses []addresses.FloatingAddress `json:"addresses,omitempty"`
 }
 
-// Works says what works at the node that answered. Pulls by digest always do, except for the blobs that can't be read.
+// Works says what works at the node that answered. Pulls by digest do wherever clients can connect, except for the blobs that can't be read.
 type Works struct {
 	// Quorum says that the node is in contact with a majority of the voters.
 	Quorum bool `json:"quorum"`
@@ -157,6 +157,8 @@ type NodeStatus struct {
 	State string `json:"state"`
 	// SetAside says that its network or a disk only half works, so that the other nodes avoid it. The problems say why.
 	SetAside bool `json:"set_aside,omitempty"`
+	// Unserved says why clients can't connect to it, although it runs; empty if they can, or if that is not checked.
+	Unserved string `json:"unserved,omitempty"`
 	// losesPackets says that large packets are lost between it and the node that was asked.
 	losesPackets bool
 	// filledByOthers says that even the reserve of its disk is gone.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -78,6 +79,13 @@ func (o *Operations) checkAbsence(ctx context.Context, absent *atoll.Node) (*Sto
 		if fault := faults[member.Id]; fault != "" && (!together || member.Zone != absent.Zone) {
 			object("node %s %s", member.Name, fault)
 		}
+	}
+	servesInstead := func(other *atoll.Node) bool {
+		return well[other.Id] && !other.Witness && o.Peers.Unserved(other.Id) == ""
+	}
+	isUnserved := func(other *atoll.Node) bool { return o.Peers.Unserved(other.Id) != "" }
+	if !absent.Witness && !isUnserved(absent) && slices.ContainsFunc(members, isUnserved) && !slices.ContainsFunc(members, servesInstead) {
+		object("clients can't connect to any other node: 'atoll status' says why")
 	}
 	if left, needed := votersWithout(voters, well); left < needed {
 		check.Reasons = append(check.Reasons, noMajority(left, needed))

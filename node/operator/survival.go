@@ -307,6 +307,7 @@ func (o *Operations) Metrics() prometheus.Collector {
 		o.exportSurvival(out)
 		o.exportRoom(out)
 		o.exportMaintenance(out)
+		o.exportCertificate(out)
 	})
 }
 

@@ -21,6 +21,8 @@ type Health interface {
 
 func (p *Watcher) isSetAside(id string) bool { return p.Health != nil && p.Health.IsSetAside(id) }
 
+func (p *Watcher) isUnfitForClients(id string) bool { return p.isSetAside(id) || p.Unserved(id) != "" }
+
 // Sizes of packets: the usual one, and the largest jumbo frame.
 const usualMTU, jumboMTU = 1500, 9216
 

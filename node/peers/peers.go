@@ -58,7 +58,9 @@ type Watcher struct {
 	OnAnswer func(*atoll.HeartbeatResponse)
 	// Health, if set, judges the nodes by what they report of their links.
 	Health Health
-	log    zerolog.Logger
+	// Unserved returns why clients can't connect to a node; empty if nothing says so. It must not call the Watcher.
+	Unserved func(id string) string
+	log      zerolog.Logger
 	// Removed is set once another node says that this one was removed from the cluster.
 	Removed atomic.Bool
 	// Superseded receives the error that ends this node, from checkSuperseded.
@@ -92,7 +94,10 @@ type peer struct {
 
 // New returns a watcher for the node with the id self. It does nothing until Run.
 func New(self string, pool *transport.Pool, members func() []*atoll.Node, log zerolog.Logger) *Watcher {
-	return &Watcher{id: self, pool: pool, Members: members, OnAnswer: func(*atoll.HeartbeatResponse) {}, log: log, Superseded: make(chan error, 1), known: make(map[string]*peer)}
+	return &Watcher{
+		id: self, pool: pool, Members: members, log: log, Superseded: make(chan error, 1), known: make(map[string]*peer),
+		OnAnswer: func(*atoll.HeartbeatResponse) {}, Unserved: func(string) string { return "" },
+	}
 }
 
 var _ blobstore.Cluster = (*Watcher)(nil)
@@ -228,7 +233,7 @@ func (p *Watcher) ServesClients(member *atoll.Node) bool {
 	known := p.known[member.Id]
 	prompt := known != nil && known.isPrompt(time.Now())
 	p.mu.Unlock()
-	return prompt && !p.isSetAside(member.Id) && p.pool.Connected(member.ClusterAddress)
+	return prompt && !p.isUnfitForClients(member.Id) && p.pool.Connected(member.ClusterAddress)
 }
 
 // NoteAsked records that a node has asked this one for a heartbeat.
@@ -406,7 +411,8 @@ func (p *Watcher) HavePlaces() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, member := range members {
-		if known := p.known[member.Id]; member.Id != p.id && !member.Witness && known != nil && known.isPrompt(time.Now()) && !p.isSetAside(member.Id) {
+		known := p.known[member.Id]
+		if member.Id != p.id && !member.Witness && known != nil && known.isPrompt(time.Now()) && !p.isUnfitForClients(member.Id) {
 			return true
 		}
 	}

@@ -12,6 +12,12 @@ spec:
   ingress:
     - ports: [{port: 5000}]
       from: {{ toJson .Values.networkPolicy.clients }}
+    # Nodes try each other as clients do.
+    - ports: [{port: 5000}]
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "atoll.nodes" . | nindent 14 }}
     - ports: [{port: 5100}]
       from:
         - podSelector:

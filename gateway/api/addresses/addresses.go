@@ -8,11 +8,12 @@ const HelperPath = "/address-helper"
 
 // FloatingAddress is an address that the cluster moves between its nodes.
 type FloatingAddress struct {
-	Address string   `json:"address"`
-	State   string   `json:"state" doc:"held, moving, unheld or contested. Later releases may add words."`
-	Node    string   `json:"node,omitempty" doc:"The node that is to hold it."`
-	Holders []string `json:"holders" doc:"The nodes that say that they hold it, and the hardware address of another machine that does."`
-	Problem string   `json:"problem,omitempty" doc:"Absent if it has exactly one holder."`
+	Address  string   `json:"address"`
+	State    string   `json:"state" doc:"held, moving, unheld or contested. Later releases may add words."`
+	Node     string   `json:"node,omitempty" doc:"The node that is to hold it."`
+	Holders  []string `json:"holders" doc:"The nodes that say that they hold it, and the hardware address of another machine that does."`
+	Problem  string   `json:"problem,omitempty" doc:"Absent if it has exactly one holder, and works there."`
+	Unserved bool     `json:"unserved,omitempty" doc:"Clients can't connect to it: it has no holder, or fails there."`
 }
 
 // NewAddresses is the body of AddAddresses.

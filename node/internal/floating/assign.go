@@ -20,10 +20,12 @@ const (
 
 // member is what is known of a node.
 type member struct {
-	id, name        string
-	silent, closing bool
+	id, name                 string
+	silent, closing, witness bool
 	// report is nil if the node is silent or has no helper.
 	report *proto.AddressReport
+	// clientFaults says by address why clients fail while this node holds it.
+	clientFaults map[string]string
 }
 
 type members []member
@@ -54,7 +56,7 @@ func (m member) holds(address string) bool {
 
 // mayKeep reports whether an address can stay. A node that stops keeps it until its transfers have ended.
 func (m member) mayKeep(address string) bool {
-	return m.obstacle(address) == "" || m.closing && m.holds(address)
+	return m.obstacle(address) == "" && m.clientFaults[address] == "" || m.closing && m.holds(address)
 }
 
 func within(subnets []string, address string) bool {
@@ -84,6 +86,20 @@ func (all members) eligible(address, except string) members {
 	return slices.DeleteFunc(slices.Clone(all), func(m member) bool { return m.id == except || m.obstacle(address) != "" })
 }
 
+// serving returns those of the nodes at which clients would be served.
+func (all members) serving(address string) members {
+	return slices.DeleteFunc(slices.Clone(all), func(m member) bool { return m.clientFaults[address] != "" })
+}
+
+// heirs returns the nodes to which an address may move. A node at which clients have failed is better only than no holder.
+func (all members) heirs(address string, holder member) members {
+	eligible := all.eligible(address, holder.id)
+	if serving := eligible.serving(address); len(serving) > 0 || holder.obstacle(address) == "" {
+		return serving
+	}
+	return eligible
+}
+
 // obstacles says for each node why it can't take an address.
 func (all members) obstacles(address string) string {
 	var reasons []string
@@ -102,14 +118,14 @@ func assign(current *proto.FloatingAddresses, nodes members, lost map[string]boo
 	for _, record := range next.Addresses {
 		holder := nodes.byID(record.NodeId)
 		free := holder.id == "" || lost[record.Address] || slices.Contains(holder.report.GetVacated(), record.Address)
-		if heirs := nodes.eligible(record.Address, holder.id); free && len(heirs) > 0 {
+		if heirs := nodes.heirs(record.Address, holder); free && len(heirs) > 0 {
 			record.NodeId = slices.MinFunc(heirs, func(a, b member) int { return load(next, a.id, record) - load(next, b.id, record) }).id
 		}
 		record.Leaving = false
 	}
 	// Only one address at a time moves for balance, so that the others take its clients meanwhile.
 	for _, record := range next.Addresses {
-		record.Leaving = slices.ContainsFunc(nodes.eligible(record.Address, record.NodeId), func(m member) bool {
+		record.Leaving = slices.ContainsFunc(nodes.eligible(record.Address, record.NodeId).serving(record.Address), func(m member) bool {
 			return m.report.Settled && load(next, m.id, record)+1 < load(next, record.NodeId, record)
 		})
 		if record.Leaving {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -17,6 +18,15 @@ func threeNodes() (nodes members) {
 		nodes = append(nodes, member{id: id, name: id, report: report})
 	}
 	return nodes
+}
+
+// failing has clients fail at the first address while one of these nodes holds it.
+func failing(indexes ...int) func(members) {
+	return func(nodes members) {
+		for _, i := range indexes {
+			nodes[i].clientFaults = map[string]string{first: "no answer"}
+		}
+	}
 }
 
 // Each word is the holder of an address, with > if that is leaving. The fourth address is one of IPv6.
@@ -34,6 +44,9 @@ func TestAssign(t *testing.T) {
 		{name: "and then loses", before: "a b c", want: "b b c", lost: true, change: func(n members) { n[0].silent = true }},
 		{name: "without an heir it stays", before: "a", want: "a", lost: true, change: func(n members) { n[1].report, n[2].report.Unready = nil, "set aside" }},
 		{name: "another subnet gets none", before: "- - -", want: "a c a", change: func(n members) { n[1].report.Machine.Subnets = []string{"10.0.1.0/24"} }},
+		{name: "it avoids where clients fail", before: "a c", want: "c c>", lost: true, change: failing(0, 1)},
+		{name: "it stays if they fail everywhere", before: "a", want: "a", lost: true, change: failing(0, 1, 2)},
+		{name: "but leaves a node that is gone", before: "gone", want: "a", change: failing(0, 1, 2)},
 		{name: "one leaves at a time", before: "a a a", want: "a> a a"},
 		{name: "it moves once vacated", before: "a> a a", want: "b a> a", change: func(n members) { n[0].report.Vacated = []string{first} }},
 		{name: "none returns too early", before: "a> a b", want: "a a b", change: func(n members) { n[2].report.Settled = false }},
@@ -84,5 +97,21 @@ func TestALeaderThatHearsNobodyDoubtsItself(t *testing.T) {
 		if nodes[i].silent = true; nodes.hearsNobody() != want {
 			t.Errorf("wrong with %d silent nodes", i+1)
 		}
+	}
+}
+
+func TestNodesThatCannotHoldAreNamed(t *testing.T) {
+	nodes := append(threeNodes(), member{name: "witness", witness: true}, member{name: "dead", silent: true})
+	nodes[0].report.Machine.Held = []string{first}
+	nodes[1].report = nil
+	failing(2)(nodes)
+	record := &proto.FloatingAddress{Address: first, NodeId: "a"}
+	notes := nodes.notes([]addresses.FloatingAddress{describe(record, nodes)})
+	if len(notes) != 2 || !strings.Contains(notes[0], "node b has no address helper") || !strings.Contains(notes[1], "avoids node c") {
+		t.Errorf("the notes are %q", notes)
+	}
+	failing(0)(nodes)
+	if shown := describe(record, nodes); !shown.Unserved || shown.Problem == "" || nodes[0].mayKeep(first) {
+		t.Errorf("an address that fails at its holder is %+v", shown)
 	}
 }

@@ -43,6 +43,8 @@ type Service struct {
 	Unready func() error
 	// Confirmed reports whether it has a quorum, and Closing whether it stops.
 	Confirmed, Closing func() bool
+	// ClientFault returns why clients fail at an address while a node holds it; empty if nothing says so.
+	ClientFault func(nodeID, address string) string
 
 	// reported is raised by each report of the helper.
 	reported loop.Signal
@@ -72,10 +74,22 @@ func (s *Service) Report() *proto.AddressReport {
 	return report
 }
 
+// Accepting returns the addresses at which this machine accepts new connections.
+func (s *Service) Accepting() []string {
+	machine := s.Report().GetMachine()
+	return slices.DeleteFunc(slices.Clone(machine.GetHeld()), func(address string) bool { return slices.Contains(machine.Paused, address) })
+}
+
 // members returns the nodes by name.
 func (s *Service) members() (nodes members) {
+	current, _ := s.Store.LocalFloatingAddresses() // A damaged state ends the node.
 	for _, node := range s.Peers.Members() {
-		m := member{id: node.Id, name: node.Name}
+		m := member{id: node.Id, name: node.Name, witness: node.Witness, clientFaults: map[string]string{}}
+		for _, record := range current.GetAddresses() {
+			if fault := s.ClientFault(node.Id, record.Address); fault != "" {
+				m.clientFaults[record.Address] = fault
+			}
+		}
 		switch heartbeat, age, ok := s.Peers.LastHeartbeat(node.Id); {
 		case node.Id == s.Peers.Self():
 			m.report, m.closing = s.Report(), s.Closing()

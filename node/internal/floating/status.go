@@ -42,11 +42,15 @@ func describe(record *proto.FloatingAddress, nodes members) addresses.FloatingAd
 			address, strings.Join(shown.Holders, " and "))
 	case len(shown.Holders) == 0:
 		shown.State = "unheld"
+		shown.Unserved = true
 		reason := "the leader moves it within seconds if the cluster has a quorum"
 		if len(nodes.eligible(address, "")) == 0 {
 			reason = "no node can take it (" + nodes.obstacles(address) + ")"
 		}
 		shown.Problem = fmt.Sprintf("floating address %s has no holder that answers: %s", address, reason)
+	case assigned.holds(address) && assigned.clientFaults[address] != "":
+		shown.Unserved = true
+		shown.Problem = fmt.Sprintf("floating address %s does not work on node %s: %s", address, assigned.name, assigned.clientFaults[address])
 	case record.Leaving || assigned.closing || !assigned.holds(address):
 		shown.State = "moving"
 	}
@@ -68,7 +72,23 @@ func (s *Service) Problems(context.Context) (problems, notes []string, err error
 				name, shown.Address))
 		}
 	}
-	return problems, notes, err
+	return problems, append(notes, nodes.notes(all)...), err
+}
+
+// notes names the nodes that hold fewer addresses than they should.
+func (all members) notes(floating []addresses.FloatingAddress) (notes []string) {
+	for _, m := range all {
+		if len(floating) > 0 && m.report == nil && !m.silent && !m.witness {
+			notes = append(notes, fmt.Sprintf("node %s has no address helper, so it holds no floating address: "+
+				"run 'systemctl enable --now atoll-address' there (docs/addresses.md)", m.name))
+		}
+		for _, shown := range floating {
+			if fault := m.clientFaults[shown.Address]; fault != "" && !shown.Unserved && m.obstacle(shown.Address) == "" {
+				notes = append(notes, fmt.Sprintf("floating address %s avoids node %s: %s", shown.Address, m.name, fault))
+			}
+		}
+	}
+	return notes
 }
 
 // nodeAt returns the name of the node that others expect at an address; empty for none.
@@ -85,11 +105,13 @@ func (s *Service) nodeAt(address string) string {
 	return ""
 }
 
-// Export sets the metric.
+// Export sets the metrics.
 func (s *Service) Export(out scrape.Output) {
 	holders := out.Gauge("atoll_address_holders", "Machines that hold a floating address, as far as this node knows. It should be 1.", "address")
 	all, _ := s.Local() // The status reports a state that can't be read.
 	for _, shown := range all {
 		holders.Set(float64(len(shown.Holders)), shown.Address)
+		out.Gauge("atoll_address_unserved", "1 if clients can't connect to a floating address, whether it has a holder or not.", "address").
+			SetBool(shown.Unserved, shown.Address)
 	}
 }

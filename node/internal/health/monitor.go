@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/node/internal/clientpath"
 	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/node/transport"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -35,6 +36,7 @@ type Monitor struct {
 	peers    *peers.Watcher
 	pool     *transport.Pool
 	replica  *consensus.Replica
+	clients  *clientpath.Prober
 	log      zerolog.Logger
 	began    time.Time
 	verdicts atomic.Pointer[map[string]verdict]
@@ -60,8 +62,8 @@ type traffic struct {
 }
 
 // New returns a monitor that finds no fault until Run. The pool must have a Pacer.
-func New(watcher *peers.Watcher, pool *transport.Pool, replica *consensus.Replica, log zerolog.Logger) *Monitor {
-	m := &Monitor{peers: watcher, pool: pool, replica: replica, log: log, began: time.Now(), probed: map[string]probeResult{}}
+func New(watcher *peers.Watcher, pool *transport.Pool, replica *consensus.Replica, clients *clientpath.Prober, log zerolog.Logger) *Monitor {
+	m := &Monitor{peers: watcher, pool: pool, replica: replica, clients: clients, log: log, began: time.Now(), probed: map[string]probeResult{}}
 	m.traffic = traffic{sampled: m.began, nodesFull: map[string]time.Time{}}
 	m.verdicts.Store(&map[string]verdict{})
 	return m
@@ -97,6 +99,12 @@ func (m *Monitor) publish(verdicts map[string]verdict) {
 			m.log.Warn().Str("peer", v.name).Str("reason", v.explain()).Msg("node is set aside")
 		case !v.setAside && former[id].setAside:
 			m.log.Info().Str("peer", v.name).Msg("node is no longer set aside")
+		}
+		switch reason, before := v.clients.unserved(), former[id].clients.unserved(); {
+		case reason != "" && before == "":
+			m.log.Warn().Str("peer", v.name).Str("reason", reason).Msg("clients can't connect to node")
+		case reason == "" && before != "" && v.clients.reached:
+			m.log.Info().Str("peer", v.name).Msg("clients can connect to node again")
 		}
 	}
 }
@@ -159,6 +167,7 @@ func (m *Monitor) Report(links *atoll.Links) {
 	for _, watch := range m.disks {
 		watch.report(links)
 	}
+	links.ClientPaths = m.clients.Report()
 	links.Busy = time.Since(m.traffic.clientsFull) < fullFor
 	links.BytesPerSecond = m.traffic.bytesPerSecond
 	links.ClientBytesPerSecond = new(m.pool.Pacer.ClientLoad())
@@ -183,15 +192,18 @@ func (m *Monitor) IsImpaired(id string) bool {
 }
 
 // Unready returns why a balancer should send no clients to this node, which is in that zone; nil if it may. A slow node that is the
-// only one of its zone keeps its clients, since they may be behind the same slow link.
+// only one of its zone keeps its clients, since they may be behind the same slow link. If clients seem to reach no node, all stay ready.
 func (m *Monitor) Unready(zone string) error {
 	v := m.verdictOn(m.peers.Self())
-	takesOver := func(node *atoll.Node) bool { return node.Zone == zone && !node.Witness && m.peers.ServesClients(node) }
+	serves := func(node *atoll.Node) bool { return !node.Witness && m.peers.ServesClients(node) }
+	takesOver := func(node *atoll.Node) bool { return node.Zone == zone && serves(node) }
 	switch {
 	case v.isolatedFor >= unreadyAfter:
 		return fmt.Errorf("no contact with a majority of the voters for %s", v.isolatedFor.Round(time.Second))
 	case v.setAside && (!v.isSlow() || slices.ContainsFunc(m.peers.Members(), takesOver)):
 		return fmt.Errorf("set aside, since %s", v.explain())
+	case v.clients.unserved() != "" && v.clients.isConfirmed() && slices.ContainsFunc(m.peers.Members(), serves):
+		return fmt.Errorf("clients can't connect, since %s", v.clients.unserved())
 	}
 	return nil
 }

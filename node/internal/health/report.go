@@ -11,8 +11,10 @@ import (
 
 // Problems returns the lines for the status. A broken network is a problem, and a busy one is a note.
 func (m *Monitor) Problems(context.Context) (problems, notes []string, err error) {
-	problems, notes = describe(*m.verdicts.Load())
-	return problems, notes, nil
+	verdicts := *m.verdicts.Load()
+	problems, notes = describe(verdicts)
+	clientProblems, clientNotes := describeClients(verdicts)
+	return append(problems, clientProblems...), append(notes, clientNotes...), nil
 }
 
 func describe(verdicts map[string]verdict) (problems, notes []string) {
@@ -88,6 +90,7 @@ func (m *Monitor) Export(out scrape.Output) {
 	aside := out.Gauge("atoll_network_set_aside",
 		"1 for a node that is set aside because its network or a disk only half works, with the fault and its direction at that node; otherwise 0.", "name", "fault", "direction")
 	for _, v := range *m.verdicts.Load() {
+		exportClients(out, v)
 		if v.setAside {
 			aside.Set(1, v.name, v.fault, v.direction())
 		} else {

@@ -1,6 +1,6 @@
-// Package health decides which nodes only half work. Each node watches its links (monitor.go, probes.go) and disks (disks.go), and
-// tells the others in its heartbeats. Each comes to the same verdict from what all report (verdict.go). Placement, redirects,
-// readiness, leadership and the status read that verdict. DESIGN.md has the reasons.
+// Package health decides which nodes only half work. Each node watches its links (monitor.go, probes.go), its disks (disks.go) and the
+// paths of clients (clients.go), and tells the others in its heartbeats. Each comes to the same verdict from what all report (verdict.go).
+// Placement, redirects, readiness, leadership, floating addresses and the status read that verdict. DESIGN.md has the reasons.
 package health
 
 import (
@@ -84,6 +84,7 @@ type verdict struct {
 	busy bool
 	// slowDisk is what the node itself reports, or nil. It is a fault only in comparison with the disks of others.
 	slowDisk *atoll.SlowDisk
+	clients  clientVerdict
 }
 
 // judge returns the verdicts by id. The members must be in the same order on all nodes.
@@ -98,6 +99,7 @@ func judge(members []member) map[string]verdict {
 			spareVoters++
 		}
 	}
+	clients := judgeClients(members)
 	verdicts := make(map[string]verdict, len(members))
 	for _, accused := range members {
 		v := verdict{name: accused.name, complaint: complaintsAbout(accused, members), isolatedFor: isolationOf(accused, members)}
@@ -108,6 +110,9 @@ func judge(members []member) map[string]verdict {
 		}
 		v.busy = accused.links.GetBusy() && !v.setAside
 		v.slowDisk = accused.links.GetSlowDisk()
+		if known := clients[accused.id]; known != nil {
+			v.clients = *known
+		}
 		verdicts[accused.id] = v
 	}
 	return verdicts
