@@ -24,9 +24,10 @@ func newConfigCheckCommand() *cobra.Command {
 		Short: "Check a configuration without starting a node",
 		Long: `Read the configuration file, environment and flags as 'atoll serve' does, and report
 every error: in settings, in the files and folders that they name, ports in use, host
-names that don't resolve, a directory that can't be used, and an issuer whose settings are
-wrong. An issuer that does not answer is a warning. Nothing is started or changed, and the
-node may be running.
+names that don't resolve or that the certificate lacks, a directory that can't be used, and
+an issuer whose settings are wrong. An issuer that does not answer is a warning, and so are
+ports and settings of the address helper that don't fit. Nothing is started or changed, and
+the node may be running.
 Run it as the node's user, so that permissions are checked too. The exit status is 1 if
 there are errors. Without any file, variable or flag, /etc/atoll.yaml is checked.`,
 		Example: "  atoll config check /etc/atoll.yaml",
@@ -40,18 +41,37 @@ there are errors. Without any file, variable or flag, /etc/atoll.yaml is checked
 			} else if err != nil {
 				return err
 			}
-			if cfg, err := config.Load(cmd.Flags(), os.Environ()); err == nil && !reload {
+			cfg, err := config.Load(cmd.Flags(), os.Environ())
+			if err != nil {
+				return err
+			}
+			if !reload {
 				for _, outage := range cfg.Auth.IssuerOutages(cmd.Context()) {
 					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", outage)
 				}
 			}
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), "the configuration is valid")
+			if err := checkForClients(cmd, &cfg); err != nil {
+				return err
+			}
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), "the configuration is valid")
 			return err
 		},
 	}
 	config.AddFlags(cmd.Flags())
 	cmd.Flags().BoolVar(&reload, "reload", false, "check for a reload: only warn if the folder of backup.to is missing or can't be written")
 	return cmd
+}
+
+// checkForClients prints warnings, and fails if clients could not connect.
+func checkForClients(cmd *cobra.Command, cfg *settings.Config) error {
+	if cfg.Witness {
+		return nil
+	}
+	helper, _ := os.ReadFile(helperFile) // Only machines with floating addresses have it.
+	for _, warning := range clientWarnings(cfg, string(helper)) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+	}
+	return checkCertifiedNames(&cfg.Registry)
 }
 
 // isOnlyBackupFolder reports whether a check has found that fault, and no other.
