@@ -28,7 +28,7 @@ func (r *run) floatingAddresses() (addresses []string) {
 func (r *run) float(ctx context.Context, c *cluster.Cluster, env *workload.Env) error {
 	env.Nodes = func() (all []workload.Node) {
 		for _, address := range r.floatingAddresses() {
-			all = append(all, workload.Node{Name: address, URL: cluster.FloatingURL(address), Floating: true})
+			all = append(all, workload.Node{Name: address, URL: c.URLAt(address), Floating: true})
 		}
 		return all
 	}

@@ -183,7 +183,7 @@ func list(w io.Writer) error {
 	}
 	fmt.Fprintln(w, "nemeses:")
 	for _, one := range nemesis.All() {
-		fmt.Fprintf(w, "  %-16s %s\n", one.Name, one.Does)
+		fmt.Fprintf(w, "  %-20s %s\n", one.Name, one.Does)
 	}
 	fmt.Fprintln(w, "mutants:")
 	for _, one := range mutant.All() {

@@ -17,7 +17,6 @@ import (
 	"github.com/atollregistry/atoll/jepsen/history"
 	"github.com/atollregistry/atoll/jepsen/mutant"
 	"github.com/atollregistry/atoll/jepsen/nemesis"
-	"github.com/atollregistry/atoll/jepsen/registry"
 	"github.com/atollregistry/atoll/jepsen/workload"
 )
 
@@ -181,7 +180,7 @@ func (r *run) do(ctx context.Context) (*Verdict, error) {
 func (r *run) clusterConfig(place *lab, images string) cluster.Config {
 	config := cluster.Config{
 		Program: cmp.Or(r.previous, r.program), Dir: r.dir, Images: images, DiskBytes: diskBytes,
-		Nodes: r.verdict.Nodes, Zones: r.topology.zones, Witness: r.topology.witness, Spares: spares, Settings: settings,
+		Nodes: r.verdict.Nodes, Zones: r.topology.zones, Witness: r.topology.witness, Spares: spares, Settings: settings, TLS: true,
 		Host: place.host, Client: place.client, Log: r.say,
 		Started: func(node, program string) { r.history.BeginPhase(node, filepath.Base(program)) },
 	}
@@ -207,7 +206,7 @@ func (r *run) clockFile(node string) string { return filepath.Join(r.dir, node+"
 func (r *run) inCluster(ctx context.Context, place *lab, c *cluster.Cluster) error {
 	var turns sync.RWMutex
 	env := &workload.Env{
-		Client: registry.New(place.client.DialContext), History: r.history, Seed: r.options.seed,
+		Client: c.NewClient(), History: r.history, Seed: r.options.seed,
 		Nodes: func() []workload.Node { return targets(c.DataNodes()) },
 		Ready: func() []workload.Node { return targets(c.Ready()) },
 		Log:   r.say, Dir: r.dir, Turn: turns.RLocker(), Upgraded: make(chan struct{}),
@@ -219,13 +218,10 @@ func (r *run) inCluster(ctx context.Context, place *lab, c *cluster.Cluster) err
 	}
 	field := &nemesis.Field{
 		Cluster: c, Network: place.network, Rand: rand.New(rand.NewPCG(r.options.seed, 0)), History: r.history, Log: r.say,
-		Current: r.program, Previous: r.previous, Clients: &turns,
+		Current: r.program, Previous: r.previous, Clients: &turns, ClientHost: clientHost,
 	}
 	if r.ownBuild() {
 		field.ClockFile = r.clockFile
-	}
-	if err := r.dropMissing(field); err != nil {
-		return err
 	}
 	if r.options.floating {
 		helpers, stop := context.WithCancel(ctx)
@@ -234,17 +230,25 @@ func (r *run) inCluster(ctx context.Context, place *lab, c *cluster.Cluster) err
 			return err
 		}
 	}
+	if err := r.dropMissing(field); err != nil {
+		return err
+	}
 	if err := r.fill(ctx, c); err != nil {
 		return err
 	}
+	statements, err := r.watchStatus(ctx, c)
+	if err != nil {
+		return err
+	}
 	begin := r.history.Now()
-	err := r.work(ctx, env, field)
+	err = r.work(ctx, env, field)
 	r.verdict.Measured = span{begin, r.history.Now()}
 	recovered := r.verdict.Valid()
 	if err == nil && ctx.Err() == nil && recovered {
 		err = r.checkFullness(c, "after the faults")
 		r.close(ctx, c, place)
 	}
+	r.judgeStatus(r.evidence(), statements())
 	faults := []error{err}
 	for _, w := range r.workloads {
 		faults = append(faults, r.check(ctx, env, w, recovered && err == nil))

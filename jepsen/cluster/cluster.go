@@ -21,8 +21,11 @@ import (
 	"github.com/atollregistry/atoll/jepsen/registry"
 )
 
-// PeerPort is the port at which a node listens for the others.
-const PeerPort = 5100
+// A node listens for the others at PeerPort, and for clients at ClientPort.
+const (
+	PeerPort   = 5100
+	ClientPort = 5000
+)
 
 var clusterPort = strconv.Itoa(PeerPort)
 
@@ -65,6 +68,8 @@ type Config struct {
 	Zones []string
 	// Witness is true if there is a further node for AddWitness.
 	Witness bool
+	// TLS gives the registry ports a certificate for RegistryName.
+	TLS bool
 	// Settings are further flags of serve.
 	Settings []string
 	// Env are further environment variables, NAME=VALUE, where {node} stands for the node's name.
@@ -80,6 +85,10 @@ type Config struct {
 type Cluster struct {
 	cfg   Config
 	probe *http.Client
+	// authority is nil without TLS.
+	authority *authority
+	// floating is set by Float.
+	floating *floating
 	// client pushes and reads marks, and marks counts them.
 	client *registry.Client
 	marks  atomic.Int64
@@ -95,11 +104,20 @@ type Cluster struct {
 
 // Start forms a cluster and waits until all nodes are ready. The caller must Close it, even after an error.
 func Start(ctx context.Context, cfg Config) (*Cluster, error) {
-	c := &Cluster{cfg: cfg, client: registry.New(cfg.Client.DialContext)}
-	c.probe = &http.Client{Timeout: probeTimeout, Transport: &http.Transport{DialContext: cfg.Client.DialContext, DisableKeepAlives: true}}
+	c := &Cluster{cfg: cfg}
+	var err error
+	if cfg.TLS {
+		c.authority, err = newAuthority()
+	}
+	c.client = c.NewClient()
+	c.probe = c.client.Newcomer().HTTP
+	c.probe.Timeout = probeTimeout
 	c.cloneHost = sync.OnceValues(func() (Host, error) { return cfg.Host(cloneHost) })
 	background, stop := context.WithCancel(context.Background())
 	c.stop = stop
+	if err != nil { // Only now can the cluster be closed.
+		return c, err
+	}
 	names := make([]string, cfg.Nodes+cfg.Spares)
 	if cfg.Witness {
 		names = append(names, "")
@@ -174,6 +192,14 @@ func (c *Cluster) makeCertificates(names []string) error {
 }
 
 func (c *Cluster) certificates() string { return filepath.Join(c.cfg.Dir, "certificates") }
+
+// URLAt returns where the registry port is at an address.
+func (c *Cluster) URLAt(address string) string {
+	if c.cfg.TLS {
+		return "https://" + net.JoinHostPort(address, registryPort)
+	}
+	return FloatingURL(address)
+}
 
 // Dir returns Config.Dir.
 func (c *Cluster) Dir() string { return c.cfg.Dir }
@@ -253,6 +279,11 @@ func (c *Cluster) newNode(name string, witness bool) (*Node, error) {
 		return nil, fmt.Errorf("host of %s: %w", name, err)
 	}
 	n.host, n.claimed = host, host.Address()
+	if c.cfg.TLS {
+		if err := n.Certify(RegistryName, Forever); err != nil {
+			return n, err
+		}
+	}
 	count := folders
 	if witness {
 		n.zone, count = witnessZone, 1

@@ -41,6 +41,8 @@ type Node struct {
 	witness, clone bool
 	member         bool // guarded by the cluster's mutex
 	ready          atomic.Bool
+	// killHelper ends its address helper, and says how that has ended.
+	killHelper func() string
 
 	mu      sync.Mutex // guards the fields below
 	program string
@@ -68,7 +70,7 @@ func (n *Node) Program() string {
 }
 
 // URL returns where the node's registry port is, without a slash at the end.
-func (n *Node) URL() string { return "http://" + net.JoinHostPort(n.host.Address(), registryPort) }
+func (n *Node) URL() string { return n.cluster.URLAt(n.host.Address()) }
 
 // ID returns the id in the node's data folder, by which logs name it, or "" if it has none.
 func (n *Node) ID() string {
@@ -192,7 +194,8 @@ func (n *Node) flags() []string {
 	if n.witness {
 		argv = append(argv, "--witness")
 	} else {
-		argv = append(argv, "--registry-listen="+address(registryPort), "--registry-plain-http", "--auth-enabled=false")
+		argv = append(argv, "--registry-listen="+address(registryPort), "--auth-enabled=false")
+		argv = append(argv, n.tlsFlags()...)
 	}
 	if n.zone != "" {
 		argv = append(argv, "--zone="+n.zone)

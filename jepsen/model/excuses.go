@@ -28,6 +28,9 @@ var (
 // takers begin the kinds of faults that take data from nodes, however short they are.
 var takers = []string{"wipe", "rot", "disk", "eio", "membership", "replace", "rollback"}
 
+// harmlessFaults excuse no missing data, however many nodes they hit.
+var harmlessFaults = []string{"clone", "lose-zone", "block-registry", "expired-certificate", "wrong-name", "dead-helper"}
+
 // overlaps says whether a fault lasted at any time from one moment to another.
 func overlaps(fault history.Fault, from, to time.Duration) bool {
 	return fault.Begin <= to && (fault.End == 0 || fault.End >= from)
@@ -49,7 +52,7 @@ func WereGone(faults []history.Fault, from, to time.Duration) bool {
 	for _, fault := range faults {
 		takes := slices.ContainsFunc(takers, func(kind string) bool { return strings.HasPrefix(fault.Kind, kind) })
 		long := fault.End == 0 || fault.End-fault.Begin >= goneAfter
-		harmless := strings.Contains(fault.Kind, "clock") || slices.Contains([]string{"clone", "lose-zone"}, fault.Kind)
+		harmless := strings.Contains(fault.Kind, "clock") || slices.Contains(harmlessFaults, fault.Kind)
 		if harmless || !takes && !long || !overlaps(fault, from-lingering, to) {
 			continue
 		}

@@ -37,9 +37,11 @@ type Field struct {
 	Cluster *cluster.Cluster
 	// Network is nil if links can't be changed. Its hosts have the nodes' names.
 	Network *netlab.Network
-	Rand    *rand.Rand
-	History *history.Log
-	Log     func(format string, args ...any)
+	// ClientHost is the host of the network that requests come from.
+	ClientHost string
+	Rand       *rand.Rand
+	History    *history.Log
+	Log        func(format string, args ...any)
 	// ClockFile returns the file with the offset of a node's clock; nil if clocks can't be changed.
 	ClockFile func(node string) string
 	// Current is the program under test. Previous is that of an older release, if the run upgrades from one.
@@ -62,6 +64,8 @@ const (
 	NeedPrevious Need = "the program of another release (--previous)"
 	NeedClock    Need = "a program whose clock can jump"
 	NeedZones    Need = "nodes in zones (--topology)"
+	NeedTLS      Need = "TLS at the registry port"
+	NeedFloating Need = "floating addresses (--floating)"
 )
 
 // Group is what a nemesis affects. Two faults at a time are of different groups, one of them Links or Clocks.
@@ -75,6 +79,7 @@ const (
 	Data      Group = "data"
 	Clocks    Group = "clocks"
 	Members   Group = "members"
+	Clients   Group = "clients"
 )
 
 // Nemesis is a kind of fault.
@@ -105,11 +110,7 @@ type Nemesis struct {
 
 // All returns all nemeses.
 func All() []Nemesis {
-	var all []Nemesis
-	for _, group := range [][]Nemesis{processes(), links(), halfBroken(), disks(), data(), clocks(), members(), copies(), wideRollbacks(), elections(), zones()} {
-		all = append(all, group...)
-	}
-	return all
+	return slices.Concat(processes(), links(), halfBroken(), disks(), data(), clocks(), members(), copies(), wideRollbacks(), elections(), zones(), clientSide())
 }
 
 // Find returns the nemeses of a list separated by commas; "mix" stands for all that are not Unmixed.
@@ -164,6 +165,10 @@ func (f *Field) has(need Need) bool {
 		return f.ClockFile != nil
 	case NeedZones:
 		return f.Cluster.HasZones()
+	case NeedTLS:
+		return f.Cluster.HasTLS()
+	case NeedFloating:
+		return len(f.Cluster.FloatingAddresses()) > 0
 	}
 	return false
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -81,6 +82,17 @@ func New(dial func(ctx context.Context, network, address string) (net.Conn, erro
 	}}
 }
 
+// Newcomer returns a client that opens a new connection for each request.
+func (c *Client) Newcomer() *Client {
+	newcomer := *c.HTTP
+	if transport, ok := newcomer.Transport.(*http.Transport); ok {
+		transport = transport.Clone()
+		transport.DisableKeepAlives = true
+		newcomer.Transport = transport
+	}
+	return &Client{HTTP: &newcomer}
+}
+
 // Reply is what a node answered.
 type Reply struct {
 	Status int
@@ -131,7 +143,8 @@ func (c *Client) Do(ctx context.Context, method, url string, body []byte, header
 // NotSent reports whether an error of Do came before anything was sent.
 func NotSent(err error) bool {
 	var op *net.OpError
-	return errors.As(err, &op) && op.Op == "dial" || errors.Is(err, syscall.ECONNREFUSED)
+	var rejected *tls.CertificateVerificationError
+	return errors.As(err, &rejected) || errors.As(err, &op) && op.Op == "dial" || errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // OutcomeOfWrite returns the outcome of a write. Refused requests (4xx) were not done; after a 408, a 5xx or no answer, the

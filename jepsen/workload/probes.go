@@ -36,6 +36,8 @@ func (w *probes) Run(ctx context.Context, env *Env) error {
 	if err := w.repository.setUp(ctx, env); err != nil {
 		return fmt.Errorf("%s: %w", w.name, err)
 	}
+	newcomers := *env
+	newcomers.Client = env.Client.Newcomer()
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	ticker := time.NewTicker(time.Second)
@@ -50,7 +52,7 @@ func (w *probes) Run(ctx context.Context, env *Env) error {
 		}
 		for node := range env.Nodes() {
 			client++
-			s := &Session{Env: env, Workload: w.name, Client: client, Rand: env.Rand(w.name, client), Faithful: node}
+			s := &Session{Env: &newcomers, Workload: w.name, Client: client, Rand: env.Rand(w.name, client), Faithful: node}
 			step := steps[(round+node)%len(steps)]
 			done := env.takeTurn()
 			clients.Go(func() {
