@@ -42,16 +42,31 @@ func Status(err error) int {
 
 // Explain turns an error of a Client into one line that may be shown and stored.
 func Explain(err error) string {
-	text := query.ReplaceAllString(explain(err), "")
+	cause, advice := explain(err)
+	if advice != "" {
+		cause += ": " + advice
+	}
+	return presentable(cause)
+}
+
+// Cause is Explain without the advice, for callers that have their own.
+func Cause(err error) string {
+	cause, _ := explain(err)
+	return presentable(cause)
+}
+
+func presentable(text string) string {
+	text = query.ReplaceAllString(text, "")
 	return brief.OneLine(text[:min(len(text), maxExplanationBytes)])
 }
 
-func explain(err error) string {
+func explain(err error) (cause, advice string) {
 	if other, ok := errors.AsType[*hostError](err); ok {
 		if status := Status(other.err); status != 0 && !other.keepsStatus {
-			return fmt.Sprintf("%s: %d %s: check that no firewall or proxy blocks that host", other.host, status, http.StatusText(status))
+			return fmt.Sprintf("%s: %d %s", other.host, status, http.StatusText(status)), "check that no firewall or proxy blocks that host"
 		}
-		return other.host + ": " + explain(other.err)
+		cause, advice = explain(other.err)
+		return other.host + ": " + cause, advice
 	}
 	if status := Status(err); status != 0 {
 		text := fmt.Sprintf("%d %s", status, http.StatusText(status))
@@ -59,23 +74,23 @@ func explain(err error) string {
 			text += " (" + answer.Errors[0].Message + ")"
 		}
 		if status == http.StatusUnauthorized || status == http.StatusForbidden {
-			text += ": check the name, and the login for that registry"
+			advice = "check the name, and the login for that registry"
 		}
-		return text
+		return text, advice
 	}
 	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return untrusted.Err.Error() + ": check the certificate, or give its CA"
+		return untrusted.Err.Error(), "check the certificate, or give its CA"
 	}
 	switch {
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return "the registry does not use TLS: begin its URL with http://"
+		return "the registry does not use TLS", "begin its URL with http://"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return "the connection ended before the answer was whole"
+		return "the connection ended before the answer was whole", ""
 	case errors.Is(err, context.DeadlineExceeded):
-		return "no answer in time"
+		return "no answer in time", ""
 	}
 	if request, ok := errors.AsType[*url.Error](err); ok {
-		return request.Err.Error()
+		return request.Err.Error(), ""
 	}
-	return err.Error()
+	return err.Error(), ""
 }

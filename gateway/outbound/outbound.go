@@ -12,6 +12,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strings"
 	"sync/atomic"
@@ -78,6 +79,10 @@ type Config struct {
 	Agent string
 	// Dial, if set, makes all connections, as to a socket. No proxy is used then.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Address, if valid, is where the URL's host is reached, without DNS or a proxy. Other hosts and ports are reached as usual.
+	Address netip.Addr
+	// OnResponse, if set, sees each answer, also redirects and those of token services. It must not read the body.
+	OnResponse func(*http.Response)
 }
 
 // Client speaks to one registry, through the proxy that HTTPS_PROXY, HTTP_PROXY and NO_PROXY name. It is safe for concurrent use.
@@ -106,6 +111,7 @@ func New(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	t := &transport{guard: cfg.Guard, stall: cmp.Or(cfg.Stall, defaultStall), waits: cfg.Role == Source || cfg.Role == Target, onPause: cfg.OnPause}
+	t.onResponse = cfg.OnResponse
 	dialer := &net.Dialer{Timeout: connectTimeout}
 	if cfg.Guard != nil {
 		if err := cfg.Guard.CheckURL(base); err != nil {
@@ -117,6 +123,9 @@ func New(cfg Config) (*Client, error) {
 		Proxy: http.ProxyFromEnvironment, OnProxyConnectResponse: checkTunnel, DialContext: dial.With(dialer),
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}, TLSHandshakeTimeout: connectTimeout,
 		IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: maxIdle, MaxResponseHeaderBytes: maxHeaderBytes, DisableCompression: true,
+	}
+	if cfg.Address.IsValid() {
+		t.pin(base, cfg.Address)
 	}
 	if cfg.Dial != nil {
 		t.next.Proxy, t.next.DialContext = nil, cfg.Dial

@@ -5,7 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,8 +30,9 @@ type transport struct {
 	guard *Guard
 	stall time.Duration
 	// waits says that no request is sent during the pause that a 429 has asked for.
-	waits   bool
-	onPause func(time.Duration)
+	waits      bool
+	onPause    func(time.Duration)
+	onResponse func(*http.Response)
 
 	mu     sync.Mutex
 	limits Limits
@@ -59,8 +64,28 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if pause := t.noteLimits(response, time.Now()); pause > 0 && t.onPause != nil {
 		t.onPause(pause)
 	}
+	if t.onResponse != nil {
+		t.onResponse(response)
+	}
 	response.Body = receivedBody{response.Body, w, cancel}
 	return response, nil
+}
+
+// pin has all connections to a registry go straight to one address.
+func (t *transport) pin(registry *url.URL, address netip.Addr) {
+	proxy, connect := t.next.Proxy, t.next.DialContext
+	t.next.Proxy = func(r *http.Request) (*url.URL, error) {
+		if sameOrigin(r.URL, registry) {
+			return nil, nil
+		}
+		return proxy(r)
+	}
+	t.next.DialContext = func(ctx context.Context, network, to string) (net.Conn, error) {
+		if _, port, err := net.SplitHostPort(to); err == nil && strings.EqualFold(to, HostPort(registry)) {
+			to = net.JoinHostPort(address.String(), port)
+		}
+		return connect(ctx, network, to)
+	}
 }
 
 // admit returns when a request may be sent, or why it may not.
