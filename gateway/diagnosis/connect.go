@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer"
 )
 
 // watcher follows the first request to a registry, up to the first byte of its answer. What comes later is about the login.
@@ -35,7 +36,7 @@ func (w *watcher) see(event func()) {
 func (w *watcher) pass(name, detail, next string) {
 	w.see(func() {
 		if w.at == name { // Several addresses may be dialled at once.
-			w.passed, w.at = append(w.passed, DiagnosisStep{name, true, detail}), next
+			w.passed, w.at = append(w.passed, DiagnosisStep{Name: name, OK: true, Detail: detail}), next
 		}
 	})
 }
@@ -79,6 +80,9 @@ func listOf(addresses []net.IPAddr) string {
 	return "the name leads to " + strings.Join(texts, ", ")
 }
 
+// explained words an error of the client, and wraps it.
+func explained(err error) error { return transfer.Errorf(err, "%s", outbound.Explain(err)) }
+
 // connect asks for /v2/, which takes all steps up to the login, and tells them apart by what it has watched.
 func (t *Trial) connect(ctx context.Context, user string) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
@@ -95,27 +99,27 @@ func (t *Trial) connect(ctx context.Context, user string) {
 	refused := status == http.StatusUnauthorized || status == http.StatusForbidden
 	switch {
 	case !answered && err != nil:
-		t.note(at, "", errors.New(outbound.Explain(err)))
+		t.Note(at, "", explained(err))
 		return
 	case status == http.StatusBadRequest && !authorized && strings.HasPrefix(t.result.URL, "http:"):
-		t.note("registry", "", errors.New(outbound.Explain(err)+": if it uses TLS, begin its URL with https://"))
+		t.Note("registry", "", errors.New(outbound.Explain(err)+": if it uses TLS, begin its URL with https://"))
 		return
 	case status == http.StatusNotFound:
-		t.note("registry", "", errors.New("no registry answers at this URL: give its address without a repository or project"))
+		t.Note("registry", "", errors.New("no registry answers at this URL: give its address without a repository or project"))
 		return
 	case err != nil && !refused && !authorized && (status != 0 || user == ""):
-		t.note("registry", "", errors.New(outbound.Explain(err)))
+		t.Note("registry", "", explained(err))
 		return
 	}
-	t.note("registry", "it answers", nil)
+	t.Note("registry", "it answers", nil)
 	switch {
 	case user == "" && (err == nil || refused):
-		t.note("login", "none is set, so only what the registry allows to everybody will work", nil)
+		t.Note("login", "", NotChecked("none is set, so only what the registry allows to everybody will work"))
 	case err != nil:
-		t.note("login", "", fmt.Errorf("%s (tried as %s)", outbound.Explain(err), user))
+		t.Note("login", "", fmt.Errorf("%w (tried as %s)", explained(err), user))
 	case authorized:
-		t.note("login", "accepted for "+user, nil)
+		t.Note("login", "accepted for "+user, nil)
 	default:
-		t.note("login", "not tried yet, since the registry has not asked for one", nil)
+		t.Note("login", "", NotChecked("not tried yet, since the registry has not asked for one"))
 	}
 }

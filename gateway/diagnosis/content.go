@@ -38,7 +38,7 @@ func (t *Trial) Pull(ctx context.Context, repository, name string) {
 	})
 	t.Step(ctx, "blob", func(ctx context.Context) (string, error) {
 		if len(image.GetBlobs()) == 0 {
-			return "not tried, since the manifest names none", nil
+			return "", NotChecked("not tried, since the manifest names none")
 		}
 		largest := slices.MaxFunc(image.GetBlobs(), func(a, b *proto.Descriptor) int { return cmp.Compare(a.GetSize(), b.GetSize()) })
 		return t.sample(ctx, repository, largest)

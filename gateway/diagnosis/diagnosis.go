@@ -1,5 +1,5 @@
 // Package diagnosis tries the steps of a pull from another registry, or of a push to it, and says which one fails. It uses the
-// client that caches and mirrors use, so it fails where they do.
+// client that caches and mirrors use, so it fails where they do. 'atoll check' tries the same steps from a client's machine.
 package diagnosis
 
 import (
@@ -33,9 +33,16 @@ type DiagnosisStep struct {
 	Name   string `json:"name" doc:"DNS, connection, TLS, registry, login, repositories, tags, manifest, blob, referrers, platforms, events or push."`
 	OK     bool   `json:"ok"`
 	Detail string `json:"detail" doc:"What was found, or what went wrong."`
+	// Err is why the step has failed or was not checked.
+	Err error `json:"-"`
 }
 
-// Trial is a diagnosis under way. After a step has failed, its methods do nothing.
+// NotChecked is the error of a step that had nothing to try, with the reason. It is no failure, so the trial goes on.
+type NotChecked string
+
+func (n NotChecked) Error() string { return string(n) }
+
+// Trial is a diagnosis under way. After a step has failed, it tries no more.
 type Trial struct {
 	// Registry is the one on trial.
 	Registry *live.Registry
@@ -52,7 +59,7 @@ func Begin(ctx context.Context, client *outbound.Client, user, node string) *Tri
 	t := &Trial{client: client, result: Diagnosis{Node: node, URL: client.URL()}}
 	var err error
 	if t.Registry, err = live.New(client.URL(), client); err != nil {
-		t.note("registry", "", err)
+		t.Note("registry", "", err)
 		return t
 	}
 	t.connect(ctx, user)
@@ -61,7 +68,7 @@ func Begin(ctx context.Context, client *outbound.Client, user, node string) *Tri
 
 // Step tries a step, whose work returns what it has found.
 func (t *Trial) Step(ctx context.Context, name string, work func(context.Context) (detail string, err error)) {
-	if t.hasFailed() {
+	if t.HasFailed() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
@@ -70,22 +77,25 @@ func (t *Trial) Step(ctx context.Context, name string, work func(context.Context
 	if until := t.client.PausedUntil(); err != nil && !until.IsZero() {
 		err = fmt.Errorf("its rate limit is used up, and it asks for a pause of %s", time.Until(until).Round(time.Second))
 	}
-	t.note(name, detail, err)
+	t.Note(name, detail, err)
 }
 
-func (t *Trial) note(name, detail string, err error) {
+// Note adds a step that the caller has tried by itself, also after a failure.
+func (t *Trial) Note(name, detail string, err error) {
 	if err != nil {
 		detail = outbound.Explain(errors.New(err.Error())) // It is worded already, but may quote the other server.
 	}
-	t.result.Steps = append(t.result.Steps, DiagnosisStep{name, err == nil, detail})
+	_, skipped := errors.AsType[NotChecked](err)
+	t.result.Steps = append(t.result.Steps, DiagnosisStep{Name: name, OK: err == nil || skipped, Detail: detail, Err: err})
 }
 
-func (t *Trial) hasFailed() bool {
+// HasFailed reports whether a step has failed.
+func (t *Trial) HasFailed() bool {
 	return slices.ContainsFunc(t.result.Steps, func(s DiagnosisStep) bool { return !s.OK })
 }
 
 // End returns the diagnosis.
 func (t *Trial) End() *Diagnosis {
-	t.result.OK = !t.hasFailed()
+	t.result.OK = !t.HasFailed()
 	return &t.result
 }
