@@ -33,9 +33,12 @@ type DiagnosisStep struct {
 	Name   string `json:"name" doc:"DNS, connection, TLS, registry, login, repositories, tags, manifest, blob, referrers, platforms, events or push."`
 	OK     bool   `json:"ok"`
 	Detail string `json:"detail" doc:"What was found, or what went wrong."`
-	// Err is why the step has failed or was not checked.
-	Err error `json:"-"`
+
+	err error
 }
+
+// Err returns why the step has failed or was not checked. JSON does not carry it.
+func (s DiagnosisStep) Err() error { return s.err }
 
 // NotChecked is the error of a step that had nothing to try, with the reason. It is no failure, so the trial goes on.
 type NotChecked string
@@ -86,7 +89,7 @@ func (t *Trial) Note(name, detail string, err error) {
 		detail = outbound.Explain(errors.New(err.Error())) // It is worded already, but may quote the other server.
 	}
 	_, skipped := errors.AsType[NotChecked](err)
-	t.result.Steps = append(t.result.Steps, DiagnosisStep{Name: name, OK: err == nil || skipped, Detail: detail, Err: err})
+	t.result.Steps = append(t.result.Steps, DiagnosisStep{Name: name, OK: err == nil || skipped, Detail: detail, err: err})
 }
 
 // HasFailed reports whether a step has failed.
