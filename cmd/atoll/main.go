@@ -26,6 +26,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/addresses"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/advisories"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/apply"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/check"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/edges"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/nodes"
@@ -107,7 +108,7 @@ func newRootCommand() *cobra.Command {
 		cli.Section{Title: "Run nodes", Commands: nodeCommands()},
 		cli.Section{Title: "Look after a cluster", Commands: []*cobra.Command{
 			cluster.NewStatusCommand(), cluster.NewUpgradeCommand(), cluster.NewBackupCommand(), cluster.NewRestoreCommand(), cluster.NewSettingsCommand(),
-			apply.NewDumpCommand(), apply.NewCommand(),
+			check.NewCommand(), apply.NewDumpCommand(), apply.NewCommand(),
 			cluster.NewVerifyCommand(), cluster.NewScrubCommand(), cluster.NewCollectCommand(), cluster.NewTaskCommand(), debug.NewCommand(),
 			refuse.NewCommand(), addresses.NewCommand(), standbys.NewCommand(),
 		}},

@@ -41,6 +41,8 @@ type proxyRun struct {
 	args    []string
 	// settings stand in front of what is in the file: what has to do with this machine.
 	settings string
+	// without is a setting that is taken out of the file.
+	without string
 }
 
 var proxyRuns = []proxyRun{
@@ -122,7 +124,7 @@ func (c *proxiedCluster) run(t *testing.T, p proxyRun) (host string) {
 		}
 		text := string(content)
 		if name == p.file {
-			text = p.settings + text
+			text = p.settings + strings.Replace(text, p.without, "", 1)
 		}
 		write(name, here.Replace(text))
 	}

@@ -1,0 +1,69 @@
+package check
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/diagnosis"
+	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
+)
+
+// tryNodes connects to every node that pulls may be redirected to. A pull meets only the home of its blob.
+func (v *visit) tryNodes(ctx context.Context) []Step {
+	nodes, err := v.listTargets(ctx)
+	if err != nil {
+		return []Step{v.stepOf(ctx, "", "node", "", diagnosis.NotChecked("other nodes may get redirects too: "+outbound.Cause(err)))}
+	}
+	steps := make([]Step, len(nodes))
+	var group errgroup.Group
+	group.SetLimit(parallel)
+	for i, node := range nodes {
+		group.Go(func() error {
+			steps[i] = v.stepOf(ctx, "", "node", "it answers", v.reach(ctx, node.Registry))
+			steps[i].Detail = node.ID + " at " + node.Registry + ": " + steps[i].Detail
+			return nil
+		})
+	}
+	_ = group.Wait() // The steps have the errors.
+	return steps
+}
+
+func (v *visit) listTargets(ctx context.Context) ([]operator.NodeStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	client, err := outbound.New(v.config())
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	if me, err := access.GetMe.Call(ctx, apiOf(client), api.None{}); err != nil || !me.Operates {
+		return nil, diagnosis.NotChecked("listing them takes the API and an operator's login")
+	}
+	status, err := operator.GetStatusOp.Call(ctx, apiOf(client), operator.Quickly{Quick: true})
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(status.Nodes, func(node operator.NodeStatus) bool {
+		away := node.State == operator.StateUnreachable || node.State == operator.StateDown
+		return away || node.Witness || node.SetAside || !strings.HasPrefix(node.Registry, v.registry.Scheme+"://")
+	}), nil
+}
+
+// reach tries a node without a login, as a redirected client does.
+func (c *check) reach(ctx context.Context, url string) error {
+	client, err := outbound.New(outbound.Config{URL: url, CA: c.ca, Agent: pullAgent})
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if found := diagnosis.Begin(ctx, client, "", "").End(); !found.OK {
+		return found.Steps[len(found.Steps)-1].Err()
+	}
+	return nil
+}
