@@ -41,6 +41,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		clientPathCapability(c, p.prober),
 		retentionCapability,
 		clockCapability(c),
+		p.timelineCapability(),
 		registryCACapability(c, p.issuer),
 		keyCapability(c, p.issuer),
 		listingCapability(c),

@@ -216,7 +216,7 @@ func (w *stepWatch) seams(sweeping *atomic.Bool) node.Seams {
 // background are commands that nobody's request leads to, at any time.
 var background = map[string]bool{
 	"init_cluster": true, "put_node": true, "set_liveness": true, "checkpoint": true, "put_signing_key": true,
-	"advance_era": true,
+	"advance_era": true, "put_timeline": true,
 }
 
 // commandName is what a command in the log does; empty if it does not matter here.
