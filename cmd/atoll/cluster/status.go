@@ -23,7 +23,7 @@ import (
 
 // NewStatusCommand returns the command 'atoll status'.
 func NewStatusCommand() *cobra.Command {
-	var check, links bool
+	var check, links, history bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's health, nodes and blobs",
@@ -35,9 +35,18 @@ and 2 if blobs are unreadable or no node answers.
 
 With --links, measure the network between each pair of nodes instead, in both directions:
 round trip, large packets and throughput. That takes about a second for each node.
---check then exits with 1 if a link is slow or could not be measured.`,
+--check then exits with 1 if a link is slow or could not be measured.
+
+With --history, list what has happened to the cluster instead, newest first: nodes that
+were away, times without a quorum, leaders, moved addresses, full disks, repairs, upgrades.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if history && (check || links) {
+				return errors.New("--history lists the past, and --check and --links examine the present: run them separately")
+			}
+			if history {
+				return showTimeline(cmd)
+			}
 			if links {
 				return showLinks(cmd, check)
 			}
@@ -57,6 +66,7 @@ round trip, large packets and throughput. That takes about a second for each nod
 	}
 	cmd.Flags().BoolVar(&check, "check", false, "report the cluster's health by exit status")
 	cmd.Flags().BoolVar(&links, "links", false, "measure the network between the nodes")
+	cmd.Flags().BoolVar(&history, "history", false, "list what has happened to the cluster")
 	return cli.ForCluster(cmd)
 }
 
