@@ -41,10 +41,12 @@ type repair struct {
 func (r repair) Left() uint64 { return r.DegradedExtents + r.DownShards + r.DrainingShards }
 
 type clusterView struct {
-	Status status
-	Repair repair
-	Scrubs []scrub
-	Zones  *zones
+	Status   status
+	Repair   repair
+	Scrubs   []scrub
+	Zones    *zones
+	Timeline timeline
+	Traffic  []nodeTraffic
 	// Restore is the last one of a backup.
 	Restore struct {
 		Unfinished bool `json:"unfinished"`
@@ -90,5 +92,7 @@ func (p *Pages) showCluster(w http.ResponseWriter, r *http.Request, fault error)
 		}
 	}
 	shown.Zones = zonesOf(shown.Status)
+	shown.Timeline = p.timelineOf(r)
+	shown.Traffic = p.trafficOf(r)
 	p.showAfter(w, r, "cluster", view{Title: "Cluster", Section: "cluster", Live: true, Page: shown}, fault)
 }

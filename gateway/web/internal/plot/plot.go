@@ -1,4 +1,4 @@
-// Package plot lays out one value a day for a picture in SVG. Places are percentages of the picture, so that it can have any width
+// Package plot lays out a series of values for a picture in SVG. Places are percentages of the picture, so that it can have any width
 // while its labels keep their size.
 package plot
 
@@ -16,7 +16,7 @@ type Percent float64
 
 func (p Percent) String() string { return strconv.FormatFloat(float64(p), 'f', 2, 64) + "%" }
 
-// Plot has a column for each day that is known, and the last one at its right edge.
+// Plot has a column for each day or minute that is known, and the last one at its right edge.
 type Plot struct {
 	Columns []Column
 	// Width is that of a column, and Bar that of a bar in it.
@@ -27,7 +27,7 @@ type Plot struct {
 	Unknown Percent
 }
 
-// Column is one day.
+// Column is one day or minute.
 type Column struct {
 	Date  time.Time
 	Value uint64
@@ -47,10 +47,11 @@ type Unit struct {
 	names []string
 }
 
-// The units of sizes and of counts.
+// The units of sizes, counts and times.
 var (
-	Bytes  = Unit{1024, []string{" B", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"}}
-	Number = Unit{1000, []string{"", "k", "M", "G", "T", "P", "E"}}
+	Bytes        = Unit{1024, []string{" B", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"}}
+	Number       = Unit{1000, []string{"", "k", "M", "G", "T", "P", "E"}}
+	Microseconds = Unit{1000, []string{" µs", " ms", " s", "k s", "M s", "G s", "T s"}}
 )
 
 // steps are the round distances between two levels.
@@ -75,24 +76,34 @@ const leastHeight = 1
 
 // New lays out the values of the days up to last, in a picture that has room for so many days.
 func New(values []uint64, last time.Time, days int, unit Unit) Plot {
-	width := 100 / Percent(days)
-	p := Plot{Width: width, Bar: width * 0.7, Unknown: width * Percent(days-len(values))}
-	labels, top := unit.scale(slices.Max(values))
-	for i, label := range labels {
-		p.Levels = append(p.Levels, Mark{Percent(100 - 50*i), label})
-	}
+	p := Undated(values, days, slices.Max(values), unit)
 	for i := range days {
-		date, left := last.AddDate(0, 0, i+1-days), width*Percent(i)
+		date, left := last.AddDate(0, 0, i+1-days), p.Width*Percent(i)
 		if date.Day() == 1 && left < 95 { // Further right, its label has no room.
 			p.Months = append(p.Months, Mark{left, date.Format("Jan 2")})
 		}
 		if at := i - (days - len(values)); at >= 0 {
-			height := Percent(100 * float64(values[at]) / top)
-			if height > 0 {
-				height = max(height, leastHeight)
-			}
-			p.Columns = append(p.Columns, Column{date, values[at], left, left + (width-p.Bar)/2, left + width/2, 100 - height, height})
+			p.Columns[at].Date = date
 		}
+	}
+	return p
+}
+
+// Undated lays out values at the right of a picture that has room for so many columns, on a scale that reaches highest.
+func Undated(values []uint64, columns int, highest uint64, unit Unit) Plot {
+	width := 100 / Percent(columns)
+	p := Plot{Width: width, Bar: width * 0.7, Unknown: width * Percent(columns-len(values))}
+	labels, top := unit.scale(highest)
+	for i, label := range labels {
+		p.Levels = append(p.Levels, Mark{Percent(100 - 50*i), label})
+	}
+	for i, value := range values {
+		left := p.Unknown + width*Percent(i)
+		height := Percent(100 * float64(value) / top)
+		if height > 0 {
+			height = max(height, leastHeight)
+		}
+		p.Columns = append(p.Columns, Column{time.Time{}, value, left, left + (width-p.Bar)/2, left + width/2, 100 - height, height})
 	}
 	return p
 }

@@ -1,0 +1,83 @@
+package web
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	timelineapi "github.com/atollregistry/atoll/gateway/api/timeline"
+	"github.com/atollregistry/atoll/gateway/web/internal/plot"
+)
+
+// timelineShown is how many entries a page has.
+const timelineShown = 15
+
+// timeline is a page of the cluster's timeline, or the reason why there is none.
+type timeline struct {
+	api.List[timelineapi.TimelineEntry]
+	After, Fault string
+}
+
+func (p *Pages) timelineOf(r *http.Request) timeline {
+	shown := timeline{After: r.URL.Query().Get("after")}
+	if err := call(p, r, timelineapi.ListTimeline, api.Page{Limit: timelineShown, After: shown.After}, &shown.List); err != nil {
+		shown.Fault = err.Error()
+	}
+	return shown
+}
+
+// nodeTraffic has a chart for each measure, unless there is an error.
+type nodeTraffic struct {
+	timelineapi.NodeTraffic
+	Charts []trafficChart
+}
+
+type trafficChart struct {
+	plot.Plot
+	Name, Class string
+	Total, Peak uint64
+}
+
+// PeakMS is the peak of a latency.
+func (c trafficChart) PeakMS() float64 { return float64(c.Peak) / 1000 }
+
+var trafficMeasures = []struct {
+	name, class string
+	unit        plot.Unit
+	of          func(timelineapi.TrafficMinute) uint64
+}{
+	{"Requests", "requests", plot.Number, func(m timelineapi.TrafficMinute) uint64 { return m.Requests }},
+	{"Errors", "errors", plot.Number, func(m timelineapi.TrafficMinute) uint64 { return m.Errors }},
+	{"Latency", "latency", plot.Microseconds, func(m timelineapi.TrafficMinute) uint64 { return m.LatencyMicroseconds }},
+	{"Bytes", "sizes", plot.Bytes, func(m timelineapi.TrafficMinute) uint64 { return m.SentBytes + m.ReceivedBytes }},
+}
+
+// trafficOf gives all nodes the same scales, so that one that differs stands out.
+func (p *Pages) trafficOf(r *http.Request) (shown []nodeTraffic) {
+	var nodes []timelineapi.NodeTraffic
+	if err := call(p, r, timelineapi.GetTraffic, api.None{}, &nodes); err != nil {
+		return nil
+	}
+	for _, node := range nodes {
+		shown = append(shown, nodeTraffic{NodeTraffic: node})
+	}
+	for _, measure := range trafficMeasures {
+		var highest uint64
+		byNode := map[int][]uint64{}
+		for i, node := range nodes {
+			for _, minute := range node.Minutes {
+				byNode[i] = append(byNode[i], measure.of(minute))
+				highest = max(highest, measure.of(minute))
+			}
+		}
+		for i, values := range byNode {
+			chart := trafficChart{Name: measure.name, Class: measure.class, Peak: slices.Max(values)}
+			chart.Plot = plot.Undated(values, timelineapi.MinutesKept, highest, measure.unit)
+			for _, value := range values {
+				chart.Total += value
+			}
+			shown[i].Charts = append(shown[i].Charts, chart)
+		}
+	}
+	return shown
+}
