@@ -37,8 +37,9 @@ type helper struct {
 	allowed []netip.Prefix
 	log     zerolog.Logger
 
-	claims map[netip.Addr]*claim
-	faults map[string]fault
+	claims  map[netip.Addr]*claim
+	watches map[netip.Addr]*watch
+	faults  map[string]fault
 	// probes are those that the node has asked for, by id.
 	probes  map[uint64]*probe
 	running sync.WaitGroup
@@ -58,8 +59,12 @@ func Run(ctx context.Context, data string, allowed []netip.Prefix, log zerolog.L
 	if err := checkPrivileges(); err != nil {
 		return err
 	}
-	h := &helper{data: data, allowed: allowed, log: log, claims: map[netip.Addr]*claim{}, faults: map[string]fault{}, probes: map[uint64]*probe{}}
+	h := &helper{
+		data: data, allowed: allowed, log: log,
+		claims: map[netip.Addr]*claim{}, watches: map[netip.Addr]*watch{}, faults: map[string]fault{}, probes: map[uint64]*probe{},
+	}
 	defer h.running.Wait()
+	defer h.endWatches(nil)
 	defer h.pause(nil)
 	first, failed := true, false
 	for range loop.Ticks(ctx, askInterval) {
@@ -82,6 +87,7 @@ func (h *helper) round(ctx context.Context) error {
 	}
 	orders, err := h.ask(ctx, h.report(m))
 	if err != nil {
+		h.endWatches(nil) // What they hear would be out of date when the node is back.
 		return err
 	}
 	wanted := map[netip.Addr]int{}
@@ -100,9 +106,11 @@ func (h *helper) round(ctx context.Context) error {
 	for address, index := range m.held {
 		if wanted[address] != index {
 			h.noteFault(address, h.release(address, index))
+			h.startProbe(m, address.String(), thoroughProbe) // The new holder answers that with an announcement.
 		}
 	}
 	h.pause(paused) // This comes after the release, so that no connection begins in between.
+	h.endWatches(wanted)
 	maps.DeleteFunc(h.claims, func(address netip.Addr, _ *claim) bool { return wanted[address] == 0 })
 	maps.DeleteFunc(h.faults, func(_ string, f fault) bool { return time.Since(f.time) > faultMemory })
 	maps.DeleteFunc(h.probes, func(id uint64, _ *probe) bool { return orders.Probes[id] == "" })
@@ -118,15 +126,19 @@ func (h *helper) round(ctx context.Context) error {
 func (h *helper) keep(m *machine, p place, confirmed bool) error {
 	now := time.Now()
 	c := h.claims[p.address]
-	if c == nil || now.Sub(c.ordered) > lifetime {
+	if c == nil {
 		c = &claim{}
 		h.claims[p.address] = c
 	}
-	c.ordered = now
+	c.order(confirmed, now)
+	heard, listening := h.listen(p, m.hardware)
+	for _, packet := range heard {
+		c.overhear(packet, now)
+	}
 	if result := c.probe.result(); result != nil {
 		c.hear(result, now)
 	}
-	if c.probe == nil && now.Sub(c.probed) >= probeInterval {
+	if c.mustProbe(now) {
 		c.probe = h.startProbe(m, p.address.String(), quickProbe)
 	}
 	held := m.held[p.address] == p.link.Index
@@ -143,11 +155,10 @@ func (h *helper) keep(m *machine, p place, confirmed bool) error {
 		c.renewed = now
 	}
 	if !held {
-		c.disturbed = now
+		c.announcementsOwed = announceCount
 		h.log.Info().Stringer("address", p.address).Str("interface", p.link.Name).Msg("floating address taken")
 	}
-	if c.mustAnnounce(confirmed, now) {
-		c.announced = now
+	if listening && c.takeAnnouncement(now) { // A link that has just come up can't send NDP yet.
 		h.running.Go(func() {
 			if err := p.announce(); err != nil {
 				h.log.Warn().Err(err).Stringer("address", p.address).Msg("could not announce a floating address")

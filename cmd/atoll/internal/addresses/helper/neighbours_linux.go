@@ -18,15 +18,31 @@ const (
 	// answerTime is how long a probe waits after each question.
 	answerTime = 300 * time.Millisecond
 	// These are the numbers of questions about an address that the cluster has, and about a new one.
-	quickProbe, thoroughProbe = 1, 3
+	quickProbe, thoroughProbe = 1, probeCount
+)
+
+var everybody = net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
+
+// packet is what the machine with the hardware address sender has said about an address.
+type packet struct {
+	kind   packetKind
+	sender string
+}
+
+type packetKind int
+
+const (
+	otherPacket  packetKind = iota
+	claimPacket             // The sender has the address.
+	probePacket             // It asks whether the address is in use.
+	lookupPacket            // It asks all machines where to send its packets for the address.
 )
 
 // neighbours talks about one address with the machines on its link.
 type neighbours interface {
 	announce() error
 	ask() error
-	// read returns the sender of the next packet if it says that it has the address, or else nil.
-	read() (net.HardwareAddr, error)
+	read() (packet, error)
 	SetDeadline(time.Time) error
 	io.Closer
 }
@@ -64,15 +80,15 @@ func (p place) findUser(ownHardware []string, questions int) (string, error) {
 			return "", err
 		}
 		for {
-			user, err := link.read()
+			heard, err := link.read()
 			if errors.Is(err, os.ErrDeadlineExceeded) {
 				break
 			}
 			if err != nil {
 				return "", err
 			}
-			if user != nil && !slices.Contains(ownHardware, user.String()) {
-				return user.String(), nil
+			if heard.kind == claimPacket && !slices.Contains(ownHardware, heard.sender) {
+				return heard.sender, nil
 			}
 		}
 	}
@@ -90,19 +106,32 @@ func (a byARP) announce() error { return a.broadcast(a.about.address) }
 func (a byARP) ask() error { return a.broadcast(netip.IPv4Unspecified()) }
 
 func (a byARP) broadcast(sender netip.Addr) error {
-	packet, err := arp.NewPacket(arp.OperationRequest, a.HardwareAddr(), sender, make(net.HardwareAddr, 6), a.about.address)
+	request, err := arp.NewPacket(arp.OperationRequest, a.HardwareAddr(), sender, make(net.HardwareAddr, 6), a.about.address)
 	if err != nil {
 		return err
 	}
-	return a.WriteTo(packet, net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
+	return a.WriteTo(request, everybody)
 }
 
-func (a byARP) read() (net.HardwareAddr, error) {
-	packet, _, err := a.Read()
-	if err != nil || packet.SenderIP != a.about.address {
-		return nil, err
+func (a byARP) read() (heard packet, _ error) {
+	message, frame, err := a.Read()
+	if _, ofSocket := errors.AsType[*net.OpError](err); ofSocket {
+		return heard, err
 	}
-	return packet.SenderHardwareAddr, nil
+	if err != nil { // The packet is malformed.
+		return heard, nil
+	}
+	heard.sender = message.SenderHardwareAddr.String()
+	switch {
+	case message.SenderIP == a.about.address:
+		heard.kind = claimPacket
+	case message.TargetIP != a.about.address || !slices.Equal(frame.Destination, everybody):
+	case message.SenderIP.IsUnspecified():
+		heard.kind = probePacket
+	default:
+		heard.kind = lookupPacket
+	}
+	return heard, nil
 }
 
 type byNDP struct {
@@ -115,26 +144,43 @@ func (n byNDP) announce() error {
 	return n.WriteTo(message, nil, netip.IPv6LinkLocalAllNodes())
 }
 
+// ask has a nonce, as the kernel's duplicate detection does. That tells it from a lookup.
 func (n byNDP) ask() error {
 	group, err := ndp.SolicitedNodeMulticast(n.about.address)
 	if err != nil {
 		return err
 	}
-	return n.WriteTo(&ndp.NeighborSolicitation{TargetAddress: n.about.address, Options: n.hardwareAs(ndp.Source)}, nil, group)
+	options := append(n.hardwareAs(ndp.Source), ndp.NewNonce())
+	return n.WriteTo(&ndp.NeighborSolicitation{TargetAddress: n.about.address, Options: options}, nil, group)
 }
 
 func (n byNDP) hardwareAs(direction ndp.Direction) []ndp.Option {
 	return []ndp.Option{&ndp.LinkLayerAddress{Direction: direction, Addr: n.about.link.HardwareAddr}}
 }
 
-func (n byNDP) read() (net.HardwareAddr, error) {
+// read gets only multicasts, and what is sent to the link-local address.
+func (n byNDP) read() (heard packet, _ error) {
 	message, _, _, err := n.ReadFrom()
-	if answer, ok := message.(*ndp.NeighborAdvertisement); ok && answer.TargetAddress.WithZone("") == n.about.address {
-		for _, option := range answer.Options {
-			if hardware, ok := option.(*ndp.LinkLayerAddress); ok {
-				return hardware.Addr, nil
+	var target netip.Addr
+	var options []ndp.Option
+	switch message := message.(type) {
+	case *ndp.NeighborAdvertisement:
+		heard.kind, target, options = claimPacket, message.TargetAddress, message.Options
+	case *ndp.NeighborSolicitation:
+		heard.kind, target, options = lookupPacket, message.TargetAddress, message.Options
+	}
+	for _, option := range options {
+		switch option := option.(type) {
+		case *ndp.LinkLayerAddress:
+			heard.sender = option.Addr.String()
+		case *ndp.Nonce:
+			if heard.kind == lookupPacket {
+				heard.kind = probePacket
 			}
 		}
 	}
-	return nil, err
+	if target.WithZone("") != n.about.address || heard.sender == "" {
+		return packet{}, err
+	}
+	return heard, nil
 }

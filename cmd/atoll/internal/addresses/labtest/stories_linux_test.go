@@ -83,10 +83,13 @@ func TestRefusalsAndNoQuorum(t *testing.T) {
 		l.sh("$LAB_PROGRAM upstream add self.test https://10.0.0.12 --data n1 2>&1 | tee upstream.log | grep 'does not connect'")
 		l.sh("ip -n n1 route get 10.1.0.1 | grep 'src 10.0.0.1 '; ip -n n1 route get fd00::12 | grep 'src fd00::1 '")
 
-		l.sh("ip -n router address add 10.0.0.12/32 dev switch")
-		l.until("$LAB_PROGRAM status --data n1 | grep 'held by n2 and 02:00:00:00:00:fe'")
+		// The router announces nothing. It is found when a neighbour looks the address up.
+		l.sh("ip -n router address add 10.0.0.12/32 dev switch; ip -n router address add fd00::12/128 dev switch nodad preferred_lft 0")
+		l.until("ip -n n3 neighbour flush all; ip netns exec n3 curl -sm 1 four2.test six2.test || true; " +
+			"[ $($LAB_PROGRAM status --data n1 | grep -c 'held by n2 and 02:00:00:00:00:fe') = 2 ]")
 		l.until(`curl -s n1:5200/metrics | grep -F 'atoll_address_holders{address="10.0.0.12"} 2'`)
-		l.sh("ip -n router address del 10.0.0.12/32 dev switch")
+		l.sh("ip -n router address del 10.0.0.12/32 dev switch; ip -n router address del fd00::12/128 dev switch")
+		l.until("! $LAB_PROGRAM address list --data n1 | grep contested")
 
 		digest := "sha256:" + l.sh("echo layer | tee layer | sha256sum | cut -c -64")
 		l.sh("curl -fsS --cacert tls/ca.crt -H 'Content-Type: application/octet-stream' --data-binary @layer " +
