@@ -81,7 +81,7 @@ func Backup(ctx context.Context, dataDir, dir string, blobs, reread bool) (*Back
 
 // Backup is that function for any location.
 func (l Location) Backup(ctx context.Context, dataDir string, blobs, reread bool) (*BackupSummary, error) {
-	summary, err := l.backUpByHand(ctx, dataDir, blobs, reread)
+	summary, err := l.backUpByHand(ctx, dataDir, byHand{blobs: blobs, reread: reread})
 	if err != nil {
 		return nil, fmt.Errorf("back up to %s: %w", l.Path, err)
 	}

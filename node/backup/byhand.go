@@ -30,7 +30,10 @@ func (l Location) beginByHand(ctx context.Context, dataDir string, p *place.Plac
 	return b, nil
 }
 
-func (l Location) backUpByHand(ctx context.Context, dataDir string, blobs, reread bool) (*BackupSummary, error) {
+// byHand is what an operator asks of a backup.
+type byHand struct{ blobs, reread, takeOver bool }
+
+func (l Location) backUpByHand(ctx context.Context, dataDir string, asked byHand) (*BackupSummary, error) {
 	p, err := l.open()
 	if err != nil {
 		return nil, err
@@ -40,8 +43,9 @@ func (l Location) backUpByHand(ctx context.Context, dataDir string, blobs, rerea
 	if err != nil {
 		return nil, err
 	}
-	b.withBlobs = blobs
-	b.reread = func(string) bool { return reread }
+	b.withBlobs = asked.blobs
+	b.takesOver = asked.takeOver
+	b.reread = func(string) bool { return asked.reread }
 	if err := b.node.checkScheduledPlace(ctx, l.Path, p); err != nil {
 		return nil, err
 	}

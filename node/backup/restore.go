@@ -37,6 +37,8 @@ type RestoreSummary struct {
 	// not if the cluster had its own, nor if the backup has none.
 	Accounts uint64 `json:"accounts"`
 	Policy   bool   `json:"policy"`
+	// Administrator says that the backup's user has replaced the one that 'atoll init' had made.
+	Administrator bool `json:"administrator,omitempty"`
 	// Projects counts those in the backup. ProjectWarnings are about projects that the cluster had, and that stay as they are.
 	Projects        uint64   `json:"projects,omitempty"`
 	ProjectWarnings []string `json:"project_warnings,omitempty"`

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"strings"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -112,6 +113,10 @@ func (r *restore) sendAccess(ctx context.Context, part access.RestoredAccess) er
 	if err := socket.Ask(ctx, r.dataDir, http.MethodPost, "/access", part, &done); err != nil {
 		return err
 	}
+	for _, name := range strings.Fields(done.Shadowed) {
+		r.warn("the cluster's own account " + name + " stays, and its password or secrets differ from the backup's: give its clients the new ones")
+	}
+	r.summary.Administrator = r.summary.Administrator || done.Administrator
 	r.summary.Accounts += done.Accounts
 	r.summary.Policy = r.summary.Policy || done.Policy
 	return nil

@@ -32,6 +32,8 @@ type backup struct {
 	// expires says that the schedule makes this backup, and may remove it.
 	expires   bool
 	withBlobs bool
+	// takesOver admits the place of the cluster that this one was restored from.
+	takesOver bool
 	// reread says whether a blob that the place has is compared with its digest.
 	reread func(digest string) bool
 	clock  func() time.Time
@@ -63,6 +65,11 @@ func (b *backup) write(ctx context.Context) error {
 	b.summary.Metadata = stateName(b.archive, b.summary.LogIndex)
 	if b.expires {
 		b.summary.Metadata = scheduledName(b.summary.Metadata, &b.summary)
+	}
+	if b.archive.LocalSettings().GetRestore() != nil { // The place may have a state of the former cluster with the same log index.
+		if err := b.checkFile(ctx, b.summary.Metadata); err != nil {
+			return err
+		}
 	}
 	if err := b.storeState(ctx, b.summary.Metadata); err != nil {
 		return err

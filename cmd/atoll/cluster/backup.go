@@ -16,7 +16,7 @@ import (
 // NewBackupCommand returns the command 'atoll backup'.
 func NewBackupCommand() *cobra.Command {
 	var data, to string
-	var blobs, reread bool
+	var blobs, reread, takeOver bool
 	var access cli.BackupFlags
 	cmd := &cobra.Command{
 		Use:   "backup --to PLACE|FILE",
@@ -36,6 +36,7 @@ Nodes make such backups by themselves, and remove old ones, with the setting bac
   atoll backup --blobs --to s3://backups/atoll --key-file backup.key --s3-endpoint https://s3.example.net --s3-credentials-file s3.ini`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			blobs = blobs || takeOver
 			switch {
 			case to == "":
 				return errors.New("--to is missing: name the file or folder for the backup")
@@ -46,7 +47,7 @@ Nodes make such backups by themselves, and remove old ones, with the setting bac
 			if err != nil {
 				return fmt.Errorf("--to: %w", err)
 			}
-			return backup(cmd, data, location, blobs, reread)
+			return backup(cmd, data, location, blobs, reread, takeOver)
 		},
 	}
 	cli.AddNodeFlag(cmd.Flags(), &data, "a backup contains the cluster's secrets, which are never sent over the registry port: run 'atoll backup' on a node's machine, with --data")
@@ -54,12 +55,16 @@ Nodes make such backups by themselves, and remove old ones, with the setting bac
 	access.Add(cmd.Flags())
 	cmd.Flags().BoolVar(&blobs, "blobs", false, "copy the blobs, too")
 	cmd.Flags().BoolVar(&reread, "reread", false, "check the digests of blobs from earlier backups, and replace corrupt ones")
+	cmd.Flags().BoolVar(&takeOver, "take-over", false, "continue in the place of the lost cluster that this one was restored from; implies --blobs")
 	cmd.AddCommand(newBackupListCommand(), newBackupCheckCommand(), newKeygenCommand())
 	return cli.WithJSON(cmd)
 }
 
-func backup(cmd *cobra.Command, data string, to backups.Location, blobs, reread bool) error {
+func backup(cmd *cobra.Command, data string, to backups.Location, blobs, reread, takeOver bool) error {
 	summary, err := cli.AskNode(data, func(folder string) (*node.BackupSummary, error) {
+		if takeOver {
+			return to.TakeOver(cmd.Context(), folder, reread)
+		}
 		if !blobs && !to.IsFolder() {
 			return to.BackupMetadata(cmd.Context(), folder)
 		}

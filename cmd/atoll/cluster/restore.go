@@ -25,7 +25,8 @@ func NewRestoreCommand() *cobra.Command {
 		Short: "Load a backup into an empty cluster, or one project into any cluster",
 		Long: `Push everything in a backup to an empty cluster of any size: projects, policy and accounts,
 then the blobs, manifests and tags of all repositories. Accounts and projects that the cluster
-already has stay as they are. Uploads in progress are not part of a backup.
+already has stay as they are, except for an unchanged user admin from 'atoll init'.
+Uploads in progress are not part of a backup.
 
 PLACE is a folder or s3://BUCKET/PREFIX that 'atoll backup --blobs' or a schedule has written;
 its newest complete backup is used. For an older one, name its metadata file there. Continue an
@@ -97,6 +98,9 @@ func printRestore(w io.Writer, summary *node.RestoreSummary) error {
 			policy = "the policy"
 		}
 		fmt.Fprintf(w, "restored %d accounts and %s\n", summary.Accounts, policy)
+	}
+	if summary.Administrator {
+		fmt.Fprintln(w, "restored the administrator: the old password counts again, and the one from this cluster's 'atoll init' does not")
 	}
 	if summary.Projects > 0 {
 		fmt.Fprintf(w, "restored %s\n", cli.Count(summary.Projects, "project"))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -50,6 +51,10 @@ type AccessRestored struct {
 	Policy bool `json:"policy"`
 	// Accounts counts the new ones; names that were taken are skipped.
 	Accounts uint64 `json:"accounts"`
+	// Administrator says that one of them has replaced the user that 'atoll init' had made.
+	Administrator bool `json:"administrator,omitempty"`
+	// Shadowed names the skipped ones whose password or secrets differ here, each followed by a space.
+	Shadowed string `json:"shadowed,omitempty"`
 }
 
 // RestoreAccess adds the policy and accounts that the cluster lacks. It can be repeated.
@@ -80,14 +85,47 @@ func (o *Access) restoreAccess(ctx context.Context, part RestoredAccess) (done A
 		if err := pb.Unmarshal(encoded, account); err != nil {
 			return done, socket.Refusal("decode account: " + err.Error())
 		}
-		switch err := o.Store.RestoreAccount(ctx, account); {
-		case err == nil:
-			done.Accounts++
-		case !errors.Is(err, metadata.ErrChanged):
+		if err := o.restoreAccount(ctx, account, &done); err != nil {
 			return done, explainAccess(err)
 		}
 	}
 	return done, o.restoreDefinitions(ctx, part)
+}
+
+// MadeByInit is the description of the first administrator. Until somebody changes that user, it gives way to its namesake in a backup.
+const MadeByInit = "made by 'atoll init'"
+
+func (o *Access) restoreAccount(ctx context.Context, account *atoll.Account, done *AccessRestored) error {
+	err := o.Store.RestoreAccount(ctx, account)
+	if err == nil {
+		done.Accounts++
+	}
+	if !errors.Is(err, metadata.ErrChanged) {
+		return err
+	}
+	present, err := o.Store.Account(ctx, account.GetName())
+	if errors.Is(err, metadata.ErrAccountUnknown) { // It has just been removed, or its project has.
+		return nil
+	}
+	if err != nil || hasSameLogins(present, account) {
+		return err
+	}
+	untouched := present.GetDescription() == MadeByInit && present.GetUpdatedUnixMs() == present.GetCreatedUnixMs()
+	if !untouched || present.GetKind() != account.GetKind() {
+		done.Shadowed += account.GetName() + " "
+		return nil
+	}
+	account.Invitation = nil
+	if err := o.Store.PutAccount(ctx, account, present); err != nil {
+		return err
+	}
+	done.Accounts++
+	done.Administrator = true
+	return nil
+}
+
+func hasSameLogins(a, b *atoll.Account) bool {
+	return slices.Equal(a.GetPasswordHash(), b.GetPasswordHash()) && slices.EqualFunc(a.GetSecrets(), b.GetSecrets(), metadata.SameSecret)
 }
 
 func (o *Access) restoreDefinitions(ctx context.Context, part RestoredAccess) error {

@@ -16,8 +16,10 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // firstUser is the name of the first administrator.
@@ -31,6 +33,8 @@ type founder struct {
 	// addressFlag has the floating addresses as they were typed.
 	addressFlag []string
 	floating    []netip.Addr
+	// predecessor is the other cluster whose backups are at backup.to, if any.
+	predecessor *backup.Predecessor
 }
 
 // NewInitCommand returns the command 'atoll init'.
@@ -42,7 +46,8 @@ func NewInitCommand() *cobra.Command {
 		Long: `Check this machine's ports, clock and disks, write /etc/atoll.yaml, start the node, and
 wait until it serves on port 443. Then print the first administrator's password, and the
 commands for further machines and for clients. Unless you give a certificate or ACME
-domains, the cluster issues the registry's certificate itself.` + commonHelp,
+domains, the cluster issues the registry's certificate itself. If --backup-to has the backups
+of a lost cluster, print how to restore that instead of adding an administrator.` + commonHelp,
 		Example: "  atoll init --host registry.example.net --address 10.0.0.11,10.0.0.12,10.0.0.13",
 		Args:    cobra.NoArgs,
 		RunE:    f.run,
@@ -67,6 +72,7 @@ func (f *founder) run(cmd *cobra.Command, _ []string) (err error) {
 	case hostOf(f.cfg.Registry.PublicURL) != f.host:
 		err = f.otherName()
 	default:
+		f.checkBackups(ctx)
 		err = f.keepFile()
 	}
 	if err != nil || f.dryRun {
@@ -126,6 +132,7 @@ func (f *founder) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	f.checkHost(ctx, resolved)
+	f.checkBackups(ctx)
 	if err := f.checkFloating(ctx); err != nil {
 		return err
 	}
@@ -169,6 +176,14 @@ func (f *founder) finish(ctx context.Context) error {
 	if err := f.inviteMachines(ctx); err != nil {
 		return err
 	}
+	users, err := node.FetchAccounts(ctx, f.cfg.Home(), node.KindUser)
+	if err != nil {
+		return err
+	}
+	if len(users) == 0 && f.predecessor != nil {
+		f.sayHowToRestore()
+		return nil
+	}
 	registry := strings.TrimPrefix(f.cfg.Registry.PublicURL, "https://")
 	f.say("\nOn each client, run:\n")
 	if len(f.cfg.Registry.TLS.Issue) > 0 {
@@ -182,6 +197,10 @@ func (f *founder) finish(ctx context.Context) error {
 		f.say("  atoll trust %s --fingerprint %s", registry, ca.Fingerprint)
 	}
 	f.say("  docker login %s --username %s", registry, firstUser)
+	if len(users) > 0 {
+		f.say("\nThe cluster has users already. If a password is lost, run 'atoll user passwd NAME'.")
+		return nil
+	}
 	return f.addAdministrator(ctx)
 }
 
@@ -208,17 +227,9 @@ func (f *founder) inviteMachines(ctx context.Context) error {
 	return nil
 }
 
-// addAdministrator adds the first user, unless the cluster has users.
 func (f *founder) addAdministrator(ctx context.Context) error {
-	users, err := node.FetchAccounts(ctx, f.cfg.Home(), node.KindUser)
-	if err != nil {
-		return err
-	}
-	if len(users) > 0 {
-		f.say("\nThe cluster has users already. If a password is lost, run 'atoll user passwd NAME'.")
-		return nil
-	}
-	added, err := node.CreateAccount(ctx, f.cfg.Home(), node.NewAccount{Name: firstUser, Kind: node.KindUser, Groups: []string{"admins"}})
+	first := node.NewAccount{Name: firstUser, Kind: node.KindUser, Groups: []string{"admins"}, Description: access.MadeByInit}
+	added, err := node.CreateAccount(ctx, f.cfg.Home(), first)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,53 @@
+package nodetest
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
+	"github.com/atollregistry/atoll/node/operator/access"
+)
+
+// A restored cluster gets the old administrator at once, and the old backups' folder when it is told to.
+func TestSuccessor(t *testing.T) {
+	t.Parallel()
+	old, successor := newNights(t, Start(t, 1)), newNights(t, Start(t, 1))
+	successor.cfg.To = old.cfg.To
+	home := successor.c.Members[0].Config.Home()
+	for _, n := range []*nights{old, successor} {
+		for name, description := range map[string]string{"admin": access.MadeByInit, "changed": access.MadeByInit, "alice": ""} {
+			_, err := node.CreateAccount(t.Context(), n.c.Members[0].Config.Home(), node.NewAccount{Name: name, Kind: node.KindUser, Description: description})
+			n.must(err)
+		}
+	}
+	_, err := node.ChangeAccount(t.Context(), home, "changed", node.AccountChange{Kind: node.KindUser, Password: new(access.Secret)})
+	old.must(err)
+	blob, _ := old.blob(1000)
+	old.pass("", "good")
+	if _, err := old.location().TakeOver(t.Context(), home, false); !errors.Is(err, backup.ErrOtherCluster) {
+		t.Fatalf("taking over before the restore: %v", err)
+	}
+
+	var warnings string
+	_, err = old.location().Restore(t.Context(), home, backup.RestoreOptions{Warn: func(warning string) { warnings += warning }})
+	old.must(err)
+	for name, want := range map[string]bool{"admin": true, "changed": false, "alice": false} {
+		before, err := old.c.Members[0].running().Metadata().Account(t.Context(), name)
+		old.must(err)
+		after, err := successor.c.Members[0].running().Metadata().Account(t.Context(), name)
+		old.must(err)
+		if restored := string(before.PasswordHash) == string(after.PasswordHash); restored != want || strings.Contains(warnings, name) == want {
+			t.Errorf("%s has its old password: %t, with the warnings %q", name, restored, warnings)
+		}
+	}
+
+	successor.pass("--take-over", "good")
+	if summary, err := old.location().TakeOver(t.Context(), home, false); err != nil || summary.Blobs != 1 || summary.Copied != 0 {
+		t.Fatalf("taking over: %+v, %v", summary, err)
+	}
+	successor.pass("", "manual good")
+	successor.has(true, blob)
+	old.pass("another cluster's backup", "manual good")
+}
