@@ -13,7 +13,7 @@ import (
 // debian writes a root file system, whose machines let each other in by ssh. They reach no mirror, so it has what the
 // pages install.
 const debian = `mmdebstrap --quiet --variant=minbase \
-	--include=systemd,dbus,openssh-server,curl,logrotate,haproxy,prometheus,skopeo,rpm,docker.io,iproute2 \
+	--include=systemd,dbus,openssh-server,curl,logrotate,haproxy,prometheus,skopeo,rpm,docker.io,iproute2,ca-certificates \
 	--customize-hook='chroot "$1" sh -ec "
 		systemctl disable haproxy prometheus docker docker.socket containerd
 		systemctl mask systemd-sysctl systemd-binfmt proc-sys-fs-binfmt_misc.automount timers.target getty.target
@@ -30,9 +30,13 @@ const hasThreeVoters = ` | grep -cE '^n[123] .* (voter|leader)' | grep -x 3`
 
 // site has machines on a network that leads nowhere else.
 type site struct {
-	host     shell
-	network  string
-	machines map[string]shell
+	host    shell
+	network string
+	// subnet has the first three numbers of its addresses.
+	subnet string
+	// image and flags are those of docker for each machine.
+	image, flags string
+	machines     map[string]shell
 	// addresses has pairs: one of the manual, and the real one.
 	addresses []string
 	// printed has all output of the steps so far.
@@ -58,40 +62,54 @@ func bootSite(t *testing.T, floating bool, flags string, names []string) *site {
 	}
 	needRelease(t, "docker", "mmdebstrap")
 	s := &site{host: newShell(t), network: fmt.Sprint("atoll-", t.Name(), "-", os.Getpid()), machines: map[string]shell{}}
-	image := fmt.Sprintf("atoll-test-debian:%.6x", sha256.Sum256([]byte(debian)))
-	s.host.build(`docker image inspect ` + image + ` || { ` + debian + ` > root.tar; docker import root.tar ` + image + `; }`)
-	s.host.run(`docker network create --internal ` + s.network)
+	s.image = fmt.Sprintf("atoll-test-debian:%.6x", sha256.Sum256([]byte(debian)))
+	s.flags = flags
+	s.host.build(`docker image inspect ` + s.image + ` || { ` + debian + ` > root.tar; docker import root.tar ` + s.image + `; }`)
+	// Docker finds a free subnet, but lets a machine choose its address only in one that was named.
+	subnet := s.host.run(`docker network inspect --format '{{(index .IPAM.Config 0).Subnet}}' $(docker network create --internal ` + s.network + `)`)
+	s.host.run(`docker network rm ` + s.network + `; docker network create --internal --subnet ` + subnet + ` ` + s.network)
 	t.Cleanup(func() { s.host.run(`docker network rm ` + s.network) })
+	s.subnet = subnet[:strings.LastIndex(subnet, ".")]
 	if floating {
-		subnet := s.host.run(`docker network inspect --format '{{(index .IPAM.Config 0).Subnet}}' ` + s.network)
-		flags += " --cap-add NET_ADMIN"
+		s.flags += " --cap-add NET_ADMIN"
+		s.addresses = append(s.addresses, "10.0.0.14", s.subnet+".14")
 		for _, end := range []string{".11", ".12", ".13"} {
-			address := subnet[:strings.LastIndex(subnet, ".")] + end
-			s.addresses = append(s.addresses, "10.0.0"+end, address)
-			flags += " --add-host registry.example.net:" + address
+			s.addresses = append(s.addresses, "10.0.0"+end, s.subnet+end)
+			s.flags += " --add-host registry.example.net:" + s.subnet + end
 		}
 	}
 	for i, name := range names {
-		aliases := fmt.Sprintf("--network-alias %s --network-alias %[1]s.example.net", name)
-		if name != "admin" && !floating {
-			aliases += " --network-alias registry.example.net"
-		}
-		// SYS_ADMIN lets systemd make the unit's mounts. The name server is none, so that no question leaves.
-		s.host.run(fmt.Sprintf(`docker run --detach --name %s --hostname %s --network %s %s --dns 127.0.0.1 --env container=docker \
-			--cgroupns private --cap-add SYS_ADMIN --tmpfs /run --volume $DIST:/dist:ro %s %s sh -c '%s'`, s.container(name), name, s.network, aliases, flags, image, boot))
-		m := shell{t, []string{"docker", "exec", "--workdir=/root", "--env=DEBIAN_FRONTEND=noninteractive", s.container(name)}}
 		t.Cleanup(func() {
-			if t.Failed() {
+			if m, booted := s.machines[name]; booted && t.Failed() {
 				t.Log(m.try(`journalctl --lines 30 --unit atoll --unit atoll-address --unit atoll-edge --unit haproxy`))
 			}
-			s.host.run(`docker rm --force --volumes ` + s.container(name))
+			s.destroy(name)
 		})
-		m.await(`systemctl is-active multi-user.target`)
-		s.machines[name] = m
-		s.addresses = append(s.addresses, fmt.Sprint("10.0.0.", i+1), m.run(`hostname -i`))
+		if name != "admin" && !floating {
+			s.boot(name, "registry.example.net")
+		} else {
+			s.boot(name)
+		}
+		s.addresses = append(s.addresses, fmt.Sprint("10.0.0.", i+1), s.machines[name].run(`hostname -i`))
 	}
 	return s
 }
+
+// boot starts a new machine, with these further names in DNS.
+func (s *site) boot(name string, aliases ...string) {
+	flags := s.flags
+	for _, alias := range append(aliases, name, name+".example.net") {
+		flags += " --network-alias " + alias
+	}
+	// SYS_ADMIN lets systemd make the unit's mounts. The name server is none, so that no question leaves.
+	s.host.run(fmt.Sprintf(`docker run --detach --name %s --hostname %s --network %s --dns 127.0.0.1 --env container=docker \
+		--cgroupns private --cap-add SYS_ADMIN --tmpfs /run --volume $DIST:/dist:ro %s %s sh -c '%s'`, s.container(name), name, s.network, flags, s.image, boot))
+	s.machines[name] = shell{s.host.t, []string{"docker", "exec", "--workdir=/root", "--env=DEBIAN_FRONTEND=noninteractive", s.container(name)}}
+	s.machines[name].await(`systemctl is-active multi-user.target`)
+}
+
+// destroy ends a machine without warning, and deletes its disks.
+func (s *site) destroy(name string) { s.host.run(`docker rm --force --volumes ` + s.container(name)) }
 
 func (s *site) container(name string) string { return s.network + "-" + name }
 
@@ -131,19 +149,24 @@ func (s *site) follow(steps ...step) {
 }
 
 var (
-	initOutput      = regexp.MustCompile(`(?s)(atoll1\.\S+).*?--fingerprint (\w+).*?shown only now: (\S+)`)
-	asksForToken    = regexp.MustCompile(`(?m)^atoll join .*--token-file -`)
-	asksForPassword = regexp.MustCompile(`(?m)^\w+ login .*--username admin`)
+	printedToken       = regexp.MustCompile(`(?s).*(atoll1\.\S+)`)
+	printedFingerprint = regexp.MustCompile(`(?s).*fingerprint +(\w{64})`)
+	printedPassword    = regexp.MustCompile(`(?s).*password of admin is shown only now: (\S+)`)
+	asksForToken       = regexp.MustCompile(`(?m)^atoll join .*--token-file -`)
+	asksForPassword    = regexp.MustCompile(`(?m)^\w+ login .*--username admin`)
 )
 
-// paste does what a person does with the output of 'atoll init': it fills in the fingerprint, and answers questions on a terminal.
+// paste does what a person does with the latest output: it fills in the fingerprint, and answers questions on a terminal.
 func (s *site) paste(script string) string {
-	printed := initOutput.FindStringSubmatch(s.printed)
-	if printed == nil {
-		return script
-	}
 	const onTerminal = `script --quiet --return --command '$0' /dev/null <<< `
-	script = asksForToken.ReplaceAllString(script, onTerminal+printed[1])
-	script = asksForPassword.ReplaceAllString(script, onTerminal+printed[3])
-	return strings.ReplaceAll(script, "FINGERPRINT", printed[2])
+	if token := printedToken.FindStringSubmatch(s.printed); token != nil {
+		script = asksForToken.ReplaceAllString(script, onTerminal+token[1])
+	}
+	if password := printedPassword.FindStringSubmatch(s.printed); password != nil {
+		script = asksForPassword.ReplaceAllString(script, onTerminal+password[1])
+	}
+	if fingerprint := printedFingerprint.FindStringSubmatch(s.printed); fingerprint != nil {
+		script = strings.ReplaceAll(script, "FINGERPRINT", fingerprint[1])
+	}
+	return script
 }
