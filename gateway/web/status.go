@@ -37,6 +37,7 @@ type node struct {
 	Voter         bool       `json:"voter"`
 	Witness       bool       `json:"witness"`
 	SetAside      bool       `json:"set_aside"`
+	Unserved      string     `json:"unserved"`
 	RolledBack    bool       `json:"rolled_back"`
 	LostWrites    *time.Time `json:"lost_writes"`
 	State         string     `json:"state"`

@@ -133,6 +133,7 @@ func testFirewallInFrontOfClients(t *testing.T) {
 	if status := n3.awaitStatus("to node n3"); status.Works.Tags || status.Works.Pushes {
 		t.Errorf("the node itself says %+v", status.Works)
 	}
+	n1.awaitEntry("clients could not connect to node n3", hasReason("firewalls"))
 
 	for _, m := range s.Members {
 		m.Stop()

@@ -188,7 +188,7 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status) NodeS
 	reachable := o.Peers.Reachable(member.Id)
 	s := NodeStatus{
 		ID: member.Name, UUID: member.Id, Zone: member.Zone, Witness: member.Witness, LostWrites: api.OptionalTime(member.LostWritesUnixMs),
-		Cluster: member.ClusterAddress, Registry: member.RegistryUrl, Operations: member.OperationsAddress,
+		Cluster: member.ClusterAddress, Registry: member.RegistryUrl, Redirect: member.RedirectUrl, Operations: member.OperationsAddress,
 		Leader: member.Id == raft.LeaderID, CapacityBytes: member.CapacityBytes, LastContactMS: -1,
 		State: StateOf(member, reachable), Draining: member.State == atoll.NodeState_NODE_STATE_DRAINING,
 		SetAside: o.Peers.Health != nil && o.Peers.Health.IsSetAside(member.Id),

@@ -137,6 +137,8 @@ type NodeStatus struct {
 	Operations string `json:"operations"`
 	Zone       string `json:"zone,omitempty"`
 	Leader     bool   `json:"leader"`
+	// Redirect is its registry.url; empty if it has none, and so gets no redirects.
+	Redirect string `json:"redirect,omitempty"`
 	// Voter is false while the node is rolled back.
 	Voter bool `json:"voter"`
 	// Witness says that the node holds no shards and serves no clients.

@@ -185,6 +185,14 @@ func (m *Monitor) verdictOn(id string) verdict { return (*m.verdicts.Load())[id]
 // IsSetAside reports whether work should avoid a node.
 func (m *Monitor) IsSetAside(id string) bool { return m.verdictOn(id).setAside }
 
+// WhySetAside is empty for a node that is not.
+func (m *Monitor) WhySetAside(id string) string {
+	if v := m.verdictOn(id); v.setAside {
+		return v.explain()
+	}
+	return ""
+}
+
 // IsImpaired reports whether a node should not lead.
 func (m *Monitor) IsImpaired(id string) bool {
 	v := m.verdictOn(id)

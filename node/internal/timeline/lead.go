@@ -119,9 +119,7 @@ func (r *recorder) look() (sight, error) {
 	reports := r.Peers.Reports()
 	for _, node := range members {
 		m := member{Node: node, stats: reports[node.Id].Stats, silence: reports[node.Id].Silence, setAside: r.SetAside(node.Id)}
-		if r.Unserved != nil {
-			m.unserved = r.Unserved(node.Id)
-		}
+		m.unserved = r.Unserved(node.Id)
 		if memory, known := r.memories[node.Id]; known && !r.lacksMemory(node) {
 			m.memory = memory.report
 			m.recalled = date(memory.received)

@@ -44,7 +44,7 @@ type Config struct {
 	LastQuorum func() *time.Time
 	// SetAside returns why a node is set aside; empty if it is not.
 	SetAside func(nodeID string) string
-	// Unserved returns why clients can't connect to a node; empty if they can. It may be nil.
+	// Unserved returns why clients can't connect to a node; empty if they can.
 	Unserved func(nodeID string) string
 }
 

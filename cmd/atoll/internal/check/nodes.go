@@ -25,8 +25,8 @@ func (v *visit) tryNodes(ctx context.Context) []Step {
 	group.SetLimit(parallel)
 	for i, node := range nodes {
 		group.Go(func() error {
-			steps[i] = v.stepOf(ctx, "", "node", "it answers", v.reach(ctx, node.Registry))
-			steps[i].Detail = node.ID + " at " + node.Registry + ": " + steps[i].Detail
+			steps[i] = v.stepOf(ctx, "", "node", "it answers", v.reach(ctx, node.Redirect))
+			steps[i].Detail = node.ID + " at " + node.Redirect + ": " + steps[i].Detail
 			return nil
 		})
 	}
@@ -51,7 +51,7 @@ func (v *visit) listTargets(ctx context.Context) ([]operator.NodeStatus, error) 
 	}
 	return slices.DeleteFunc(status.Nodes, func(node operator.NodeStatus) bool {
 		away := node.State == operator.StateUnreachable || node.State == operator.StateDown
-		return away || node.Witness || node.SetAside || !strings.HasPrefix(node.Registry, v.registry.Scheme+"://")
+		return away || node.SetAside || !strings.HasPrefix(node.Redirect, v.registry.Scheme+"://")
 	}), nil
 }
 

@@ -190,3 +190,24 @@ func (l *lab) keepPulling(ctx context.Context, client, script string) {
 	}
 	l.Logf("%s: %d pulls, the longest in %.1f s", client, pulls, longest.Seconds())
 }
+
+func TestAddressesLeaveAFirewall(t *testing.T) {
+	inLab(t, func(l *lab) {
+		drop := func(name, match string) {
+			l.sh("ip netns exec " + name + " nft 'table inet firewall { chain input { type filter hook input priority 0; " + match + " drop; }; }'")
+		}
+		l.until(`[ $(curl -s n1:5200/metrics | grep -c '^atoll_clients_served.* 1') = 3 ]`)
+		drop("n1", "tcp dport 443")
+		waittest.For(l, 30*time.Second, "n1 has lost its addresses", func() bool { return len(l.held("n1")) == 0 })
+		l.awaitAnswers()
+		l.until(`$LAB_PROGRAM status --data n2 | grep "clients can't connect to node n1"`)
+
+		drop("n2", "ip daddr 10.0.0.12")
+		l.until("$LAB_PROGRAM status --data n3 | grep 'floating address 10.0.0.12 avoids node n2'")
+		l.awaitAnswers()
+		if len(l.held("n2")) == 0 {
+			l.Error("n2 has also lost the addresses that work there")
+		}
+		l.sh("$LAB_PROGRAM status --history --data n3 | grep 'address 10.0.0.12 went to node n3'")
+	})
+}
