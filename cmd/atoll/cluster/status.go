@@ -247,6 +247,9 @@ func role(n node.NodeStatus) string {
 	if n.SetAside {
 		word += " (set aside)"
 	}
+	if n.Unserved != "" {
+		word += " (clients fail)"
+	}
 	if n.MaintenanceUntil != nil {
 		word += " (maintenance)"
 	}
