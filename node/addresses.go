@@ -20,7 +20,8 @@ import (
 func (p *parts) openAddresses() {
 	p.floating = &floating.Service{
 		Store: p.store, Peers: p.peers, Log: p.component("addresses"),
-		Unready: p.unreadyForAddresses, Confirmed: p.ready.isCurrent, Closing: p.ready.closing.Load, ClientFault: p.health.AddressFault,
+		Unready: p.unreadyForAddresses, Confirmed: p.ready.isCurrent, Closing: p.ready.closing.Load,
+		ClientFault: p.health.AddressFault, IsReached: p.health.IsReached,
 	}
 }
 

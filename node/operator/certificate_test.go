@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/addresses"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -57,6 +58,22 @@ func TestNoticeFollowsTheLifetime(t *testing.T) {
 		s.judgeRegistryCertificate(time.Now().Add(test.left), test.lifetime, nil)
 		if len(s.Notes) != test.notes || len(s.Problems) != test.problems {
 			t.Errorf("%s of %s are left: notes %q, problems %q", test.left, test.lifetime, s.Notes, s.Problems)
+		}
+	}
+}
+
+func TestDeadAddressesAreConcluded(t *testing.T) {
+	working, dead := addresses.FloatingAddress{Address: "10.0.0.11"}, addresses.FloatingAddress{Address: "10.0.0.12", Unserved: true}
+	beyondBrokenLink := addresses.FloatingAddress{Address: "10.0.0.13", Node: "n2", Unserved: true}
+	for want, floating := range map[string][]addresses.FloatingAddress{
+		conditionPartial: {working, dead}, conditionUnavailable: {dead}, "degraded": {beyondBrokenLink},
+	} {
+		s := Status{
+			Node: "n1", Nodes: []NodeStatus{{ID: "n1"}, {ID: "n2", State: StateUnreachable, runs: true}},
+			Condition: "degraded", Works: &Works{Tags: true}, Addresses: floating,
+		}
+		if s.concludeClients(); s.Condition != want || s.Works.Tags == (want == conditionUnavailable) {
+			t.Errorf("%s with %+v, want %s", s.Condition, s.Works, want)
 		}
 	}
 }

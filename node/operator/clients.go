@@ -74,8 +74,9 @@ func (s *Status) judgeUnserved() {
 // concludeClients corrects a conclusion that takes the clients' connections for granted.
 func (s *Status) concludeClients() {
 	var deadAddresses []string
+	hidden := s.namesOf(func(n NodeStatus) bool { return n.runs }) // Only this node can't see what they hold.
 	for _, address := range s.Addresses {
-		if address.Unserved {
+		if address.Unserved && !slices.Contains(hidden, address.Node) {
 			deadAddresses = append(deadAddresses, address.Address)
 		}
 	}
@@ -94,6 +95,9 @@ func (s *Status) concludeClients() {
 	default:
 		s.Summary = fmt.Sprintf("clients can't connect to %s; apart from that, %s", listOf(slices.Concat(deadNodes, deadAddresses), "or"), s.Summary)
 		condition = conditionPartial
+	}
+	if gone := s.Blobs.gone(); gone > 0 && condition == conditionUnavailable {
+		s.Summary += fmt.Sprintf("; %d blobs are gone", gone)
 	}
 	if !slices.Contains([]string{conditionRescue, string(HealthLosing), conditionUnavailable}, s.Condition) {
 		s.Condition = condition

@@ -105,7 +105,7 @@ type RegistryConfig struct {
 	// RequireIndexChildren refuses image indexes that list manifests which are not in
 	// the repository.
 	RequireIndexChildren bool `koanf:"require-index-children"`
-	// Unchecked keeps the other nodes from trying this one as clients do, and its certificate from being compared with PublicURL.
+	// Unchecked keeps the other nodes from trying this one as clients do, and its certificate from being judged.
 	Unchecked bool `koanf:"unchecked"`
 	// PlainHTTP makes the registry port speak plain HTTP, so that anybody on the way can read
 	// and change what passes, passwords included. It is for use behind a balancer that

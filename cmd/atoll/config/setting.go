@@ -40,7 +40,7 @@ func Settings() []Setting {
 		{"registry.redirect-min-bytes", input.Bytes, "smallest blob to redirect for"},
 		{"registry.redirect-ttl", input.Duration, "time in which a client must follow a redirect"},
 		{"registry.trusted-proxies", input.List, "addresses or networks of proxies that may name the client, by Forwarded, X-Forwarded or PROXY headers"},
-		{"registry.unchecked", input.Bool, "don't check whether clients reach this node and find the registry's name in its certificate; for firewalls and proxies that hide that from the nodes"},
+		{"registry.unchecked", input.Bool, "don't check whether clients reach this node and accept its certificate; for firewalls and proxies that hide that from the nodes"},
 		{"registry.require-index-children", input.Bool, "refuse an image index if its manifests are not in the repository; by default they may follow later"},
 		{"registry.plain-http", input.Bool, "serve clients over plain HTTP, for use behind a proxy that terminates TLS or on a single machine; otherwise a certificate is required"},
 		{"registry.headers", input.Headers, "extra headers for every response, each as \"NAME: VALUE\""},

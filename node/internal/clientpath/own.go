@@ -26,12 +26,12 @@ type Own struct {
 
 // describe returns the paths for the other nodes to try, and what is wrong with the certificate.
 func (o *Own) describe(experience *Experience, now time.Time) (paths []*atoll.ClientPath, certificateFault string) {
+	if o.Config.Registry.Unchecked {
+		return nil, ""
+	}
 	var name string
 	if o.Certificates != nil {
 		name, certificateFault = o.checkCertificate(experience, now)
-	}
-	if o.Config.Registry.Unchecked {
-		return nil, certificateFault
 	}
 	return o.paths(name), certificateFault
 }
@@ -47,8 +47,7 @@ func (o *Own) checkCertificate(experience *Experience, now time.Time) (name, fau
 	if name != "" && current.Leaf.VerifyHostname(name) == nil {
 		experience.add("name:" + name)
 	}
-	mayEndTLS := len(registry.TrustedProxies) > 0 && !experience.has("name:"+name)
-	if mayEndTLS || registry.Unchecked { // Clients may see the certificate of a proxy.
+	if len(registry.TrustedProxies) > 0 && !experience.has("name:"+name) { // Clients may see the certificate of a proxy.
 		name = ""
 	}
 	if err := certificate.Check(current.Certificate, name, now); err != nil {

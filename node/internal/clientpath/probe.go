@@ -94,7 +94,7 @@ func isUnresolved(err error) bool {
 
 // explain says why a probe has failed, and what to do. It leaves out what changes from one attempt to the next.
 func explain(err error) string {
-	const firewalls = ": open the registry port in the firewalls, for clients and for the other nodes"
+	const firewalls = ": open the registry port in the firewalls, for clients and for the other nodes, or set registry.unchecked if only those are kept out"
 	timeout, isNetwork := errors.AsType[net.Error](err)
 	errno, isErrno := errors.AsType[syscall.Errno](err)
 	switch {

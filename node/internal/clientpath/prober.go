@@ -30,7 +30,9 @@ const (
 	retryInterval = 2 * time.Second
 	// failedAfter is how long all probes of a path must have failed. It is more than one probe may take.
 	failedAfter = 5 * time.Second
-	// addressMemory is how long the failure of a floating address counts against a node that no longer holds it.
+	// resultLife is how long a result stands while all later probes are excused.
+	resultLife = time.Minute
+	// addressMemory is how long that of a floating address stands for a node that no longer holds it.
 	addressMemory = time.Hour
 	// maxFaultBytes bounds a text in a heartbeat.
 	maxFaultBytes = 400
@@ -163,6 +165,9 @@ func (p *Prober) watch(ctx context.Context, t target) {
 	}
 }
 
+// errRejected ends the text of a fault in a certificate.
+var errRejected = errors.New("replace it, or use another name")
+
 // try returns why a client would fail on a path.
 func (p *Prober) try(ctx context.Context, t target) error {
 	shown, err := probe(ctx, p.Dial, t)
@@ -178,7 +183,7 @@ func (p *Prober) try(ctx context.Context, t target) error {
 		chain = append(chain, one.Raw)
 	}
 	if err := certificate.Check(chain, t.name, p.Now()); err != nil {
-		return fmt.Errorf("%w: replace it, or use another name", err)
+		return fmt.Errorf("%w: %w", err, errRejected)
 	}
 	return nil
 }
@@ -186,6 +191,9 @@ func (p *Prober) try(ctx context.Context, t target) error {
 // isExcused reports whether a failure says nothing about the path. A node that is gone is judged by its heartbeats, one that has too
 // many clients is evidently reached, and clients don't use the name by which nodes know each other.
 func (p *Prober) isExcused(t target, err error) bool {
+	if errors.Is(err, errRejected) {
+		return false
+	}
 	stats, age, ok := p.Peers.LastHeartbeat(t.node)
 	if !ok || age >= peers.PromptFor || stats.Full || stats.Links.GetBusy() {
 		return true
@@ -202,16 +210,17 @@ func (p *Prober) conclude(t target, fault string) {
 	p.results[t] = result{fault: fault, at: time.Now()}
 }
 
-// currentResults forgets the paths that are no longer probed, and returns the others. A floating address that has failed is kept for
-// a while, or it would return to the same node every minute.
+// currentResults forgets the paths that are no longer probed, and returns the others. Floating addresses are kept for a while, or one
+// that has failed would return to the same node every minute.
 func (p *Prober) currentResults() (tried []*atoll.PathResult) {
 	targets := p.targets()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for t, r := range p.results {
 		_, probed := targets[t]
-		remembered := t.kind == atoll.ClientPath_KIND_ADDRESS && r.fault != "" && time.Since(r.at) < addressMemory && p.pathsOf(t.node) != nil
-		if !probed && !remembered {
+		current := probed && time.Since(r.at) < resultLife
+		remembered := !probed && t.kind == atoll.ClientPath_KIND_ADDRESS && time.Since(r.at) < addressMemory && p.hasGivenUp(t)
+		if !current && !remembered {
 			delete(p.results, t)
 			continue
 		}
@@ -222,4 +231,10 @@ func (p *Prober) currentResults() (tried []*atoll.PathResult) {
 		tried = append(tried, told)
 	}
 	return tried
+}
+
+// hasGivenUp reports whether a node answers, and no longer has a path. If it still has, other nodes now probe that.
+func (p *Prober) hasGivenUp(t target) bool {
+	paths := p.pathsOf(t.node)
+	return paths != nil && !slices.ContainsFunc(paths.Own, func(path *atoll.ClientPath) bool { return path.Url == t.url })
 }

@@ -93,7 +93,7 @@ func testLifeOfAFailure(t *testing.T) {
 	await(2*time.Second, "the address works", works)
 
 	refuses.Store(true)
-	await(time.Minute, "a busy node is excused", func(tried []*atoll.PathResult) bool { return refused.Load() > 4 && works(tried) })
+	await(time.Minute, "a busy node is excused", func(tried []*atoll.PathResult) bool { return refused.Load() > 2 && works(tried) })
 	peers.announce(false, address)
 	await(16*time.Second, "an idle one is not", func(tried []*atoll.PathResult) bool { return tried[0].Fault != "" })
 

@@ -26,6 +26,8 @@ type member struct {
 	report *proto.AddressReport
 	// clientFaults says by address why clients fail while this node holds it.
 	clientFaults map[string]string
+	// reached says that probes get through to it.
+	reached bool
 }
 
 type members []member
@@ -91,10 +93,15 @@ func (all members) serving(address string) members {
 	return slices.DeleteFunc(slices.Clone(all), func(m member) bool { return m.clientFaults[address] != "" })
 }
 
-// heirs returns the nodes to which an address may move. A node at which clients have failed is better only than no holder.
+// heirs returns the nodes to which an address may move. A node at which clients have failed is better only than no holder, and
+// such a holder gives way only to a node that is known to do better.
 func (all members) heirs(address string, holder member) members {
 	eligible := all.eligible(address, holder.id)
-	if serving := eligible.serving(address); len(serving) > 0 || holder.obstacle(address) == "" {
+	serving := eligible.serving(address)
+	switch {
+	case holder.obstacle(address) == "" && holder.clientFaults[address] != "":
+		return slices.DeleteFunc(serving, func(m member) bool { return !m.reached })
+	case len(serving) > 0:
 		return serving
 	}
 	return eligible

@@ -15,7 +15,7 @@ func threeNodes() (nodes members) {
 	subnets := []string{"10.0.0.0/24", "fd00::/64"}
 	for _, id := range []string{"a", "b", "c"} {
 		report := &proto.AddressReport{Settled: true, Machine: &proto.AddressMachine{Allowed: subnets, Subnets: subnets}}
-		nodes = append(nodes, member{id: id, name: id, report: report})
+		nodes = append(nodes, member{id: id, name: id, report: report, reached: true})
 	}
 	return nodes
 }
@@ -46,6 +46,10 @@ func TestAssign(t *testing.T) {
 		{name: "another subnet gets none", before: "- - -", want: "a c a", change: func(n members) { n[1].report.Machine.Subnets = []string{"10.0.1.0/24"} }},
 		{name: "it avoids where clients fail", before: "a c", want: "c c>", lost: true, change: failing(0, 1)},
 		{name: "it stays if they fail everywhere", before: "a", want: "a", lost: true, change: failing(0, 1, 2)},
+		{name: "or if nothing is known of the others", before: "a", want: "a", lost: true, change: func(n members) {
+			failing(0, 1)(n)
+			n[2].reached = false
+		}},
 		{name: "but leaves a node that is gone", before: "gone", want: "a", change: failing(0, 1, 2)},
 		{name: "one leaves at a time", before: "a a a", want: "a> a a"},
 		{name: "it moves once vacated", before: "a> a a", want: "b a> a", change: func(n members) { n[0].report.Vacated = []string{first} }},

@@ -45,6 +45,8 @@ type Service struct {
 	Confirmed, Closing func() bool
 	// ClientFault returns why clients fail at an address while a node holds it; empty if nothing says so.
 	ClientFault func(nodeID, address string) string
+	// IsReached reports whether probes get through to a node.
+	IsReached func(nodeID string) bool
 
 	// reported is raised by each report of the helper.
 	reported loop.Signal
@@ -84,7 +86,7 @@ func (s *Service) Accepting() []string {
 func (s *Service) members() (nodes members) {
 	current, _ := s.Store.LocalFloatingAddresses() // A damaged state ends the node.
 	for _, node := range s.Peers.Members() {
-		m := member{id: node.Id, name: node.Name, witness: node.Witness, clientFaults: map[string]string{}}
+		m := member{id: node.Id, name: node.Name, witness: node.Witness, reached: s.IsReached(node.Id), clientFaults: map[string]string{}}
 		for _, record := range current.GetAddresses() {
 			if fault := s.ClientFault(node.Id, record.Address); fault != "" {
 				m.clientFaults[record.Address] = fault

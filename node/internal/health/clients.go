@@ -51,9 +51,10 @@ type clientVerdict struct {
 	// certificateFault is the node's own word.
 	certificateFault string
 	port, redirect   pathVerdict
-	// addresses are the floating addresses that it holds, or has lately lost since they failed there.
+	// addresses are the floating addresses that it holds, or has lately held.
 	addresses map[string]pathVerdict
-	// reached says that any of the paths works.
+	// own are the paths that it has now, and reached says that any of them works.
+	own     []*atoll.ClientPath
 	reached bool
 }
 
@@ -62,7 +63,7 @@ func judgeClients(members []member) map[string]*clientVerdict {
 	verdicts := map[string]*clientVerdict{}
 	for _, m := range members {
 		if own := m.links.GetClientPaths(); own != nil {
-			verdicts[m.id] = &clientVerdict{certificateFault: own.CertificateFault, addresses: map[string]pathVerdict{}}
+			verdicts[m.id] = &clientVerdict{certificateFault: own.CertificateFault, own: own.Own, addresses: map[string]pathVerdict{}}
 		}
 	}
 	for _, prober := range members {
@@ -76,7 +77,8 @@ func judgeClients(members []member) map[string]*clientVerdict {
 }
 
 func (v *clientVerdict) add(result *atoll.PathResult, prober string) {
-	v.reached = v.reached || result.Works
+	isOwn := slices.ContainsFunc(v.own, func(path *atoll.ClientPath) bool { return path.Url == result.Url })
+	v.reached = v.reached || result.Works && isOwn
 	switch result.Kind {
 	case atoll.ClientPath_KIND_PORT:
 		v.port = v.port.with(result, prober)
@@ -108,7 +110,7 @@ func describeClients(verdicts map[string]verdict) (problems, notes []string) {
 		case c.redirect.fails():
 			problems = append(problems, fmt.Sprintf("node %s gets no redirects, since its registry.url %s (docs/clients.md)", v.name, c.redirect.explain()))
 		case c.port.fails():
-			notes = append(notes, fmt.Sprintf("clients reach node %s, but %s", v.name, c.port.explain()))
+			problems = append(problems, fmt.Sprintf("clients reach node %s on other paths, but %s", v.name, c.port.explain()))
 		}
 		for _, path := range slices.AppendSeq([]pathVerdict{v.clients.port, v.clients.redirect}, maps.Values(v.clients.addresses)) {
 			if path.url != "" && !path.works && !path.fails() {
@@ -117,7 +119,6 @@ func describeClients(verdicts map[string]verdict) (problems, notes []string) {
 		}
 	}
 	slices.Sort(problems)
-	slices.Sort(notes)
 	slices.Sort(unchecked)
 	if len(unchecked) > 0 {
 		notes = append(notes, fmt.Sprintf("not checked, since the nodes have never reached them: %s; run 'atoll check' on a client (docs/clients.md)",
@@ -128,6 +129,9 @@ func describeClients(verdicts map[string]verdict) (problems, notes []string) {
 
 // Unserved returns why no client can connect to a node, and what to do; empty if some can, or nothing is known.
 func (m *Monitor) Unserved(id string) string { return m.verdictOn(id).clients.unserved() }
+
+// IsReached reports whether probes get through to a node.
+func (m *Monitor) IsReached(id string) bool { return m.verdictOn(id).clients.reached }
 
 // RedirectFails reports whether a client that is sent to a node's registry.url would fail there.
 func (m *Monitor) RedirectFails(id string) bool { return m.verdictOn(id).clients.redirect.fails() }

@@ -9,16 +9,17 @@ import (
 // Each letter is what one other node has found on a path to n0: it works, it fails, or it has never worked.
 func TestJudgeClients(t *testing.T) {
 	for name, test := range map[string]struct {
-		port, address       string
-		unserved, confirmed bool
+		port, address              string
+		moved, unserved, confirmed bool
 	}{
-		"all get through":                  {port: "www"},
-		"nobody ever has":                  {port: "nnn"},
-		"all fail":                         {port: "ffn", address: "fff", unserved: true, confirmed: true},
-		"one node's word is told":          {port: "fnn", unserved: true},
-		"one that gets through is proof":   {port: "ffw"},
-		"so is another path to the node":   {port: "fff", address: "w"},
-		"one address is not all of a node": {port: "www", address: "fff"},
+		"all get through":                   {port: "www"},
+		"nobody ever has":                   {port: "nnn"},
+		"all fail":                          {port: "ffn", address: "fff", unserved: true, confirmed: true},
+		"one node's word is told":           {port: "fnn", unserved: true},
+		"one that gets through is proof":    {port: "ffw"},
+		"so is another path to the node":    {port: "fff", address: "w"},
+		"but not an address that has moved": {port: "fff", address: "w", moved: true, unserved: true, confirmed: true},
+		"one address is not all of a node":  {port: "www", address: "fff"},
 	} {
 		var members []member
 		for _, id := range []string{"n0", "n1", "n2", "n3"} {
@@ -33,6 +34,9 @@ func TestJudgeClients(t *testing.T) {
 				report := members[i+1].links.ClientPaths
 				report.Tried = append(report.Tried, result)
 			}
+		}
+		if !test.moved {
+			members[0].links.ClientPaths.Own = []*atoll.ClientPath{{Url: "https://10.0.0.11:443"}}
 		}
 		v := judge(members)["n0"]
 		unserved := v.clients.unserved() != ""

@@ -200,17 +200,19 @@ func (m *Monitor) IsImpaired(id string) bool {
 }
 
 // Unready returns why a balancer should send no clients to this node, which is in that zone; nil if it may. A slow node that is the
-// only one of its zone keeps its clients, since they may be behind the same slow link. If clients seem to reach no node, all stay ready.
+// only one of its zone keeps its clients, since they may be behind the same slow link. One that clients seem not to reach keeps
+// them unless probes do reach another.
 func (m *Monitor) Unready(zone string) error {
 	v := m.verdictOn(m.peers.Self())
 	serves := func(node *atoll.Node) bool { return !node.Witness && m.peers.ServesClients(node) }
 	takesOver := func(node *atoll.Node) bool { return node.Zone == zone && serves(node) }
+	isReached := func(node *atoll.Node) bool { return m.IsReached(node.Id) && serves(node) }
 	switch {
 	case v.isolatedFor >= unreadyAfter:
 		return fmt.Errorf("no contact with a majority of the voters for %s", v.isolatedFor.Round(time.Second))
 	case v.setAside && (!v.isSlow() || slices.ContainsFunc(m.peers.Members(), takesOver)):
 		return fmt.Errorf("set aside, since %s", v.explain())
-	case v.clients.unserved() != "" && v.clients.isConfirmed() && slices.ContainsFunc(m.peers.Members(), serves):
+	case v.clients.unserved() != "" && v.clients.isConfirmed() && slices.ContainsFunc(m.peers.Members(), isReached):
 		return fmt.Errorf("clients can't connect, since %s", v.clients.unserved())
 	}
 	return nil
