@@ -134,8 +134,8 @@ func TestHoldersAreSilentUntilChallenged(t *testing.T) {
 		}
 		counts = tap.awaitSilence(l)
 		for _, address := range floating {
-			if defences := counts["announcement "+address]; defences != 2 {
-				l.Errorf("%s was defended %d times, want once at the first claim and once 10 s later", address, defences)
+			if sent := counts["announcement "+address]; sent < 3 || sent > 4 {
+				l.Errorf("%s was announced %d times, want one or two defences, and two announcements when the rival has gone", address, sent)
 			}
 		}
 		l.awaitAnswers()
