@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
@@ -78,4 +79,17 @@ func (l Location) TakeOver(ctx context.Context, dataDir string, reread bool) (*B
 func isRestoredFrom(state *metadata.Archive, cluster string) bool {
 	last := state.LocalSettings().GetRestore()
 	return last.GetClusterId() == cluster && (last.GetComplete() || last.GetAbandoned())
+}
+
+// avoidPredecessorsName adds the cluster's id to the name of its state if the place's former owner has left one with the same log index.
+func (b *backup) avoidPredecessorsName(ctx context.Context) error {
+	if b.archive.LocalSettings().GetRestore() == nil {
+		return nil
+	}
+	err := b.checkFile(ctx, b.summary.Metadata)
+	if !errors.Is(err, ErrOtherCluster) {
+		return err
+	}
+	b.summary.Metadata = strings.TrimSuffix(b.summary.Metadata, stateSuffix) + "-" + b.archive.ClusterID() + stateSuffix
+	return nil
 }

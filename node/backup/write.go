@@ -66,10 +66,8 @@ func (b *backup) write(ctx context.Context) error {
 	if b.expires {
 		b.summary.Metadata = scheduledName(b.summary.Metadata, &b.summary)
 	}
-	if b.archive.LocalSettings().GetRestore() != nil { // The place may have a state of the former cluster with the same log index.
-		if err := b.checkFile(ctx, b.summary.Metadata); err != nil {
-			return err
-		}
+	if err := b.avoidPredecessorsName(ctx); err != nil {
+		return err
 	}
 	if err := b.storeState(ctx, b.summary.Metadata); err != nil {
 		return err

@@ -2,6 +2,8 @@ package nodetest
 
 import (
 	"errors"
+	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -44,8 +46,19 @@ func TestSuccessor(t *testing.T) {
 	}
 
 	successor.pass("--take-over", "good")
-	if summary, err := old.location().TakeOver(t.Context(), home, false); err != nil || summary.Blobs != 1 || summary.Copied != 0 {
+	// The old cluster has left a backup by hand at every log index that its successor may have.
+	var byHand []string
+	state := old.state(0)
+	for index := range 100 {
+		byHand = append(byHand, fmt.Sprintf("%s/metadata-%020d.atoll", old.cfg.To, index))
+		old.must(os.Link(state, byHand[index]))
+	}
+	summary, err := old.location().TakeOver(t.Context(), home, false)
+	if err != nil || summary.Blobs != 1 || summary.Copied != 0 || !strings.Contains(summary.Metadata, summary.Cluster) {
 		t.Fatalf("taking over: %+v, %v", summary, err)
+	}
+	for _, file := range byHand {
+		old.must(os.Remove(file))
 	}
 	successor.pass("", "manual good")
 	successor.has(true, blob)
