@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/operator/access"
@@ -14,6 +15,7 @@ import (
 
 // A restored cluster gets the old administrator at once, and the old backups' folder when it is told to.
 func TestSuccessor(t *testing.T) {
+	needtest.Slow(t, "runs the schedules of two clusters")
 	t.Parallel()
 	old, successor := newNights(t, Start(t, 1)), newNights(t, Start(t, 1))
 	successor.cfg.To = old.cfg.To
