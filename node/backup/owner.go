@@ -47,9 +47,10 @@ func (b *backup) claimPlace(ctx context.Context) error {
 	case !b.takesOver:
 		return fmt.Errorf("%w: it has backups of cluster %s, and this is cluster %s: use another folder or prefix; "+
 			"if that cluster is gone, restore it here, and then run 'atoll backup --take-over'", ErrOtherCluster, owner, b.archive.ClusterID())
-	case !isRestoredFrom(b.archive, owner):
-		return fmt.Errorf("%w: cluster %s has not been restored into this one: finish 'atoll restore' first, or use another folder or prefix",
-			ErrOtherCluster, owner)
+	default:
+		if err := b.checkSuccession(ctx); err != nil {
+			return err
+		}
 	}
 	return b.place.Mark(ctx)
 }

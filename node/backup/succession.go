@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/place"
 )
 
@@ -75,10 +74,18 @@ func (l Location) TakeOver(ctx context.Context, dataDir string, reread bool) (*B
 	}
 }
 
-// isRestoredFrom reports whether a state has all that it will get of a backup of this cluster.
-func isRestoredFrom(state *metadata.Archive, cluster string) bool {
-	last := state.LocalSettings().GetRestore()
-	return last.GetClusterId() == cluster && (last.GetComplete() || last.GetAbandoned())
+// checkSuccession fails unless this cluster has all of the place's last backup. Pruning would otherwise delete the only copy of the rest.
+func (b *backup) checkSuccession(ctx context.Context) error {
+	last, err := readSummary(ctx, b.place)
+	if err != nil {
+		return fmt.Errorf("find the last backup there: %w", err)
+	}
+	restored := b.archive.LocalSettings().GetRestore()
+	if restored.GetComplete() && restored.GetClusterId() == last.Cluster && restored.GetLogIndex() == last.LogIndex {
+		return nil
+	}
+	return fmt.Errorf("%w: the last backup of cluster %s has not been restored whole into this one: "+
+		"finish 'atoll restore' first, or use another folder or prefix", ErrOtherCluster, last.Cluster)
 }
 
 // avoidPredecessorsName adds the cluster's id to the name of its state if the place's former owner has left one with the same log index.

@@ -47,6 +47,14 @@ func TestSuccessor(t *testing.T) {
 		}
 	}
 
+	later := backup.Location{Path: t.TempDir()}
+	old.blob(2000)
+	_, err = later.Backup(t.Context(), old.c.Members[0].Config.Home(), true, false)
+	old.must(err)
+	if _, err := later.TakeOver(t.Context(), home, false); !errors.Is(err, backup.ErrOtherCluster) {
+		t.Errorf("taking over a later backup than was restored: %v", err)
+	}
+
 	successor.pass("--take-over", "good")
 	// The old cluster has left a backup by hand at every log index that its successor may have.
 	var byHand []string
