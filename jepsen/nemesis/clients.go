@@ -10,8 +10,12 @@ import (
 	"github.com/atollregistry/atoll/jepsen/netlab"
 )
 
-// lockOut is how long clients are locked out: more than the 30 s for which the status may miss that.
-const lockOut = 40 * time.Second
+const (
+	// lockOut is how long clients are locked out: more than the 30 s for which the status may miss that.
+	lockOut = 40 * time.Second
+	// silentLockOut is for faults that drop packets. The requests of their last 20 s may wait until the end, and succeed.
+	silentLockOut = lockOut + 20*time.Second
+)
 
 // clientSide are faults that the nodes don't notice in their work with each other.
 func clientSide() []Nemesis {
@@ -47,7 +51,7 @@ func blockRegistry(ctx context.Context, f *Field) error {
 		err = errors.Join(err, f.Network.SetLink(host, n.Name, netlab.Link{BlockedPort: cluster.ClientPort}))
 	}
 	if err == nil {
-		f.last(ctx, lockOut, lockOut)
+		f.last(ctx, silentLockOut, silentLockOut)
 	}
 	f.Network.Heal()
 	t.sawPackets(before)
@@ -107,7 +111,7 @@ func killHelpers(ctx context.Context, f *Field) error {
 	for _, n := range nodes {
 		t.saw("the helper of %s has ended: %s", n.Name, n.KillHelper())
 	}
-	f.last(ctx, lockOut, lockOut)
+	f.last(ctx, silentLockOut, silentLockOut)
 	var err error
 	for _, n := range nodes {
 		err = errors.Join(err, n.StartHelper())
