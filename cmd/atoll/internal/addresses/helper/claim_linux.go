@@ -50,6 +50,8 @@ type claim struct {
 	// challenged says that another machine has claimed or probed the address since the last announcement.
 	challenged bool
 	probe      *probe
+	// hardware is the interface's hardware address, as neighbours were last told.
+	hardware string
 	// rival is the hardware address of another machine that has the address.
 	rival string
 	// contested and free count the probes in a row with and without an answer.

@@ -154,8 +154,11 @@ func (h *helper) keep(m *machine, p place, confirmed bool) error {
 		}
 		c.renewed = now
 	}
-	if !held {
+	if hardware := p.link.HardwareAddr.String(); !held || hardware != c.hardware {
+		c.hardware = hardware
 		c.announcementsOwed = announceCount
+	}
+	if !held {
 		h.log.Info().Stringer("address", p.address).Str("interface", p.link.Name).Msg("floating address taken")
 	}
 	if listening && c.takeAnnouncement(now) { // A link that has just come up can't send NDP yet.

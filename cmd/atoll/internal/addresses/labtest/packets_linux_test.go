@@ -160,3 +160,15 @@ func TestRouterLearnsOfAMissedMove(t *testing.T) {
 		l.Log(l.awaitAnswers())
 	})
 }
+
+func TestNewHardwareAddressIsAnnounced(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.sh("for cache in arp_cache ndisc_cache; do ip -n router ntable change name $cache dev switch base_reachable 3600000; done")
+		l.newTap().awaitSilence(l)
+		held := l.held("n1")
+		l.sh("ip -n n1 link set eth0 address 02:00:00:00:09:09; ip -n n2 neighbour flush all; ip -n n3 neighbour flush all")
+		for _, address := range held {
+			l.until("ip -n router neighbour show " + address + " | grep 02:00:00:00:09:09")
+		}
+	})
+}
