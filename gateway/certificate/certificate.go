@@ -23,6 +23,7 @@ type Certificate struct {
 	log               zerolog.Logger
 	certFile, keyFile string
 	current           atomic.Pointer[tls.Certificate]
+	ends              atomic.Pointer[time.Time]
 	// cert and key are the contents of the files in use.
 	cert, key []byte
 }
@@ -45,8 +46,8 @@ func (c *Certificate) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, er
 	return c.current.Load(), nil
 }
 
-// NotAfter is when the current certificate expires.
-func (c *Certificate) NotAfter() time.Time { return c.current.Load().Leaf.NotAfter }
+// NotAfter is when the current certificate or its issuer expires, whichever is first.
+func (c *Certificate) NotAfter() time.Time { return *c.ends.Load() }
 
 // load reads the files and uses what is new in them. It returns an error each time, not once.
 func (c *Certificate) load() (changed bool, err error) {
@@ -66,16 +67,23 @@ func (c *Certificate) load() (changed bool, err error) {
 		return false, fmt.Errorf("use certificate %s with key %s: %w", c.certFile, c.keyFile, err)
 	}
 	now := time.Now()
+	ends := pair.Leaf.NotAfter
+	if issuer := issuerEnd(pair.Leaf, pair.Certificate[1:]); !issuer.IsZero() && issuer.Before(ends) {
+		ends = issuer
+	}
 	fault, old := certificateFault(pair.Leaf, now), c.current.Load()
 	switch {
 	case old != nil && now.After(pair.Leaf.NotAfter):
 		return false, fmt.Errorf("use certificate %s: it expired at %s", c.certFile, pair.Leaf.NotAfter)
+	case old != nil && now.After(ends):
+		return false, fmt.Errorf("use certificate %s: its issuer expired at %s", c.certFile, ends)
 	case old != nil && fault != "" && certificateFault(old.Leaf, now) == "" && now.Before(old.Leaf.NotAfter):
 		return false, fmt.Errorf("use certificate %s: %s", c.certFile, fault)
 	case fault != "":
 		c.log.Error().Str("cert", c.certFile).Str("fault", fault).Msg("clients will reject the certificate")
 	}
 	c.cert, c.key = cert, key
+	c.ends.Store(&ends)
 	c.current.Store(&pair)
 	return true, nil
 }

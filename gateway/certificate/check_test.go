@@ -4,10 +4,16 @@ import (
 	"crypto/ed25519"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/rs/zerolog"
 )
 
 func TestCheckFindsWhatEveryClientRejects(t *testing.T) {
@@ -38,5 +44,27 @@ func TestCheckFindsWhatEveryClientRejects(t *testing.T) {
 		if got := fmt.Sprint(Check(test.chain, "registry", now)); !strings.Contains(got, test.want) {
 			t.Errorf("%s: %s, want %s", name, got, test.want)
 		}
+	}
+
+	file := filepath.Join(t.TempDir(), "registry.pem")
+	install := func(issuer []byte) {
+		private, err := x509.MarshalPKCS8PrivateKey(key)
+		content := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})
+		for _, encoded := range [][]byte{leaf, issuer} {
+			content = append(content, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: encoded})...)
+		}
+		if err := errors.Join(err, os.WriteFile(file, content, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	install(issue("ca", "root", 10*time.Minute))
+	files, err := OpenCertificate(file, file, zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	install(endedCA)
+	files.Reload()
+	if left := files.NotAfter().Sub(now); left.Round(time.Minute) != 10*time.Minute || !strings.Contains(files.Problem(), "issuer expired") {
+		t.Errorf("a file ends with its issuer, and an expired one replaces none, but %s are left: %s", left, files.Problem())
 	}
 }
