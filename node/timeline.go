@@ -15,7 +15,7 @@ import (
 func (p *parts) timelineCapability() capability {
 	service := timeline.New(timeline.Config{
 		Store: p.store, Replica: p.replica, Peers: p.peers, Blobs: p.blobs, Log: p.component("timeline"),
-		LastQuorum: p.ready.lastRead.Load, SetAside: p.health.WhySetAside, Unserved: p.health.Unserved,
+		LastQuorum: p.ready.lastRead.Load, SetAside: p.health.WhySetAside, Unserved: p.health.Unserved, Addresses: p.floating.Local,
 	})
 	return capability{
 		routes:  func(a *api.API) { service.Register(api.Group{API: a, Trail: &p.trail}) },

@@ -44,7 +44,7 @@ func (e TimelineEntry) Repeats() string {
 	if e.Count < 2 {
 		return ""
 	}
-	text := fmt.Sprintf("%d times since %s", e.Count, e.First.Format(time.DateTime))
+	text := fmt.Sprintf("the last of %d times since %s", e.Count, e.First.Format(time.DateTime))
 	if e.TotalMS > 0 {
 		text += ", " + inSeconds(time.Duration(e.TotalMS)*time.Millisecond) + " in all"
 	}

@@ -22,6 +22,7 @@ const (
 	kindRepair      = "repair"
 	kindLeader      = "leader"
 	kindAddress     = "address"
+	kindDeadAddress = "address-unserved"
 	kindJoined      = "joined"
 	kindRemoved     = "removed"
 	kindRelease     = "release"
@@ -42,6 +43,7 @@ var summaries = map[string]string{
 	kindRepair:      "shards were rebuilt or moved",
 	kindLeader:      "node NODE became the leader",
 	kindAddress:     "address SUBJECT went to node NODE",
+	kindDeadAddress: "clients could not connect to address SUBJECT",
 	kindJoined:      "node NODE joined",
 	kindRemoved:     "node NODE was removed",
 	kindRelease:     "node NODE began to run release SUBJECT",

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -28,6 +29,8 @@ type recorder struct {
 	// repairs counts the finished tasks of repair, and repaired is when it was last at work.
 	repairs  uint64
 	repaired time.Time
+	// deadAddresses are those at which clients failed at the last look.
+	deadAddresses map[string]occurrence
 }
 
 // Lead writes the timeline until ctx ends, which is when this node no longer leads.
@@ -115,6 +118,9 @@ func (r *recorder) look() (sight, error) {
 	now := r.Peers.Now().UnixMilli()
 	date := func(then time.Time) int64 { return now - time.Since(then).Milliseconds() }
 	seen := sight{now: now, elected: date(r.elected), term: r.term, level: r.Store.Level(), addresses: addresses.Addresses}
+	if seen.deadAddresses, err = r.findDeadAddresses(now); err != nil {
+		return sight{}, err
+	}
 	members := r.Peers.Members()
 	reports := r.Peers.Reports()
 	for _, node := range members {
@@ -133,6 +139,18 @@ func (r *recorder) look() (sight, error) {
 		seen.repairReason, err = r.repairReason(members)
 	}
 	return seen, err
+}
+
+func (r *recorder) findDeadAddresses(now int64) (map[string]occurrence, error) {
+	all, err := r.Addresses()
+	dead := map[string]occurrence{}
+	for _, address := range all {
+		if address.Unserved {
+			dead[address.Address] = cmp.Or(r.deadAddresses[address.Address], occurrence{since: now, reason: address.Problem})
+		}
+	}
+	r.deadAddresses = dead
+	return dead, err
 }
 
 func (r *recorder) isRepairing() bool {

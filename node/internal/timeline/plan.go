@@ -16,14 +16,15 @@ import (
 
 // sight is what the leader sees at one moment. Its times are Unix milliseconds by the leader's clock.
 type sight struct {
-	now, elected int64
-	leader       string
-	term         uint64
-	level        uint32
-	members      []member
-	addresses    []*proto.FloatingAddress
-	repairing    bool
-	repairReason string
+	now, elected  int64
+	leader        string
+	term          uint64
+	level         uint32
+	members       []member
+	addresses     []*proto.FloatingAddress
+	deadAddresses map[string]occurrence
+	repairing     bool
+	repairReason  string
 }
 
 type member struct {
@@ -157,6 +158,10 @@ func (p *planner) noteCluster() {
 
 func (p *planner) noteAddresses() {
 	for _, record := range p.addresses {
+		// A planned move looks like an outage until the next heartbeat.
+		if dead, is := p.deadAddresses[record.Address]; is && p.now-dead.since >= peers.PromptFor.Milliseconds() {
+			p.hold(topic{kind: kindDeadAddress, subject: record.Address}, dead)
+		}
 		former := p.old.Addresses[record.Address]
 		holder := cmp.Or(nodeIn(p.next, record.NodeId).GetName(), former)
 		p.next.Addresses[record.Address] = holder

@@ -40,6 +40,9 @@ func TestPlan(t *testing.T) {
 			s.addresses[0].NodeId = "n3"
 		}
 	}
+	deadAddress := func(s *sight) {
+		s.deadAddresses = map[string]occurrence{"192.0.2.1": {since: epoch + 10_000, reason: "no helper"}}
+	}
 	gaps := func(term uint64, nodes int) func(*sight) {
 		return func(s *sight) {
 			s.term = term
@@ -74,6 +77,10 @@ func TestPlan(t *testing.T) {
 		}, []string{
 			"10 ongoing 1x node n2 had a full disk: there was no room for shards in /a",
 			"10 ongoing 1x node n2 had a disk out of service: /b: gone", "15 ongoing 1x node n2 was away: ",
+		}},
+		"an address that moves": {[]step{{11, deadAddress}, {12, well}}, nil},
+		"an address that nobody holds": {[]step{{12, deadAddress}, {30, well}}, []string{
+			"10 20s 1x clients could not connect to address 192.0.2.1: no helper",
 		}},
 		"an upgrade": {[]step{{10, func(s *sight) { s.members[0].stats.Release, s.level = "v2", 6 }}}, []string{
 			"10  1x node n1 began to run release v2: it ran v1 before", "10  1x the cluster reached level 6: ",

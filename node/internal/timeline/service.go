@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/proto"
@@ -46,6 +47,8 @@ type Config struct {
 	SetAside func(nodeID string) string
 	// Unserved returns why clients can't connect to a node; empty if they can.
 	Unserved func(nodeID string) string
+	// Addresses describes the floating addresses.
+	Addresses func() ([]addresses.FloatingAddress, error)
 }
 
 // Service is a node's part in the timeline. Safe for concurrent use.
