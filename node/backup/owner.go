@@ -46,7 +46,8 @@ func (b *backup) claimPlace(ctx context.Context) error {
 	case owner == "" || slices.Contains(clusterIDs(b.archive), owner):
 	case !b.takesOver:
 		return fmt.Errorf("%w: it has backups of cluster %s, and this is cluster %s: use another folder or prefix; "+
-			"if that cluster is gone, restore it here, and then run 'atoll backup --take-over'", ErrOtherCluster, owner, b.archive.ClusterID())
+			"if that cluster is gone and has been restored here, see 'atoll backup --take-over' in docs/disaster.md",
+			ErrOtherCluster, owner, b.archive.ClusterID())
 	default:
 		if err := b.checkSuccession(ctx); err != nil {
 			return err

@@ -50,7 +50,8 @@ func certificateRemedy(rejected *tls.CertificateVerificationError, host string, 
 	chain := rejected.UnverifiedCertificates
 	for _, certificate := range chain {
 		if now.After(certificate.NotAfter) {
-			return fmt.Sprintf("renew the certificate that expired on %s, or correct this machine's clock", certificate.NotAfter.Format(time.DateOnly))
+			return fmt.Sprintf("renew the certificate that expired on %s (%s), or correct this machine's clock",
+				certificate.NotAfter.Format(time.DateOnly), certificate.Subject)
 		}
 		if now.Before(certificate.NotBefore) {
 			return "correct the clock of this machine, or of the one that has issued the certificate"
@@ -64,7 +65,8 @@ func certificateRemedy(rejected *tls.CertificateVerificationError, host string, 
 	}
 	last := chain[len(chain)-1]
 	if bytes.Equal(last.RawIssuer, last.RawSubject) {
-		return "give the CA with --ca, or " + trustAdvice(host)
+		return fmt.Sprintf("its CA is %q: if that is not the registry's, replace that server's certificate; otherwise give it with --ca, or %s",
+			last.Issuer, trustAdvice(host))
 	}
 	return fmt.Sprintf("the chain lacks %q: if that is an intermediate CA, append it to the server's certificate file; "+
 		"otherwise install it on this machine, or give it with --ca", last.Issuer)
@@ -116,7 +118,7 @@ func (c *check) networkRemedy(step string, err error) string {
 	silent := isNetwork && network.Timeout() || errors.Is(err, outbound.ErrStalled)
 	switch {
 	case step == "node", outbound.IsElsewhere(err) && (step == "blob" || step == "read-back"):
-		return "let this machine resolve and reach that host, or correct that node's registry.url; 'registry.redirect: off' avoids redirects"
+		return "let this machine resolve that host and pass the firewalls to it, or correct that node's registry.url; 'registry.redirect: off' avoids redirects"
 	case errors.Is(err, outbound.ErrForbidden):
 		return "set registry.public-url, or have the proxy send X-Forwarded-Proto and list it in registry.trusted-proxies"
 	case outbound.IsElsewhere(err):
@@ -128,7 +130,7 @@ func (c *check) networkRemedy(step string, err error) string {
 	case step == "connection" && silent:
 		return "packets are dropped: check that the machine is up, and open the port in the firewalls on the way, this machine's included"
 	case step == "connection":
-		return "check the port, that a node or proxy runs at that address, and that no firewall rejects the connection"
+		return "check the scheme and the port, that a node or proxy runs at that address, and that no firewall rejects the connection"
 	case silent:
 		return "check the firewalls, proxies and MTU on the way, and " + askStatus
 	case step == "push":
