@@ -60,7 +60,7 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 	start(first)
 	printed := expect(first, `(?s)atoll (join \S+) --token-file -\s+(\S+).*--fingerprint \w{64}.*password of admin`)
 	expect(first, "has users already")
-	expect("user list --json --data "+dir+"/n1", "made by 'atoll init'") // A restore knows it by that.
+	expect("user list --json --data "+dir+"/n1", "first administrator of the cluster") // A restore knows it by that.
 	expect(first+" --backup-keep 4", "backup.keep is 3, not 4")
 	expect(first+" --config "+dir+"/other.yaml", "has the data of a node")
 

@@ -112,5 +112,5 @@ func (s *Status) connectionRemedy() string {
 	if at := slices.IndexFunc(s.Nodes, NodeStatus.isUnserved); at >= 0 {
 		return fmt.Sprintf("mend node %s, since %s", s.Nodes[at].ID, s.Nodes[at].Unserved)
 	}
-	return "start atoll-address on the nodes, or mend what else 'atoll address list' names"
+	return "start atoll-address on the nodes, or mend what else the problems say of the floating addresses"
 }

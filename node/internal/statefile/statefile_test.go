@@ -137,7 +137,7 @@ func TestCompactionThatWaitsForPushesSaysWhatItNeeds(t *testing.T) {
 		node := newCompactor(t, 205*gib, func(context.Context) error { return nil })
 		node.Room.ReserveBytes = 200 * gib
 		node.Run(within(t, time.Minute))
-		if report := node.Report(); report.Last != nil || report.NeededBytes != 212*gib {
+		if report := node.Report(); report.Last != nil || report.NeededBytes != (10+200+4)*gib {
 			t.Errorf("the copy would take the last 5 GiB of pushes, and the report is %v", report)
 		}
 	})

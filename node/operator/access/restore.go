@@ -93,7 +93,7 @@ func (o *Access) restoreAccess(ctx context.Context, part RestoredAccess) (done A
 }
 
 // MadeByInit is the description of the first administrator. Until somebody changes that user, it gives way to its namesake in a backup.
-const MadeByInit = "made by 'atoll init'"
+const MadeByInit = "first administrator of the cluster"
 
 func (o *Access) restoreAccount(ctx context.Context, account *atoll.Account, done *AccessRestored) error {
 	err := o.Store.RestoreAccount(ctx, account)
