@@ -16,6 +16,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/gateway/follow"
 	"github.com/atollregistry/atoll/metadata"
@@ -103,7 +104,18 @@ func (i *Issuer) Ensure(ctx context.Context) error {
 }
 
 // Replace creates a new CA for the names that the registry and its nodes have now.
-func (i *Issuer) Replace(ctx context.Context) error { return i.create(ctx, true) }
+func (i *Issuer) Replace(ctx context.Context) error {
+	if err := i.create(ctx, true); err != nil {
+		return err
+	}
+	awaitOtherNodes(ctx)
+	return nil
+}
+
+// awaitOtherNodes gives them time to find a new CA, since clients come as soon as the command has returned.
+func awaitOtherNodes(ctx context.Context) {
+	_ = loop.Sleep(ctx, 2*interval) // The CA is stored in any case.
+}
 
 func (i *Issuer) create(ctx context.Context, replace bool) error {
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)

@@ -33,7 +33,11 @@ func (i *Issuer) Restore(ctx context.Context, backedUp *proto.RegistryCertificat
 	if err := i.Records.PutRegistryCertificate(ctx, record); err != nil {
 		return fmt.Errorf("store the registry's CA: %w", err)
 	}
-	return i.Records.CatchUp(ctx)
+	if err := i.Records.CatchUp(ctx); err != nil {
+		return err
+	}
+	awaitOtherNodes(ctx)
+	return nil
 }
 
 // Follow takes over the CA of a standby's primary, or says which name keeps it from that.
