@@ -1,4 +1,4 @@
-# Written by '.ci/chart -update' from the chart with the hash d470f35ec15faa6c987f0eeb6d1fd54affd65039459a6319f4914c79d5403af5.
+# Written by '.ci/chart -update' from the chart with the hash 1aac1456ec4507edca4957ed78f2bfcd24442e5803f4e7ee6cf7707b2df2cf47.
 ---
 # Source: atoll/templates/disruptionbudget.yaml
 apiVersion: policy/v1
