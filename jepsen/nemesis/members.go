@@ -65,7 +65,15 @@ func drain(ctx context.Context, f *Field) error {
 		argv = append(argv, "--wait")
 	}
 	before := f.view(ctx, n)
-	err := f.command(heal, f.others(n)[0], argv...)
+	asked := f.others(n)[0]
+	err := f.Cluster.Eventually(heal, healTimeout, "the drain of "+n.Name+" is done or rightly refused", func() error {
+		_, err := asked.Command(heal, argv...)
+		if f.lacksRoom(err) {
+			t.saw("%v", err)
+			return nil
+		}
+		return err
+	})
 	f.last(ctx, time.Second, 6*time.Second)
 	if during := f.view(ctx, n); before != nil && during != nil {
 		was, is := before.Find(n.Name), during.Find(n.Name)
@@ -74,6 +82,15 @@ func drain(ctx context.Context, f *Field) error {
 		}
 	}
 	return errors.Join(err, f.command(heal, f.others(n)[0], "drain", n.Name, "--cancel"))
+}
+
+// lacksRoom reports whether a drain was refused for lack of space, and shards do take more than half of the disks.
+func (f *Field) lacksRoom(refusal error) bool {
+	if refusal == nil || !strings.Contains(refusal.Error(), "the other nodes can't hold its shards") {
+		return false
+	}
+	percent, err := f.Cluster.Fullness()
+	return err == nil && percent > 50
 }
 
 // command repeats an operator's command until it succeeds, since another fault may prevent it.
