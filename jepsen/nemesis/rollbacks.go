@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -46,7 +47,38 @@ func (f *Field) holdingClients(ctx context.Context, strike func(context.Context,
 	if err := f.Cluster.WaitHealthy(ctx); err != nil { // The last pushes get all their shards.
 		return err
 	}
-	return strike(ctx, f)
+	// An extent that is converted or moved gets new shards too, and a healthy cluster may still be at that.
+	asked := f.Cluster.DataNodes()[0]
+	if err := f.command(ctx, asked, "rebalance", "--pause"); err != nil {
+		return err
+	}
+	if err := f.awaitIdleRepair(ctx, asked); err != nil {
+		return err
+	}
+	if err := strike(ctx, f); err != nil {
+		return err
+	}
+	return f.command(ctx, asked, "rebalance", "--resume")
+}
+
+// awaitIdleRepair waits until no node works on an extent.
+func (f *Field) awaitIdleRepair(ctx context.Context, asked *cluster.Node) error {
+	return f.Cluster.Eventually(ctx, recoverTimeout, "no extent is being rewritten", func() error {
+		out, err := asked.Command(ctx, "repair", "--json")
+		if err != nil {
+			return err
+		}
+		var repair struct {
+			Running map[string]int `json:"running"`
+		}
+		if err := json.Unmarshal([]byte(out), &repair); err != nil {
+			return err
+		}
+		if len(repair.Running) > 0 {
+			return fmt.Errorf("the nodes work on %v", repair.Running)
+		}
+		return nil
+	})
 }
 
 // rollbackMost resets a bare majority of the voters, while all other nodes go on running.
