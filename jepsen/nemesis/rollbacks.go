@@ -52,7 +52,7 @@ func (f *Field) holdingClients(ctx context.Context, strike func(context.Context,
 	if err := f.command(ctx, asked, "rebalance", "--pause"); err != nil {
 		return err
 	}
-	if err := f.awaitIdleRepair(ctx, asked); err != nil {
+	if err := f.awaitIdleRepair(ctx); err != nil {
 		return err
 	}
 	if err := strike(ctx, f); err != nil {
@@ -61,10 +61,14 @@ func (f *Field) holdingClients(ctx context.Context, strike func(context.Context,
 	return f.command(ctx, asked, "rebalance", "--resume")
 }
 
-// awaitIdleRepair waits until no node works on an extent.
-func (f *Field) awaitIdleRepair(ctx context.Context, asked *cluster.Node) error {
+// awaitIdleRepair waits until no node works on an extent. It asks the leader, since the others know only its last heartbeat.
+func (f *Field) awaitIdleRepair(ctx context.Context) error {
 	return f.Cluster.Eventually(ctx, recoverTimeout, "no extent is being rewritten", func() error {
-		out, err := asked.Command(ctx, "repair", "--json")
+		leader := f.Cluster.Leader(ctx)
+		if leader == nil {
+			return errors.New("no node leads")
+		}
+		out, err := leader.Command(ctx, "repair", "--json")
 		if err != nil {
 			return err
 		}
