@@ -395,7 +395,7 @@ func recordsOf(t testing.TB, file string) (records []audit.AuditRecord) {
 	}
 	for line := range strings.Lines(string(content)) {
 		var record audit.AuditRecord
-		if line == "\n" {
+		if line == "\n" || !strings.HasSuffix(line, "\n") { // A read can see a part of a write that is under way.
 			continue
 		}
 		if err := json.Unmarshal([]byte(line), &record); err != nil {
