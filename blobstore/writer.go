@@ -281,7 +281,7 @@ func (a *appender) acquire(ctx context.Context, bytes int) (*stripe, error) {
 	case <-ctx.Done():
 		return nil, fmt.Errorf("wait for stripe: %w", context.Cause(ctx))
 	}
-	if buf := a.store.buffers.TryAcquire(bytes); buf != nil {
+	if buf := a.store.buffers.TryAcquireFor(ctx, bytes); buf != nil {
 		return newStripe(buf, a.room), nil
 	}
 	waiting, cancel := context.WithCancelCause(ctx)

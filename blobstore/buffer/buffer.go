@@ -8,7 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"golang.org/x/sync/semaphore"
+	"github.com/atollregistry/atoll/consensus/share"
 )
 
 const (
@@ -22,59 +22,62 @@ const (
 // Pool provides memory for stripes within one budget for the whole store, and reuses what is released. The garbage
 // collector may take idle memory. Safe for concurrent use.
 type Pool struct {
-	budget      *semaphore.Weighted
+	budget      *share.Pool
 	budgetBytes int64
 	idle        sync.Map // Size in bytes -> *sync.Pool of *[]byte.
 	// Used is the number of bytes in use, including those outside of the budget.
 	Used atomic.Int64
-	// waiting counts the callers waiting for the budget.
-	waiting atomic.Int64
 }
 
 // NewPool returns a pool with a budget of budgetBytes.
 func NewPool(budgetBytes int64) *Pool {
-	return &Pool{budget: semaphore.NewWeighted(budgetBytes), budgetBytes: budgetBytes}
+	return &Pool{budget: share.NewPool("bytes of buffers", budgetBytes), budgetBytes: budgetBytes}
 }
 
 // Acquire returns a buffer of so many bytes, which are not zeroed. It waits for the budget and fails only when ctx
 // ends. A buffer larger than the whole budget is charged as the whole budget, so that it can be had at all.
 func (b *Pool) Acquire(ctx context.Context, bytes int) (*Buffer, error) {
 	charge := b.charge(bytes)
-	b.waiting.Add(1)
-	err := b.budget.Acquire(ctx, charge)
-	b.waiting.Add(-1)
+	grant, err := b.budget.Acquire(ctx, charge)
 	if err != nil {
 		return nil, fmt.Errorf("wait for buffer of %d bytes: %w", bytes, err)
 	}
-	return b.newBuffer(bytes, charge), nil
+	return b.newBuffer(bytes, charge, grant), nil
 }
 
-// TryAcquire is Acquire without waiting. It returns nil if the budget is used up.
-func (b *Pool) TryAcquire(bytes int) *Buffer {
+// TryAcquire is TryAcquireFor the node itself.
+func (b *Pool) TryAcquire(bytes int) *Buffer { return b.TryAcquireFor(context.Background(), bytes) }
+
+// TryAcquireFor is Acquire without waiting. It returns nil if the party of ctx has used up its share of the budget.
+func (b *Pool) TryAcquireFor(ctx context.Context, bytes int) *Buffer {
 	charge := b.charge(bytes)
-	if !b.budget.TryAcquire(charge) {
+	grant, ok := b.budget.TryAcquire(ctx, charge)
+	if !ok {
 		return nil
 	}
-	return b.newBuffer(bytes, charge)
+	return b.newBuffer(bytes, charge, grant)
 }
 
 // Overdraw returns a buffer outside of the budget. Each reader may hold one stripe this way, so that all readers make
 // progress however many there are.
-func (b *Pool) Overdraw(bytes int) *Buffer { return b.newBuffer(bytes, 0) }
+func (b *Pool) Overdraw(bytes int) *Buffer { return b.newBuffer(bytes, 0, share.Grant{}) }
 
 // Awaited reports whether anybody waits for the budget.
-func (b *Pool) Awaited() bool { return b.waiting.Load() > 0 }
+func (b *Pool) Awaited() bool {
+	_, waiting := b.budget.Load()
+	return waiting > 0
+}
 
 func (b *Pool) charge(bytes int) int64 {
 	return min(int64(roundBuffer(bytes)), b.budgetBytes)
 }
 
-func (b *Pool) newBuffer(bytes int, charge int64) *Buffer {
+func (b *Pool) newBuffer(bytes int, charge int64, grant share.Grant) *Buffer {
 	size := roundBuffer(bytes)
 	memory := b.pool(size).Get().(*[]byte)
 	b.Used.Add(int64(size))
 	*memory = (*memory)[:bytes]
-	return &Buffer{Data: *memory, memory: memory, owner: b, Charge: charge, size: size}
+	return &Buffer{Data: *memory, memory: memory, owner: b, Charge: charge, grant: grant, size: size}
 }
 
 func (b *Pool) pool(size int) *sync.Pool {
@@ -107,6 +110,7 @@ type Buffer struct {
 	memory *[]byte
 	owner  *Pool
 	Charge int64
+	grant  share.Grant
 	size   int
 }
 
@@ -127,7 +131,5 @@ func (b *Buffer) Forfeit() {
 
 func (b *Buffer) settle() {
 	b.owner.Used.Add(-int64(b.size))
-	if b.Charge > 0 {
-		b.owner.budget.Release(b.Charge)
-	}
+	b.grant.Release()
 }

@@ -1,9 +1,13 @@
 package loop
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"sync"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/share"
 )
 
 // Background runs work that outlives the requests that start it. It is safe for concurrent use.
@@ -43,12 +47,15 @@ func (b *Background) Close() {
 type Flights[K comparable, V any] struct {
 	Background *Background
 	Timeout    time.Duration
-	// Max bounds the flights under way, unless it is 0. Busy returns the error for each further one.
+	// Max bounds the flights under way, unless it is 0: it is the size of a share.Pool with this Name. Busy returns the error for
+	// each further one.
+	Name string
 	Max  int
 	Busy func() error
 
 	mu      sync.Mutex
 	running map[K]*Flight[V]
+	places  *share.Pool
 }
 
 // Flight is one run of the work for a key.
@@ -58,29 +65,39 @@ type Flight[V any] struct {
 	err   error
 }
 
-// Join returns the flight of a key, and starts work if there is none. It never blocks.
+// Join is JoinFor the node itself.
 func (f *Flights[K, V]) Join(key K, work func(context.Context) (V, error)) *Flight[V] {
+	return f.JoinFor(share.Party{}, key, work)
+}
+
+// JoinFor returns the flight of a key. If there is none, it starts work, which counts for a party. It never blocks.
+func (f *Flights[K, V]) JoinFor(party share.Party, key K, work func(context.Context) (V, error)) *Flight[V] {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	switch {
-	case f.running == nil:
+	if f.running == nil {
 		f.running = map[K]*Flight[V]{}
-	case f.running[key] != nil:
-		return f.running[key]
-	case f.Max > 0 && len(f.running) >= f.Max:
+		f.places = share.NewPool(f.Name, int64(cmp.Or(f.Max, math.MaxInt32)))
+	}
+	if flight := f.running[key]; flight != nil {
+		return flight
+	}
+	place, err := f.places.AcquireWithin(share.WithParty(context.Background(), party), 1, 0)
+	if err != nil {
 		return &Flight[V]{err: f.Busy()}
 	}
 	flight := &Flight[V]{done: make(chan struct{})}
-	err := f.Background.Go(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, f.Timeout)
+	err = f.Background.Go(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(share.WithParty(ctx, party), f.Timeout)
 		defer cancel()
 		flight.value, flight.err = work(ctx)
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		delete(f.running, key)
+		place.Release()
 		close(flight.done)
 	})
 	if err != nil {
+		place.Release()
 		return &Flight[V]{err: err}
 	}
 	f.running[key] = flight
