@@ -73,7 +73,7 @@ func unknownField(m protoreflect.Message) (name string) {
 			field = m.WhichOneof(oneof)
 		}
 		switch {
-		case field == nil || field.Message() == nil || field.IsMap() || !m.Has(field): // the maps here hold strings
+		case field == nil || field.Message() == nil || field.IsMap() || !m.Has(field): // no map here holds messages
 		case field.IsList():
 			for list, j := m.Get(field).List(), 0; j < list.Len() && name == ""; j++ {
 				name = unknownField(list.Get(j).Message())

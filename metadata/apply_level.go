@@ -38,6 +38,11 @@ const (
 var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Node.maintenance_until_unix_ms": maintenanceLevel,
 
+	"atoll.v1.Settings.max_repositories":   sharesLevel,
+	"atoll.v1.Settings.max_tags":           sharesLevel,
+	"atoll.v1.Settings.max_changes":        sharesLevel,
+	"atoll.v1.Settings.limited_by_default": sharesLevel,
+
 	"atoll.v1.Checkpoint.outages": outagesLevel,
 	"atoll.v1.Import.outages":     outagesLevel,
 
@@ -284,7 +289,7 @@ func eachName(m protoreflect.Message, visit func(protoreflect.FullName)) {
 	m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 		visit(field.FullName())
 		switch {
-		case field.IsMap(): // all maps here are of strings
+		case field.IsMap(): // no map here holds messages
 		case field.Enum() != nil: // there are no lists of these here
 			if known := field.Enum().Values().ByNumber(value.Enum()); known != nil {
 				visit(known.FullName())

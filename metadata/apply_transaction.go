@@ -165,7 +165,7 @@ func (c *commandTx) carryOut(command *proto.Command) (*proto.Result, error) {
 	}
 	if refused := (*refusal)(nil); errors.As(err, &refused) {
 		c.dropped, c.replaced, c.collected, c.names = c.dropped[:dropped], c.replaced[:replaced], c.collected[:collected], c.names[:names]
-		return refused.result, errors.Join(c.rollBack(), c.discardOverQuota(refused.result.GetQuota()))
+		return refused.result, errors.Join(c.rollBack(), c.discardOverQuota(refused.result))
 	}
 	return c.result, err
 }

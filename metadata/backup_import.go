@@ -153,6 +153,10 @@ func (c *commandTx) importSettings(old *proto.Settings) error {
 	settings.StaleAsAnonymous = settings.GetStaleAsAnonymous() || old.GetStaleAsAnonymous()
 	settings.SelfServiceQuotaBytes = cmp.Or(settings.GetSelfServiceQuotaBytes(), old.GetSelfServiceQuotaBytes())
 	settings.UntaggedByDefault, settings.RetentionPaused = old.GetUntaggedByDefault(), true
+	settings.LimitedByDefault = old.GetLimitedByDefault()
+	for _, limit := range ProjectLimits() {
+		*limit.In(settings) = cmp.Or(*limit.In(settings), *limit.In(old))
+	}
 	had := HasInventory(settings)
 	settings.Inventory = cmp.Or(settings.Inventory, old.Inventory)
 	if err := c.followInventorySetting(had, settings); err != nil {

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -64,6 +65,8 @@ var (
 	ErrNotInHistory = errors.New("not in history")
 	// ErrRetentionPaused: retention rules delete nothing until an operator resumes them.
 	ErrRetentionPaused = errors.New("retention is paused")
+	// ErrTooManyChanges: the project is beyond its rate of changes.
+	ErrTooManyChanges = errors.New("too many changes")
 	// ErrTooManyUploads: the owner has too many uploads in progress. Finishing one makes room.
 	ErrTooManyUploads = errors.New("too many uploads in progress")
 	// ErrTooManyExtents: the blob consists of too many extents. Larger chunks make fewer.
@@ -143,6 +146,8 @@ func refusalError(result *proto.Result) error {
 		return &PreconditionError{Tag: result.GetTag(), Digest: result.GetDigest()}
 	case proto.Refusal_REFUSAL_QUOTA:
 		return quotaError(result.GetQuota())
+	case proto.Refusal_REFUSAL_PROJECT_LIMIT:
+		return &LimitError{ErrQuota, cmp.Or(result.GetDetail(), "the project is at its limit of repositories or tags: ask an operator")}
 	case proto.Refusal_REFUSAL_TAG_IMMUTABLE:
 		return &TagImmutableError{Tag: result.GetTag()}
 	}

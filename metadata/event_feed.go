@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"bytes"
 	"errors"
 	"math"
 	"time"
@@ -16,13 +17,33 @@ func (s *Store) MoreChanges() <-chan struct{} { return s.machine.moreChanges.Nex
 // ErrChangesDropped says that changes after a place are no longer on record.
 var ErrChangesDropped = errors.New("changes are no longer on record")
 
+// Feed is the record of changes for one reader. It begins after the last change that this reader can have missed.
+type Feed struct {
+	store *Store
+	// evicted is the key in bucketEvictedChanges that concerns the reader.
+	evicted []byte
+}
+
+// FeedFor returns the feed for a reader that wants only one project's changes, or with an empty name all. It does not filter them.
+func (s *Store) FeedFor(project string) Feed {
+	if project == "" {
+		return Feed{s, evictedOfAll}
+	}
+	return Feed{s, evictedKey(project)}
+}
+
+// ChangesAfter is that of the feed for all projects.
+func (s *Store) ChangesAfter(after ChangePlace, limit int) (changes []RecordedChange, to ChangePlace, more bool, err error) {
+	return s.FeedFor("").ChangesAfter(after, limit)
+}
+
 // ChangesAfter returns at most limit changes after a place, oldest first, as far as this node has applied them. Nothing
 // else comes before the place to; more says that changes follow it already. What the policy and accounts were when a
 // change was made, this node knows. Errors: ErrChangesDropped, ErrLevel.
-func (s *Store) ChangesAfter(after ChangePlace, limit int) (changes []RecordedChange, to ChangePlace, more bool, err error) {
-	end := s.NewestPlace()
-	err = s.machine.view(func(v view) error {
-		dropped, err := v.droppedChanges()
+func (f Feed) ChangesAfter(after ChangePlace, limit int) (changes []RecordedChange, to ChangePlace, more bool, err error) {
+	end := f.store.NewestPlace()
+	err = f.store.machine.view(func(v view) error {
+		dropped, err := f.beginning(v)
 		if err != nil {
 			return err
 		}
@@ -75,9 +96,18 @@ func (s *Store) NewestPlace() ChangePlace {
 	return ChangePlace{applied, math.MaxUint32}
 }
 
-// OldestPlace returns the place before all changes that are on record.
+// OldestPlace returns the place after which all changes are on record.
 func (s *Store) OldestPlace() (ChangePlace, error) {
-	return readLocal(s, view.droppedChanges)
+	return readLocal(s, s.FeedFor("").beginning)
+}
+
+func (f Feed) beginning(v view) (ChangePlace, error) {
+	dropped, droppedErr := v.droppedChanges()
+	evicted, evictedErr := v.lastEvicted(f.evicted)
+	if err := errors.Join(droppedErr, evictedErr); err != nil || evicted == nil || bytes.Compare(evicted.GetPlace(), dropped.key()) < 0 {
+		return dropped, err
+	}
+	return placeOf(evicted.GetPlace())
 }
 
 // FeedBounds say where the feed begins and ends. Serials also count the changes that are only on the trail.
@@ -87,14 +117,18 @@ type FeedBounds struct {
 	DroppedSerial, LastSerial uint64
 }
 
-// FeedBounds returns the bounds in this node's state. Error: ErrLevel.
-func (s *Store) FeedBounds() (bounds FeedBounds, err error) {
-	err = s.machine.view(atLevel(changesLevel, func(v view) error {
-		place, placeErr := v.droppedChanges()
+// FeedBounds returns those of the feed for all projects.
+func (s *Store) FeedBounds() (bounds FeedBounds, err error) { return s.FeedFor("").Bounds() }
+
+// Bounds returns the bounds in this node's state. Error: ErrLevel.
+func (f Feed) Bounds() (bounds FeedBounds, err error) {
+	err = f.store.machine.view(atLevel(changesLevel, func(v view) error {
+		place, placeErr := f.beginning(v)
 		dropped, droppedErr := v.number(bucketCluster, keySerialDropped)
+		evicted, evictedErr := v.lastEvicted(f.evicted)
 		last, lastErr := v.lastSerial()
-		bounds = FeedBounds{place, dropped, last}
-		return errors.Join(placeErr, droppedErr, lastErr)
+		bounds = FeedBounds{place, max(dropped, evicted.GetSerial()), last}
+		return errors.Join(placeErr, droppedErr, evictedErr, lastErr)
 	}))
 	return bounds, err
 }
@@ -114,18 +148,13 @@ func (s *Store) ChangesOnRecord() (count uint64, oldest time.Time, err error) {
 		return 0, time.Time{}, nil
 	}
 	err = s.machine.view(func(v view) error {
-		last, err := v.lastSerial()
-		if err != nil || last == 0 {
-			return err
+		last, lastErr := v.lastSerial()
+		gone, goneErr := v.changesGone()
+		first, firstErr := v.oldestChange()
+		if first != nil {
+			count, oldest = last-gone, time.UnixMilli(first.GetTimeUnixMs())
 		}
-		return v.scan(bucketChanges, span{}, func(key, value []byte) error {
-			first, err := recordedChange(key, value)
-			if err != nil {
-				return err
-			}
-			count, oldest = last-first.GetSerial()+1, time.UnixMilli(first.GetTimeUnixMs())
-			return errStop
-		})
+		return errors.Join(lastErr, goneErr, firstErr)
 	})
 	return count, oldest, err
 }

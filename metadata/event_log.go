@@ -3,6 +3,7 @@ package metadata
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 
 	"github.com/atollregistry/atoll/proto"
 )
@@ -55,6 +56,10 @@ func (c *commandTx) appendChange(what *proto.Change) error {
 	if what.GetSerial() <= maxChanges {
 		return nil
 	}
+	gone, err := c.number(bucketCluster, keyChangesGone) // 0 until evictions have left gaps among the serials
+	if err != nil || what.GetSerial()-gone <= maxChanges {
+		return err
+	}
 	_, err = c.dropChanges(func(old *proto.Change) bool { return old.GetSerial()+maxChanges <= what.GetSerial() }, changeDrops)
 	return err
 }
@@ -96,7 +101,11 @@ func (c *commandTx) dropChanges(isOld func(*proto.Change) bool, limit int) (drop
 			return 0, err
 		}
 	}
-	return len(places), c.dropRuns(last)
+	counted, err := c.has(bucketCluster, []byte(keyChangesGone))
+	if counted {
+		err = c.count(bucketCluster, keyChangesGone, len(places))
+	}
+	return len(places), errors.Join(err, c.dropRuns(last))
 }
 
 // expireChanges drops changes from before a time; 0 keeps all.

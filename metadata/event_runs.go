@@ -16,6 +16,8 @@ import (
 
 const (
 	runChanges = 1000
+	// maxRunEntries is for a repository, a tag, an account and a project of each change.
+	maxRunEntries = 4 * runChanges
 	// runEntryBytes has the hash of a name, 4 bytes, and a place.
 	runEntryBytes = 4 + placeBytes
 )
@@ -68,6 +70,56 @@ func (c *commandTx) dropRuns(dropped ChangePlace) error {
 			return err
 		}
 	}
+}
+
+// dropFromRuns takes sorted places out of their runs.
+func (c *commandTx) dropFromRuns(places [][]byte) error {
+	var key []byte
+	for _, place := range places {
+		if bytes.Compare(place, key) <= 0 {
+			continue // Its run is done.
+		}
+		var kept [][]byte
+		err := c.scan(bucketChangeRuns, span{after: place[:placeBytes-1]}, func(last, run []byte) error {
+			if bytes.Compare(last, place) < 0 {
+				return nil
+			}
+			key = bytes.Clone(last)
+			for entry := range slices.Chunk(run, runEntryBytes) {
+				if _, gone := slices.BinarySearchFunc(places, entry[4:], bytes.Compare); !gone {
+					kept = append(kept, entry)
+				}
+			}
+			return errStop
+		})
+		if err != nil || bytes.Compare(place, key) > 0 {
+			return err
+		}
+		if err := c.shrinkRun(key, kept); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// shrinkRun replaces the entries of a run. It takes in the run before if both are small, since readers search every run.
+func (c *commandTx) shrinkRun(key []byte, entries [][]byte) error {
+	var merged []byte
+	err := c.scanBack(bucketChangeRuns, nil, key, func(before, run []byte) error {
+		if len(entries)+len(run)/runEntryBytes <= maxRunEntries {
+			merged = bytes.Clone(before)
+			entries = slices.AppendSeq(entries, slices.Chunk(run, runEntryBytes))
+		}
+		return errStop
+	})
+	if err != nil {
+		return err
+	}
+	slices.SortFunc(entries, bytes.Compare)
+	if err := c.putValue(bucketChangeRuns, key, slices.Concat(entries...)); err != nil || merged == nil {
+		return err
+	}
+	return c.remove(bucketChangeRuns, merged)
 }
 
 // namedChanges reads the changes that have some names. An empty name stands for all.

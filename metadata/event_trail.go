@@ -70,6 +70,9 @@ func changedSettings(old, next *proto.Settings) string {
 	note("reencode", old.GetReencode() != next.GetReencode())
 	note("upgrade", old.GetUpgradeHeld() != next.GetUpgradeHeld())
 	note("restore", !pb.Equal(old.GetRestore(), next.GetRestore()))
+	for _, limit := range ProjectLimits() {
+		note(limit.Name, !pb.Equal(*limit.In(old), *limit.In(next)))
+	}
 	return strings.Join(names, ",")
 }
 

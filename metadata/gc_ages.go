@@ -84,13 +84,14 @@ func checkAges(settings *proto.Settings) error {
 	return nil
 }
 
-// foundSettings gives a new cluster the defaults that an upgrade must not bring, since they delete something.
+// foundSettings gives a new cluster the defaults that an upgrade must not bring, since they delete or refuse something.
 func (c *commandTx) foundSettings(command *proto.InitCluster) error {
 	settings, err := c.settings()
 	if err != nil {
 		return err
 	}
 	settings.UntaggedByDefault = true
+	settings.LimitedByDefault = c.level >= sharesLevel
 	settings.InventoryByDefault = command.GetInventory() && c.level >= InventoryLevel
 	return c.put(bucketCluster, []byte(keySettings), settings)
 }

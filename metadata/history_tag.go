@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -97,7 +98,7 @@ func (s *Store) earlierDigest(v view, repository, tag string, at time.Time) (cur
 	if err != nil {
 		return "", "", err
 	}
-	begins, err := v.completeSince()
+	begins, err := v.completeSince(policy.ProjectName(repository))
 	if begins = max(begins, kept); err != nil || at.UnixMilli() < begins {
 		return "", "", cmp.Or(err, fmt.Errorf("%w to %s", ErrBeforeHistory, time.UnixMilli(begins).UTC().Format(time.RFC3339)))
 	}
@@ -115,22 +116,17 @@ func (s *Store) earlierDigest(v view, repository, tag string, at time.Time) (cur
 	return current, earlier, err
 }
 
-// completeSince returns the time before which changes may be missing for another reason than their age: the cluster's level
-// was too low, or the record is full.
-func (v view) completeSince() (int64, error) {
+// completeSince returns the time before which a project's changes may be missing for another reason than their age: the cluster's
+// level was too low, or the record was full.
+func (v view) completeSince(project string) (int64, error) {
 	since, sinceErr := v.countingSince()
-	last, err := v.lastSerial()
-	if err := errors.Join(sinceErr, err); err != nil {
-		return 0, err
+	last, lastErr := v.lastSerial()
+	first, firstErr := v.oldestChange()
+	evicted, evictedErr := v.lastEvicted(evictedKey(project))
+	if first != nil && last-first.GetSerial()+1 >= maxChanges {
+		since = first.GetTimeUnixMs()
 	}
-	err = v.scan(bucketChanges, span{}, func(key, value []byte) error {
-		first, err := recordedChange(key, value)
-		if last-first.GetSerial()+1 >= maxChanges {
-			since = first.GetTimeUnixMs()
-		}
-		return cmp.Or(err, errStop)
-	})
-	return since, err
+	return max(since, evicted.GetTimeUnixMs()), errors.Join(sinceErr, lastErr, firstErr, evictedErr)
 }
 
 func (c *commandTx) forgetTag(command *proto.ForgetTag) error {

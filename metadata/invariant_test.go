@@ -74,15 +74,19 @@ func (i *invariants) run(v view) error {
 
 func (i *invariants) expect(b bucket, key []byte) { i.expected[b] = append(i.expected[b], string(key)) }
 
-// changes are numbered without gaps, and found by the names of what they are about.
+// changes are numbered without gaps after the last one that was evicted, and found by the names of what they are about.
 func (i *invariants) changes() error {
 	if level, err := i.level(); err != nil || level < changesLevel {
 		return err
 	}
 	before, named := uint64(0), map[[2]string][]string{}
-	err := i.scan(bucketChanges, span{}, func(key, value []byte) error {
+	evicted, err := i.lastEvicted(evictedOfAll)
+	if err != nil {
+		return err
+	}
+	err = i.scan(bucketChanges, span{}, func(key, value []byte) error {
 		change, err := recordedChange(key, value)
-		if before != 0 && change.GetSerial() != before+1 {
+		if before > evicted.GetSerial() && change.GetSerial() != before+1 {
 			i.t.Errorf("change %v comes behind number %d", &change, before)
 		}
 		before = change.GetSerial()

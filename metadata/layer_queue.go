@@ -1,10 +1,13 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strings"
 
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -233,4 +236,21 @@ func (s *Store) LocalLayerQueue(queue LayerQueue, after *QueuedLayer, limit int)
 		return nil
 	})
 	return layers, err
+}
+
+// LocalQueuedDigests returns the first layers of a queue in this node's state, without reading their states.
+func (s *Store) LocalQueuedDigests(queue LayerQueue, limit int) (digests []string, err error) {
+	err = s.viewLayers(func(v view) error {
+		digests, err = v.olderThan(bucketLayerQueue, string(queue), math.MaxInt64, limit)
+		return err
+	})
+	return digests, err
+}
+
+// LocalProjectOfBlob returns the first element of the name of a repository that has a blob; empty if none has.
+func (s *Store) LocalProjectOfBlob(digest string) (string, error) {
+	return readLocal(s, func(v view) (string, error) {
+		repositories, _, err := v.suffixes(bucketRepositoriesByBlob, span{prefix: keyOf(digest, "")}, 1)
+		return policy.ProjectName(cmp.Or(repositories...)), err
+	})
 }

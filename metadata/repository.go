@@ -3,6 +3,7 @@ package metadata
 import (
 	"context"
 
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -11,6 +12,9 @@ import (
 func (c *commandTx) ensureRepository(repository string) error {
 	exists, err := c.has(bucketRepositories, keyOf(repository))
 	if err != nil || exists {
+		return err
+	}
+	if err := c.checkRepositoryLimit(policy.ProjectName(repository)); err != nil {
 		return err
 	}
 	if err := c.put(bucketRepositories, keyOf(repository), &proto.Repository{CreatedUnixMs: c.now}); err != nil {

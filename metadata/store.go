@@ -88,6 +88,8 @@ type Store struct {
 	uses    gatheredUses
 	opened  time.Time
 	setback setbackWatch
+	// changeRates belong to AwaitChanges.
+	changeRates changeRates
 	// forwardUse is nil until ForwardUse sets it.
 	forwardUse func(context.Context, *proto.SiteUse) error
 }

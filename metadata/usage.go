@@ -130,6 +130,9 @@ func (c *commandTx) saveGrowth() error {
 		if err == nil {
 			err = c.noteDay(scope, usage)
 		}
+		if err == nil {
+			err = c.checkTagLimit(scope, usage)
+		}
 		if err != nil {
 			return err
 		}

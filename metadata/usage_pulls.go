@@ -12,13 +12,15 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
 // Each node gathers pulls in memory and proposes them in batches. They get the time of their batch.
 
 const (
-	// maxGathered bounds the different tags and digests that a node remembers. Pulls of others are not counted.
+	// maxGathered bounds the different tags and digests that a node remembers. Each project has a share, beyond which its pulls are not counted.
 	maxGathered = 100_000
 	// pullBatchBytes bounds one command, to some 300 tags and digests: requests wait while it is applied.
 	pullBatchBytes = 32 << 10
@@ -33,6 +35,8 @@ type gatheredPulls struct {
 	mu sync.Mutex
 	// counts are by the parts of a pullKey, joined by zeros: that takes half the memory of messages.
 	counts map[string]*uint32
+	// places has one for each of counts, and is replaced with them.
+	places *share.Pool
 }
 
 func init() { declareCommand((*commandTx).countPulls, commandKind{level: historyLevel}) }
@@ -48,13 +52,17 @@ func (g *gatheredPulls) add(key pullKey, count uint32) {
 		*known += count
 		return
 	}
-	if len(g.counts) == maxGathered || !isName(key.repository) || !isName(key.digest) || key.tag != "" && !isName(key.tag) {
+	if !isName(key.repository) || !isName(key.digest) || key.tag != "" && !isName(key.tag) {
 		return
 	}
 	if g.counts == nil {
 		g.counts = map[string]*uint32{}
+		g.places = share.NewPool("", maxGathered)
 	}
-	g.counts[string(joined)] = new(count)
+	project := share.WithParty(context.Background(), share.Party{Name: policy.ProjectName(key.repository)})
+	if _, ok := g.places.TryAcquire(project, 1); ok {
+		g.counts[string(joined)] = new(count)
+	}
 }
 
 // take returns the pulls in batches of about pullBatchBytes, and forgets them. They are in the order of their tags' records, so that a command

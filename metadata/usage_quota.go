@@ -49,8 +49,10 @@ func refuseQuota(excess *proto.QuotaExcess) error {
 }
 
 // discardOverQuota frees the shards of a blob that a quota has refused, unless its proposer is going to try again.
-func (c *commandTx) discardOverQuota(excess *proto.QuotaExcess) error {
-	if excess == nil || fitsWithoutHistory(excess) || c.command.GetMakesRoom() {
+func (c *commandTx) discardOverQuota(refused *proto.Result) error {
+	excess := refused.GetQuota()
+	isFinal := excess != nil && !fitsWithoutHistory(excess) && !c.command.GetMakesRoom()
+	if !isFinal && refused.GetRefusal() != proto.Refusal_REFUSAL_PROJECT_LIMIT {
 		return nil
 	}
 	return c.discardFresh(c.command.GetCommitBlob().GetExtents())
@@ -83,6 +85,18 @@ func (s *Store) proposeWithinQuota(ctx context.Context, command *proto.Command) 
 			return nil, err
 		}
 	}
+}
+
+// CheckBlobSize fails with ErrQuota if no blob of at least this size can be pushed to a repository, whatever gives way. One that a
+// scope has already adds nothing, so it may be as large as all that the scope has.
+func (s *Store) CheckBlobSize(ctx context.Context, repository string, size uint64) error {
+	for _, quota := range s.LocalPolicy().Quotas(repository) {
+		used, err := s.LocalUsage(quota.String())
+		if err == nil && quota.Bytes > 0 && size > max(quota.Bytes, used.GetBytes()) { // After an error, the commit decides.
+			return s.explain(ctx, &QuotaError{Scope: quota.String(), Limit: quota.Bytes, Used: used.GetBytes(), Adds: size, History: used.GetHistoryBytes()})
+		}
+	}
+	return nil
 }
 
 // QuotaError is an ErrQuota with its figures.

@@ -84,6 +84,8 @@ const (
 	Refusal_REFUSAL_CACHED Refusal = 115
 	// Only the primary takes this command.
 	Refusal_REFUSAL_STANDBY Refusal = 320
+	// A project has as many repositories or tags as it may.
+	Refusal_REFUSAL_PROJECT_LIMIT Refusal = 380
 )
 
 // Enum value maps for Refusal.
@@ -123,6 +125,7 @@ var (
 		210: "REFUSAL_FEED_IN_USE",
 		115: "REFUSAL_CACHED",
 		320: "REFUSAL_STANDBY",
+		380: "REFUSAL_PROJECT_LIMIT",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_UNSPECIFIED":        0,
@@ -159,6 +162,7 @@ var (
 		"REFUSAL_FEED_IN_USE":        210,
 		"REFUSAL_CACHED":             115,
 		"REFUSAL_STANDBY":            320,
+		"REFUSAL_PROJECT_LIMIT":      380,
 	}
 )
 
@@ -538,6 +542,7 @@ type Command struct {
 	//	*Command_AdoptRecords
 	//	*Command_PutProvenance
 	//	*Command_PutTimeline
+	//	*Command_EvictChanges
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1447,6 +1452,15 @@ func (x *Command) GetPutTimeline() *PutTimeline {
 	return nil
 }
 
+func (x *Command) GetEvictChanges() *EvictChanges {
+	if x != nil {
+		if x, ok := x.Body.(*Command_EvictChanges); ok {
+			return x.EvictChanges
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1799,6 +1813,10 @@ type Command_PutTimeline struct {
 	PutTimeline *PutTimeline `protobuf:"bytes,360,opt,name=put_timeline,json=putTimeline,proto3,oneof"`
 }
 
+type Command_EvictChanges struct {
+	EvictChanges *EvictChanges `protobuf:"bytes,380,opt,name=evict_changes,json=evictChanges,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_PutNode) isCommand_Body() {}
@@ -1972,6 +1990,8 @@ func (*Command_AdoptRecords) isCommand_Body() {}
 func (*Command_PutProvenance) isCommand_Body() {}
 
 func (*Command_PutTimeline) isCommand_Body() {}
+
+func (*Command_EvictChanges) isCommand_Body() {}
 
 // InitCluster gives the cluster its id. It is refused if the cluster has another one.
 type InitCluster struct {
@@ -6567,9 +6587,9 @@ var File_command_proto protoreflect.FileDescriptor
 const file_command_proto_rawDesc = "" +
 	"\n" +
 	"\rcommand.proto\x12\batoll.v1\x1a\raddress.proto\x1a\x0eadvisory.proto\x1a\vclock.proto\x1a\n" +
-	"edge.proto\x1a\n" +
+	"edge.proto\x1a\vflood.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
-	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xcb.\n" +
+	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x8b/\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -6696,7 +6716,8 @@ const file_command_proto_rawDesc = "" +
 	"\x12put_standby_report\x18\xc3\x02 \x01(\v2\x1a.atoll.v1.PutStandbyReportH\x00R\x10putStandbyReport\x12>\n" +
 	"\radopt_records\x18\xc4\x02 \x01(\v2\x16.atoll.v1.AdoptRecordsH\x00R\fadoptRecords\x12A\n" +
 	"\x0eput_provenance\x18\xd4\x02 \x01(\v2\x17.atoll.v1.PutProvenanceH\x00R\rputProvenance\x12;\n" +
-	"\fput_timeline\x18\xe8\x02 \x01(\v2\x15.atoll.v1.PutTimelineH\x00R\vputTimelineB\x06\n" +
+	"\fput_timeline\x18\xe8\x02 \x01(\v2\x15.atoll.v1.PutTimelineH\x00R\vputTimeline\x12>\n" +
+	"\revict_changes\x18\xfc\x02 \x01(\v2\x16.atoll.v1.EvictChangesH\x00R\fevictChangesB\x06\n" +
 	"\x04bodyJ\x04\b\x14\x10\x15\"a\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -7091,7 +7112,7 @@ const file_command_proto_rawDesc = "" +
 	"\rsite_revision\x18\x01 \x01(\x04R\fsiteRevision\x122\n" +
 	"\arecords\x18\x02 \x03(\v2\x18.atoll.v1.FollowedRecordR\arecords\x12&\n" +
 	"\x05trail\x18\x03 \x03(\v2\x10.atoll.v1.ChangeR\x05trail\x125\n" +
-	"\bprogress\x18\x04 \x01(\v2\x19.atoll.v1.StandbyProgressR\bprogress*\xf5\x06\n" +
+	"\bprogress\x18\x04 \x01(\v2\x19.atoll.v1.StandbyProgressR\bprogress*\x91\a\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aREFUSAL_REPOSITORY_UNKNOWN\x10\x01\x12\x18\n" +
@@ -7127,7 +7148,8 @@ const file_command_proto_rawDesc = "" +
 	"\x18REFUSAL_RETENTION_PAUSED\x10\x1e\x12\x18\n" +
 	"\x13REFUSAL_FEED_IN_USE\x10\xd2\x01\x12\x12\n" +
 	"\x0eREFUSAL_CACHED\x10s\x12\x14\n" +
-	"\x0fREFUSAL_STANDBY\x10\xc0\x02*\xe0\n" +
+	"\x0fREFUSAL_STANDBY\x10\xc0\x02\x12\x1a\n" +
+	"\x15REFUSAL_PROJECT_LIMIT\x10\xfc\x02*\xe0\n" +
 	"\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
@@ -7297,40 +7319,41 @@ var file_command_proto_goTypes = []any{
 	(*PutStandbyReport)(nil),       // 103: atoll.v1.PutStandbyReport
 	(*PutProvenance)(nil),          // 104: atoll.v1.PutProvenance
 	(*PutTimeline)(nil),            // 105: atoll.v1.PutTimeline
-	(*Recovery)(nil),               // 106: atoll.v1.Recovery
-	(*Node)(nil),                   // 107: atoll.v1.Node
-	(NodeState)(0),                 // 108: atoll.v1.NodeState
-	(*Extent)(nil),                 // 109: atoll.v1.Extent
-	(*HashState)(nil),              // 110: atoll.v1.HashState
-	(*Manifest)(nil),               // 111: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 112: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 113: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 114: atoll.v1.Tag
-	(*Settings)(nil),               // 115: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 116: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 117: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 118: atoll.v1.Outage
-	(*Activity)(nil),               // 119: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 120: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 121: atoll.v1.Usage
-	(*SigningKey)(nil),             // 122: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 123: atoll.v1.ShardRef
-	(Liveness)(0),                  // 124: atoll.v1.Liveness
-	(*Account)(nil),                // 125: atoll.v1.Account
-	(*AccountUse)(nil),             // 126: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 127: atoll.v1.Policy
-	(*Session)(nil),                // 128: atoll.v1.Session
-	(*LoginRecord)(nil),            // 129: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 130: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 131: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 132: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 133: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 134: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 135: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 136: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 137: atoll.v1.WebhookAnswer
-	(*FollowedRecord)(nil),         // 138: atoll.v1.FollowedRecord
-	(*StandbyProgress)(nil),        // 139: atoll.v1.StandbyProgress
+	(*EvictChanges)(nil),           // 106: atoll.v1.EvictChanges
+	(*Recovery)(nil),               // 107: atoll.v1.Recovery
+	(*Node)(nil),                   // 108: atoll.v1.Node
+	(NodeState)(0),                 // 109: atoll.v1.NodeState
+	(*Extent)(nil),                 // 110: atoll.v1.Extent
+	(*HashState)(nil),              // 111: atoll.v1.HashState
+	(*Manifest)(nil),               // 112: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 113: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 114: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 115: atoll.v1.Tag
+	(*Settings)(nil),               // 116: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 117: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 118: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 119: atoll.v1.Outage
+	(*Activity)(nil),               // 120: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 121: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 122: atoll.v1.Usage
+	(*SigningKey)(nil),             // 123: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 124: atoll.v1.ShardRef
+	(Liveness)(0),                  // 125: atoll.v1.Liveness
+	(*Account)(nil),                // 126: atoll.v1.Account
+	(*AccountUse)(nil),             // 127: atoll.v1.AccountUse
+	(*Policy)(nil),                 // 128: atoll.v1.Policy
+	(*Session)(nil),                // 129: atoll.v1.Session
+	(*LoginRecord)(nil),            // 130: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 131: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 132: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 133: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 134: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 135: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 136: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 137: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 138: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 139: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 140: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
 	71,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -7421,81 +7444,82 @@ var file_command_proto_depIdxs = []int32{
 	70,  // 85: atoll.v1.Command.adopt_records:type_name -> atoll.v1.AdoptRecords
 	104, // 86: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
 	105, // 87: atoll.v1.Command.put_timeline:type_name -> atoll.v1.PutTimeline
-	106, // 88: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	107, // 89: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	108, // 90: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	109, // 91: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	110, // 92: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 93: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	109, // 94: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 95: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	111, // 96: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	109, // 97: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 98: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 99: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	112, // 100: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 101: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	113, // 102: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 103: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 104: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 105: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 106: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	114, // 107: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	114, // 108: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 109: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 110: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 111: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 112: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	67,  // 113: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 114: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	39,  // 115: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	115, // 116: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	116, // 117: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	117, // 118: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	118, // 119: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 120: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	119, // 121: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	120, // 122: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	121, // 123: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	122, // 124: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	42,  // 125: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	109, // 126: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	123, // 127: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	124, // 128: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	115, // 129: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	115, // 130: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	125, // 131: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	125, // 132: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	125, // 133: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	126, // 134: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	127, // 135: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	128, // 136: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	129, // 137: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	130, // 138: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	131, // 139: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	132, // 140: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	133, // 141: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	134, // 142: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	118, // 143: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 144: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	65,  // 145: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 146: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 147: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	114, // 148: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	135, // 149: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	71,  // 150: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	136, // 151: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	67,  // 152: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	137, // 153: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	68,  // 154: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	138, // 155: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	67,  // 156: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	139, // 157: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	158, // [158:158] is the sub-list for method output_type
-	158, // [158:158] is the sub-list for method input_type
-	158, // [158:158] is the sub-list for extension type_name
-	158, // [158:158] is the sub-list for extension extendee
-	0,   // [0:158] is the sub-list for field type_name
+	106, // 88: atoll.v1.Command.evict_changes:type_name -> atoll.v1.EvictChanges
+	107, // 89: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	108, // 90: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	109, // 91: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	110, // 92: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	111, // 93: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 94: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	110, // 95: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 96: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	112, // 97: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	110, // 98: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 99: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 100: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	113, // 101: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 102: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	114, // 103: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 104: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 105: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 106: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 107: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	115, // 108: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	115, // 109: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 110: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 111: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 112: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 113: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	67,  // 114: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 115: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	39,  // 116: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	116, // 117: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	117, // 118: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	118, // 119: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	119, // 120: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 121: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	120, // 122: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	121, // 123: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	122, // 124: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	123, // 125: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	42,  // 126: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	110, // 127: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	124, // 128: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	125, // 129: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	116, // 130: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	116, // 131: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	126, // 132: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	126, // 133: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	126, // 134: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	127, // 135: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	128, // 136: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	129, // 137: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	130, // 138: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	131, // 139: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	132, // 140: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	133, // 141: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	134, // 142: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	135, // 143: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	119, // 144: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 145: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	65,  // 146: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 147: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 148: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	115, // 149: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	136, // 150: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	71,  // 151: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	137, // 152: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	67,  // 153: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	138, // 154: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	68,  // 155: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	139, // 156: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	67,  // 157: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	140, // 158: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	159, // [159:159] is the sub-list for method output_type
+	159, // [159:159] is the sub-list for method input_type
+	159, // [159:159] is the sub-list for extension type_name
+	159, // [159:159] is the sub-list for extension extendee
+	0,   // [0:159] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7507,6 +7531,7 @@ func file_command_proto_init() {
 	file_advisory_proto_init()
 	file_clock_proto_init()
 	file_edge_proto_init()
+	file_flood_proto_init()
 	file_gate_proto_init()
 	file_listing_proto_init()
 	file_days_proto_init()
@@ -7608,6 +7633,7 @@ func file_command_proto_init() {
 		(*Command_AdoptRecords)(nil),
 		(*Command_PutProvenance)(nil),
 		(*Command_PutTimeline)(nil),
+		(*Command_EvictChanges)(nil),
 	}
 	file_command_proto_msgTypes[23].OneofWrappers = []any{}
 	file_command_proto_msgTypes[42].OneofWrappers = []any{}

@@ -2108,6 +2108,11 @@ type Settings struct {
 	SelfServiceQuotaBytes uint64 `protobuf:"varint,22,opt,name=self_service_quota_bytes,json=selfServiceQuotaBytes,proto3" json:"self_service_quota_bytes,omitempty"`
 	// A client whose login fails may pull what everybody may. From level 4 on.
 	StaleAsAnonymous bool `protobuf:"varint,30,opt,name=stale_as_anonymous,json=staleAsAnonymous,proto3" json:"stale_as_anonymous,omitempty"`
+	// Limits of projects, from level 5 on. While one is not set, it has a default only if the cluster was founded at such a level.
+	MaxRepositories  *ProjectLimit `protobuf:"bytes,40,opt,name=max_repositories,json=maxRepositories,proto3" json:"max_repositories,omitempty"`
+	MaxTags          *ProjectLimit `protobuf:"bytes,41,opt,name=max_tags,json=maxTags,proto3" json:"max_tags,omitempty"`
+	MaxChanges       *ProjectLimit `protobuf:"bytes,42,opt,name=max_changes,json=maxChanges,proto3" json:"max_changes,omitempty"`
+	LimitedByDefault bool          `protobuf:"varint,43,opt,name=limited_by_default,json=limitedByDefault,proto3" json:"limited_by_default,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2345,6 +2350,87 @@ func (x *Settings) GetStaleAsAnonymous() bool {
 	return false
 }
 
+func (x *Settings) GetMaxRepositories() *ProjectLimit {
+	if x != nil {
+		return x.MaxRepositories
+	}
+	return nil
+}
+
+func (x *Settings) GetMaxTags() *ProjectLimit {
+	if x != nil {
+		return x.MaxTags
+	}
+	return nil
+}
+
+func (x *Settings) GetMaxChanges() *ProjectLimit {
+	if x != nil {
+		return x.MaxChanges
+	}
+	return nil
+}
+
+func (x *Settings) GetLimitedByDefault() bool {
+	if x != nil {
+		return x.LimitedByDefault
+	}
+	return false
+}
+
+// ProjectLimit is a bound for each project, and others for some by name. 0 stands for none.
+type ProjectLimit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Each          uint64                 `protobuf:"varint,1,opt,name=each,proto3" json:"each,omitempty"`
+	Projects      map[string]uint64      `protobuf:"bytes,2,rep,name=projects,proto3" json:"projects,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProjectLimit) Reset() {
+	*x = ProjectLimit{}
+	mi := &file_records_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProjectLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProjectLimit) ProtoMessage() {}
+
+func (x *ProjectLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_records_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProjectLimit.ProtoReflect.Descriptor instead.
+func (*ProjectLimit) Descriptor() ([]byte, []int) {
+	return file_records_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ProjectLimit) GetEach() uint64 {
+	if x != nil {
+		return x.Each
+	}
+	return 0
+}
+
+func (x *ProjectLimit) GetProjects() map[string]uint64 {
+	if x != nil {
+		return x.Projects
+	}
+	return nil
+}
+
 // Restore describes the restore of a backup.
 type Restore struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2364,7 +2450,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_records_proto_msgTypes[23]
+	mi := &file_records_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2462,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[23]
+	mi := &file_records_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,7 +2475,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{23}
+	return file_records_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Restore) GetClusterId() string {
@@ -2465,7 +2551,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_records_proto_msgTypes[24]
+	mi := &file_records_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2477,7 +2563,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[24]
+	mi := &file_records_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2490,7 +2576,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{24}
+	return file_records_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Node) GetId() string {
@@ -2617,7 +2703,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_records_proto_msgTypes[25]
+	mi := &file_records_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2629,7 +2715,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[25]
+	mi := &file_records_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2642,7 +2728,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{25}
+	return file_records_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Recovery) GetFormerClusterId() string {
@@ -2690,7 +2776,7 @@ type Recoveries struct {
 
 func (x *Recoveries) Reset() {
 	*x = Recoveries{}
-	mi := &file_records_proto_msgTypes[26]
+	mi := &file_records_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2702,7 +2788,7 @@ func (x *Recoveries) String() string {
 func (*Recoveries) ProtoMessage() {}
 
 func (x *Recoveries) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[26]
+	mi := &file_records_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2715,7 +2801,7 @@ func (x *Recoveries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recoveries.ProtoReflect.Descriptor instead.
 func (*Recoveries) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{26}
+	return file_records_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Recoveries) GetRecoveries() []*Recovery {
@@ -2740,7 +2826,7 @@ type SigningKey struct {
 
 func (x *SigningKey) Reset() {
 	*x = SigningKey{}
-	mi := &file_records_proto_msgTypes[27]
+	mi := &file_records_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2752,7 +2838,7 @@ func (x *SigningKey) String() string {
 func (*SigningKey) ProtoMessage() {}
 
 func (x *SigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[27]
+	mi := &file_records_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2765,7 +2851,7 @@ func (x *SigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningKey.ProtoReflect.Descriptor instead.
 func (*SigningKey) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{27}
+	return file_records_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SigningKey) GetId() uint32 {
@@ -2825,7 +2911,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_records_proto_msgTypes[28]
+	mi := &file_records_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2837,7 +2923,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[28]
+	mi := &file_records_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2850,7 +2936,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{28}
+	return file_records_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Account) GetName() string {
@@ -2969,7 +3055,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_records_proto_msgTypes[29]
+	mi := &file_records_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2981,7 +3067,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[29]
+	mi := &file_records_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2994,7 +3080,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{29}
+	return file_records_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -3022,7 +3108,7 @@ type AccountUse struct {
 
 func (x *AccountUse) Reset() {
 	*x = AccountUse{}
-	mi := &file_records_proto_msgTypes[30]
+	mi := &file_records_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3034,7 +3120,7 @@ func (x *AccountUse) String() string {
 func (*AccountUse) ProtoMessage() {}
 
 func (x *AccountUse) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[30]
+	mi := &file_records_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3047,7 +3133,7 @@ func (x *AccountUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountUse.ProtoReflect.Descriptor instead.
 func (*AccountUse) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{30}
+	return file_records_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AccountUse) GetName() string {
@@ -3091,7 +3177,7 @@ type AccountSecret struct {
 
 func (x *AccountSecret) Reset() {
 	*x = AccountSecret{}
-	mi := &file_records_proto_msgTypes[31]
+	mi := &file_records_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3103,7 +3189,7 @@ func (x *AccountSecret) String() string {
 func (*AccountSecret) ProtoMessage() {}
 
 func (x *AccountSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[31]
+	mi := &file_records_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3116,7 +3202,7 @@ func (x *AccountSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountSecret.ProtoReflect.Descriptor instead.
 func (*AccountSecret) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{31}
+	return file_records_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AccountSecret) GetId() string {
@@ -3208,7 +3294,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_records_proto_msgTypes[32]
+	mi := &file_records_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3220,7 +3306,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[32]
+	mi := &file_records_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3233,7 +3319,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{32}
+	return file_records_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Session) GetSha256() []byte {
@@ -3328,7 +3414,7 @@ type LoginRecord struct {
 
 func (x *LoginRecord) Reset() {
 	*x = LoginRecord{}
-	mi := &file_records_proto_msgTypes[33]
+	mi := &file_records_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3340,7 +3426,7 @@ func (x *LoginRecord) String() string {
 func (*LoginRecord) ProtoMessage() {}
 
 func (x *LoginRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[33]
+	mi := &file_records_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3353,7 +3439,7 @@ func (x *LoginRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRecord.ProtoReflect.Descriptor instead.
 func (*LoginRecord) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{33}
+	return file_records_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LoginRecord) GetSubject() string {
@@ -3428,7 +3514,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_records_proto_msgTypes[34]
+	mi := &file_records_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3440,7 +3526,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[34]
+	mi := &file_records_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3453,7 +3539,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{34}
+	return file_records_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Policy) GetRevision() uint64 {
@@ -3534,7 +3620,7 @@ type PolicyRule struct {
 
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
-	mi := &file_records_proto_msgTypes[35]
+	mi := &file_records_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3546,7 +3632,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[35]
+	mi := &file_records_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3559,7 +3645,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{35}
+	return file_records_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PolicyRule) GetRepositories() []string {
@@ -3600,7 +3686,7 @@ type Gate struct {
 
 func (x *Gate) Reset() {
 	*x = Gate{}
-	mi := &file_records_proto_msgTypes[36]
+	mi := &file_records_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3612,7 +3698,7 @@ func (x *Gate) String() string {
 func (*Gate) ProtoMessage() {}
 
 func (x *Gate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[36]
+	mi := &file_records_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3625,7 +3711,7 @@ func (x *Gate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gate.ProtoReflect.Descriptor instead.
 func (*Gate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{36}
+	return file_records_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Gate) GetRepositories() []string {
@@ -3682,7 +3768,7 @@ type VulnerabilityLimit struct {
 
 func (x *VulnerabilityLimit) Reset() {
 	*x = VulnerabilityLimit{}
-	mi := &file_records_proto_msgTypes[37]
+	mi := &file_records_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3694,7 +3780,7 @@ func (x *VulnerabilityLimit) String() string {
 func (*VulnerabilityLimit) ProtoMessage() {}
 
 func (x *VulnerabilityLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[37]
+	mi := &file_records_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3707,7 +3793,7 @@ func (x *VulnerabilityLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VulnerabilityLimit.ProtoReflect.Descriptor instead.
 func (*VulnerabilityLimit) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{37}
+	return file_records_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *VulnerabilityLimit) GetSeverity() string {
@@ -3756,7 +3842,7 @@ type ImmutableTags struct {
 
 func (x *ImmutableTags) Reset() {
 	*x = ImmutableTags{}
-	mi := &file_records_proto_msgTypes[38]
+	mi := &file_records_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3768,7 +3854,7 @@ func (x *ImmutableTags) String() string {
 func (*ImmutableTags) ProtoMessage() {}
 
 func (x *ImmutableTags) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[38]
+	mi := &file_records_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3781,7 +3867,7 @@ func (x *ImmutableTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImmutableTags.ProtoReflect.Descriptor instead.
 func (*ImmutableTags) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{38}
+	return file_records_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ImmutableTags) GetRepositories() []string {
@@ -3816,7 +3902,7 @@ type RetentionRule struct {
 
 func (x *RetentionRule) Reset() {
 	*x = RetentionRule{}
-	mi := &file_records_proto_msgTypes[39]
+	mi := &file_records_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3828,7 +3914,7 @@ func (x *RetentionRule) String() string {
 func (*RetentionRule) ProtoMessage() {}
 
 func (x *RetentionRule) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[39]
+	mi := &file_records_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3841,7 +3927,7 @@ func (x *RetentionRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRule.ProtoReflect.Descriptor instead.
 func (*RetentionRule) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{39}
+	return file_records_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RetentionRule) GetRepositories() []string {
@@ -3898,7 +3984,7 @@ type KeepTags struct {
 
 func (x *KeepTags) Reset() {
 	*x = KeepTags{}
-	mi := &file_records_proto_msgTypes[40]
+	mi := &file_records_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3910,7 +3996,7 @@ func (x *KeepTags) String() string {
 func (*KeepTags) ProtoMessage() {}
 
 func (x *KeepTags) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[40]
+	mi := &file_records_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3923,7 +4009,7 @@ func (x *KeepTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepTags.ProtoReflect.Descriptor instead.
 func (*KeepTags) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{40}
+	return file_records_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeepTags) GetNewest() uint32 {
@@ -3986,7 +4072,7 @@ type NewestOf struct {
 
 func (x *NewestOf) Reset() {
 	*x = NewestOf{}
-	mi := &file_records_proto_msgTypes[41]
+	mi := &file_records_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3998,7 +4084,7 @@ func (x *NewestOf) String() string {
 func (*NewestOf) ProtoMessage() {}
 
 func (x *NewestOf) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[41]
+	mi := &file_records_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4011,7 +4097,7 @@ func (x *NewestOf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewestOf.ProtoReflect.Descriptor instead.
 func (*NewestOf) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{41}
+	return file_records_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *NewestOf) GetTags() []string {
@@ -4041,7 +4127,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_records_proto_msgTypes[42]
+	mi := &file_records_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4053,7 +4139,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[42]
+	mi := &file_records_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4066,7 +4152,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{42}
+	return file_records_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Quota) GetRepositories() []string {
@@ -4111,7 +4197,7 @@ type TokenKey struct {
 
 func (x *TokenKey) Reset() {
 	*x = TokenKey{}
-	mi := &file_records_proto_msgTypes[43]
+	mi := &file_records_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4123,7 +4209,7 @@ func (x *TokenKey) String() string {
 func (*TokenKey) ProtoMessage() {}
 
 func (x *TokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[43]
+	mi := &file_records_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4136,7 +4222,7 @@ func (x *TokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenKey.ProtoReflect.Descriptor instead.
 func (*TokenKey) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{43}
+	return file_records_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TokenKey) GetId() uint32 {
@@ -4173,7 +4259,7 @@ type ClusterAuthority struct {
 
 func (x *ClusterAuthority) Reset() {
 	*x = ClusterAuthority{}
-	mi := &file_records_proto_msgTypes[44]
+	mi := &file_records_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4185,7 +4271,7 @@ func (x *ClusterAuthority) String() string {
 func (*ClusterAuthority) ProtoMessage() {}
 
 func (x *ClusterAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[44]
+	mi := &file_records_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4198,7 +4284,7 @@ func (x *ClusterAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterAuthority.ProtoReflect.Descriptor instead.
 func (*ClusterAuthority) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{44}
+	return file_records_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ClusterAuthority) GetRevision() uint64 {
@@ -4228,7 +4314,7 @@ type AuthorityCertificate struct {
 
 func (x *AuthorityCertificate) Reset() {
 	*x = AuthorityCertificate{}
-	mi := &file_records_proto_msgTypes[45]
+	mi := &file_records_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4240,7 +4326,7 @@ func (x *AuthorityCertificate) String() string {
 func (*AuthorityCertificate) ProtoMessage() {}
 
 func (x *AuthorityCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[45]
+	mi := &file_records_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4253,7 +4339,7 @@ func (x *AuthorityCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityCertificate.ProtoReflect.Descriptor instead.
 func (*AuthorityCertificate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{45}
+	return file_records_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AuthorityCertificate) GetDer() []byte {
@@ -4299,7 +4385,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_records_proto_msgTypes[46]
+	mi := &file_records_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4311,7 +4397,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[46]
+	mi := &file_records_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4324,7 +4410,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{46}
+	return file_records_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *JoinToken) GetId() string {
@@ -4396,7 +4482,7 @@ type JoinTokenUse struct {
 
 func (x *JoinTokenUse) Reset() {
 	*x = JoinTokenUse{}
-	mi := &file_records_proto_msgTypes[47]
+	mi := &file_records_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4408,7 +4494,7 @@ func (x *JoinTokenUse) String() string {
 func (*JoinTokenUse) ProtoMessage() {}
 
 func (x *JoinTokenUse) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[47]
+	mi := &file_records_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4421,7 +4507,7 @@ func (x *JoinTokenUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinTokenUse.ProtoReflect.Descriptor instead.
 func (*JoinTokenUse) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{47}
+	return file_records_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *JoinTokenUse) GetNodeId() string {
@@ -4483,7 +4569,7 @@ type RegistryCertificate struct {
 
 func (x *RegistryCertificate) Reset() {
 	*x = RegistryCertificate{}
-	mi := &file_records_proto_msgTypes[48]
+	mi := &file_records_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4495,7 +4581,7 @@ func (x *RegistryCertificate) String() string {
 func (*RegistryCertificate) ProtoMessage() {}
 
 func (x *RegistryCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[48]
+	mi := &file_records_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4508,7 +4594,7 @@ func (x *RegistryCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryCertificate.ProtoReflect.Descriptor instead.
 func (*RegistryCertificate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{48}
+	return file_records_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RegistryCertificate) GetRevision() uint64 {
@@ -4613,7 +4699,7 @@ type ACMEChallenge struct {
 
 func (x *ACMEChallenge) Reset() {
 	*x = ACMEChallenge{}
-	mi := &file_records_proto_msgTypes[49]
+	mi := &file_records_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4625,7 +4711,7 @@ func (x *ACMEChallenge) String() string {
 func (*ACMEChallenge) ProtoMessage() {}
 
 func (x *ACMEChallenge) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[49]
+	mi := &file_records_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4638,7 +4724,7 @@ func (x *ACMEChallenge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ACMEChallenge.ProtoReflect.Descriptor instead.
 func (*ACMEChallenge) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{49}
+	return file_records_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ACMEChallenge) GetDomain() string {
@@ -4821,7 +4907,7 @@ const file_records_proto_rawDesc = "" +
 	"\n" +
 	"user_agent\x18\x03 \x01(\tR\tuserAgent\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x1a\n" +
-	"\bregistry\x18\x05 \x01(\tR\bregistry\"\x8c\f\n" +
+	"\bregistry\x18\x05 \x01(\tR\bregistry\"\xe9\r\n" +
 	"\bSettings\x125\n" +
 	"\x17repair_bytes_per_second\x18\x01 \x01(\x04R\x14repairBytesPerSecond\x12-\n" +
 	"\x12repair_concurrency\x18\x02 \x01(\rR\x11repairConcurrency\x12)\n" +
@@ -4855,7 +4941,12 @@ const file_records_proto_rawDesc = "" +
 	"\x19public_projects_forbidden\x18\x14 \x01(\bR\x17publicProjectsForbidden\x12!\n" +
 	"\fself_service\x18\x15 \x01(\bR\vselfService\x127\n" +
 	"\x18self_service_quota_bytes\x18\x16 \x01(\x04R\x15selfServiceQuotaBytes\x12,\n" +
-	"\x12stale_as_anonymous\x18\x1e \x01(\bR\x10staleAsAnonymousB\x13\n" +
+	"\x12stale_as_anonymous\x18\x1e \x01(\bR\x10staleAsAnonymous\x12A\n" +
+	"\x10max_repositories\x18( \x01(\v2\x16.atoll.v1.ProjectLimitR\x0fmaxRepositories\x121\n" +
+	"\bmax_tags\x18) \x01(\v2\x16.atoll.v1.ProjectLimitR\amaxTags\x127\n" +
+	"\vmax_changes\x18* \x01(\v2\x16.atoll.v1.ProjectLimitR\n" +
+	"maxChanges\x12,\n" +
+	"\x12limited_by_default\x18+ \x01(\bR\x10limitedByDefaultB\x13\n" +
 	"\x11_collect_grace_msB\x16\n" +
 	"\x14_collect_untagged_msB\x14\n" +
 	"\x12_collect_events_msB\x16\n" +
@@ -4867,7 +4958,13 @@ const file_records_proto_rawDesc = "" +
 	"\x14_advisories_every_msB\x18\n" +
 	"\x16_advisories_max_age_msB\f\n" +
 	"\n" +
-	"_inventory\"\xa3\x01\n" +
+	"_inventory\"\xa1\x01\n" +
+	"\fProjectLimit\x12\x12\n" +
+	"\x04each\x18\x01 \x01(\x04R\x04each\x12@\n" +
+	"\bprojects\x18\x02 \x03(\v2$.atoll.v1.ProjectLimit.ProjectsEntryR\bprojects\x1a;\n" +
+	"\rProjectsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa3\x01\n" +
 	"\aRestore\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -5104,7 +5201,7 @@ func file_records_proto_rawDescGZIP() []byte {
 }
 
 var file_records_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_records_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_records_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_records_proto_goTypes = []any{
 	(NodeState)(0),               // 0: atoll.v1.NodeState
 	(Liveness)(0),                // 1: atoll.v1.Liveness
@@ -5133,34 +5230,36 @@ var file_records_proto_goTypes = []any{
 	(*Usage)(nil),                // 24: atoll.v1.Usage
 	(*ClientRequest)(nil),        // 25: atoll.v1.ClientRequest
 	(*Settings)(nil),             // 26: atoll.v1.Settings
-	(*Restore)(nil),              // 27: atoll.v1.Restore
-	(*Node)(nil),                 // 28: atoll.v1.Node
-	(*Recovery)(nil),             // 29: atoll.v1.Recovery
-	(*Recoveries)(nil),           // 30: atoll.v1.Recoveries
-	(*SigningKey)(nil),           // 31: atoll.v1.SigningKey
-	(*Account)(nil),              // 32: atoll.v1.Account
-	(*Invitation)(nil),           // 33: atoll.v1.Invitation
-	(*AccountUse)(nil),           // 34: atoll.v1.AccountUse
-	(*AccountSecret)(nil),        // 35: atoll.v1.AccountSecret
-	(*Session)(nil),              // 36: atoll.v1.Session
-	(*LoginRecord)(nil),          // 37: atoll.v1.LoginRecord
-	(*Policy)(nil),               // 38: atoll.v1.Policy
-	(*PolicyRule)(nil),           // 39: atoll.v1.PolicyRule
-	(*Gate)(nil),                 // 40: atoll.v1.Gate
-	(*VulnerabilityLimit)(nil),   // 41: atoll.v1.VulnerabilityLimit
-	(*ImmutableTags)(nil),        // 42: atoll.v1.ImmutableTags
-	(*RetentionRule)(nil),        // 43: atoll.v1.RetentionRule
-	(*KeepTags)(nil),             // 44: atoll.v1.KeepTags
-	(*NewestOf)(nil),             // 45: atoll.v1.NewestOf
-	(*Quota)(nil),                // 46: atoll.v1.Quota
-	(*TokenKey)(nil),             // 47: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),     // 48: atoll.v1.ClusterAuthority
-	(*AuthorityCertificate)(nil), // 49: atoll.v1.AuthorityCertificate
-	(*JoinToken)(nil),            // 50: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),         // 51: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),  // 52: atoll.v1.RegistryCertificate
-	(*ACMEChallenge)(nil),        // 53: atoll.v1.ACMEChallenge
-	nil,                          // 54: atoll.v1.Manifest.AnnotationsEntry
+	(*ProjectLimit)(nil),         // 27: atoll.v1.ProjectLimit
+	(*Restore)(nil),              // 28: atoll.v1.Restore
+	(*Node)(nil),                 // 29: atoll.v1.Node
+	(*Recovery)(nil),             // 30: atoll.v1.Recovery
+	(*Recoveries)(nil),           // 31: atoll.v1.Recoveries
+	(*SigningKey)(nil),           // 32: atoll.v1.SigningKey
+	(*Account)(nil),              // 33: atoll.v1.Account
+	(*Invitation)(nil),           // 34: atoll.v1.Invitation
+	(*AccountUse)(nil),           // 35: atoll.v1.AccountUse
+	(*AccountSecret)(nil),        // 36: atoll.v1.AccountSecret
+	(*Session)(nil),              // 37: atoll.v1.Session
+	(*LoginRecord)(nil),          // 38: atoll.v1.LoginRecord
+	(*Policy)(nil),               // 39: atoll.v1.Policy
+	(*PolicyRule)(nil),           // 40: atoll.v1.PolicyRule
+	(*Gate)(nil),                 // 41: atoll.v1.Gate
+	(*VulnerabilityLimit)(nil),   // 42: atoll.v1.VulnerabilityLimit
+	(*ImmutableTags)(nil),        // 43: atoll.v1.ImmutableTags
+	(*RetentionRule)(nil),        // 44: atoll.v1.RetentionRule
+	(*KeepTags)(nil),             // 45: atoll.v1.KeepTags
+	(*NewestOf)(nil),             // 46: atoll.v1.NewestOf
+	(*Quota)(nil),                // 47: atoll.v1.Quota
+	(*TokenKey)(nil),             // 48: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),     // 49: atoll.v1.ClusterAuthority
+	(*AuthorityCertificate)(nil), // 50: atoll.v1.AuthorityCertificate
+	(*JoinToken)(nil),            // 51: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),         // 52: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),  // 53: atoll.v1.RegistryCertificate
+	(*ACMEChallenge)(nil),        // 54: atoll.v1.ACMEChallenge
+	nil,                          // 55: atoll.v1.Manifest.AnnotationsEntry
+	nil,                          // 56: atoll.v1.ProjectLimit.ProjectsEntry
 }
 var file_records_proto_depIdxs = []int32{
 	4,  // 0: atoll.v1.Extent.layout:type_name -> atoll.v1.Layout
@@ -5172,36 +5271,40 @@ var file_records_proto_depIdxs = []int32{
 	14, // 6: atoll.v1.UploadRecord.hash_states:type_name -> atoll.v1.HashState
 	17, // 7: atoll.v1.Manifest.blobs:type_name -> atoll.v1.Descriptor
 	17, // 8: atoll.v1.Manifest.manifests:type_name -> atoll.v1.Descriptor
-	54, // 9: atoll.v1.Manifest.annotations:type_name -> atoll.v1.Manifest.AnnotationsEntry
+	55, // 9: atoll.v1.Manifest.annotations:type_name -> atoll.v1.Manifest.AnnotationsEntry
 	17, // 10: atoll.v1.Manifest.optional_blobs:type_name -> atoll.v1.Descriptor
 	20, // 11: atoll.v1.Tag.origin:type_name -> atoll.v1.TagOrigin
 	21, // 12: atoll.v1.Tag.restoration:type_name -> atoll.v1.TagRestoration
 	18, // 13: atoll.v1.DeletedManifest.manifest:type_name -> atoll.v1.Manifest
-	27, // 14: atoll.v1.Settings.restore:type_name -> atoll.v1.Restore
+	28, // 14: atoll.v1.Settings.restore:type_name -> atoll.v1.Restore
 	2,  // 15: atoll.v1.Settings.redundancy:type_name -> atoll.v1.Redundancy
-	0,  // 16: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
-	1,  // 17: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
-	29, // 18: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
-	3,  // 19: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
-	35, // 20: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
-	39, // 21: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
-	33, // 22: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
-	39, // 23: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
-	42, // 24: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
-	43, // 25: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
-	46, // 26: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
-	40, // 27: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
-	41, // 28: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
-	44, // 29: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
-	45, // 30: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
-	49, // 31: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
-	51, // 32: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
-	53, // 33: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	27, // 16: atoll.v1.Settings.max_repositories:type_name -> atoll.v1.ProjectLimit
+	27, // 17: atoll.v1.Settings.max_tags:type_name -> atoll.v1.ProjectLimit
+	27, // 18: atoll.v1.Settings.max_changes:type_name -> atoll.v1.ProjectLimit
+	56, // 19: atoll.v1.ProjectLimit.projects:type_name -> atoll.v1.ProjectLimit.ProjectsEntry
+	0,  // 20: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
+	1,  // 21: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
+	30, // 22: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
+	3,  // 23: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
+	36, // 24: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
+	40, // 25: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
+	34, // 26: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
+	40, // 27: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
+	43, // 28: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
+	44, // 29: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
+	47, // 30: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
+	41, // 31: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
+	42, // 32: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
+	45, // 33: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
+	46, // 34: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
+	50, // 35: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
+	52, // 36: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
+	54, // 37: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_records_proto_init() }
@@ -5221,7 +5324,7 @@ func file_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_records_proto_rawDesc), len(file_records_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   51,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
