@@ -70,7 +70,7 @@ func (g *gateway) serveBeside(ctx context.Context, x *exchange, handler http.Han
 		try := x.login // what the log says of the login stays
 		return g.whoAsks(ctx, x.r, &try)
 	})
-	r := x.r.WithContext(api.WithCaller(ctx, x.who, g.clientOf(x)))
+	r := x.r.WithContext(api.WithCaller(g.withParty(ctx, x), x.who, g.clientOf(x)))
 	r.Body = io.NopCloser(x.body)
 	handler.ServeHTTP(x.w, r)
 	x.pattern = r.Pattern

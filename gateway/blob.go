@@ -102,7 +102,7 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 func (x *exchange) pull() redirect.Pull {
 	return redirect.Pull{
 		Request: x.r, Query: x.query, Path: blobPath(x.repository, x.reference), Origin: x.origin,
-		Repository: x.repository, Digest: x.reference, Transfer: x.w.transfer,
+		Repository: x.repository, Digest: x.reference, Transfer: x.w.transfer, Party: x.party,
 	}
 }
 

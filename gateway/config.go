@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/proxies"
@@ -70,6 +71,9 @@ type Config struct {
 	ProxyNotes *proxies.Notes
 	// UploadsPerAccount limits the uploads that one account may have in progress; 0 for no limit.
 	UploadsPerAccount int
+	// ProjectLimits bounds the changes and the unfinished uploads of each team; nil for no bounds. It requires Room.
+	ProjectLimits ProjectLimits
+	Room          Room
 	// Upstreams fills cached repositories; nil for none.
 	Upstreams *upstream.Upstreams
 	// Gates decides which manifests may be served; nil for all.
@@ -95,6 +99,8 @@ type Config struct {
 	CORSOrigins []string
 	// Places is told the share of upload slots in use; nil for nobody.
 	Places *limit.Places
+	// Pressure hears which limits hold requests back, and who uses them; nil for nobody.
+	Pressure *share.Pressure
 	// API answers below /api/, Pages below /ui/; nil for nothing. Both learn who asks from api.CallerOf.
 	API, Pages http.Handler
 	// Auth configures authentication. Nil lets everybody do everything.

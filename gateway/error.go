@@ -28,9 +28,13 @@ func (x *exchange) entries(row errcode.Reply, err error) []errcode.Entry {
 	var told *refusal.Refusal
 	var found *metadata.PreconditionError
 	var immutable *metadata.TagImmutableError
+	limited, isLimited := errors.AsType[*metadata.LimitError](err)
 	switch {
+	case isLimited:
+		entry.Message = limited.Error()
 	case errors.Is(err, metadata.ErrTooManyUploads):
-		entry.Message = fmt.Sprintf("this account has %d uploads in progress, the maximum: finish or cancel some, or try again later", x.uploadLimit)
+		entry.Message = fmt.Sprintf("this account has %d uploads in progress, the maximum: finish or cancel some, try again later, "+
+			"or ask an operator to raise limits.uploads-per-account", x.uploadLimit)
 	case errors.As(err, &found):
 		detail := map[string]string{"digest": found.Digest} // empty if there is none
 		if found.Tag != "" {

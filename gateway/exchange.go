@@ -41,6 +41,8 @@ type exchange struct {
 	upload string
 	// who is the authenticated client; anonymous without authentication.
 	who login.Identity
+	// party is the name of the share that its login gives it; empty without one.
+	party string
 	// login is the login attempt that led to who.
 	login login.Attempt
 	// refused is why the API or a page was not asked, for the audit log.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/gateway/internal/budget"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/push"
@@ -150,6 +151,7 @@ type gateway struct {
 	auth      *login.Logins
 	redirects *redirect.Redirects
 	pushes    *push.Receiver
+	budget    *budget.Budget
 }
 
 // copyBytes is the size of the buffer that a running pull may hold, so it must be small.
@@ -163,19 +165,20 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 		Homes: cfg.Homes, Mode: cfg.Redirect, MinBytes: cfg.RedirectMinBytes, Life: cfg.RedirectTTL, Keys: metadata,
 		Popularity: redirect.NewPopularity(), Crowds: &redirect.Crowds{}, //nolint:staticcheck // For Homes of release 0.3.0.
 	}
-	g.uploads = limit.New(int64(cfg.MaxConcurrentUploads), cfg.LimitWait, limit.Busy(refusal.ErrUploadsBusy, "%d uploads", cfg.MaxConcurrentUploads), g.metrics.limit("uploads"))
+	g.uploads = g.newTransferLimit("uploads", cfg.MaxConcurrentUploads, refusal.ErrUploadsBusy)
 	if cfg.Places != nil {
 		cfg.Places.WatchUploads(g.uploads)
 	}
-	g.pulls = limit.New(int64(cfg.MaxConcurrentPulls), cfg.LimitWait, limit.Busy(refusal.ErrPullsBusy, "%d pulls", cfg.MaxConcurrentPulls), g.metrics.limit("pulls"))
+	g.pulls = g.newTransferLimit("pulls", cfg.MaxConcurrentPulls, refusal.ErrPullsBusy)
 	manifestsBusy := limit.Busy(refusal.ErrManifestsBusy, "%d bytes of manifests", cfg.ManifestBufferBytes)
-	g.manifests = limit.New(cfg.ManifestBufferBytes, cfg.LimitWait, manifestsBusy, g.metrics.limit("manifest_bytes"))
-	g.pulledManifests = limit.New(cfg.ManifestBufferBytes, cfg.LimitWait, manifestsBusy, g.metrics.limit("pulled_manifest_bytes"))
+	g.manifests = limit.NewNamed("bytes of pushed manifests", cfg.ManifestBufferBytes, cfg.LimitWait, manifestsBusy, g.metrics.limit("manifest_bytes"))
+	g.pulledManifests = limit.NewNamed("bytes of pulled manifests", cfg.ManifestBufferBytes, cfg.LimitWait, manifestsBusy, g.metrics.limit("pulled_manifest_bytes"))
 	g.requests = limit.NewRate(cfg.RequestsPerSecond, cfg.RequestBurst, g.metrics.limit("requests"))
 	g.origins = trustedOrigins(cfg.CORSOrigins)
 	g.clients = limit.NewClients(cfg.RequestsPerClient, cfg.LimitWait, g.metrics.limit("client_requests"))
 	g.buffers.New = func() any { buffer := make([]byte, copyBytes); return &buffer }
 	g.pushes = push.NewReceiver(metadata, blobs, g.uploads, &g.buffers, cfg.Logger)
+	g.budget = budget.New(cfg.ProjectLimits, cfg.Room)
 	tags, referrers := g.orCached(g.listTags, g.listCachedTags), g.orCached(g.listReferrers, g.listCachedReferrers)
 	blob, manifest := g.orCached(g.getBlob, g.getCachedBlob), g.orCached(g.getManifest, g.getManifest)
 	g.handlers = map[operation]map[string]handler{
@@ -186,14 +189,14 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 		opTags:      {http.MethodGet: tags, http.MethodHead: tags},
 		opReferrers: {http.MethodGet: referrers, http.MethodHead: referrers},
 		opBlob:      {http.MethodGet: blob, http.MethodHead: blob, http.MethodDelete: g.atPrimary(g.deleteBlob)},
-		opUploads:   {http.MethodPost: g.atPrimary(g.unlessCached(g.unlessTaken(g.startUpload)))},
+		opUploads:   {http.MethodPost: g.atPrimary(g.unlessCached(g.unlessTaken(g.paced(g.startUpload))))},
 		opUpload: {
 			http.MethodGet: g.uploadStatus, http.MethodHead: g.uploadStatus,
 			http.MethodPatch: g.atPrimary(g.extendUpload), http.MethodPut: g.atPrimary(g.finishUpload), http.MethodDelete: g.cancelUpload,
 		},
 		opManifest: {
 			http.MethodGet: manifest, http.MethodHead: manifest,
-			http.MethodPut: g.atPrimary(g.unlessTaken(g.putManifest)), http.MethodDelete: g.atPrimary(g.deleteManifest),
+			http.MethodPut: g.atPrimary(g.unlessTaken(g.paced(g.putManifest))), http.MethodDelete: g.atPrimary(g.deleteManifest),
 		},
 	}
 	if cfg.Auth != nil {

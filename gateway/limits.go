@@ -9,6 +9,13 @@ import (
 	"github.com/atollregistry/atoll/gateway/refusal"
 )
 
+// newTransferLimit returns the limit of the setting limits.NAME.
+func (g *gateway) newTransferLimit(name string, size int, cause error) *limit.Limiter {
+	message := fmt.Sprintf("this node is at its limit of %d %s at once, and first serves the accounts that have fewest: "+
+		"try again with fewer at a time, or ask an operator to raise limits.%[2]s", size, name)
+	return limit.NewNamed(name, int64(size), g.cfg.LimitWait, refusal.New(cause, message, nil), g.metrics.limit(name))
+}
+
 // enterClient waits until the client may run another request. Health checks do not count.
 func (g *gateway) enterClient(ctx context.Context, x *exchange) (leave func(), err error) {
 	if g.clients == nil || x.isProbe() || isInside(x.r) {

@@ -41,7 +41,7 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		header.Set("Server", g.cfg.Server)
 	}
 	g.ownHeaders(header)
-	if connection.MayHideMore(r) {
+	if connection.MayHideMore(r) || connection.IsScarce(r) {
 		header.Set("Connection", "close")
 	}
 
@@ -195,7 +195,7 @@ func (g *gateway) dispatch(ctx context.Context, x *exchange) error {
 	if !isReading(x.r.Method) {
 		ctx = g.asAuthor(ctx, x)
 	}
-	return handle(ctx, x)
+	return handle(g.withParty(ctx, x), x)
 }
 
 // conclude finishes the response. It returns the status for the log, and whether the connection must be cut.

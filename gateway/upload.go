@@ -274,7 +274,7 @@ func (g *gateway) finishFound(ctx context.Context, x *exchange, upload *proto.Up
 
 // receive appends the request's body to the push.
 func (g *gateway) receive(ctx context.Context, x *exchange, p *push.Push) error {
-	err := g.pushes.Receive(ctx, p, x.body)
+	err := g.receiveWithinBudget(ctx, x, p)
 	if bodyErr := x.body.failed(); bodyErr != nil {
 		return bodyErr
 	}

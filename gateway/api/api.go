@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -42,6 +43,8 @@ type API struct {
 	mux    *http.ServeMux
 	huma   huma.API
 	routes []Route
+	// searches has the turns of Searching.
+	searches *limit.Limiter
 	// operations are the routes that addAnswer has added, by method and path.
 	operations map[string]Operation
 }
@@ -60,7 +63,7 @@ func New(cfg Config) *API {
 		"basic":   {Type: "http", Scheme: "basic"},
 		"session": {Type: "http", Scheme: "bearer"},
 	}
-	return &API{cfg: cfg, mux: mux, huma: humago.New(mux, description), operations: map[string]Operation{}}
+	return &API{cfg: cfg, searches: newSearchLimit(), mux: mux, huma: humago.New(mux, description), operations: map[string]Operation{}}
 }
 
 // schemaName names a type in the description, by the characters that OpenAPI allows. Types about packages and vulnerabilities get a

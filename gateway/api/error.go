@@ -107,6 +107,7 @@ var known = []struct {
 	{metadata.ErrStandby, http.StatusForbidden, "standby"},
 	{metadata.ErrCached, http.StatusForbidden, "cached"},
 	{metadata.ErrQuota, http.StatusForbidden, "quota_exceeded"},
+	{metadata.ErrTooManyChanges, http.StatusTooManyRequests, "too_many_changes"},
 	{metadata.ErrRetentionPaused, http.StatusConflict, "retention_paused"},
 	{metadata.ErrNoRestore, http.StatusConflict, "no_restore"},
 	{metadata.ErrUnverified, http.StatusServiceUnavailable, "state_unverified"},

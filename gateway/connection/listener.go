@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -116,6 +117,15 @@ func (l *boundListener) Close() error {
 // Taken returns the share of connection slots in use.
 func (l *boundListener) Taken() float64 {
 	return float64(l.open.Load()) / float64(l.cfg.MaxConnections)
+}
+
+// scarceFrom is the share of connection slots in use from which none is kept alive. A client that leaks connections can't take the rest.
+const scarceFrom = 0.9
+
+// IsScarce reports whether a request's connection should be closed after it, to leave its slot to others.
+func IsScarce(r *http.Request) bool {
+	conn, ok := r.Context().Value(connKey{}).(*boundConn)
+	return ok && conn.listener.Taken() > scarceFrom
 }
 
 // mayWarn reports whether a warning may be logged again, and records that it is.

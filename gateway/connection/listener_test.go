@@ -197,3 +197,13 @@ func TestClosedConnectionsMakeRoomToReadAhead(t *testing.T) {
 		}
 	}
 }
+
+func TestLastConnectionsAreNotKeptAlive(t *testing.T) {
+	listener := &boundListener{cfg: ListenerConfig{MaxConnections: 100}}
+	request := new(http.Request).WithContext(withConnection(t.Context(), &boundConn{listener: listener}))
+	for open, want := range map[int64]bool{90: false, 91: true} {
+		if listener.open.Store(open); IsScarce(request) != want {
+			t.Errorf("with %d connections, want %v", open, want)
+		}
+	}
+}

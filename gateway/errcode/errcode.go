@@ -132,6 +132,7 @@ var replies = []Reply{
 	{Err: metadata.ErrCached, Status: http.StatusForbidden, Code: Denied, Message: "the repository is filled from an upstream and takes no pushes"},
 	{Err: metadata.ErrQuota, Status: http.StatusForbidden, Code: Denied, Message: "the quota is used up"},
 	{Err: metadata.ErrTooManyUploads, Status: http.StatusTooManyRequests, Code: TooManyRequests, Message: "this account has too many uploads in progress", RetryAfter: retrySoon},
+	{Err: metadata.ErrTooManyChanges, Status: http.StatusTooManyRequests, Code: TooManyRequests, Message: "the project makes too many changes", RetryAfter: retryElection},
 	{Err: metadata.ErrTooManyExtents, Status: http.StatusRequestEntityTooLarge, Code: SizeInvalid, Message: tooManyChunks},
 	{Err: metadata.ErrBehind, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "this node is behind the cluster and is catching up: try again, or use another node", RetryAfter: retryElection},
 	{Err: metadata.ErrUnavailable, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "the cluster has no quorum: try again", RetryAfter: retryElection},

@@ -46,7 +46,7 @@ func TestClientLimit(t *testing.T) {
 	waits := func() int64 {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return l.clients[Prefix(here)].turns.waiting.Load()
+		return waitingAt(l.clients[Prefix(here)].turns)
 	}
 	gatewaytest.Eventually(t, gatewaytest.Patience, func() bool { return waits() == 3 })
 	if entered.Load() != 0 {

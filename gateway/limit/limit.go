@@ -3,23 +3,21 @@ package limit
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/semaphore"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/refusal"
 )
 
-// Limiter is a semaphore with a limited queue and waiting time.
+// Limiter is a share.Pool with a limited queue and waiting time.
 type Limiter struct {
-	size    int64
-	slots   *semaphore.Weighted
-	taken   atomic.Int64
-	waiting atomic.Int64
-	// MaxWaiting is how many requests may wait; more are refused at once.
+	size  int64
+	slots *share.Pool
+	// MaxWaiting is how many requests may wait. Beyond that, those of the party with the most are refused.
 	MaxWaiting int64
 	wait       time.Duration
 	// refusal is the error after waiting in vain.
@@ -31,7 +29,7 @@ type Limiter struct {
 // requests is limited elsewhere.
 const waitingPerSlot = 4
 
-// Metrics are the metrics of one limit.
+// Metrics are the metrics of one limit. A Limiter also takes the zero value, for none.
 type Metrics struct {
 	InUse   prometheus.Gauge
 	Refused prometheus.Counter
@@ -39,8 +37,16 @@ type Metrics struct {
 
 // New returns a limit of size slots. refusal is the error after waiting in vain.
 func New(size int64, wait time.Duration, refusal error, m Metrics) *Limiter {
+	return NewNamed("", size, wait, refusal, m)
+}
+
+// NewNamed is New for a limit that the status names when it is under pressure: see share.NewPool.
+func NewNamed(name string, size int64, wait time.Duration, refusal error, m Metrics) *Limiter {
+	if m.InUse == nil {
+		m = Metrics{prometheus.NewGauge(prometheus.GaugeOpts{}), prometheus.NewCounter(prometheus.CounterOpts{})}
+	}
 	return &Limiter{
-		size: size, slots: semaphore.NewWeighted(size), MaxWaiting: waitingPerSlot * size,
+		size: size, slots: share.NewPool(name, size), MaxWaiting: waitingPerSlot * size,
 		wait: wait, refusal: refusal, metrics: m,
 	}
 }
@@ -50,41 +56,43 @@ func Busy(cause error, bound string, most any) error {
 	return refusal.New(cause, fmt.Sprintf("this node is at its limit of "+bound+" at once: try again", most), nil)
 }
 
-// Acquire takes n slots, first come, first served. It fails with the limit's refusal if that takes too long, or with
+// Acquire takes n slots for the party of ctx. It fails with the limit's refusal if that takes too long, or with
 // the context's error. The caller must call release once.
 func (l *Limiter) Acquire(ctx context.Context, n int64) (release func(), err error) {
 	n = min(n, l.size)
-	if !l.slots.TryAcquire(n) {
-		if err := l.queue(ctx, n); err != nil {
-			return nil, err
-		}
+	grant, err := l.await(ctx, n)
+	if err != nil {
+		return nil, err
 	}
 	l.metrics.InUse.Add(float64(n))
-	l.taken.Add(n)
 	return func() {
-		l.taken.Add(-n)
 		l.metrics.InUse.Sub(float64(n))
-		l.slots.Release(n)
+		grant.Release()
 	}, nil
 }
 
-// Taken returns the share of slots in use.
-func (l *Limiter) Taken() float64 { return float64(l.taken.Load()) / float64(l.size) }
+// Taken returns the share of slots in use, up to 1.
+func (l *Limiter) Taken() float64 {
+	taken, _ := l.slots.Load()
+	return min(1, float64(taken)/float64(l.size))
+}
 
-func (l *Limiter) queue(ctx context.Context, n int64) error {
-	defer l.waiting.Add(-1)
-	if l.waiting.Add(1) > l.MaxWaiting {
-		l.metrics.Refused.Inc()
-		return fmt.Errorf("wait for a turn: queue is full: %w", l.refusal)
+func (l *Limiter) await(ctx context.Context, n int64) (share.Grant, error) {
+	if grant, ok := l.slots.TryAcquire(ctx, n); ok {
+		return grant, nil
 	}
-	waitCtx, cancel := context.WithTimeout(ctx, l.wait)
+	waiting, cancel := context.WithTimeout(ctx, l.wait)
 	defer cancel()
-	if err := l.slots.Acquire(waitCtx, n); err != nil {
-		if ctx.Err() != nil {
-			return fmt.Errorf("wait for a turn: %w", ctx.Err())
-		}
-		l.metrics.Refused.Inc()
-		return fmt.Errorf("wait %s for a turn: %w", l.wait, l.refusal)
+	grant, err := l.slots.AcquireWithin(waiting, n, l.MaxWaiting)
+	switch {
+	case err == nil:
+		return grant, nil
+	case ctx.Err() != nil:
+		return grant, fmt.Errorf("wait for a turn: %w", ctx.Err())
 	}
-	return nil
+	l.metrics.Refused.Inc()
+	if errors.Is(err, share.ErrQueueFull) {
+		return grant, fmt.Errorf("wait for a turn: %w: %w", err, l.refusal)
+	}
+	return grant, fmt.Errorf("wait %s for a turn: %w", l.wait, l.refusal)
 }

@@ -31,7 +31,7 @@ func TestLimiterQueue(t *testing.T) {
 	for range waitingPerSlot {
 		go func() { _, err := l.Acquire(waiting, 1); results <- err }()
 	}
-	gatewaytest.Eventually(t, gatewaytest.Patience, func() bool { return l.waiting.Load() == waitingPerSlot })
+	gatewaytest.Eventually(t, gatewaytest.Patience, func() bool { return waitingAt(l) == waitingPerSlot })
 	if _, err := l.Acquire(ctx, 1); !errors.Is(err, errBusy) {
 		t.Errorf("with a full queue: %v", err)
 	}
@@ -47,4 +47,9 @@ func TestLimiterQueue(t *testing.T) {
 		t.Fatal(err)
 	}
 	release()
+}
+
+func waitingAt(l *Limiter) int64 {
+	_, waiting := l.slots.Load()
+	return waiting
 }

@@ -73,8 +73,8 @@ func (h *Hasher) known(name string, hash []byte, password string) bool {
 func (h *Hasher) verify(ctx context.Context, name string, hash []byte, password string) (bool, error) {
 	key := h.key(name, hash, password)
 	answer := h.flight.DoChan(string(key[:]), func() (any, error) {
-		// Not the first caller's context: others share the result. The limiter bounds it.
-		release, err := h.running.Acquire(context.Background(), 1)
+		// It outlives the first caller, since others share the result. The limiter bounds it.
+		release, err := h.running.Acquire(context.WithoutCancel(ctx), 1)
 		if err != nil {
 			return false, err
 		}

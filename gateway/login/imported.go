@@ -53,9 +53,9 @@ func (a *Logins) findSlowSecret(ctx context.Context, try *Attempt, robot *proto.
 		}
 		hashes = append(hashes, secret.GetSlowHash()...)
 	}
-	found, err := a.tryPassword(ctx, guess{try.Client, name, a.Hasher.key(name, hashes, password), func() (verdict, error) {
+	found, err := a.tryPassword(ctx, guess{try.Client, name, a.Hasher.key(name, hashes, password), func(ctx context.Context) (verdict, error) {
 		for i, secret := range secrets {
-			right, err := a.Hasher.verify(context.Background(), name, secret.GetSlowHash(), password)
+			right, err := a.Hasher.verify(ctx, name, secret.GetSlowHash(), password)
 			if err != nil {
 				return verdict{}, err
 			}

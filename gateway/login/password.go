@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
@@ -105,8 +106,8 @@ func (a *Logins) logInUser(ctx context.Context, try *Attempt, account *proto.Acc
 	if exists && a.Hasher.known(name, hash, password) {
 		return who, nil
 	}
-	_, err := a.tryPassword(ctx, guess{try.Client, name, a.Hasher.key(name, hash, password), func() (verdict, error) {
-		right, err := a.Hasher.verify(context.Background(), name, hash, password)
+	_, err := a.tryPassword(ctx, guess{try.Client, name, a.Hasher.key(name, hash, password), func(ctx context.Context) (verdict, error) {
+		right, err := a.Hasher.verify(ctx, name, hash, password)
 		return verdict{right: right && exists}, err
 	}})
 	if err != nil {
@@ -128,7 +129,7 @@ type guess struct {
 	// key identifies name and password in memory, see Hasher.key.
 	key [sha256.Size]byte
 	// check does not end with the client's request: others may share its answer.
-	check func() (verdict, error)
+	check func(context.Context) (verdict, error)
 }
 
 // verdict is what came of a guess.
@@ -149,7 +150,7 @@ func (a *Logins) tryPassword(ctx context.Context, g guess) (verdict, error) {
 		if err != nil {
 			return verdict{}, err
 		}
-		found, err := g.check()
+		found, err := g.check(share.WithParty(context.Background(), a.throttle.partyOf(g.client, g.name)))
 		leave(err == nil && !found.right)
 		if found.right {
 			a.throttle.succeeded(g.client, g.name)

@@ -71,7 +71,7 @@ func (a *Logins) logInPerson(ctx context.Context, try *Attempt, name, password s
 		return Identity{}, err
 	}
 	if !found {
-		asked, err := a.tryPassword(ctx, guess{try.Client, name, key, func() (verdict, error) { return a.askDirectory(key, name, password) }})
+		asked, err := a.tryPassword(ctx, guess{try.Client, name, key, func(ctx context.Context) (verdict, error) { return a.askDirectory(ctx, key, name, password) }})
 		if asked.person.subject.Name != "" {
 			try.Name = name
 		}
@@ -94,9 +94,9 @@ func (a *Logins) provenPerson(key [sha256.Size]byte) (known person, found bool, 
 }
 
 // askDirectory has the directory verify a password. Equal questions at the same time share one answer.
-func (a *Logins) askDirectory(key [sha256.Size]byte, name, password string) (verdict, error) {
+func (a *Logins) askDirectory(ctx context.Context, key [sha256.Size]byte, name, password string) (verdict, error) {
 	answer, err, _ := a.people.asking.Do(string(key[:]), func() (any, error) {
-		release, err := a.people.running.Acquire(context.Background(), 1)
+		release, err := a.people.running.Acquire(ctx, 1)
 		if err != nil {
 			return verdict{}, err
 		}

@@ -10,6 +10,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/time/rate"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -22,20 +23,33 @@ const (
 	// addressFailuresPerMinute is per address, over all names. A whole company may share one: a single program with a
 	// wrong password uses up a tenth of it.
 	addressFailuresPerMinute = 100
+	// yieldPerFailure is how many of an address's tries a name leaves to other names for each failure since its last login, up to half.
+	yieldPerFailure = 5
 	// maxThrottled is how many names and addresses are remembered, most recent failures first, in about 16 MB.
 	maxThrottled = 1 << 16
 )
 
 // throttle slows down password guessing. It covers only checks that cost something: recently verified credentials pass,
-// whatever others at the same address do.
+// whatever others at the same address do. So does the first try of a name whose last login from there has succeeded.
 type throttle struct {
 	metrics limit.Metrics
 
 	mu       sync.Mutex // guards what follows
-	failures *lru.Cache[throttleKey, *rate.Limiter]
+	failures *lru.Cache[throttleKey, *tries]
 	// trying is the number of running checks. Each counts as failed while it runs: otherwise every open connection
 	// could try a password before the first one fails.
 	trying map[throttleKey]int
+}
+
+// tries are those that a key has left.
+type tries struct {
+	*rate.Limiter
+	// failed counts the failures since the last login.
+	failed int
+}
+
+func newTries(perMinute int) *tries {
+	return &tries{Limiter: rate.NewLimiter(rate.Limit(perMinute)/60, perMinute)}
 }
 
 // throttleKey is an address with a name, or an address alone.
@@ -45,7 +59,7 @@ type throttleKey struct {
 }
 
 func newThrottle(m limit.Metrics) *throttle {
-	failures, err := lru.New[throttleKey, *rate.Limiter](maxThrottled)
+	failures, err := lru.New[throttleKey, *tries](maxThrottled)
 	if err != nil {
 		panic(err) // unreachable: the size is positive
 	}
@@ -58,21 +72,46 @@ func (t *throttle) enter(client netip.Addr, name string, now func() time.Time) (
 	keys := throttleKeys(client, name)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for i, key := range keys {
-		left, perMinute := float64(throttleRates[i]), throttleRates[i]
-		if bucket, found := t.failures.Get(key); found {
-			left = bucket.TokensAt(now())
+	ofName, known := t.failures.Get(keys[0])
+	seconds := t.secondsUntil(keys[0], FailuresPerMinute, 1, now())
+	if !known || ofName.failed > 0 || t.trying[keys[0]] > 0 {
+		needed := 1
+		if known {
+			needed += min(ofName.failed*yieldPerFailure, addressFailuresPerMinute/2)
 		}
-		if left -= float64(t.trying[key]); left < 1 {
-			t.metrics.Refused.Inc()
-			seconds := math.Ceil((1 - left) * 60 / float64(perMinute))
-			return nil, refusal.For(ErrThrottled, int(seconds), fmt.Sprintf("too many failed logins: try again in %.0f s", seconds))
-		}
+		seconds = max(seconds, t.secondsUntil(keys[1], addressFailuresPerMinute, needed, now()))
+	}
+	if seconds > 0 {
+		t.metrics.Refused.Inc()
+		return nil, refusal.For(ErrThrottled, seconds, fmt.Sprintf("too many failed logins: try again in %d s; the limit is fixed at %d a minute "+
+			"for a name, and %d for an address", seconds, FailuresPerMinute, addressFailuresPerMinute))
 	}
 	for _, key := range keys {
 		t.trying[key]++
 	}
 	return func(failed bool) { t.leave(keys, failed, now()) }, nil
+}
+
+// secondsUntil returns how long it takes until a key has so many tries left; 0 if it has.
+func (t *throttle) secondsUntil(key throttleKey, perMinute, needed int, now time.Time) int {
+	left := float64(perMinute)
+	if bucket, found := t.failures.Get(key); found {
+		left = bucket.TokensAt(now)
+	}
+	missing := max(0, float64(needed+t.trying[key])-left)
+	return int(math.Ceil(missing * 60 / float64(perMinute)))
+}
+
+// partyOf returns whose share the check of a password counts for. Anybody can claim a name, so that is the address, unless the
+// name's last login from there has succeeded.
+func (t *throttle) partyOf(client netip.Addr, name string) share.Party {
+	key := throttleKeys(client, name)[0]
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if ofName, known := t.failures.Get(key); known && ofName.failed == 0 {
+		return share.Party{Name: key.name}
+	}
+	return share.Party{Name: key.client.String()}
 }
 
 // leave ends a check. A failed one takes a token from the buckets of name and address.
@@ -88,10 +127,11 @@ func (t *throttle) leave(keys [2]throttleKey, failed bool, now time.Time) {
 		}
 		bucket, found := t.failures.Get(key)
 		if !found {
-			bucket = rate.NewLimiter(rate.Limit(throttleRates[i])/60, throttleRates[i])
+			bucket = newTries(throttleRates[i])
 			t.failures.Add(key, bucket)
 		}
 		bucket.AllowN(now, 1)
+		bucket.failed++
 	}
 }
 
@@ -101,7 +141,7 @@ func (t *throttle) succeeded(client netip.Addr, name string) {
 	keys := throttleKeys(client, name)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.failures.Remove(keys[0])
+	t.failures.Add(keys[0], newTries(FailuresPerMinute))
 }
 
 // throttleRates are the failures per minute for the keys that throttleKeys returns.

@@ -2,6 +2,7 @@ package login
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -65,5 +66,37 @@ func TestThrottle(t *testing.T) {
 		if len(key.name) > 2*MaxNameBytes {
 			t.Errorf("a name of %d bytes is remembered", len(key.name))
 		}
+	}
+}
+
+func TestFailuresOfOthersAtOneAddress(t *testing.T) {
+	now := time.Now()
+	th := newThrottle(testMetrics())
+	office := netip.MustParseAddr("192.0.2.1")
+	mayTry := func(name string, fails bool) bool {
+		leave, err := th.enter(office, name, func() time.Time { return now })
+		if err == nil {
+			leave(fails)
+		}
+		return err == nil
+	}
+	for i := range 2000 {
+		mayTry(fmt.Sprint("job", i%40), true)
+	}
+	if mayTry("job0", true) || !mayTry("lea", true) || !mayTry("lea", false) {
+		t.Fatal("jobs with wrong passwords must be throttled, and not somebody who mistypes once")
+	}
+	th.succeeded(office, "lea")
+	guesses := 0
+	for i := range 2000 {
+		if mayTry(fmt.Sprint("guess", i), true) {
+			guesses++
+		}
+	}
+	if guesses >= addressFailuresPerMinute/2 {
+		t.Errorf("%d further guesses were checked", guesses)
+	}
+	if th.partyOf(office, "lea") == th.partyOf(office, "job0") || !mayTry("lea", true) || mayTry("lea", true) {
+		t.Error("who has logged in from here must have a share, and one try, of their own")
 	}
 }

@@ -68,6 +68,8 @@ type Push struct {
 	Progress    blobstore.Progress
 	// Behind is how many of the upload's last bytes the client has not sent again yet.
 	Behind uint64
+	// Recorded, if set, is called whenever Receive has recorded extents.
+	Recorded func()
 	// turn releases the push's slot; nil if it has none.
 	turn func()
 	// tail are durable extents without a record; they begin at byte tailFrom.
@@ -141,6 +143,9 @@ func (r *Receiver) Receive(ctx context.Context, p *Push, from io.Reader) error {
 	record := func(ctx context.Context, done blobstore.Recorded) error {
 		err := r.record(ctx, p, done.ExpectedSize, done.Extents, done.Progress.Hashes)
 		keeper.note(p.UploadID, done.Progress)
+		if p.Recorded != nil {
+			p.Recorded()
+		}
 		return err
 	}
 	progress, tail, tailFrom, err := r.blobs.Append(ctx, p.Progress, from, record)

@@ -36,7 +36,7 @@ func (r *Redirects) Location(p Pull, size uint64, now time.Time) (string, error)
 		return "", errNoKeyYet
 	}
 	download := time.Duration(min(size/slowestDownload, uint64(maxDownloadTime/time.Second))) * time.Second
-	return p.Origin.Prefix + p.Path + "?" + SignBlob(keys[0], p.Repository, p.Digest, now.Add(r.Life+download)), nil
+	return p.Origin.Prefix + p.Path + "?" + SignBlob(keys[0], p.Repository, p.Digest, now.Add(r.Life+download)) + partyParameter(keys[0], p.Party), nil
 }
 
 // errNoKeyYet ends when the leader of a new cluster has made a key.

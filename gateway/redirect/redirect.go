@@ -103,6 +103,8 @@ type Pull struct {
 	Repository, Digest string
 	// Transfer is the pull in this node's Backlog. If it is nil, load plays no part.
 	Transfer *Transfer
+	// Party is the name of the share.Party that the pull counts for, also at another node; empty for none.
+	Party string
 }
 
 // Redirects decides which pulls are redirected.
@@ -216,7 +218,7 @@ func (r *Redirects) signed(to string, p Pull, now time.Time) (target string, why
 	if len(keys) == 0 {
 		return "", DecidedNoKey, nil
 	}
-	query := SignBlob(keys[0], p.Repository, p.Digest, now.Add(r.Life))
+	query := SignBlob(keys[0], p.Repository, p.Digest, now.Add(r.Life)) + partyParameter(keys[0], p.Party)
 	return strings.TrimSuffix(to, "/") + p.Path + "?" + query, DecidedRedirect, nil
 }
 

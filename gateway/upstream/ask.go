@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -81,7 +82,7 @@ func (u *Upstreams) await(ctx context.Context, q question, by route) (*proto.Ups
 	if by == viaPeers {
 		work = u.askPeers
 	}
-	flight := q.flights[by].Join(q, func(ctx context.Context) (*proto.UpstreamAnswer, error) {
+	flight := q.flights[by].JoinFor(share.PartyOf(ctx), q, func(ctx context.Context) (*proto.UpstreamAnswer, error) {
 		answer, err := work(ctx, q)
 		if err == nil {
 			u.memory.note(q, answer)

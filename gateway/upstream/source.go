@@ -79,7 +79,7 @@ func (u *Upstreams) sourceNamed(name string) (*source, error) {
 	u.sources[name] = &source{Upstream: upstream, client: client, flights: map[route]*loop.Flights[question, *proto.UpstreamAnswer]{
 		direct: {Background: u.background, Timeout: answerTimeout},
 		// This timeout is longer, so that the upstream's failure arrives.
-		viaPeers: {Background: u.background, Timeout: answerTimeout + patience, Max: maxFlights, Busy: u.refuseBusy},
+		viaPeers: {Background: u.background, Timeout: answerTimeout + patience, Name: "requests to " + name, Max: maxFlights, Busy: u.refuseBusy},
 	}}
 	return u.sources[name], nil
 }

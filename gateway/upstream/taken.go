@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -83,16 +84,16 @@ func (u *Upstreams) isTaken(ctx context.Context, repository, twin string) (bool,
 	}
 	if use.Check.GetUpstreamUrl() == q.GetUrl() {
 		if time.Since(time.UnixMilli(use.Check.GetCheckedUnixMs())) > checkLife && u.memory.recall(q, "") == nil {
-			u.joinCheck(q) // The old answer holds until there is a new one.
+			u.joinCheck(ctx, q) // The old answer holds until there is a new one.
 		}
 		return use.Check.GetTaken(), nil
 	}
-	return u.joinCheck(q).Wait(ctx)
+	return u.joinCheck(ctx, q).Wait(ctx)
 }
 
 // joinCheck joins the check of a name, or begins it. The question's reference is the repository of the user's project.
-func (u *Upstreams) joinCheck(q question) *loop.Flight[bool] {
-	return u.nameChecks.Join(q, func(ctx context.Context) (bool, error) {
+func (u *Upstreams) joinCheck(ctx context.Context, q question) *loop.Flight[bool] {
+	return u.nameChecks.JoinFor(share.PartyOf(ctx), q, func(ctx context.Context) (bool, error) {
 		taken, err := u.recallOrAsk(ctx, q)
 		if err == nil {
 			u.recordCheck(ctx, q, taken)

@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/share"
 )
 
 const (
@@ -47,7 +49,7 @@ func (u *Upstreams) keyOf(name blobName) transferKey {
 
 // join returns an open transfer, which the caller must release.
 func (u *Upstreams) join(ctx context.Context, key transferKey) (*transfer, error) {
-	t, err := u.enter(key)
+	t, err := u.enter(ctx, key)
 	if err != nil {
 		return nil, err
 	}
@@ -67,14 +69,15 @@ func (t *transfer) awaitOpen(ctx context.Context) error {
 	}
 }
 
-func (u *Upstreams) enter(key transferKey) (*transfer, error) {
+func (u *Upstreams) enter(ctx context.Context, key transferKey) (*transfer, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if t := u.transfers[key]; t != nil {
 		t.users.Add(1)
 		return t, nil
 	}
-	if len(u.transfers) >= maxTransfers {
+	place, err := u.places.AcquireWithin(context.WithoutCancel(ctx), 1, 0)
+	if err != nil {
 		return nil, u.refuseBusy()
 	}
 	t := &transfer{transferKey: key, opened: make(chan struct{})}
@@ -86,7 +89,11 @@ func (u *Upstreams) enter(key transferKey) (*transfer, error) {
 			break
 		}
 	}
-	err := u.background.Go(func(ctx context.Context) { u.run(ctx, t) })
+	party := share.PartyOf(ctx)
+	err = u.background.Go(func(ctx context.Context) { // It fails only after Close.
+		defer place.Release()
+		u.run(share.WithParty(ctx, party), t)
+	})
 	if err == nil {
 		u.transfers[key] = t
 	}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/push"
@@ -55,6 +56,8 @@ type Upstreams struct {
 	layers chan blobName
 
 	background *loop.Background
+	// places has one for each of transfers.
+	places *share.Pool
 	// nameChecks ask whether the default upstream has a name.
 	nameChecks *loop.Flights[question, bool]
 
@@ -71,8 +74,9 @@ func Open(cfg Config) (*Upstreams, error) {
 	u := &Upstreams{
 		Config: cfg, metrics: newMetrics(cfg.Metrics), memory: newMemory(), layers: make(chan blobName, maxWaitingLayers),
 		sources: map[string]*source{}, transfers: map[transferKey]*transfer{}, background: loop.NewBackground(),
+		places: share.NewPool("transfers from upstreams", maxTransfers),
 	}
-	u.nameChecks = &loop.Flights[question, bool]{Background: u.background, Timeout: 2 * checkTimeout, Max: maxNameChecks, Busy: u.refuseBusy}
+	u.nameChecks = &loop.Flights[question, bool]{Background: u.background, Timeout: 2 * checkTimeout, Name: "checks of names", Max: maxNameChecks, Busy: u.refuseBusy}
 	turns := limit.New(maxStoring, transferTimeout, errBusy, limit.Metrics{InUse: u.metrics.storing, Refused: u.metrics.refused})
 	turns.MaxWaiting = maxTransfers
 	u.pushes = push.NewReceiver(cfg.Store, cfg.Blobs, turns, &sync.Pool{New: func() any { return new(make([]byte, pieceBytes)) }}, cfg.Log)

@@ -12,6 +12,7 @@ func (p *Pages) addPages() {
 	p.withForms("webhooks", p.showWebhooks, p.createWebhook)
 	p.withForms("webhook", p.showWebhook, p.controlWebhook)
 	p.withForms("retention", p.showRetention, p.runRetention)
+	p.withForms("uploads", p.showUploads, p.cancelUploads)
 	p.withForms("signers", p.showSigners, p.changeSigners)
 	p.withForms("gates", p.showGates, p.changeRulings)
 	p.withForms("advisories", p.showAdvisories, p.controlAdvisories)
@@ -57,7 +58,7 @@ var menuSections = []menuSection{
 	{"home", "Home", []tab{{"./", "Home", toEverybody}}},
 	{"projects", "Projects", []tab{{"projects", "Projects", toEverybody}}},
 	{"activity", "Activity", []tab{{"activity", "Activity", toUsers}, {"webhooks", "Webhooks", toAdmins}}},
-	{"storage", "Storage", []tab{{"usage", "Usage", toUsers}, {"retention", "Retention", toUsers}}},
+	{"storage", "Storage", []tab{{"usage", "Usage", toUsers}, {"retention", "Retention", toUsers}, {"uploads", "Uploads", toAdmins}}},
 	{"security", "Security", []tab{
 		{"find", "Find packages", toEverybody},
 		{"signers", "Signers", toUsers},
@@ -106,7 +107,7 @@ var done = map[string]string{
 	"webhook-test": "The endpoint took the test event.", "webhook-retry": "Retry started.", "webhook-discard": "Refused events discarded.",
 	"upstream-save": "Upstream saved.", "upstream-remove": "Upstream removed.",
 	"restore": "Restored.", "history": "History emptied.", "retention": "Retention started.", "setting": "Setting saved on all nodes.",
-	"verify": "Verification started.", "task": "Task ended.",
+	"verify": "Verification started.", "task": "Task ended.", "upload-cancel": "Cancelled.",
 	"hold": "Upgrade held: the cluster stays at its level.", "resume": "Upgrade resumed.", "finish": "The next level has begun.",
 	"describe": "Description saved.", "tag": "Tag deleted.", "image": "Image deleted.", "repository": "Repository deleted.",
 	"logins": "All logins of this user have ended.", "disabled": "Account disabled.",

@@ -48,11 +48,11 @@ func (w *Webhooks) Report(hook *proto.Webhook, limit int) (r Report, err error) 
 	// Who manages the webhook now may have no rights in repositories that it named before.
 	foreign := func(a *proto.WebhookAnswer) bool { return a.GetRepository() != "" && !f.has(a.GetRepository()) }
 	r.Answers, r.Refused = slices.DeleteFunc(r.Answers, foreign), slices.DeleteFunc(r.Refused, foreign)
-	return r, w.countWaiting(&r, f)
+	return r, countWaiting(&r, f, w.Store.FeedFor(hook.GetProject()))
 }
 
-func (w *Webhooks) countWaiting(r *Report, f filter) error {
-	feed, err := w.Store.FeedBounds()
+func countWaiting(r *Report, f filter, source metadata.Feed) error {
+	feed, err := source.Bounds()
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (w *Webhooks) countWaiting(r *Report, f filter) error {
 	if at.Before(feed.Dropped) {
 		at, counted = feed.Dropped, feed.DroppedSerial
 	}
-	changes, _, more, err := w.Store.ChangesAfter(at, changesCounted)
+	changes, _, more, err := source.ChangesAfter(at, changesCounted)
 	if errors.Is(err, metadata.ErrChangesDropped) { // just now
 		more, err = true, nil
 	}
@@ -117,7 +117,7 @@ func Trouble(store *metadata.Store, hook *proto.Webhook, now time.Time) (string,
 	case since != 0 && len(answers) > 0 && failing >= failingTooLong:
 		return fmt.Sprintf("webhook %s has been failing for %s, and its events wait: %s: check its endpoint %s",
 			name, failing.Round(time.Second), answers[len(answers)-1].GetError(), Endpoint(hook)), nil
-	case isBehind(store, progress, now):
+	case isBehind(store.FeedFor(hook.GetProject()), progress, now):
 		return fmt.Sprintf("webhook %s is more than %s behind; events older than collect.events will be lost: have its endpoint answer faster, or send it fewer events", name, behindTooLong), nil
 	case aside > 0:
 		return fmt.Sprintf("webhook %s has refused %d of its events: see 'atoll webhook show %[1]s', then 'atoll webhook retry %[1]s'", name, aside), nil
@@ -125,7 +125,7 @@ func Trouble(store *metadata.Store, hook *proto.Webhook, now time.Time) (string,
 	return "", nil
 }
 
-func isBehind(store *metadata.Store, progress *proto.WebhookProgress, now time.Time) bool {
-	next, _, _, err := store.ChangesAfter(metadata.PlaceReached(progress), 1)
+func isBehind(feed metadata.Feed, progress *proto.WebhookProgress, now time.Time) bool {
+	next, _, _, err := feed.ChangesAfter(metadata.PlaceReached(progress), 1)
 	return progress != nil && (errors.Is(err, metadata.ErrChangesDropped) || len(next) > 0 && now.Sub(time.UnixMilli(next[0].GetTimeUnixMs())) > behindTooLong)
 }

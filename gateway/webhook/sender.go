@@ -72,6 +72,9 @@ func (s *sender) run(ctx context.Context) (err error) {
 func (s *sender) catchUp(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changes, to, more, err := s.Changes(metadata.PlaceReached(s.own))
+		if errors.Is(err, metadata.ErrChangesDropped) { // They may all be another project's.
+			changes, to, more, err = s.Store.FeedFor(s.hook.GetProject()).ChangesAfter(metadata.PlaceReached(s.own), changesCounted)
+		}
 		if errors.Is(err, metadata.ErrChangesDropped) {
 			if err = s.reportDropped(ctx); err == nil {
 				continue
@@ -149,7 +152,7 @@ func (s *sender) retryRefused(ctx context.Context) error {
 
 // reportDropped tells the webhook how many changes have left the feed before their turn, and goes on behind them.
 func (s *sender) reportDropped(ctx context.Context) error {
-	feed, err := s.Store.FeedBounds()
+	feed, err := s.Store.FeedFor(s.hook.GetProject()).Bounds()
 	if err != nil {
 		return err
 	}

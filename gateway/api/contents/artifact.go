@@ -80,11 +80,12 @@ func (r *reader) artifact(ctx context.Context, image *Image, text string) (*Arti
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, unpackTime, errUnpackTime)
 	defer cancel()
-	if r.unpacking.Acquire(limited, 1) != nil {
+	turn, err := r.unpacking.Acquire(limited, 1)
+	if err != nil {
 		a.Problems = append(a.Problems, "this node is reading many artifacts, so what the files say is not shown: try again")
 		return a, ctx.Err()
 	}
-	defer r.unpacking.Release(1)
+	defer turn.Release()
 	u := &unpacker{reader: r, Artifact: a, manifest: manifest, onlyConfig: withheld != ""}
 	r.left.Store(maxPackedBytes)
 	switch artifact.Kind(image.Kind) {

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
-	"golang.org/x/sync/semaphore"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/refusal"
@@ -43,9 +43,9 @@ type Contents struct {
 	store *metadata.Store
 	blobs Blobs
 	trail trail
-	turns *semaphore.Weighted
+	turns *share.Pool
 	// unpacking has a turn for each artifact whose files are being read.
-	unpacking *semaphore.Weighted
+	unpacking *share.Pool
 	// unpacked has the latest answers about artifacts.
 	unpacked *lru.Cache[unpackedKey, unpacked]
 	// gates is nil for none.
@@ -87,10 +87,10 @@ func (cfg RoutesConfig) Register(a *api.API) {
 	c := &Contents{
 		api: a, store: cfg.Store, blobs: cfg.Blobs, trail: trail{cfg.Log}, admit: &cfg.Admit,
 		verifier: cfg.Verifier, inventory: cfg.Inventory, gates: cfg.Gates, findings: cfg.Findings, platforms: newKnownPlatforms(),
-		turns: semaphore.NewWeighted(atOnce), unpacking: semaphore.NewWeighted(unpackedAtOnce), unpacked: newUnpacked(),
+		turns: share.NewPool("answers about images", atOnce), unpacking: share.NewPool("unpacked artifacts", unpackedAtOnce), unpacked: newUnpacked(),
 	}
-	g := api.Group{API: a, Trail: c.trail, Explain: explain}
-	ListRepositories.Handle(g, c.listRepositories)
+	g := api.Group{API: a, Store: c.store, Trail: c.trail, Explain: explain}
+	ListRepositories.Handle(g, api.Searching(g, c.listRepositories))
 	GetRepository.HandlePointer(g, c.getRepository)
 	DescribeRepository.HandlePointer(g, c.describeRepository)
 	GetReadme.HandlePointer(g, c.getReadme)
@@ -111,7 +111,7 @@ func (cfg RoutesConfig) Register(a *api.API) {
 	ListUsage.Handle(g, c.listUsage)
 	ListReferrers.Handle(g, c.listReferrers)
 	CompareImages.HandlePointer(g, c.compareImages)
-	Search.HandlePointer(g, c.search)
+	Search.HandlePointer(g, api.Searching(g, c.search))
 }
 
 // InRepository names the repository that a request is about.
@@ -123,10 +123,11 @@ type InRepository struct {
 func (c *Contents) takeTurn(ctx context.Context) (end func(), err error) {
 	waiting, cancel := context.WithTimeout(ctx, turnWait)
 	defer cancel()
-	if err := c.turns.Acquire(waiting, 1); err != nil {
+	turn, err := c.turns.Acquire(waiting, 1)
+	if err != nil {
 		return nil, &api.Error{Status: http.StatusServiceUnavailable, Code: "busy", Message: "this node is describing many images: try again"}
 	}
-	return func() { c.turns.Release(1) }, nil
+	return turn.Release, nil
 }
 
 // explain says what the API's frame does not know of errors.

@@ -49,6 +49,9 @@ func (c *Contents) describeRepository(ctx context.Context, in *DescribeRepositor
 	if len(changed) == 0 {
 		return nil, c.record(ctx, what, api.Invalid("nothing was changed: send a description, a readme, or both"))
 	}
+	if err := c.store.AwaitChanges(ctx, in.Repository, 1); err != nil {
+		return nil, err
+	}
 	err := c.record(ctx, what, c.store.DescribeRepository(ctx, in.Repository, in.Body.Description, in.Body.Readme))
 	if err != nil {
 		return nil, err

@@ -134,6 +134,9 @@ func (c *Contents) restore(ctx context.Context, wanted metadata.TagRestore, tags
 	if wanted.Digest != "" && reference.CheckDigest(wanted.Digest) != nil {
 		return Restored{}, api.Invalid("this is no digest")
 	}
+	if err := c.store.AwaitChanges(ctx, wanted.Repository, 1); err != nil {
+		return Restored{}, err
+	}
 	what := restoration(wanted.Repository)
 	what.Tags = tags
 	err := c.bringBack(ctx, what, func() (err error) {

@@ -1,6 +1,7 @@
 package contents
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -21,8 +22,9 @@ type Usage struct {
 	OwnBytes     uint64 `json:"own_bytes" doc:"The part of bytes that no other repository has."`
 	HistoryBytes uint64 `json:"history_bytes" doc:"The part of bytes that only history keeps."`
 	OwnHidden    bool   `json:"own_hidden,omitempty" doc:"own_bytes is left at 0, since it would tell you what private projects have."`
-	// UnfinishedBytes is counted anew for each answer.
+	// UnfinishedBytes and UploadBytes are counted anew for each answer.
 	UnfinishedBytes uint64     `json:"unfinished_bytes" doc:"The part of bytes that only pushes without a manifest hold: those under way, failed or refused."`
+	UploadBytes     uint64     `json:"upload_bytes" doc:"What unfinished uploads hold. It is no part of bytes."`
 	Pushes          uint64     `json:"pushes"`
 	Pushed          *time.Time `json:"pushed,omitempty" doc:"When it was pushed to last."`
 	Use
@@ -59,12 +61,21 @@ func pullsUnlessPrefix(ctx context.Context, g api.Group, name string) error {
 	return g.API.CheckRepository(ctx, scope.Name, policy.Pull)
 }
 
+// unfinishedBytes has, by scope, the layers that wait for a manifest and the uploads that wait for their end.
+type unfinishedBytes struct{ layers, uploads map[string]uint64 }
+
+func (c *Contents) unfinishedIn(ctx context.Context, scope string) (unfinishedBytes, error) {
+	layers, layersErr := c.store.UnfinishedBytes(ctx, scope)
+	uploads, uploadsErr := c.store.UploadBytes(ctx, scope)
+	return unfinishedBytes{layers, uploads}, cmp.Or(layersErr, uploadsErr)
+}
+
 func (c *Contents) getUsage(ctx context.Context, in *InScope) (Usage, error) {
 	counted, err := c.store.Usage(ctx, in.Name)
 	if err != nil {
 		return Usage{}, err
 	}
-	unfinished, err := c.store.UnfinishedBytes(ctx, in.Name)
+	unfinished, err := c.unfinishedIn(ctx, in.Name)
 	return c.usageOf(ctx, in.Name, counted, unfinished), err
 }
 
@@ -83,7 +94,7 @@ func (c *Contents) listUsage(ctx context.Context, in *ListUsageInput) (api.List[
 	if err != nil {
 		return list, err
 	}
-	unfinished, err := c.store.UnfinishedBytes(ctx, in.Name)
+	unfinished, err := c.unfinishedIn(ctx, in.Name)
 	if err != nil {
 		return list, err
 	}
@@ -114,13 +125,14 @@ func anyBelow(names []string, prefix string) bool {
 }
 
 // usageOf returns as much of a scope's usage as the caller may know.
-func (c *Contents) usageOf(ctx context.Context, name string, counted *proto.Usage, unfinished map[string]uint64) Usage {
+func (c *Contents) usageOf(ctx context.Context, name string, counted *proto.Usage, unfinished unfinishedBytes) Usage {
 	if !c.api.PullsAll(ctx, name) {
 		return Usage{Name: name, Partial: true}
 	}
 	usage := Usage{
 		Name: name, Images: counted.GetImages(), Tags: counted.GetTags(),
-		Bytes: counted.GetBytes(), OwnBytes: counted.GetOwnBytes(), HistoryBytes: counted.GetHistoryBytes(), UnfinishedBytes: unfinished[name],
+		Bytes: counted.GetBytes(), OwnBytes: counted.GetOwnBytes(), HistoryBytes: counted.GetHistoryBytes(),
+		UnfinishedBytes: unfinished.layers[name], UploadBytes: unfinished.uploads[name],
 		Pushes: counted.GetPushes(), Pushed: api.OptionalTime(counted.GetPushedUnixMs()), Use: Use{counted.GetPulls(), api.OptionalTime(counted.GetPulledUnixMs())},
 	}
 	if c.api.HidesSharing(ctx) {

@@ -24,27 +24,27 @@ func (e *Events) write(change *told) {
 	}
 }
 
-// changesAfter is metadata.Store.ChangesAfter. Callers must not change what they get. Followers share the newest changes;
+// changesAfter is metadata.Feed.ChangesAfter. Callers must not change what they get. Followers share the newest changes;
 // a reader that is behind reads for itself.
-func (e *Events) changesAfter(at metadata.ChangePlace) (changes []*told, to metadata.ChangePlace, more bool, err error) {
+func (e *Events) changesAfter(feed metadata.Feed, at metadata.ChangePlace) (changes []*told, to metadata.ChangePlace, more bool, err error) {
 	changes, to, has, err := e.cache.after(e, at)
 	if err != nil || has {
 		return changes, to, false, err
 	}
-	return e.read(at)
+	return readChanges(feed, at)
 }
 
 // Changes is changesAfter for readers in this process.
 func (e *Events) Changes(after metadata.ChangePlace) (changes []metadata.RecordedChange, to metadata.ChangePlace, more bool, err error) {
-	shared, to, more, err := e.changesAfter(after)
+	shared, to, more, err := e.changesAfter(e.store.FeedFor(""), after)
 	for _, change := range shared {
 		changes = append(changes, change.RecordedChange)
 	}
 	return changes, to, more, err
 }
 
-func (e *Events) read(at metadata.ChangePlace) (changes []*told, to metadata.ChangePlace, more bool, err error) {
-	found, to, more, err := e.store.ChangesAfter(at, changesAtOnce)
+func readChanges(feed metadata.Feed, at metadata.ChangePlace) (changes []*told, to metadata.ChangePlace, more bool, err error) {
+	found, to, more, err := feed.ChangesAfter(at, changesAtOnce)
 	for _, change := range found {
 		changes = append(changes, &told{RecordedChange: change})
 	}
@@ -84,7 +84,7 @@ func (r *changeCache) goOn(e *Events) error {
 	if !r.to.Before(end) {
 		return nil
 	}
-	changes, to, more, err := e.read(r.to)
+	changes, to, more, err := readChanges(e.store.FeedFor(""), r.to)
 	if more || errors.Is(err, metadata.ErrChangesDropped) {
 		r.changes, r.from, r.to = nil, end, end
 		return nil

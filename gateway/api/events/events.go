@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -63,7 +64,7 @@ func (w WithActions) wants(change metadata.RecordedChange) bool {
 type Events struct {
 	api    *api.API
 	store  *metadata.Store
-	places places
+	places *share.Pool
 	cache  changeCache
 	// beat is the constant, less in tests.
 	beat time.Duration
@@ -95,13 +96,13 @@ var (
 
 // Register adds the routes to the API.
 func Register(a *api.API, store *metadata.Store) *Events {
-	e := &Events{api: a, store: store, beat: beat}
+	e := &Events{api: a, store: store, beat: beat, places: share.NewPool("readers of events", MaxReaders)}
 	e.ending, e.end = context.WithCancel(context.Background())
 	g := api.Group{API: a, Store: store}
-	ListChanges.HandlePointer(g, e.listChanges)
+	ListChanges.HandlePointer(g, api.Searching(g, e.listChanges))
 	api.HandleResponse(g, ReadEvents, e.readFeed)
-	ListLog.Handle(g, e.listLog)
-	ListActivity.Handle(g, e.listActivity)
+	ListLog.Handle(g, api.Searching(g, e.listLog))
+	ListActivity.Handle(g, api.Searching(g, e.listActivity))
 	return e
 }
 
@@ -109,7 +110,10 @@ func Register(a *api.API, store *metadata.Store) *Events {
 func (e *Events) End() { e.end() }
 
 // Readers returns how many read the feed at the moment.
-func (e *Events) Readers() int { return e.places.count() }
+func (e *Events) Readers() int {
+	taken, _ := e.places.Load()
+	return int(taken)
+}
 
 func (e *Events) eventOf(change metadata.RecordedChange) Event {
 	return Event{

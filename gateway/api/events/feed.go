@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
@@ -32,60 +33,67 @@ func (e *Events) readFeed(ctx context.Context, in *ReadEventsInput) (*huma.Strea
 	if r.repositories, err = policy.ParseRepositories(in.Repository); err != nil {
 		return nil, api.Invalid("%v", err)
 	}
-	leave, err := e.places.enter(ctx)
+	project := policy.ProjectName(in.Repository)
+	if strings.Contains(project, "*") {
+		project = ""
+	}
+	r.feed = e.store.FeedFor(project)
+	place, err := e.places.AcquireWithin(ctx, 1, 0)
 	if err != nil {
-		return nil, err
+		return nil, errTooManyReaders
 	}
 	if in.LastEventID != "" {
 		in.After = in.LastEventID
 	}
-	if r.at, err = e.begin(ctx, in.After); err != nil {
-		leave()
+	if r.at, err = r.begin(ctx, in.After); err != nil {
+		place.Release()
 		return nil, err
 	}
 	return &huma.StreamResponse{Body: func(c huma.Context) {
-		defer leave()
+		defer place.Release()
 		request, w := humago.Unwrap(c)
 		r.run(ctx, newStream(w, request))
 	}}, nil
 }
 
 // begin returns the place where a cursor goes on, once this node has everything that was acknowledged before.
-func (e *Events) begin(ctx context.Context, cursor string) (at metadata.ChangePlace, err error) {
-	if err := e.store.CatchUp(ctx); err != nil {
+func (r *reader) begin(ctx context.Context, cursor string) (at metadata.ChangePlace, err error) {
+	if err := r.store.CatchUp(ctx); err != nil {
 		return at, err
 	}
 	switch cursor {
 	case "":
-		at, err = e.store.OldestPlace()
+		var bounds metadata.FeedBounds
+		bounds, err = r.feed.Bounds()
+		at = bounds.Dropped
 	case fromNow:
-		at = e.store.NewestPlace()
+		at = r.store.NewestPlace()
 	default:
-		place, own, ok := parseCursor(e.store.ClusterID(), cursor)
+		place, own, ok := parseCursor(r.store.ClusterID(), cursor)
 		if !ok {
 			return at, api.Invalid("after is not a cursor: give the cursor of an event, or now")
 		}
 		if !own {
-			return at, e.explain(metadata.ErrChangesDropped)
+			return at, r.explain(metadata.ErrChangesDropped)
 		}
 		at = place
 	}
 	if err == nil {
-		_, _, _, err = e.store.ChangesAfter(at, 1)
+		_, _, _, err = r.feed.ChangesAfter(at, 1)
 	}
-	return at, e.explain(err)
+	return at, r.explain(err)
 }
 
 // explain says what the API's frame does not know of errors.
-func (e *Events) explain(err error) error {
+func (r *reader) explain(err error) error {
 	if !errors.Is(err, metadata.ErrChangesDropped) {
 		return err
 	}
-	oldest, err := e.store.OldestPlace()
+	bounds, err := r.feed.Bounds()
 	if err != nil {
 		return err
 	}
-	cursor := formatCursor(e.store.ClusterID(), oldest)
+	cursor := formatCursor(r.store.ClusterID(), bounds.Dropped)
 	return &api.Error{
 		Status: http.StatusGone, Code: "cursor_gone", Oldest: cursor,
 		Message: "events after this cursor are gone, or it is of another cluster: look at what there is now, and go on with the oldest cursor, " + cursor,

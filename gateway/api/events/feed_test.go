@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
@@ -290,34 +291,12 @@ func TestFeedRefuses(t *testing.T) {
 }
 
 func TestReadersAreBounded(t *testing.T) {
-	var p places
-	ask := func(who login.Identity, address string) (leave func(), err error) {
-		return p.enter(api.WithCaller(t.Context(), who, api.Client{Address: address}))
+	e := &Events{places: share.NewPool("readers of events", MaxReaders)}
+	bot := share.WithParty(t.Context(), share.Party{Name: "project ci"})
+	if _, err := e.places.Acquire(bot, MaxReaders); err != nil {
+		t.Fatal(err)
 	}
-	var leaves []func()
-	for i := 0; p.count() < MaxReaders; i++ {
-		leave, err := ask(user(fmt.Sprint(i/MaxReadersEach)), "192.0.2.1")
-		if err != nil {
-			t.Fatal(err)
-		}
-		leaves = append(leaves, leave)
-	}
-	if _, err := ask(nobody, "192.0.2.2"); err == nil {
-		t.Error("there is room for one more than there is")
-	}
-	leaves[0]()
-	if _, err := ask(user("1"), "192.0.2.2"); err == nil {
-		t.Error("one may have more than their share")
-	}
-	if leave, err := ask(nobody, "192.0.2.2"); err != nil {
-		t.Error(err)
-	} else {
-		leave()
-	}
-	for _, leave := range leaves[1:] {
-		leave()
-	}
-	if p.count() != 0 || len(p.each) != 0 {
-		t.Errorf("%d readers are left of %v", p.count(), p.each)
+	if _, err := e.readFeed(bot, &ReadEventsInput{}); !errors.Is(err, errTooManyReaders) || e.Readers() != MaxReaders {
+		t.Errorf("with %d readers: %v", e.Readers(), err)
 	}
 }

@@ -30,8 +30,10 @@ const (
 type reader struct {
 	*Events
 	repositories policy.Repositories
-	actions      WithActions
-	follow       bool
+	// feed goes further back than the shared one if they are of one project, and another has flooded the record.
+	feed    metadata.Feed
+	actions WithActions
+	follow  bool
 	// at is the place up to which the reader has everything.
 	at metadata.ChangePlace
 }
@@ -77,7 +79,7 @@ func (r *reader) sendAll(ctx context.Context, out *stream) error {
 	for more := true; more; {
 		var changes []*told
 		var err error
-		if changes, r.at, more, err = r.changesAfter(r.at); err != nil {
+		if changes, r.at, more, err = r.changesAfter(r.feed, r.at); err != nil {
 			return err
 		}
 		wanted := slices.DeleteFunc(slices.Clone(changes), func(change *told) bool {

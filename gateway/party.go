@@ -1,0 +1,42 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/gateway/limit"
+	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/redirect"
+	"github.com/atollregistry/atoll/metadata/policy"
+)
+
+// withParty returns a context whose work counts for the share of who has sent a request. Whoever can make more of themselves has one
+// share for all: the robots of a project, and anonymous clients that push or pull.
+func (g *gateway) withParty(ctx context.Context, x *exchange) context.Context {
+	party := share.Party{Project: policy.ProjectName(x.repository), Pressure: g.cfg.Pressure}
+	switch who := x.who; {
+	case who.Method == login.MethodOperator:
+		party.Name = who.Name()
+		party.Account = who.Name()
+		party.Operator = who.Duty == ""
+	case who.Subject.Project != "":
+		party.Name = "project " + who.Subject.Project
+		party.Account = who.Name()
+	case who.Presented && who.Subject.Kind != policy.Anonymous:
+		party.Name = who.Name()
+		party.Account = who.Name()
+		party.Operator = g.auth != nil && g.auth.Accounts.LocalPolicy().Operates(who.Subject)
+	case x.repository == "":
+		party.Name = "address " + limit.Prefix(x.origin.Client).Addr().String()
+	case g.auth == nil: // Only their repositories tell teams apart.
+		party.Name = "project " + party.Project
+	default:
+		party.Name = cmp.Or(redirect.SignedParty(g.metadata, x.query), "anonymous")
+		party.Account = party.Name
+	}
+	if party.Account != "" {
+		x.party = party.Name
+	}
+	return share.WithParty(ctx, party)
+}
