@@ -40,6 +40,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		standbyCapability(c, p.issuer),
 		clientPathCapability(c, p.prober),
 		retentionCapability,
+		shareCapability(c, &p.pressure),
 		clockCapability(c),
 		p.timelineCapability(),
 		registryCACapability(c, p.issuer),

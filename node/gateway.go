@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/headers"
@@ -23,6 +24,7 @@ type registryPort struct {
 	logins     logins
 	backlog    redirect.Backlog
 	places     limit.Places
+	pressure   share.Pressure
 	fullness   *fullness
 	proxies    []netip.Prefix // that are trusted
 	proxyNotes proxies.Notes

@@ -36,7 +36,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 	stats.Apply = p.machine.ApplyReport()
 	stats.LogDiskFull = p.shortages.logSpace.IsFull()
 	stats.Problems = append(stats.Problems, p.shortages.problems()...)
-	stats.Notes = p.logins.stale.Notes(time.Now())
+	stats.Notes = append(p.logins.stale.Notes(time.Now()), p.pressure.Notes()...)
 	return stats
 }
 

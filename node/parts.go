@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/metadata"
@@ -299,6 +300,8 @@ func (p *parts) openServices(n *Node) (err error) {
 	cfg.Parity, cfg.CapacityBytes, cfg.ReserveBytes, cfg.BufferBytes = p.cfg.Parity, p.cfg.Capacity, p.cfg.ReserveBytes, p.cfg.Limits.BufferBytes
 	cfg.ScrubPeriod, cfg.ScrubBytesPerSecond = p.cfg.Scrub.Period, p.cfg.Scrub.BytesPerSecond
 	cfg.CacheDir, cfg.CacheBytes = filepath.Join(p.folder.Path, datafolder.CacheDir), p.cfg.CacheBytes
+	// A disk does not know whose shard it refuses, so it takes those of all uploads that nodes admit, with their reserves.
+	cfg.MaxShardWriters = max(cfg.MaxShardWriters, 2*layout.MaxDataShards*p.cfg.Limits.Uploads)
 	cfg.Level = p.store.Level
 	cfg.Follow = p.store.Follow
 	cfg.HistoryBytes = p.evictableBytes

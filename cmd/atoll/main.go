@@ -36,6 +36,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/signers"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/standbys"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/trust"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/uploads"
 	"github.com/atollregistry/atoll/cmd/atoll/manual"
 	"github.com/atollregistry/atoll/cmd/atoll/mirrors"
 	"github.com/atollregistry/atoll/cmd/atoll/moving"
@@ -118,7 +119,7 @@ func newRootCommand() *cobra.Command {
 		}},
 		cli.Section{Title: "Look after images", Commands: []*cobra.Command{
 			contents.NewRepositoryCommand(), contents.NewTagCommand(), contents.NewImageCommand(), contents.NewSearchCommand(), contents.NewFindCommand(), contents.NewCopyCommand(),
-			contents.NewUsageCommand(), contents.NewDeleteCommand(), cluster.NewRetentionCommand(), contents.NewInventoryCommand(),
+			contents.NewUsageCommand(), uploads.NewCommand(), contents.NewDeleteCommand(), cluster.NewRetentionCommand(), contents.NewInventoryCommand(),
 		}},
 		cli.Section{Title: "Move images in and out", Commands: []*cobra.Command{moving.NewImportCommand(), moving.NewExportCommand(), pull.NewCommand(), upstreams.NewCommand(), mirrors.NewCommand()}},
 		cli.Section{Title: "Bring images close to hosts", Commands: []*cobra.Command{edges.NewCommand(), edges.NewWarmCommand()}},

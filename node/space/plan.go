@@ -77,10 +77,11 @@ func (k *Keeper) Register(a *api.API) {
 }
 
 func (k *Keeper) plan(ctx context.Context, names []string, in *PlanRetentionInput) (*RetentionPlan, error) {
-	if err := k.plans.Acquire(ctx, 1); err != nil {
+	turn, err := k.plans.Acquire(ctx, 1)
+	if err != nil {
 		return nil, err
 	}
-	defer k.plans.Release(1)
+	defer turn.Release()
 	if len(names) > 0 {
 		_ = k.store.FlushPulls(ctx) // As a run does. Without it, the plan only shows too much.
 	}

@@ -3,6 +3,7 @@ package space
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
@@ -14,15 +15,25 @@ const (
 	// roomInterval is the time between two looks at the disks, and roomRest that after one which found too little room: enough for
 	// heartbeats to tell what it has freed.
 	roomInterval, roomRest = time.Second, 4 * time.Second
+	// anyBytes is more than a cluster holds.
+	anyBytes = math.MaxInt / 2
 	// everything is the scope of all repositories.
 	everything = "**"
 )
 
-// Evict lets the oldest history give way to pushes, until ctx ends. The leader calls it. eviction returns how many bytes of blobs
-// should go, if at most so many can.
+// Evict lets abandoned uploads and then the oldest history give way to pushes, until ctx ends. The leader calls it. eviction returns
+// how many bytes of blobs should go, if at most so many can.
 func (k *Keeper) Evict(ctx context.Context, eviction func(evictable uint64) uint64) {
 	for pause := roomInterval; loop.Sleep(ctx, pause) == nil; {
 		pause = roomInterval
+		if eviction(anyBytes) == 0 {
+			continue
+		}
+		if bytes, err := k.store.CancelAbandonedUploads(ctx, everything); err != nil || bytes > 0 {
+			k.log.Warn().Err(err).Uint64("bytes", bytes).Msg("disks are nearly full: cancelling abandoned uploads")
+			pause = roomRest
+			continue
+		}
 		all, err := k.store.LocalUsage(everything)
 		if err != nil || all.GetHistoryBytes() == 0 && k.gaveWay.Load() == 0 {
 			continue // Where history plays no part, garbage has its grace.

@@ -36,7 +36,7 @@ type field struct {
 // fields returns all settings in a record.
 func (k *Keeper) fields(s *proto.Settings) []field {
 	ages := k.store.Ages()
-	return []field{
+	return append([]field{
 		age("collect.grace", &s.CollectGraceMs, ages.Grace, "time for which a blob without a manifest is kept"),
 		age("collect.untagged", &s.CollectUntaggedMs, ages.Untagged, "time for which untagged images are kept where no rule says; 0 for ever"),
 		age("collect.events", &s.CollectEventsMs, ages.Events, "time for which events can be read"),
@@ -57,7 +57,7 @@ func (k *Keeper) fields(s *proto.Settings) []field {
 		flag("projects.self-service", &s.SelfService, "users may create projects"),
 		size("projects.default-quota", &s.SelfServiceQuotaBytes, "quota of the projects that users create; 0 for none"),
 		flag("auth.stale-as-anonymous", &s.StaleAsAnonymous, "clients whose login fails may pull what everybody may"),
-	}
+	}, projectLimits(s)...)
 }
 
 func age(name string, ms **int64, inForce time.Duration, about string) field {

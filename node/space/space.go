@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/metadata"
 )
 
@@ -29,7 +29,7 @@ type Keeper struct {
 	store *metadata.Store
 	blobs Blobs
 	log   zerolog.Logger
-	plans *semaphore.Weighted
+	plans *share.Pool
 	// looks belong to Round, by repository.
 	looks map[string]look
 	// tags and images count what rules have taken through this node, gaveWay the bytes of history that it has dropped.
@@ -40,7 +40,7 @@ type Keeper struct {
 
 // New returns a node's Keeper.
 func New(store *metadata.Store, log zerolog.Logger) *Keeper {
-	return &Keeper{store: store, log: log, plans: semaphore.NewWeighted(plansAtOnce)}
+	return &Keeper{store: store, log: log, plans: share.NewPool("retention plans", plansAtOnce)}
 }
 
 // ReportPulls writes down this node's pulls until ctx ends.

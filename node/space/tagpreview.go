@@ -32,10 +32,11 @@ func (k *Keeper) registerPreview(a *api.API) {
 
 // preview returns a page of the repositories in which the rules of a draft protect or delete something.
 func (k *Keeper) preview(ctx context.Context, draft *proto.Project, names []string, limit int) (*api.List[projects.TagPreview], error) {
-	if err := k.plans.Acquire(ctx, 1); err != nil {
+	turn, err := k.plans.Acquire(ctx, 1)
+	if err != nil {
 		return nil, err
 	}
-	defer k.plans.Release(1)
+	defer turn.Release()
 	_ = k.store.FlushPulls(ctx) // Without it, the preview only shows too much.
 	rules := k.store.LocalPolicy().WithProjects(policy.Projects{}.With(policy.CompileProject(draft)))
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !rules.AnyImmutable(name) && !rules.Retention(name).Any() })

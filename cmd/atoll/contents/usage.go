@@ -48,7 +48,7 @@ of the last 90 days. For the cluster, operators also see when the disks will be 
 			if err != nil {
 				return err
 			}
-			if u := rows[0]; !u.IsPrefix() && u.Bytes == 0 && u.Pushes == 0 && u.Quota == nil {
+			if u := rows[0]; !u.IsPrefix() && u.Bytes+u.UploadBytes == 0 && u.Pushes == 0 && u.Quota == nil {
 				return fmt.Errorf("nothing is stored in or below %s: 'atoll usage' shows all names", u.Name)
 			}
 			// The first row is the total. Rows with equal numbers stay in the order of their names.
@@ -101,7 +101,7 @@ func fetchUsage(ctx context.Context, data, prefix string, depth int) ([]contents
 		return rows, err
 	}
 	own, err := cli.Do(ctx, data, contents.GetUsage, contents.InScope{Name: prefix})
-	switch alone := len(rows) == 1 && top.Quota == nil; {
+	switch alone := len(rows) == 1 && top.Quota == nil && (err != nil || top.UploadBytes == own.UploadBytes); {
 	case err != nil && (alone || api.StatusOf(err) >= http.StatusInternalServerError):
 		return nil, err
 	case alone:
@@ -144,6 +144,9 @@ func printUsage(w io.Writer, rows []contents.Usage) error {
 	for _, u := range rows {
 		if u.UnfinishedBytes > 0 && (u.Quota != nil || u.Name == rows[0].Name) {
 			fmt.Fprintf(w, "unfinished pushes hold %s of %s\n", input.FormatBytes(u.UnfinishedBytes), u.Name)
+		}
+		if u.UploadBytes > 0 && (u.Quota != nil || u.Name == rows[0].Name) {
+			fmt.Fprintf(w, "unfinished uploads to %s hold another %s: 'atoll upload list' shows them\n", u.Name, input.FormatBytes(u.UploadBytes))
 		}
 	}
 	return err

@@ -95,10 +95,11 @@ func (k *Keeper) checkContent(ctx context.Context, repository string, manifest *
 	if !manifest.GetStoredAsBlob() {
 		return holds(manifest.GetContent()), nil
 	}
-	if err := k.reading.Acquire(ctx, 1); err != nil {
+	turn, err := k.reading.Acquire(ctx, 1)
+	if err != nil {
 		return false, err
 	}
-	defer k.reading.Release(1)
+	defer turn.Release()
 	content, err := smallblob.Manifest(ctx, k.Store, k.Blobs, repository, manifest)
 	if errors.Is(err, smallblob.ErrDamaged) {
 		err = refusal.ErrManifestDamaged
@@ -116,10 +117,11 @@ func (k *Keeper) isOfKind(ctx context.Context, repository, digest string, kind b
 	if err != nil {
 		return false, err
 	}
-	if err := k.reading.Acquire(ctx, 1); err != nil {
+	turn, err := k.reading.Acquire(ctx, 1)
+	if err != nil {
 		return false, err
 	}
-	defer k.reading.Release(1)
+	defer turn.Release()
 	holds, err := kind.has(ctx, k.Blobs, blob)
 	if err != nil {
 		return false, err

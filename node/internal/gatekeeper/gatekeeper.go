@@ -12,9 +12,9 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/rs/zerolog"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
@@ -59,7 +59,7 @@ type Keeper struct {
 	Config
 	metrics metrics
 	// verifying and reading bound the verdicts that are being worked out, and the blobs that are being read.
-	verifying, reading *semaphore.Weighted
+	verifying, reading *share.Pool
 	// kinds has the answers of isOfKind.
 	kinds *lru.Cache[string, bool]
 	// pending are the verdicts that requests have asked for.
@@ -71,9 +71,9 @@ func New(cfg Config) *Keeper {
 	k := &Keeper{
 		Config: cfg, metrics: newMetrics(),
 		pending: loop.Flights[verdictKey, *gate.Verdict]{
-			Background: loop.NewBackground(), Timeout: judgeTimeout, Max: maxPending, Busy: func() error { return errBusy },
+			Background: loop.NewBackground(), Timeout: judgeTimeout, Name: "verdicts", Max: maxPending, Busy: func() error { return errBusy },
 		},
-		verifying: semaphore.NewWeighted(maxVerifying), reading: semaphore.NewWeighted(maxVerifying),
+		verifying: share.NewPool("verifications for gates", maxVerifying), reading: share.NewPool("reads for gates", maxVerifying),
 	}
 	k.kinds, _ = lru.New[string, bool](knownKinds) // It fails only for a size below 1.
 	return k
@@ -209,7 +209,7 @@ type verdictKey struct {
 // joinVerdict judges a subject once for all who ask meanwhile. It returns nil, without an error, if ctx ends first or too many verdicts
 // are under way.
 func (k *Keeper) joinVerdict(ctx context.Context, s subject) (*gate.Verdict, error) {
-	flight := k.pending.Join(verdictKey{s, k.Store.NewestPlace().LogIndex}, func(ctx context.Context) (*gate.Verdict, error) {
+	flight := k.pending.JoinFor(share.PartyOf(ctx), verdictKey{s, k.Store.NewestPlace().LogIndex}, func(ctx context.Context) (*gate.Verdict, error) {
 		return k.judge(ctx, k.termsInForce(), s)
 	})
 	verdict, err := flight.Wait(ctx)

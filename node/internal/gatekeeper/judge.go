@@ -100,10 +100,11 @@ func (k *Keeper) gatherProofs(ctx context.Context, t terms, s subject, c *gate.C
 			evidence.Unread = "not all signatures could be fetched from the upstream"
 		}
 	}
-	if err := k.verifying.Acquire(ctx, 1); err != nil {
+	turn, err := k.verifying.Acquire(ctx, 1)
+	if err != nil {
 		return err
 	}
-	defer k.verifying.Release(1)
+	defer turn.Release()
 	result, err := t.verify(ctx, s.from, s.repository, s.digest)
 	if err != nil {
 		return fmt.Errorf("verify %s@%s: %w", s.from, s.digest, err)
@@ -183,10 +184,11 @@ func (k *Keeper) scan(ctx context.Context, t terms, s subject, manifest *proto.M
 			return gate.Scan{Unknown: "its layers could not be fetched from the upstream and kept: try again, or ask an operator to check the upstream and its quota"}, nil
 		}
 	}
-	if err := k.verifying.Acquire(ctx, 1); err != nil {
+	turn, err := k.verifying.Acquire(ctx, 1)
+	if err != nil {
 		return gate.Scan{}, err
 	}
-	defer k.verifying.Release(1)
+	defer turn.Release()
 	return t.scan(ctx, s.from, manifest.GetDigest())
 }
 

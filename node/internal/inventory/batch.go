@@ -3,7 +3,6 @@ package inventory
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	pb "google.golang.org/protobuf/proto"
@@ -23,16 +22,15 @@ const (
 	gatherTime = 200 * time.Millisecond
 )
 
-// pickBatch picks among some layers at random, so that nodes seldom collide.
+// pickBatch returns the first layer, and the next ones that may share its batch.
 func (r *Reader) pickBatch(due []metadata.QueuedLayer) []metadata.QueuedLayer {
-	order := rand.Perm(len(due))
-	batch := []metadata.QueuedLayer{due[order[0]]}
+	batch := []metadata.QueuedLayer{due[0]}
 	if r.Inventory.store.Level() < metadata.LayerBatchLevel || !r.mayShareBatch(batch[0]) {
 		return batch
 	}
-	for _, i := range order[1:] {
-		if len(batch) < metadata.MaxBatchedLayers && r.mayShareBatch(due[i]) {
-			batch = append(batch, due[i])
+	for _, layer := range due[1:] {
+		if len(batch) < metadata.MaxBatchedLayers && r.mayShareBatch(layer) {
+			batch = append(batch, layer)
 		}
 	}
 	return batch

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strconv"
 	"testing"
 	"time"
 
@@ -99,5 +100,21 @@ func TestUnfinishedLayersOfABatchAreReadAlone(t *testing.T) {
 	}
 	if due, err = r.dueLayers(); err != nil || len(due) != 2 || len(r.pickBatch(due)) != 1 {
 		t.Errorf("due afterwards: %v, %v", due, err)
+	}
+}
+
+func TestProjectsTakeTurnsInTheQueue(t *testing.T) {
+	t.Parallel()
+	var flood [][]byte
+	for i := range 3 * choices {
+		flood = append(flood, tarOf("file", strconv.Itoa(i)))
+	}
+	r, _, _ := queueImage(t, flood...)
+	registry := r.Inventory.shards.(readOnlyShards)
+	late := registry.Blob("pay/app", v1.MediaTypeImageLayer, string(tarOf("a", "b")))
+	registry.Manifest("pay/app", v1.Manifest{Layers: []v1.Descriptor{late}}, "1")
+	due, err := r.dueLayers()
+	if err != nil || len(due) != choices || due[0].Digest != late.Digest.String() && due[1].Digest != late.Digest.String() {
+		t.Errorf("the other project's layer is not among the first two of %d: %v", len(due), err)
 	}
 }

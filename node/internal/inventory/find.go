@@ -87,10 +87,11 @@ func (i *Inventory) match(ctx context.Context, images []Image, w wish, found *pa
 
 // confirms reports whether a layer's list has a package, or can't be read. Many images share a layer, so this is cheaper than folding.
 func (i *Inventory) confirms(ctx context.Context, s suspect, w wish) bool {
-	if err := i.folds.Acquire(ctx, 1); err != nil {
+	turn, err := i.folds.Acquire(ctx, 1)
+	if err != nil {
 		return true
 	}
-	defer i.folds.Release(1)
+	defer turn.Release()
 	list, err := i.list(ctx, s.layer, s.list)
 	return err != nil || slices.ContainsFunc(list.GetFiles(), func(file *proto.ListedFile) bool { return slices.ContainsFunc(file.GetPackages(), w.matches) })
 }

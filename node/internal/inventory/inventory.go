@@ -10,8 +10,7 @@ import (
 	"fmt"
 	"io"
 
-	"golang.org/x/sync/semaphore"
-
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -36,14 +35,19 @@ type Inventory struct {
 	store  *metadata.Store
 	shards Shards
 	lists  listCache
-	folds  *semaphore.Weighted
+	folds  *share.Pool
+	// searches has a turn for each page of a search.
+	searches *share.Pool
 	// maxWalked is that constant, except in tests.
 	maxWalked int
 }
 
 // New returns the inventory of a cluster.
 func New(store *metadata.Store, shards Shards) *Inventory {
-	return &Inventory{store: store, shards: shards, folds: semaphore.NewWeighted(foldsAtOnce), maxWalked: maxWalked}
+	return &Inventory{
+		store: store, shards: shards, maxWalked: maxWalked,
+		folds: share.NewPool("lists of packages", foldsAtOnce), searches: share.NewPool("searches for packages", foldsAtOnce),
+	}
 }
 
 // On reports whether the cluster reads layers.
@@ -66,10 +70,11 @@ func (i *Inventory) Read(ctx context.Context, image Image) (*packages.Contents, 
 
 // contents folds an image. With wanted, it has only those packages.
 func (i *Inventory) contents(ctx context.Context, repository, digest string, wanted func(*proto.ListedPackage) bool) (*packages.Contents, error) {
-	if err := i.folds.Acquire(ctx, 1); err != nil {
+	turn, err := i.folds.Acquire(ctx, 1)
+	if err != nil {
 		return nil, err
 	}
-	defer i.folds.Release(1)
+	defer turn.Release()
 	image, err := i.store.LocalLayeredImage(repository, digest)
 	if err != nil {
 		return nil, err

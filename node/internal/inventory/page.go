@@ -60,6 +60,11 @@ func (i *Inventory) Search(ctx context.Context, query Query, asked api.Page, loo
 	if err != nil {
 		return Page{}, err
 	}
+	turn, err := i.searches.Acquire(ctx, 1)
+	if err != nil {
+		return Page{}, err
+	}
+	defer turn.Release()
 	w, err := i.newWalk(ctx, query, place)
 	if err != nil {
 		return Page{}, err

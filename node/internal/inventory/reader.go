@@ -57,6 +57,8 @@ type Reader struct {
 
 	child     child
 	rereading rereading
+	// projects are those of new layers, by their digests.
+	projects map[string]string
 }
 
 // Run reads one layer after the other until ctx ends.
@@ -114,20 +116,22 @@ func (r *Reader) dueLayers() ([]metadata.QueuedLayer, error) {
 		return nil, nil
 	}
 	now := r.Now().UnixMilli()
-	for _, queue := range []metadata.LayerQueue{metadata.LayersReading, metadata.LayersNew, metadata.LayersBacklog} {
-		limit := choices
-		if queue == metadata.LayersReading {
-			limit = maxClaims
-		}
-		layers, err := r.Inventory.store.LocalLayerQueue(queue, nil, limit)
-		if err != nil {
-			return nil, err
-		}
-		if layers = slices.DeleteFunc(layers, func(l metadata.QueuedLayer) bool { return !r.isDue(l.State, now) }); len(layers) > 0 {
-			return layers, nil
-		}
+	if due, err := r.dueIn(metadata.LayersReading, maxClaims, now); err != nil || len(due) > 0 {
+		return due, err
 	}
-	return nil, nil
+	if due, err := r.newLayers(now); err != nil || len(due) > 0 {
+		return due, err
+	}
+	return r.dueIn(metadata.LayersBacklog, choices, now)
+}
+
+// dueIn returns those of a queue's first layers that are due, in random order, so that nodes seldom collide.
+func (r *Reader) dueIn(queue metadata.LayerQueue, limit int, now int64) ([]metadata.QueuedLayer, error) {
+	layers, err := r.Inventory.store.LocalLayerQueue(queue, nil, limit)
+	if err != nil {
+		return nil, err
+	}
+	return shuffled(slices.DeleteFunc(layers, func(l metadata.QueuedLayer) bool { return !r.isDue(l.State, now) })), nil
 }
 
 func (r *Reader) isDue(state *proto.LayerState, now int64) bool {

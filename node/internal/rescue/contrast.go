@@ -127,7 +127,7 @@ func settingValues(s *proto.Settings) map[string]string {
 	if bytes, set := metadata.RepairRate(s); set {
 		rate = fmt.Sprint(bytes)
 	}
-	return map[string]string{
+	values := map[string]string{
 		"collect.grace":     age(s.CollectGraceMs),
 		"collect.untagged":  age(s.CollectUntaggedMs),
 		"collect.events":    age(s.CollectEventsMs),
@@ -155,4 +155,8 @@ func settingValues(s *proto.Settings) map[string]string {
 		"auth.stale-as-anonymous": fmt.Sprint(s.StaleAsAnonymous),
 		"projects.default-quota":  policy.FormatBytes(s.SelfServiceQuotaBytes),
 	}
+	for _, limit := range metadata.ProjectLimits() {
+		values[limit.Name] = limit.Text(s)
+	}
+	return values
 }

@@ -18,7 +18,7 @@ const trailPage = 500
 type fork struct {
 	// lost are those of the old state, and since those of the cluster.
 	lost, since []*proto.Change
-	// uncertain says that the cluster has dropped the beginning of since from its record. Then lost may begin too early.
+	// uncertain says that the cluster has dropped a part of since from its record. Then lost may begin too early.
 	uncertain bool
 }
 
@@ -73,6 +73,7 @@ func findFork(old, cluster trail, lastSerial uint64) (f fork, err error) {
 		}
 		takeTheirsAfter(own.GetSerial())
 		if met = own.Place == theirs.Place && pb.Equal(own.Change, theirs.Change); met {
+			f.uncertain = own.GetSerial()+uint64(len(f.since)) < lastSerial // Some were evicted.
 			break
 		}
 		f.lost = append(f.lost, own.Change)

@@ -157,10 +157,11 @@ func (s *search) layer(ctx context.Context, b *budget, subject string, holder *p
 	case blob.GetSize() > limit:
 		return e.reject("it has %d bytes, and only up to %d are read", blob.GetSize(), limit), nil
 	}
-	if err := s.memory.Acquire(ctx, int64(blob.GetSize())); err != nil {
+	turn, err := s.memory.Acquire(ctx, int64(blob.GetSize()))
+	if err != nil {
 		return Result{}, err
 	}
-	defer s.memory.Release(int64(blob.GetSize()))
+	defer turn.Release()
 	b.spend(int(blob.GetSize()/bytesPerWork) * (1 + len(s.signers)))
 	content, err := s.read(ctx, blob, limit)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
-	"golang.org/x/sync/semaphore"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/attachment"
@@ -51,7 +51,7 @@ type Verifier struct {
 	results *lru.Cache[cacheKey, *Result]
 	places  *lru.Cache[cacheKey, place]
 	// memory has a unit for each byte of the envelopes that are being examined.
-	memory *semaphore.Weighted
+	memory *share.Pool
 	metrics
 }
 
@@ -59,7 +59,7 @@ type Verifier struct {
 func New(store Store, blobs smallblob.Source) *Verifier {
 	results, _ := lru.New[cacheKey, *Result](cachedResults) // It fails only for a size below 1.
 	places, _ := lru.New[cacheKey, place](cachedPlaces)
-	return &Verifier{store: store, blobs: blobs, results: results, places: places, memory: semaphore.NewWeighted(2 * maxAttestationBytes), metrics: newMetrics()}
+	return &Verifier{store: store, blobs: blobs, results: results, places: places, memory: share.NewPool("bytes of signatures and attestations", 2*maxAttestationBytes), metrics: newMetrics()}
 }
 
 // HasSigners reports whether anything can be verified.

@@ -1,0 +1,122 @@
+package systemtest
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/waittest"
+)
+
+// noise is something that many jobs of a careless team do over and over.
+type noise struct {
+	name string
+	jobs int
+	do   func(ctx context.Context, job int) error
+	// told is a part of an outcome that shows that the noise has its effect, and status what operators then read.
+	told, status string
+}
+
+// retryPause is how long a job waits after a failure. After a success it goes on at once.
+const retryPause = time.Second
+
+// noisesOf needs an image that the team has pushed to build/app.
+func noisesOf(m *team, large oneBlobImage) []noise {
+	invalid := []byte(`{"name":"new","members":[` + strings.Repeat("{},", 300_000) + "{}]}")
+	farAway := m.withSmallWindow()
+	return []noise{
+		{"slow uploads", 3 * 300, func(ctx context.Context, _ int) error {
+			_, err := m.send(ctx, "POST", "/v2/build/app/blobs/uploads/?digest="+large.blobDigest, io.LimitReader(slowLink{ctx}, 128<<10), io.Discard)
+			return err
+		}, "ask an operator to raise limits.uploads", "256 uploads at once; robot:build+bot in project build had 25"},
+		{"slow pulls", 3 * 1100, func(ctx context.Context, _ int) error {
+			_, err := farAway.send(ctx, "GET", "/v2/build/app/blobs/"+large.blobDigest, nil, slowLink{ctx})
+			return err
+		}, "ask an operator to raise limits.pulls", "1024 pulls at once; "},
+		{"unfinished uploads", 4, func(ctx context.Context, _ int) error {
+			location, err := m.send(ctx, "POST", "/v2/build/app/blobs/uploads/", nil, io.Discard)
+			if err != nil {
+				return err
+			}
+			return m.do(ctx, "PATCH", location, large.blob[:4<<20])
+		}, "ask an operator to raise the quota", "unfinished uploads to build/** hold"},
+		{"a loop of tags", 3 * 30, func(ctx context.Context, _ int) error {
+			var tags string
+			for range 64 {
+				tags += "&tag=" + rand.Text()
+			}
+			return m.do(ctx, "PUT", "/v2/build/app/manifests/"+large.digest()+"?"+tags[1:], large.manifest)
+		}, "ask an operator to raise the setting projects.max-changes", "project build makes more than 6000 changes a minute"},
+		{"searches", 3 * 30, func(ctx context.Context, _ int) error {
+			return m.do(ctx, "GET", "/api/v1/search?project=build&text=nowhere", nil)
+		}, "<nil>", ""},
+		{"invalid requests", 3 * 6, func(ctx context.Context, _ int) error {
+			return m.do(ctx, "POST", "/api/v1/projects", invalid)
+		}, `"status":4`, ""},
+		{"failed logins", 3 * 30, func(ctx context.Context, job int) error {
+			stale := &team{name: fmt.Sprint("job", job), secret: rand.Text(), client: m.client, nodes: m.nodes[job%3:][:1]}
+			return stale.do(ctx, "GET", "/v2/", nil)
+		}, "the limit is fixed at 10 a minute", ""},
+	}
+}
+
+// makeNoise returns once each noise has its effect. They go on until the test ends.
+func makeNoise(t *testing.T, noises []noise) {
+	t.Helper()
+	var jobs sync.WaitGroup
+	t.Cleanup(jobs.Wait)
+	for _, n := range noises {
+		var told atomic.Bool
+		var last atomic.Value
+		for job := range n.jobs {
+			jobs.Go(func() {
+				for pause := time.Duration(job) * 2 * time.Millisecond; loop.Sleep(t.Context(), pause) == nil; {
+					err := n.do(t.Context(), job)
+					last.Store(fmt.Sprint(err))
+					told.CompareAndSwap(false, strings.Contains(fmt.Sprint(err), n.told))
+					if pause = 0; err != nil {
+						pause = retryPause
+					}
+				}
+			})
+		}
+		waittest.ForNil(t, 2*time.Minute, n.name+" are told: "+n.told, func() error {
+			if told.Load() {
+				return nil
+			}
+			return fmt.Errorf("the last outcome is %.400v", last.Load())
+		})
+	}
+}
+
+// withSmallWindow keeps the kernel from taking megabytes of a download that nobody reads.
+func (m *team) withSmallWindow() *team {
+	transport := m.client.Transport.(*http.Transport).Clone()
+	transport.DisableKeepAlives = true
+	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := (&net.Dialer{}).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return conn, conn.(*net.TCPConn).SetReadBuffer(16 << 10)
+	}
+	return &team{name: m.name, secret: m.secret, nodes: m.nodes, client: &http.Client{Transport: transport}}
+}
+
+// slowLink yields and takes 4 KiB a second.
+type slowLink struct{ ctx context.Context }
+
+func (l slowLink) Read(p []byte) (int, error) { return l.Write(p[:min(len(p), 16<<10)]) }
+
+func (l slowLink) Write(p []byte) (int, error) {
+	return len(p), loop.Sleep(l.ctx, time.Duration(len(p))*time.Second/(4<<10))
+}

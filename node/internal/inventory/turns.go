@@ -1,0 +1,65 @@
+package inventory
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// maxQueueLooks is how far into the queue of new layers a node looks for those of other projects.
+const maxQueueLooks = 50_000
+
+// newLayers returns new layers that are due, in an order in which projects take turns. A gate may be waiting for them, so one
+// project's pushes must not keep those of another waiting.
+func (r *Reader) newLayers(now int64) (due []metadata.QueuedLayer, err error) {
+	store := r.Inventory.store
+	digests, err := store.LocalQueuedDigests(metadata.LayersNew, maxQueueLooks)
+	if err != nil {
+		return nil, err
+	}
+	if r.projects == nil || len(r.projects) > 2*len(digests) { // Most have left the queue.
+		r.projects = map[string]string{}
+	}
+	oldest := map[string][]string{}
+	for _, digest := range digests {
+		project, known := r.projects[digest]
+		if !known {
+			if project, err = store.LocalProjectOfBlob(digest); err != nil {
+				return nil, err
+			}
+			r.projects[digest] = project
+		}
+		if len(oldest[project]) < choices {
+			oldest[project] = append(oldest[project], digest)
+		}
+	}
+	for _, digest := range inTurns(slices.Collect(maps.Values(oldest))) {
+		state, _, err := store.LocalLayer(digest)
+		if err != nil || len(due) == choices {
+			return due, err
+		}
+		if state.GetPhase() == proto.LayerPhase_LAYER_PHASE_WAITING && r.isDue(state, now) {
+			due = append(due, metadata.QueuedLayer{Digest: digest, State: state})
+		}
+	}
+	return due, nil
+}
+
+// inTurns returns one digest of each project, then another of each, and so on. All else is random, so that nodes seldom collide.
+func inTurns(projects [][]string) []string {
+	turns := make([][]string, choices)
+	for _, digests := range shuffled(projects) {
+		for turn, digest := range shuffled(digests) {
+			turns[turn] = append(turns[turn], digest)
+		}
+	}
+	return slices.Concat(turns...)
+}
+
+func shuffled[T any](list []T) []T {
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	return list
+}
