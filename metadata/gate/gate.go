@@ -48,7 +48,12 @@ func (c *Case) Proven(g *policy.Gate) bool {
 
 // Examined reports whether a gate ignores vulnerabilities, or the manifest was once within its limit.
 func (c *Case) Examined(g *policy.Gate) bool {
-	return g.GetVulnerabilities() == nil || slices.ContainsFunc(c.Admission.GetExaminations(), func(e *proto.Examination) bool {
+	return g.GetVulnerabilities() == nil || c.examination(g) != nil
+}
+
+// examination returns the first on record that is enough for a gate, or nil.
+func (c *Case) examination(g *policy.Gate) *proto.Examination {
+	i := slices.IndexFunc(c.Admission.GetExaminations(), func(e *proto.Examination) bool {
 		found := e.GetFound()
 		if g.GetVulnerabilities().GetFixed() {
 			found = e.GetFixable()
@@ -58,6 +63,10 @@ func (c *Case) Examined(g *policy.Gate) bool {
 			!slices.ContainsFunc(e.GetExceptions(), func(key string) bool { return !c.stillExcepted(g, key) }) &&
 			!slices.ContainsFunc(e.GetStatements(), func(p *proto.Proof) bool { return !c.statementHolds(g, p) })
 	})
+	if i < 0 {
+		return nil
+	}
+	return c.Admission.GetExaminations()[i]
 }
 
 // Signers returns the names of those whose proofs are on record and still count.

@@ -52,6 +52,11 @@ type Finding struct {
 	Statements []Statement
 }
 
+// exceeds reports whether the finding is beyond a gate's limit.
+func (f Finding) exceeds(g *policy.Gate) bool {
+	return policy.SeverityOf(f.Severity)&g.Refused() != 0 && (f.Fix != "" || !g.GetVulnerabilities().GetFixed())
+}
+
 // Objection is a reason why a gate does not admit a manifest.
 type Objection struct {
 	Gate *policy.Gate
@@ -209,12 +214,13 @@ func (c *Case) examine(g *policy.Gate, scan Scan) (e *proto.Examination, refused
 	e = &proto.Examination{Feed: scan.Feed, Statements: slices.Clone(scan.Statements), Gapless: g.GetVulnerabilities().GetRefuseGaps()}
 	for _, finding := range scan.Findings {
 		severity := policy.SeverityOf(finding.Severity)
-		if severity&g.Refused() != 0 && (finding.Fix != "" || !g.GetVulnerabilities().GetFixed()) {
+		if finding.exceeds(g) {
 			statement := c.suppression(g, finding)
 			exception := c.exception(g, finding.isNamedBy)
 			switch {
 			case statement != nil:
-				e.Statements = oneForEachSigner(append(e.Statements, statement))
+				proof := &proto.Proof{Signer: statement.Signer, Revision: statement.Revision, PredicateType: vexPredicate}
+				e.Statements = oneForEachSigner(append(e.Statements, proof))
 			case exception == nil:
 				refused = append(refused, finding)
 			case !slices.Contains(e.Exceptions, exceptionKey(exception)):

@@ -1,6 +1,8 @@
 package gate
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -17,6 +19,8 @@ type Statement struct {
 	Revision uint64
 	// Suppresses says that the finding does not apply.
 	Suppresses bool
+	// Status is the one that it gives, and Attestation the digest of the manifest that has it.
+	Status, Attestation string
 }
 
 // believes reports whether a signer can take findings away at a gate. One who is limited to some repositories is taken for a team,
@@ -30,16 +34,40 @@ func (c *Case) believes(g *policy.Gate, signer string) bool {
 }
 
 // suppression returns the statement that takes a finding away at a gate, or nil. Any signer can take an earlier one back.
-func (c *Case) suppression(g *policy.Gate, finding Finding) *proto.Proof {
+func (c *Case) suppression(g *policy.Gate, finding Finding) *Statement {
 	for _, statement := range finding.Statements {
 		if !statement.Suppresses {
 			return nil
 		}
 		if c.believes(g, statement.Signer) {
-			return &proto.Proof{Signer: statement.Signer, Revision: statement.Revision, PredicateType: vexPredicate}
+			return &statement
 		}
 	}
 	return nil
+}
+
+// ExplainStatements has a sentence for each statement by which the manifest passes a gate. An admission records only their signers, so
+// the rest comes from scans, which is called only if there are any.
+func (c *Case) ExplainStatements(g *policy.Gate, scans func() []Scan) (lines []string) {
+	if g.GetVulnerabilities() == nil {
+		return nil
+	}
+	for _, proof := range c.examination(g).GetStatements() {
+		before := len(lines)
+		for _, scan := range scans() {
+			for _, finding := range scan.Findings {
+				if s := c.suppression(g, finding); s != nil && s.Signer == proof.GetSigner() && finding.exceeds(g) {
+					lines = append(lines, fmt.Sprintf("%s in %s passes by the OpenVEX statement %s, which %s has signed in %s",
+						cmp.Or(finding.IDs...), finding.Package, s.Status, s.Signer, s.Attestation))
+				}
+			}
+		}
+		if len(lines) == before {
+			lines = append(lines, fmt.Sprintf("it was admitted by an OpenVEX statement of %s, which no longer applies or can't be read now", proof.GetSigner()))
+		}
+	}
+	slices.Sort(lines)
+	return slices.Compact(lines)
 }
 
 // statementHolds reports whether a statement on record counts at a gate. An upgrade stops no image that 0.3.0 has admitted.

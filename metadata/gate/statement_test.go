@@ -23,7 +23,7 @@ func stated(statements ...Statement) Scan {
 
 func TestWhoseStatementsLiftAGate(t *testing.T) {
 	const high = `vulnerabilities: {severity: high}`
-	team, release := Statement{"other", 1, true}, Statement{"release", 1, true}
+	team, release := Statement{Signer: "other", Revision: 1, Suppresses: true}, Statement{Signer: "release", Revision: 1, Suppresses: true}
 	withTeam := func() *Case {
 		c := caseOf()
 		c.Signer("other").Repositories = []string{"prod/**"}
@@ -36,7 +36,7 @@ func TestWhoseStatementsLiftAGate(t *testing.T) {
 	}{
 		{high, stated(team), false},
 		{high, stated(team, release), true},
-		{high, stated(Statement{"other", 1, false}, release), false},
+		{high, stated(Statement{Signer: "other", Revision: 1}, release), false},
 		{`signed-by: [other], ` + high, stated(team), true},
 		{`signed-by: [other], vulnerabilities: {severity: high, statements-by: [release]}`, stated(team), false},
 		{`vulnerabilities: {severity: high, statements-by: [other]}`, stated(team), true},

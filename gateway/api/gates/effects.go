@@ -34,6 +34,8 @@ type Effects struct {
 	EndedBans []string
 	// Unjudged counts the other images on which the change may have an effect.
 	Unjudged int
+	// UnknownSigners has a sentence for each name in statements-by that the change leaves without a signer.
+	UnknownSigners []string
 }
 
 // Warnings returns the effects for people.
@@ -41,6 +43,7 @@ func (e Effects) Warnings() []string {
 	warnings := StopWarnings(e.Stopped)
 	warnings = append(warnings, prefixed("this lets clients pull ", e.Opened)...)
 	warnings = append(warnings, prefixed("this ends the ban ", e.EndedBans)...)
+	warnings = append(warnings, e.UnknownSigners...)
 	if e.Unjudged > 0 {
 		warnings = append(warnings, fmt.Sprintf("%d of the images could not be judged now: %s", e.Unjudged, seeReport))
 	}

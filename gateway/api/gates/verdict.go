@@ -64,6 +64,8 @@ type GateOutcome struct {
 	State     string   `json:"state" enum:"admitted,excepted,would_refuse,waiting,refused,banned"`
 	Reasons   []string `json:"reasons,omitempty" doc:"What is wrong, and what to do."`
 	Exception *Ruling  `json:"exception,omitempty"`
+
+	Statements []string `json:"statements,omitempty" doc:"The OpenVEX statements that let it pass, each with its finding, signer and attestation."`
 }
 
 // Fill adds what is on record, and the verdict, which is nil if it is not there yet. The verdict on an index may object to its platforms.

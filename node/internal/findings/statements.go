@@ -161,8 +161,11 @@ func (r *Result) covering(finding *vulnerabilities.Finding) []said {
 func (r *Result) StatementsAbout(finding *vulnerabilities.Finding) (statements []gate.Statement) {
 	for _, s := range r.covering(finding) {
 		stated := vulnerabilities.Finding{Statement: s.shown(s.in.Signer)}
-		statement := gate.Statement{Signer: s.in.Signer, Revision: s.in.Revision, Suppresses: stated.Suppressed()}
-		if !slices.Contains(statements, statement) {
+		statement := gate.Statement{Signer: s.in.Signer, Revision: s.in.Revision, Suppresses: stated.Suppressed(), Status: s.Status, Attestation: s.in.Manifest}
+		repeats := func(later gate.Statement) bool {
+			return later.Signer == statement.Signer && later.Suppresses == statement.Suppresses
+		}
+		if !slices.ContainsFunc(statements, repeats) {
 			statements = append(statements, statement)
 		}
 	}

@@ -97,7 +97,9 @@ func (k *Keeper) Preview(ctx context.Context, change gates.Change) (gates.Effect
 		}
 		v.compare(judging, c, members)
 	}
-	return gates.Effects{Stopped: v.stopped.lines(), Opened: v.opened.lines(), EndedBans: v.endedBans(), Unjudged: v.unjudged}, ctx.Err()
+	return gates.Effects{
+		Stopped: v.stopped.lines(), Opened: v.opened.lines(), EndedBans: v.endedBans(), Unjudged: v.unjudged, UnknownSigners: v.unknownSigners(),
+	}, ctx.Err()
 }
 
 func (k *Keeper) newSurvey(change gates.Change) *survey {
@@ -110,6 +112,16 @@ func (k *Keeper) newSurvey(change gates.Change) *survey {
 		}
 	}
 	return v
+}
+
+// unknownSigners returns only those that the change brings, since the others may be in other teams' projects.
+func (v *survey) unknownSigners() []string {
+	old := map[string]bool{}
+	for _, line := range v.before.unknownSigners() {
+		old[line] = true
+	}
+	lines := slices.DeleteFunc(v.after.unknownSigners(), func(line string) bool { return old[line] })
+	return brief.List(lines, maxNamed, moreUnknownSigners)
 }
 
 func (v *survey) endedBans() (lines []string) {

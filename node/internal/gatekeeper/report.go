@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
@@ -73,7 +75,26 @@ func (k *Keeper) Check(ctx context.Context, repository string, manifest *proto.M
 	}
 	answer.Fill(c, all, &verdict.Verdict)
 	answer.BannedPlatform, answer.Unexamined = verdict.bannedPlatform, verdict.unexamined
+	scans := sync.OnceValue(func() []gate.Scan { return k.scansToShow(ctx, t, s, manifest, wait) })
+	for i, g := range all {
+		if answer.Gates[i].State == gates.StateAdmitted {
+			answer.Gates[i].Statements = brief.List(c.ExplainStatements(g, scans), maxNamed, "and %d more: 'atoll image vulnerabilities' lists them")
+		}
+	}
 	return answer, nil
+}
+
+// scansToShow returns the scans that are there in the time of a verdict, or at a glance.
+func (k *Keeper) scansToShow(ctx context.Context, t terms, s subject, manifest *proto.Manifest, wait bool) []gate.Scan {
+	patience := glance
+	if wait {
+		patience = verdictTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	s.fetch = fetchNothing
+	scans, _ := k.gatherScans(ctx, t, s, manifest) // The answer says so if a statement can't be read.
+	return scans
 }
 
 // judgeToShow returns a judge by the terms in force, whose calls together wait as long as a pull does, or only for a glance.

@@ -26,6 +26,8 @@ const (
 	maxNotes = 10
 	// endingSoon is how long before its end the status names an exception.
 	endingSoon = 72 * time.Hour
+
+	moreUnknownSigners = "%d more names in statements-by are unknown: compare 'atoll gate list' with 'atoll signer list'"
 )
 
 type metrics struct {
@@ -79,6 +81,7 @@ func (k *Keeper) Problems(context.Context) (problems, notes []string, err error)
 		}
 	}
 	notes = brief.List(notes, maxNotes, "%d more gates can admit no new image: 'atoll gate list' shows them")
+	notes = append(notes, brief.List(k.termsInForce().unknownSigners(), maxNotes, moreUnknownSigners)...)
 	if len(ending) > 0 {
 		notes = append(notes, fmt.Sprintf("exceptions to gates end within three days (%d, such as %s): 'atoll gate list' shows them",
 			len(ending), strings.Join(ending[:min(len(ending), 3)], ", ")))

@@ -2,6 +2,7 @@ package gatekeeper
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -80,6 +81,19 @@ func (k *Keeper) signersAfter(change gates.Change) map[string]*proto.Signer {
 		delete(signers, name)
 	}
 	return signers
+}
+
+// unknownSigners has a sentence for each name in statements-by that no signer has.
+func (t terms) unknownSigners() (lines []string) {
+	for _, g := range t.rules.AllGates() {
+		for _, name := range g.GetVulnerabilities().GetStatementsBy() {
+			if t.signer(name) == nil {
+				lines = append(lines, fmt.Sprintf("%s has %s in statements-by, but there is no such signer: "+
+					"correct the name, or have an operator add it with 'atoll signer add'", &g, name))
+			}
+		}
+	}
+	return lines
 }
 
 // gatesOf returns the gates that judge a subject.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -111,7 +112,7 @@ func printVerdict(w io.Writer, v *gates.GateVerdict) error {
 	}
 	for _, g := range v.Gates {
 		text += fmt.Sprintf("  %s (%s): %s\n    requires: %s\n", g.Name, g.Mode, gates.StateWords(g.State), cli.OneLine(strings.Join(g.Requirements(), "; ")))
-		for _, reason := range g.Reasons {
+		for _, reason := range slices.Concat(g.Reasons, g.Statements) {
 			text += "    " + cli.OneLine(reason) + "\n"
 		}
 		if g.Exception != nil {
