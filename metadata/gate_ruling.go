@@ -50,13 +50,8 @@ func (c *commandTx) putRuling(command *proto.PutRuling) error {
 	if err != nil {
 		return err
 	}
-	left = slices.DeleteFunc(left, func(old *proto.Ruling) bool { return (old.GetProject() == "") != (ruling.GetProject() == "") })
-	if len(left) >= gate.MaxRulings {
-		return invalid("the cluster has %d such bans and exceptions, its limit: remove one", gate.MaxRulings)
-	}
-	left = slices.DeleteFunc(left, func(old *proto.Ruling) bool { return old.GetProject() != ruling.GetProject() })
-	if ruling.GetProject() != "" && len(left) >= gate.MaxProjectRulings {
-		return invalid("project %s has %d bans and exceptions, its limit: remove one", ruling.GetProject(), gate.MaxProjectRulings)
+	if err := c.checkRoomForRuling(left, ruling); err != nil {
+		return err
 	}
 	next := pb.CloneOf(ruling)
 	if !c.command.GetFromBackup() {
@@ -64,6 +59,33 @@ func (c *commandTx) putRuling(command *proto.PutRuling) error {
 	}
 	return errors.Join(c.put(bucketRulings, keyOf(next.GetId()), next),
 		c.recordRuling(next, proto.ChangeAction_CHANGE_ACTION_BAN_ADDED, proto.ChangeAction_CHANGE_ACTION_EXCEPTION_ADDED))
+}
+
+// checkRoomForRuling refuses a new ruling beyond the limits.
+func (c *commandTx) checkRoomForRuling(stored []*proto.Ruling, next *proto.Ruling) error {
+	kind := "exceptions"
+	if c.level < reservesLevel {
+		kind = "bans and exceptions"
+	} else if next.GetBan() {
+		kind = "bans"
+	}
+	counts, all := map[string]int{}, 0
+	for _, old := range stored {
+		if c.level < reservesLevel || old.GetBan() == next.GetBan() {
+			counts[old.GetProject()]++
+			all++
+		}
+	}
+	switch project := next.GetProject(); {
+	case project == "" && counts[""] >= gate.MaxRulings:
+		return invalid("operators have %d %s, their limit: remove one", gate.MaxRulings, kind)
+	case project == "":
+	case counts[project] >= gate.MaxProjectRulings:
+		return invalid("project %s has %d %s, its limit: remove one", project, gate.MaxProjectRulings, kind)
+	case all-counts[""] >= gate.MaxRulings && counts[project] >= c.reserve(gate.MaxProjectRulings):
+		return invalid("the cluster's projects have %d %s together, their limit: remove some of project %s, or ask an operator", gate.MaxRulings, kind, project)
+	}
+	return nil
 }
 
 func checkRuling(r *proto.Ruling) error {

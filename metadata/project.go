@@ -101,6 +101,8 @@ func (c *commandTx) checkSelfService(p *proto.Project, settings *proto.Settings)
 		return invalid("%s is where the cluster keeps its advisories: choose another name", p.GetName())
 	case c.policy.Projects().SelfServiceBy(c.account) >= MaxSelfServiceProjects:
 		return invalid("you have created %d projects, the limit: remove one, or ask an operator", MaxSelfServiceProjects)
+	case c.level >= reservesLevel && c.policy.Projects().Len() >= MaxProjects-operatorsProjects:
+		return invalid("the cluster has %d projects, and only operators can create more: ask one", c.policy.Projects().Len())
 	}
 	used, err := c.hasImagesIn(p.GetName())
 	if err == nil && (used || slices.Contains(c.policy.Upstreams(), p.GetName())) {

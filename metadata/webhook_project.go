@@ -72,7 +72,7 @@ func (c *commandTx) checkRoomForWebhook(name string) error {
 	case project == "":
 	case counts[project] >= MaxWebhooksPerProject:
 		return invalid("project %s has %d webhooks, its limit: remove one", project, MaxWebhooksPerProject)
-	case len(names)-counts[""] >= MaxProjectWebhooks:
+	case len(names)-counts[""] >= MaxProjectWebhooks && counts[project] >= c.reserve(MaxWebhooksPerProject):
 		return invalid("the cluster's projects have %d webhooks together, their limit: remove one, or ask an operator", MaxProjectWebhooks)
 	}
 	return nil

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// MaxRulings bounds the bans and exceptions of operators, and likewise those of all projects together: every node has them in
-	// memory.
+	// MaxRulings bounds the bans of operators, and likewise their exceptions, and each of these for all projects together: every node
+	// has them in memory.
 	MaxRulings = 2000
 	// MaxProjectRulings bounds those of one project.
 	MaxProjectRulings = 100

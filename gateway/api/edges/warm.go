@@ -158,6 +158,11 @@ func (r *routes) warm(ctx context.Context, in *WarmInput) (WarmImage, error) {
 		if at := slices.IndexFunc(group.Images, hasName); at >= 0 && group.Images[at].GetDigest() == image.GetDigest() {
 			image.UntilUnixMs = max(image.GetUntilUnixMs(), group.Images[at].GetUntilUnixMs()+1) // The id has to change.
 		}
+		if !r.api.Operates(ctx) && !slices.ContainsFunc(group.Images, hasName) {
+			if err := checkWarmersRoom(group.Images, image, (*proto.WarmImage).GetRepository); err != nil {
+				return "", err
+			}
+		}
 		group.Images = slices.Insert(slices.DeleteFunc(group.Images, hasName), 0, image) // Edges that are short of room keep the first ones.
 		return fmt.Sprintf("%s (%s), until %s", name, image.GetDigest(), ShowImage(image).Until.Format(time.RFC3339)), nil
 	})
@@ -262,7 +267,13 @@ type SetWarmRuleInput struct {
 func (r *routes) setRule(ctx context.Context, in *SetWarmRuleInput) (WarmRule, error) {
 	rule := in.Body.Record()
 	return showRule(rule), r.edit(ctx, in.Group, false, func(group *proto.EdgeGroup) (string, error) {
-		group.Rules = append(slices.DeleteFunc(group.Rules, hasPatterns(rule.GetRepositories(), rule.GetTags())), rule)
+		same := hasPatterns(rule.GetRepositories(), rule.GetTags())
+		if !r.api.Operates(ctx) && !slices.ContainsFunc(group.Rules, same) {
+			if err := checkWarmersRoom(group.Rules, rule, (*proto.WarmRule).GetRepositories); err != nil {
+				return "", err
+			}
+		}
+		group.Rules = append(slices.DeleteFunc(group.Rules, same), rule)
 		return showRule(rule).String(), nil
 	})
 }
@@ -291,4 +302,27 @@ func hasPatterns(repositories, tags string) func(*proto.WarmRule) bool {
 	return func(rule *proto.WarmRule) bool {
 		return rule.GetRepositories() == repositories && rule.GetTags() == tags
 	}
+}
+
+// Of a group's 100 warmed images, and likewise its rules, any project can take warmOpen. Up to warmShared, there is room for projects
+// with fewer than warmReserve. The rest is for operators.
+const (
+	warmOpen    = 70
+	warmShared  = 90
+	warmReserve = 5
+)
+
+// checkWarmersRoom refuses a warmer's new image or rule if its place is kept for others.
+func checkWarmersRoom[T any](stored []T, next T, repositoryOf func(T) string) error {
+	project, own := policy.ProjectName(repositoryOf(next)), 0
+	for _, entry := range stored {
+		if policy.InProject(repositoryOf(entry), project) {
+			own++
+		}
+	}
+	if len(stored) >= warmShared || len(stored) >= warmOpen && own >= warmReserve {
+		return api.Invalid("the group has %d such entries, %d of them for %s, and keeps the rest of its room for others: remove some, or ask an operator",
+			len(stored), own, project)
+	}
+	return nil
 }

@@ -17,6 +17,9 @@ import (
 // maxTeamWebhooks bounds the webhooks outside projects of somebody who is no operator, so that they leave room for others.
 const maxTeamWebhooks = 20
 
+// operatorsWebhooks is how many of metadata.MaxWebhooks only operators can add.
+const operatorsWebhooks = 20
+
 // NewWebhook is a webhook to add.
 type NewWebhook struct {
 	Name string `json:"name" doc:"PROJECT+NAME for one that belongs to a project."`
@@ -86,8 +89,10 @@ func (r *routes) add(ctx context.Context, in *struct{ Body NewWebhook }) (*Webho
 		return nil, &api.Error{Status: http.StatusConflict, Code: "name_taken", Message: "there is a webhook " + old.GetName() + " already: change it if it is yours, or choose another name"}
 	case hook.GetProject() != "" && len(r.store.LocalWebhooksOf(hook.GetProject())) >= metadata.MaxWebhooksPerProject:
 		return nil, tooMany("project %s has %d webhooks, its limit: remove one", hook.GetProject(), metadata.MaxWebhooksPerProject)
-	case hook.GetProject() == "" && !r.api.Operates(ctx) && r.countOutsideProjects(ctx) >= maxTeamWebhooks:
-		return nil, tooMany("your repositories have %d webhooks: remove one, or ask an operator", maxTeamWebhooks)
+	case hook.GetProject() == "" && !r.api.Operates(ctx):
+		if err := checkTeamRoom(r.store.LocalWebhooks(), r.manages(ctx, r.store.LocalPolicy())); err != nil {
+			return nil, err
+		}
 	}
 	return r.put(ctx, "add", hook, in.Body.WebhookSettings)
 }
@@ -96,15 +101,25 @@ func tooMany(format string, args ...any) error {
 	return &api.Error{Status: http.StatusConflict, Code: "too_many_webhooks", Message: fmt.Sprintf(format, args...)}
 }
 
-// countOutsideProjects counts the caller's webhooks that belong to no project.
-func (r *routes) countOutsideProjects(ctx context.Context) (count int) {
-	manages := r.manages(ctx, r.store.LocalPolicy())
-	for _, hook := range r.store.LocalWebhooks() {
-		if hook.GetProject() == "" && manages(hook) {
-			count++
+// checkTeamRoom refuses a webhook outside projects to somebody who is no operator, if they or the cluster have too many.
+func checkTeamRoom(hooks []*proto.Webhook, manages func(*proto.Webhook) bool) error {
+	all, own := 0, 0
+	for _, hook := range hooks {
+		if hook.GetProject() != "" {
+			continue
+		}
+		all++
+		if manages(hook) {
+			own++
 		}
 	}
-	return count
+	switch {
+	case own >= maxTeamWebhooks:
+		return tooMany("your repositories have %d webhooks: remove one, or ask an operator", maxTeamWebhooks)
+	case all >= metadata.MaxWebhooks-operatorsWebhooks:
+		return tooMany("the cluster has %d webhooks outside projects, and only operators can add more: add it to a project, or ask an operator", all)
+	}
+	return nil
 }
 
 // checkManager refuses a webhook that the caller would not manage. It returns the revision of the project that they own, if that decides.

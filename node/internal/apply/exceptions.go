@@ -42,7 +42,7 @@ func (p *plan) planExceptions(project configfile.Path, name string) {
 		case wanted[id] != nil, gate.InForce(old, p.Now()) && p.replacesException(project, id):
 			p.removedRulings = append(p.removedRulings, id)
 			p.at(stageRemove, p.noteException(configfile.Remove, old), func(ctx context.Context) error { return p.Store.DeleteRuling(ctx, id) })
-		case gate.InForce(old, p.Now()):
+		case p.takesRoom(old):
 			count++
 		}
 	}
@@ -50,7 +50,7 @@ func (p *plan) planExceptions(project configfile.Path, name string) {
 		p.rulings = append(p.rulings, wanted[id])
 		p.at(stageWiden, p.noteException(configfile.Add, wanted[id]), func(ctx context.Context) error { return p.Store.PutRuling(ctx, wanted[id]) })
 	}
-	p.hasRoom(at, count, gate.MaxProjectRulings, "bans and exceptions in one project")
+	p.hasRoom(at, count, gate.MaxProjectRulings, "exceptions in one project")
 }
 
 // replacesException reports whether an exception is from an earlier file of the same kind: that of this source, or one without.
@@ -88,13 +88,22 @@ func (p *plan) noteException(action string, ruling *proto.Ruling) *configfile.Co
 	return p.note(action, kindException, ruling.GetId(), []string{detail})
 }
 
-// checkRoomForExceptions refuses more exceptions than all projects may have together.
+// takesRoom reports whether a ruling counts towards the limits on exceptions.
+func (p *plan) takesRoom(ruling *proto.Ruling) bool {
+	return gate.InForce(ruling, p.Now()) && (!ruling.GetBan() || !p.Store.CountsBansApart())
+}
+
+// checkRoomForExceptions refuses more exceptions than all projects may have together, unless the new ones fit into their reserves.
 func (p *plan) checkRoomForExceptions() {
-	count := len(p.rulings)
-	for _, old := range p.Store.LocalRulings().All() {
-		if old.GetProject() != "" && gate.InForce(old, p.Now()) && !slices.Contains(p.removedRulings, old.GetId()) {
-			count++
-		}
+	kept := slices.DeleteFunc(slices.Clone(p.Store.LocalRulings().All()), func(old *proto.Ruling) bool {
+		return old.GetProject() == "" || !p.takesRoom(old) || slices.Contains(p.removedRulings, old.GetId())
+	})
+	counts := map[string]int{}
+	for _, ruling := range slices.Concat(kept, p.rulings) {
+		counts[ruling.GetProject()]++
 	}
-	p.hasRoom(pathOf(kindProject), count, gate.MaxRulings, "bans and exceptions in all projects")
+	reserve := p.Store.ProjectReserve(gate.MaxProjectRulings)
+	if slices.ContainsFunc(p.rulings, func(added *proto.Ruling) bool { return counts[added.GetProject()] > reserve }) {
+		p.hasRoom(pathOf(kindProject), len(kept)+len(p.rulings), gate.MaxRulings, "exceptions in all projects")
+	}
 }

@@ -79,6 +79,7 @@ func (p *plan) planWebhooks() {
 		delete(stored, name)
 		p.at(stageRemove, p.note(configfile.Remove, kindWebhook, name, nil), func(ctx context.Context) error { return p.Store.DeleteWebhook(ctx, old) })
 	}
+	var beyondReserve bool
 	for _, e := range edits(p, kindWebhook, p.in.Webhooks, stored, webhookOf) {
 		project := metadata.ProjectOfWebhook(e.name)
 		if p.hasProject(e.at, project, "") {
@@ -90,8 +91,12 @@ func (p *plan) planWebhooks() {
 		counts[project]++
 		if project == "" {
 			p.hasRoom(e.at, counts[project], metadata.MaxWebhooks, "webhooks outside projects")
-		} else {
-			p.hasRoom(e.at, counts[project], metadata.MaxWebhooksPerProject, "webhooks in one project")
+			continue
+		}
+		p.hasRoom(e.at, counts[project], metadata.MaxWebhooksPerProject, "webhooks in one project")
+		// They are added in any order, so one beyond its project's reserve may be the last.
+		beyondReserve = beyondReserve || counts[project] > p.Store.ProjectReserve(metadata.MaxWebhooksPerProject)
+		if beyondReserve {
 			p.hasRoom(e.at, e.count-counts[""], metadata.MaxProjectWebhooks, "webhooks in all projects")
 		}
 	}

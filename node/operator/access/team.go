@@ -14,7 +14,7 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// maxTeamRobots bounds the robots that somebody manages without the right to operate the cluster.
+// maxTeamRobots bounds the robots that somebody manages in one project, or outside all, without the right to operate the cluster.
 const maxTeamRobots = 1000
 
 // accountRecords are the accounts that somebody may manage. *metadata.Store has all of them.
@@ -78,7 +78,7 @@ func (t *team) Account(ctx context.Context, name string) (*atoll.Account, error)
 // PutAccount creates a robot. It fails with ErrChanged if the name is taken: by an account, or by rules of the policy or roles
 // that would give the robot more than they may do themselves. A role for a project's robot is meant for whoever owns that project.
 func (t *team) PutAccount(ctx context.Context, account, _ *atoll.Account) error {
-	if err := t.checkRoom(ctx); err != nil {
+	if err := t.checkRoom(ctx, account.Project); err != nil {
 		return err
 	}
 	_, err := t.o.Store.EditAccount(ctx, account.Name, func(rules *policy.Compiled, current *atoll.Account) (*atoll.Account, error) {
@@ -157,11 +157,12 @@ func checkTeamRobot(manager *policy.Manager, before, after *atoll.Account) error
 	return nil
 }
 
-// checkRoom fails if the caller manages as many robots as are allowed.
-func (t *team) checkRoom(ctx context.Context) error {
+// checkRoom fails if the caller manages as many robots as are allowed in a project, or outside all. Other projects don't count,
+// since any owner can make the caller an owner of a full one.
+func (t *team) checkRoom(ctx context.Context, project string) error {
 	count, manages := 0, t.manages()
 	err := t.o.everyAccount(ctx, func(record *atoll.Account) bool {
-		if manages(record) {
+		if record.Project == project && manages(record) {
 			count++
 		}
 		return count < maxTeamRobots

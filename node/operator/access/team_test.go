@@ -247,4 +247,10 @@ func TestTeamHasRoom(t *testing.T) {
 	if status := d.ask(person("root"), http.MethodPost, "/accounts", `{"name": "one", "kind": "robot"}`, nil); status != http.StatusOK {
 		t.Errorf("an operator makes one more: %d", status)
 	}
+	if err := d.store.RestoreProject(t.Context(), &atoll.Project{Name: "team"}); err != nil {
+		t.Fatal(err)
+	}
+	if status := d.ask(person("lea", "leads"), http.MethodPost, "/accounts", `{"name": "team+ci", "kind": "robot"}`, nil); status != http.StatusOK {
+		t.Errorf("a project has no room of its own: %d", status)
+	}
 }
