@@ -283,3 +283,31 @@ func TestHarborsFaultAtOneImageSparesTheOthers(t *testing.T) {
 	m.wantPull(200, "api/manifests/sound", moveSecret)
 	m.run(false, m.from+" --compare", "the comparison has stopped")
 }
+
+func TestHarborsProjectIsMadeAgain(t *testing.T) {
+	m := startMove(t)
+	makeAgain := func() {
+		m.harbor.Set("/projects", `[{project_id: 9, name: payments, metadata: {public: "true"}}]`)
+		m.write("harbor.yaml", m.atoll(m.from))
+		m.run(false, "apply --sync -f harbor.yaml", "project payments: the source has deleted it")
+		m.run(false, m.from+" --images", "nothing was imported")
+	}
+	makeAgain()
+	m.harbor.Set("/projects", "[]")
+	m.apply()
+	makeAgain()
+	m.atoll("delete payments/api --forever")
+	m.atoll("project remove payments")
+	m.mend("project payments: atoll lacks it")
+}
+
+func TestHarborLosesManyImages(t *testing.T) {
+	m := startMove(t)
+	image := m.harbor.Artifact("payments/api", time.Now(), time.Time{}, strings.Fields("a b c d e f g h i")...)
+	m.atoll(m.from + " --images")
+	m.harbor.Delete("payments/api", image.Digest.String())
+	m.run(false, m.from+" --images --sync", "10 of the 12", "--remove-many")
+	m.wantPull(200, "api/manifests/a", moveSecret)
+	m.atoll(m.from + " --images --sync --remove-many")
+	m.wantPull(404, "api/manifests/a", moveSecret)
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor"
+	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
@@ -93,16 +94,19 @@ func (f *importFlags) followHarbor(cmd *cobra.Command, images *harbor.Images, se
 	if f.as != "" || namesImages(f.repositories) {
 		return nil, nil
 	}
-	switch withdrawn, err := images.Withdrawn(cmd.Context(), cluster, f.selects); {
+	switch withdrawn, imported, err := images.Withdrawn(cmd.Context(), cluster, f.selects); {
 	case err != nil && f.harbor.sync:
 		return nil, fmt.Errorf("nothing was removed, since the listing is incomplete: %w", err)
 	case err != nil:
 		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"it is not known what Harbor has deleted: " + err.Error()})
 		return nil, nil
-	case f.harbor.sync && !f.options.DryRun:
-		return withdrawn, cluster.Remove(cmd.Context(), withdrawn)
-	default:
+	case !f.harbor.sync || f.options.DryRun:
 		return withdrawn, nil
+	case configfile.IsLargePart(len(withdrawn), imported) && !f.harbor.removeMany:
+		return withdrawn, fmt.Errorf("nothing was removed, since Harbor lacks %d of the %d tags and manifests that came from it: "+
+			"check that Harbor is whole, and confirm this with --remove-many", len(withdrawn), imported)
+	default:
+		return withdrawn, cluster.Remove(cmd.Context(), withdrawn)
 	}
 }
 

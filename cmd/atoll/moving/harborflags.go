@@ -21,6 +21,7 @@ import (
 type harborFlags struct {
 	address, secrets, storage string
 	images, sync, compare     bool
+	removeMany                bool
 	signedBy                  []string
 	options                   harbor.Options
 }
@@ -43,6 +44,7 @@ func (h *harborFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&h.address, "harbor", "", "print a file for 'atoll apply' with what the Harbor at `URL` has configured")
 	flags.BoolVar(&h.images, "images", false, "with --harbor: copy its images instead, with their push and pull times")
 	flags.BoolVar(&h.sync, "sync", false, "with --images: also move the images to history that Harbor has deleted since an earlier import")
+	flags.BoolVar(&h.removeMany, "remove-many", false, "confirm that --sync may remove a large part of what came from Harbor")
 	flags.BoolVar(&h.compare, "compare", false, "with --harbor: list how this cluster differs from it, change nothing, and fail unless they agree")
 	flags.StringVar(&h.storage, "storage", "", "with --images or --compare: Harbor's `FOLDER` of images, for the manifests that it refuses or does not list")
 	flags.StringVar(&h.secrets, "secrets", "", "with --harbor: `FILE` with the hashes of its robots and users, as psql prints the query above")
@@ -58,6 +60,9 @@ func (h *harborFlags) check(cmd *cobra.Command, args []string) error {
 			return "--" + names[i]
 		}
 		return ""
+	}
+	if h.removeMany && !h.sync {
+		return input.Advice("--remove-many confirms what --sync removes: add --sync, or leave it out")
 	}
 	if h.address == "" {
 		if flag := cmp.Or(firstGiven("harbor", "images", "sync", "compare", "storage"), firstGiven(fileFlags...)); flag != "" {

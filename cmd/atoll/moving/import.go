@@ -183,6 +183,11 @@ func (f *importFlags) run(cmd *cobra.Command, from string) error {
 		return err
 	}
 	defer release()
+	if images, isHarbor := source.(*harbor.Images); isHarbor {
+		if err := images.CheckProjects(cmd.Context(), harbor.Cluster{Data: f.data}, selections); err != nil {
+			return err
+		}
+	}
 	if err := f.warnOfRestrictions(cmd, source, selections); err != nil {
 		return err
 	}

@@ -20,7 +20,11 @@ type ApplyRequest struct {
 	Plan       string         `json:"plan,omitempty" doc:"From a dry run: change nothing unless the difference is still that one."`
 	StopImages bool           `json:"stop_images,omitempty" doc:"Confirms that gates may stop images that are in use."`
 	Sync       bool           `json:"sync,omitempty" doc:"Remove what earlier files of the same source have given, and this one leaves out."`
+	RemoveMany bool           `json:"remove_many,omitempty" doc:"Confirms that sync may remove a large part of what the source has given."`
 }
+
+// IsLargePart reports whether a sync removes so much of what it manages that this needs a confirmation.
+func IsLargePart(removed, managed int) bool { return removed >= 10 && removed > managed/4 }
 
 // Actions of a ConfigChange.
 const (
@@ -51,13 +55,15 @@ type ApplyResult struct {
 	Warnings    []string       `json:"warnings,omitempty" doc:"Consequences that you may have overlooked, and what is left to do."`
 	Plan        string         `json:"plan" doc:"Names this difference."`
 	StopsImages bool           `json:"stops_images,omitempty" doc:"Gates stop images that are in use, which the warnings name."`
+	RemovesMany bool           `json:"removes_many,omitempty" doc:"Sync removes a large part of what the source has given, which a warning counts."`
 	Applied     bool           `json:"applied" doc:"The cluster matches the files now. False for a dry run."`
 	Local       []string       `json:"local,omitempty" doc:"For a file with a source: what the cluster has that the source has never given."`
 }
 
 // SourceList has the sources whose files were applied.
 type SourceList struct {
-	Projects map[string][]string `json:"projects" doc:"The names of the projects that each source has given."`
+	Projects map[string][]string          `json:"projects" doc:"The names of the projects that each source has given."`
+	IDs      map[string]map[string]string `json:"ids,omitempty" doc:"Their ids at the source, by source and name."`
 }
 
 // ConfigDump is what is configured in a cluster.

@@ -34,6 +34,7 @@ type Project struct {
 	Rules       Rules   `yaml:"rules,omitempty" doc:"Immutable tags, retention rules and gates, as for 'atoll project rules'."`
 
 	Exceptions map[string]Exception `yaml:"exceptions,omitempty" doc:"The vulnerabilities that its own gates overlook, by id. They replace those of earlier files."`
+	SourceID   string               `yaml:"source-id,omitempty" doc:"Its id at the source, which tells it from an earlier one of the same name."`
 }
 
 // Exception has a project's gates overlook a vulnerability.
@@ -59,6 +60,7 @@ type User struct {
 	Disabled     bool     `yaml:"disabled,omitempty" doc:"The user can't log in."`
 	Password     Secret   `yaml:"password,omitempty" doc:"The password. Left out, the user keeps the one that they have."`
 	PasswordHash Value    `yaml:"password-hash,omitempty" doc:"Instead of a password, the hash that another registry has of it."`
+	SourceID     string   `yaml:"source-id,omitempty" doc:"Its id at the source, which tells it from an earlier one of the same name."`
 }
 
 // Robot is the account of a program.
@@ -72,6 +74,7 @@ type Robot struct {
 	Secret      Secret       `yaml:"secret,omitempty" doc:"A secret that it logs in with. Left out, the robot keeps those that it has."`
 	SecretHash  Value        `yaml:"secret-hash,omitempty" doc:"Instead of a secret, the hash that another registry has of it."`
 	Expires     string       `yaml:"expires,omitempty" doc:"When that secret expires, like 2030-01-31 or 2030-01-31T12:00:00Z. By default never."`
+	SourceID    string       `yaml:"source-id,omitempty" doc:"Its id at the source, which tells it from an earlier one of the same name."`
 }
 
 // Permission gives a robot rights in repositories.

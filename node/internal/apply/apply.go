@@ -103,6 +103,11 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 	answer = p.describe()
 	answer.Warnings = append(answer.Warnings, effects.Warnings()...)
 	answer.StopsImages = needsConfirmation
+	removal := p.largeRemoval()
+	answer.RemovesMany = request.Sync && removal != ""
+	if answer.RemovesMany {
+		answer.Warnings = append(answer.Warnings, "this removes a large part of what the source has given: "+removal)
+	}
 	switch {
 	case request.DryRun:
 		return answer, "", nil
@@ -111,6 +116,9 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 		return answer, resultUnchanged, nil
 	case answer.StopsImages && !request.StopImages:
 		return nil, resultRefused, gates.WouldStop(effects.Stopped)
+	case answer.RemovesMany && !request.RemoveMany:
+		return nil, resultRefused, &api.Error{Status: http.StatusConflict, Code: "would_remove_many",
+			Message: "nothing was changed, since this would remove " + removal + ": check that the source is whole, and confirm this with --remove-many"}
 	case request.Plan != "" && request.Plan != answer.Plan:
 		return nil, resultRefused, &api.Error{Status: http.StatusConflict, Code: "changed",
 			Message: "the difference is no longer the one that was shown, so nothing was changed: look at it again"}

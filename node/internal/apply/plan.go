@@ -74,6 +74,7 @@ func (p *plan) make(ctx context.Context) error {
 	if err := p.readProvenance(); err != nil {
 		return err
 	}
+	p.planSourceIDs()
 	p.comparePasswords(ctx)
 	p.findLeaving()
 	for _, kind := range kinds {

@@ -234,11 +234,17 @@ func (e *Engine) listSources(ctx context.Context, _ *struct{}) (*configfile.Sour
 		return nil, err
 	}
 	records, err := e.Store.LocalProvenance()
-	list := &configfile.SourceList{Projects: map[string][]string{}}
+	list := &configfile.SourceList{Projects: map[string][]string{}, IDs: map[string]map[string]string{}}
 	for _, record := range records {
-		if record.GetSection() == kindProject+"s" {
-			list.Projects[record.GetSource()] = append(list.Projects[record.GetSource()], record.GetName())
+		if record.GetSection() != kindProject+"s" {
+			continue
 		}
+		source := record.GetSource()
+		list.Projects[source] = append(list.Projects[source], record.GetName())
+		if list.IDs[source] == nil {
+			list.IDs[source] = map[string]string{}
+		}
+		list.IDs[source][record.GetName()] = sourceID(record.GetParts())
 	}
 	return list, err
 }

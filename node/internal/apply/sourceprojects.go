@@ -22,6 +22,9 @@ func (p *plan) withdrawProject(old *proto.Project) {
 		return
 	}
 	p.give(at, whole)
+	if id := sourceID(names(p.earlier[objectAt(at)])); id != "" {
+		p.give(at, idPart+id)
+	}
 	p.keepGates(at, old, next)
 	p.planProject(at, old, next)
 	p.planExceptions(at, name)

@@ -42,9 +42,9 @@ It has no bans and exceptions either, and names those on standard error.`,
 }
 
 type options struct {
-	data                                           string
-	paths                                          []string
-	dryRun, prune, sync, stopImages, watch, schema bool
+	data                                                       string
+	paths                                                      []string
+	dryRun, prune, sync, removeMany, stopImages, watch, schema bool
 }
 
 // NewCommand returns the command 'atoll apply'.
@@ -85,6 +85,7 @@ what the source no longer has, and leaves alone what was made in this cluster.`,
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "check the files and print the difference, but change nothing")
 	cmd.Flags().BoolVar(&o.prune, "prune", false, "remove what the sections of the files leave out")
 	cmd.Flags().BoolVar(&o.sync, "sync", false, "remove what earlier files of the same source have given, and this one leaves out")
+	cmd.Flags().BoolVar(&o.removeMany, "remove-many", false, "confirm that --sync may remove a large part of what the source has given")
 	cmd.Flags().BoolVar(&o.stopImages, "stop-images", false, "confirm that gates may stop images that are in use")
 	cmd.Flags().BoolVar(&o.watch, "watch", false, "keep running, apply again when a file or secret changes, and repeat a run that fails")
 	cmd.Flags().BoolVar(&o.schema, "schema", false, "print the JSON Schema of the files, for editors")
@@ -95,6 +96,7 @@ what the source no longer has, and leaves alone what was made in this cluster.`,
 func (o *options) apply(cmd *cobra.Command, files []configfile.ConfigSource) error {
 	asJSON, _ := cmd.Flags().GetBool("json")
 	request, out := configfile.ApplyRequest{Files: files, Prune: o.prune, Sync: o.sync, StopImages: o.stopImages, DryRun: o.dryRun || !asJSON}, cmd.OutOrStdout()
+	request.RemoveMany = o.removeMany
 	result, err := o.send(cmd.Context(), request)
 	if err != nil {
 		return err

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/transfer"
@@ -65,6 +67,42 @@ func (s *Images) pairedNames(ctx context.Context, cluster Cluster) (map[string]b
 		}
 	}
 	return names, nil
+}
+
+// CheckProjects refuses to copy a project's images into an earlier project of the same name.
+func (s *Images) CheckProjects(ctx context.Context, cluster Cluster, selections []transfer.Selection) error {
+	sources, err := cli.Do(ctx, cluster.Data, configfile.ListSources, struct{}{})
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status < http.StatusInternalServerError {
+		s.tell("it is not known whether Harbor has given a project's name to another: " + refusal.Message)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, selection := range selections {
+		name := policy.ProjectName(selection.From)
+		id := sources.IDs[s.client.source()][name]
+		if id == "" || policy.ProjectName(selection.To) != name {
+			continue
+		}
+		all, err := s.catalog()
+		if err != nil {
+			return err
+		}
+		if p, present := all.projects[name]; present && fmt.Sprint(p.ID) != id {
+			return fmt.Errorf("nothing was imported, since Harbor has deleted project %s and made another of that name: print and apply the file first", name)
+		}
+	}
+	return nil
+}
+
+// imported counts the tags and manifests that came from Harbor.
+func (p *pair) imported() int {
+	count := len(p.stored) - len(p.local)
+	for _, m := range p.stored {
+		count += len(m.Tags)
+	}
+	return count
 }
 
 // pair reads a repository at both sites. It fails unless Harbor's listing is complete.

@@ -163,7 +163,7 @@ func (t *translation) user(u user) string {
 		t.lose(about, replaceInHarbor, "left out, with all roles: %v", err)
 		subject = ""
 	} else if t.isLocal(u.ID) {
-		put(&t.file.Users, name, configfile.User{Description: t.description(about, u.Realname), PasswordHash: t.passwordHash(about, u)})
+		put(&t.file.Users, name, configfile.User{Description: t.description(about, u.Realname), PasswordHash: t.passwordHash(about, u), SourceID: fmt.Sprint(u.ID)})
 	}
 	t.people.users[u.ID] = subject
 	return subject

@@ -36,6 +36,7 @@ func (t *translation) addProjects() {
 			continue
 		}
 		made := configfile.Project{Visibility: "private", Quota: t.quota(p, quotas[p.ID]), Members: t.members(p), Rules: t.rules(p)}
+		made.SourceID = strconv.Itoa(p.ID)
 		made.Exceptions = t.exceptions(p)
 		if p.isPublic() {
 			made.Visibility = "public"

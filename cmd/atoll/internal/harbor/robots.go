@@ -31,6 +31,7 @@ func (t *translation) addRobot(r robot, project string) {
 		return
 	}
 	made := configfile.Robot{Description: t.description(about, r.Description), Disabled: r.Disable, Rules: t.permissions(about, r, project)}
+	made.SourceID = fmt.Sprint(r.ID)
 	if made.Project = project; policy.ProjectOfRobot(r.Name) != project {
 		if made.Project = ""; policy.ProjectOfRobot(r.Name) != "" { // Otherwise it would be taken for a robot of that project.
 			made.Project = configfile.NoProject

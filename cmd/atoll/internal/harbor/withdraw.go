@@ -28,14 +28,15 @@ type Withdrawn struct {
 	item       item
 }
 
-// Withdrawn returns what Harbor has deleted in some of its repositories. It returns nothing unless all of them could be listed.
-func (s *Images) Withdrawn(ctx context.Context, cluster Cluster, wanted func(repository string) bool) (found []Withdrawn, _ error) {
+// Withdrawn returns what Harbor has deleted in some of its repositories, and how many tags and manifests these have from it.
+// It returns nothing unless all of them could be listed.
+func (s *Images) Withdrawn(ctx context.Context, cluster Cluster, wanted func(repository string) bool) (found []Withdrawn, imported int, _ error) {
 	if !s.admin {
-		return nil, fmt.Errorf("%s may not see all of Harbor: log in as a system administrator", s.client.user)
+		return nil, 0, fmt.Errorf("%s may not see all of Harbor: log in as a system administrator", s.client.user)
 	}
 	names, err := s.pairedNames(ctx, cluster)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	for _, name := range sortedKeys(names) {
 		if !wanted(name) {
@@ -43,8 +44,9 @@ func (s *Images) Withdrawn(ctx context.Context, cluster Cluster, wanted func(rep
 		}
 		p, err := s.pair(ctx, cluster, name)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+			return nil, 0, fmt.Errorf("%s: %w", name, err)
 		}
+		imported += p.imported()
 		for _, gone := range p.withdrawn {
 			if names[name] {
 				found = append(found, Withdrawn{Name: gone.in(cluster.Prefix + name), repository: cluster.Prefix + name, item: gone})
@@ -53,7 +55,7 @@ func (s *Images) Withdrawn(ctx context.Context, cluster Cluster, wanted func(rep
 			}
 		}
 	}
-	return found, nil
+	return found, imported, nil
 }
 
 const ofAnotherSource = "is not in this Harbor, and stays, since another one has the same project"

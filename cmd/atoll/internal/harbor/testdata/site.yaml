@@ -76,10 +76,12 @@ projects:
     visibility: private
     members:
       user:ldap:kim: reader
+    source-id: "4"
     rules: {}
   hub:
     visibility: public
     members: {}
+    source-id: "3"
     rules:
       retention:
           - repositories: ["hub/**"]
@@ -91,6 +93,7 @@ projects:
     visibility: public
     members:
       user:admin: owner
+    source-id: "1"
     rules: {}
   payments:
     visibility: private
@@ -103,6 +106,7 @@ projects:
     exceptions:
       CVE-2024-3094:
         reason: on the project's CVE allowlist in Harbor
+    source-id: "2"
     rules:
       immutable:
           - repositories: ["payments/**"]
@@ -135,6 +139,7 @@ projects:
 users:
   admin:
     groups: [admins]
+    source-id: "1"
 
 robots:
   robot$backup:
@@ -142,8 +147,10 @@ robots:
       - repositories: ['**']
         rights: [pull]
     secret: {file: secrets/robot-backup}
+    source-id: "1"
   robot$dropbox:
     disabled: true
+    source-id: "2"
   robot$payments+ci:
     project: payments
     description: Builds the API
@@ -152,12 +159,14 @@ robots:
         rights: [pull, push]
     secret: {file: secrets/robot-payments-ci}
     expires: "2100-01-01T00:00:00Z"
+    source-id: "3"
   robot$payments+old:
     project: payments
     disabled: true
     rules:
       - repositories: [payments/**]
         rights: [pull, push]
+    source-id: "4"
 
 webhooks:
   payments+deploy-to-staging:
