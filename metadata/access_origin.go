@@ -17,6 +17,8 @@ import (
 const (
 	// AccountOriginLevel is the level from which accounts record their creator, their last use, who has seen their secrets, and invitations.
 	AccountOriginLevel = 3
+	// tokenOriginLevel is the level from which join tokens and standby tokens record their creator.
+	tokenOriginLevel = 5
 	// maxSeenBy bounds the chain of a secret. A longer one is marked as incomplete.
 	maxSeenBy = 32
 )
@@ -75,6 +77,14 @@ func (c *commandTx) recordSeen(secret *proto.AccountSecret) error {
 		}
 	}
 	return err
+}
+
+// tokenCreator returns what a new token records as its creator.
+func (c *commandTx) tokenCreator() string {
+	if c.level < tokenOriginLevel {
+		return ""
+	}
+	return c.account
 }
 
 // IsSeenKnown reports whether the record of a robot's secret names all who have got it from the cluster.

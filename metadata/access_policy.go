@@ -16,6 +16,9 @@ const operateLevel = 2
 // patternsLevel is the level from which a policy can have regular expressions, semantic versions and labels.
 const patternsLevel = 3
 
+// sparePrivateLevel is the level from which a rule can spare private projects, and a new cluster stores its policy.
+const sparePrivateLevel = 5
+
 func init() {
 	declareCommand((*commandTx).putPolicy, commandKind{
 		invalidatesEdges: true,
@@ -47,6 +50,10 @@ func (c *commandTx) putPolicy(command *proto.PutPolicy) error {
 	if c.level >= historyLevel && !policy.SameRetention(current, next) {
 		next.RetentionChangedUnixMs = c.now
 	}
+	return c.savePolicy(next)
+}
+
+func (c *commandTx) savePolicy(next *proto.Policy) error {
 	if err := c.put(bucketCluster, []byte(keyPolicy), next); err != nil {
 		return err
 	}
@@ -71,7 +78,7 @@ func policyLevel(command *proto.Command) uint32 {
 	return OldestLevel
 }
 
-// currentPolicy returns the policy, which is the default one until somebody changes it.
+// currentPolicy returns the policy, or the default one if none is stored.
 func (v view) currentPolicy() (*proto.Policy, error) {
 	current := &proto.Policy{}
 	found, err := v.record(bucketCluster, []byte(keyPolicy), current)

@@ -326,3 +326,21 @@ func TestTokenKeysFollowOneAnother(t *testing.T) {
 	}
 	checkInvariants(t, log.machine)
 }
+
+func TestOnlyNewClustersSparePrivateProjects(t *testing.T) {
+	founded, _ := openStore(t, StoreConfig{})
+	noError(t, founded.InitCluster(t.Context(), "the-cluster"))
+	upgraded, _ := openStore(t, StoreConfig{})
+	raiseTo(t, upgraded, sparePrivateLevel-1)
+	if err := upgraded.PutPolicy(t.Context(), 0, policy.Initial()); !errors.Is(err, ErrLevel) {
+		t.Errorf("below the level: %v", err)
+	}
+	raiseTo(t, upgraded, sparePrivateLevel)
+	sam := policy.Subject{Kind: policy.User, Name: "sam", Groups: []string{"developers"}}
+	for s, want := range map[*Store]policy.Rights{founded: 0, upgraded: policy.Pull | policy.Push} {
+		noError(t, s.RestoreProject(t.Context(), &proto.Project{Name: "pay"}))
+		if got := s.LocalPolicy().Rights(sam, "pay/app"); got != want || s.LocalPolicy().Revision() != 0 {
+			t.Errorf("a developer may %s by revision %d, want %s", got, s.LocalPolicy().Revision(), want)
+		}
+	}
+}

@@ -33,7 +33,7 @@ const (
 )
 
 // fieldLevels has the levels of fields and enumeration values that are newer than the first release. It leaves out
-// raise_level and the fields of InitCluster, which begin a level. What is inside a listed field needs no entry of its own.
+// raise_level and those fields of InitCluster that begin a level. What is inside a listed field needs no entry of its own.
 // declareCommand adds the commands and their actions.
 var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Node.maintenance_until_unix_ms": maintenanceLevel,
@@ -42,6 +42,11 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Settings.max_tags":           sharesLevel,
 	"atoll.v1.Settings.max_changes":        sharesLevel,
 	"atoll.v1.Settings.limited_by_default": sharesLevel,
+
+	"atoll.v1.InitCluster.policy":       sparePrivateLevel,
+	"atoll.v1.PolicyRule.spare_private": sparePrivateLevel,
+	"atoll.v1.JoinToken.created_by":     tokenOriginLevel,
+	"atoll.v1.StandbyToken.created_by":  tokenOriginLevel,
 
 	"atoll.v1.Checkpoint.outages": outagesLevel,
 	"atoll.v1.Import.outages":     outagesLevel,
@@ -269,6 +274,7 @@ func (c *commandTx) enterLevel(level uint32) error {
 // checkLevel refuses a command that needs a higher level. Such a command must not get into the log, where it would end
 // programs of older releases.
 func checkLevel(command *proto.Command, level uint32) error {
+	level = max(level, command.GetInitCluster().GetLevel())
 	if level == NewestLevel {
 		return nil
 	}

@@ -64,7 +64,7 @@ func (c *commandTx) putJoinToken(command *proto.PutJoinToken) error {
 	}
 	return c.put(bucketJoinTokens, keyOf(token.GetId()), &proto.JoinToken{
 		Id: token.GetId(), Sha256: token.GetSha256(), CreatedUnixMs: c.now, ExpiresUnixMs: token.GetExpiresUnixMs(),
-		Uses: token.GetUses(), Description: token.GetDescription(), Member: token.GetMember(),
+		Uses: token.GetUses(), Description: token.GetDescription(), Member: token.GetMember(), CreatedBy: c.tokenCreator(),
 	})
 }
 

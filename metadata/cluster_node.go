@@ -6,6 +6,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -22,6 +23,9 @@ func (c *commandTx) initCluster(command *proto.InitCluster) error {
 	if !isName(command.GetClusterId()) {
 		return invalid("cluster id %q", command.GetClusterId())
 	}
+	if err := policy.Check(command.GetPolicy()); err != nil {
+		return invalid("policy: %v", err)
+	}
 	id, err := c.clusterID()
 	if err != nil {
 		return err
@@ -35,6 +39,11 @@ func (c *commandTx) initCluster(command *proto.InitCluster) error {
 	}
 	if err := c.enterLevel(command.GetLevel()); err != nil {
 		return err
+	}
+	if command.GetPolicy() != nil && c.policy.Revision() == 0 {
+		if err := c.savePolicy(command.GetPolicy()); err != nil {
+			return err
+		}
 	}
 	return c.foundSettings(command)
 }
@@ -255,10 +264,10 @@ func (s *Store) LocalNodes() []*proto.Node { return s.machine.Nodes() }
 // ClusterID returns the cluster's id as this node knows it, or an empty string.
 func (s *Store) ClusterID() string { return s.machine.ClusterID() }
 
-// InitCluster gives a new cluster its id and the newest level. Errors: ErrClusterID, ErrInvalid, ErrUnavailable,
+// InitCluster gives a new cluster its id, its policy and the newest level. Errors: ErrClusterID, ErrInvalid, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) InitCluster(ctx context.Context, clusterID string) error {
-	return s.submit(ctx, &proto.InitCluster{ClusterId: clusterID, Level: NewestLevel, Inventory: s.cfg.FoundsWithInventory})
+	return s.submit(ctx, &proto.InitCluster{ClusterId: clusterID, Level: NewestLevel, Inventory: s.cfg.FoundsWithInventory, Policy: policy.Initial()})
 }
 
 // PutNode adds a node, or updates its name, addresses, zone and capacity. If replacesID is not empty, the node takes

@@ -16,7 +16,7 @@ const (
 	// StandbyLevel is the level from which a cluster can follow another, or be followed.
 	StandbyLevel = 4
 	// followedLevel is the newest level that has changed what standbys get. TestStandbyProtocolIsFrozen fails when it must rise.
-	followedLevel = 4
+	followedLevel = 5
 	// siteName is that of the only record in siteTable.
 	siteName = "own"
 	// maxOnlyHere bounds the changes that a Site lists.

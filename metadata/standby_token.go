@@ -49,6 +49,7 @@ func (c *commandTx) putStandbyToken(command *proto.PutStandbyToken) error {
 	}
 	next.Revision = c.at.logIndex
 	next.CreatedUnixMs = c.now
+	next.CreatedBy = c.tokenCreator()
 	return standbyTokenTable.put(c, next)
 }
 

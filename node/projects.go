@@ -25,8 +25,10 @@ func projectCapability(c *core, keeper *gatekeeper.Keeper, operations *operator.
 				LacksAccount: operations.LacksAccount,
 			})
 		},
-		metrics:   []prometheus.Collector{scrape.Func(finder.Export)},
-		problems:  func(context.Context) (problems, notes []string, err error) { return nil, finder.Notes(), nil },
+		metrics: []prometheus.Collector{scrape.Func(finder.Export)},
+		problems: func(context.Context) (problems, notes []string, err error) {
+			return nil, append(c.store.LocalPolicy().PrivacyNotes(), finder.Notes()...), nil
+		},
 		restorers: map[string]restorer{metadata.DefinesProject: restoreWith(c.store, restoreProject)},
 	}
 }

@@ -2001,7 +2001,9 @@ type InitCluster struct {
 	// The new cluster's level; 0 for 1.
 	Level uint32 `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`
 	// Settings.inventory_by_default.
-	Inventory     bool `protobuf:"varint,200,opt,name=inventory,proto3" json:"inventory,omitempty"`
+	Inventory bool `protobuf:"varint,200,opt,name=inventory,proto3" json:"inventory,omitempty"`
+	// Level 5: the policy that it starts with, of revision 0.
+	Policy        *Policy `protobuf:"bytes,210,opt,name=policy,proto3" json:"policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2055,6 +2057,13 @@ func (x *InitCluster) GetInventory() bool {
 		return x.Inventory
 	}
 	return false
+}
+
+func (x *InitCluster) GetPolicy() *Policy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
 }
 
 // RaiseLevel begins the next level (metadata/apply_level.go). It is refused while an operator holds it back. Nodes that do
@@ -6718,12 +6727,13 @@ const file_command_proto_rawDesc = "" +
 	"\x0eput_provenance\x18\xd4\x02 \x01(\v2\x17.atoll.v1.PutProvenanceH\x00R\rputProvenance\x12;\n" +
 	"\fput_timeline\x18\xe8\x02 \x01(\v2\x15.atoll.v1.PutTimelineH\x00R\vputTimeline\x12>\n" +
 	"\revict_changes\x18\xfc\x02 \x01(\v2\x16.atoll.v1.EvictChangesH\x00R\fevictChangesB\x06\n" +
-	"\x04bodyJ\x04\b\x14\x10\x15\"a\n" +
+	"\x04bodyJ\x04\b\x14\x10\x15\"\x8c\x01\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\rR\x05level\x12\x1d\n" +
-	"\tinventory\x18\xc8\x01 \x01(\bR\tinventory\"<\n" +
+	"\tinventory\x18\xc8\x01 \x01(\bR\tinventory\x12)\n" +
+	"\x06policy\x18\xd2\x01 \x01(\v2\x10.atoll.v1.PolicyR\x06policy\"<\n" +
 	"\n" +
 	"RaiseLevel\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
@@ -7320,28 +7330,28 @@ var file_command_proto_goTypes = []any{
 	(*PutProvenance)(nil),          // 104: atoll.v1.PutProvenance
 	(*PutTimeline)(nil),            // 105: atoll.v1.PutTimeline
 	(*EvictChanges)(nil),           // 106: atoll.v1.EvictChanges
-	(*Recovery)(nil),               // 107: atoll.v1.Recovery
-	(*Node)(nil),                   // 108: atoll.v1.Node
-	(NodeState)(0),                 // 109: atoll.v1.NodeState
-	(*Extent)(nil),                 // 110: atoll.v1.Extent
-	(*HashState)(nil),              // 111: atoll.v1.HashState
-	(*Manifest)(nil),               // 112: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 113: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 114: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 115: atoll.v1.Tag
-	(*Settings)(nil),               // 116: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 117: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 118: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 119: atoll.v1.Outage
-	(*Activity)(nil),               // 120: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 121: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 122: atoll.v1.Usage
-	(*SigningKey)(nil),             // 123: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 124: atoll.v1.ShardRef
-	(Liveness)(0),                  // 125: atoll.v1.Liveness
-	(*Account)(nil),                // 126: atoll.v1.Account
-	(*AccountUse)(nil),             // 127: atoll.v1.AccountUse
-	(*Policy)(nil),                 // 128: atoll.v1.Policy
+	(*Policy)(nil),                 // 107: atoll.v1.Policy
+	(*Recovery)(nil),               // 108: atoll.v1.Recovery
+	(*Node)(nil),                   // 109: atoll.v1.Node
+	(NodeState)(0),                 // 110: atoll.v1.NodeState
+	(*Extent)(nil),                 // 111: atoll.v1.Extent
+	(*HashState)(nil),              // 112: atoll.v1.HashState
+	(*Manifest)(nil),               // 113: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 114: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 115: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 116: atoll.v1.Tag
+	(*Settings)(nil),               // 117: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 118: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 119: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 120: atoll.v1.Outage
+	(*Activity)(nil),               // 121: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 122: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 123: atoll.v1.Usage
+	(*SigningKey)(nil),             // 124: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 125: atoll.v1.ShardRef
+	(Liveness)(0),                  // 126: atoll.v1.Liveness
+	(*Account)(nil),                // 127: atoll.v1.Account
+	(*AccountUse)(nil),             // 128: atoll.v1.AccountUse
 	(*Session)(nil),                // 129: atoll.v1.Session
 	(*LoginRecord)(nil),            // 130: atoll.v1.LoginRecord
 	(*TokenKey)(nil),               // 131: atoll.v1.TokenKey
@@ -7445,81 +7455,82 @@ var file_command_proto_depIdxs = []int32{
 	104, // 86: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
 	105, // 87: atoll.v1.Command.put_timeline:type_name -> atoll.v1.PutTimeline
 	106, // 88: atoll.v1.Command.evict_changes:type_name -> atoll.v1.EvictChanges
-	107, // 89: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	108, // 90: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	109, // 91: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	110, // 92: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	111, // 93: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 94: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	110, // 95: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 96: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	112, // 97: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	110, // 98: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 99: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 100: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	113, // 101: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 102: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	114, // 103: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 104: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 105: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 106: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 107: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	115, // 108: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	115, // 109: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 110: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 111: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 112: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 113: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	67,  // 114: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 115: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	39,  // 116: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	116, // 117: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	117, // 118: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	118, // 119: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	119, // 120: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 121: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	120, // 122: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	121, // 123: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	122, // 124: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	123, // 125: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	42,  // 126: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	110, // 127: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	124, // 128: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	125, // 129: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	116, // 130: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	116, // 131: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	126, // 132: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	126, // 133: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	126, // 134: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	127, // 135: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	128, // 136: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	129, // 137: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	130, // 138: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	131, // 139: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	132, // 140: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	133, // 141: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	134, // 142: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	135, // 143: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	119, // 144: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 145: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	65,  // 146: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 147: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 148: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	115, // 149: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	136, // 150: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	71,  // 151: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	137, // 152: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	67,  // 153: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	138, // 154: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	68,  // 155: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	139, // 156: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	67,  // 157: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	140, // 158: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	159, // [159:159] is the sub-list for method output_type
-	159, // [159:159] is the sub-list for method input_type
-	159, // [159:159] is the sub-list for extension type_name
-	159, // [159:159] is the sub-list for extension extendee
-	0,   // [0:159] is the sub-list for field type_name
+	107, // 89: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
+	108, // 90: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	109, // 91: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	110, // 92: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	111, // 93: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	112, // 94: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 95: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	111, // 96: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 97: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	113, // 98: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	111, // 99: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 100: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 101: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	114, // 102: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 103: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	115, // 104: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 105: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 106: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 107: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 108: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	116, // 109: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	116, // 110: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 111: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 112: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 113: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 114: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	67,  // 115: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 116: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	39,  // 117: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	117, // 118: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	118, // 119: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	119, // 120: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	120, // 121: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 122: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	121, // 123: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	122, // 124: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	123, // 125: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	124, // 126: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	42,  // 127: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	111, // 128: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	125, // 129: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	126, // 130: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	117, // 131: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	117, // 132: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	127, // 133: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	127, // 134: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	127, // 135: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	128, // 136: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	107, // 137: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	129, // 138: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	130, // 139: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	131, // 140: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	132, // 141: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	133, // 142: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	134, // 143: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	135, // 144: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	120, // 145: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 146: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	65,  // 147: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 148: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 149: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	116, // 150: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	136, // 151: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	71,  // 152: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	137, // 153: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	67,  // 154: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	138, // 155: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	68,  // 156: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	139, // 157: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	67,  // 158: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	140, // 159: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	160, // [160:160] is the sub-list for method output_type
+	160, // [160:160] is the sub-list for method input_type
+	160, // [160:160] is the sub-list for extension type_name
+	160, // [160:160] is the sub-list for extension extendee
+	0,   // [0:160] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }

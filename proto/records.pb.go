@@ -3613,7 +3613,9 @@ type PolicyRule struct {
 	// Who: "anonymous", "authenticated", "user:NAME", "robot:NAME", "group:NAME".
 	Subjects []string `protobuf:"bytes,2,rep,name=subjects,proto3" json:"subjects,omitempty"`
 	// "pull", "push", "delete", "admin"; from level 2 on "operate"; from level 3 on "bypass-gates".
-	Rights        []string `protobuf:"bytes,3,rep,name=rights,proto3" json:"rights,omitempty"`
+	Rights []string `protobuf:"bytes,3,rep,name=rights,proto3" json:"rights,omitempty"`
+	// Level 5: the rule gives nothing in private projects.
+	SparePrivate  bool `protobuf:"varint,4,opt,name=spare_private,json=sparePrivate,proto3" json:"spare_private,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3667,6 +3669,13 @@ func (x *PolicyRule) GetRights() []string {
 		return x.Rights
 	}
 	return nil
+}
+
+func (x *PolicyRule) GetSparePrivate() bool {
+	if x != nil {
+		return x.SparePrivate
+	}
+	return false
 }
 
 // Gate says what an image needs to be pulled from some repositories.
@@ -4378,7 +4387,9 @@ type JoinToken struct {
 	Used        []*JoinTokenUse `protobuf:"bytes,6,rep,name=used,proto3" json:"used,omitempty"`
 	Description string          `protobuf:"bytes,7,opt,name=description,proto3" json:"description,omitempty"`
 	// Name of the only member that the token readmits; empty for a token for new nodes only.
-	Member        string `protobuf:"bytes,8,opt,name=member,proto3" json:"member,omitempty"`
+	Member string `protobuf:"bytes,8,opt,name=member,proto3" json:"member,omitempty"`
+	// Level 5. Set by the state machine.
+	CreatedBy     string `protobuf:"bytes,9,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4465,6 +4476,13 @@ func (x *JoinToken) GetDescription() string {
 func (x *JoinToken) GetMember() string {
 	if x != nil {
 		return x.Member
+	}
+	return ""
+}
+
+func (x *JoinToken) GetCreatedBy() string {
+	if x != nil {
+		return x.CreatedBy
 	}
 	return ""
 }
@@ -5078,12 +5096,13 @@ const file_records_proto_rawDesc = "" +
 	"\tretention\x18\x06 \x03(\v2\x17.atoll.v1.RetentionRuleR\tretention\x12'\n" +
 	"\x06quotas\x18\a \x03(\v2\x0f.atoll.v1.QuotaR\x06quotas\x129\n" +
 	"\x19retention_changed_unix_ms\x18\b \x01(\x03R\x16retentionChangedUnixMs\x12%\n" +
-	"\x05gates\x18\xbe\x01 \x03(\v2\x0e.atoll.v1.GateR\x05gates\"d\n" +
+	"\x05gates\x18\xbe\x01 \x03(\v2\x0e.atoll.v1.GateR\x05gates\"\x89\x01\n" +
 	"\n" +
 	"PolicyRule\x12\"\n" +
 	"\frepositories\x18\x01 \x03(\tR\frepositories\x12\x1a\n" +
 	"\bsubjects\x18\x02 \x03(\tR\bsubjects\x12\x16\n" +
-	"\x06rights\x18\x03 \x03(\tR\x06rights\"\xcd\x01\n" +
+	"\x06rights\x18\x03 \x03(\tR\x06rights\x12#\n" +
+	"\rspare_private\x18\x04 \x01(\bR\fsparePrivate\"\xcd\x01\n" +
 	"\x04Gate\x12\"\n" +
 	"\frepositories\x18\x01 \x03(\tR\frepositories\x12\x1b\n" +
 	"\tsigned_by\x18\x02 \x03(\tR\bsignedBy\x12\"\n" +
@@ -5132,7 +5151,7 @@ const file_records_proto_rawDesc = "" +
 	"\x14AuthorityCertificate\x12\x10\n" +
 	"\x03der\x18\x01 \x01(\fR\x03der\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12&\n" +
-	"\x0fcreated_unix_ms\x18\x03 \x01(\x03R\rcreatedUnixMs\"\xfd\x01\n" +
+	"\x0fcreated_unix_ms\x18\x03 \x01(\x03R\rcreatedUnixMs\"\x9c\x02\n" +
 	"\tJoinToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\fR\x06sha256\x12&\n" +
@@ -5141,7 +5160,9 @@ const file_records_proto_rawDesc = "" +
 	"\x04uses\x18\x05 \x01(\rR\x04uses\x12*\n" +
 	"\x04used\x18\x06 \x03(\v2\x16.atoll.v1.JoinTokenUseR\x04used\x12 \n" +
 	"\vdescription\x18\a \x01(\tR\vdescription\x12\x16\n" +
-	"\x06member\x18\b \x01(\tR\x06member\"\x85\x01\n" +
+	"\x06member\x18\b \x01(\tR\x06member\x12\x1d\n" +
+	"\n" +
+	"created_by\x18\t \x01(\tR\tcreatedBy\"\x85\x01\n" +
 	"\fJoinTokenUse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1b\n" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x1d\n" +

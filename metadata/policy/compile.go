@@ -46,11 +46,12 @@ type compiledPattern struct {
 }
 
 type compiledRule struct {
-	number       int // in the policy, from 1; 0 for a subject's own
-	repositories []repositoryPattern
-	rights       Rights // in these repositories: without Operate
-	operates     bool
-	bypasses     bool
+	number        int // in the policy, from 1; 0 for a subject's own
+	repositories  []repositoryPattern
+	rights        Rights // in these repositories: without Operate
+	operates      bool
+	bypasses      bool
+	sparesPrivate bool
 }
 
 // Compile prepares a policy. It must have passed Check: invalid parts of it give no rights. The caller must not change it afterwards.
@@ -73,7 +74,7 @@ func Compile(p *proto.Policy) *Compiled {
 }
 
 func compileRule(number int, rule *proto.PolicyRule) compiledRule {
-	compiled := compiledRule{number: number, repositories: compileRepositories(rule.GetRepositories())}
+	compiled := compiledRule{number: number, repositories: compileRepositories(rule.GetRepositories()), sparesPrivate: rule.GetSparePrivate()}
 	for _, name := range rule.GetRights() {
 		if right, err := rightOf(name); err == nil {
 			compiled.rights |= right
@@ -102,10 +103,10 @@ func (c *Compiled) Rights(who Subject, repository string) (rights Rights) {
 	project := c.Project(repository)
 	rights = c.projectRights(who, project) | c.projectRobotRights(who, repository)
 	c.principals(who, func(p principal, rules []compiledRule) bool {
-		if len(rules) == 0 || project.isPrivate() && p.isBroad() {
-			return true
-		}
 		for i := range rules {
+			if project.isPrivate() && !rules[i].reachesPrivate(p) {
+				continue
+			}
 			if !rights.Has(rules[i].rights) && matchesAny(rules[i].repositories, repository) != noPattern {
 				rights |= rules[i].rights
 			}
@@ -246,10 +247,10 @@ type Grant struct {
 func (c *Compiled) Explain(who Subject, repository string) (grants []Grant) {
 	private := c.Project(repository).isPrivate()
 	c.principals(who, func(p principal, rules []compiledRule) bool {
-		if private && p.isBroad() {
-			return true
-		}
 		for _, rule := range rules {
+			if private && !rule.reachesPrivate(p) {
+				continue
+			}
 			if i := matchesAny(rule.repositories, repository); i != noPattern {
 				grants = append(grants, Grant{
 					Rule: rule.number, Subject: p.String(),

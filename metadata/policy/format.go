@@ -14,11 +14,13 @@ import (
 func Format(p *proto.Policy) []byte {
 	rules, immutable := sequenceNode(0), sequenceNode(0)
 	for _, rule := range p.GetRules() {
-		rules.Content = append(rules.Content, mappingNode(
+		node := mappingNode(
 			keyRepositories, listNode(rule.GetRepositories()),
 			keySubjects, listNode(rule.GetSubjects()),
 			keyRights, listNode(rule.GetRights()),
-		))
+		)
+		addValue(node, rule.GetSparePrivate(), keySparePrivate, "true")
+		rules.Content = append(rules.Content, node)
 	}
 	for _, tags := range p.GetImmutable() {
 		immutable.Content = append(immutable.Content, immutableNode(tags))
@@ -127,8 +129,11 @@ func Diff(old, next *proto.Policy) string {
 // describeRules describes each rule in one line, with its lists sorted.
 func describeRules(p *proto.Policy) (lines []string) {
 	for _, rule := range p.GetRules() {
-		lines = append(lines, fmt.Sprintf("%s may %s in %s",
-			joinSorted(rule.GetSubjects()), joinSorted(rule.GetRights()), joinSorted(rule.GetRepositories())))
+		line := fmt.Sprintf("%s may %s in %s", joinSorted(rule.GetSubjects()), joinSorted(rule.GetRights()), joinSorted(rule.GetRepositories()))
+		if rule.GetSparePrivate() {
+			line += ", except in private projects"
+		}
+		lines = append(lines, line)
 	}
 	for _, tags := range p.GetImmutable() {
 		lines = append(lines, fmt.Sprintf("tags %s are immutable in %s",

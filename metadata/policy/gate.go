@@ -124,9 +124,9 @@ func (c *Compiled) AllGates() []Gate {
 func (c *Compiled) BypassesGates(who Subject, repository string) (bypasses bool) {
 	private := c.Project(repository).isPrivate()
 	c.principals(who, func(p principal, rules []compiledRule) bool {
-		if p.kind != principalAnonymous && (!private || !p.isBroad()) {
+		if p.kind != principalAnonymous {
 			bypasses = slices.ContainsFunc(rules, func(rule compiledRule) bool {
-				return rule.bypasses && matchesAny(rule.repositories, repository) != noPattern
+				return rule.bypasses && (!private || rule.reachesPrivate(p)) && matchesAny(rule.repositories, repository) != noPattern
 			})
 		}
 		return !bypasses

@@ -21,11 +21,11 @@ func (c *Compiled) Manager(who Subject) *Manager {
 		for i := range rules {
 			for _, known := range rightNames {
 				if rules[i].rights.Has(known.right) {
-					m.grant(known.right, p, rules[i].repositories)
+					m.grant(known.right, p, &rules[i])
 				}
 			}
 			if rules[i].bypasses && p.kind != principalAnonymous {
-				m.grant(bypassKey, p, rules[i].repositories)
+				m.grant(bypassKey, p, &rules[i])
 			}
 		}
 		return true
@@ -33,10 +33,10 @@ func (c *Compiled) Manager(who Subject) *Manager {
 	return m
 }
 
-func (m *Manager) grant(right Rights, to principal, repositories []repositoryPattern) {
-	m.where[right] = append(m.where[right], repositories...)
-	if !to.isBroad() {
-		m.named[right] = append(m.named[right], repositories...)
+func (m *Manager) grant(right Rights, to principal, rule *compiledRule) {
+	m.where[right] = append(m.where[right], rule.repositories...)
+	if rule.reachesPrivate(to) {
+		m.named[right] = append(m.named[right], rule.repositories...)
 	}
 }
 
@@ -73,6 +73,9 @@ func (m *Manager) everyRuleOf(robot Subject, holds func(*compiledRule, principal
 
 // hasAllOf reports whether the manager has every permission that a rule gives to a principal.
 func (m *Manager) hasAllOf(rule *compiledRule, to principal) bool {
+	if rule.sparesPrivate { // The manager needs nothing in private projects either.
+		m = m.policy.WithProjects(Projects{}).Manager(m.who)
+	}
 	return m.hasPrivilegesOf(rule, to) && m.lacks(rule.rights, rule.repositories) == ""
 }
 
@@ -143,11 +146,11 @@ func (c *Compiled) Gain(who Subject, earlier *Compiled) (gain string) {
 	}
 	named, broad := earlier.Manager(who), earlier.WithProjects(Projects{}).Manager(who)
 	c.principals(who, func(p principal, rules []compiledRule) bool {
-		before := named
-		if p.isBroad() { // Such a rule gives nothing in private projects, so nothing is gained there.
-			before = broad
-		}
 		for i := 0; i < len(rules) && gain == ""; i++ {
+			before := named
+			if !rules[i].reachesPrivate(p) { // Such a rule gives nothing in private projects, so nothing is gained there.
+				before = broad
+			}
 			if pattern := before.lacksBypass(&rules[i], p); pattern != "" {
 				gain = RightBypass + " in " + pattern
 			} else if pattern := before.lacks(rules[i].rights, rules[i].repositories); pattern != "" {

@@ -20,6 +20,7 @@ const (
 	keyRepositories = "repositories"
 	keySubjects     = "subjects"
 	keyRights       = "rights"
+	keySparePrivate = "spare-private"
 	keyTags         = "tags"
 )
 
@@ -73,11 +74,12 @@ func (r *reader) document(root *yaml.Node, p *proto.Policy) {
 	r.checkCount(lineOf(fields[keyRules]), "rules", len(rules))
 	for _, node := range rules {
 		keys := []string{keyRepositories, keySubjects, keyRights}
-		rule := r.mapping(node, "a rule", keys, keys...)
+		rule := r.mapping(node, "a rule", keys, append(keys, keySparePrivate)...)
 		p.Rules = append(p.Rules, &proto.PolicyRule{
 			Repositories: r.list(rule, keyRepositories, checkRepositories),
 			Subjects:     r.list(rule, keySubjects, checkSubject),
 			Rights:       r.list(rule, keyRights, checkRight),
+			SparePrivate: r.yes(rule, keySparePrivate),
 		})
 	}
 	r.protections(fields, p)

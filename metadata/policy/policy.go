@@ -78,10 +78,15 @@ func rightOf(name string) (Rights, error) {
 	return 0, fmt.Errorf("unknown right %q: the rights are pull, push, delete, admin, operate and bypass-gates", name)
 }
 
-// Default returns the policy of a new cluster, revision 0. Comments in its text explain it. It makes no tag immutable:
-// releases may have different defaults, and all nodes must agree on immutable tags. The caller owns the message.
-func Default() *proto.Policy {
-	p, err := Parse(defaultText)
+// Initial returns the policy that a new cluster stores as revision 0. Comments in its text explain it. The caller owns the message.
+func Initial() *proto.Policy { return builtIn(initialText) }
+
+// Default returns the policy of a cluster that has stored none, since it was founded below level 5. It must not change: an upgrade
+// leaves permissions as they are. The caller owns the message.
+func Default() *proto.Policy { return builtIn(defaultText) }
+
+func builtIn(text []byte) *proto.Policy {
+	p, err := Parse(text)
 	if err != nil {
 		panic("the default policy is part of the program: " + err.Error()) // a test parses it
 	}
@@ -90,3 +95,6 @@ func Default() *proto.Policy {
 
 //go:embed default.yaml
 var defaultText []byte
+
+//go:embed initial.yaml
+var initialText []byte

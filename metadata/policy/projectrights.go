@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,7 +10,7 @@ import (
 
 // Rights add up: those by the policy, by a project's members and visibility, and a robot's own. There are two exceptions.
 //
-//   - Rules for everybody (principal.isBroad) don't reach into a private project.
+//   - Rules for everybody (principal.isBroad) don't reach into a private project, and neither do those with spare-private.
 //   - Outside its project, a robot's own rules let it pull what every user may pull at that moment, and nothing else. So it loses
 //     what another team makes private.
 
@@ -158,6 +159,9 @@ func (c *Compiled) Known(who Subject) func(*Project) bool {
 // isBroad reports whether a rule's subject stands for everybody of a kind: anonymous, authenticated, or nothing but a wildcard.
 func (p principal) isBroad() bool { return strings.Trim(p.name, "*:/") == "" }
 
+// reachesPrivate reports whether what the rule gives to one of its subjects counts in private projects.
+func (r *compiledRule) reachesPrivate(to principal) bool { return !r.sparesPrivate && !to.isBroad() }
+
 // enters reports whether the pattern can match a repository of a project.
 func (p *repositoryPattern) enters(project string) bool { return matchGlob(p.elements[0], project) }
 
@@ -199,7 +203,7 @@ func (c *Compiled) Reaching(project string) (all []Reach) {
 			}
 		}
 		for _, subject := range rule.GetSubjects() {
-			if who, err := parsePrincipal(subject); err == nil && (!private || !who.isBroad()) {
+			if who, err := parsePrincipal(subject); err == nil && (!private || compiled.reachesPrivate(who)) {
 				reach.Subjects = append(reach.Subjects, subject)
 			}
 		}
@@ -208,6 +212,19 @@ func (c *Compiled) Reaching(project string) (all []Reach) {
 		}
 	}
 	return all
+}
+
+// PrivacyNotes returns a line for the status for each rule that lets all developers into private projects, as that of Default does.
+func (c *Compiled) PrivacyNotes() (notes []string) {
+	developers := principal{principalGroup, "developers"}
+	for _, rule := range c.exact.rules[developers] {
+		all := slices.IndexFunc(rule.repositories, func(p repositoryPattern) bool { return p.String() == allRepositories })
+		if all >= 0 && !rule.operates && !rule.sparesPrivate && c.entersPrivate(&rule.repositories[all]) {
+			notes = append(notes, fmt.Sprintf("rule %d of the policy lets %s %s in all private projects: "+
+				"make those members who need access, and add '%s: true' to the rule with 'atoll policy set'", rule.number, developers, rule.rights, keySparePrivate))
+		}
+	}
+	return notes
 }
 
 // Reserves reports whether a rule of the policy or a member of a project is about this name of a project, or about its robots. Whoever

@@ -95,7 +95,7 @@ func (s *Survey) Of(who Subject) (h Holding) {
 // byRule returns what a rule gives to one of its subjects.
 func (s *Survey) byRule(who principal, rule compiledRule) (reasons []Reason) {
 	rights := rule.rights
-	if s.project.isPrivate() && who.isBroad() {
+	if s.project.isPrivate() && !rule.reachesPrivate(who) {
 		rights = 0
 	}
 	if rule.operates && who.kind != principalAnonymous {
@@ -176,7 +176,7 @@ func (s *Survey) AdministeredBy(who Subject) bool {
 	return s.Of(who).Rights.Has(Admin) || s.policy.Owns(who, ProjectName(s.scope.Name))
 }
 
-// Withheld returns what rules for everybody would give the subject in a repository beyond its rights, if its project were not private.
+// Withheld returns what rules would give the subject in a repository beyond its rights, if its project were not private.
 func (c *Compiled) Withheld(who Subject, repository string) []Grant {
 	if !c.Project(repository).isPrivate() {
 		return nil
@@ -186,9 +186,9 @@ func (c *Compiled) Withheld(who Subject, repository string) []Grant {
 	return slices.DeleteFunc(c.WithProjects(Projects{}).Explain(who, repository), func(g Grant) bool { return has.Has(g.Rights) })
 }
 
-// ClosedTo returns the private projects that a rule for everybody names, and in which the subject therefore lacks some of its rights.
+// ClosedTo returns the private projects that a rule names but does not reach into, and in which the subject therefore lacks some of its rights.
 func (c *Compiled) ClosedTo(who Subject, rule Match) (projects []string) {
-	if by, err := parsePrincipal(rule.Subject); err != nil || !by.isBroad() {
+	if by, err := parsePrincipal(rule.Subject); err != nil || !by.isBroad() && !rule.SparesPrivate {
 		return nil
 	}
 	patterns := compileRepositories(rule.Repositories)

@@ -103,6 +103,7 @@ func drawnCluster(t *testing.T, random *rand.Rand) (*Compiled, []Subject) {
 		if random.IntN(10) == 0 {
 			rule.Repositories, rule.Rights = []string{"**"}, []string{"operate"}
 		}
+		rule.SparePrivate = random.IntN(4) == 0
 		p.Rules = append(p.Rules, rule)
 	}
 	var projects []*Project

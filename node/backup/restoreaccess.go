@@ -37,7 +37,11 @@ func (r *restore) access(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the policy: %w", err)
 	}
-	if current.Revision > 0 {
+	own, err := operator.FetchPolicy(ctx, r.dataDir)
+	if err != nil {
+		return fmt.Errorf("read the cluster's policy: %w", err)
+	}
+	if current.Revision > 0 || own.Text != string(current.Text) { // Releases found clusters with different policies.
 		encoded, err := pb.Marshal(current)
 		if err != nil {
 			return fmt.Errorf("encode the policy: %w", err)

@@ -163,3 +163,15 @@ func TestOwnRightsAreRestored(t *testing.T) {
 		t.Errorf("the robot may %+v (%v)", check, err)
 	}
 }
+
+func TestDefaultPolicyOfAnotherReleaseIsRestored(t *testing.T) {
+	t.Parallel()
+	next := openCluster(t)
+	if err := next.store.InitCluster(t.Context(), "next"); err != nil {
+		t.Fatal(err)
+	}
+	r := &restore{dataDir: next.dir, opened: &opened{archive: openCluster(t).archiveOf(t)}}
+	if err := r.access(t.Context()); err != nil || !r.summary.Policy {
+		t.Errorf("restored is %+v (%v)", r.summary, err)
+	}
+}

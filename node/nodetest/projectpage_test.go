@@ -90,7 +90,7 @@ func (x *projectPages) create() {
 	v := x.root
 	v.want(200, v.press("header nav a[href=projects]"), "No projects yet")
 	v.want(400, v.submit("new", "name", "payments", "who", "lea", "quota", "much", "description", "Cards and <b>invoices</b>"), "is not a size")
-	v.want(200, v.submit("new", "quota", "200Gi"), "Project created", "Cards and <b>invoices</b>", "private", "0 B of 200.0 GiB", "by the cluster's policy", "group:developers")
+	v.want(200, v.submit("new", "quota", "200Gi"), "Project created", "Cards and <b>invoices</b>", "private", "0 B of 200.0 GiB", "by the cluster's policy", "group:admins")
 
 	v = x.lea
 	v.want(200, v.press("header nav a[href=projects]"), "payments", "owner")

@@ -235,6 +235,7 @@ func (l foundedAtLevel) Propose(ctx context.Context, encoded []byte) ([]byte, ui
 		return l.Log.Propose(ctx, encoded)
 	}
 	command.GetInitCluster().Level = l.level
+	command.GetInitCluster().Policy = nil
 	encoded, err := pb.Marshal(&command)
 	if err != nil {
 		return nil, 0, err

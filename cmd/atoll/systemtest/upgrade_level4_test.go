@@ -32,8 +32,8 @@ func (c *releasedCluster) wantShown(words, line string) {
 	}
 }
 
-// A standby of the last release goes on following a primary whose upgrade is final. Another one begins to follow only then,
-// and takes over in a planned switch.
+// A standby of the last release follows a primary until that one's upgrade is final, and again after its own. Another one begins to
+// follow only then, and takes over in a planned switch.
 func TestStandbyOfTheLastRelease(t *testing.T) {
 	besideOthers(t)
 	released, present := lastRelease.program(t), program(t, "atoll")
@@ -45,15 +45,19 @@ func TestStandbyOfTheLastRelease(t *testing.T) {
 
 	primary.stop(primary.nodes...)
 	primary.startAll(present)
+	early.awaitPrimary()
 	primary.operate("upgrade", "finish")
 	primary.waitLevel(newestLevel)
 	must(t, primary.client("ci", secret).pushImage(releasedRepository, "after", after))
 	primary.operate("gate", "ban", releasedRepository+":before", "--reason=it has a key")
-	late := primary.startStandby(released, "late")
+	early.stop(early.nodes...)
+	early.startAll(present)
+	early.operate("upgrade", "finish")
+	late := primary.startStandby(present, "late")
 
 	for _, standby := range []*releasedCluster{early, late} {
 		standby.awaitPrimary()
-		standby.waitLevel(lastRelease.level)
+		standby.waitLevel(newestLevel)
 		client := standby.client("ci", secret)
 		must(t, client.pullImage(releasedRepository, "after", after))
 		if err := client.pullImage(releasedRepository, "before", before); statusOf(err) != http.StatusForbidden {

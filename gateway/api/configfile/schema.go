@@ -119,7 +119,8 @@ func policyKeys() schema {
 	keys, repositories := protectionKeys(), texts("Names, or patterns like team/**.")
 	keys["rules"] = described(listOf(objectOf(schema{
 		"repositories": repositories, "subjects": texts("user:NAME, group:NAME, robot:NAME, authenticated or anonymous."),
-		"rights": texts("What they may do there.", "pull", "push", "delete", "admin", "operate", "bypass-gates"),
+		"rights":        texts("What they may do there.", "pull", "push", "delete", "admin", "operate", "bypass-gates"),
+		"spare-private": schema{"type": "boolean", "description": "The rule gives nothing in private projects."},
 	})), "Who may do what.")
 	keys["quotas"] = described(listOf(objectOf(schema{
 		"repositories": repositories, "bytes": single("A size, like 200GiB."), "tags": single("A number of tags."), "warn": single("When to warn, like 85%."),

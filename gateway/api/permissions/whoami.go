@@ -28,6 +28,7 @@ type OwnRule struct {
 	Subject      string   `json:"subject" doc:"The subject by which it applies."`
 	Repositories []string `json:"repositories"`
 	Rights       string   `json:"rights"`
+	SparePrivate bool     `json:"spare_private,omitempty" doc:"It gives nothing in private projects."`
 }
 
 // methodWords say how somebody has logged in.
@@ -67,7 +68,7 @@ func (r *routes) whoami(ctx context.Context, _ *struct{}) (*OwnPermissions, erro
 		rules := r.Store.LocalPolicy()
 		own.Projects = RolesOf(rules, who.Subject)
 		for _, match := range rules.Matches(who.Subject) {
-			own.Rules = append(own.Rules, OwnRule{match.Rule, match.Subject, match.Repositories, match.Rights.String()})
+			own.Rules = append(own.Rules, OwnRule{match.Rule, match.Subject, match.Repositories, match.Rights.String(), match.SparesPrivate})
 		}
 	}
 	own.Operates = r.api.Operates(ctx)

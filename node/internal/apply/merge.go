@@ -70,7 +70,7 @@ func (p *plan) mergeRules(at configfile.Path, old, given *proto.Policy) (merged 
 func (p *plan) claimPolicy(at configfile.Path) {
 	p.give(at, whole)
 	if o := objectAt(at); p.isOfSource(at) && (p.earlier[o] == nil || p.old.policy.GetRevision() == 0) {
-		for _, entry := range entriesOf(policy.Default()) {
+		for _, entry := range append(entriesOf(policy.Default()), entriesOf(policy.Initial())...) {
 			p.earlier.add(o, partOf(entry))
 			p.replaced.add(o, partOf(entry))
 		}

@@ -69,7 +69,7 @@ func (o *Access) CheckUser(ctx context.Context, name string) (*UserCheck, error)
 	check.Projects = permissions.RolesOf(rules, check.who)
 	for _, match := range rules.Matches(check.who) {
 		if closed := rules.ClosedTo(check.who, match); len(closed) > 0 {
-			check.Warnings = append(check.Warnings, fmt.Sprintf("rule %d is for %s, so it does not count in private projects: %s", match.Rule, match.Subject, firstOf(closed)))
+			check.Warnings = append(check.Warnings, fmt.Sprintf("rule %d for %s does not count in private projects: %s", match.Rule, match.Subject, firstOf(closed)))
 		}
 		check.Rules = append(check.Rules, UserRule{Rule: match.Rule, Subject: match.Subject, Repositories: match.Repositories, Rights: match.Rights.String()})
 	}
