@@ -62,15 +62,10 @@ func (o *Access) leftovers(ctx context.Context, who policy.Subject) (*Leftovers,
 	if o.Store.Level() < metadata.AccountOriginLevel {
 		return nil, nil
 	}
-	q := &inquiry{who: who, now: time.Now(), theirs: map[string]bool{who.Compared(): true}}
-	err := o.Store.CatchUp(ctx)
-	if err == nil {
-		err = o.Store.VisitLocalAccounts(func(record *atoll.Account) { q.accounts = append(q.accounts, record) })
-	}
+	q, err := o.inquire(ctx, who)
 	if err != nil {
-		return nil, fmt.Errorf("list accounts: %w", err)
+		return nil, err
 	}
-	q.followRobots()
 	left := &Leftovers{Webhooks: o.leftWebhooks(q)}
 	o.addRobots(left, q)
 	if left.Roles, err = o.leftRoles(q); err != nil {
@@ -80,6 +75,19 @@ func (o *Access) leftovers(ctx context.Context, who policy.Subject) (*Leftovers,
 		return nil, nil
 	}
 	return left, nil
+}
+
+func (o *Access) inquire(ctx context.Context, who policy.Subject) (*inquiry, error) {
+	q := &inquiry{who: who, now: time.Now(), theirs: map[string]bool{who.Compared(): true}}
+	err := o.Store.CatchUp(ctx)
+	if err == nil {
+		err = o.Store.VisitLocalAccounts(func(record *atoll.Account) { q.accounts = append(q.accounts, record) })
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list accounts: %w", err)
+	}
+	q.followRobots()
+	return q, nil
 }
 
 // followRobots adds robots to theirs until there are no more.

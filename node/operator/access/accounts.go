@@ -178,6 +178,9 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 	if change.Password != nil {
 		answer.Warnings = append(answer.Warnings, doubtPassword(name, *change.Password)...)
 	}
+	if change.Password != nil || change.Rotate != nil || change.Revoke != "" {
+		answer.Warnings = append(answer.Warnings, o.leakWarnings(ctx, sent)...)
+	}
 	if change.Disabled != nil && !*change.Disabled {
 		answer.Warnings = append(answer.Warnings, o.doubtSeenSecrets(sent)...)
 	}
