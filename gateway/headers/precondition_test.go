@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/node/alloctest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -53,7 +54,9 @@ func TestPrecondition(t *testing.T) {
 func FuzzPrecondition(f *testing.F) {
 	f.Add(`"a", W/"b"`)
 	f.Add("*")
+	f.Add(`W/` + strings.Repeat(`"a",`, 10_000) + `"b"`)
 	f.Fuzz(func(t *testing.T, header string) {
+		alloctest.Limit(t, 100*len(header))
 		wanted, err := Precondition(http.Header{"If-Match": {header}})
 		if err == nil && !wanted.GetExists() {
 			t.Errorf("%q is no condition", header)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/node/alloctest"
 )
 
 func TestParseRange(t *testing.T) {
@@ -83,7 +84,9 @@ func TestUploadRange(t *testing.T) {
 func FuzzParseRange(f *testing.F) {
 	f.Add("bytes=0-1,5-,-3", uint64(10))
 	f.Add("bytes=500-0", uint64(1000))
+	f.Add(`bytes=`+strings.Repeat(`0-,`, 10_000)+`1-`, uint64(10))
 	f.Fuzz(func(t *testing.T, header string, size uint64) {
+		alloctest.Limit(t, 100*len(header))
 		size >>= 1 // Sizes are below 2^63.
 		spans, err := ParseRange(header, size)
 		if err != nil && len(spans) > 0 {

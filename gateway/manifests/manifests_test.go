@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/node/alloctest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -184,7 +185,9 @@ func FuzzDecodeManifest(f *testing.F) {
 	f.Add([]byte(indexJSON(`,"mediaType":"` + OCIIndexType + `","manifests ":[[]]`)))
 	f.Add([]byte(imageJSON(`,"Layers":[],"layers":[]`)))
 	f.Add([]byte(`{"schemaVersion":2,"config":{},"config":{}}`))
+	f.Add([]byte(imageJSON(`,"x":[` + strings.Repeat(`{},`, 10_000) + `1]`)))
 	f.Fuzz(func(t *testing.T, content []byte) {
+		alloctest.Limit(t, 1000*len(content))
 		parsed, err := decodeManifest(content)
 		if err != nil {
 			return

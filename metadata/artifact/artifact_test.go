@@ -6,6 +6,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/atollregistry/atoll/node/alloctest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -128,7 +129,9 @@ func TestNamesDoNotRepeatALongTitle(t *testing.T) {
 func FuzzNames(f *testing.F) {
 	f.Add(`{"layers":[{"mediaType":"application/vnd.cncf.model.","digest":":"}]}`)
 	f.Add(`{"config":{"mediaType":"application/vnd.cncf.helm.config.v1+json"},"layers":[{"mediaType":"application/tar+gzip"}],"annotations":{"org.opencontainers.image.title":"-a /.b"}}`)
+	f.Add(`{"layers":[` + strings.Repeat(`{},`, 4000) + `{}]}`)
 	f.Fuzz(func(t *testing.T, content string) {
+		alloctest.Limit(t, 500*len(content))
 		m := Parse([]byte(content))
 		for _, given := range m.FileNames() {
 			name := SafeName(given)

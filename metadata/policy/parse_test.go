@@ -1,11 +1,14 @@
 package policy
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
 
 	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/node/alloctest"
 )
 
 // One look at the error is enough to put all right.
@@ -99,7 +102,9 @@ func FuzzParse(f *testing.F) {
 	f.Add(defaultText)
 	f.Add([]byte("rules: &a [*a]"))
 	f.Add([]byte("rules:\n- <<: {repositories: [a]}\n"))
+	f.Add([]byte(`rules: [` + strings.Repeat(`{},`, 10_000) + `]`))
 	f.Fuzz(func(t *testing.T, text []byte) {
+		alloctest.Limit(t, 4000*(len(text)+bytes.Count(text, []byte(regexPrefix))*maxRegexSize))
 		p, err := Parse(text)
 		if err != nil {
 			return

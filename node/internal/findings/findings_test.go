@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/alloctest"
 	"github.com/atollregistry/atoll/node/internal/inventory"
 	"github.com/atollregistry/atoll/node/internal/trust"
 	"github.com/atollregistry/atoll/proto"
@@ -54,7 +55,9 @@ func FuzzOpenVEX(f *testing.F) {
 	for fields := range coverCases {
 		f.Add(attested(`"status":"fixed"` + fields))
 	}
+	f.Add(attested(`"status":"fixed","products":[` + strings.Repeat(`{},`, 10_000) + `{}]`))
 	f.Fuzz(func(t *testing.T, text []byte) {
+		alloctest.Limit(t, 1000*len(text))
 		statements, _ := parseVEX(text)
 		for _, s := range statements {
 			if s.covers(&vulnerabilities.Finding{Package: "a"}, imageDigest); s.shown("").Time.IsZero() {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/node/alloctest"
 )
 
 var (
@@ -83,7 +85,9 @@ func FuzzRead(f *testing.F) {
 		f.Add(content)
 	}
 	f.Add("PackageName: " + strings.Repeat("é", maxField))
+	f.Add(`{"bomFormat":"CycloneDX","components":[` + strings.Repeat(`{},`, 10_000) + `{}]}`)
 	f.Fuzz(func(t *testing.T, content string) {
+		alloctest.Limit(t, 500*len(content))
 		_, _ = Read(t.Context(), []byte(content), func(p Package) {
 			if p.Name == "" || max(len(p.Name), len(p.Version), len(p.License), len(p.URL)) > maxField+len("…") {
 				t.Errorf("found %q", p)
