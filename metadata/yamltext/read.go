@@ -13,11 +13,17 @@ import (
 
 // Documents returns the root of each document in a text, up to the first that is not valid YAML.
 func Documents(text string) (roots []*yaml.Node, err error) {
+	if longTagPrefix.MatchString(text) {
+		return nil, errors.New("a %TAG directive has a prefix of more than 128 characters: remove it")
+	}
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	for {
 		var document yaml.Node
 		switch err := decoder.Decode(&document); {
 		case err == nil:
+			if err := checkShape(&document, 0); err != nil {
+				return roots, err
+			}
 			roots = append(roots, document.Content[0])
 		case errors.Is(err, io.EOF):
 			return roots, nil

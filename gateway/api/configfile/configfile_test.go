@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/alloctest"
 )
 
 func TestRulesKeepTheirText(t *testing.T) {
@@ -129,7 +130,10 @@ func FuzzRead(f *testing.F) {
 	for _, text := range []string{"", "---", "[]", "? [a]\n: b", "policy: &a {rules: [*a]}", "users: {<<: {a: b}, ~: c}", "projects:\n a:\n  rules:\n   ? a\n", "users: {a: {password: {}}}"} {
 		f.Add(text)
 	}
+	f.Add(`users: {a: {` + strings.Repeat(`b,`, 10_000) + `}}`)
+	f.Add("projects: {? " + strings.Repeat("a", 50_000) + ": {members: {" + strings.Repeat("b,", 5000) + "}}}")
 	f.Fuzz(func(t *testing.T, text string) {
+		alloctest.Limit(t, 4000*len(text))
 		for _, mistake := range Read(ConfigSource{Name: "f", Text: text}).Mistakes() {
 			if mistake.File != "f" || mistake.Text == "" {
 				t.Errorf("%+v", mistake)
