@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/atollregistry/atoll/gateway/internal/bodies"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/refusal"
@@ -19,9 +20,6 @@ import (
 
 // Prefix is where all paths of the API begin.
 const Prefix = "/api/v1"
-
-// maxBodyBytes bounds what a request can send: a policy is the largest.
-const maxBodyBytes = 1 << 20
 
 // Config is what an API needs.
 type Config struct {
@@ -45,6 +43,7 @@ type API struct {
 	routes []Route
 	// searches has the turns of Searching.
 	searches *limit.Limiter
+	bodies   *bodies.Budget
 	// operations are the routes that addAnswer has added, by method and path.
 	operations map[string]Operation
 }
@@ -63,7 +62,10 @@ func New(cfg Config) *API {
 		"basic":   {Type: "http", Scheme: "basic"},
 		"session": {Type: "http", Scheme: "bearer"},
 	}
-	return &API{cfg: cfg, searches: newSearchLimit(), mux: mux, huma: humago.New(mux, description), operations: map[string]Operation{}}
+	return &API{
+		cfg: cfg, mux: mux, huma: humago.New(mux, description), operations: map[string]Operation{},
+		bodies: bodies.NewBudget(parsingBytes, errBodiesBusy), searches: newSearchLimit(),
+	}
 }
 
 // schemaName names a type in the description, by the characters that OpenAPI allows. Types about packages and vulnerabilities get a
@@ -147,12 +149,12 @@ type Route struct {
 // Answer is what a handler returns that has a body and nothing else.
 type Answer[T any] struct{ Body T }
 
-// add adds a route. The fields of In are parameters and the body, as huma has them.
-func add[In, Out any](a *API, route Route, handle func(ctx context.Context, in *In) (*Out, error)) {
+// add adds a route. The fields of In are parameters and the body, as huma has them. precheck can refuse a caller before the body is read.
+func add[In, Out any](a *API, route Route, precheck func(huma.Context) error, handle func(ctx context.Context, in *In) (*Out, error)) {
 	a.routes = append(a.routes, route)
 	operation := huma.Operation{
 		OperationID: route.ID, Method: route.Method, Path: Prefix + route.Path, Summary: route.Summary, MaxBodyBytes: max(maxBodyBytes, route.MaxBodyBytes),
-		Middlewares: huma.Middlewares{a.admit(route)}, Extensions: map[string]any{"x-needs": string(route.Needs)},
+		Middlewares: huma.Middlewares{a.admit(route), a.readBody(route, precheck)}, Extensions: map[string]any{"x-needs": string(route.Needs)},
 		Security: []map[string][]string{{"basic": {}}, {"session": {}}},
 	}
 	if route.Needs == NeedsNothing {
@@ -168,8 +170,8 @@ func add[In, Out any](a *API, route Route, handle func(ctx context.Context, in *
 }
 
 // addAnswer adds a route whose answer has a body and nothing else.
-func addAnswer[In, Out any](a *API, route Route, handle func(ctx context.Context, in *In) (Out, error)) {
-	add(a, route, func(ctx context.Context, in *In) (*Answer[Out], error) {
+func addAnswer[In, Out any](a *API, route Route, precheck func(huma.Context) error, handle func(ctx context.Context, in *In) (Out, error)) {
+	add(a, route, precheck, func(ctx context.Context, in *In) (*Answer[Out], error) {
 		out, err := handle(ctx, in)
 		return &Answer[Out]{Body: out}, err
 	})

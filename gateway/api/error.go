@@ -10,8 +10,18 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/errcode"
+	"github.com/atollregistry/atoll/gateway/internal/bodies"
 	"github.com/atollregistry/atoll/metadata"
+)
+
+// Bounds of an error, which may repeat what the caller has sent.
+const (
+	maxDetails     = 20
+	maxDetailBytes = 512
+	// maxMessageBytes leaves room for the mistakes in the files that are applied.
+	maxMessageBytes = 32 << 10
 )
 
 // Error is the answer to every request that fails.
@@ -63,14 +73,18 @@ func ReadError(body []byte) *Error {
 func init() {
 	huma.NewError = func(status int, message string, details ...error) huma.StatusError {
 		texts := []string{message}
-		for _, detail := range details {
+		for _, detail := range details[:min(len(details), maxDetails)] {
 			var about *huma.ErrorDetail
 			switch {
 			case errors.As(detail, &about): // Its own text has the value, which may be a password.
-				texts = append(texts, strings.TrimPrefix(about.Location+": ", ": ")+about.Message)
+				location := brief.Text(about.Location, maxDetailBytes, "...")
+				texts = append(texts, strings.TrimPrefix(location+": ", ": ")+brief.Text(about.Message, maxDetailBytes, "..."))
 			case detail != nil:
-				texts = append(texts, detail.Error())
+				texts = append(texts, brief.Text(detail.Error(), maxDetailBytes, "..."))
 			}
+		}
+		if len(details) > maxDetails {
+			texts = append(texts, fmt.Sprintf("and %d more", len(details)-maxDetails))
 		}
 		code := "invalid"
 		if status >= http.StatusInternalServerError {
@@ -92,6 +106,8 @@ var known = []struct {
 	status int
 	code   string
 }{
+	{bodies.ErrTooLarge, http.StatusRequestEntityTooLarge, "invalid"},
+	{bodies.ErrIncomplete, http.StatusRequestTimeout, "invalid"},
 	{metadata.ErrRepositoryUnknown, http.StatusNotFound, "repository_unknown"},
 	{metadata.ErrManifestUnknown, http.StatusNotFound, "manifest_unknown"},
 	{metadata.ErrTagUnknown, http.StatusNotFound, "tag_unknown"},
@@ -143,9 +159,11 @@ func ErrorOf(err error) *Error {
 }
 
 // explain turns an error into what the caller gets.
-func (a *API) explain(ctx context.Context, err error) error {
+func (a *API) explain(ctx context.Context, err error) *Error {
 	if refused := ErrorOf(err); refused != nil {
-		return refused
+		short := *refused
+		short.Message = brief.Text(short.Message, maxMessageBytes, "... (cut short)")
+		return &short
 	}
 	if ctx.Err() != nil {
 		return &Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: "the request took too long: " + err.Error()}

@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/danielgtaylor/huma/v2"
+
 	"github.com/atollregistry/atoll/metadata"
 )
 
@@ -50,17 +52,17 @@ type Group struct {
 
 // Handle adds the route to the API. It panics if the declaration is incomplete.
 func (op Op[In, Out]) Handle(g Group, handle func(context.Context, *In) (Out, error)) {
-	addAnswer(g.API, op.route(), enforce(g, op, handle))
+	addAnswer(g.API, op.route(), op.precheck(g), enforce(g, op, handle))
 }
 
 // HandlePointer is Handle for a handler that returns a pointer to its answer.
 func (op Op[In, Out]) HandlePointer(g Group, handle func(context.Context, *In) (*Out, error)) {
-	addAnswer(g.API, op.route(), enforce(g, op, handle))
+	addAnswer(g.API, op.route(), op.precheck(g), enforce(g, op, handle))
 }
 
 // HandleResponse is Op.Handle for a handler that returns a whole response of huma, with headers or as a stream.
 func HandleResponse[In, Out, Response any](g Group, op Op[In, Out], handle func(context.Context, *In) (*Response, error)) {
-	add(g.API, op.route(), enforce(g, op, handle))
+	add(g.API, op.route(), op.precheck(g), enforce(g, op, handle))
 }
 
 func (op Op[In, Out]) route() Route {
@@ -88,20 +90,39 @@ func (op Op[In, Out]) checkDeclaration() error {
 		}
 	}
 	for _, r := range op.On {
-		if r.Check != nil && all.find(r.Parameter).value.Kind() != reflect.String {
+		if r.Check != nil && r.Parameter != "" && all.find(r.Parameter).value.Kind() != reflect.String {
 			return fmt.Errorf("it has a requirement on %q, but no such string in its input", r.Parameter)
 		}
 	}
 	return nil
 }
 
+func (op Op[In, Out]) audited() bool { return op.Audit != "" && op.Audit != NoAudit && !op.OwnAudit }
+
+// precheck returns a check of the requirements that don't depend on the body. enforce repeats them, since a body can take long to arrive.
+func (op Op[In, Out]) precheck(g Group) func(huma.Context) error {
+	declared := parametersOf(new(In))
+	early := slices.DeleteFunc(slices.Clone(op.On), func(r Requirement) bool { return declared.find(r.Parameter).place == "json" })
+	return func(request huma.Context) error {
+		all := parametersOf(new(In))
+		all.read(request)
+		ctx := context.WithValue(request.Context(), recordKey{}, &pendingRecord{trail: g.Trail, event: op.Audit})
+		return early.check(ctx, g, all, op.audited())
+	}
+}
+
 // enforce wraps a handler in what its route declares.
 func enforce[In, Out, R any](g Group, op Op[In, Out], handle func(context.Context, *In) (R, error)) func(context.Context, *In) (R, error) {
-	audited := op.Audit != "" && op.Audit != NoAudit && !op.OwnAudit
+	audited := op.audited()
 	return func(ctx context.Context, in *In) (result R, err error) {
 		record := &pendingRecord{trail: g.Trail, event: op.Audit}
 		ctx = context.WithValue(ctx, recordKey{}, record)
-		if err := op.On.check(ctx, g, in, audited); err != nil {
+		if input, ok := any(in).(interface{ Validate() error }); ok {
+			if err := input.Validate(); err != nil {
+				return result, err
+			}
+		}
+		if err := op.On.check(ctx, g, parametersOf(in), audited); err != nil {
 			return result, err
 		}
 		if audited {

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/danielgtaylor/huma/v2"
 )
 
 // Request is a call of a route as it is sent.
@@ -98,6 +100,25 @@ func (all parameters) find(name string) parameter {
 		}
 	}
 	return parameter{}
+}
+
+// read sets the texts and switches that a request has outside its body. huma sets them only together with the body.
+func (all parameters) read(request huma.Context) {
+	sources := map[string]func(string) string{"path": request.Param, "query": request.Query, "header": request.Header}
+	for _, p := range all {
+		source := sources[p.place]
+		if source == nil {
+			continue
+		}
+		text := cmp.Or(source(p.name), p.tag.Get("default"))
+		switch p.value.Kind() {
+		case reflect.String:
+			p.value.SetString(text)
+		case reflect.Bool:
+			on, _ := strconv.ParseBool(text) // huma refuses any other text later.
+			p.value.SetBool(on)
+		}
+	}
 }
 
 // fill puts the parameters into a route's path. Each stays one segment, since an empty one or ".." would lead to another route.

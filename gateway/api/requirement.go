@@ -10,7 +10,7 @@ import (
 
 // Requirement is what a route requires on the repository or project that one of its parameters names.
 type Requirement struct {
-	// Parameter is a name in the path, in the query, or at the top of the body.
+	// Parameter is a name in the path, in the query, or at the top of the body. It is empty for a requirement on the caller alone.
 	Parameter string
 	// Check refuses the caller. It is skipped for an optional parameter of the query that is empty.
 	Check func(ctx context.Context, g Group, value string) error
@@ -19,6 +19,7 @@ type Requirement struct {
 }
 
 // Requirements are checked in their order, before the handler runs. If the input has a method Validate() error, that comes first.
+// Those that don't depend on the body are also checked before it is read, with parameters that are not validated yet.
 type Requirements []Requirement
 
 // And returns both lists of requirements.
@@ -66,21 +67,19 @@ func InHandler(parameter string) Requirements { return Require(parameter, nil) }
 // Unrestricted declares that whoever meets the route's Needs may name any repository or project.
 func Unrestricted(parameter string) Requirements { return Require(parameter, nil) }
 
-func (rs Requirements) check(ctx context.Context, g Group, in any, audited bool) error {
-	if input, ok := in.(interface{ Validate() error }); ok {
-		if err := input.Validate(); err != nil {
-			return err
-		}
-	}
-	all := parametersOf(in)
+func (rs Requirements) check(ctx context.Context, g Group, all parameters, audited bool) error {
 	for _, r := range rs {
 		p := all.find(r.Parameter)
 		if r.Check == nil || p.isOmitted() {
 			continue
 		}
-		if err := r.Check(ctx, g, p.value.String()); err != nil {
+		value := ""
+		if r.Parameter != "" {
+			value = p.value.String()
+		}
+		if err := r.Check(ctx, g, value); err != nil {
 			if audited && r.RecordsRefusal && all.find("dry_run").isZero() {
-				Record(ctx, p.value.String(), "", err)
+				Record(ctx, value, "", err)
 			}
 			return err
 		}

@@ -40,14 +40,29 @@ func (r *routes) add(ctx context.Context, in *AddProjectInput) (*ProjectAnswer, 
 	})
 }
 
+// creator requires that the caller may create a project of some name.
+var creator = api.Requirements{{RecordsRefusal: true, Check: func(ctx context.Context, g api.Group, _ string) error {
+	if g.API.Operates(ctx) {
+		return nil
+	}
+	return routesOf(g).checkSelfService(ctx)
+}}}
+
+func (r *routes) checkSelfService(ctx context.Context) error {
+	switch {
+	case !r.Store.LocalSettings().GetSelfService():
+		return api.Denied("only operators create projects here: ask one, who can also let users do it with the setting projects.self-service")
+	case api.CallerOf(ctx).Subject.Kind != policy.User:
+		return api.Denied("only users and operators create projects: log in as a user")
+	}
+	return nil
+}
+
 // addOwn returns the project that a user may create, with that user as an owner.
 func (r *routes) addOwn(ctx context.Context, rules *policy.Compiled, wanted NewProject, exists bool) (*proto.Project, error) {
 	who, settings := api.CallerOf(ctx).Subject, r.Store.LocalSettings()
-	switch {
-	case !settings.GetSelfService():
-		return nil, api.Denied("only operators create projects here: ask one, who can also let users do it with the setting projects.self-service")
-	case who.Kind != policy.User:
-		return nil, api.Denied("only users and operators create projects: log in as a user")
+	if err := r.checkSelfService(ctx); err != nil {
+		return nil, err
 	}
 	if err := checkNoHost(wanted.Name); err != nil {
 		return nil, err

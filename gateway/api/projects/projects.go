@@ -57,7 +57,7 @@ var (
 	ListProjects = api.Op[ListProjectsInput, ProjectList]{ID: "listProjects", Method: "GET", Path: "/projects", Needs: api.NeedsRights,
 		On: api.Filtered(""), Summary: "The projects in which you have a permission, by name."}
 	AddProject = api.Op[AddProjectInput, ProjectAnswer]{ID: "addProject", Method: "POST", Path: "/projects", Needs: api.NeedsLogin,
-		On: api.InHandler("name"), Audit: "project add", Summary: "Add a project. Users may if the setting projects.self-service says so."}
+		On: creator.And(api.InHandler("name")), Audit: "project add", Summary: "Add a project. Users may if the setting projects.self-service says so."}
 	GetProject = api.Op[Named, Project]{ID: "getProject", Method: "GET", Path: "/projects/{name}", Needs: api.NeedsRights, On: Known("name"),
 		Summary: "A project, as far as you may know it."}
 	ChangeProject = api.Op[ChangeProjectInput, ProjectAnswer]{ID: "changeProject", Method: "PATCH", Path: "/projects/{name}",
