@@ -41,10 +41,6 @@ func (p *Pages) sendDump(w http.ResponseWriter, r *http.Request) {
 // applyText shows what a text would change, and makes these changes once they were seen.
 func (p *Pages) applyText(w http.ResponseWriter, r *http.Request) {
 	page := view{Title: "Dump and apply", Section: "cluster", Page: applyView{}}
-	if r.ParseForm() != nil {
-		p.showAfter(w, r, "apply", page, &api.Error{Status: http.StatusRequestEntityTooLarge, Message: "This text is too large for a form. Apply it from the command line."})
-		return
-	}
 	shown := applyView{Text: r.PostFormValue("text"), Prune: r.PostFormValue("prune") != "", Sync: r.PostFormValue("sync") != ""}
 	request := configfile.ApplyRequest{Files: []configfile.ConfigSource{{Name: pastedFile, Text: shown.Text}}, Prune: shown.Prune, Plan: r.PostFormValue("plan")}
 	request.DryRun = r.PostFormValue("do") != "apply" || request.Plan == ""

@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/internal/bodies"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/web/internal/markdown"
 	"github.com/atollregistry/atoll/gateway/web/wording"
@@ -21,9 +22,6 @@ import (
 
 // Prefix is where all pages are.
 const Prefix = "/ui/"
-
-// maxFormBytes bounds what a form can send: the text of a policy is the largest.
-const maxFormBytes = 1 << 20
 
 //go:embed templates
 var templates embed.FS
@@ -35,6 +33,7 @@ const contentPolicy = "default-src 'none'; style-src 'self'; script-src 'self'; 
 type Pages struct {
 	mux      *http.ServeMux
 	patterns []string
+	forms    *bodies.Budget
 	// api answers for who asks for a page; registry finds out anew who asks.
 	api, registry http.Handler
 	// browsers lets people log in at issuers; nil for nobody.
@@ -44,7 +43,7 @@ type Pages struct {
 
 // New returns the pages of an API.
 func New(api http.Handler) *Pages {
-	p := &Pages{mux: http.NewServeMux(), api: api, templates: pageTemplates()}
+	p := &Pages{mux: http.NewServeMux(), api: api, templates: pageTemplates(), forms: bodies.NewBudget(formsBytes, errFormsBusy)}
 	p.addPages()
 	return p
 }
@@ -93,9 +92,15 @@ func (p *Pages) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if !strings.HasPrefix(r.URL.Path, Prefix+"static/") {
 		header.Set("Cache-Control", "no-store")
-		r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
 	}
-	p.mux.ServeHTTP(w, r)
+	if r.Method != http.MethodPost {
+		r.Body = http.NoBody // FormValue would read a multipart body with any method.
+		p.mux.ServeHTTP(w, r)
+		return
+	}
+	if err := p.serveForm(w, r); err != nil {
+		p.fail(w, r, err)
+	}
 }
 
 // protect sets the headers that every page has.
