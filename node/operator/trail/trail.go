@@ -9,12 +9,16 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
+
+// maxRefusedBytes bounds each text in the record of a failed change, which may repeat whatever the caller has sent.
+const maxRefusedBytes = 8 << 10
 
 // Trail is where it is written down.
 type Trail struct {
@@ -33,11 +37,17 @@ func (t *Trail) RecordChange(ctx context.Context, event, object, change string, 
 	if typed := (typedRefusal{}); errors.As(err, &typed) {
 		object, change, err = typed.hide(object), typed.hide(change), typed.written
 	}
+	var reason error
+	if err != nil {
+		object = brief.Text(object, maxRefusedBytes, "...")
+		change = brief.Text(change, maxRefusedBytes, "...")
+		reason = errors.New(brief.Text(err.Error(), maxRefusedBytes, "..."))
+	}
 	subject, method, from := "operator", "operator", socket.Caller(ctx)
 	if who := api.CallerOf(ctx); who.Presented && who.Method != login.MethodOperator {
 		subject, method, from = who.Name(), string(who.Method), api.ClientOf(ctx).Address
 	}
-	t.Log.Info().Err(err).Str("event", event).Str("object", object).Str("change", change).
+	t.Log.Info().Err(reason).Str("event", event).Str("object", object).Str("change", change).
 		Str("subject", subject).Str("operator", from).Bool("done", err == nil).Msg("operator action")
 	if t.Audit == nil {
 		return
@@ -46,7 +56,7 @@ func (t *Trail) RecordChange(ctx context.Context, event, object, change string, 
 		Time: time.Now(), Event: event, Result: "ok", Subject: subject, Method: method, Object: object, Change: change, Client: from,
 	}
 	if err != nil {
-		record.Result, record.Reason = "failed", err.Error()
+		record.Result, record.Reason = "failed", reason.Error()
 	}
 	if errors.Is(err, metadata.ErrOutcomeUnknown) {
 		record.Result = "unknown"
