@@ -91,6 +91,10 @@ func (c *Contents) readPackedReadme(ctx context.Context, repository, tag string,
 	}
 	defer end()
 	image, err := c.image(ctx, repository, tag)
+	if errors.Is(err, errManyValues) {
+		into.Problem = err.Error()
+		return nil
+	}
 	if err != nil || isIndex(image.MediaType) {
 		return err
 	}

@@ -188,6 +188,20 @@ func TestHugeIndex(t *testing.T) {
 	}
 }
 
+func TestManifestWithTooManyValues(t *testing.T) {
+	r := open(t, nil)
+	config := r.pushBlob("team/app", ocispec.MediaTypeImageConfig, configOf(t, "amd64", nil), 0)
+	image := ocispec.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, Config: config}
+	image.Config.URLs = make([]string, maxManifestValues/2)
+	part := r.putManifest("team/app", image, ocispec.MediaTypeImageManifest)
+	index := ocispec.Index{Versioned: image.Versioned, Manifests: []ocispec.Descriptor{part, part}}
+	r.putManifest("team/app", index, ocispec.MediaTypeImageIndex, "twice")
+	shown := get[Image](r, "/image", "repository", "team/app", "reference", "twice").Platforms
+	if len(shown) != 2 || shown[0].Problem != "" || shown[1].Problem != errManyValues.Message {
+		t.Errorf("the platforms are %+v", shown)
+	}
+}
+
 func TestDifference(t *testing.T) {
 	r := open(t, nil)
 	r.pushImage("app", configOf(t, "amd64", map[string]string{"version": "1", "gone": "x"}), []int64{50_000, 700}, "v1")

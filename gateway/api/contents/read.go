@@ -1,12 +1,15 @@
 package contents
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"sync/atomic"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -14,6 +17,13 @@ import (
 
 // readBytes bounds what one answer reads from blobs: manifests and configs that are too large for the state.
 const readBytes = 8 << 20
+
+// maxManifestValues bounds the values in the manifests of one answer: small ones take many times their size in memory. The most
+// descriptors, with ten annotations each, need 54,000.
+const maxManifestValues = 65_000
+
+var errManyValues = &api.Error{Status: http.StatusUnprocessableEntity, Code: "invalid",
+	Message: fmt.Sprintf("this is not shown, since the image's manifests have more than %d values: pull the manifest to read it", maxManifestValues)}
 
 // errLeftOut: an answer has read enough.
 var errLeftOut = errors.New("this is left out, since the image has so much of it: ask for this platform by its digest")
@@ -23,6 +33,7 @@ type reader struct {
 	*Contents
 	repository string
 	left       atomic.Int64
+	values     atomic.Int64
 }
 
 func (c *Contents) newReader(repository string) *reader {
@@ -31,8 +42,21 @@ func (c *Contents) newReader(repository string) *reader {
 	return r
 }
 
-// manifest returns a manifest's bytes.
+// manifest returns a manifest's bytes, if the answer can afford to parse them.
 func (r *reader) manifest(ctx context.Context, manifest *proto.Manifest) ([]byte, error) {
+	content, err := r.manifestBytes(ctx, manifest)
+	if err != nil {
+		return nil, err
+	}
+	values := int64(bytes.Count(content, []byte(",")))
+	if r.values.Add(values) > maxManifestValues {
+		r.values.Add(-values)
+		return nil, errManyValues
+	}
+	return content, nil
+}
+
+func (r *reader) manifestBytes(ctx context.Context, manifest *proto.Manifest) ([]byte, error) {
 	switch {
 	case !manifest.GetStoredAsBlob() && len(manifest.GetContent()) == 0:
 		return nil, errLeftOut // as the state has read enough of the index

@@ -12,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/inprocess"
+	"github.com/atollregistry/atoll/gateway/internal/bodies"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
@@ -25,7 +26,10 @@ type Config struct {
 	Admit    Check
 }
 
-type routes Config
+type routes struct {
+	Config
+	parsing *bodies.Budget
+}
 
 // Check returns the sentence with which the gates of the repository to would refuse a manifest of the repository from, or an empty string.
 type Check func(ctx context.Context, from, to, digest string) (string, error)
@@ -46,7 +50,7 @@ var (
 
 // Register adds the routes to the API.
 func (cfg Config) Register(a *api.API) {
-	r := routes(cfg)
+	r := routes{cfg, newManifestBudget()}
 	g := api.Group{API: a}
 	CopyImage.HandlePointer(g, r.copy)
 	api.HandleResponse(g, ExportImage, r.export)

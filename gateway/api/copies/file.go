@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/inprocess"
+	"github.com/atollregistry/atoll/gateway/internal/bodies"
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata/artifact"
@@ -93,6 +94,15 @@ func copyVerified(to io.Writer, from io.Reader, digest string) error {
 	}
 }
 
+// costOfManifestByte estimates the memory for parsing a manifest with many annotations.
+const costOfManifestByte = 12
+
+// newManifestBudget returns the memory for the manifests in which downloads look for their files.
+func newManifestBudget() *bodies.Budget {
+	busy := &api.Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: "this node is reading too many large manifests at once: try again"}
+	return bodies.NewBudget(16<<20, busy)
+}
+
 // nameOfFile returns the name to save a layer under. It fails unless the manifest has that layer.
 func (r *routes) nameOfFile(ctx context.Context, in *DownloadFileInput) (string, error) {
 	if reference.CheckDigest(in.File) != nil {
@@ -104,6 +114,11 @@ func (r *routes) nameOfFile(ctx context.Context, in *DownloadFileInput) (string,
 		return "", err
 	}
 	defer answer.Body.Close()
+	release, err := r.parsing.Reserve(ctx, costOfManifestByte*answer.ContentLength)
+	if err != nil {
+		return "", err
+	}
+	defer release()
 	content, err := io.ReadAll(answer.Body) // The registry takes no manifest of more than a few MiB.
 	if err != nil {
 		return "", &api.Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: fmt.Sprintf("the manifest can't be read now: %v: try again", err)}
