@@ -9,6 +9,7 @@ import (
 	"maps"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/smallblob"
@@ -87,8 +88,9 @@ func (r contentReader) manifest(ctx context.Context, manifest *proto.Manifest, i
 	_ = json.Unmarshal(content, &document) // It was checked when it was pushed.
 	labels := map[string]string{}
 	maps.Copy(labels, document.Annotations)
+	annotations := []map[string]string{document.Annotations}
 	for _, listed := range document.Manifests {
-		r.addLabels(listed.Annotations, into)
+		annotations = append(annotations, listed.Annotations)
 	}
 	if kind := document.Config.MediaType; kind == "application/vnd.oci.image.config.v1+json" || kind == "application/vnd.docker.container.image.v1+json" {
 		if created := r.config(ctx, document.Config.Digest, into); created != "" {
@@ -98,7 +100,7 @@ func (r contentReader) manifest(ctx context.Context, manifest *proto.Manifest, i
 	if built, err := time.Parse(time.RFC3339, labels[createdLabel]); err == nil && built.After(firstBuild) && built.After(into.Built) {
 		into.Built = built
 	}
-	r.addLabels(document.Annotations, into)
+	r.addLabels(into, annotations...)
 }
 
 // config adds the labels of an image's config, and returns when it says that the image was built.
@@ -119,7 +121,7 @@ func (r contentReader) config(ctx context.Context, digest string, into *retentio
 		Config  struct{ Labels map[string]string }
 	}
 	_ = json.Unmarshal(content, &config) // Anybody can push anything as a config.
-	r.addLabels(config.Config.Labels, into)
+	r.addLabels(into, config.Config.Labels)
 	return config.Created
 }
 
@@ -135,11 +137,33 @@ func (r contentReader) Read(ctx context.Context, extents []*proto.Extent, offset
 	return io.NopCloser(io.NewSectionReader(bytes.NewReader(inline), int64(offset), int64(length))), nil
 }
 
-func (r contentReader) addLabels(labels map[string]string, into *retention.Content) {
-	for name, value := range labels {
-		into.Kept = into.Kept || r.rules.KeepsLabel(name, value)
+// maxLabelSteps bounds the work of matching the labels of one manifest or config. Beyond it they count as unread, which keeps the tag.
+const maxLabelSteps = 1 << 24
+
+func (r contentReader) addLabels(into *retention.Content, sets ...map[string]string) {
+	steps := 0
+	for _, labels := range sets {
+		for name, value := range labels {
+			steps += r.labelSteps(name, value)
+			if steps > maxLabelSteps {
+				into.Unread = true
+				return
+			}
+			into.Kept = into.Kept || r.rules.KeepsLabel(name, value)
+		}
+		into.ExpiresAfter = max(into.ExpiresAfter, parseExpiry(labels[expiryLabel]))
 	}
-	into.ExpiresAfter = max(into.ExpiresAfter, parseExpiry(labels[expiryLabel]))
+}
+
+// labelSteps returns how many comparisons the rules take at most for one label.
+func (r contentReader) labelSteps(name, value string) int {
+	steps := len(r.rules.Labels)
+	for _, label := range r.rules.Labels {
+		if wanted, pattern, _ := strings.Cut(label, "="); wanted == name {
+			steps += len(pattern) * len(value)
+		}
+	}
+	return steps
 }
 
 var expiryForm = regexp.MustCompile(`^([0-9]{1,9})([smhdw])$`)
