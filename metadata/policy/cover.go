@@ -5,6 +5,9 @@ import "strings"
 // maxCoverSteps bounds the work of covers. Patterns as people write them take a few steps.
 const maxCoverSteps = 10_000
 
+// maxCoverBytes bounds its memory. Each step keeps a byte for each element of the other patterns.
+const maxCoverBytes = 4 << 20
+
 // covers reports whether every name that a pattern matches is matched by one of the others, too. Where that takes too much work to find
 // out, it says no.
 //
@@ -30,7 +33,7 @@ func covers(others []repositoryPattern, pattern *repositoryPattern) bool {
 		switch {
 		case seen[at]:
 			continue
-		case len(seen) == maxCoverSteps:
+		case len(seen) == maxCoverSteps, len(seen)*len(c.elements) > maxCoverBytes:
 			return false
 		case at.element == len(pattern.elements):
 			if at.begun && !c.anyEnds(at.places) {

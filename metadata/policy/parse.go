@@ -66,6 +66,8 @@ type reader struct {
 	faults
 	// project is the one whose rules are read; empty for the policy.
 	project string
+	// regexSize is the size of the regular expressions that were read.
+	regexSize int
 }
 
 func (r *reader) document(root *yaml.Node, p *proto.Policy) {
@@ -97,7 +99,7 @@ func (r *reader) protections(fields map[string]*yaml.Node, p *proto.Policy) {
 		entry := r.mapping(node, what, []string{keyTags}, keyRepositories, keyTags)
 		p.Immutable = append(p.Immutable, &proto.ImmutableTags{
 			Repositories: r.repositories(node, entry, what),
-			Tags:         r.list(entry, keyTags, checkTags),
+			Tags:         r.list(entry, keyTags, r.checkTags),
 		})
 	}
 	for _, node := range r.sequence(fields[keyRetention], keyRetention) {

@@ -22,6 +22,9 @@ type RulesEdit struct {
 
 // EditProjectRules returns the rules after an edit. Their text keeps its comments, except for those of a removed entry.
 func EditProjectRules(project string, rules *proto.Policy, edit RulesEdit) (*proto.Policy, error) {
+	if err := checkAddedTags(project, edit.Add); err != nil {
+		return nil, err
+	}
 	immutable, immutableErr := editEntries(rules.GetImmutable(), edit.RemoveImmutable, edit.Add.GetImmutable(), "entry of immutable tags")
 	retention, retentionErr := editEntries(rules.GetRetention(), edit.RemoveRetention, edit.Add.GetRetention(), "retention rule")
 	gates, gateErr := editEntries(rules.GetGates(), edit.RemoveGate, edit.Add.GetGates(), "gate")

@@ -217,14 +217,14 @@ func (r *reader) retention(node *yaml.Node) *proto.RetentionRule {
 		Newest:         uint32(r.number(keep, keyNewest, parseCount)),
 		PushedWithinMs: r.number(keep, keyPushedWithin, parseMilliseconds),
 		PulledWithinMs: r.number(keep, keyPulledWithin, parseMilliseconds),
-		Tags:           r.list(keep, keyTags, checkTags),
+		Tags:           r.list(keep, keyTags, r.checkTags),
 		Labels:         r.list(keep, keyLabels, checkLabel),
 		ByImage:        r.yes(keep, keyByImage),
 	}
 	for _, node := range r.sequence(keep[keyNewestOf], keyNewestOf) {
 		keys := []string{keyTags, keyNewest}
 		of := r.mapping(node, "an entry of newest-of", keys, keys...)
-		rule.Keep.NewestOf = append(rule.Keep.NewestOf, &proto.NewestOf{Tags: r.list(of, keyTags, checkTags), Newest: uint32(r.number(of, keyNewest, parseCount))})
+		rule.Keep.NewestOf = append(rule.Keep.NewestOf, &proto.NewestOf{Tags: r.list(of, keyTags, r.checkTags), Newest: uint32(r.number(of, keyNewest, parseCount))})
 	}
 	return rule
 }

@@ -242,6 +242,6 @@ func (r *reader) text(path Path, node *yaml.Node, into *Value, secret bool) {
 	r.References = append(r.References, reference)
 	if into.Text = r.source.Values[reference]; into.Text == "" {
 		unsent := "the value of " + reference + " was not sent along: apply this file from the command line"
-		r.damage(path, node, "%.80s: %s", path[len(path)-1], cmp.Or(r.source.Unread[reference], unsent))
+		r.damage(path, node, "%.80s: %.1000s", path[len(path)-1], cmp.Or(r.source.Unread[reference], unsent))
 	}
 }

@@ -266,6 +266,9 @@ type SetWarmRuleInput struct {
 
 func (r *routes) setRule(ctx context.Context, in *SetWarmRuleInput) (WarmRule, error) {
 	rule := in.Body.Record()
+	if err := policy.CheckNewTags(rule.GetTags()); err != nil {
+		return WarmRule{}, api.Invalid("%v", err)
+	}
 	return showRule(rule), r.edit(ctx, in.Group, false, func(group *proto.EdgeGroup) (string, error) {
 		same := hasPatterns(rule.GetRepositories(), rule.GetTags())
 		if !r.api.Operates(ctx) && !slices.ContainsFunc(group.Rules, same) {
