@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/gateway/internal/bodies"
 	"github.com/atollregistry/atoll/gateway/internal/budget"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -138,6 +139,8 @@ type gateway struct {
 	manifests *limit.Limiter // bytes of manifests held in memory while they are pushed
 	// pulledManifests is the same for pulls of large manifests: slow readers must not block pushes.
 	pulledManifests *limit.Limiter
+	// parsing is the memory that pushed manifests take once they have arrived.
+	parsing *bodies.Budget
 	// requests limits the request rate of each client; nil for no limit.
 	requests *limit.Rate
 	// clients limits the concurrent requests of each client; nil for no limit.
@@ -173,6 +176,7 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 	manifestsBusy := limit.Busy(refusal.ErrManifestsBusy, "%d bytes of manifests", cfg.ManifestBufferBytes)
 	g.manifests = limit.NewNamed("bytes of pushed manifests", cfg.ManifestBufferBytes, cfg.LimitWait, manifestsBusy, g.metrics.limit("manifest_bytes"))
 	g.pulledManifests = limit.NewNamed("bytes of pulled manifests", cfg.ManifestBufferBytes, cfg.LimitWait, manifestsBusy, g.metrics.limit("pulled_manifest_bytes"))
+	g.parsing = bodies.NewBudget("manifests", 4*cfg.ManifestBufferBytes, manifestsBusy)
 	g.requests = limit.NewRate(cfg.RequestsPerSecond, cfg.RequestBurst, g.metrics.limit("requests"))
 	g.origins = trustedOrigins(cfg.CORSOrigins)
 	g.clients = limit.NewClients(cfg.RequestsPerClient, cfg.LimitWait, g.metrics.limit("client_requests"))

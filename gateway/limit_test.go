@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/errcode"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/manifests"
@@ -63,7 +64,7 @@ func TestUploadLimit(t *testing.T) {
 func TestPullLimit(t *testing.T) {
 	r := newRegistry(t, Config{MaxConcurrentPulls: 1, LimitWait: 50 * time.Millisecond})
 	digest := r.push("a", "hello")
-	release, err := r.gateway.pulls.Acquire(context.Background(), 1)
+	release, err := r.gateway.pulls.Acquire(share.WithParty(context.Background(), share.Party{Name: "project a"}), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,6 +73,7 @@ func TestPullLimit(t *testing.T) {
 		t.Errorf("headers %v", refused.Header)
 	}
 	r.want(http.StatusOK, http.MethodHead, "/v2/a/blobs/"+digest, nil)
+	r.want(http.StatusOK, http.MethodGet, "/v2/b/blobs/"+r.push("b", "of another team"), nil)
 	release()
 	r.want(http.StatusOK, http.MethodGet, "/v2/a/blobs/"+digest, nil)
 }

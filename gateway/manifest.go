@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/internal/bodies"
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/refusal"
@@ -102,6 +103,11 @@ func (g *gateway) putManifest(ctx context.Context, x *exchange) error {
 		return err
 	}
 	defer release()
+	parsed, err := g.parsing.Reserve(ctx, bodies.CostOfManifestByte*int64(len(content)))
+	if err != nil {
+		return err
+	}
+	defer parsed()
 	contentType, ok := headers.Single(x.r.Header.Values("Content-Type"))
 	if !ok {
 		return manifests.Invalid("the request has several Content-Types")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -168,7 +169,7 @@ func TestPulledManifestsAreBounded(t *testing.T) {
 	r := newRegistry(t, Config{LimitWait: 10 * time.Millisecond})
 	r.pushManifest("large", largeIndex("a"))
 	r.pushManifest("small", indexJSON(""))
-	release, err := r.gateway.pulledManifests.Acquire(t.Context(), r.gateway.cfg.ManifestBufferBytes)
+	release, err := r.gateway.pulledManifests.Acquire(share.WithParty(t.Context(), share.Party{Name: "project a"}), r.gateway.cfg.ManifestBufferBytes)
 	if err != nil {
 		t.Fatal(err)
 	}

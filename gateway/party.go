@@ -14,6 +14,9 @@ import (
 // withParty returns a context whose work counts for the share of who has sent a request. Whoever can make more of themselves has one
 // share for all: the robots of a project, and anonymous clients that push or pull.
 func (g *gateway) withParty(ctx context.Context, x *exchange) context.Context {
+	if x.operation == opBase || x.operation == opRoot { // They use no pool.
+		return ctx
+	}
 	party := share.Party{Project: policy.ProjectName(x.repository), Pressure: g.cfg.Pressure}
 	switch who := x.who; {
 	case who.Method == login.MethodOperator:

@@ -64,7 +64,7 @@ func New(cfg Config) *API {
 	}
 	return &API{
 		cfg: cfg, mux: mux, huma: humago.New(mux, description), operations: map[string]Operation{},
-		bodies: bodies.NewBudget(parsingBytes, errBodiesBusy), searches: newSearchLimit(),
+		bodies: bodies.NewBudget("bodies of the API", parsingBytes, errBodiesBusy), searches: newSearchLimit(),
 	}
 }
 

@@ -43,7 +43,7 @@ type Pages struct {
 
 // New returns the pages of an API.
 func New(api http.Handler) *Pages {
-	p := &Pages{mux: http.NewServeMux(), api: api, templates: pageTemplates(), forms: bodies.NewBudget(formsBytes, errFormsBusy)}
+	p := &Pages{mux: http.NewServeMux(), api: api, templates: pageTemplates(), forms: bodies.NewBudget("forms", formsBytes, errFormsBusy)}
 	p.addPages()
 	return p
 }

@@ -94,13 +94,10 @@ func copyVerified(to io.Writer, from io.Reader, digest string) error {
 	}
 }
 
-// costOfManifestByte estimates the memory for parsing a manifest with many annotations.
-const costOfManifestByte = 12
-
 // newManifestBudget returns the memory for the manifests in which downloads look for their files.
 func newManifestBudget() *bodies.Budget {
 	busy := &api.Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: "this node is reading too many large manifests at once: try again"}
-	return bodies.NewBudget(16<<20, busy)
+	return bodies.NewBudget("manifests of downloads", 16<<20, busy)
 }
 
 // nameOfFile returns the name to save a layer under. It fails unless the manifest has that layer.
@@ -114,7 +111,7 @@ func (r *routes) nameOfFile(ctx context.Context, in *DownloadFileInput) (string,
 		return "", err
 	}
 	defer answer.Body.Close()
-	release, err := r.parsing.Reserve(ctx, costOfManifestByte*answer.ContentLength)
+	release, err := r.parsing.Reserve(ctx, bodies.CostOfManifestByte*answer.ContentLength)
 	if err != nil {
 		return "", err
 	}

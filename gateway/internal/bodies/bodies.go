@@ -11,8 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/atollregistry/atoll/gateway/limit"
 )
 
@@ -24,6 +22,9 @@ const (
 	wait = 20 * time.Second
 )
 
+// CostOfManifestByte estimates the memory for parsing a manifest with many annotations.
+const CostOfManifestByte = 12
+
 // The errors of Read.
 var (
 	ErrTooLarge   = errors.New("the request body is too large")
@@ -33,9 +34,10 @@ var (
 // Budget is the memory for bodies. Those that are still arriving have a pool of their own, so slow senders hold none for parsing.
 type Budget struct{ arriving, parsing pool }
 
-// NewBudget returns a budget of size bytes for parsing, and half as many for bodies that arrive. busy is the error after waiting in vain.
-func NewBudget(size int64, busy error) *Budget {
-	return &Budget{arriving: newPool(size/2, busy), parsing: newPool(size, busy)}
+// NewBudget returns a budget of size bytes for parsing, and half as many for bodies that arrive. name says in the plural what
+// they are, and busy is the error after waiting in vain.
+func NewBudget(name string, size int64, busy error) *Budget {
+	return &Budget{arriving: newPool("bytes of arriving "+name, size/2, busy), parsing: newPool("bytes for parsing "+name, size, busy)}
 }
 
 // Read receives a body of up to maxBytes, and reserves the memory that cost estimates for parsing it. It then replaces r.Body with
@@ -97,9 +99,8 @@ type pool struct {
 	most int64
 }
 
-func newPool(size int64, busy error) pool {
-	metrics := limit.Metrics{InUse: prometheus.NewGauge(prometheus.GaugeOpts{}), Refused: prometheus.NewCounter(prometheus.CounterOpts{})}
-	return pool{limiter: limit.New(size, wait, busy, metrics), most: size * 2 / 3}
+func newPool(name string, size int64, busy error) pool {
+	return pool{limiter: limit.NewNamed(name, size, wait, busy, limit.Metrics{}), most: size * 3 / 5}
 }
 
 func (p pool) acquire(ctx context.Context, size int64) (release func(), err error) {

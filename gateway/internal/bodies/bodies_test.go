@@ -30,7 +30,7 @@ func wantRead(t *testing.T, b *Budget, size int, want error) (release func()) {
 
 func TestBodiesWaitForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := NewBudget(3_000_000, errBusy)
+		b := NewBudget("bodies", 3_000_000, errBusy)
 		wantRead(t, b, maxBytes+1, ErrTooLarge)
 		release := wantRead(t, b, maxBytes, nil)
 		wantRead(t, b, maxBytes, errBusy)
@@ -44,7 +44,7 @@ func TestBodiesWaitForMemory(t *testing.T) {
 
 func TestSlowSenderHoldsNoMemoryForParsing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := NewBudget(3_000_000, errBusy)
+		b := NewBudget("bodies", 3_000_000, errBusy)
 		body, sender := io.Pipe()
 		result := make(chan error)
 		go func() {
