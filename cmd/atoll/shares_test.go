@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/api/uploads"
+	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 
@@ -25,7 +26,7 @@ func (s *site) beginUpload(repository string, chunk []byte) string {
 
 func TestUnfinishedUploadsCount(t *testing.T) {
 	s := startSite(t, 1, enableLogins)
-	owner := basicLogin("tom", s.atoll("user add tom"))
+	owner := basicLogin("tom", node.Secret(s.atoll("user add tom")))
 	s.atoll("project add ci --owner user:tom --quota 150KiB")
 	s.beRobot("all", "--push **")
 	layer := nodetest.Bytes(1, layerBytes)

@@ -29,13 +29,13 @@ type noise struct {
 // retryPause is how long a job waits after a failure. After a success it goes on at once.
 const retryPause = time.Second
 
-// noisesOf needs an image that the team has pushed to build/app.
-func noisesOf(m *team, large oneBlobImage) []noise {
+// noisesOf takes the robots of two projects. In a single one, the limit that one noise meets would silence the others.
+func noisesOf(build, scratch *team, large oneBlobImage) []noise {
 	invalid := []byte(`{"name":"new","members":[` + strings.Repeat("{},", 300_000) + "{}]}")
-	farAway := m.withSmallWindow()
+	farAway := build.withSmallWindow()
 	return []noise{
 		{"slow uploads", 3 * 300, func(ctx context.Context, _ int) error {
-			_, err := m.send(ctx, "POST", "/v2/build/app/blobs/uploads/?digest="+large.blobDigest, io.LimitReader(slowLink{ctx}, 128<<10), io.Discard)
+			_, err := build.send(ctx, "POST", "/v2/build/app/blobs/uploads/?digest="+large.blobDigest, io.LimitReader(slowLink{ctx}, 128<<10), io.Discard)
 			return err
 		}, "ask an operator to raise limits.uploads", "256 uploads at once; robot:build+bot in project build had 25"},
 		{"slow pulls", 3 * 1100, func(ctx context.Context, _ int) error {
@@ -43,27 +43,27 @@ func noisesOf(m *team, large oneBlobImage) []noise {
 			return err
 		}, "ask an operator to raise limits.pulls", "1024 pulls at once; "},
 		{"unfinished uploads", 4, func(ctx context.Context, _ int) error {
-			location, err := m.send(ctx, "POST", "/v2/build/app/blobs/uploads/", nil, io.Discard)
+			location, err := scratch.send(ctx, "POST", "/v2/scratch/app/blobs/uploads/", nil, io.Discard)
 			if err != nil {
 				return err
 			}
-			return m.do(ctx, "PATCH", location, large.blob[:4<<20])
-		}, "ask an operator to raise the quota", "unfinished uploads to build/** hold"},
+			return scratch.do(ctx, "PATCH", location, large.blob[:4<<20])
+		}, "ask an operator to raise the quota", "unfinished uploads to scratch/** hold"},
 		{"a loop of tags", 3 * 30, func(ctx context.Context, _ int) error {
 			var tags string
 			for range 64 {
 				tags += "&tag=" + rand.Text()
 			}
-			return m.do(ctx, "PUT", "/v2/build/app/manifests/"+large.digest()+"?"+tags[1:], large.manifest)
-		}, "ask an operator to raise the setting projects.max-changes", "project build makes more than 6000 changes a minute"},
+			return scratch.do(ctx, "PUT", "/v2/scratch/app/manifests/"+large.digest()+"?"+tags[1:], large.manifest)
+		}, "ask an operator to raise the setting projects.max-changes", "project scratch makes more than 6000 changes a minute"},
 		{"searches", 3 * 30, func(ctx context.Context, _ int) error {
-			return m.do(ctx, "GET", "/api/v1/search?project=build&text=nowhere", nil)
+			return scratch.do(ctx, "GET", "/api/v1/search?project=scratch&text=nowhere", nil)
 		}, "<nil>", ""},
 		{"invalid requests", 3 * 6, func(ctx context.Context, _ int) error {
-			return m.do(ctx, "POST", "/api/v1/projects", invalid)
+			return scratch.do(ctx, "POST", "/api/v1/projects", invalid)
 		}, `"status":4`, ""},
 		{"failed logins", 3 * 30, func(ctx context.Context, job int) error {
-			stale := &team{name: fmt.Sprint("job", job), secret: rand.Text(), client: m.client, nodes: m.nodes[job%3:][:1]}
+			stale := &team{name: fmt.Sprint("job", job), secret: rand.Text(), client: scratch.client, nodes: scratch.nodes[job%3:][:1]}
 			return stale.do(ctx, "GET", "/v2/", nil)
 		}, "the limit is fixed at 10 a minute", ""},
 	}

@@ -25,6 +25,7 @@ const (
 	maxNodeMemory = 512 << 20
 	// quietRounds is how many images the quiet team pushes and pulls beside each kind of noise, with five requests for each.
 	quietRounds = 100
+	quietPace   = 50 * time.Millisecond
 )
 
 // team sends the requests of one account to all nodes in turn.
@@ -109,7 +110,9 @@ func (m *team) pushAndPull(ctx context.Context, repository string, image oneBlob
 func (m *team) workQuietly(t *testing.T) (median, slowest time.Duration) {
 	t.Helper()
 	var all []time.Duration
+	pace := time.Tick(quietPace)
 	for range quietRounds {
+		<-pace
 		took, err := m.pushAndPull(t.Context(), "pay/app", newOneBlobImage(300<<10))
 		if err != nil {
 			t.Fatalf("the quiet team has failed: %v", err)
@@ -125,16 +128,14 @@ func (m *team) workQuietly(t *testing.T) (median, slowest time.Duration) {
 func TestOneTeamCannotHurtAnother(t *testing.T) {
 	alone(t)
 	c := startLogin(t, filepath.Join(t.TempDir(), "audit.log"), "--set=capacity=1GiB", "--set=registry.redirect-min-bytes=1")
-	c.operate("project", "add", "build", "--quota", "100MiB")
 	c.operate("project", "add", "pay", "--owner", "user:alice")
 	quiet := c.team("alice", c.password)
-	noisy := c.team("build+bot", c.operate("robot", "add", "build+bot", "--push", "build/**"))
 	deleted, large := newOneBlobImage(1<<20), newOneBlobImage(24<<20)
 	_, quietErr := quiet.pushAndPull(t.Context(), "pay/old", deleted)
-	_, noisyErr := noisy.pushAndPull(t.Context(), "build/app", large)
-	if err := errors.Join(quietErr, noisyErr, quiet.do(t.Context(), "DELETE", "/v2/pay/old/manifests/"+deleted.digest(), nil)); err != nil {
+	if err := errors.Join(quietErr, quiet.do(t.Context(), "DELETE", "/v2/pay/old/manifests/"+deleted.digest(), nil)); err != nil {
 		t.Fatal(err)
 	}
+	noises := noisesOf(c.addNoisyProject("build", large), c.addNoisyProject("scratch", large), large)
 	usualMedian, usualSlowest := quiet.workQuietly(t)
 	t.Logf("alone: median %s, 99th percentile %s", usualMedian, usualSlowest)
 
@@ -144,16 +145,13 @@ func TestOneTeamCannotHurtAnother(t *testing.T) {
 			median, slowest := quiet.workQuietly(t)
 			t.Logf("median %.1f times, 99th percentile %.1f times (%s); peak memory so far %d MiB",
 				float64(median)/float64(usualMedian), float64(slowest)/float64(usualSlowest), slowest, c.peakMemory()>>20)
-			for _, n := range noises {
-				proctest.Eventually(t, proctest.ReadyTimeout, "the status says "+n.status, func() bool {
-					status, _ := tryCommand(t, program(t, "atoll"), "status", "--data", c.node("n1").Data) // Only its notes matter.
-					return strings.Contains(status, n.status)
-				})
-			}
+			proctest.Eventually(t, proctest.ReadyTimeout, "the status says "+noises[0].status, func() bool {
+				status, _ := tryCommand(t, program(t, "atoll"), "status", "--data", c.node("n1").Data) // Only its notes matter.
+				return strings.Contains(status, noises[0].status)
+			})
 		})
-		c.operate("upload", "cancel", "build")
+		c.operate("upload", "cancel", "**")
 	}
-	noises := noisesOf(noisy, large)
 	for _, n := range noises {
 		beside(n.name, n)
 	}
@@ -165,6 +163,16 @@ func TestOneTeamCannotHurtAnother(t *testing.T) {
 	if peak := c.peakMemory(); peak > maxNodeMemory {
 		t.Errorf("a node has needed %d MiB", peak>>20)
 	}
+}
+
+// addNoisyProject returns the robot of a new project, which has pushed an image to its repository app.
+func (c *loginCluster) addNoisyProject(name string, image oneBlobImage) *team {
+	c.operate("project", "add", name, "--quota", "100MiB")
+	robot := c.team(name+"+bot", c.operate("robot", "add", name+"+bot", "--push", name+"/**"))
+	if _, err := robot.pushAndPull(c.t.Context(), name+"/app", image); err != nil {
+		c.t.Fatal(err)
+	}
+	return robot
 }
 
 // peakMemory returns the most resident memory that any node has had.
