@@ -70,6 +70,16 @@ func (s *Store) Own() NodeInfo {
 // Pushable returns how many bytes of large blobs can be pushed now, at least.
 func (s *Store) Pushable() uint64 { return layout.NewSurvey(s.rules(), s.nodes()).Pushable() }
 
+// PushableBeside returns Pushable and PushableBeforeEviction as they will be once some bytes that were written are on record. Disks
+// count them already, but a capacity that is set does not.
+func (s *Store) PushableBeside(unrecorded uint64) (all, beforeEviction uint64) {
+	if s.cfg.CapacityBytes == 0 {
+		unrecorded = 0
+	}
+	survey := layout.NewSurvey(s.rules(), s.nodes())
+	return max(survey.Pushable(), unrecorded) - unrecorded, max(survey.PushableBeforeEviction(), unrecorded) - unrecorded
+}
+
 // PushableBeforeEviction returns how many of those bytes cost no history.
 func (s *Store) PushableBeforeEviction() uint64 {
 	return layout.NewSurvey(s.rules(), s.nodes()).PushableBeforeEviction()

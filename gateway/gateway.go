@@ -8,6 +8,7 @@ package gateway
 import (
 	"context"
 	"io"
+	"math"
 	"net/http"
 	"strings"
 	"sync"
@@ -139,6 +140,7 @@ type gateway struct {
 	manifests *limit.Limiter // bytes of manifests held in memory while they are pushed
 	// pulledManifests is the same for pulls of large manifests: slow readers must not block pushes.
 	pulledManifests *limit.Limiter
+	referrerLists   *limit.Limiter
 	// parsing is the memory that pushed manifests take once they have arrived.
 	parsing *bodies.Budget
 	// requests limits the request rate of each client; nil for no limit.
@@ -176,6 +178,9 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 	manifestsBusy := limit.Busy(refusal.ErrManifestsBusy, "%d bytes of manifests", cfg.ManifestBufferBytes)
 	g.manifests = limit.NewNamed("bytes of pushed manifests", cfg.ManifestBufferBytes, cfg.LimitWait, manifestsBusy, g.metrics.limit("manifest_bytes"))
 	g.pulledManifests = limit.NewNamed("bytes of pulled manifests", cfg.ManifestBufferBytes, cfg.LimitWait, manifestsBusy, g.metrics.limit("pulled_manifest_bytes"))
+	referrersBusy := limit.Busy(refusal.ErrManifestsBusy, "%d lists of referrers", maxReferrerLists)
+	g.referrerLists = limit.NewNamed("lists of referrers", maxReferrerLists, cfg.LimitWait, referrersBusy, g.metrics.limit("referrer_lists"))
+	g.referrerLists.MaxWaiting = math.MaxInt64 // A whole fleet may verify signatures at once.
 	g.parsing = bodies.NewBudget("manifests", 4*cfg.ManifestBufferBytes, manifestsBusy)
 	g.requests = limit.NewRate(cfg.RequestsPerSecond, cfg.RequestBurst, g.metrics.limit("requests"))
 	g.origins = trustedOrigins(cfg.CORSOrigins)
@@ -205,6 +210,7 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 	}
 	if cfg.Auth != nil {
 		g.auth = login.New(*cfg.Auth, g.metrics.limit("logins"), g.metrics.limit("failed_logins"), func() time.Time { return g.now() })
+		g.auth.Pressure = cfg.Pressure
 		g.handlers[opToken] = map[string]handler{http.MethodGet: g.getToken, http.MethodPost: g.postToken}
 	}
 	return g

@@ -78,6 +78,16 @@ func TestPullLimit(t *testing.T) {
 	r.want(http.StatusOK, http.MethodGet, "/v2/a/blobs/"+digest, nil)
 }
 
+func TestListsOfReferrersAreBounded(t *testing.T) {
+	r := newRegistry(t, Config{LimitWait: 50 * time.Millisecond})
+	digest := r.push("a", "hello")
+	if _, err := r.gateway.referrerLists.Acquire(share.WithParty(t.Context(), share.Party{Name: "project a"}), maxReferrerLists); err != nil {
+		t.Fatal(err)
+	}
+	r.want(http.StatusServiceUnavailable, http.MethodGet, "/v2/a/referrers/"+digest, nil)
+	r.want(http.StatusOK, http.MethodGet, "/v2/b/referrers/"+digest, nil)
+}
+
 // metricValue adds up a metric's values that have the label value.
 func metricValue(t *testing.T, gatherer prometheus.Gatherer, name, label string) (sum float64) {
 	t.Helper()

@@ -36,6 +36,11 @@ const maxReferrersBytes = MaxManifestBytes - 4096
 // listReferrers answers GET of the manifests whose subject is a digest. It answers 200 for unknown digests too:
 // otherwise clients assume that the registry lacks referrers, and keep lists of their own.
 func (g *gateway) listReferrers(ctx context.Context, x *exchange) error {
+	release, err := g.referrerLists.Acquire(ctx, 1)
+	if err != nil {
+		return err
+	}
+	defer release()
 	// An unencoded plus sign arrives as a space, which no media type has.
 	wanted := strings.ReplaceAll(x.query.Get("artifactType"), " ", "+")
 	if wanted != "" {
@@ -72,6 +77,8 @@ func (g *gateway) listReferrers(ctx context.Context, x *exchange) error {
 }
 
 const (
+	// maxReferrerLists bounds the responses under way, each of which may take three times maxReferrersBytes.
+	maxReferrerLists = 8
 	// referrersAtOnce is how many referrers are read at a time. Most subjects have fewer, and each may hold 128 KiB of
 	// annotations in memory.
 	referrersAtOnce = 64

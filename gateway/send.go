@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -55,6 +56,7 @@ func (g *gateway) sendExtents(ctx context.Context, x *exchange, s sending) error
 		return err
 	}
 	defer release()
+	connection.SendForParty(ctx)
 	for len(s.spans) > 0 {
 		n, whole := s.contiguous()
 		reader, err := g.openSpan(ctx, &s, whole)

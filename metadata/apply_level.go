@@ -38,10 +38,11 @@ const (
 var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Node.maintenance_until_unix_ms": maintenanceLevel,
 
-	"atoll.v1.Settings.max_repositories":   sharesLevel,
-	"atoll.v1.Settings.max_tags":           sharesLevel,
-	"atoll.v1.Settings.max_changes":        sharesLevel,
-	"atoll.v1.Settings.limited_by_default": sharesLevel,
+	"atoll.v1.Settings.max_repositories":    sharesLevel,
+	"atoll.v1.Change.evicted_until_unix_ms": sharesLevel,
+	"atoll.v1.Settings.max_tags":            sharesLevel,
+	"atoll.v1.Settings.max_changes":         sharesLevel,
+	"atoll.v1.Settings.limited_by_default":  sharesLevel,
 
 	"atoll.v1.InitCluster.policy":       sparePrivateLevel,
 	"atoll.v1.PolicyRule.spare_private": sparePrivateLevel,

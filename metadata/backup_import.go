@@ -50,6 +50,9 @@ func (s *Store) Import(ctx context.Context, part *proto.Import) error {
 	part.Changes = slices.DeleteFunc(part.Changes, func(change *proto.Change) bool { // Lower levels lack what these are about.
 		return fieldLevels[actionName(change.GetAction())] > s.Level()
 	})
+	if s.Level() < sharesLevel {
+		leaveOutShares(part)
+	}
 	if s.Level() < daysLevel {
 		part.Days, part.DaysSinceUnixMs = nil, 0
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -15,7 +16,7 @@ import (
 )
 
 // A full record of changes drops the oldest, whoever made them. So that one project can't cause that, the leader evicts the oldest
-// changes of the project that has most, shortly before the record is full. Pushes pay nothing for this: the leader counts when needed.
+// changes of the project that has lately made most, shortly before the record is full. It counts only then, so pushes pay nothing.
 
 // floodBounds are numbers of changes. Above from, the record is brought down to to. A project keeps its newest kept.
 type floodBounds struct{ from, to, kept int }
@@ -73,7 +74,25 @@ func (c *commandTx) evictChanges(command *proto.EvictChanges) error {
 		c.noteEvicted(evictedKey(command.GetProject()), newest),
 		c.noteEvicted(evictedOfAll, newest),
 		c.dropFromRuns(evicted),
+		c.recordChange(&proto.Change{
+			Action: proto.ChangeAction_CHANGE_ACTION_COLLECTED, Project: command.GetProject(), EvictedUntilUnixMs: newest.GetTimeUnixMs(),
+			Subject: fmt.Sprintf("%d old changes of %s", len(evicted), cmp.Or(command.GetProject(), "the cluster")),
+		}),
 	)
+}
+
+// adoptEviction learns from a change of a backup or a primary that the history of a project's tags is incomplete.
+func (c *commandTx) adoptEviction(change *proto.Change) error {
+	if change.GetEvictedUntilUnixMs() == 0 || !change.GetImported() {
+		return nil
+	}
+	key := evictedKey(change.GetProject())
+	evicted, err := recordOrEmpty[*proto.EvictedChange](c.view, bucketEvictedChanges, key)
+	if err != nil {
+		return err
+	}
+	evicted.TimeUnixMs = max(evicted.GetTimeUnixMs(), change.GetEvictedUntilUnixMs())
+	return c.put(bucketEvictedChanges, key, evicted)
 }
 
 func (c *commandTx) noteEvicted(key []byte, change *proto.EvictedChange) error {
@@ -81,7 +100,8 @@ func (c *commandTx) noteEvicted(key []byte, change *proto.EvictedChange) error {
 	if err != nil || before.GetSerial() > change.GetSerial() {
 		return err
 	}
-	return c.put(bucketEvictedChanges, key, change)
+	next := &proto.EvictedChange{Place: change.GetPlace(), Serial: change.GetSerial(), TimeUnixMs: max(change.GetTimeUnixMs(), before.GetTimeUnixMs())}
+	return c.put(bucketEvictedChanges, key, next)
 }
 
 // lastEvicted returns nil if no change was evicted under a key.
@@ -125,7 +145,7 @@ func (s *Store) EvictFloods(ctx context.Context) {
 			continue
 		}
 		evicted, err := s.evictFlood(ctx, bounds)
-		s.logDuty("evict the changes of the project that has most", evicted, err)
+		s.logDuty("evict the changes of the busiest project", evicted, err)
 		if err == nil { // Counting reads all changes, so it waits for many new ones.
 			nextSerial = feed.LastSerial + uint64(bounds.from-bounds.to)/2
 		}
@@ -133,20 +153,28 @@ func (s *Store) EvictFloods(ctx context.Context) {
 }
 
 func (s *Store) evictFlood(ctx context.Context, bounds floodBounds) (evicted int, err error) {
+	feed, err := s.FeedBounds()
+	if err != nil {
+		return 0, err
+	}
 	excess := -bounds.to
+	recent := map[string]int{}
 	places := map[string][]ChangePlace{}
 	err = s.eachRecord(ctx, bucketChanges, nil, func(_ view, key string, value []byte) error {
 		change, err := recordedChange([]byte(key), value)
 		project := projectOf(change.Change)
 		places[project] = append(places[project], change.Place)
 		excess++
+		if change.GetSerial()+uint64(bounds.kept) > feed.LastSerial {
+			recent[project]++
+		}
 		return err
 	})
 	if err != nil {
 		return 0, err
 	}
-	heaviestFirst := slices.SortedFunc(maps.Keys(places), func(a, b string) int { return cmp.Compare(len(places[b]), len(places[a])) })
-	for _, project := range heaviestFirst {
+	busiestFirst := slices.SortedFunc(maps.Keys(places), func(a, b string) int { return cmp.Compare(recent[b], recent[a]) })
+	for _, project := range busiestFirst {
 		count := max(0, min(excess-evicted, len(places[project])-bounds.kept))
 		for _, command := range evictionsOf(project, places[project][:count]) {
 			if err := s.submit(ctx, command); err != nil {

@@ -35,10 +35,10 @@ func TestAFloodEvictsItsOwnChanges(t *testing.T) {
 	}
 	_, err := s.evictFlood(t.Context(), floodBounds{to: 3000, kept: 1500})
 	noError(t, err)
-	wantOnRecord(3000)
+	wantOnRecord(3000 + 3) // Each command is on record too.
 	_, err = s.evictFlood(t.Context(), floodBounds{to: 0, kept: 1500})
 	noError(t, err)
-	wantOnRecord(1500 + 2*rounds + 1)
+	wantOnRecord(1500 + 2 + 2*rounds + 1)
 
 	if history, err := s.TagHistory(t.Context(), "pay/app", "0", ChangePlace{}, 1000); err != nil || len(history) != rounds {
 		t.Errorf("the quiet project has %d changes of its tag: %v", len(history), err)
@@ -65,6 +65,15 @@ func TestAFloodEvictsItsOwnChanges(t *testing.T) {
 		}
 		return err
 	}))
+
+	restored, _ := openStore(t, StoreConfig{})
+	raiseTo(t, restored, sharesLevel)
+	newest, err := s.Trail(t.Context(), TrailQuery{Limit: 1})
+	noError(t, err)
+	noError(t, restored.Import(t.Context(), &proto.Import{Changes: []*proto.Change{newest[0].Change}}))
+	if since, err := readLocal(restored, func(v view) (int64, error) { return v.completeSince("ci") }); err != nil || since < now.Add(-time.Hour).UnixMilli() {
+		t.Errorf("after a restore, history counts as complete since %d: %v", since, err)
+	}
 
 	now = now.Add(30 * 24 * time.Hour)
 	noError(t, s.PutManifest(t.Context(), &proto.PutManifest{Repository: "pay/app", Tags: tags[:1], Manifest: manifestOf("last")}))

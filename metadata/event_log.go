@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -45,7 +46,7 @@ func (c *commandTx) appendChange(what *proto.Change) error {
 	place := ChangePlace{c.at.logIndex, c.changes}
 	c.changes++
 	c.recorded = true
-	if err := c.put(bucketChanges, place.key(), what); err != nil {
+	if err := cmp.Or(c.put(bucketChanges, place.key(), what), c.adoptEviction(what)); err != nil {
 		return err
 	}
 	if what.GetSerial()%runChanges == 0 {

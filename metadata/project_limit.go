@@ -83,6 +83,19 @@ func (s *Store) LimitNotes() []string {
 		" or set 0 for no limit. Nothing that is stored is affected (docs/shares.md)"}
 }
 
+// leaveOutShares makes a part of a backup fit a cluster below sharesLevel. The status asks for limits after its upgrade.
+func leaveOutShares(part *proto.Import) {
+	for _, change := range part.GetChanges() {
+		change.EvictedUntilUnixMs = 0
+	}
+	if settings := part.GetSettings(); settings != nil {
+		settings.LimitedByDefault = false
+		for _, limit := range ProjectLimits() {
+			*limit.In(settings) = nil
+		}
+	}
+}
+
 // LimitError is the refusal by a ProjectLimit: an ErrQuota or an ErrTooManyChanges. Its text is for the client.
 type LimitError struct {
 	cause   error
@@ -173,12 +186,12 @@ func (r *changeRates) reserve(project string, perMinute, changes int) time.Durat
 }
 
 // AwaitChanges holds a client back until the project of a repository may make so many changes. Each node counts for itself, since a
-// refusal must not cost a log entry. Operators don't wait. Errors: ErrTooManyChanges, and that of ctx.
+// refusal must not cost a log entry. Operators and the node itself don't wait. Errors: ErrTooManyChanges, and that of ctx.
 func (s *Store) AwaitChanges(ctx context.Context, repository string, changes int) error {
 	project := policy.ProjectName(repository)
 	party := share.PartyOf(ctx)
 	most := changeLimit.Of(s.LocalSettings(), project)
-	if most == 0 || party.Operator || s.LocalPolicy().Project(project) == nil {
+	if most == 0 || party.Name == "" || party.Operator || s.LocalPolicy().Project(project) == nil {
 		return nil
 	}
 	wait := s.changeRates.reserve(project, int(most), changes)
@@ -186,7 +199,7 @@ func (s *Store) AwaitChanges(ctx context.Context, repository string, changes int
 		return nil
 	}
 	met := fmt.Sprintf("project %s makes more than %d changes a minute", project, most)
-	party.Pressure.Note(changeLimit.Name+" "+project, func() string {
+	party.Pressure.Note(changeLimit.Name, func() string {
 		return fmt.Sprintf("%s (%s), so %s has had to wait", met, changeLimit.Name, party)
 	})
 	if wait > maxChangeWait {

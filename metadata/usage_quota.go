@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -64,6 +65,10 @@ func (s *Store) proposeWithinQuota(ctx context.Context, command *proto.Command) 
 	command.MakesRoom = s.Level() >= unfinishedLevel
 	for cleared := []string(nil); ; {
 		result, err := s.propose(ctx, command)
+		if result.GetRefusal() == proto.Refusal_REFUSAL_PROJECT_LIMIT {
+			party := share.PartyOf(ctx)
+			party.Pressure.Note("records of a project", func() string { return fmt.Sprintf("%s was refused, since %v", party, err) })
+		}
 		excess := result.GetQuota()
 		switch {
 		case excess == nil:
@@ -93,7 +98,9 @@ func (s *Store) CheckBlobSize(ctx context.Context, repository string, size uint6
 	for _, quota := range s.LocalPolicy().Quotas(repository) {
 		used, err := s.LocalUsage(quota.String())
 		if err == nil && quota.Bytes > 0 && size > max(quota.Bytes, used.GetBytes()) { // After an error, the commit decides.
-			return s.explain(ctx, &QuotaError{Scope: quota.String(), Limit: quota.Bytes, Used: used.GetBytes(), Adds: size, History: used.GetHistoryBytes()})
+			return s.explain(ctx, &QuotaError{
+				Scope: quota.String(), Limit: quota.Bytes, Used: used.GetBytes(), Adds: size, History: used.GetHistoryBytes(), cutShort: true,
+			})
 		}
 	}
 	return nil
@@ -112,6 +119,8 @@ type QuotaError struct {
 	Unfinished uint64
 	// AllImmutable says that the scope has nothing that could be deleted.
 	AllImmutable bool
+	// cutShort says that the upload was refused before its end, so Adds may be only a part.
+	cutShort bool
 }
 
 func quotaError(e *proto.QuotaExcess) *QuotaError {
@@ -124,6 +133,9 @@ func (e *QuotaError) Error() string {
 	}
 	text := fmt.Sprintf("%v: %s uses %s of %s, and this adds %s", ErrQuota, e.Scope,
 		policy.FormatBytes(e.Used), policy.FormatBytes(e.Limit), policy.FormatBytes(e.Adds))
+	if e.cutShort {
+		text += " or more, as the upload was stopped early"
+	}
 	if e.Unfinished > 0 {
 		text += "; unfinished pushes hold " + policy.FormatBytes(e.Unfinished) + " of the quota"
 	}

@@ -6161,9 +6161,11 @@ type Change struct {
 	// The repository was in a private project at that time. From level 3 on.
 	InPrivateProject bool `protobuf:"varint,27,opt,name=in_private_project,json=inPrivateProject,proto3" json:"in_private_project,omitempty"`
 	// The ban or exception that was added or removed, without its parts. From level 4 on.
-	Ruling        *Ruling `protobuf:"bytes,190,opt,name=ruling,proto3" json:"ruling,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Ruling *Ruling `protobuf:"bytes,190,opt,name=ruling,proto3" json:"ruling,omitempty"`
+	// The changes of the project up to this time were evicted. From level 5 on.
+	EvictedUntilUnixMs int64 `protobuf:"varint,380,opt,name=evicted_until_unix_ms,json=evictedUntilUnixMs,proto3" json:"evicted_until_unix_ms,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Change) Reset() {
@@ -6369,6 +6371,13 @@ func (x *Change) GetRuling() *Ruling {
 		return x.Ruling
 	}
 	return nil
+}
+
+func (x *Change) GetEvictedUntilUnixMs() int64 {
+	if x != nil {
+		return x.EvictedUntilUnixMs
+	}
+	return 0
 }
 
 // RefusedEvent is an event that was set aside, since the webhook refused it. It outlives the record of changes.
@@ -7073,7 +7082,7 @@ const file_command_proto_rawDesc = "" +
 	"\x05bytes\x18\x10 \x01(\x04R\x05bytes\x12\x1f\n" +
 	"\vshard_bytes\x18\x11 \x01(\x04R\n" +
 	"shardBytes\x12\x12\n" +
-	"\x04next\x18\x12 \x01(\fR\x04next\"\xc5\x06\n" +
+	"\x04next\x18\x12 \x01(\fR\x04next\"\xf9\x06\n" +
 	"\x06Change\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12 \n" +
 	"\ftime_unix_ms\x18\x02 \x01(\x03R\n" +
@@ -7106,7 +7115,8 @@ const file_command_proto_rawDesc = "" +
 	"\adetails\x18\x19 \x03(\tR\adetails\x12\x18\n" +
 	"\aproject\x18\x1a \x01(\tR\aproject\x12,\n" +
 	"\x12in_private_project\x18\x1b \x01(\bR\x10inPrivateProject\x12)\n" +
-	"\x06ruling\x18\xbe\x01 \x01(\v2\x10.atoll.v1.RulingR\x06ruling\"\xc3\x01\n" +
+	"\x06ruling\x18\xbe\x01 \x01(\v2\x10.atoll.v1.RulingR\x06ruling\x122\n" +
+	"\x15evicted_until_unix_ms\x18\xfc\x02 \x01(\x03R\x12evictedUntilUnixMs\"\xc3\x01\n" +
 	"\fRefusedEvent\x12\x1b\n" +
 	"\tlog_index\x18\x01 \x01(\x04R\blogIndex\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12(\n" +

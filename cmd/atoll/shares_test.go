@@ -63,6 +63,14 @@ func TestUnfinishedUploadsCount(t *testing.T) {
 	s.awaitLayers(1)
 }
 
+func TestUploadWithoutAQuotaLeavesRoom(t *testing.T) {
+	s := startSite(t, 1, func(cfg *node.Config) { cfg.Capacity = 24 << 20 })
+	path := s.beginUpload("free/app", []byte("x"))
+	s.has("a huge chunk", s.http(http.StatusInsufficientStorage, "PATCH", path+"?offset=1", strings.Repeat("x", 19<<20)), "their share of the free space")
+	s.atoll("status", "unfinished uploads to free/** have reached")
+	s.push("pay/app", "1")
+}
+
 func TestProjectsHaveLimitsOnTheirRecords(t *testing.T) {
 	s := startSite(t, 1)
 	s.atoll("settings list", "projects.max-repositories 10000", "projects.max-tags 250000", "projects.max-changes 6000")
@@ -92,5 +100,5 @@ func TestProjectsHaveLimitsOnTheirRecords(t *testing.T) {
 	s.has("a loop", putTag(http.StatusTooManyRequests, "ci/app", "1"), "Retry-After", "ask an operator to raise the setting projects.max-changes")
 	s.http(http.StatusAccepted, "DELETE", "/v2/ci/app/manifests/1", "")
 	putTag(http.StatusCreated, "big/app", "1")
-	s.atoll("status", "project ci makes more than 1 changes a minute")
+	s.atoll("status", "project ci makes more than 1 changes a minute", "was refused, since project")
 }

@@ -26,6 +26,9 @@ type Conn struct {
 	turn chan bool
 	// lastTurn is when it last had one. The lane's lock guards it.
 	lastTurn time.Time
+	// party is whose share its turns count for, and rank its place among those of the party that wait. The lane's lock guards both.
+	party string
+	rank  int
 	// waits counts how often the lane has left a write waiting.
 	waits atomic.Uint64
 	// heard is set if bytes have arrived since the last write.
@@ -51,6 +54,15 @@ func NewConn(conn net.Conn) *Conn {
 
 // NetConn returns the connection below.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
+
+// SendFor has the following writes count for a party. In a full lane, parties take turns, however many connections each has.
+func (c *Conn) SendFor(party string) {
+	if c.lane != nil {
+		c.lane.mu.Lock()
+		defer c.lane.mu.Unlock()
+		c.party = party
+	}
+}
 
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {

@@ -141,17 +141,28 @@ func (l *lane) poll() {
 }
 
 func (l *lane) giveTurns() {
-	turns := max(turnsPerWindow, len(l.waiting)/windowsPerRound)
-	bytes := max(minTurnBytes, (l.window()-l.slack)/turns)
+	crowds := l.alternateParties()
 	for len(l.waiting) > 0 && l.load < l.window() {
 		c := l.waiting[0]
 		l.waiting = l.waiting[1:]
-		l.charge(c, bytes)
+		turns := max(turnsPerWindow, crowds[c.party]*len(crowds)/windowsPerRound)
+		l.charge(c, max(minTurnBytes, (l.window()-l.slack)/turns))
 		c.turn <- true
 	}
 	for _, c := range l.waiting {
 		c.waits.Add(1)
 	}
+}
+
+// alternateParties puts the first waiting connection of each party first, then the second, and so on. It returns how many each has.
+func (l *lane) alternateParties() map[string]int {
+	crowds := map[string]int{}
+	for _, c := range l.waiting {
+		crowds[c.party]++
+		c.rank = crowds[c.party]
+	}
+	slices.SortStableFunc(l.waiting, func(a, b *Conn) int { return a.rank - b.rank })
+	return crowds
 }
 
 // settle asks the kernel what has arrived. Bytes for a receiver that has stopped reading or answering are in no queue of the

@@ -27,8 +27,9 @@ type Pool struct {
 	name string
 	size int64
 
-	mu    sync.Mutex
-	taken int64
+	mu sync.Mutex
+	// taken includes what operators hold.
+	taken, operators int64
 	// held is by Party.Name, and holders has the same amounts in detail. Neither has an entry for 0.
 	held    map[string]int64
 	holders map[Party]int64
@@ -136,14 +137,20 @@ func (p *Pool) admits(g Grant, first bool) bool {
 		return true
 	}
 	reserve := max(1, p.size/reserveShare)
+	left := p.size + reserve - p.taken
 	if g.party.Operator && p.held[g.party.Name] < reserve {
-		reserve *= 2
+		left += reserve
+	} else if !g.party.Operator {
+		left += min(p.operators, reserve)
 	}
-	return p.held[g.party.Name]+g.amount <= p.size+reserve-p.taken
+	return p.held[g.party.Name]+g.amount <= left
 }
 
 func (p *Pool) count(party Party, amount int64) {
 	p.taken += amount
+	if party.Operator {
+		p.operators += amount
+	}
 	add(p.held, party.Name, amount)
 	add(p.holders, party, amount)
 }

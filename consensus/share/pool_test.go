@@ -38,6 +38,15 @@ func TestOnePartyGetsThePoolAndOthersTheReserve(t *testing.T) {
 	}
 }
 
+func TestOperatorsLeaveTheReserveOfTeams(t *testing.T) {
+	p := NewPool("searches", 1)
+	for _, name := range []string{"noisy", "operator", "quiet"} {
+		if got := len(takeAll(as(t, name), p)); got != 1 {
+			t.Errorf("%s gets %d", name, got)
+		}
+	}
+}
+
 func TestTheLightestIsServedFirstAndTheHeaviestRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool("uploads", 4)

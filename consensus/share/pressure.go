@@ -14,9 +14,8 @@ const (
 	// noticeableWait is how long a request waits before its pool counts as under pressure, and pressureLasts for how long it then does.
 	noticeableWait = time.Second
 	pressureLasts  = time.Minute
-	// maxNamed bounds the holders that a note names, and maxNotes the notes of a node, which its heartbeats carry.
+	// maxNamed bounds the holders that a note names.
 	maxNamed = 3
-	maxNotes = 12
 )
 
 // Pressure remembers which limits of a node have lately held requests back. The zero value is ready, and nil remembers nothing.
@@ -37,9 +36,7 @@ func (p *Pressure) Note(limit string, describe func() string) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.forgetOld()
-	last, known := p.notes[limit]
-	if time.Since(last.at) < noticeableWait || !known && len(p.notes) == maxNotes {
+	if time.Since(p.notes[limit].at) < noticeableWait {
 		return
 	}
 	if p.notes == nil {
@@ -52,15 +49,11 @@ func (p *Pressure) Note(limit string, describe func() string) {
 func (p *Pressure) Notes() (notes []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.forgetOld()
+	maps.DeleteFunc(p.notes, func(_ string, n note) bool { return time.Since(n.at) > pressureLasts })
 	for _, limit := range slices.Sorted(maps.Keys(p.notes)) {
 		notes = append(notes, p.notes[limit].text)
 	}
 	return notes
-}
-
-func (p *Pressure) forgetOld() {
-	maps.DeleteFunc(p.notes, func(_ string, n note) bool { return time.Since(n.at) > pressureLasts })
 }
 
 func (p *Pool) report(delayed Party) {

@@ -2,8 +2,11 @@ package connection
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"net/http"
+
+	"github.com/atollregistry/atoll/consensus/share"
 )
 
 const (
@@ -39,4 +42,11 @@ func WriteBulk(w io.Writer, r *http.Request, p []byte) (int, error) {
 	conn.out.Hold(len(p))
 	n, err := w.Write(p)
 	return n, cmp.Or(err, conn.out.Release())
+}
+
+// SendForParty has the response to the request of ctx count for its party when the node's link is full.
+func SendForParty(ctx context.Context) {
+	if conn, ok := ctx.Value(connKey{}).(*boundConn); ok {
+		conn.paced.SendFor(share.PartyOf(ctx).Name)
+	}
 }

@@ -50,7 +50,7 @@ func newHasher(m limit.Metrics, now func() time.Time) *Hasher {
 		panic(err) // unreachable: the size is positive
 	}
 	atOnce := int64(max(1, runtime.GOMAXPROCS(0)/2)) // leave processor time for transfers
-	h := &Hasher{proven: proven, running: limit.New(atOnce, hashWait, ErrBusy, m), now: now, Check: checkPassword, Spend: spendHash}
+	h := &Hasher{proven: proven, running: limit.NewNamed("checks of passwords", atOnce, hashWait, ErrBusy, m), now: now, Check: checkPassword, Spend: spendHash}
 	h.cost = func() int { return metadata.PasswordCost }
 	h.running.MaxWaiting = waitingPerHash * atOnce
 	_, _ = rand.Read(h.secret[:]) // never fails: see its documentation

@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
@@ -200,6 +201,8 @@ type Logins struct {
 	AuthConfig
 	// Tokens issues and verifies tokens.
 	Tokens *Tokens
+	// Pressure hears when checks of passwords have to wait; nil for nobody.
+	Pressure *share.Pressure
 	// Hasher verifies passwords.
 	Hasher   *Hasher
 	throttle *throttle

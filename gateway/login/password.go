@@ -150,7 +150,9 @@ func (a *Logins) tryPassword(ctx context.Context, g guess) (verdict, error) {
 		if err != nil {
 			return verdict{}, err
 		}
-		found, err := g.check(share.WithParty(context.Background(), a.throttle.partyOf(g.client, g.name)))
+		party := a.throttle.partyOf(g.client, g.name)
+		party.Pressure = a.Pressure
+		found, err := g.check(share.WithParty(context.Background(), party))
 		leave(err == nil && !found.right)
 		if found.right {
 			a.throttle.succeeded(g.client, g.name)

@@ -58,7 +58,7 @@ func newPeople(asked Directory, m limit.Metrics, now func() time.Time) *people {
 	if err != nil {
 		panic(err) // unreachable: the size is positive
 	}
-	p := &people{directory: asked, proven: proven, running: limit.New(maxAsking, hashWait, ErrBusy, m), now: now}
+	p := &people{directory: asked, proven: proven, running: limit.NewNamed("logins at the directory", maxAsking, hashWait, ErrBusy, m), now: now}
 	p.running.MaxWaiting = waitingPerHash * maxAsking
 	return p
 }

@@ -25,12 +25,14 @@ const (
 	addressFailuresPerMinute = 100
 	// yieldPerFailure is how many of an address's tries a name leaves to other names for each failure since its last login, up to half.
 	yieldPerFailure = 5
+	// familiarTries is how many tries a name has after each login from an address, whatever others there have used up.
+	familiarTries = 3
 	// maxThrottled is how many names and addresses are remembered, most recent failures first, in about 16 MB.
 	maxThrottled = 1 << 16
 )
 
 // throttle slows down password guessing. It covers only checks that cost something: recently verified credentials pass,
-// whatever others at the same address do. So does the first try of a name whose last login from there has succeeded.
+// whatever others at the same address do. So do the first tries of a name that has logged in from there.
 type throttle struct {
 	metrics limit.Metrics
 
@@ -44,8 +46,8 @@ type throttle struct {
 // tries are those that a key has left.
 type tries struct {
 	*rate.Limiter
-	// failed counts the failures since the last login.
-	failed int
+	// failed counts the failures since the last login, and own is how many of them need no tries of the address.
+	failed, own int
 }
 
 func newTries(perMinute int) *tries {
@@ -74,7 +76,7 @@ func (t *throttle) enter(client netip.Addr, name string, now func() time.Time) (
 	defer t.mu.Unlock()
 	ofName, known := t.failures.Get(keys[0])
 	seconds := t.secondsUntil(keys[0], FailuresPerMinute, 1, now())
-	if !known || ofName.failed > 0 || t.trying[keys[0]] > 0 {
+	if !known || ofName.failed+t.trying[keys[0]] >= ofName.own {
 		needed := 1
 		if known {
 			needed += min(ofName.failed*yieldPerFailure, addressFailuresPerMinute/2)
@@ -103,15 +105,15 @@ func (t *throttle) secondsUntil(key throttleKey, perMinute, needed int, now time
 }
 
 // partyOf returns whose share the check of a password counts for. Anybody can claim a name, so that is the address, unless the
-// name's last login from there has succeeded.
+// name has logged in from there.
 func (t *throttle) partyOf(client netip.Addr, name string) share.Party {
 	key := throttleKeys(client, name)[0]
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if ofName, known := t.failures.Get(key); known && ofName.failed == 0 {
+	if ofName, known := t.failures.Get(key); known && ofName.failed < ofName.own {
 		return share.Party{Name: key.name}
 	}
-	return share.Party{Name: key.client.String()}
+	return share.Party{Name: "address " + key.client.Addr().String()}
 }
 
 // leave ends a check. A failed one takes a token from the buckets of name and address.
@@ -141,7 +143,9 @@ func (t *throttle) succeeded(client netip.Addr, name string) {
 	keys := throttleKeys(client, name)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.failures.Add(keys[0], newTries(FailuresPerMinute))
+	fresh := newTries(FailuresPerMinute)
+	fresh.own = familiarTries
+	t.failures.Add(keys[0], fresh)
 }
 
 // throttleRates are the failures per minute for the keys that throttleKeys returns.

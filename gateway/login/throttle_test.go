@@ -96,7 +96,7 @@ func TestFailuresOfOthersAtOneAddress(t *testing.T) {
 	if guesses >= addressFailuresPerMinute/2 {
 		t.Errorf("%d further guesses were checked", guesses)
 	}
-	if th.partyOf(office, "lea") == th.partyOf(office, "job0") || !mayTry("lea", true) || mayTry("lea", true) {
-		t.Error("who has logged in from here must have a share, and one try, of their own")
+	if th.partyOf(office, "lea") == th.partyOf(office, "job0") || !mayTry("lea", true) || !mayTry("Lea", true) || !mayTry("LEA", true) || mayTry("lea", true) {
+		t.Error("who has logged in from here must have a share, and three tries, of their own")
 	}
 }

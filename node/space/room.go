@@ -24,13 +24,16 @@ const (
 // Evict lets abandoned uploads and then the oldest history give way to pushes, until ctx ends. The leader calls it. eviction returns
 // how many bytes of blobs should go, if at most so many can.
 func (k *Keeper) Evict(ctx context.Context, eviction func(evictable uint64) uint64) {
+	rested := false
 	for pause := roomInterval; loop.Sleep(ctx, pause) == nil; {
 		pause = roomInterval
 		if eviction(anyBytes) == 0 {
+			rested = false
 			continue
 		}
-		if bytes, err := k.store.CancelAbandonedUploads(ctx, everything); err != nil || bytes > 0 {
-			k.log.Warn().Err(err).Uint64("bytes", bytes).Msg("disks are nearly full: cancelling abandoned uploads")
+		// The nodes get one rest to report the space. More would let a trickle of uploads keep history from ever giving way.
+		cancelled := k.cancelAbandoned(ctx)
+		if rested = cancelled && !rested; rested {
 			pause = roomRest
 			continue
 		}
@@ -46,6 +49,16 @@ func (k *Keeper) Evict(ctx context.Context, eviction func(evictable uint64) uint
 			k.log.Warn().Err(err).Msg("disks are nearly full, and history could not be evicted")
 		}
 	}
+}
+
+// cancelAbandoned reports whether there were abandoned uploads.
+func (k *Keeper) cancelAbandoned(ctx context.Context) bool {
+	bytes, err := k.store.CancelAbandonedUploads(ctx, everything)
+	if err == nil && bytes == 0 {
+		return false
+	}
+	k.log.Warn().Err(err).Uint64("bytes", bytes).Msg("disks are nearly full: cancelling abandoned uploads")
+	return true
 }
 
 // makeRoom gives back garbage first, and then history.

@@ -145,7 +145,7 @@ func printUsage(w io.Writer, rows []contents.Usage) error {
 		if u.UnfinishedBytes > 0 && (u.Quota != nil || u.Name == rows[0].Name) {
 			fmt.Fprintf(w, "unfinished pushes hold %s of %s\n", input.FormatBytes(u.UnfinishedBytes), u.Name)
 		}
-		if u.UploadBytes > 0 && (u.Quota != nil || u.Name == rows[0].Name) {
+		if u.UploadBytes > 0 && (u.Quota != nil || u.IsPrefix() || u.Name == rows[0].Name) {
 			fmt.Fprintf(w, "unfinished uploads to %s hold another %s: 'atoll upload list' shows them\n", u.Name, input.FormatBytes(u.UploadBytes))
 		}
 	}

@@ -22,7 +22,7 @@ type noise struct {
 	name string
 	jobs int
 	do   func(ctx context.Context, job int) error
-	// told is a part of an outcome that shows that the noise has its effect, and status what operators then read.
+	// told is a part of an outcome that shows that the noise has its effect, and status what operators then read, if anything.
 	told, status string
 }
 
@@ -31,13 +31,17 @@ const retryPause = time.Second
 
 // noisesOf takes the robots of two projects. In a single one, the limit that one noise meets would silence the others.
 func noisesOf(build, scratch *team, large oneBlobImage) []noise {
-	invalid := []byte(`{"name":"new","members":[` + strings.Repeat("{},", 300_000) + "{}]}")
+	invalid := []byte(`{"description":"` + strings.Repeat("a", 800_000) + `","readme":[` + strings.Repeat("{},", 9000) + "{}]}")
 	farAway := build.withSmallWindow()
 	return []noise{
 		{"slow uploads", 3 * 300, func(ctx context.Context, _ int) error {
 			_, err := build.send(ctx, "POST", "/v2/build/app/blobs/uploads/?digest="+large.blobDigest, io.LimitReader(slowLink{ctx}, 128<<10), io.Discard)
 			return err
 		}, "ask an operator to raise limits.uploads", "256 uploads at once; robot:build+bot in project build had 25"},
+		{"failed logins", 3 * 30, func(ctx context.Context, job int) error {
+			stale := &team{name: fmt.Sprint("job", job), secret: rand.Text(), client: scratch.client, nodes: scratch.nodes[job%3:][:1]}
+			return stale.do(ctx, "GET", "/v2/", nil)
+		}, "the limit is fixed at 10 a minute", ""},
 		{"slow pulls", 3 * 1100, func(ctx context.Context, _ int) error {
 			_, err := farAway.send(ctx, "GET", "/v2/build/app/blobs/"+large.blobDigest, nil, slowLink{ctx})
 			return err
@@ -48,7 +52,7 @@ func noisesOf(build, scratch *team, large oneBlobImage) []noise {
 				return err
 			}
 			return scratch.do(ctx, "PATCH", location, large.blob[:4<<20])
-		}, "ask an operator to raise the quota", "unfinished uploads to scratch/** hold"},
+		}, "ask an operator to raise the quota", "unfinished uploads to scratch/** have reached"},
 		{"a loop of tags", 3 * 30, func(ctx context.Context, _ int) error {
 			var tags string
 			for range 64 {
@@ -60,12 +64,8 @@ func noisesOf(build, scratch *team, large oneBlobImage) []noise {
 			return scratch.do(ctx, "GET", "/api/v1/search?project=scratch&text=nowhere", nil)
 		}, "<nil>", ""},
 		{"invalid requests", 3 * 6, func(ctx context.Context, _ int) error {
-			return scratch.do(ctx, "POST", "/api/v1/projects", invalid)
-		}, `"status":4`, ""},
-		{"failed logins", 3 * 30, func(ctx context.Context, job int) error {
-			stale := &team{name: fmt.Sprint("job", job), secret: rand.Text(), client: scratch.client, nodes: scratch.nodes[job%3:][:1]}
-			return stale.do(ctx, "GET", "/v2/", nil)
-		}, "the limit is fixed at 10 a minute", ""},
+			return scratch.do(ctx, "PATCH", "/api/v1/repository?repository=scratch/app", invalid)
+		}, `"status":422`, ""},
 	}
 }
 
@@ -101,7 +101,6 @@ func makeNoise(t *testing.T, noises []noise) {
 // withSmallWindow keeps the kernel from taking megabytes of a download that nobody reads.
 func (m *team) withSmallWindow() *team {
 	transport := m.client.Transport.(*http.Transport).Clone()
-	transport.DisableKeepAlives = true
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := (&net.Dialer{}).DialContext(ctx, network, address)
 		if err != nil {

@@ -38,7 +38,7 @@ type team struct {
 
 func (c *loginCluster) team(name, secret string) *team {
 	transport := c.transport.Clone()
-	transport.MaxIdleConnsPerHost = 64
+	transport.MaxIdleConnsPerHost = 1024
 	c.t.Cleanup(transport.CloseIdleConnections)
 	return &team{name: name, secret: secret, client: &http.Client{Transport: transport}, nodes: []string{c.host("n1"), c.host("n2"), c.host("n3")}}
 }
@@ -127,7 +127,7 @@ func (m *team) workQuietly(t *testing.T) (median, slowest time.Duration) {
 // their defaults. It prints the times, and does not judge them: the noisy clients share the processors of the nodes.
 func TestOneTeamCannotHurtAnother(t *testing.T) {
 	alone(t)
-	c := startLogin(t, filepath.Join(t.TempDir(), "audit.log"), "--set=capacity=1GiB", "--set=registry.redirect-min-bytes=1")
+	c := startLogin(t, filepath.Join(t.TempDir(), "audit.log"), "--set=capacity=1GiB", "--set=registry.redirect=auto")
 	c.operate("project", "add", "pay", "--owner", "user:alice")
 	quiet := c.team("alice", c.password)
 	deleted, large := newOneBlobImage(1<<20), newOneBlobImage(24<<20)

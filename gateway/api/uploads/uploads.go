@@ -48,8 +48,18 @@ var (
 	ListUploads = api.Op[ListInput, api.List[Upload]]{ID: "listUploads", Method: "GET", Path: "/uploads", Needs: api.NeedsAdmin,
 		On: api.Filtered("repository"), Summary: "Unfinished uploads to the repositories that you administer, the oldest first. Operators see all."}
 	CancelUploads = api.Op[CancelInput, CancelledUploads]{ID: "cancelUploads", Method: "DELETE", Path: "/uploads", Needs: api.NeedsAdmin,
-		On: api.Filtered("repository"), Audit: "upload cancel", Summary: "Cancel uploads that you can list. Their space is free at once, and their pushes fail."}
+		On: api.Require("repository", administersUnlessPattern), Audit: "upload cancel",
+		Summary: "Cancel uploads that you can list. Their space is free at once, and their pushes fail."}
 )
+
+// administersUnlessPattern refuses a repository or a prefix of somebody else's. Wider patterns are filtered instead.
+func administersUnlessPattern(ctx context.Context, g api.Group, pattern string) error {
+	name := strings.TrimSuffix(pattern, "/**")
+	if strings.Contains(name, "*") || g.API.Operates(ctx) {
+		return nil
+	}
+	return g.API.CheckRepository(ctx, name, policy.Admin)
+}
 
 type routes struct{ api.Group }
 

@@ -11,13 +11,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"sync"
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/refusal"
-	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
@@ -47,7 +48,7 @@ type Records interface {
 // Room is what the budget needs of *blobstore.Store.
 type Room interface {
 	Pushable() uint64
-	PushableBeforeEviction() uint64
+	PushableBeside(unrecorded uint64) (all, beforeEviction uint64)
 }
 
 // Budget is one node's account of unfinished uploads. It is safe for concurrent use.
@@ -83,6 +84,8 @@ type Meter struct {
 	// quota is the smallest that binds. Without one, it has only the team's scope.
 	quota policy.Quota
 	team  *team
+	// safeSize is the size up to which no quota can refuse the blob alone.
+	safeSize uint64
 	// size is that of the blob so far, and announced the least that it will have.
 	size, announced uint64
 	arriving        uint64
@@ -91,10 +94,14 @@ type Meter struct {
 // Meter counts the bytes that follow the first size bytes of a blob. The client has announced at least so many more. The caller must
 // call Close.
 func (b *Budget) Meter(ctx context.Context, repository string, size, more uint64, body io.Reader) *Meter {
-	m := &Meter{budget: b, ctx: ctx, body: body, repository: repository, size: size, announced: size + more}
+	m := &Meter{budget: b, ctx: ctx, body: body, repository: repository, size: size, announced: size + more, safeSize: math.MaxUint64}
 	m.quota.Scope = policy.Scope{Name: policy.ProjectName(repository), Tree: true}
 	for _, quota := range b.records.LocalPolicy().Quotas(repository) {
-		if quota.Bytes > 0 && quota.Name != "" && (m.quota.Bytes == 0 || quota.Bytes < m.quota.Bytes) { // That of the cluster is no team's.
+		if quota.Bytes == 0 {
+			continue
+		}
+		m.safeSize = min(m.safeSize, quota.Bytes)
+		if quota.Name != "" && (m.quota.Bytes == 0 || quota.Bytes < m.quota.Bytes) { // That of the cluster is no team's.
 			m.quota = quota
 		}
 	}
@@ -111,7 +118,7 @@ func (b *Budget) Meter(ctx context.Context, repository string, size, more uint64
 
 // Read implements io.Reader. It fails with ErrExceeded.
 func (m *Meter) Read(p []byte) (int, error) {
-	if size := max(m.size, m.announced); m.quota.Bytes > 0 && size > m.quota.Bytes {
+	if size := max(m.size, m.announced); size > m.safeSize {
 		if err := m.budget.records.CheckBlobSize(m.ctx, m.repository, size); err != nil {
 			return 0, fmt.Errorf("%w: %w", ErrExceeded, err)
 		}
@@ -144,8 +151,8 @@ func (m *Meter) count(arriving uint64) error {
 		return err
 	}
 	held := recorded[scope] + arriving
-	free := m.budget.room.Pushable()
-	allowed := allowance(m.quota.Bytes, free, m.budget.room.PushableBeforeEviction())
+	free, beforeEviction := m.budget.room.PushableBeside(arriving)
+	allowed := allowance(m.quota.Bytes, free, beforeEviction)
 	if held > allowed {
 		freed, err := m.budget.records.CancelAbandonedUploads(m.ctx, scope)
 		if err != nil {
@@ -153,7 +160,7 @@ func (m *Meter) count(arriving uint64) error {
 		}
 		held -= min(freed, held)
 	}
-	if held > allowed && free > 0 { // If nothing can be placed, the blob store waits, or says why.
+	if held > allowed && m.budget.room.Pushable() > 0 { // If nothing can be placed, the blob store waits, or says why.
 		m.Recorded() // These bytes are given up, and need not cost the team's other uploads too.
 		return m.refuse(held)
 	}
@@ -175,15 +182,15 @@ func allowance(quota, free, freeBeforeEviction uint64) uint64 {
 
 func (m *Meter) refuse(held uint64) error {
 	cause, bound, remedy := blobstore.ErrNoSpace, "their share of the free space", "add capacity, or to set a quota that covers them"
-	if m.quota.Bytes > 0 {
-		cause, bound, remedy = metadata.ErrQuota, "the quota of "+policy.FormatBytes(m.quota.Bytes)+" and "+bound, "raise the quota"
+	if m.quota.Bytes > 0 { // The push may fit once others have ended, so the client should try again.
+		cause, bound, remedy = limit.ErrClientBusy, "the quota of "+policy.FormatBytes(m.quota.Bytes)+" and "+bound, "raise the quota"
 	}
-	met := fmt.Sprintf("unfinished uploads to %s hold %s, which is more than %s", m.quota.Scope, policy.FormatBytes(held), bound)
+	met := fmt.Sprintf("unfinished uploads to %s have reached %s, which uses up %s", m.quota.Scope, policy.FormatBytes(held), bound)
 	party := share.PartyOf(m.ctx)
-	party.Pressure.Note("uploads to "+m.quota.String(), func() string {
+	party.Pressure.Note("unfinished uploads", func() string {
 		return fmt.Sprintf("%s, so %s was refused: 'atoll upload list' shows them", met, party)
 	})
-	message := met + ": send fewer at a time, have an owner run 'atoll upload cancel', or ask an operator to " + remedy
+	message := met + ": if there are others, wait for them or have an owner run 'atoll upload cancel'; else ask an operator to " + remedy
 	return refusal.New(fmt.Errorf("%w: %w", ErrExceeded, cause), message, nil)
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -25,7 +26,10 @@ func (d *disks) LocalPolicy() *policy.Compiled {
 
 func (d *disks) CheckBlobSize(context.Context, string, uint64) error { return metadata.ErrQuota }
 func (d *disks) Pushable() uint64                                    { return 400*mib - d.used }
-func (d *disks) PushableBeforeEviction() uint64                      { return max(d.Pushable(), 40*mib) - 40*mib }
+
+func (d *disks) PushableBeside(uint64) (all, beforeEviction uint64) {
+	return d.Pushable(), max(d.Pushable(), 40*mib) - 40*mib
+}
 
 func (d *disks) UploadBytes(_ context.Context, scope string) (map[string]uint64, error) {
 	return map[string]uint64{scope: d.recorded + d.abandoned}, nil
@@ -55,10 +59,10 @@ func TestUploadsEndAtTheirBudget(t *testing.T) {
 	}{
 		{name: "announced as too large", repository: "ci/app", size: 30 * mib, announced: 30 * mib, want: metadata.ErrQuota},
 		{name: "grows too large", repository: "ci/app", size: 30 * mib, wantMiB: 20, want: metadata.ErrQuota},
-		{name: "many running ones", repository: "ci/app", size: 8 * mib, wantMiB: 180, want: metadata.ErrQuota},
-		{name: "many on record", repository: "ci/app", size: 8 * mib, recorded: true, wantMiB: 180, want: metadata.ErrQuota},
-		{name: "abandoned ones give way", repository: "ci/app", disks: disks{used: 170 * mib, abandoned: 170 * mib}, size: 8 * mib, wantMiB: 180, want: metadata.ErrQuota},
-		{name: "the quota on full disks", repository: "ci/app", disks: disks{used: 360 * mib}, size: 8 * mib, wantMiB: 20, want: metadata.ErrQuota},
+		{name: "many running ones", repository: "ci/app", size: 8 * mib, wantMiB: 180, want: limit.ErrClientBusy},
+		{name: "many on record", repository: "ci/app", size: 8 * mib, recorded: true, wantMiB: 180, want: limit.ErrClientBusy},
+		{name: "abandoned ones give way", repository: "ci/app", disks: disks{used: 170 * mib, abandoned: 170 * mib}, size: 8 * mib, wantMiB: 180, want: limit.ErrClientBusy},
+		{name: "the quota on full disks", repository: "ci/app", disks: disks{used: 360 * mib}, size: 8 * mib, wantMiB: 20, want: limit.ErrClientBusy},
 		{name: "no quota", repository: "free/app", size: 30 * mib, wantMiB: 300, want: blobstore.ErrNoSpace},
 	} {
 		d := &test.disks
