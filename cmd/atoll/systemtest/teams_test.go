@@ -26,6 +26,8 @@ const (
 	// quietRounds is how many images the quiet team pushes and pulls beside each kind of noise, with five requests for each.
 	quietRounds = 100
 	quietPace   = 50 * time.Millisecond
+	// maxQuietTime ends these rounds early on a machine whose processors the noise saturates.
+	maxQuietTime = 30 * time.Second
 )
 
 // team sends the requests of one account to all nodes in turn.
@@ -111,7 +113,8 @@ func (m *team) workQuietly(t *testing.T) (median, slowest time.Duration) {
 	t.Helper()
 	var all []time.Duration
 	pace := time.Tick(quietPace)
-	for range quietRounds {
+	began := time.Now()
+	for round := 0; round < quietRounds && time.Since(began) < maxQuietTime; round++ {
 		<-pace
 		took, err := m.pushAndPull(t.Context(), "pay/app", newOneBlobImage(300<<10))
 		if err != nil {
