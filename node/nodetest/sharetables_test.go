@@ -3,6 +3,7 @@ package nodetest
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/atollregistry/atoll/metadata"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -23,5 +24,9 @@ func init() {
 				*limit.In(s) = &atoll.ProjectLimit{Each: 5000, Projects: map[string]uint64{"ci": 0}}
 			}
 		})
+	}, func(ctx context.Context, store *metadata.Store) error {
+		now := time.Now().UnixMilli()
+		eviction := &atoll.Change{Serial: 1, Action: atoll.ChangeAction_CHANGE_ACTION_COLLECTED, Project: "ci", TimeUnixMs: now, EvictedUntilUnixMs: now}
+		return store.Import(ctx, &atoll.Import{Changes: []*atoll.Change{eviction}})
 	})
 }
