@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 )
 
 // fillLevel4 stores what release 0.4.0 can store, and 0.3.0 can't: an exception for a package, a group of edges with an earlier key,
@@ -50,9 +52,15 @@ func TestStandbyOfTheLastRelease(t *testing.T) {
 	primary.waitLevel(newestLevel)
 	must(t, primary.client("ci", secret).pushImage(releasedRepository, "after", after))
 	primary.operate("gate", "ban", releasedRepository+":before", "--reason=it has a key")
+	proctest.Eventually(t, proctest.ReadyTimeout, "the old standby says why it has stopped", func() bool {
+		status, _ := tryCommand(t, released, "status", "--data="+early.nodes[0].data) // It is degraded.
+		return strings.Contains(status, "upgrade the standby")
+	})
 	early.stop(early.nodes...)
-	early.startAll(present)
+	early.start(early.nodes[0], present)
+	early.waitReady(early.nodes...)
 	early.operate("upgrade", "finish")
+	early.waitWell()
 	late := primary.startStandby(present, "late")
 
 	for _, standby := range []*releasedCluster{early, late} {
