@@ -180,7 +180,7 @@ func (l *lane) settle() {
 		left += state.unacknowledged
 		arrived += int(max(state.acknowledged, acknowledged) - acknowledged)
 		l.sending[c] = state.acknowledged
-		if left == 0 || !open {
+		if left <= probeBytes || !open { // A thousand slow readers must not be polled for one byte each.
 			delete(l.sending, c)
 		}
 		if state.timeouts < goneAfterTimeouts && left > state.segment {
