@@ -11,15 +11,25 @@ import (
 
 // TestSlowChunkIsNoRest: while a chunk arrives, new or repeated, its upload's record is touched.
 func TestSlowChunkIsNoRest(t *testing.T) {
-	for name, c := range map[string]struct{ offset, chunk, want string }{
-		"new":   {"offset=5", "second", "0-10"},
-		"again": {"offset=1", "irs", "0-4"},
+	for name, c := range map[string]struct {
+		offset, chunk, want string
+		every, idle         time.Duration
+		touches             int
+	}{
+		"new":           {"offset=5", "second", "0-10", time.Millisecond, 0, 3},
+		"again":         {"offset=1", "irs", "0-4", time.Millisecond, 0, 3},
+		"after a pause": {"offset=5", "second", "0-10", time.Hour, time.Hour, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRegistry(t, Config{})
-			r.gateway.pushes.TouchEvery = time.Millisecond
+			r.gateway.pushes.TouchEvery = c.every
 			upload := r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil).Header.Get("Location")
 			r.want(http.StatusAccepted, http.MethodPatch, upload, strings.NewReader("first"))
+			r.metadata.mu.Lock()
+			for _, record := range r.metadata.uploads {
+				record.UpdatedUnixMs -= c.idle.Milliseconds()
+			}
+			r.metadata.mu.Unlock()
 			before := r.metadata.count("ExtendUpload")
 			body, done := newHeldBody(c.chunk), make(chan int, 1)
 			go func() { // awaited below
@@ -32,7 +42,7 @@ func TestSlowChunkIsNoRest(t *testing.T) {
 				_ = response.Body.Close()
 				done <- response.StatusCode
 			}()
-			gatewaytest.Eventually(t, gatewaytest.Patience, func() bool { return r.metadata.count("ExtendUpload") >= before+3 })
+			gatewaytest.Eventually(t, gatewaytest.Patience, func() bool { return r.metadata.count("ExtendUpload") >= before+c.touches })
 			close(body.open)
 			if status := <-done; status != http.StatusAccepted {
 				t.Errorf("got %d", status)

@@ -284,7 +284,7 @@ func (m *memoryMetadata) begin(upload *proto.Upload, begin *proto.UploadBegin) e
 func copyUpload(u *proto.Upload) *proto.Upload {
 	return &proto.Upload{
 		Id: u.Id, Repository: u.Repository, Size: u.Size, FinishedDigest: u.FinishedDigest, Owner: u.Owner, CreatedUnixMs: u.CreatedUnixMs,
-		Extents: slices.Clone(u.Extents), HashStates: slices.Clone(u.HashStates),
+		Extents: slices.Clone(u.Extents), HashStates: slices.Clone(u.HashStates), UpdatedUnixMs: u.UpdatedUnixMs,
 	}
 }
 
@@ -334,6 +334,7 @@ func (m *memoryMetadata) ExtendUpload(_ context.Context, e *proto.ExtendUpload) 
 	upload.Extents = append(upload.Extents, e.Extents...)
 	upload.Size += sumSizes(e.Extents)
 	upload.HashStates = e.HashStates
+	upload.UpdatedUnixMs = time.Now().UnixMilli()
 	return nil
 }
 

@@ -31,7 +31,7 @@ func (r *Receiver) keep(ctx context.Context, p *Push) (k *keeper, stop func()) {
 	k = &keeper{receiver: r, ctx: ctx, repository: p.Repository, uploadID: p.UploadID, progress: p.Progress}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.timer = time.AfterFunc(r.TouchEvery, k.touch)
+	k.timer = time.AfterFunc(r.TouchEvery-p.idle, k.touch)
 	return k, func() {
 		cancel()
 		k.mu.Lock() // waits for a running touch

@@ -70,6 +70,8 @@ type Push struct {
 	Behind uint64
 	// Recorded, if set, is called whenever Receive has recorded extents.
 	Recorded func()
+	// idle is how long the record had not changed when the request began.
+	idle time.Duration
 	// turn releases the push's slot; nil if it has none.
 	turn func()
 	// tail are durable extents without a record; they begin at byte tailFrom.
@@ -86,6 +88,7 @@ func Resume(repository, owner string, ownerLimit int, upload *proto.Upload) *Pus
 		UploadID:   upload.GetId(),
 		Progress:   blobstore.Progress{UploadID: upload.GetId(), Size: upload.GetSize(), Hashes: upload.GetHashStates()},
 		tailFrom:   upload.GetSize(),
+		idle:       max(0, time.Since(time.UnixMilli(upload.GetUpdatedUnixMs()))),
 	}
 }
 
@@ -135,11 +138,11 @@ func (p *Push) End() {
 // Receive appends the client's bytes to the push. Full extents are recorded at once, so that the sweep never finds old
 // ones unrecorded.
 func (r *Receiver) Receive(ctx context.Context, p *Push, from io.Reader) error {
+	keeper, stop := r.keep(ctx, p)
+	defer stop()
 	if err := r.takeTurn(ctx, p); err != nil {
 		return err
 	}
-	keeper, stop := r.keep(ctx, p)
-	defer stop()
 	record := func(ctx context.Context, done blobstore.Recorded) error {
 		err := r.record(ctx, p, done.ExpectedSize, done.Extents, done.Progress.Hashes)
 		keeper.note(p.UploadID, done.Progress)
