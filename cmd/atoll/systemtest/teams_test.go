@@ -148,10 +148,11 @@ func TestOneTeamCannotHurtAnother(t *testing.T) {
 			median, slowest := quiet.workQuietly(t)
 			t.Logf("median %.1f times, 99th percentile %.1f times (%s); peak memory so far %d MiB",
 				float64(median)/float64(usualMedian), float64(slowest)/float64(usualSlowest), slowest, c.peakMemory()>>20)
-			proctest.Eventually(t, proctest.ReadyTimeout, "the status says "+noises[0].status, func() bool {
-				status, _ := tryCommand(t, program(t, "atoll"), "status", "--data", c.node("n1").Data) // Only its notes matter.
-				return strings.Contains(status, noises[0].status)
-			})
+			for _, n := range noises {
+				if n.status != "" {
+					c.awaitNote(t, n.status)
+				}
+			}
 		})
 		c.operate("upload", "cancel", "**")
 	}
@@ -166,6 +167,14 @@ func TestOneTeamCannotHurtAnother(t *testing.T) {
 	if peak := c.peakMemory(); peak > maxNodeMemory {
 		t.Errorf("a node has needed %d MiB", peak>>20)
 	}
+}
+
+func (c *loginCluster) awaitNote(t *testing.T, note string) {
+	t.Helper()
+	proctest.Eventually(t, proctest.ReadyTimeout, "the status says "+note, func() bool {
+		status, _ := tryCommand(t, program(t, "atoll"), "status", "--data", c.node("n1").Data) // Only its notes matter.
+		return strings.Contains(status, note)
+	})
 }
 
 // addNoisyProject returns the robot of a new project, which has pushed an image to its repository app.
