@@ -119,20 +119,3 @@ func (c *commandTx) adoptSettings(shared *proto.Settings, _ *proto.FollowedRecor
 	c.republish = true
 	return errors.Join(c.followInventorySetting(HasInventory(own), next), c.put(bucketCluster, []byte(keySettings), next))
 }
-
-func (c *commandTx) adoptWebhook(hook *proto.Webhook, from *proto.FollowedRecord) error {
-	if key := from.GetKey().GetKey(); hook == nil {
-		return errors.Join(c.trimRefused(string(key), 0), c.remove(bucketWebhookProgress, key), c.copyRecord(from))
-	}
-	return errors.Join(c.skipEvents(hook), c.copyRecord(from))
-}
-
-// skipEvents makes a webhook begin with the next change.
-func (c *commandTx) skipEvents(hook *proto.Webhook) error {
-	serial, err := c.lastSerial()
-	if err != nil {
-		return err
-	}
-	progress := &proto.WebhookProgress{Name: hook.GetName(), Id: hook.GetId(), LogIndex: c.at.logIndex, Serial: serial}
-	return c.put(bucketWebhookProgress, keyOf(hook.GetName()), progress)
-}

@@ -15,6 +15,8 @@ import (
 const (
 	// StandbyLevel is the level from which a cluster can follow another, or be followed.
 	StandbyLevel = 4
+	// RescueLevel is the level from which a site keeps what only it has, knows the other sites, and pauses after a forced promotion.
+	RescueLevel = 5
 	// followedLevel is the newest level that has changed what standbys get. TestStandbyProtocolIsFrozen fails when it must rise.
 	followedLevel = 5
 	// siteName is that of the only record in siteTable.
@@ -65,6 +67,9 @@ func (c *commandTx) putSite(command *proto.PutSite) error {
 			return err
 		}
 	}
+	if err := c.handOverEvents(old, next); err != nil {
+		return err
+	}
 	if command.GetBeginsAnew() {
 		if err := c.remove(bucketCluster, []byte(keyStandbyProgress)); err != nil {
 			return err
@@ -86,14 +91,8 @@ func (c *commandTx) promote(old, next *proto.Site) error {
 		OldCluster: old.GetPartner().GetCluster(), OldIndex: progress.GetCompleteIndex(), OldTrailPlace: progress.GetTrailPlace(),
 		LogIndex: c.at.logIndex, UnixMs: c.now, Forced: forced,
 	}
-	hooks, err := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{})
-	for _, hook := range hooks {
-		if !old.GetYielded() { // Otherwise they have gone on with this site's own events.
-			err = cmp.Or(err, c.skipEvents(hook))
-		}
-	}
-	if err != nil || !forced {
-		return err
+	if !forced {
+		return nil
 	}
 	settings, err := c.settings()
 	if err != nil {
