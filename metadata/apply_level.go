@@ -44,6 +44,11 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Settings.max_changes":         sharesLevel,
 	"atoll.v1.Settings.limited_by_default":  sharesLevel,
 
+	"atoll.v1.Site.uncompared":             RescueLevel,
+	"atoll.v1.StandbyToken.sites":          RescueLevel,
+	"atoll.v1.StandbyReport.awaits_rescue": RescueLevel,
+	"atoll.v1.StandbyReport.primary":       RescueLevel,
+
 	"atoll.v1.InitCluster.policy":       sparePrivateLevel,
 	"atoll.v1.PolicyRule.spare_private": sparePrivateLevel,
 	"atoll.v1.JoinToken.created_by":     tokenOriginLevel,

@@ -226,6 +226,14 @@ func (c *commandTx) remove(b bucket, key []byte) error {
 	return c.change(b, key, nil, difference)
 }
 
+// setMark writes or removes an entry of an index.
+func (c *commandTx) setMark(b bucket, key []byte, present bool) error {
+	if present {
+		return c.putValue(b, key, nil)
+	}
+	return c.remove(b, key)
+}
+
 // count adds to a counter. It must not fall below zero.
 func (c *commandTx) count(b bucket, key string, difference int) error {
 	number, err := c.number(b, key)

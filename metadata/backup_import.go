@@ -155,7 +155,8 @@ func (c *commandTx) importSettings(old *proto.Settings) error {
 	settings.SelfService = settings.GetSelfService() || old.GetSelfService()
 	settings.StaleAsAnonymous = settings.GetStaleAsAnonymous() || old.GetStaleAsAnonymous()
 	settings.SelfServiceQuotaBytes = cmp.Or(settings.GetSelfServiceQuotaBytes(), old.GetSelfServiceQuotaBytes())
-	settings.UntaggedByDefault, settings.RetentionPaused = old.GetUntaggedByDefault(), true
+	PauseOutdated(settings)
+	settings.UntaggedByDefault = old.GetUntaggedByDefault()
 	settings.LimitedByDefault = old.GetLimitedByDefault()
 	for _, limit := range ProjectLimits() {
 		*limit.In(settings) = cmp.Or(*limit.In(settings), *limit.In(old))

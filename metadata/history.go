@@ -46,12 +46,13 @@ func (v view) anyManifest(repository, digest string) (manifest *proto.Manifest, 
 	return deleted.GetManifest(), false, err
 }
 
-// keepDeleted puts a manifest that is being dropped into history, if the command says so and no client has deleted its blobs.
+// keepDeleted puts a manifest that is being dropped into history, if the command or a pin says so and no client has deleted its blobs.
 func (c *commandTx) keepDeleted(repository string, deleted *proto.DeletedManifest) (kept bool, err error) {
-	if !c.command.GetKeepHistory() {
-		return false, nil
-	}
 	manifest := deleted.GetManifest()
+	pinned, err := c.isPinned(repository, manifest.GetDigest())
+	if wanted := c.command.GetKeepHistory() || pinned && !c.command.GetForever(); err != nil || !wanted {
+		return false, err
+	}
 	if missing, err := c.missingOf(bucketLinks, repository, manifest.GetBlobs()); err != nil || len(missing) > 0 {
 		return false, err
 	}
@@ -103,25 +104,32 @@ func (v view) absentParts(repository string, index *proto.Manifest) (absent []st
 func (c *commandTx) indexDeleted(repository string, deleted *proto.DeletedManifest, present bool) (err error) {
 	manifest := deleted.GetManifest()
 	digest, size := manifest.GetDigest(), int64(manifest.GetSize())
-	mark := func(b bucket, key []byte) error { return c.putValue(b, key, nil) }
 	if present {
 		err = c.put(bucketDeleted, keyOf(repository, digest), deleted)
 	} else {
-		mark, size = c.remove, -size
+		size = -size
 		err = c.remove(bucketDeleted, keyOf(repository, digest))
 	}
 	c.grow(repository, growth{bytes: size, own: size, history: size})
-	for _, scope := range scopesOf(repository) {
-		key := append([]byte(deletedPrefix(scope)), manifestTimeKey(deleted.GetSinceUnixMs(), repository, digest)...)
-		err = errors.Join(err, mark(bucketDeletedByTime, key))
-	}
+	err = errors.Join(err, c.orderDeleted(repository, deleted, present))
 	for _, part := range partsOf(manifest) {
-		err = errors.Join(err, mark(bucketDeletedParents, keyOf(repository, part, digest)))
+		err = errors.Join(err, c.setMark(bucketDeletedParents, keyOf(repository, part, digest), present))
 	}
 	if err != nil || manifest.GetSubject() == "" {
 		return err
 	}
-	return mark(bucketDeletedReferrers, keyOf(repository, manifest.GetSubject(), digest))
+	return c.setMark(bucketDeletedReferrers, keyOf(repository, manifest.GetSubject(), digest), present)
+}
+
+// orderDeleted keeps the order in which history goes. A pinned manifest has no place in it.
+func (c *commandTx) orderDeleted(repository string, deleted *proto.DeletedManifest, present bool) error {
+	digest := deleted.GetManifest().GetDigest()
+	pinned, err := c.isPinned(repository, digest)
+	for _, scope := range scopesOf(repository) {
+		key := append([]byte(deletedPrefix(scope)), manifestTimeKey(deleted.GetSinceUnixMs(), repository, digest)...)
+		err = errors.Join(err, c.setMark(bucketDeletedByTime, key, present && !pinned))
+	}
+	return err
 }
 
 // releaseDeleted undoes keepDeleted. Blobs that lose their last reference count as unreferenced since the given time.
@@ -207,11 +215,10 @@ func (c *commandTx) dropHistory(command *proto.DropHistory) error {
 		if err != nil || usage.GetBytes() <= command.GetDownToBytes() {
 			return err
 		}
-		oldest, err := c.olderThan(bucketDeletedByTime, deletedPrefix(scope), math.MaxInt64, 1)
-		if err != nil || len(oldest) == 0 {
+		repository, digest, err := c.nextToDrop(scope, command.GetReason())
+		if err != nil || digest == "" {
 			return err
 		}
-		repository, digest := splitRepositoryKey(oldest[0])
 		if err := c.dropImageOf(repository, digest, command.GetReason()); err != nil {
 			return err
 		}
@@ -220,6 +227,17 @@ func (c *commandTx) dropHistory(command *proto.DropHistory) error {
 	}
 	c.result.Unfinished = true
 	return nil
+}
+
+// nextToDrop returns the oldest manifest in a scope's history, if there is one. Pinned ones go only with their repository, on request.
+func (v view) nextToDrop(scope policy.Scope, reason string) (repository, digest string, _ error) {
+	oldest, err := v.olderThan(bucketDeletedByTime, deletedPrefix(scope), math.MaxInt64, 1)
+	if err != nil || len(oldest) > 0 || reason != "" || scope.Tree {
+		repository, digest = splitRepositoryKey(cmp.Or(oldest...))
+		return repository, digest, err
+	}
+	pinned, _, err := v.suffixes(bucketDeleted, span{prefix: keyOf(scope.Name, "")}, 1)
+	return scope.Name, cmp.Or(pinned...), err
 }
 
 // deletedOwner returns a deleted index or subject that a deleted manifest would come back with, or an empty string.
@@ -236,7 +254,16 @@ func (v view) deletedOwner(repository string, deleted *proto.DeletedManifest) (s
 // dropImageOf drops the whole deleted image that a manifest belongs to, as far as one command may. Dropping manifests one
 // by one would ruin many images before the first layer is free.
 func (c *commandTx) dropImageOf(repository, digest, reason string) error {
+	isSpared := func(manifest string) (bool, error) {
+		pinned, err := c.isPinned(repository, manifest)
+		return pinned && reason != "", err
+	}
 	for owner, seen := digest, map[string]bool{}; owner != "" && !seen[owner]; {
+		if spared, err := isSpared(owner); err != nil {
+			return err
+		} else if spared {
+			break
+		}
 		digest, seen[owner] = owner, true
 		deleted, err := c.deleted(repository, digest)
 		if err == nil {
@@ -248,11 +275,12 @@ func (c *commandTx) dropImageOf(repository, digest, reason string) error {
 	}
 	judge := pruneJudge{view: c.view, Prune: &proto.Prune{Repository: repository, Named: digest}}
 	for queue, done := []string{digest}, 0; done < len(queue) && !c.isOverBudget(done); done++ {
-		goes, err := judge.leavesHistory(queue[done])
-		if err != nil {
+		goes, goesErr := judge.leavesHistory(queue[done])
+		spared, sparedErr := isSpared(queue[done])
+		if err := errors.Join(goesErr, sparedErr); err != nil {
 			return err
 		}
-		if !goes {
+		if !goes || spared {
 			continue
 		}
 		_, next, err := c.family(repository, queue[done])

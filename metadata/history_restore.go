@@ -100,6 +100,9 @@ func (r restorer) image(digest string) (there bool, err error) {
 func (r restorer) undelete(deleted *proto.DeletedManifest) error {
 	manifest := deleted.GetManifest()
 	digest := manifest.GetDigest()
+	if err := r.checkUnrestricted(r.repository, digest); err != nil {
+		return err
+	}
 	for _, blob := range blobsOf(manifest) {
 		kept, err := r.has(bucketBlobClaims, claimKey(blob, r.repository, digest))
 		if err == nil && kept {

@@ -22,6 +22,12 @@ func (v view) describeDeleted(deleted *proto.DeletedManifest, into *proto.Follow
 	return v.describeBytes(deleted.GetManifest(), into, isKept)
 }
 
+// isStranded reports whether history keeps a manifest that the primary lacks.
+func (c *commandTx) isStranded(from *proto.FollowedRecord) (bool, error) {
+	pinned, err := c.isPinned(namesOf(from))
+	return pinned || from.GetStranded(), err
+}
+
 // retireManifest moves a manifest into history, if the repository has it.
 func (c *commandTx) retireManifest(from *proto.FollowedRecord) error {
 	repository, digest := namesOf(from)
@@ -29,19 +35,27 @@ func (c *commandTx) retireManifest(from *proto.FollowedRecord) error {
 	if err != nil || manifest == nil {
 		return err
 	}
-	if from.GetStranded() { // The primary's trail has nothing about it, and a tag is restored by its deletion.
+	stranded, err := c.isStranded(from)
+	if err != nil {
+		return err
+	}
+	if stranded { // The primary's trail has nothing about it, and a tag is restored by its deletion.
 		if err := c.recordStranding(repository, digest); err != nil {
 			return err
 		}
 	}
-	deleted := &proto.DeletedManifest{Manifest: manifest, SinceUnixMs: c.now, Stranded: from.GetStranded()}
+	deleted := &proto.DeletedManifest{Manifest: manifest, SinceUnixMs: c.now, Stranded: stranded}
 	return c.dropManifest(repository, deleted, proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED)
 }
 
 func (c *commandTx) recordStranding(repository, digest string) error {
+	subject := ""
+	if c.level >= RescueLevel {
+		subject = strandedSubject
+	}
 	record := func(action proto.ChangeAction, tag string) error {
 		return c.appendChange(&proto.Change{
-			Action: action, Repository: repository, Tag: tag, OldDigest: digest, TimeUnixMs: c.now, Imported: true,
+			Action: action, Repository: repository, Tag: tag, OldDigest: digest, TimeUnixMs: c.now, Imported: true, Subject: subject,
 			InPrivateProject: c.policy.InPrivateProject(repository),
 		})
 	}
@@ -73,8 +87,8 @@ func (c *commandTx) forgetDeleted(repository, digest string) error {
 
 func (c *commandTx) removeDeleted(from *proto.FollowedRecord) error {
 	repository, digest := namesOf(from)
-	if !from.GetStranded() {
-		return errors.Join(c.forgetDeleted(repository, digest), c.beginEdgeReview())
+	if stranded, err := c.isStranded(from); err != nil || !stranded {
+		return errors.Join(err, c.forgetDeleted(repository, digest), c.beginEdgeReview())
 	}
 	deleted, err := c.deleted(repository, digest)
 	if err != nil || deleted == nil {

@@ -57,7 +57,7 @@ func shareProject(project *proto.Project, site *proto.Site) bool {
 	return !hidden
 }
 
-// removeProject keeps a private project whose images only this site has.
+// removeProject keeps a private project whose images only this site has. Its members go, since the primary may have removed it.
 func (c *commandTx) removeProject(project *proto.Project) error {
 	name := project.GetName()
 	stranded, err := c.hasStrandedIn(name)
@@ -66,6 +66,10 @@ func (c *commandTx) removeProject(project *proto.Project) error {
 	}
 	if stranded && project.GetVisibility() == proto.Visibility_VISIBILITY_PRIVATE {
 		project.Stranded = true
+		if c.level >= RescueLevel {
+			project.Members = nil
+			c.adoptProjects(c.policy.Projects().With(policy.CompileProject(project)))
+		}
 		return c.put(bucketProjects, keyOf(name), project)
 	}
 	c.adoptProjects(c.policy.Projects().Without(name))

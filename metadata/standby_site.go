@@ -94,13 +94,7 @@ func (c *commandTx) promote(old, next *proto.Site) error {
 	if !forced {
 		return nil
 	}
-	settings, err := c.settings()
-	if err != nil {
-		return err
-	}
-	settings.RetentionPaused = true // It lacks the old primary's last pulls.
-	c.republish = true
-	return c.put(bucketCluster, []byte(keySettings), settings)
+	return c.pauseAll()
 }
 
 // holdForSites keeps what another site may have used. Ages count from a promotion at the earliest, since renewals are not followed.
@@ -148,6 +142,7 @@ func (s *Store) Family() string {
 // PutSite changes the cluster's role or partner. Errors: ErrChanged, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutSite(ctx context.Context, put *proto.PutSite) error {
 	put.Site.Name = siteName
+	put.Site.Uncompared = put.GetSite().GetUncompared() && s.Level() >= RescueLevel
 	if err := s.submit(ctx, put); err != nil {
 		return err
 	}
@@ -155,6 +150,8 @@ func (s *Store) PutSite(ctx context.Context, put *proto.PutSite) error {
 }
 
 // LocalChangesSince returns the first changes that this cluster itself has made after a log index, and the number of all.
+//
+// Deprecated: the trail runs ahead of blobs, so sites compare their records. See DescribeOwn.
 func (s *Store) LocalChangesSince(logIndex uint64) (first []*proto.Change, count uint64, err error) {
 	after := ChangePlace{logIndex, math.MaxUint32}
 	err = s.machine.view(func(v view) error {

@@ -88,7 +88,7 @@ func (c *commandTx) putStandbyReport(command *proto.PutStandbyReport) error {
 		next.BackUnixMs = c.now
 	}
 	next.ServedIndex = max(next.GetServedIndex(), old.GetServedIndex())
-	return standbyReportTable.put(c, next)
+	return cmp.Or(c.noteSites(next), standbyReportTable.put(c, next))
 }
 
 // LocalStandbyTokens returns the tokens, sorted by name. Callers must not change them.
@@ -99,10 +99,16 @@ func (s *Store) LocalStandbyReports() []*proto.StandbyReport {
 	return standbyReportTable.local(s.machine)
 }
 
-// LocalStandbys is LocalStandbyReports without those from an earlier time as the primary.
+// LocalStandbys is LocalStandbyReports without those from an earlier time as the primary, and those of a site that was built anew.
 func (s *Store) LocalStandbys() []*proto.StandbyReport {
 	promoted := s.LocalSite().GetPromotion().GetLogIndex()
-	return slices.DeleteFunc(slices.Clone(s.LocalStandbyReports()), func(r *proto.StandbyReport) bool { return r.GetRevision() < promoted })
+	all := s.LocalStandbyReports()
+	return slices.DeleteFunc(slices.Clone(all), func(r *proto.StandbyReport) bool {
+		replaces := func(other *proto.StandbyReport) bool {
+			return other.GetUrl() == r.GetUrl() && other.GetRevision() > r.GetRevision()
+		}
+		return r.GetRevision() < promoted || r.GetUrl() != "" && slices.ContainsFunc(all, replaces)
+	})
 }
 
 // LacksPullsOfStandby reports whether a standby may run images that look unused here.

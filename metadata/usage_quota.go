@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	pb "google.golang.org/protobuf/proto"
+
 	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -63,6 +65,7 @@ func (c *commandTx) discardOverQuota(refused *proto.Result) error {
 // round leaves less of them.
 func (s *Store) proposeWithinQuota(ctx context.Context, command *proto.Command) (*proto.Result, error) {
 	command.MakesRoom = s.Level() >= unfinishedLevel
+	var earlier *proto.QuotaExcess
 	for cleared := []string(nil); ; {
 		result, err := s.propose(ctx, command)
 		if result.GetRefusal() == proto.Refusal_REFUSAL_PROJECT_LIMIT {
@@ -86,9 +89,15 @@ func (s *Store) proposeWithinQuota(ctx context.Context, command *proto.Command) 
 			return nil, s.explain(ctx, quotaError(excess))
 		}
 		room := &proto.DropHistory{Scope: excess.GetScope(), DownToBytes: excess.GetLimit() - min(excess.GetAdds(), excess.GetLimit()), Reason: droppedForQuota}
-		if _, err := s.dropHistory(ctx, room); err != nil {
+		released, err := s.dropHistory(ctx, room)
+		if err != nil {
 			return nil, err
 		}
+		if released == 0 && pb.Equal(excess, earlier) { // The rest of the history is pinned.
+			excess.History = 0
+			return nil, s.explain(ctx, quotaError(excess))
+		}
+		earlier = excess
 	}
 }
 

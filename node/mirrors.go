@@ -29,13 +29,11 @@ func mirrorCapability(c *core) capability {
 	}
 }
 
-// restoreMirror adds a mirror, paused: it would send old tags to the other registry, or undo the restore.
 func restoreMirror(ctx context.Context, store *metadata.Store, put *atoll.PutMirror) error {
 	if put.Mirror == nil {
 		return fmt.Errorf("%w: the backup's record has no mirror", metadata.ErrInvalid)
 	}
 	put.Mirror.Revision = 0
-	put.Mirror.Paused = true
-	put.Mirror.Confirmed = ""
+	metadata.PauseOutdated(put.GetMirror())
 	return store.PutMirror(ctx, put)
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -79,7 +80,7 @@ func (c *core) while(holds func() bool, duty func(context.Context)) func(context
 	}
 }
 
-// siteBlobs stores a primary's blobs by the path of pushes. It implements standby.Blobs.
+// siteBlobs stores another site's blobs by the path of pushes. It implements standby.Blobs.
 type siteBlobs struct {
 	*blobstore.Store
 	pushes *push.Receiver
@@ -95,9 +96,13 @@ func newSiteBlobs(c *core) siteBlobs {
 	return siteBlobs{c.blobs, push.NewReceiver(c.store, c.blobs, turns, buffers, c.component("standby"))}
 }
 
-func (b siteBlobs) Write(ctx context.Context, digest string, content io.Reader) error {
-	// No client can name this repository, and the blob gets no link there.
-	p := &push.Push{Repository: "_primary", Progress: blobstore.Progress{UploadID: uuid.NewString()}}
+func (b siteBlobs) WriteManifest(ctx context.Context, content []byte) ([]*atoll.Extent, error) {
+	_, extents, _, err := b.Append(ctx, blobstore.Progress{UploadID: uuid.NewString()}, bytes.NewReader(content), nil)
+	return extents, err
+}
+
+func (b siteBlobs) Write(ctx context.Context, repository, digest string, content io.Reader) error {
+	p := &push.Push{Repository: repository, Progress: blobstore.Progress{UploadID: uuid.NewString()}}
 	defer p.End()
 	if err := p.PrepareHash(digest); err != nil {
 		return err

@@ -36,10 +36,9 @@ func openWebhooks(c *core, feed *events.Events, public *url.URL) (*webhook.Webho
 	}
 }
 
-// restoreWebhook adds a webhook, paused: the restore may be a rehearsal, which must start no deployment.
 func restoreWebhook(ctx context.Context, store *metadata.Store, hook *atoll.Webhook) error {
 	hook.Revision = 0
-	hook.Paused = true
+	metadata.PauseOutdated(hook)
 	ctx = metadata.FromBackup(ctx)
 	return store.PutWebhook(metadata.WithAccount(ctx, hook.GetAccount()), &atoll.PutWebhook{Webhook: hook})
 }

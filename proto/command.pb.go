@@ -540,6 +540,8 @@ type Command struct {
 	//	*Command_DeleteStandbyToken
 	//	*Command_PutStandbyReport
 	//	*Command_AdoptRecords
+	//	*Command_PutStranded
+	//	*Command_ForgetSite
 	//	*Command_PutProvenance
 	//	*Command_PutTimeline
 	//	*Command_EvictChanges
@@ -1434,6 +1436,24 @@ func (x *Command) GetAdoptRecords() *AdoptRecords {
 	return nil
 }
 
+func (x *Command) GetPutStranded() *PutStranded {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutStranded); ok {
+			return x.PutStranded
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetForgetSite() *ForgetSite {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ForgetSite); ok {
+			return x.ForgetSite
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetPutProvenance() *PutProvenance {
 	if x != nil {
 		if x, ok := x.Body.(*Command_PutProvenance); ok {
@@ -1805,6 +1825,14 @@ type Command_AdoptRecords struct {
 	AdoptRecords *AdoptRecords `protobuf:"bytes,324,opt,name=adopt_records,json=adoptRecords,proto3,oneof"`
 }
 
+type Command_PutStranded struct {
+	PutStranded *PutStranded `protobuf:"bytes,326,opt,name=put_stranded,json=putStranded,proto3,oneof"`
+}
+
+type Command_ForgetSite struct {
+	ForgetSite *ForgetSite `protobuf:"bytes,327,opt,name=forget_site,json=forgetSite,proto3,oneof"`
+}
+
 type Command_PutProvenance struct {
 	PutProvenance *PutProvenance `protobuf:"bytes,340,opt,name=put_provenance,json=putProvenance,proto3,oneof"`
 }
@@ -1986,6 +2014,10 @@ func (*Command_DeleteStandbyToken) isCommand_Body() {}
 func (*Command_PutStandbyReport) isCommand_Body() {}
 
 func (*Command_AdoptRecords) isCommand_Body() {}
+
+func (*Command_PutStranded) isCommand_Body() {}
+
+func (*Command_ForgetSite) isCommand_Body() {}
 
 func (*Command_PutProvenance) isCommand_Body() {}
 
@@ -6607,7 +6639,7 @@ const file_command_proto_rawDesc = "" +
 	"\rcommand.proto\x12\batoll.v1\x1a\raddress.proto\x1a\x0eadvisory.proto\x1a\vclock.proto\x1a\n" +
 	"edge.proto\x1a\vflood.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
-	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x8b/\n" +
+	"days.proto\x1a\x0finventory.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x820\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -6732,7 +6764,10 @@ const file_command_proto_rawDesc = "" +
 	"\x11put_standby_token\x18\xc1\x02 \x01(\v2\x19.atoll.v1.PutStandbyTokenH\x00R\x0fputStandbyToken\x12Q\n" +
 	"\x14delete_standby_token\x18\xc2\x02 \x01(\v2\x1c.atoll.v1.DeleteStandbyTokenH\x00R\x12deleteStandbyToken\x12K\n" +
 	"\x12put_standby_report\x18\xc3\x02 \x01(\v2\x1a.atoll.v1.PutStandbyReportH\x00R\x10putStandbyReport\x12>\n" +
-	"\radopt_records\x18\xc4\x02 \x01(\v2\x16.atoll.v1.AdoptRecordsH\x00R\fadoptRecords\x12A\n" +
+	"\radopt_records\x18\xc4\x02 \x01(\v2\x16.atoll.v1.AdoptRecordsH\x00R\fadoptRecords\x12;\n" +
+	"\fput_stranded\x18\xc6\x02 \x01(\v2\x15.atoll.v1.PutStrandedH\x00R\vputStranded\x128\n" +
+	"\vforget_site\x18\xc7\x02 \x01(\v2\x14.atoll.v1.ForgetSiteH\x00R\n" +
+	"forgetSite\x12A\n" +
 	"\x0eput_provenance\x18\xd4\x02 \x01(\v2\x17.atoll.v1.PutProvenanceH\x00R\rputProvenance\x12;\n" +
 	"\fput_timeline\x18\xe8\x02 \x01(\v2\x15.atoll.v1.PutTimelineH\x00R\vputTimeline\x12>\n" +
 	"\revict_changes\x18\xfc\x02 \x01(\v2\x16.atoll.v1.EvictChangesH\x00R\fevictChangesB\x06\n" +
@@ -7337,43 +7372,45 @@ var file_command_proto_goTypes = []any{
 	(*PutStandbyToken)(nil),        // 101: atoll.v1.PutStandbyToken
 	(*DeleteStandbyToken)(nil),     // 102: atoll.v1.DeleteStandbyToken
 	(*PutStandbyReport)(nil),       // 103: atoll.v1.PutStandbyReport
-	(*PutProvenance)(nil),          // 104: atoll.v1.PutProvenance
-	(*PutTimeline)(nil),            // 105: atoll.v1.PutTimeline
-	(*EvictChanges)(nil),           // 106: atoll.v1.EvictChanges
-	(*Policy)(nil),                 // 107: atoll.v1.Policy
-	(*Recovery)(nil),               // 108: atoll.v1.Recovery
-	(*Node)(nil),                   // 109: atoll.v1.Node
-	(NodeState)(0),                 // 110: atoll.v1.NodeState
-	(*Extent)(nil),                 // 111: atoll.v1.Extent
-	(*HashState)(nil),              // 112: atoll.v1.HashState
-	(*Manifest)(nil),               // 113: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 114: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 115: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 116: atoll.v1.Tag
-	(*Settings)(nil),               // 117: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 118: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 119: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 120: atoll.v1.Outage
-	(*Activity)(nil),               // 121: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 122: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 123: atoll.v1.Usage
-	(*SigningKey)(nil),             // 124: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 125: atoll.v1.ShardRef
-	(Liveness)(0),                  // 126: atoll.v1.Liveness
-	(*Account)(nil),                // 127: atoll.v1.Account
-	(*AccountUse)(nil),             // 128: atoll.v1.AccountUse
-	(*Session)(nil),                // 129: atoll.v1.Session
-	(*LoginRecord)(nil),            // 130: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 131: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 132: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 133: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 134: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 135: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 136: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 137: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 138: atoll.v1.WebhookAnswer
-	(*FollowedRecord)(nil),         // 139: atoll.v1.FollowedRecord
-	(*StandbyProgress)(nil),        // 140: atoll.v1.StandbyProgress
+	(*PutStranded)(nil),            // 104: atoll.v1.PutStranded
+	(*ForgetSite)(nil),             // 105: atoll.v1.ForgetSite
+	(*PutProvenance)(nil),          // 106: atoll.v1.PutProvenance
+	(*PutTimeline)(nil),            // 107: atoll.v1.PutTimeline
+	(*EvictChanges)(nil),           // 108: atoll.v1.EvictChanges
+	(*Policy)(nil),                 // 109: atoll.v1.Policy
+	(*Recovery)(nil),               // 110: atoll.v1.Recovery
+	(*Node)(nil),                   // 111: atoll.v1.Node
+	(NodeState)(0),                 // 112: atoll.v1.NodeState
+	(*Extent)(nil),                 // 113: atoll.v1.Extent
+	(*HashState)(nil),              // 114: atoll.v1.HashState
+	(*Manifest)(nil),               // 115: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 116: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 117: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 118: atoll.v1.Tag
+	(*Settings)(nil),               // 119: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 120: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 121: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 122: atoll.v1.Outage
+	(*Activity)(nil),               // 123: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 124: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 125: atoll.v1.Usage
+	(*SigningKey)(nil),             // 126: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 127: atoll.v1.ShardRef
+	(Liveness)(0),                  // 128: atoll.v1.Liveness
+	(*Account)(nil),                // 129: atoll.v1.Account
+	(*AccountUse)(nil),             // 130: atoll.v1.AccountUse
+	(*Session)(nil),                // 131: atoll.v1.Session
+	(*LoginRecord)(nil),            // 132: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 133: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 134: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 135: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 136: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 137: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 138: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 139: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 140: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 141: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 142: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
 	71,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -7462,85 +7499,87 @@ var file_command_proto_depIdxs = []int32{
 	102, // 83: atoll.v1.Command.delete_standby_token:type_name -> atoll.v1.DeleteStandbyToken
 	103, // 84: atoll.v1.Command.put_standby_report:type_name -> atoll.v1.PutStandbyReport
 	70,  // 85: atoll.v1.Command.adopt_records:type_name -> atoll.v1.AdoptRecords
-	104, // 86: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
-	105, // 87: atoll.v1.Command.put_timeline:type_name -> atoll.v1.PutTimeline
-	106, // 88: atoll.v1.Command.evict_changes:type_name -> atoll.v1.EvictChanges
-	107, // 89: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
-	108, // 90: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	109, // 91: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	110, // 92: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	111, // 93: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	112, // 94: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 95: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	111, // 96: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 97: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	113, // 98: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	111, // 99: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 100: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 101: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	114, // 102: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 103: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	115, // 104: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 105: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 106: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 107: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 108: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	116, // 109: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	116, // 110: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 111: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 112: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 113: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 114: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	67,  // 115: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 116: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	39,  // 117: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	117, // 118: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	118, // 119: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	119, // 120: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	120, // 121: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 122: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	121, // 123: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	122, // 124: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	123, // 125: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	124, // 126: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	42,  // 127: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	111, // 128: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	125, // 129: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	126, // 130: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	117, // 131: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	117, // 132: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	127, // 133: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	127, // 134: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	127, // 135: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	128, // 136: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	107, // 137: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	129, // 138: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	130, // 139: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	131, // 140: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	132, // 141: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	133, // 142: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	134, // 143: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	135, // 144: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	120, // 145: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 146: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	65,  // 147: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 148: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 149: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	116, // 150: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	136, // 151: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	71,  // 152: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	137, // 153: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	67,  // 154: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	138, // 155: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	68,  // 156: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	139, // 157: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	67,  // 158: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	140, // 159: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	160, // [160:160] is the sub-list for method output_type
-	160, // [160:160] is the sub-list for method input_type
-	160, // [160:160] is the sub-list for extension type_name
-	160, // [160:160] is the sub-list for extension extendee
-	0,   // [0:160] is the sub-list for field type_name
+	104, // 86: atoll.v1.Command.put_stranded:type_name -> atoll.v1.PutStranded
+	105, // 87: atoll.v1.Command.forget_site:type_name -> atoll.v1.ForgetSite
+	106, // 88: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
+	107, // 89: atoll.v1.Command.put_timeline:type_name -> atoll.v1.PutTimeline
+	108, // 90: atoll.v1.Command.evict_changes:type_name -> atoll.v1.EvictChanges
+	109, // 91: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
+	110, // 92: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	111, // 93: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	112, // 94: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	113, // 95: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	114, // 96: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 97: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	113, // 98: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 99: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	115, // 100: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	113, // 101: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 102: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 103: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	116, // 104: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 105: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	117, // 106: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 107: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 108: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 109: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 110: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	118, // 111: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	118, // 112: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 113: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 114: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 115: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 116: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	67,  // 117: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 118: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	39,  // 119: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	119, // 120: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	120, // 121: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	121, // 122: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	122, // 123: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 124: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	123, // 125: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	124, // 126: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	125, // 127: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	126, // 128: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	42,  // 129: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	113, // 130: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	127, // 131: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	128, // 132: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	119, // 133: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	119, // 134: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	129, // 135: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	129, // 136: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	129, // 137: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	130, // 138: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	109, // 139: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	131, // 140: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	132, // 141: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	133, // 142: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	134, // 143: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	135, // 144: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	136, // 145: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	137, // 146: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	122, // 147: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 148: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	65,  // 149: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 150: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 151: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	118, // 152: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	138, // 153: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	71,  // 154: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	139, // 155: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	67,  // 156: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	140, // 157: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	68,  // 158: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	141, // 159: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	67,  // 160: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	142, // 161: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	162, // [162:162] is the sub-list for method output_type
+	162, // [162:162] is the sub-list for method input_type
+	162, // [162:162] is the sub-list for extension type_name
+	162, // [162:162] is the sub-list for extension extendee
+	0,   // [0:162] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7563,6 +7602,7 @@ func file_command_proto_init() {
 	file_records_proto_init()
 	file_signer_proto_init()
 	file_standby_proto_init()
+	file_stranded_proto_init()
 	file_timeline_proto_init()
 	file_upstream_proto_init()
 	file_webhook_proto_init()
@@ -7652,6 +7692,8 @@ func file_command_proto_init() {
 		(*Command_DeleteStandbyToken)(nil),
 		(*Command_PutStandbyReport)(nil),
 		(*Command_AdoptRecords)(nil),
+		(*Command_PutStranded)(nil),
+		(*Command_ForgetSite)(nil),
 		(*Command_PutProvenance)(nil),
 		(*Command_PutTimeline)(nil),
 		(*Command_EvictChanges)(nil),

@@ -96,11 +96,13 @@ type Site struct {
 	// Set if this cluster already has the primary's trail up to its promotion.
 	SharesPast bool           `protobuf:"varint,10,opt,name=shares_past,json=sharesPast,proto3" json:"shares_past,omitempty"`
 	Promotion  *SitePromotion `protobuf:"bytes,11,opt,name=promotion,proto3" json:"promotion,omitempty"`
-	// The first of the changes that this cluster made as a primary, and that its successor never got.
+	// The first of what its primary lacked when it began to follow. From level 5 on, these are stranded records instead.
 	OnlyHere      []string `protobuf:"bytes,12,rep,name=only_here,json=onlyHere,proto3" json:"only_here,omitempty"`
 	OnlyHereCount uint64   `protobuf:"varint,13,opt,name=only_here_count,json=onlyHereCount,proto3" json:"only_here_count,omitempty"`
 	// The primary before this one, which a rollback would make a primary again.
-	Predecessor   *SitePartner `protobuf:"bytes,14,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
+	Predecessor *SitePartner `protobuf:"bytes,14,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
+	// It has yet to list what its primary lacks, and adopts nothing until then. From level 5 on.
+	Uncompared    bool `protobuf:"varint,15,opt,name=uncompared,proto3" json:"uncompared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -231,6 +233,13 @@ func (x *Site) GetPredecessor() *SitePartner {
 		return x.Predecessor
 	}
 	return nil
+}
+
+func (x *Site) GetUncompared() bool {
+	if x != nil {
+		return x.Uncompared
+	}
+	return false
 }
 
 // SitePartner says how to reach another cluster.
@@ -538,7 +547,9 @@ type StandbyToken struct {
 	Sha256        []byte                 `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	CreatedUnixMs int64                  `protobuf:"varint,4,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
 	// Level 5. Set by the state machine.
-	CreatedBy     string `protobuf:"bytes,5,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
+	CreatedBy string `protobuf:"bytes,5,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
+	// Level 5. The sites that have used it.
+	Sites         []*KnownSite `protobuf:"bytes,6,rep,name=sites,proto3" json:"sites,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -608,6 +619,66 @@ func (x *StandbyToken) GetCreatedBy() string {
 	return ""
 }
 
+func (x *StandbyToken) GetSites() []*KnownSite {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
+// KnownSite is a cluster that has been a standby or their primary.
+type KnownSite struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Url           string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KnownSite) Reset() {
+	*x = KnownSite{}
+	mi := &file_standby_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KnownSite) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KnownSite) ProtoMessage() {}
+
+func (x *KnownSite) ProtoReflect() protoreflect.Message {
+	mi := &file_standby_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KnownSite.ProtoReflect.Descriptor instead.
+func (*KnownSite) Descriptor() ([]byte, []int) {
+	return file_standby_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *KnownSite) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *KnownSite) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
 // StandbyReport is what a primary knows of a standby.
 type StandbyReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -624,14 +695,18 @@ type StandbyReport struct {
 	SeenUnixMs int64 `protobuf:"varint,7,opt,name=seen_unix_ms,json=seenUnixMs,proto3" json:"seen_unix_ms,omitempty"`
 	LagMs      int64 `protobuf:"varint,8,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
 	// When it last came back after a silence.
-	BackUnixMs    int64 `protobuf:"varint,9,opt,name=back_unix_ms,json=backUnixMs,proto3" json:"back_unix_ms,omitempty"`
+	BackUnixMs int64 `protobuf:"varint,9,opt,name=back_unix_ms,json=backUnixMs,proto3" json:"back_unix_ms,omitempty"`
+	// It has stranded records that wait for a rescue. From level 5 on, as is the next.
+	AwaitsRescue bool `protobuf:"varint,10,opt,name=awaits_rescue,json=awaitsRescue,proto3" json:"awaits_rescue,omitempty"`
+	// The primary, as the standby reaches it.
+	Primary       *KnownSite `protobuf:"bytes,11,opt,name=primary,proto3" json:"primary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StandbyReport) Reset() {
 	*x = StandbyReport{}
-	mi := &file_standby_proto_msgTypes[5]
+	mi := &file_standby_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +718,7 @@ func (x *StandbyReport) String() string {
 func (*StandbyReport) ProtoMessage() {}
 
 func (x *StandbyReport) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[5]
+	mi := &file_standby_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +731,7 @@ func (x *StandbyReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyReport.ProtoReflect.Descriptor instead.
 func (*StandbyReport) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{5}
+	return file_standby_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StandbyReport) GetName() string {
@@ -722,6 +797,20 @@ func (x *StandbyReport) GetBackUnixMs() int64 {
 	return 0
 }
 
+func (x *StandbyReport) GetAwaitsRescue() bool {
+	if x != nil {
+		return x.AwaitsRescue
+	}
+	return false
+}
+
+func (x *StandbyReport) GetPrimary() *KnownSite {
+	if x != nil {
+		return x.Primary
+	}
+	return nil
+}
+
 // FollowedKey names a record that standbys get.
 type FollowedKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -734,7 +823,7 @@ type FollowedKey struct {
 
 func (x *FollowedKey) Reset() {
 	*x = FollowedKey{}
-	mi := &file_standby_proto_msgTypes[6]
+	mi := &file_standby_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +835,7 @@ func (x *FollowedKey) String() string {
 func (*FollowedKey) ProtoMessage() {}
 
 func (x *FollowedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[6]
+	mi := &file_standby_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,7 +848,7 @@ func (x *FollowedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowedKey.ProtoReflect.Descriptor instead.
 func (*FollowedKey) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{6}
+	return file_standby_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FollowedKey) GetKind() string {
@@ -796,7 +885,7 @@ type FollowedRecord struct {
 
 func (x *FollowedRecord) Reset() {
 	*x = FollowedRecord{}
-	mi := &file_standby_proto_msgTypes[7]
+	mi := &file_standby_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +897,7 @@ func (x *FollowedRecord) String() string {
 func (*FollowedRecord) ProtoMessage() {}
 
 func (x *FollowedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[7]
+	mi := &file_standby_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +910,7 @@ func (x *FollowedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowedRecord.ProtoReflect.Descriptor instead.
 func (*FollowedRecord) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{7}
+	return file_standby_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FollowedRecord) GetKey() *FollowedKey {
@@ -892,7 +981,7 @@ type PutSite struct {
 
 func (x *PutSite) Reset() {
 	*x = PutSite{}
-	mi := &file_standby_proto_msgTypes[8]
+	mi := &file_standby_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +993,7 @@ func (x *PutSite) String() string {
 func (*PutSite) ProtoMessage() {}
 
 func (x *PutSite) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[8]
+	mi := &file_standby_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +1006,7 @@ func (x *PutSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSite.ProtoReflect.Descriptor instead.
 func (*PutSite) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{8}
+	return file_standby_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PutSite) GetSite() *Site {
@@ -944,7 +1033,7 @@ type PutStandbyToken struct {
 
 func (x *PutStandbyToken) Reset() {
 	*x = PutStandbyToken{}
-	mi := &file_standby_proto_msgTypes[9]
+	mi := &file_standby_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -956,7 +1045,7 @@ func (x *PutStandbyToken) String() string {
 func (*PutStandbyToken) ProtoMessage() {}
 
 func (x *PutStandbyToken) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[9]
+	mi := &file_standby_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -969,7 +1058,7 @@ func (x *PutStandbyToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutStandbyToken.ProtoReflect.Descriptor instead.
 func (*PutStandbyToken) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{9}
+	return file_standby_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PutStandbyToken) GetToken() *StandbyToken {
@@ -989,7 +1078,7 @@ type DeleteStandbyToken struct {
 
 func (x *DeleteStandbyToken) Reset() {
 	*x = DeleteStandbyToken{}
-	mi := &file_standby_proto_msgTypes[10]
+	mi := &file_standby_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1090,7 @@ func (x *DeleteStandbyToken) String() string {
 func (*DeleteStandbyToken) ProtoMessage() {}
 
 func (x *DeleteStandbyToken) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[10]
+	mi := &file_standby_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1103,7 @@ func (x *DeleteStandbyToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteStandbyToken.ProtoReflect.Descriptor instead.
 func (*DeleteStandbyToken) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{10}
+	return file_standby_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeleteStandbyToken) GetName() string {
@@ -1034,7 +1123,7 @@ type PutStandbyReport struct {
 
 func (x *PutStandbyReport) Reset() {
 	*x = PutStandbyReport{}
-	mi := &file_standby_proto_msgTypes[11]
+	mi := &file_standby_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1046,7 +1135,7 @@ func (x *PutStandbyReport) String() string {
 func (*PutStandbyReport) ProtoMessage() {}
 
 func (x *PutStandbyReport) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[11]
+	mi := &file_standby_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1059,7 +1148,7 @@ func (x *PutStandbyReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutStandbyReport.ProtoReflect.Descriptor instead.
 func (*PutStandbyReport) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{11}
+	return file_standby_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PutStandbyReport) GetReport() *StandbyReport {
@@ -1069,11 +1158,56 @@ func (x *PutStandbyReport) GetReport() *StandbyReport {
 	return nil
 }
 
+// ForgetSite removes a cluster's report, and takes it off its token. From level 5 on.
+type ForgetSite struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetSite) Reset() {
+	*x = ForgetSite{}
+	mi := &file_standby_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetSite) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetSite) ProtoMessage() {}
+
+func (x *ForgetSite) ProtoReflect() protoreflect.Message {
+	mi := &file_standby_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetSite.ProtoReflect.Descriptor instead.
+func (*ForgetSite) Descriptor() ([]byte, []int) {
+	return file_standby_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ForgetSite) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
 var File_standby_proto protoreflect.FileDescriptor
 
 const file_standby_proto_rawDesc = "" +
 	"\n" +
-	"\rstandby.proto\x12\batoll.v1\"\xe9\x03\n" +
+	"\rstandby.proto\x12\batoll.v1\"\x89\x04\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
@@ -1090,7 +1224,10 @@ const file_standby_proto_rawDesc = "" +
 	"\tpromotion\x18\v \x01(\v2\x17.atoll.v1.SitePromotionR\tpromotion\x12\x1b\n" +
 	"\tonly_here\x18\f \x03(\tR\bonlyHere\x12&\n" +
 	"\x0fonly_here_count\x18\r \x01(\x04R\ronlyHereCount\x127\n" +
-	"\vpredecessor\x18\x0e \x01(\v2\x15.atoll.v1.SitePartnerR\vpredecessor\"_\n" +
+	"\vpredecessor\x18\x0e \x01(\v2\x15.atoll.v1.SitePartnerR\vpredecessor\x12\x1e\n" +
+	"\n" +
+	"uncompared\x18\x0f \x01(\bR\n" +
+	"uncompared\"_\n" +
 	"\vSitePartner\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x0e\n" +
@@ -1119,14 +1256,18 @@ const file_standby_proto_rawDesc = "" +
 	"\vdifferences\x18\n" +
 	" \x01(\x04R\vdifferences\x12\x18\n" +
 	"\aproblem\x18\v \x01(\tR\aproblem\x12\x18\n" +
-	"\astopped\x18\f \x01(\bR\astopped\"\x9d\x01\n" +
+	"\astopped\x18\f \x01(\bR\astopped\"\xc8\x01\n" +
 	"\fStandbyToken\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x16\n" +
 	"\x06sha256\x18\x03 \x01(\fR\x06sha256\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x04 \x01(\x03R\rcreatedUnixMs\x12\x1d\n" +
 	"\n" +
-	"created_by\x18\x05 \x01(\tR\tcreatedBy\"\x9c\x02\n" +
+	"created_by\x18\x05 \x01(\tR\tcreatedBy\x12)\n" +
+	"\x05sites\x18\x06 \x03(\v2\x13.atoll.v1.KnownSiteR\x05sites\"7\n" +
+	"\tKnownSite\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\"\xf0\x02\n" +
 	"\rStandbyReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x14\n" +
@@ -1138,7 +1279,10 @@ const file_standby_proto_rawDesc = "" +
 	"seenUnixMs\x12\x15\n" +
 	"\x06lag_ms\x18\b \x01(\x03R\x05lagMs\x12 \n" +
 	"\fback_unix_ms\x18\t \x01(\x03R\n" +
-	"backUnixMs\"3\n" +
+	"backUnixMs\x12#\n" +
+	"\rawaits_rescue\x18\n" +
+	" \x01(\bR\fawaitsRescue\x12-\n" +
+	"\aprimary\x18\v \x01(\v2\x13.atoll.v1.KnownSiteR\aprimary\"3\n" +
 	"\vFollowedKey\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\"\xe4\x02\n" +
@@ -1164,7 +1308,10 @@ const file_standby_proto_rawDesc = "" +
 	"\x12DeleteStandbyToken\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"C\n" +
 	"\x10PutStandbyReport\x12/\n" +
-	"\x06report\x18\x01 \x01(\v2\x17.atoll.v1.StandbyReportR\x06report*N\n" +
+	"\x06report\x18\x01 \x01(\v2\x17.atoll.v1.StandbyReportR\x06report\"&\n" +
+	"\n" +
+	"ForgetSite\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster*N\n" +
 	"\bSiteRole\x12\x15\n" +
 	"\x11SITE_ROLE_PRIMARY\x10\x00\x12\x15\n" +
 	"\x11SITE_ROLE_STANDBY\x10\x01\x12\x14\n" +
@@ -1183,7 +1330,7 @@ func file_standby_proto_rawDescGZIP() []byte {
 }
 
 var file_standby_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_standby_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_standby_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_standby_proto_goTypes = []any{
 	(SiteRole)(0),              // 0: atoll.v1.SiteRole
 	(*Site)(nil),               // 1: atoll.v1.Site
@@ -1191,32 +1338,36 @@ var file_standby_proto_goTypes = []any{
 	(*SitePromotion)(nil),      // 3: atoll.v1.SitePromotion
 	(*StandbyProgress)(nil),    // 4: atoll.v1.StandbyProgress
 	(*StandbyToken)(nil),       // 5: atoll.v1.StandbyToken
-	(*StandbyReport)(nil),      // 6: atoll.v1.StandbyReport
-	(*FollowedKey)(nil),        // 7: atoll.v1.FollowedKey
-	(*FollowedRecord)(nil),     // 8: atoll.v1.FollowedRecord
-	(*PutSite)(nil),            // 9: atoll.v1.PutSite
-	(*PutStandbyToken)(nil),    // 10: atoll.v1.PutStandbyToken
-	(*DeleteStandbyToken)(nil), // 11: atoll.v1.DeleteStandbyToken
-	(*PutStandbyReport)(nil),   // 12: atoll.v1.PutStandbyReport
-	nil,                        // 13: atoll.v1.FollowedRecord.BlobsEntry
+	(*KnownSite)(nil),          // 6: atoll.v1.KnownSite
+	(*StandbyReport)(nil),      // 7: atoll.v1.StandbyReport
+	(*FollowedKey)(nil),        // 8: atoll.v1.FollowedKey
+	(*FollowedRecord)(nil),     // 9: atoll.v1.FollowedRecord
+	(*PutSite)(nil),            // 10: atoll.v1.PutSite
+	(*PutStandbyToken)(nil),    // 11: atoll.v1.PutStandbyToken
+	(*DeleteStandbyToken)(nil), // 12: atoll.v1.DeleteStandbyToken
+	(*PutStandbyReport)(nil),   // 13: atoll.v1.PutStandbyReport
+	(*ForgetSite)(nil),         // 14: atoll.v1.ForgetSite
+	nil,                        // 15: atoll.v1.FollowedRecord.BlobsEntry
 }
 var file_standby_proto_depIdxs = []int32{
 	0,  // 0: atoll.v1.Site.role:type_name -> atoll.v1.SiteRole
 	2,  // 1: atoll.v1.Site.partner:type_name -> atoll.v1.SitePartner
 	3,  // 2: atoll.v1.Site.promotion:type_name -> atoll.v1.SitePromotion
 	2,  // 3: atoll.v1.Site.predecessor:type_name -> atoll.v1.SitePartner
-	4,  // 4: atoll.v1.StandbyReport.progress:type_name -> atoll.v1.StandbyProgress
-	7,  // 5: atoll.v1.FollowedRecord.key:type_name -> atoll.v1.FollowedKey
-	7,  // 6: atoll.v1.FollowedRecord.needs:type_name -> atoll.v1.FollowedKey
-	13, // 7: atoll.v1.FollowedRecord.blobs:type_name -> atoll.v1.FollowedRecord.BlobsEntry
-	1,  // 8: atoll.v1.PutSite.site:type_name -> atoll.v1.Site
-	5,  // 9: atoll.v1.PutStandbyToken.token:type_name -> atoll.v1.StandbyToken
-	6,  // 10: atoll.v1.PutStandbyReport.report:type_name -> atoll.v1.StandbyReport
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	6,  // 4: atoll.v1.StandbyToken.sites:type_name -> atoll.v1.KnownSite
+	4,  // 5: atoll.v1.StandbyReport.progress:type_name -> atoll.v1.StandbyProgress
+	6,  // 6: atoll.v1.StandbyReport.primary:type_name -> atoll.v1.KnownSite
+	8,  // 7: atoll.v1.FollowedRecord.key:type_name -> atoll.v1.FollowedKey
+	8,  // 8: atoll.v1.FollowedRecord.needs:type_name -> atoll.v1.FollowedKey
+	15, // 9: atoll.v1.FollowedRecord.blobs:type_name -> atoll.v1.FollowedRecord.BlobsEntry
+	1,  // 10: atoll.v1.PutSite.site:type_name -> atoll.v1.Site
+	5,  // 11: atoll.v1.PutStandbyToken.token:type_name -> atoll.v1.StandbyToken
+	7,  // 12: atoll.v1.PutStandbyReport.report:type_name -> atoll.v1.StandbyReport
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_standby_proto_init() }
@@ -1230,7 +1381,7 @@ func file_standby_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_standby_proto_rawDesc), len(file_standby_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

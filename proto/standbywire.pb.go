@@ -170,8 +170,15 @@ type SiteRequest struct {
 	// It comes with records and with yield_to.
 	Report *StandbyReport `protobuf:"bytes,4,opt,name=report,proto3" json:"report,omitempty"`
 	// Asks the primary to hand over its role, and to follow this cluster.
-	YieldTo       *SitePartner `protobuf:"bytes,6,opt,name=yield_to,json=yieldTo,proto3" json:"yield_to,omitempty"`
-	Use           *SiteUse     `protobuf:"bytes,7,opt,name=use,proto3" json:"use,omitempty"`
+	YieldTo *SitePartner `protobuf:"bytes,6,opt,name=yield_to,json=yieldTo,proto3" json:"yield_to,omitempty"`
+	Use     *SiteUse     `protobuf:"bytes,7,opt,name=use,proto3" json:"use,omitempty"`
+	// With records: the caller only compares, and does not become a standby by that.
+	OnlyCompares bool `protobuf:"varint,8,opt,name=only_compares,json=onlyCompares,proto3" json:"only_compares,omitempty"`
+	// Asks what has become of these at the primary.
+	Stranded []*StrandedRecord `protobuf:"bytes,9,rep,name=stranded,proto3" json:"stranded,omitempty"`
+	Rescue   *RescueOffer      `protobuf:"bytes,10,opt,name=rescue,proto3" json:"rescue,omitempty"`
+	// Certificates in PEM with which a site that this request fences can reach the caller.
+	Ca            string `protobuf:"bytes,11,opt,name=ca,proto3" json:"ca,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -248,6 +255,185 @@ func (x *SiteRequest) GetUse() *SiteUse {
 	return nil
 }
 
+func (x *SiteRequest) GetOnlyCompares() bool {
+	if x != nil {
+		return x.OnlyCompares
+	}
+	return false
+}
+
+func (x *SiteRequest) GetStranded() []*StrandedRecord {
+	if x != nil {
+		return x.Stranded
+	}
+	return nil
+}
+
+func (x *SiteRequest) GetRescue() *RescueOffer {
+	if x != nil {
+		return x.Rescue
+	}
+	return nil
+}
+
+func (x *SiteRequest) GetCa() string {
+	if x != nil {
+		return x.Ca
+	}
+	return ""
+}
+
+// RecordFate says what the primary has made of another site's record.
+type RecordFate struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// It has a record of that key, with this digest.
+	Exists bool   `protobuf:"varint,1,opt,name=exists,proto3" json:"exists,omitempty"`
+	Digest string `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	Same   bool   `protobuf:"varint,3,opt,name=same,proto3" json:"same,omitempty"`
+	// It has had that value, and has deleted or replaced it.
+	Deleted bool `protobuf:"varint,4,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// Its trail has the change that made the value.
+	OnTrail       bool `protobuf:"varint,5,opt,name=on_trail,json=onTrail,proto3" json:"on_trail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordFate) Reset() {
+	*x = RecordFate{}
+	mi := &file_standbywire_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordFate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordFate) ProtoMessage() {}
+
+func (x *RecordFate) ProtoReflect() protoreflect.Message {
+	mi := &file_standbywire_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordFate.ProtoReflect.Descriptor instead.
+func (*RecordFate) Descriptor() ([]byte, []int) {
+	return file_standbywire_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RecordFate) GetExists() bool {
+	if x != nil {
+		return x.Exists
+	}
+	return false
+}
+
+func (x *RecordFate) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *RecordFate) GetSame() bool {
+	if x != nil {
+		return x.Same
+	}
+	return false
+}
+
+func (x *RecordFate) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+func (x *RecordFate) GetOnTrail() bool {
+	if x != nil {
+		return x.OnTrail
+	}
+	return false
+}
+
+// RescueOffer asks the primary to take a ban, a project, or one manifest of a stranded image.
+type RescueOffer struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Record *StrandedRecord        `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
+	// With its content.
+	Manifest *Manifest `protobuf:"bytes,2,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	// Take an image although its private project is gone.
+	Force         bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
+	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RescueOffer) Reset() {
+	*x = RescueOffer{}
+	mi := &file_standbywire_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RescueOffer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RescueOffer) ProtoMessage() {}
+
+func (x *RescueOffer) ProtoReflect() protoreflect.Message {
+	mi := &file_standbywire_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RescueOffer.ProtoReflect.Descriptor instead.
+func (*RescueOffer) Descriptor() ([]byte, []int) {
+	return file_standbywire_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RescueOffer) GetRecord() *StrandedRecord {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *RescueOffer) GetManifest() *Manifest {
+	if x != nil {
+		return x.Manifest
+	}
+	return nil
+}
+
+func (x *RescueOffer) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *RescueOffer) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 // SiteUse is what clients have done at a standby.
 type SiteUse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -259,7 +445,7 @@ type SiteUse struct {
 
 func (x *SiteUse) Reset() {
 	*x = SiteUse{}
-	mi := &file_standbywire_proto_msgTypes[2]
+	mi := &file_standbywire_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -271,7 +457,7 @@ func (x *SiteUse) String() string {
 func (*SiteUse) ProtoMessage() {}
 
 func (x *SiteUse) ProtoReflect() protoreflect.Message {
-	mi := &file_standbywire_proto_msgTypes[2]
+	mi := &file_standbywire_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -284,7 +470,7 @@ func (x *SiteUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteUse.ProtoReflect.Descriptor instead.
 func (*SiteUse) Descriptor() ([]byte, []int) {
-	return file_standbywire_proto_rawDescGZIP(), []int{2}
+	return file_standbywire_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SiteUse) GetPulls() []*PullCount {
@@ -307,15 +493,19 @@ type SiteAnswer struct {
 	From    *SiteGreeting          `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
 	Records *RecordsAnswer         `protobuf:"bytes,2,opt,name=records,proto3" json:"records,omitempty"`
 	// The log index at which it has handed its role to the caller; 0 if it has not.
-	YieldedIndex  uint64               `protobuf:"varint,3,opt,name=yielded_index,json=yieldedIndex,proto3" json:"yielded_index,omitempty"`
-	RegistryCa    *RegistryCertificate `protobuf:"bytes,4,opt,name=registry_ca,json=registryCa,proto3" json:"registry_ca,omitempty"`
+	YieldedIndex uint64               `protobuf:"varint,3,opt,name=yielded_index,json=yieldedIndex,proto3" json:"yielded_index,omitempty"`
+	RegistryCa   *RegistryCertificate `protobuf:"bytes,4,opt,name=registry_ca,json=registryCa,proto3" json:"registry_ca,omitempty"`
+	// One for each stranded record. Releases before level 5 send none.
+	Fates []*RecordFate `protobuf:"bytes,5,rep,name=fates,proto3" json:"fates,omitempty"`
+	// The blobs that must come before the offered manifest.
+	LackingBlobs  []string `protobuf:"bytes,6,rep,name=lacking_blobs,json=lackingBlobs,proto3" json:"lacking_blobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SiteAnswer) Reset() {
 	*x = SiteAnswer{}
-	mi := &file_standbywire_proto_msgTypes[3]
+	mi := &file_standbywire_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -327,7 +517,7 @@ func (x *SiteAnswer) String() string {
 func (*SiteAnswer) ProtoMessage() {}
 
 func (x *SiteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_standbywire_proto_msgTypes[3]
+	mi := &file_standbywire_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -340,7 +530,7 @@ func (x *SiteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteAnswer.ProtoReflect.Descriptor instead.
 func (*SiteAnswer) Descriptor() ([]byte, []int) {
-	return file_standbywire_proto_rawDescGZIP(), []int{3}
+	return file_standbywire_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SiteAnswer) GetFrom() *SiteGreeting {
@@ -371,6 +561,20 @@ func (x *SiteAnswer) GetRegistryCa() *RegistryCertificate {
 	return nil
 }
 
+func (x *SiteAnswer) GetFates() []*RecordFate {
+	if x != nil {
+		return x.Fates
+	}
+	return nil
+}
+
+func (x *SiteAnswer) GetLackingBlobs() []string {
+	if x != nil {
+		return x.LackingBlobs
+	}
+	return nil
+}
+
 // RecordsQuery asks for records. One transaction answers all of it.
 type RecordsQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -389,7 +593,7 @@ type RecordsQuery struct {
 
 func (x *RecordsQuery) Reset() {
 	*x = RecordsQuery{}
-	mi := &file_standbywire_proto_msgTypes[4]
+	mi := &file_standbywire_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -401,7 +605,7 @@ func (x *RecordsQuery) String() string {
 func (*RecordsQuery) ProtoMessage() {}
 
 func (x *RecordsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_standbywire_proto_msgTypes[4]
+	mi := &file_standbywire_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -414,7 +618,7 @@ func (x *RecordsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordsQuery.ProtoReflect.Descriptor instead.
 func (*RecordsQuery) Descriptor() ([]byte, []int) {
-	return file_standbywire_proto_rawDescGZIP(), []int{4}
+	return file_standbywire_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RecordsQuery) GetRulesAfter() uint64 {
@@ -472,7 +676,7 @@ type RangeHashes struct {
 
 func (x *RangeHashes) Reset() {
 	*x = RangeHashes{}
-	mi := &file_standbywire_proto_msgTypes[5]
+	mi := &file_standbywire_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -484,7 +688,7 @@ func (x *RangeHashes) String() string {
 func (*RangeHashes) ProtoMessage() {}
 
 func (x *RangeHashes) ProtoReflect() protoreflect.Message {
-	mi := &file_standbywire_proto_msgTypes[5]
+	mi := &file_standbywire_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -497,7 +701,7 @@ func (x *RangeHashes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeHashes.ProtoReflect.Descriptor instead.
 func (*RangeHashes) Descriptor() ([]byte, []int) {
-	return file_standbywire_proto_rawDescGZIP(), []int{5}
+	return file_standbywire_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RangeHashes) GetKind() string {
@@ -532,7 +736,7 @@ type KeyHash struct {
 
 func (x *KeyHash) Reset() {
 	*x = KeyHash{}
-	mi := &file_standbywire_proto_msgTypes[6]
+	mi := &file_standbywire_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -544,7 +748,7 @@ func (x *KeyHash) String() string {
 func (*KeyHash) ProtoMessage() {}
 
 func (x *KeyHash) ProtoReflect() protoreflect.Message {
-	mi := &file_standbywire_proto_msgTypes[6]
+	mi := &file_standbywire_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -557,7 +761,7 @@ func (x *KeyHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHash.ProtoReflect.Descriptor instead.
 func (*KeyHash) Descriptor() ([]byte, []int) {
-	return file_standbywire_proto_rawDescGZIP(), []int{6}
+	return file_standbywire_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *KeyHash) GetKey() []byte {
@@ -587,7 +791,7 @@ type RangeListing struct {
 
 func (x *RangeListing) Reset() {
 	*x = RangeListing{}
-	mi := &file_standbywire_proto_msgTypes[7]
+	mi := &file_standbywire_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -599,7 +803,7 @@ func (x *RangeListing) String() string {
 func (*RangeListing) ProtoMessage() {}
 
 func (x *RangeListing) ProtoReflect() protoreflect.Message {
-	mi := &file_standbywire_proto_msgTypes[7]
+	mi := &file_standbywire_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -612,7 +816,7 @@ func (x *RangeListing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeListing.ProtoReflect.Descriptor instead.
 func (*RangeListing) Descriptor() ([]byte, []int) {
-	return file_standbywire_proto_rawDescGZIP(), []int{7}
+	return file_standbywire_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RangeListing) GetAfter() []byte {
@@ -658,7 +862,7 @@ type RecordsAnswer struct {
 
 func (x *RecordsAnswer) Reset() {
 	*x = RecordsAnswer{}
-	mi := &file_standbywire_proto_msgTypes[8]
+	mi := &file_standbywire_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +874,7 @@ func (x *RecordsAnswer) String() string {
 func (*RecordsAnswer) ProtoMessage() {}
 
 func (x *RecordsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_standbywire_proto_msgTypes[8]
+	mi := &file_standbywire_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +887,7 @@ func (x *RecordsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordsAnswer.ProtoReflect.Descriptor instead.
 func (*RecordsAnswer) Descriptor() ([]byte, []int) {
-	return file_standbywire_proto_rawDescGZIP(), []int{8}
+	return file_standbywire_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RecordsAnswer) GetLogIndex() uint64 {
@@ -760,7 +964,7 @@ var File_standbywire_proto protoreflect.FileDescriptor
 
 const file_standbywire_proto_rawDesc = "" +
 	"\n" +
-	"\x11standbywire.proto\x12\batoll.v1\x1a\rcommand.proto\x1a\rrecords.proto\x1a\rstandby.proto\"\x86\x03\n" +
+	"\x11standbywire.proto\x12\batoll.v1\x1a\rcommand.proto\x1a\rrecords.proto\x1a\rstandby.proto\x1a\x0estranded.proto\"\x86\x03\n" +
 	"\fSiteGreeting\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
 	"\x06family\x18\x02 \x01(\tR\x06family\x12\x14\n" +
@@ -775,24 +979,43 @@ const file_standbywire_proto_rawDesc = "" +
 	" \x01(\tR\n" +
 	"partnerUrl\x12(\n" +
 	"\x10bytes_per_second\x18\v \x01(\x04R\x0ebytesPerSecond\x12'\n" +
-	"\x0fpartner_cluster\x18\f \x01(\tR\x0epartnerCluster\"\x83\x02\n" +
+	"\x0fpartner_cluster\x18\f \x01(\tR\x0epartnerCluster\"\x9d\x03\n" +
 	"\vSiteRequest\x12*\n" +
 	"\x04from\x18\x01 \x01(\v2\x16.atoll.v1.SiteGreetingR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x120\n" +
 	"\arecords\x18\x03 \x01(\v2\x16.atoll.v1.RecordsQueryR\arecords\x12/\n" +
 	"\x06report\x18\x04 \x01(\v2\x17.atoll.v1.StandbyReportR\x06report\x120\n" +
 	"\byield_to\x18\x06 \x01(\v2\x15.atoll.v1.SitePartnerR\ayieldTo\x12#\n" +
-	"\x03use\x18\a \x01(\v2\x11.atoll.v1.SiteUseR\x03use\"l\n" +
+	"\x03use\x18\a \x01(\v2\x11.atoll.v1.SiteUseR\x03use\x12#\n" +
+	"\ronly_compares\x18\b \x01(\bR\fonlyCompares\x124\n" +
+	"\bstranded\x18\t \x03(\v2\x18.atoll.v1.StrandedRecordR\bstranded\x12-\n" +
+	"\x06rescue\x18\n" +
+	" \x01(\v2\x15.atoll.v1.RescueOfferR\x06rescue\x12\x0e\n" +
+	"\x02ca\x18\v \x01(\tR\x02ca\"\x85\x01\n" +
+	"\n" +
+	"RecordFate\x12\x16\n" +
+	"\x06exists\x18\x01 \x01(\bR\x06exists\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x12\n" +
+	"\x04same\x18\x03 \x01(\bR\x04same\x12\x18\n" +
+	"\adeleted\x18\x04 \x01(\bR\adeleted\x12\x19\n" +
+	"\bon_trail\x18\x05 \x01(\bR\aonTrail\"\x9e\x01\n" +
+	"\vRescueOffer\x120\n" +
+	"\x06record\x18\x01 \x01(\v2\x18.atoll.v1.StrandedRecordR\x06record\x12.\n" +
+	"\bmanifest\x18\x02 \x01(\v2\x12.atoll.v1.ManifestR\bmanifest\x12\x14\n" +
+	"\x05force\x18\x03 \x01(\bR\x05force\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"l\n" +
 	"\aSiteUse\x12)\n" +
 	"\x05pulls\x18\x01 \x03(\v2\x13.atoll.v1.PullCountR\x05pulls\x126\n" +
-	"\baccounts\x18\x02 \x01(\v2\x1a.atoll.v1.RecordAccountUseR\baccounts\"\xd0\x01\n" +
+	"\baccounts\x18\x02 \x01(\v2\x1a.atoll.v1.RecordAccountUseR\baccounts\"\xa1\x02\n" +
 	"\n" +
 	"SiteAnswer\x12*\n" +
 	"\x04from\x18\x01 \x01(\v2\x16.atoll.v1.SiteGreetingR\x04from\x121\n" +
 	"\arecords\x18\x02 \x01(\v2\x17.atoll.v1.RecordsAnswerR\arecords\x12#\n" +
 	"\ryielded_index\x18\x03 \x01(\x04R\fyieldedIndex\x12>\n" +
 	"\vregistry_ca\x18\x04 \x01(\v2\x1d.atoll.v1.RegistryCertificateR\n" +
-	"registryCa\"\xf6\x01\n" +
+	"registryCa\x12*\n" +
+	"\x05fates\x18\x05 \x03(\v2\x14.atoll.v1.RecordFateR\x05fates\x12#\n" +
+	"\rlacking_blobs\x18\x06 \x03(\tR\flackingBlobs\"\xf6\x01\n" +
 	"\fRecordsQuery\x12\x1f\n" +
 	"\vrules_after\x18\x01 \x01(\x04R\n" +
 	"rulesAfter\x12#\n" +
@@ -843,53 +1066,62 @@ func file_standbywire_proto_rawDescGZIP() []byte {
 	return file_standbywire_proto_rawDescData
 }
 
-var file_standbywire_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_standbywire_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_standbywire_proto_goTypes = []any{
 	(*SiteGreeting)(nil),        // 0: atoll.v1.SiteGreeting
 	(*SiteRequest)(nil),         // 1: atoll.v1.SiteRequest
-	(*SiteUse)(nil),             // 2: atoll.v1.SiteUse
-	(*SiteAnswer)(nil),          // 3: atoll.v1.SiteAnswer
-	(*RecordsQuery)(nil),        // 4: atoll.v1.RecordsQuery
-	(*RangeHashes)(nil),         // 5: atoll.v1.RangeHashes
-	(*KeyHash)(nil),             // 6: atoll.v1.KeyHash
-	(*RangeListing)(nil),        // 7: atoll.v1.RangeListing
-	(*RecordsAnswer)(nil),       // 8: atoll.v1.RecordsAnswer
-	(SiteRole)(0),               // 9: atoll.v1.SiteRole
-	(*SitePromotion)(nil),       // 10: atoll.v1.SitePromotion
-	(*StandbyReport)(nil),       // 11: atoll.v1.StandbyReport
-	(*SitePartner)(nil),         // 12: atoll.v1.SitePartner
-	(*PullCount)(nil),           // 13: atoll.v1.PullCount
-	(*RecordAccountUse)(nil),    // 14: atoll.v1.RecordAccountUse
-	(*RegistryCertificate)(nil), // 15: atoll.v1.RegistryCertificate
-	(*FollowedKey)(nil),         // 16: atoll.v1.FollowedKey
-	(*FollowedRecord)(nil),      // 17: atoll.v1.FollowedRecord
-	(*Change)(nil),              // 18: atoll.v1.Change
+	(*RecordFate)(nil),          // 2: atoll.v1.RecordFate
+	(*RescueOffer)(nil),         // 3: atoll.v1.RescueOffer
+	(*SiteUse)(nil),             // 4: atoll.v1.SiteUse
+	(*SiteAnswer)(nil),          // 5: atoll.v1.SiteAnswer
+	(*RecordsQuery)(nil),        // 6: atoll.v1.RecordsQuery
+	(*RangeHashes)(nil),         // 7: atoll.v1.RangeHashes
+	(*KeyHash)(nil),             // 8: atoll.v1.KeyHash
+	(*RangeListing)(nil),        // 9: atoll.v1.RangeListing
+	(*RecordsAnswer)(nil),       // 10: atoll.v1.RecordsAnswer
+	(SiteRole)(0),               // 11: atoll.v1.SiteRole
+	(*SitePromotion)(nil),       // 12: atoll.v1.SitePromotion
+	(*StandbyReport)(nil),       // 13: atoll.v1.StandbyReport
+	(*SitePartner)(nil),         // 14: atoll.v1.SitePartner
+	(*StrandedRecord)(nil),      // 15: atoll.v1.StrandedRecord
+	(*Manifest)(nil),            // 16: atoll.v1.Manifest
+	(*PullCount)(nil),           // 17: atoll.v1.PullCount
+	(*RecordAccountUse)(nil),    // 18: atoll.v1.RecordAccountUse
+	(*RegistryCertificate)(nil), // 19: atoll.v1.RegistryCertificate
+	(*FollowedKey)(nil),         // 20: atoll.v1.FollowedKey
+	(*FollowedRecord)(nil),      // 21: atoll.v1.FollowedRecord
+	(*Change)(nil),              // 22: atoll.v1.Change
 }
 var file_standbywire_proto_depIdxs = []int32{
-	9,  // 0: atoll.v1.SiteGreeting.role:type_name -> atoll.v1.SiteRole
-	10, // 1: atoll.v1.SiteGreeting.promotion:type_name -> atoll.v1.SitePromotion
+	11, // 0: atoll.v1.SiteGreeting.role:type_name -> atoll.v1.SiteRole
+	12, // 1: atoll.v1.SiteGreeting.promotion:type_name -> atoll.v1.SitePromotion
 	0,  // 2: atoll.v1.SiteRequest.from:type_name -> atoll.v1.SiteGreeting
-	4,  // 3: atoll.v1.SiteRequest.records:type_name -> atoll.v1.RecordsQuery
-	11, // 4: atoll.v1.SiteRequest.report:type_name -> atoll.v1.StandbyReport
-	12, // 5: atoll.v1.SiteRequest.yield_to:type_name -> atoll.v1.SitePartner
-	2,  // 6: atoll.v1.SiteRequest.use:type_name -> atoll.v1.SiteUse
-	13, // 7: atoll.v1.SiteUse.pulls:type_name -> atoll.v1.PullCount
-	14, // 8: atoll.v1.SiteUse.accounts:type_name -> atoll.v1.RecordAccountUse
-	0,  // 9: atoll.v1.SiteAnswer.from:type_name -> atoll.v1.SiteGreeting
-	8,  // 10: atoll.v1.SiteAnswer.records:type_name -> atoll.v1.RecordsAnswer
-	15, // 11: atoll.v1.SiteAnswer.registry_ca:type_name -> atoll.v1.RegistryCertificate
-	16, // 12: atoll.v1.RecordsQuery.wanted:type_name -> atoll.v1.FollowedKey
-	5,  // 13: atoll.v1.RecordsQuery.compare:type_name -> atoll.v1.RangeHashes
-	6,  // 14: atoll.v1.RangeHashes.ranges:type_name -> atoll.v1.KeyHash
-	6,  // 15: atoll.v1.RangeListing.records:type_name -> atoll.v1.KeyHash
-	17, // 16: atoll.v1.RecordsAnswer.records:type_name -> atoll.v1.FollowedRecord
-	18, // 17: atoll.v1.RecordsAnswer.trail:type_name -> atoll.v1.Change
-	7,  // 18: atoll.v1.RecordsAnswer.listings:type_name -> atoll.v1.RangeListing
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	6,  // 3: atoll.v1.SiteRequest.records:type_name -> atoll.v1.RecordsQuery
+	13, // 4: atoll.v1.SiteRequest.report:type_name -> atoll.v1.StandbyReport
+	14, // 5: atoll.v1.SiteRequest.yield_to:type_name -> atoll.v1.SitePartner
+	4,  // 6: atoll.v1.SiteRequest.use:type_name -> atoll.v1.SiteUse
+	15, // 7: atoll.v1.SiteRequest.stranded:type_name -> atoll.v1.StrandedRecord
+	3,  // 8: atoll.v1.SiteRequest.rescue:type_name -> atoll.v1.RescueOffer
+	15, // 9: atoll.v1.RescueOffer.record:type_name -> atoll.v1.StrandedRecord
+	16, // 10: atoll.v1.RescueOffer.manifest:type_name -> atoll.v1.Manifest
+	17, // 11: atoll.v1.SiteUse.pulls:type_name -> atoll.v1.PullCount
+	18, // 12: atoll.v1.SiteUse.accounts:type_name -> atoll.v1.RecordAccountUse
+	0,  // 13: atoll.v1.SiteAnswer.from:type_name -> atoll.v1.SiteGreeting
+	10, // 14: atoll.v1.SiteAnswer.records:type_name -> atoll.v1.RecordsAnswer
+	19, // 15: atoll.v1.SiteAnswer.registry_ca:type_name -> atoll.v1.RegistryCertificate
+	2,  // 16: atoll.v1.SiteAnswer.fates:type_name -> atoll.v1.RecordFate
+	20, // 17: atoll.v1.RecordsQuery.wanted:type_name -> atoll.v1.FollowedKey
+	7,  // 18: atoll.v1.RecordsQuery.compare:type_name -> atoll.v1.RangeHashes
+	8,  // 19: atoll.v1.RangeHashes.ranges:type_name -> atoll.v1.KeyHash
+	8,  // 20: atoll.v1.RangeListing.records:type_name -> atoll.v1.KeyHash
+	21, // 21: atoll.v1.RecordsAnswer.records:type_name -> atoll.v1.FollowedRecord
+	22, // 22: atoll.v1.RecordsAnswer.trail:type_name -> atoll.v1.Change
+	9,  // 23: atoll.v1.RecordsAnswer.listings:type_name -> atoll.v1.RangeListing
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_standbywire_proto_init() }
@@ -900,13 +1132,14 @@ func file_standbywire_proto_init() {
 	file_command_proto_init()
 	file_records_proto_init()
 	file_standby_proto_init()
+	file_stranded_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_standbywire_proto_rawDesc), len(file_standbywire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -75,6 +75,7 @@ func TestOldPrimaryListsWhatOnlyItHas(t *testing.T) {
 	second.atoll(follow + a.URL())
 	first.atoll(awaitStandby)
 
+	b.User = a.User
 	b.Stop()
 	first.push("app", "stranded")
 	first.refused("standby status --wait 1s", "not everything has arrived")
@@ -82,6 +83,8 @@ func TestOldPrimaryListsWhatOnlyItHas(t *testing.T) {
 	b.Start()
 	b.WaitReady()
 	second.refused("standby promote", "--force")
+	second.atoll("standby promote --force --dry-run", "behind", "nothing has changed", "!still answers")
+	second.has("the check", second.submit(200, "standbys", "do=check"), "If you promote", "is a standby")
 	second.atoll("standby promote --force", "behind", "retention is paused")
 	second.atoll("standby status", "may still take pushes")
 
@@ -89,8 +92,33 @@ func TestOldPrimaryListsWhatOnlyItHas(t *testing.T) {
 	a.WaitReady()
 	first.awaitOutput("standby status", "fenced")
 	first.has("the page", first.http(200, "GET", "/ui/standbys", ""), "is fenced")
-	first.atoll(follow+b.URL(), "app:stranded", "!app:shared")
+	first.awaitOutput("standby status", "app:stranded")
+	first.atoll(follow+b.URL()+" --dry-run", "app:stranded", "!app:shared", "would be refused")
+	first.refused(follow+b.URL(), "atoll standby rescue")
+	first.atoll(follow+b.URL()+" --force", "app:stranded")
+	first.atoll(awaitStandby)
 	first.has("the page", first.http(200, "GET", "/ui/standbys", ""), "app:stranded")
+	first.atoll("standby rescue --dry-run", "rescued tag app:stranded")
+	second.http(404, "GET", "/v2/app/manifests/stranded", "")
+	first.has("the rescue", first.submit(200, "standbys", "do=rescue"), "rescued", "!Only at this site")
+	second.http(200, "GET", "/v2/app/manifests/stranded", "")
+}
+
+func TestStandbyOutlastsNewCAs(t *testing.T) {
+	first := startEdgeSite(t, 1)
+	second := first.another(withLogins)
+	a, b := first.Members[0], second.Members[0]
+	issueCertificate(a, registryHost(a), registryHost(b))
+	issueCertificate(b, registryHost(b))
+	second.atoll("standby follow " + a.URL() + " --ca " + first.trustedCA() + " --token-file " + first.write("token", first.atoll("standby token")))
+	for range 2 {
+		second.atoll(awaitStandby)
+		first.atoll("ca registry --replace")
+	}
+	a.Stop() // This ends the connections.
+	a.Start()
+	a.WaitReady()
+	first.atoll(awaitStandby, "following")
 }
 
 // issueCertificate restarts a node with a certificate from its cluster.

@@ -516,7 +516,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Another site was promoted, and this one does not follow it.
-          description: It serves old tags under old rules. Run 'atoll standby follow' here.
+          description: It serves old tags under old rules. Run 'atoll standby rescue' and 'atoll standby follow' here.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/standby.md#when-something-fails
 
       - alert: AtollQuotaNearlyUsed

@@ -98,7 +98,7 @@ var done = map[string]string{
 	"edges-rotate": "The group has a new key.",
 	"edges-warm":   "The edges fetch the image.", "edges-stop": "The image is no longer kept warm.", "edges-rule": "Rule added.", "edges-remove-rule": "Rule removed.",
 	"standby-remove": "Standby removed.", "standby-promote": "This cluster is the primary now. Point the registry's name at it.",
-	"standby-force": "This cluster is the primary now, and retention is paused. Point the registry's name at it.",
+	"standby-force": "This cluster is the primary now. The Cluster page says what is paused. Point the registry's name at it.",
 	"signer-save":   "Signer saved.", "signer-remove": "Signer removed.",
 	"inventory-retry": "The layers will be read anew.",
 	"advisories-load": "Load started. It shows here once the feed is active.", "advisories-unload": "Advisories unloaded.", "advisories-schedule": "Schedule saved.",

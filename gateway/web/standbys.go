@@ -12,6 +12,10 @@ type standbysView struct {
 	standbys.SiteStatus
 	// Made is a token that was just made; empty for none.
 	Made string
+	// Rescue is the report of a rescue that has just ended; nil for none.
+	Rescue *standbys.RescueReport
+	// Risks are those of a forced promotion that was just checked.
+	Risks []string
 }
 
 // Lag returns a standby's lag in whole seconds, as a duration.
@@ -20,11 +24,10 @@ func (standbysView) Lag(s standbys.Standby) string {
 }
 
 func (p *Pages) showStandbys(w http.ResponseWriter, r *http.Request, fault error) {
-	p.showStandbysWith(w, r, "", fault)
+	p.showStandbysWith(w, r, standbysView{}, fault)
 }
 
-func (p *Pages) showStandbysWith(w http.ResponseWriter, r *http.Request, made string, fault error) {
-	shown := standbysView{Made: made}
+func (p *Pages) showStandbysWith(w http.ResponseWriter, r *http.Request, shown standbysView, fault error) {
 	err := call(p, r, standbys.GetStatus, api.None{}, &shown.SiteStatus)
 	p.showUnless(w, r, err, "standbys", view{Title: "Standbys", Section: "cluster", Page: shown}, fault)
 }
@@ -35,7 +38,17 @@ func (p *Pages) changeStandbys(w http.ResponseWriter, r *http.Request) error {
 	case "token":
 		var made standbys.StandbyToken
 		err := call(p, r, standbys.AddToken, api.WithBody(standbys.NewStandbyToken{Name: name}), &made)
-		p.showStandbysWith(w, r, made.Token, err)
+		p.showStandbysWith(w, r, standbysView{Made: made.Token}, err)
+		return nil
+	case "rescue":
+		var report standbys.RescueReport
+		err := call(p, r, standbys.Rescue, api.WithBody(standbys.RescueOptions{}), &report)
+		p.showStandbysWith(w, r, standbysView{Rescue: &report}, err)
+		return nil
+	case "check":
+		var preview standbys.SiteStatus
+		err := call(p, r, standbys.Promote, api.WithBody(standbys.Promotion{Force: true, DryRun: true}), &preview)
+		p.showStandbysWith(w, r, standbysView{Risks: preview.Warnings}, err)
 		return nil
 	case "remove":
 		err := call(p, r, standbys.Remove, standbys.NamedStandby{Name: name}, nil)

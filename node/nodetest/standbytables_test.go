@@ -19,6 +19,7 @@ func init() {
 		{"DELETE /standby/tokens/{name}", "/standby/tokens/none", "", operators, ""},
 		{"POST /standby/follow", "/standby/follow", "{}", operators, ""},
 		{"POST /standby/promote", "/standby/promote", "{}", operators, ""},
+		{"POST /standby/rescue", "/standby/rescue", "{}", operators, ""},
 	}...)
 	pageRoles = slices.Concat([]roleRequest{ // The logout must stay the last row.
 		{"GET /ui/standbys", "/ui/standbys", "", operators, ""},
@@ -28,6 +29,9 @@ func init() {
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		return errors.Join(
 			store.PutSite(ctx, &atoll.PutSite{Site: &atoll.Site{Family: store.Family()}}),
+			store.PutStranded(ctx, &atoll.PutStranded{SiteRevision: store.LocalSite().GetRevision(), Records: []*atoll.StrandedRecord{
+				{Key: &atoll.FollowedKey{Kind: "tags", Key: []byte("far\x00late")}, Digest: "sha256:late", Keeps: []string{"sha256:late"}, Reported: true},
+			}}),
 			store.PutStandbyToken(ctx, &atoll.StandbyToken{Name: "far", Sha256: make([]byte, sha256.Size)}),
 			store.PutStandbyReport(ctx, &atoll.StandbyReport{Name: "other", Token: "far"}))
 	})

@@ -32,8 +32,25 @@ type SiteStatus struct {
 	BytesPerSecond uint64         `json:"bytes_per_second,omitempty" doc:"The limit with which this cluster fetches blobs as a standby."`
 	Standbys       []Standby      `json:"standbys" doc:"At a primary, all its standbys. At a standby, only itself."`
 	Tokens         []StandbyToken `json:"tokens"`
-	OnlyHere       []string       `json:"only_here,omitempty" doc:"The first changes that this cluster made as a primary, and that its successor never got."`
+	OnlyHere       []string       `json:"only_here,omitempty" doc:"The first images and changes of this site that its primary never got."`
 	OnlyHereCount  uint64         `json:"only_here_count,omitempty"`
+	AwaitsRescue   bool           `json:"awaits_rescue,omitempty" doc:"No rescue has dealt with some of them."`
+	Uncompared     bool           `json:"uncompared,omitempty" doc:"It has not compared itself with the primary yet, so it may have more."`
+	LeftBehind     []OtherSite    `json:"left_behind,omitempty" doc:"At a primary, the sites that have not followed it since its promotion."`
+	Warnings       []string       `json:"warnings,omitempty" doc:"In the answer to a dry run or a forced promotion, what the operator must know."`
+}
+
+// OtherSite is a cluster that has been a standby or their primary.
+type OtherSite struct {
+	Name    string `json:"name" doc:"That of its token."`
+	Cluster string `json:"cluster"`
+	URL     string `json:"url"`
+}
+
+// Advice says what to do about a site that was left behind.
+func (s OtherSite) Advice() string {
+	return "the site " + s.URL + " (token " + s.Name + ") does not follow this primary, and gets no bans or revocations: " +
+		"run 'atoll standby follow' there, or 'atoll standby remove " + s.Cluster + "' here if it is gone"
 }
 
 // Standby says how far one standby has come.
@@ -50,6 +67,7 @@ type Standby struct {
 	Comparing      bool       `json:"comparing"`
 	Compared       *time.Time `json:"compared,omitempty" doc:"When the last comparison of all records ended."`
 	Differences    uint64     `json:"differences" doc:"How many unexpected differences that comparison has mended."`
+	AwaitsRescue   bool       `json:"awaits_rescue,omitempty" doc:"At a primary: the standby has images or changes that never got here."`
 }
 
 // StandbyToken lets a cluster follow this one.
@@ -76,12 +94,14 @@ type PrimaryToFollow struct {
 	CA             string  `json:"ca,omitempty" maxLength:"65536" doc:"Certificates in PEM that the sites trust beside the system's."`
 	OwnURL         string  `json:"own_url,omitempty" maxLength:"1000" doc:"Where the other site reaches this one after a switch. By default it is this node's URL."`
 	BytesPerSecond *uint64 `json:"bytes_per_second,omitempty" doc:"The limit for fetching blobs; 0 for none."`
-	Force          bool    `json:"force,omitempty" doc:"Follow although this cluster has images that the primary may lack. They go into history."`
+	Force          bool    `json:"force,omitempty" doc:"Follow although this cluster has images that the primary lacks. History keeps them until a rescue."`
+	DryRun         bool    `json:"dry_run,omitempty" doc:"Only list what the primary lacks."`
 }
 
 // Promotion says how to promote a standby.
 type Promotion struct {
-	Force bool `json:"force,omitempty" doc:"Do without the primary, and without what has not arrived."`
+	Force  bool `json:"force,omitempty" doc:"Do without the primary, and without what has not arrived."`
+	DryRun bool `json:"dry_run,omitempty" doc:"With force: only give the warnings."`
 }
 
 // StandbyMark is a moment at the primary.
@@ -98,7 +118,7 @@ var (
 	AddToken = api.Op[struct{ Body NewStandbyToken }, StandbyToken]{ID: "addStandbyToken", Method: "POST", Path: "/standby/tokens",
 		Needs: api.NeedsOperate, Audit: "standby token", Summary: "Make a token that reads all images, password hashes and secrets."}
 	Remove = api.Op[NamedStandby, SiteStatus]{ID: "removeStandby", Method: "DELETE", Path: "/standby/tokens/{name}",
-		Needs: api.NeedsOperate, Audit: "standby remove", Summary: "Revoke a token, and forget its standby."}
+		Needs: api.NeedsOperate, Audit: "standby remove", Summary: "Revoke a token and forget its standby, or forget one cluster by its id."}
 	Follow = api.Op[struct{ Body PrimaryToFollow }, SiteStatus]{ID: "followPrimary", Method: "POST", Path: "/standby/follow",
 		Needs: api.NeedsOperate, Audit: "standby follow", Summary: "Make this cluster a standby, or change how it follows."}
 	Promote = api.Op[struct{ Body Promotion }, SiteStatus]{ID: "promoteStandby", Method: "POST", Path: "/standby/promote",

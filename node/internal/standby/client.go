@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protodelim"
@@ -24,9 +25,10 @@ import (
 
 // Partners use these paths of the registry port.
 const (
-	pathPrefix = "/standby/"
-	pathAsk    = pathPrefix + "v1/ask"
-	pathBlobs  = pathPrefix + "v1/blobs/"
+	pathPrefix  = "/standby/"
+	pathAsk     = pathPrefix + "v1/ask"
+	pathRescued = pathPrefix + "v1/rescued/"
+	pathBlobs   = pathPrefix + "v1/blobs/"
 )
 
 const (
@@ -41,8 +43,12 @@ const (
 // partner is a client of another cluster.
 type partner struct {
 	*proto.SitePartner
-	client *http.Client
+	// trusted has the CAs with which client was made.
+	trusted string
+	client  atomic.Pointer[http.Client]
 }
+
+func (p *partner) close() { p.client.Load().CloseIdleConnections() }
 
 // checkURL refuses a URL over which others could read the cluster's secrets.
 func checkURL(text string) error {
@@ -71,15 +77,25 @@ func (s *Site) connect(to *proto.SitePartner) (*partner, error) {
 	if err := checkURL(to.GetUrl()); err != nil {
 		return nil, err
 	}
-	ca, err := s.withOwnCA(to.GetCa())
-	if err != nil {
-		return nil, err
+	p := &partner{SitePartner: to}
+	return p, s.renewTrust(p)
+}
+
+// renewTrust gives a partner a new client if the registry's CA was replaced.
+func (s *Site) renewTrust(p *partner) error {
+	ca, err := s.withOwnCA(p.GetCa())
+	if err != nil || ca == p.trusted && p.client.Load() != nil {
+		return err
 	}
-	client, err := s.Connect(to.GetUrl(), ca)
+	client, err := s.Connect(p.GetUrl(), ca)
 	if err != nil {
-		return nil, api.Invalid("%s: %v", to.GetUrl(), err)
+		return api.Invalid("%s: %v", p.GetUrl(), err)
 	}
-	return &partner{to, client}, nil
+	p.trusted = ca
+	if old := p.client.Swap(client); old != nil {
+		old.CloseIdleConnections()
+	}
+	return nil
 }
 
 // askOnce sends one request on a connection of its own.
@@ -88,7 +104,7 @@ func (s *Site) askOnce(ctx context.Context, to *proto.SitePartner, request *prot
 	if err != nil {
 		return nil, err
 	}
-	defer p.client.CloseIdleConnections()
+	defer p.close()
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	return p.ask(ctx, request)
@@ -100,7 +116,7 @@ func (p *partner) ask(ctx context.Context, request *proto.SiteRequest) (*proto.S
 	if _, err := protodelim.MarshalTo(&encoded, request); err != nil {
 		return nil, err
 	}
-	body, err := p.send(ctx, http.MethodPost, pathAsk, encoded.Bytes())
+	body, err := p.send(ctx, http.MethodPost, pathAsk, &encoded)
 	if err != nil {
 		return nil, err
 	}
@@ -112,14 +128,22 @@ func (p *partner) ask(ctx context.Context, request *proto.SiteRequest) (*proto.S
 	return answer, nil
 }
 
-func (p *partner) send(ctx context.Context, method, path string, body []byte) (io.ReadCloser, error) {
-	request, err := http.NewRequestWithContext(ctx, method, p.GetUrl()+path, bytes.NewReader(body))
+func (p *partner) push(ctx context.Context, repository, digest string, content io.ReadCloser) error {
+	body, err := p.send(ctx, http.MethodPut, pathRescued+digest+"/"+repository, content)
+	if err != nil {
+		return err
+	}
+	return body.Close()
+}
+
+func (p *partner) send(ctx context.Context, method, path string, body io.Reader) (io.ReadCloser, error) {
+	request, err := http.NewRequestWithContext(ctx, method, p.GetUrl()+path, body)
 	if err != nil {
 		return nil, err
 	}
 	request.Header.Set("Authorization", "Bearer "+p.GetToken())
 	request.Header.Set("Content-Type", messageType)
-	response, err := p.client.Do(request)
+	response, err := p.client.Load().Do(request)
 	if err != nil {
 		return nil, p.failure("%s", outbound.Explain(err))
 	}
@@ -130,6 +154,8 @@ func (p *partner) send(ctx context.Context, method, path string, body []byte) (i
 	text, _ := io.ReadAll(io.LimitReader(response.Body, maxErrorBytes)) // Without it, the status has to do.
 	said := api.ReadError(text)
 	switch {
+	case response.StatusCode == http.StatusRequestEntityTooLarge:
+		return nil, refused("%s: its balancer refuses so large a request: lift that limit for %s", p.GetUrl(), pathPrefix)
 	case said == nil:
 		return nil, p.failure("it answered %s: check that it is an atoll cluster of level 4, and that its balancer passes %s on", response.Status, pathPrefix)
 	case said.Code == codeRefused:

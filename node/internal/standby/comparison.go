@@ -55,7 +55,7 @@ func (c *comparison) holdsFeed() bool {
 // compare removes the content that the primary lacks in the listed ranges, and notes which records to ask for.
 func (f *follower) compare(ctx context.Context, answer *proto.RecordsAnswer) error {
 	c, current := f.comparison, f.comparison.steps[0]
-	var removals []*proto.FollowedRecord
+	var gone []*proto.FollowedKey
 	for _, listing := range answer.GetListings() {
 		lacking, extra, err := f.Store.LocalDifference(current.Name, listing)
 		if err != nil {
@@ -75,14 +75,32 @@ func (f *follower) compare(ctx context.Context, answer *proto.RecordsAnswer) err
 			f.wanted = append(f.wanted, extra...)
 			continue
 		}
-		for _, key := range extra {
-			removals = append(removals, &proto.FollowedRecord{Key: key, Removed: true, Stranded: f.mayHaveMore})
-		}
+		gone = append(gone, extra...)
+	}
+	removals, err := f.removalsOf(ctx, current.Name, gone)
+	if err != nil {
+		return err
 	}
 	if c.after = answer.GetComparedTo(); len(c.after) == 0 {
 		c.steps = c.steps[1:]
 	}
 	return f.restrict(ctx, removals)
+}
+
+// removalsOf has history keep the manifests that a new primary may never have had.
+func (f *follower) removalsOf(ctx context.Context, kind string, keys []*proto.FollowedKey) (removals []*proto.FollowedRecord, err error) {
+	var stranded []*proto.StrandedRecord
+	if f.progress.GetCompleteIndex() == 0 && !f.site.GetYielded() && (kind == kindManifests || kind == kindHistory) {
+		stranded, err = f.strandedAmong(ctx, f.primary, keys)
+	}
+	kept := map[recordKey]bool{}
+	for _, record := range stranded {
+		kept[keyOf(record.GetKey())] = true
+	}
+	for _, key := range keys {
+		removals = append(removals, &proto.FollowedRecord{Key: key, Removed: true, Stranded: kept[keyOf(key)]})
+	}
+	return removals, err
 }
 
 // loggedDifferences bounds the lines of one comparison.

@@ -152,7 +152,8 @@ func (d *downloads) keepFetching(ctx context.Context, blob *download, turns *sem
 func (d *downloads) fetch(ctx context.Context, blob *download, endTurn func()) error {
 	content := &blobReader{ctx: ctx, primary: d.primary, pace: d.pace, blob: blob, endTurn: endTurn}
 	defer content.disconnect()
-	if err := d.Blobs.Write(metadata.FromPrimary(ctx), blob.digest, content); err != nil {
+	// No client can name this repository, and the blob gets no link there.
+	if err := d.Blobs.Write(metadata.FromPrimary(ctx), "_primary", blob.digest, content); err != nil {
 		return err
 	}
 	return d.Store.CatchUp(ctx)

@@ -34,11 +34,14 @@ type world struct {
 	token        string
 	// hosts has a *cluster for each name that answers, and held has the digests of the blobs that don't arrive.
 	hosts, held sync.Map
-	sentBytes   atomic.Int64
+	// cuts has the links that are down.
+	cuts      sync.Map
+	sentBytes atomic.Int64
 }
 
 type cluster struct {
 	*storetest.Registry
+	host string
 	site *Site
 	stop func()
 }
@@ -57,11 +60,11 @@ func run(t *testing.T, test func(*world)) {
 }
 
 func (w *world) start(host, id string) *cluster {
-	c := &cluster{Registry: storetest.Open(w.T)}
+	c := &cluster{Registry: storetest.Open(w.T), host: host}
 	c.Must(c.Store.InitCluster(w.Context(), id))
 	c.site = &Site{
 		Store: c.Store, Blobs: c, NodeURL: "https://" + host,
-		Connect: func(_, _ string) (*http.Client, error) { return &http.Client{Transport: w}, nil },
+		Connect: func(_, _ string) (*http.Client, error) { return &http.Client{Transport: uplink{w, c.host}}, nil },
 		AdoptCA: func(context.Context, *proto.RegistryCertificate) error { return nil },
 	}
 	c.Store.ForwardUse(c.site.ForwardUse)
@@ -76,8 +79,16 @@ func (w *world) newLeader(c *cluster) {
 	c.stop = loop.Start(w.Context(), c.site.Lead)
 }
 
+// uplink carries the requests of one host.
+type uplink struct {
+	*world
+	from string
+}
+
+func linkOf(one, other string) string { return min(one, other) + " " + max(one, other) }
+
 // RoundTrip takes 100 ms, and breaks each blob after 1,000 bytes.
-func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
+func (w uplink) RoundTrip(r *http.Request) (*http.Response, error) {
 	blob, isBlob := strings.CutPrefix(path.Dir(r.URL.Path), pathBlobs)
 	for held := true; held; _, held = w.held.Load(blob) {
 		if err := loop.Sleep(r.Context(), 100*time.Millisecond); err != nil {
@@ -85,7 +96,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	}
 	host, found := w.hosts.Load(r.URL.Host)
-	if !found {
+	if _, isCut := w.cuts.Load(linkOf(w.from, r.URL.Host)); !found || isCut {
 		return nil, errors.New("no route to host")
 	}
 	answer := httptest.NewRecorder()
@@ -97,17 +108,22 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer.Result(), nil
 }
 
-func (c *cluster) Write(ctx context.Context, name string, content io.Reader) error {
+func (c *cluster) WriteManifest(_ context.Context, content []byte) ([]*proto.Extent, error) {
+	return c.Extents(content), nil
+}
+
+func (c *cluster) Write(ctx context.Context, repository, name string, content io.Reader) error {
 	all, err := io.ReadAll(content)
 	d := v1.Descriptor{Digest: digest.FromBytes(all)}
 	if err != nil || d.Digest.String() != name {
 		return cmp.Or(err, errors.New("wrong content"))
 	}
-	return c.Store.CommitBlob(ctx, &proto.CommitBlob{Repository: "any", Digest: name, Size: uint64(len(all)), Extents: c.Extents(all)})
+	return c.Store.CommitBlob(ctx, &proto.CommitBlob{Repository: repository, Digest: name, Size: uint64(len(all)), Extents: c.Extents(all)})
 }
 
 func (w *world) follow(c *cluster, host string, force bool) error {
-	return c.site.follow(w.Context(), standbys.PrimaryToFollow{URL: "https://" + host, Token: w.token, Force: force})
+	_, err := c.site.follow(w.Context(), standbys.PrimaryToFollow{URL: "https://" + host, Token: w.token, Force: force})
+	return err
 }
 
 // pair makes the second cluster a standby that has everything.
@@ -117,10 +133,18 @@ func (w *world) pair() {
 	w.awaitEqual(w.main, w.second)
 }
 
-func (c *cluster) own() standbys.Standby {
+func (c *cluster) status() standbys.SiteStatus {
 	status, err := c.site.status()
 	c.Must(err)
-	return status.Standbys[0]
+	return status
+}
+
+func (c *cluster) own() standbys.Standby { return c.status().Standbys[0] }
+
+func (c *cluster) problems() []string {
+	problems, _, err := c.site.Problems(context.Background())
+	c.Must(err)
+	return problems
 }
 
 func (w *world) within(limit time.Duration, what string, done func() bool) {

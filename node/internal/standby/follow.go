@@ -1,11 +1,9 @@
 package standby
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"strings"
-	"time"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -18,54 +16,71 @@ import (
 // minBytesPerSecond keeps transfers from counting as stalled.
 const minBytesPerSecond = 256 << 10
 
-// follow makes the cluster a standby, or changes how it follows.
-func (s *Site) follow(ctx context.Context, in standbys.PrimaryToFollow) error {
+// follow makes the cluster a standby, or changes how it follows. It returns what only this site has, or nil if it has not compared.
+func (s *Site) follow(ctx context.Context, in standbys.PrimaryToFollow) (*listing, error) {
 	old, err := s.currentSite(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	next, err := s.standbyOf(old, in)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	own := s.greeting(nil) // Without an epoch, so that asking fences nobody.
-	answer, err := s.askOnce(ctx, next.GetPartner(), &proto.SiteRequest{From: own})
+	primary, err := s.greetPrimary(ctx, next.GetPartner())
 	if err != nil {
-		return err
-	}
-	primary := answer.GetFrom()
-	if primary.GetRole() != rolePrimary {
-		return refused("%s is not a primary: 'atoll standby status' there names the cluster to follow", in.URL)
-	}
-	if err := checkFit(primary, own); err != nil {
-		return err
+		return nil, err
 	}
 	next.Partner.Cluster = primary.GetCluster()
 	goesOn := old.GetRole() == roleStandby && old.GetPartner().GetCluster() == primary.GetCluster() && !in.Force
-	if !goesOn && !in.Force {
-		if err := s.checkNotAhead(old, primary.GetPromotion()); err != nil {
-			return err
+	if goesOn && !in.DryRun {
+		next.Yielded = old.GetYielded()
+		return nil, s.Store.PutSite(ctx, &proto.PutSite{Site: next})
+	}
+	repositories, err := s.Store.RepositoryNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found := newListing()
+	if next.Uncompared = len(repositories) > 0 || old.GetFamily() == primary.GetFamily(); next.GetUncompared() {
+		if err := s.survey(ctx, next.GetPartner(), found.add); err != nil {
+			return nil, err
 		}
 	}
-	if !goesOn {
-		if err := s.beginAnew(ctx, next, primary, hasSucceeded(primary, old), in.Force); err != nil {
-			return err
-		}
+	switch {
+	case in.Force:
+	case len(repositories) > 0 && !hasSucceeded(primary, old):
+		return found, refused("this cluster has repositories, such as %s, and %s has not taken over from it: check that you are at the right site; "+
+			"--dry-run lists what the primary lacks, and --force replaces all accounts and rules here, and keeps those images out of service", repositories[0], in.URL)
+	case found.unreported != "":
+		return found, refused("the primary never got %d of this site's images and changes, such as %s: --dry-run lists them; %s",
+			found.count, found.unreported, s.adviseOnStranded(old, primary))
 	}
-	return s.Store.PutSite(ctx, &proto.PutSite{Site: next, BeginsAnew: !goesOn})
+	if in.DryRun {
+		return found, nil
+	}
+	return found, s.beginAnew(ctx, next, primary, found)
 }
 
-// checkNotAhead refuses a standby that has got more from the old primary than the site that was promoted by force.
-func (s *Site) checkNotAhead(site *proto.Site, promotion *proto.SitePromotion) error {
-	progress, err := s.Store.LocalStandbyProgress()
-	if err != nil || !promotion.GetForced() || promotion.GetOldCluster() != site.GetPartner().GetCluster() {
-		return err
+func (s *Site) greetPrimary(ctx context.Context, to *proto.SitePartner) (*proto.SiteGreeting, error) {
+	own := s.greeting(nil) // Without an epoch, so that asking fences nobody.
+	answer, err := s.askOnce(ctx, to, &proto.SiteRequest{From: own})
+	if err != nil {
+		return nil, err
 	}
-	if bytes.Compare(progress.GetTrailPlace(), promotion.GetOldTrailPlace()) > 0 {
-		return refused("this standby has changes of the old primary that the promoted site lacks: " +
-			"compare the logs of both, repeat the pushes and bans that you need there, and then add --force")
+	if answer.GetFrom().GetRole() != rolePrimary {
+		return nil, refused("%s is not a primary: 'atoll standby status' there names the cluster to follow", to.GetUrl())
 	}
-	return nil
+	return answer.GetFrom(), checkFit(answer.GetFrom(), own)
+}
+
+func (s *Site) adviseOnStranded(site *proto.Site, primary *proto.SiteGreeting) string {
+	switch {
+	case !s.canRescue():
+		return "push or repeat there what you need, and then add --force"
+	case site.GetRole() == roleFenced && site.GetPartner().GetCluster() == primary.GetCluster():
+		return "run 'atoll standby rescue' first, or add --force, which keeps them out of service until you do"
+	}
+	return "add --force, which keeps them out of service until 'atoll standby rescue' brings them there"
 }
 
 // standbyOf returns the role with an operator's settings.
@@ -98,47 +113,20 @@ func (s *Site) standbyOf(old *proto.Site, in standbys.PrimaryToFollow) (*proto.S
 	return next, nil
 }
 
-// hasSucceeded reports whether a primary was promoted after the last one that a site has had. A fenced site already knows that epoch.
+// hasSucceeded reports whether a primary is no older than the last one that a site has had.
 func hasSucceeded(primary *proto.SiteGreeting, site *proto.Site) bool {
-	isLater := primary.GetEpoch() > site.GetEpoch() || primary.GetEpoch() == site.GetEpoch() && site.GetRole() == roleFenced
+	isLater := primary.GetEpoch() > site.GetEpoch() || primary.GetEpoch() == site.GetEpoch() && site.GetRole() != rolePrimary
 	return isLater && primary.GetFamily() == site.GetFamily()
 }
 
-// beginAnew joins a primary's family. Without force, only an empty cluster may, or one that this primary has succeeded.
-func (s *Site) beginAnew(ctx context.Context, site *proto.Site, primary *proto.SiteGreeting, succeeded, force bool) error {
-	repositories, err := s.Store.RepositoryNames(ctx)
-	if err != nil {
-		return err
+// beginAnew joins a primary's family. Clients may have pushed since the comparison, so the leader repeats it before it adopts anything.
+func (s *Site) beginAnew(ctx context.Context, next *proto.Site, primary *proto.SiteGreeting, found *listing) error {
+	next.Family = primary.GetFamily()
+	next.Epoch = primary.GetEpoch()
+	next.SharesPast = false
+	next.OnlyHere, next.OnlyHereCount = nil, 0
+	if !s.canRescue() {
+		next.OnlyHere, next.OnlyHereCount = found.lines, found.count
 	}
-	if len(repositories) > 0 && !succeeded && !force {
-		return refused("this cluster has repositories, such as %s, and %s has not taken over from it: check that you are at the right site; "+
-			"--force replaces all its accounts and rules, and moves the images that the primary lacks into history", repositories[0], site.GetPartner().GetUrl())
-	}
-	site.Family = primary.GetFamily()
-	site.Epoch = primary.GetEpoch()
-	site.SharesPast = succeeded
-	site.OnlyHere, site.OnlyHereCount = nil, 0
-	if primary.GetPromotion().GetOldCluster() != s.Store.ClusterID() {
-		return nil
-	}
-	shared := min(primary.GetPromotion().GetOldIndex(), s.reportOf(primary.GetCluster()).GetServedIndex()) // The second is lower after a rollback.
-	changes, count, err := s.Store.LocalChangesSince(shared)
-	for _, change := range changes {
-		site.OnlyHere = append(site.OnlyHere, describeChange(change))
-	}
-	site.OnlyHereCount = count
-	return err
-}
-
-func describeChange(change *proto.Change) string {
-	action := strings.ReplaceAll(strings.TrimPrefix(change.GetAction().String(), "CHANGE_ACTION_"), "_", " ")
-	object := cmp.Or(change.GetRepository(), change.GetSubject())
-	if change.GetTag() != "" {
-		object += ":" + change.GetTag()
-	}
-	if digest := cmp.Or(change.GetNewDigest(), change.GetOldDigest(), change.GetRuling().GetDigest()); digest != "" {
-		object += "@" + digest
-	}
-	when := time.UnixMilli(change.GetTimeUnixMs()).UTC().Format(time.RFC3339)
-	return strings.TrimSpace(when + " " + strings.ToLower(action) + " " + object)
+	return s.Store.PutSite(ctx, &proto.PutSite{Site: next, BeginsAnew: true})
 }

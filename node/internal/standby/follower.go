@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	pb "google.golang.org/protobuf/proto"
-
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
@@ -47,14 +45,18 @@ type follower struct {
 	// The feed has brought restrictions up to rulesAt, and content up to contentAt. Both are 0 until the primary has named an index.
 	rulesAt   uint64
 	contentAt moment
-	// mayHaveMore says that this site may have images which the primary never had.
-	mayHaveMore bool
 	// wanted are keys to ask for, apart from the feed.
 	wanted  []*proto.FollowedKey
 	waiting waitingRecords
 	// comparison is nil while none runs.
 	comparison *comparison
 	downloads  *downloads
+	// knownTrail has the changes that the site had before its first resync.
+	knownTrail map[changeID]bool
+	// lostLayer and needsRescue are from the last look at the site's own state, and the next is due at nextLook.
+	lostLayer   string
+	needsRescue bool
+	nextLook    time.Time
 }
 
 // keepFollowing begins again from the recorded progress whenever a command has failed. Downloads go on meanwhile.
@@ -64,7 +66,7 @@ func (s *Site) keepFollowing(ctx context.Context, site *proto.Site) {
 		s.Log.Error().Err(err).Msg("cannot follow the primary")
 		return
 	}
-	defer primary.client.CloseIdleConnections()
+	defer primary.close()
 	blobs := newDownloads(s, primary, site.GetBytesPerSecond())
 	defer blobs.close()
 	for ctx.Err() == nil {
@@ -91,6 +93,12 @@ func (f *follower) run(ctx context.Context, earlier error) (err error) {
 	if earlier != nil {
 		err = f.recordProblem(ctx, earlier)
 	}
+	if err == nil && f.Store.LocalSite().GetUncompared() {
+		err = f.listStranded(ctx, f.site)
+	}
+	if err == nil && f.rulesAt == 0 && !f.site.GetSharesPast() {
+		f.knownTrail, err = f.ownTrail(ctx)
+	}
 	for err == nil {
 		var pause time.Duration
 		if pause, err = f.exchange(ctx); err == nil {
@@ -106,23 +114,24 @@ func (f *follower) complete() moment {
 
 // exchange asks the primary once, and adopts what it can. It returns the pause before the next time.
 func (f *follower) exchange(ctx context.Context) (time.Duration, error) {
+	if err := errors.Join(f.renewTrust(f.primary), f.lookAtOwnState()); err != nil {
+		return 0, err
+	}
 	query, err := f.nextQuery()
 	if err != nil {
 		return 0, err
 	}
 	asked := time.Now()
-	report := &proto.StandbyReport{Progress: f.progress, LagMs: lagOf(f.progress).Milliseconds()}
+	report := &proto.StandbyReport{Progress: f.progress, LagMs: lagOf(f.progress).Milliseconds(), AwaitsRescue: f.needsRescue}
 	answer, err := f.primary.ask(ctx, &proto.SiteRequest{From: f.greeting(f.site), Records: query, Report: report})
 	if err != nil {
 		return idlePause, errors.Join(f.adoptReady(ctx), f.recordProblem(ctx, err))
 	}
-	if from := answer.GetFrom(); from.GetRole() == rolePrimary && from.GetEpoch() > f.site.GetEpoch() {
-		next := pb.CloneOf(f.site)
-		next.Epoch = from.GetEpoch()
+	if next, err := f.nextRole(ctx, answer.GetFrom()); err != nil {
+		return 0, err
+	} else if next != nil {
 		return idlePause, f.Store.PutSite(ctx, &proto.PutSite{Site: next})
 	}
-	handedAllOver := f.site.GetYielded() && !answer.GetFrom().GetPromotion().GetForced()
-	f.mayHaveMore = f.progress.GetCompleteIndex() == 0 && !handedAllOver
 	records := answer.GetRecords()
 	if records.GetGap() {
 		f.Log.Info().Msg("the primary's feed does not reach back far enough, so all records are compared")
@@ -132,7 +141,7 @@ func (f *follower) exchange(ctx context.Context) (time.Duration, error) {
 	if err := f.take(ctx, query, records, moment{records.GetLogIndex(), asked.UnixMilli()}); err != nil {
 		return 0, err
 	}
-	f.setProblem(cmp.Or(f.downloads.problem(), f.AdoptCA(ctx, answer.GetRegistryCa())))
+	f.setProblem(cmp.Or(f.downloads.problem(), f.lossProblem(), f.AdoptCA(ctx, answer.GetRegistryCa())))
 	if err := f.recordProgress(ctx, records); err != nil {
 		return 0, err
 	}
@@ -268,14 +277,14 @@ func (f *follower) recordProgress(ctx context.Context, answer *proto.RecordsAnsw
 		f.comparison = nil
 	}
 	f.progress.Comparing = f.comparison != nil
-	if !f.comparison.isResync() && !answer.GetMoreTrail() {
+	if !f.comparison.isResync() && !answer.GetMoreTrail() && f.lostLayer == "" {
 		complete := f.waiting.earliest(f.contentAt)
 		f.progress.CompleteIndex, f.progress.CompleteUnixMs = complete.logIndex, complete.unixMS
 	}
 	if len(answer.GetTrailPlace()) > 0 {
 		f.progress.TrailPlace = answer.GetTrailPlace()
 	}
-	return f.Store.Adopt(ctx, &proto.AdoptRecords{SiteRevision: f.site.GetRevision(), Trail: answer.GetTrail(), Progress: f.progress})
+	return f.Store.Adopt(ctx, &proto.AdoptRecords{SiteRevision: f.site.GetRevision(), Trail: f.newChanges(answer), Progress: f.progress})
 }
 
 func (f *follower) setProblem(err error) (changed bool) {

@@ -20,7 +20,7 @@ import (
 // usualSeeds are known to draw every kind of step.
 const usualSeeds = 4
 
-var seeds = flag.Uint64("seeds", usualSeeds, "how many seeds TestRandomHistories tries")
+var seeds = flag.Uint64("seeds", usualSeeds, "how many seeds the random tests try")
 
 func TestNothingWaitsBehindALayer(t *testing.T) {
 	run(t, func(w *world) {
@@ -203,13 +203,17 @@ func TestLostBlobIsFetchedAgain(t *testing.T) {
 	run(t, func(w *world) {
 		layer := w.main.Blob("app", "", "layer").Digest.String()
 		w.pair()
-		w.second.stop()
+		w.held.Store(layer, true)
 		blob, err := w.second.Store.StoredBlob(w.Context(), layer)
 		w.second.Must(err)
 		extent := blob.GetExtents()[0]
 		w.second.Must(w.second.Store.ReportShards(w.Context(), []*proto.ShardRef{{ExtentId: extent.GetId(), NodeId: extent.GetHolders()[0]}}))
 		w.says(w.second.site.promote(w.Context(), false), "has lost blob")
-		w.newLeader(w.second)
+		time.Sleep(time.Minute)
+		if seen := w.main.own(); seen.State != standbys.Failing || seen.LagSeconds < 58 {
+			w.Errorf("the standby passes for complete: %+v", seen)
+		}
+		w.held.Clear()
 		w.within(time.Minute, "the blob is back", func() bool { return w.second.Store.LocalHasSoundBlob(layer) })
 	})
 }

@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"time"
 
-	pb "google.golang.org/protobuf/proto"
-
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -23,10 +21,8 @@ const (
 	// The last writes may take restSeconds at the standby's limit, or else at usualBytesPerSecond.
 	restSeconds         = 5
 	usualBytesPerSecond = 50 << 20
-	// fenceEvery is how often a promoted cluster tries to reach its old primary.
-	fenceEvery = time.Second
-	// remindEvery is the same once that has learnt of the promotion.
-	remindEvery = 10 * time.Second
+	// probeTimeout is how long a forced promotion waits for a primary that may still answer.
+	probeTimeout = 2 * time.Second
 )
 
 // mark returns the present moment at the primary.
@@ -59,7 +55,7 @@ func (s *Site) promote(ctx context.Context, force bool) error {
 		return refused("%s", fencedAdvice(site.GetPartner().GetUrl()))
 	}
 	if lost, err := s.Store.LocalLostLayer(); err != nil || lost != "" {
-		return cmp.Or(err, refused("the standby has lost blob %s, so it was not promoted: repeat 'atoll standby follow', which fetches lost blobs again", lost))
+		return cmp.Or(err, refused("the standby has lost blob %s, so it was not promoted: it fetches that again, so try again after 'atoll standby status --wait 1h'", lost))
 	}
 	if err := s.catchUp(ctx); err != nil {
 		return refused("the standby has not caught up, so it was not promoted: %v; "+
@@ -183,62 +179,49 @@ func (s *Site) takeOver(ctx context.Context, site *proto.Site, forced bool) erro
 	return s.Store.PutSite(ctx, &proto.PutSite{Site: next})
 }
 
-// fenceOldPrimary greets it until it is known to take no writes, or an operator has removed the token.
-func (s *Site) fenceOldPrimary(ctx context.Context, site *proto.Site) {
-	for ctx.Err() == nil {
-		if err := s.greetOldPrimary(ctx, site); err != nil {
-			s.Log.Debug().Err(err).Msg("cannot tell the old primary of the promotion")
-		}
-		_ = loop.Sleep(ctx, fenceEvery) // The loop ends with ctx.
+// warnOfPromotion says what speaks against a forced promotion, and what it pauses.
+func (s *Site) warnOfPromotion(ctx context.Context, in standbys.Promotion) (warnings []string, _ error) {
+	if in.DryRun && !in.Force {
+		return nil, api.Invalid("a planned switch checks by itself that nothing is lost: add --force to see what a forced one would do")
 	}
+	site, err := s.currentSite(ctx)
+	if err != nil || !in.Force || site.GetRole() == rolePrimary {
+		return nil, err
+	}
+	probe, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	switch answer, err := s.askOnce(probe, site.GetPartner(), &proto.SiteRequest{From: s.greeting(nil)}); {
+	case isRefused(err):
+		warnings = append(warnings, site.GetPartner().GetUrl()+" still answers, but does not know this site, so it can't be fenced: keep clients away from it")
+	case err != nil:
+	case answer.GetFrom().GetRole() == rolePrimary:
+		warnings = append(warnings, "the primary "+site.GetPartner().GetUrl()+" still answers: force fences it, while a planned switch loses nothing")
+	case answer.GetFrom().GetPartnerCluster() != s.Store.ClusterID():
+		warnings = append(warnings, "the old primary still answers, and says that "+cmp.Or(answer.GetFrom().GetPartnerUrl(), "another site")+" has taken over")
+	}
+	progress, err := s.Store.LocalStandbyProgress()
+	switch {
+	case site.GetRole() == roleFenced:
+		warnings = append(warnings, "this site lacks all that has changed since the other one was promoted")
+	case progress.GetCompleteIndex() == 0:
+		warnings = append(warnings, "its first copy is not finished, so images of any age may be missing")
+	default:
+		lag := lagOf(progress).Round(100 * time.Millisecond)
+		warnings = append(warnings, fmt.Sprintf("it is %s behind, so the pushes, bans and revocations of that time may be missing", lag))
+	}
+	return append(warnings, s.describePauses()...), err
 }
 
-func (s *Site) greetOldPrimary(ctx context.Context, site *proto.Site) error {
-	to := site.GetPartner()
-	next := pb.CloneOf(site)
-	next.Partner = nil
-	follows := slices.ContainsFunc(s.Store.LocalStandbys(), func(r *proto.StandbyReport) bool { return r.GetName() == to.GetCluster() })
-	if follows || !s.accepts(to.GetToken()) {
-		return s.Store.PutSite(ctx, &proto.PutSite{Site: next})
+func (s *Site) describePauses() []string {
+	pauses := []string{"retention is paused, since the last pulls are unknown: check 'atoll retention plan', then run 'atoll retention resume'"}
+	if !s.canRescue() {
+		return append(pauses, "mirrors and webhooks go on below level 5, and may send old tags: stop them with 'atoll mirror pause' and 'atoll webhook pause'")
 	}
-	answer, err := s.askOnce(ctx, to, &proto.SiteRequest{From: s.greeting(site)})
-	switch old := answer.GetFrom(); {
-	case old.GetEpoch() > site.GetEpoch():
-		return s.heedEpoch(ctx, old, to.GetToken())
-	case err != nil || old.GetRole() == rolePrimary:
-		return err
-	case old.GetPartnerCluster() != "" && old.GetPartnerCluster() != s.Store.ClusterID(): // A third site has taken over from it.
-		next.Partner = &proto.SitePartner{Cluster: old.GetPartnerCluster(), Url: old.GetPartnerUrl(), Ca: to.GetCa(), Token: to.GetToken()}
-		_ = loop.Sleep(ctx, fenceEvery) // Two sites may name each other. PutSite notices the end of ctx.
-	case old.GetEpoch() < site.GetEpoch(): // It may be about to take over.
-		return nil
+	if len(s.Store.LocalMirrors()) > 0 {
+		pauses = append(pauses, "mirrors are paused, since they could move other registries' tags back: after the rescue, run 'atoll mirror resume NAME'")
 	}
-	return s.Store.PutSite(ctx, &proto.PutSite{Site: next})
-}
-
-// remindPredecessor fences an old primary that was rolled back to before the promotion.
-func (s *Site) remindPredecessor(ctx context.Context, site *proto.Site) {
-	for loop.Sleep(ctx, remindEvery) == nil && s.accepts(site.GetPredecessor().GetToken()) {
-		_, _ = s.askOnce(ctx, site.GetPredecessor(), &proto.SiteRequest{From: s.greeting(site)}) // The status shows a site that is away.
+	if len(s.Store.LocalWebhooks()) > 0 {
+		pauses = append(pauses, "webhooks are paused, and their events wait: run 'atoll webhook resume NAME'")
 	}
-}
-
-// heedEpoch ends the writes of a primary whose partner knows a later one.
-func (s *Site) heedEpoch(ctx context.Context, other *proto.SiteGreeting, token string) error {
-	site := s.Store.LocalSite()
-	if site.GetRole() != rolePrimary || other.GetFamily() != s.Store.Family() || other.GetEpoch() <= site.GetEpoch() {
-		return nil
-	}
-	next := &proto.Site{
-		Revision: site.GetRevision(), Family: other.GetFamily(), Epoch: other.GetEpoch(), Role: roleFenced,
-		Url: cmp.Or(site.GetUrl(), other.GetPartnerUrl()), BytesPerSecond: site.GetBytesPerSecond(),
-	}
-	if other.GetRole() == rolePrimary {
-		next.Partner = &proto.SitePartner{Cluster: other.GetCluster(), Url: other.GetUrl(), Token: token}
-	}
-	if err := s.Store.PutSite(ctx, &proto.PutSite{Site: next, BeginsAnew: true}); err != nil {
-		return err
-	}
-	s.record(ctx, "standby fence", nameOfToken(token), fmt.Sprintf("cluster %s has epoch %d", other.GetCluster(), other.GetEpoch()))
-	return nil
+	return pauses
 }

@@ -36,15 +36,30 @@ func TestPlannedSwitchAndBack(t *testing.T) {
 	})
 }
 
+// cutSwitch has the primary hand over to a standby that lacks its last push.
+func (w *world) cutSwitch() {
+	w.pair()
+	w.second.stop()
+	w.main.Image("app", "last")
+	site := w.second.Store.LocalSite()
+	own := &proto.SitePartner{Cluster: "second", Url: "https://second", Token: w.token}
+	_, err := w.second.site.askOnce(w.Context(), site.GetPartner(), &proto.SiteRequest{From: w.second.site.greeting(site), YieldTo: own})
+	w.second.Must(err)
+}
+
+func TestSwitchThatIsEndedByForceFences(t *testing.T) {
+	run(t, func(w *world) {
+		w.cutSwitch()
+		w.second.Must(w.second.site.promote(w.Context(), true))
+		time.Sleep(time.Minute)
+		w.says(w.main.status().OnlyHere, "app:last")
+		w.says([]any{w.main.status().Role, w.main.has("app", "last")}, "[fenced true]")
+	})
+}
+
 func TestSwitchEndsByItself(t *testing.T) {
 	run(t, func(w *world) {
-		w.pair()
-		w.second.stop()
-		w.main.Image("app", "last")
-		site := w.second.Store.LocalSite()
-		own := &proto.SitePartner{Cluster: "second", Url: "https://second", Token: w.token}
-		_, err := w.second.site.askOnce(w.Context(), site.GetPartner(), &proto.SiteRequest{From: w.second.site.greeting(site), YieldTo: own})
-		w.second.Must(err)
+		w.cutSwitch()
 		w.newLeader(w.second)
 		w.within(3*time.Second, "the standby takes over", w.second.Store.IsPrimary)
 		if !w.second.has("app", "last") {
@@ -66,11 +81,10 @@ func TestOldPrimaryReturns(t *testing.T) {
 		w.says(w.follow(w.second, "second", false), "this cluster itself")
 		w.hosts.Store("main", w.main)
 		w.within(2*time.Second, "the old primary is fenced", func() bool { return !w.main.Store.IsPrimary() })
-		w.main.Must(w.follow(w.main, "second", false))
-		if only := w.main.Store.LocalSite().GetOnlyHere(); len(only) != 1 || !strings.Contains(only[0], "app:late@sha256:") {
+		w.followByForce()
+		if only := w.main.status().OnlyHere; len(only) != 2 || only[0] != "project app" || !strings.Contains(only[1], "app:late@sha256:") {
 			w.Errorf("only the old primary had %q", only)
 		}
-		w.awaitEqual(w.second, w.main)
 		w.main.Must(w.main.site.promote(w.Context(), false))
 		w.awaitEqual(w.main, w.second)
 		if w.main.has("app", "late") || w.main.inHistory("app") != 1 || w.second.inHistory("app") != 1 {
@@ -127,7 +141,8 @@ func TestFollowRefuses(t *testing.T) {
 			"too low":          {URL: "https://main", Token: w.token, BytesPerSecond: new(uint64(1))},
 			"auth.enabled":     {URL: "https://main", Token: w.token},
 		} {
-			w.says(w.second.site.follow(w.Context(), in), says)
+			_, err := w.second.site.follow(w.Context(), in)
+			w.says(err, says)
 		}
 	})
 }
@@ -166,9 +181,9 @@ func TestFencingGoesOn(t *testing.T) {
 		w.hosts.Store("main", w.main)
 		w.within(5*time.Second, "a moved name has not ended it", func() bool { return !w.main.Store.IsPrimary() })
 		third.Must(third.site.promote(w.Context(), true))
-		w.within(5*time.Second, "the third site warns of the second", func() bool { return third.Store.LocalSite().GetPartner().GetCluster() == "second" })
+		w.within(5*time.Second, "the later promotion wins", func() bool { return !w.second.Store.IsPrimary() && third.Store.IsPrimary() })
 		w.main.Must(w.main.site.promote(w.Context(), true))
-		w.within(5*time.Second, "a fenced site fences in turn", func() bool { return !w.second.Store.IsPrimary() })
+		w.within(2*remindEvery, "a fenced site fences in turn", func() bool { return !third.Store.IsPrimary() })
 	})
 }
 
@@ -194,8 +209,7 @@ func TestPrimaryRolledBackToBeforeTheSwitch(t *testing.T) {
 		earlier.Must(earlier.Store.PutStandbyToken(w.Context(), w.main.Store.LocalStandbyTokens()[0]))
 		earlier.Image("app", "only")
 		w.within(2*remindEvery, "it is fenced", func() bool { return !earlier.Store.IsPrimary() })
-		earlier.Must(w.follow(earlier, "second", false))
-		w.says(earlier.Store.LocalSite().GetOnlyHere(), "app:only")
+		w.says(w.follow(earlier, "second", false), "app:only")
 	})
 }
 
@@ -208,6 +222,6 @@ func TestStandbyThatIsAheadNeedsForce(t *testing.T) {
 		w.main.Ban(w.main.Image("app", "v1"))
 		w.awaitEqual(w.main, third)
 		w.second.Must(w.second.site.promote(w.Context(), true))
-		w.says(w.follow(third, "second", false), "the promoted site lacks")
+		w.says(w.follow(third, "second", false), "never got 2 of")
 	})
 }

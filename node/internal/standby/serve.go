@@ -26,7 +26,7 @@ const (
 
 // startOver is the advice for a standby that has more than its primary.
 const startOver = "the standby keeps serving what it has: promote it with 'atoll standby promote --force', " +
-	"or give up the difference with 'atoll standby follow URL --force'"
+	"or run 'atoll standby follow URL --force' and then 'atoll standby rescue'"
 
 var errToken = refused("it does not know the standby token: check the token, or follow by force with a new one from 'atoll standby token'; " +
 	"if the primary was wiped or restored, a standby that has more can take over with 'atoll standby promote --force'")
@@ -36,6 +36,7 @@ func (s *Site) Serve(next http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+pathAsk, s.withToken(s.serveRequest))
 	mux.Handle("GET "+pathBlobs+"{digest}/{offset}", s.withToken(s.serveBlob))
+	mux.Handle("PUT "+pathRescued+"{digest}/{repository...}", s.withToken(s.receiveBlob))
 	mux.Handle("/", next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, pathPrefix) {
@@ -132,7 +133,7 @@ func (s *Site) serveRequest(w http.ResponseWriter, r *http.Request, token string
 }
 
 func (s *Site) answer(ctx context.Context, request *proto.SiteRequest, token string) (*proto.SiteAnswer, error) {
-	if err := s.heedEpoch(ctx, request.GetFrom(), token); err != nil {
+	if err := s.heedEpoch(ctx, request.GetFrom(), token, request.GetCa()); err != nil {
 		return nil, err
 	}
 	site, err := s.currentSite(ctx)
@@ -145,6 +146,8 @@ func (s *Site) answer(ctx context.Context, request *proto.SiteRequest, token str
 		err = refused("that URL leads to this cluster itself: give a name of the other site alone")
 	case request.GetTo() != "" && request.GetTo() != s.Store.ClusterID():
 		err = refused("it is another cluster now, or was recovered and may have lost writes; %s", startOver)
+	case request.GetOnlyCompares() || len(request.GetStranded()) > 0 || request.GetRescue() != nil:
+		return s.answerStranded(ctx, request, nameOfToken(token))
 	case request.GetRecords() != nil:
 		err = s.answerRecords(ctx, site, request, nameOfToken(token), answer)
 	case request.GetYieldTo() != nil:
@@ -208,10 +211,15 @@ func (s *Site) answerRecords(ctx context.Context, site *proto.Site, request *pro
 	if known == nil || time.Since(time.UnixMilli(known.GetSeenUnixMs())) > metadata.StandbyAwayAfter {
 		s.record(ctx, "standby connect", token, "cluster "+caller.GetCluster())
 	}
-	return s.Store.PutStandbyReport(ctx, &proto.StandbyReport{
+	report := &proto.StandbyReport{
 		Name: caller.GetCluster(), Token: token, Url: caller.GetUrl(),
 		ServedIndex: answer.GetRecords().GetLogIndex(), Progress: progress, LagMs: request.GetReport().GetLagMs(),
-	})
+	}
+	if s.canRescue() && site.GetRole() == rolePrimary {
+		report.AwaitsRescue = request.GetReport().GetAwaitsRescue()
+		report.Primary = &proto.KnownSite{Cluster: s.Store.ClusterID(), Url: caller.GetPartnerUrl()}
+	}
+	return s.Store.PutStandbyReport(ctx, report)
 }
 
 func (s *Site) reportOf(cluster string) *proto.StandbyReport {

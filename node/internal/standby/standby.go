@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -24,7 +25,9 @@ import (
 type Blobs interface {
 	Read(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error)
 	// Write stores and commits a blob, if the content has that digest.
-	Write(ctx context.Context, digest string, content io.Reader) error
+	Write(ctx context.Context, repository, digest string, content io.Reader) error
+	// WriteManifest stores the bytes of a manifest that is too large for the log.
+	WriteManifest(ctx context.Context, content []byte) ([]*proto.Extent, error)
 }
 
 // Site is one node's part of a primary or a standby.
@@ -66,11 +69,49 @@ func (s *Site) Register(g api.Group) {
 		if err := checkURL(in.Body.URL); err != nil { // It may have a password, which no log may get.
 			return standbys.SiteStatus{}, err
 		}
-		return s.conclude(ctx, in.Body.URL, in.Body.Force, s.follow(ctx, in.Body))
+		found, err := s.follow(ctx, in.Body)
+		if in.Body.DryRun {
+			return s.preview(ctx, in.Body.URL, found, err)
+		}
+		status, err := s.conclude(ctx, in.Body.URL, in.Body.Force, err)
+		return withListing(status, found), err
 	})
 	standbys.Promote.Handle(g, func(ctx context.Context, in *struct{ Body standbys.Promotion }) (standbys.SiteStatus, error) {
-		return s.conclude(ctx, s.Store.ClusterID(), in.Body.Force, s.promote(ctx, in.Body.Force))
+		warnings, err := s.warnOfPromotion(ctx, in.Body)
+		var status standbys.SiteStatus
+		if in.Body.DryRun {
+			status, err = s.preview(ctx, s.Store.ClusterID(), nil, err)
+		} else if err == nil {
+			status, err = s.conclude(ctx, s.Store.ClusterID(), in.Body.Force, s.promote(ctx, in.Body.Force))
+		}
+		status.Warnings = warnings
+		return status, err
 	})
+	standbys.Rescue.Handle(g, func(ctx context.Context, in *struct{ Body standbys.RescueOptions }) (standbys.RescueReport, error) {
+		report, err := s.rescue(ctx, in.Body)
+		change := report.Summary()
+		if in.Body.DryRun {
+			change = dryRun
+		}
+		api.Record(ctx, cmp.Or(in.Body.Repositories, "**"), change, err)
+		return report, err
+	})
+}
+
+// dryRun is its change in the audit log.
+const dryRun = "dry run"
+
+// preview answers a dry run. A refusal that follows from a comparison is a part of the answer.
+func (s *Site) preview(ctx context.Context, object string, found *listing, refusal error) (standbys.SiteStatus, error) {
+	api.Record(ctx, object, dryRun, refusal)
+	if found == nil && refusal != nil {
+		return standbys.SiteStatus{}, refusal
+	}
+	status, err := s.status()
+	if refusal != nil {
+		status.Warnings = []string{refusal.Error()}
+	}
+	return withListing(status, found), err
 }
 
 // conclude records an operator's change, and returns the status after it.
@@ -95,20 +136,25 @@ func (s *Site) record(ctx context.Context, event, token, change string) {
 	}
 }
 
-// Lead follows the primary, or tells the old one of a forced promotion, until ctx ends. It begins anew when the role changes.
+// Lead follows the primary, or tells the other sites of a promotion, until ctx ends. It begins anew when the role changes.
 func (s *Site) Lead(ctx context.Context) {
 	current := func() map[uint64]*proto.Site {
 		site := s.Store.LocalSite()
 		return map[uint64]*proto.Site{site.GetRevision(): site}
 	}
 	loop.ForEach(ctx, s.Store.SiteChanged, current, func(ctx context.Context, site *proto.Site) {
+		if site == nil {
+			return
+		}
+		var duties sync.WaitGroup
+		defer duties.Wait()
+		duties.Go(func() { s.keepReviewing(ctx, site) })
 		switch {
 		case site.GetRole() == roleStandby:
 			s.keepFollowing(ctx, site)
-		case site.GetRole() == rolePrimary && site.GetPartner() != nil:
-			s.fenceOldPrimary(ctx, site)
 		case site.GetRole() == rolePrimary && site.GetPredecessor() != nil:
-			s.remindPredecessor(ctx, site)
+			duties.Go(func() { s.remindOthers(ctx, site) })
+			s.fenceOldPrimary(ctx, site)
 		}
 	})
 }

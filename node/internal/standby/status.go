@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -23,14 +24,32 @@ func lagOf(progress *proto.StandbyProgress) time.Duration {
 }
 
 func fencedAdvice(primary string) string {
-	return fmt.Sprintf("another site was promoted, so this one takes no writes and gets no changes: pull the images that only it has, then run 'atoll standby follow %s'", cmp.Or(primary, "URL"))
+	return "another site was promoted, so this one takes no writes and gets no changes: " +
+		"run 'atoll standby rescue' for what only it has, and then 'atoll standby follow " + cmp.Or(primary, "URL") + "'"
 }
 
 // status works without a quorum.
 func (s *Site) status() (standbys.SiteStatus, error) {
+	stored := newListing()
+	status, err := s.briefStatus()
+	err = cmp.Or(err, s.eachStranded(listedKinds, stored.add))
+	return withListing(status, stored), err
+}
+
+func withListing(status standbys.SiteStatus, found *listing) standbys.SiteStatus {
+	if found != nil && found.count > 0 {
+		status.OnlyHere, status.OnlyHereCount = found.lines, found.count
+		status.AwaitsRescue = status.AwaitsRescue || found.unreported != ""
+	}
+	return status
+}
+
+// briefStatus is status without the list of stranded records.
+func (s *Site) briefStatus() (standbys.SiteStatus, error) {
 	site := s.Store.LocalSite()
 	status := standbys.SiteStatus{
 		Role: roleNames[site.GetRole()], Epoch: site.GetEpoch(), BytesPerSecond: site.GetBytesPerSecond(),
+		AwaitsRescue: s.awaitsRescue(), Uncompared: site.GetUncompared() || site.GetRole() == roleFenced && !s.canRescue(),
 		OnlyHere: site.GetOnlyHere(), OnlyHereCount: site.GetOnlyHereCount(), Standbys: []standbys.Standby{}, Tokens: []standbys.StandbyToken{},
 	}
 	for _, token := range s.Store.LocalStandbyTokens() {
@@ -41,6 +60,7 @@ func (s *Site) status() (standbys.SiteStatus, error) {
 		for _, report := range s.Store.LocalStandbys() {
 			status.Standbys = append(status.Standbys, describeStandby(report))
 		}
+		status.LeftBehind = s.leftBehind()
 		return status, nil
 	}
 	status.Primary = site.GetPartner().GetUrl()
@@ -55,6 +75,16 @@ func (s *Site) status() (standbys.SiteStatus, error) {
 	return status, err
 }
 
+// leftBehind returns the sites that have not followed this primary, apart from an old one that it still has to fence.
+func (s *Site) leftBehind() []standbys.OtherSite {
+	return slices.DeleteFunc(s.otherSites(), func(other standbys.OtherSite) bool {
+		isIt := func(report *proto.StandbyReport) bool {
+			return report.GetName() == other.Cluster || report.GetUrl() == other.URL
+		}
+		return other.Cluster == s.Store.LocalSite().GetPartner().GetCluster() || slices.ContainsFunc(s.Store.LocalStandbys(), isIt)
+	})
+}
+
 func describeStandby(report *proto.StandbyReport) standbys.Standby {
 	progress := report.GetProgress()
 	silence := max(0, time.Since(time.UnixMilli(report.GetSeenUnixMs())))
@@ -62,6 +92,7 @@ func describeStandby(report *proto.StandbyReport) standbys.Standby {
 		Name: report.GetToken(), Cluster: report.GetName(), URL: report.GetUrl(), State: standbys.Copying, Problem: progress.GetProblem(),
 		CompleteIndex: progress.GetCompleteIndex(), WaitingRecords: progress.GetWaitingRecords(), WaitingBytes: progress.GetWaitingBytes(),
 		Comparing: progress.GetComparing(), Compared: api.OptionalTime(progress.GetComparedUnixMs()), Differences: progress.GetDifferences(),
+		AwaitsRescue: report.GetAwaitsRescue(),
 	}
 	if shown.CompleteIndex > 0 {
 		shown.State = standbys.Following
@@ -70,7 +101,8 @@ func describeStandby(report *proto.StandbyReport) standbys.Standby {
 	switch {
 	case silence > metadata.StandbyAwayAfter:
 		shown.State = standbys.Away
-		shown.Problem = fmt.Sprintf("it has fetched nothing for %s, and retention waits for its pulls: see its own status, or remove it", silence.Round(time.Second))
+		shown.Problem = fmt.Sprintf("it has fetched nothing for %s, and retention waits for its pulls: see its own status, or run 'atoll standby remove %s'",
+			silence.Round(time.Second), report.GetName())
 	case progress.GetStopped():
 		shown.State = standbys.Stopped
 	case shown.Problem != "":
@@ -81,7 +113,7 @@ func describeStandby(report *proto.StandbyReport) standbys.Standby {
 
 // Problems returns the lines for the cluster's status.
 func (s *Site) Problems(context.Context) (problems, notes []string, _ error) {
-	status, err := s.status()
+	status, err := s.briefStatus()
 	switch {
 	case status.Role == standbys.RoleFenced:
 		problems = append(problems, fencedAdvice(status.Primary))
@@ -90,12 +122,27 @@ func (s *Site) Problems(context.Context) (problems, notes []string, _ error) {
 	case status.Unfenced != "":
 		notes = append(notes, "the old primary "+status.Unfenced+" has not learnt of the promotion, and may still take pushes: if it is gone for good, remove the standby token")
 	}
+	if status.AwaitsRescue {
+		problems = append(problems, "only this site has some images or changes: 'atoll standby status' lists them, and 'atoll standby rescue' brings them to the primary")
+	}
+	isRecent := time.Since(time.UnixMilli(s.Store.LocalSite().GetPromotion().GetUnixMs())) < metadata.StandbyAwayAfter
+	for _, other := range status.LeftBehind {
+		if isRecent {
+			notes = append(notes, other.Advice())
+		} else {
+			problems = append(problems, other.Advice())
+		}
+	}
 	for _, one := range status.Standbys {
+		if one.AwaitsRescue {
+			problems = append(problems, fmt.Sprintf("standby %s has images or changes that this site never got: run 'atoll standby rescue' there", one.Name))
+		}
+		if one.CompleteIndex == 0 {
+			notes = append(notes, fmt.Sprintf("standby %s is incomplete, since it has not finished its first copy", one.Name))
+		}
 		switch {
 		case one.Problem != "":
 			problems = append(problems, fmt.Sprintf("standby %s is %s: %s", one.Name, one.State, one.Problem))
-		case one.State == standbys.Copying:
-			notes = append(notes, fmt.Sprintf("standby %s has not finished its first copy", one.Name))
 		case one.LagSeconds > maxLag.Seconds():
 			problems = append(problems, fmt.Sprintf("standby %s is %s behind: check the link and its limit", one.Name, time.Duration(one.LagSeconds)*time.Second))
 		}
@@ -108,11 +155,13 @@ func (s *Site) Problems(context.Context) (problems, notes []string, _ error) {
 
 // Export sets the metrics of a cluster that has a partner.
 func (s *Site) Export(out scrape.Output) {
-	status, err := s.status()
+	status, err := s.briefStatus()
 	if err != nil || s.Store.LocalSite() == nil && len(status.Tokens) == 0 {
 		return
 	}
 	out.Gauge("atoll_standby_role", "1 for the cluster's role: primary, standby or fenced.", "role").Set(1, status.Role)
+	out.Gauge("atoll_standby_awaits_rescue", "1 while only this site has some images or changes.").SetBool(status.AwaitsRescue)
+	out.Gauge("atoll_standby_left_behind", "Sites that have not followed this primary since its promotion.").Set(float64(len(status.LeftBehind)))
 	labels := []string{"standby", "standby_cluster"}
 	state := out.Gauge("atoll_standby_state", "1 for a standby's state.", "standby", "standby_cluster", "state")
 	lag := out.Gauge("atoll_standby_lag_seconds", "A standby has everything that is older. Absent during its first copy.", labels...)

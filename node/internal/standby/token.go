@@ -43,14 +43,21 @@ func (s *Site) addToken(ctx context.Context, name string) (standbys.StandbyToken
 	return standbys.StandbyToken{Name: name, Created: time.Now().UTC(), Token: token}, err
 }
 
+// removeToken also takes the id of a cluster, whose token then stays.
 func (s *Site) removeToken(ctx context.Context, name string) error {
 	if err := s.Store.CatchUp(ctx); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(s.Store.LocalStandbyTokens(), func(t *proto.StandbyToken) bool { return t.GetName() == name }) {
+	remove := s.Store.DeleteStandbyToken
+	switch {
+	case slices.ContainsFunc(s.Store.LocalStandbyTokens(), func(t *proto.StandbyToken) bool { return t.GetName() == name }):
+	case slices.ContainsFunc(s.Store.LocalStandbys(), func(report *proto.StandbyReport) bool { return report.GetName() == name }),
+		slices.ContainsFunc(s.leftBehind(), func(site standbys.OtherSite) bool { return site.Cluster == name }):
+		remove = s.Store.ForgetSite
+	default:
 		return &api.Error{Status: http.StatusNotFound, Code: "standby_unknown", Message: "there is no standby token " + name + ": 'atoll standby status' lists them"}
 	}
-	if err := s.Store.DeleteStandbyToken(ctx, name); err != nil {
+	if err := remove(ctx, name); err != nil {
 		return err
 	}
 	return s.Store.CatchUp(ctx)

@@ -17,11 +17,13 @@ import (
 // maxFileBytes is more than the API takes of a token or of certificates, so none is cut unnoticed.
 const maxFileBytes = 128 << 10
 
+const nothingChanged = "this was a dry run, so nothing has changed"
+
 // NewCommand returns the command 'atoll standby'.
 func NewCommand() *cobra.Command {
 	return cli.NewGroup("standby", "Keep a second site ready to take over", `A standby is a cluster that gets all images, accounts and rules of its primary.
 It serves pulls all the time, and takes pushes once you promote it.`,
-		newTokenCommand(), newFollowCommand(), newStatusCommand(), newPromoteCommand(), newRemoveCommand())
+		newTokenCommand(), newFollowCommand(), newStatusCommand(), newPromoteCommand(), newRescueCommand(), newRemoveCommand())
 }
 
 func newTokenCommand() *cobra.Command {
@@ -65,9 +67,12 @@ not the one that moves between the sites. A standby keeps the flags that you lea
 				}
 				primary.BytesPerSecond = new(uint64(bytes))
 			}
-			return cli.Show(cmd, standbys.Follow, api.WithBody(primary), func(w io.Writer, status *standbys.SiteStatus) error {
-				fmt.Fprintf(w, "this cluster follows %s: 'atoll standby status --wait 1h' ends when it has everything\n", status.Primary)
-				printOnlyHere(w, status)
+			status, err := cli.RunLong(cmd, standbys.Follow, api.WithBody(primary))
+			if err != nil {
+				return err
+			}
+			return cli.Print(cmd, status, func(w io.Writer) error {
+				printFollowing(w, status, primary.DryRun)
 				return nil
 			})
 		},
@@ -77,8 +82,24 @@ not the one that moves between the sites. A standby keeps the flags that you lea
 	flags.String("ca", "", "also trust the CAs in `FILE` for the certificates of both sites")
 	flags.String("limit", "", "fetch at most this `SIZE` of blobs a second, such as 50MiB; 0 for no limit")
 	flags.StringVar(&primary.OwnURL, "own-url", "", "the `URL` at which the other site reaches this one after a switch; by default that of one node")
-	flags.BoolVar(&primary.Force, "force", false, "follow although this cluster has images that the primary may lack; they go into history")
+	flags.BoolVar(&primary.Force, "force", false, "follow although this cluster has images that the primary lacks; history keeps them until a rescue")
+	flags.BoolVar(&primary.DryRun, "dry-run", false, "only list what the primary lacks")
 	return cli.ForCluster(cmd)
+}
+
+func printFollowing(w io.Writer, status *standbys.SiteStatus, dryRun bool) {
+	printOnlyHere(w, status)
+	if !dryRun {
+		fmt.Fprintf(w, "this cluster follows %s: 'atoll standby status --wait 1h' ends when it has everything\n", status.Primary)
+		return
+	}
+	if status.OnlyHereCount == 0 {
+		fmt.Fprintln(w, "the primary lacks no image of this site")
+	}
+	for _, refusal := range status.Warnings {
+		fmt.Fprintln(w, "the command would be refused:", cli.OneLine(refusal))
+	}
+	fmt.Fprintln(w, nothingChanged)
 }
 
 // readFileFlag returns nothing for a flag that was left out.
@@ -113,35 +134,36 @@ func newPromoteCommand() *cobra.Command {
 				return cli.Printf(cmd, after, "this cluster is the primary already\n")
 			}
 			return cli.Print(cmd, after, func(w io.Writer) error {
-				printPromotion(w, before, promotion.Force)
+				printPromotion(w, before.Primary, after.Warnings, promotion)
 				return nil
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&promotion.Force, "force", false, "do without a primary that is gone, and without what has not arrived")
+	cmd.Flags().BoolVar(&promotion.DryRun, "dry-run", false, "with --force, only say what may be lost and what is paused")
 	return cli.ForCluster(cmd)
 }
 
-func printPromotion(w io.Writer, before *standbys.SiteStatus, forced bool) {
-	fmt.Fprintln(w, "this cluster is the primary now: point the registry's name at it, and run 'atoll standby follow' at any other standby")
-	if !forced {
-		fmt.Fprintf(w, "nothing was lost, and %s is its standby\n", before.Primary)
-		return
+func printPromotion(w io.Writer, oldPrimary string, warnings []string, promotion standbys.Promotion) {
+	if promotion.DryRun {
+		fmt.Fprintln(w, nothingChanged+"; if you promote this cluster by force:")
+	} else {
+		fmt.Fprintln(w, "this cluster is the primary now: point the registry's name at it, and run 'atoll standby follow' at any other standby")
 	}
-	for _, own := range before.Standbys {
-		if own.CompleteIndex == 0 {
-			fmt.Fprintln(w, "its first copy was not finished, so images of any age may be missing")
-		} else {
-			fmt.Fprintf(w, "it was %s behind, so the pushes, bans and revocations of that time may be missing\n", lagOf(own))
-		}
+	for _, warning := range warnings {
+		fmt.Fprintln(w, cli.OneLine(warning))
 	}
-	fmt.Fprintln(w, "retention is paused, since the last pulls are unknown: check 'atoll retention plan', then run 'atoll retention resume'")
-	fmt.Fprintln(w, "if the old primary returns, run 'atoll standby follow' there, which lists what only it has")
+	if promotion.Force {
+		fmt.Fprintln(w, "if the old primary returns, run 'atoll standby rescue' and then 'atoll standby follow' there")
+	} else {
+		fmt.Fprintf(w, "nothing was lost, and %s is its standby\n", oldPrimary)
+	}
 }
 
 func newRemoveCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
 		Use: "remove NAME", Short: "Revoke a token at the primary, and forget its standby", Example: "  atoll standby remove second", Args: cobra.ExactArgs(1),
+		Long: "With the id of a cluster in place of a token's name, it forgets only that site, and the token stays valid.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			status, err := cli.Run(cmd, standbys.Remove, standbys.NamedStandby{Name: args[0]})
 			if err != nil {

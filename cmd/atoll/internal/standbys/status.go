@@ -44,7 +44,8 @@ func printStatus(w io.Writer, status *standbys.SiteStatus) error {
 	case standbys.RoleStandby:
 		fmt.Fprintf(w, "this cluster is a standby of %s\n", cli.OneLine(status.Primary))
 	default:
-		fmt.Fprintf(w, "this cluster is fenced, since another site was promoted: run 'atoll standby follow %s --token-file FILE'\n", cli.OneLine(cmp.Or(status.Primary, "URL")))
+		fmt.Fprintf(w, "this cluster is fenced, since another site was promoted: in the end, run 'atoll standby follow %s --token-file FILE'\n",
+			cli.OneLine(cmp.Or(status.Primary, "URL")))
 	}
 	if status.Role == standbys.RoleStandby && status.BytesPerSecond > 0 {
 		fmt.Fprintf(w, "it fetches at most %s a second\n", input.FormatBytes(status.BytesPerSecond))
@@ -58,6 +59,17 @@ func printStatus(w io.Writer, status *standbys.SiteStatus) error {
 		if status.Role == standbys.RolePrimary && !isUsed {
 			fmt.Fprintf(w, "token %s is valid, and no standby follows with it\n", token.Name)
 		}
+	}
+	for _, other := range status.LeftBehind {
+		fmt.Fprintln(w, cli.OneLine(other.Advice()))
+	}
+	for _, one := range status.Standbys {
+		if one.AwaitsRescue {
+			fmt.Fprintf(w, "standby %s has images or changes that this site never got: run 'atoll standby rescue' there\n", one.Name)
+		}
+	}
+	if status.Uncompared {
+		fmt.Fprintln(w, "it has not compared itself with the primary yet: 'atoll standby follow URL --dry-run' lists what only it has")
 	}
 	printOnlyHere(w, status)
 	return err
@@ -90,11 +102,15 @@ func printOnlyHere(w io.Writer, status *standbys.SiteStatus) {
 	if status.OnlyHereCount == 0 {
 		return
 	}
-	fmt.Fprintf(w, "the primary may lack %s of this cluster; the images stay in history here, so repeat there what you need:\n", cli.Count(status.OnlyHereCount, "change"))
+	advice := "repeat there what you need, then clear the list with 'atoll standby rescue --discard' once this site follows"
+	if status.AwaitsRescue {
+		advice = "'atoll standby rescue' brings the images there"
+	}
+	fmt.Fprintf(w, "the primary never got %s of this site; %s:\n", cli.Count(status.OnlyHereCount, "change"), advice)
 	for _, change := range status.OnlyHere {
 		fmt.Fprintln(w, " ", cli.OneLine(change))
 	}
 	if more := status.OnlyHereCount - uint64(len(status.OnlyHere)); more > 0 {
-		fmt.Fprintf(w, "  and %d more, which 'atoll log' shows\n", more)
+		fmt.Fprintf(w, "  and %d more, which 'atoll standby rescue --dry-run' shows\n", more)
 	}
 }

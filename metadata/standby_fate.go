@@ -1,0 +1,184 @@
+package metadata
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// A site describes its side of each record that differs, and the primary answers what has become of that there.
+
+// maxKeeps bounds the manifests that one stranded record pins. Those that the primary lacks also have records of their own.
+const maxKeeps = 2048
+
+// DescribeOwn returns this site's side of some records. It leaves out those that it neither has nor has deleted on request, and copies
+// of what upstreams and sources of advisories have. Errors: ErrInvalid, ErrUnavailable.
+func (s *Store) DescribeOwn(ctx context.Context, keys []*proto.FollowedKey) (records []*proto.StrandedRecord, _ error) {
+	var names []recordName
+	for _, key := range keys {
+		record, err := readLocal(s, func(v view) (*proto.StrandedRecord, error) { return s.describeOwn(v, key) })
+		if err != nil {
+			return nil, err
+		}
+		if repository := repositoryOf(record); !pastName(key).isImage() || repository != FeedRepository && !s.LocalPolicy().Cached(repository) {
+			records = append(records, record)
+			names = append(names, pastName(key), manifestName(repository, record.GetDigest()))
+		}
+	}
+	past, err := s.readPasts(ctx, names)
+	records = slices.DeleteFunc(records, func(record *proto.StrandedRecord) bool {
+		last := past.newest(pastName(record.GetKey()))
+		return record.GetRemoved() && (!last.removes || last.expires)
+	})
+	for _, record := range records {
+		past.date(record)
+		err = errors.Join(err, s.noteReported(record))
+	}
+	return records, err
+}
+
+func (s *Store) describeOwn(v view, key *proto.FollowedKey) (*proto.StrandedRecord, error) {
+	k, err := kindOfKey(key)
+	if err != nil {
+		return nil, err
+	}
+	value, found, err := v.value(bucket(k.Bucket), key.GetKey())
+	if found && !pastName(key).isImage() {
+		value, found, err = k.shared(key.GetKey(), value, s.LocalSite())
+	}
+	record := &proto.StrandedRecord{Key: key, Removed: !found}
+	if err != nil || !found || k.Message == nil {
+		return record, err
+	}
+	decoded, err := k.decode(key.GetKey(), value)
+	switch own := decoded.(type) {
+	case *proto.Tag:
+		record.UnixMs = own.GetUpdatedUnixMs()
+		return record, errors.Join(err, s.describeImage(v, record, own.GetDigest()))
+	case *proto.Manifest:
+		return record, errors.Join(err, s.describeImage(v, record, own.GetDigest()))
+	case *proto.DeletedManifest:
+		return record, errors.Join(err, s.describeImage(v, record, own.GetManifest().GetDigest()))
+	case *proto.Project:
+		own.Members = nil // The primary may have removed their accounts, or given their names to others.
+		record.Project = own
+	case *proto.Ruling:
+		if own.GetBan() {
+			record.Ban = own
+		}
+	}
+	record.Hash, _ = recordHash(bucket(k.Bucket), key.GetKey(), value)
+	return record, err
+}
+
+func (s *Store) describeImage(v view, record *proto.StrandedRecord, digest string) error {
+	repository := repositoryOf(record)
+	if rules := s.LocalPolicy(); rules.InPrivateProject(repository) {
+		record.PrivateProjectUnixMs = new(rules.Project(repository).CreatedUnixMs)
+	}
+	record.Digest = digest
+	for queue := []string{digest}; len(queue) > 0 && len(record.GetKeeps()) < maxKeeps; queue = queue[1:] {
+		manifest, live, err := v.anyManifest(repository, queue[0])
+		if err != nil {
+			return err
+		}
+		record.ImageUnixMs = max(record.GetImageUnixMs(), manifest.GetCreatedUnixMs())
+		if live && !slices.Contains(record.GetKeeps(), queue[0]) {
+			record.Keeps = append(record.Keeps, queue[0])
+			queue = append(queue, partsOf(manifest)...)
+		}
+	}
+	slices.Reverse(record.GetKeeps())
+	return nil
+}
+
+// date adds the times that only the trail has. A manifest that has come back from history still has that of its first push.
+func (p pasts) date(record *proto.StrandedRecord) {
+	name := pastName(record.GetKey())
+	written, _ := p.lastOf(name, record.GetDigest())
+	arrived, _ := p.lastOf(manifestName(repositoryOf(record), record.GetDigest()), record.GetDigest())
+	if len(record.GetKeeps()) == 0 {
+		written = p.newest(name).unixMS
+	}
+	if record.GetRemoved() {
+		record.Digest = p.newest(name).digest
+	}
+	record.ImageUnixMs = max(record.GetImageUnixMs(), arrived)
+	record.UnixMs = max(record.GetUnixMs(), record.GetImageUnixMs(), written)
+}
+
+func (s *Store) noteReported(record *proto.StrandedRecord) error {
+	if s.Level() < RescueLevel {
+		return nil
+	}
+	return s.machine.view(func(v view) error {
+		listed, err := findRecord[*proto.StrandedRecord](v, bucketStranded, strandedKey(record))
+		record.Reported = listed.GetReported() && listed.GetUnixMs() == record.GetUnixMs()
+		return err
+	})
+}
+
+// Fates says for each record of another site what has become of it here. Errors: ErrInvalid, ErrUnverified, ErrUnavailable.
+func (s *Store) Fates(ctx context.Context, records []*proto.StrandedRecord) (fates []*proto.RecordFate, _ error) {
+	if err := errors.Join(s.CatchUp(ctx), s.AwaitVerified(ctx)); err != nil {
+		return nil, err
+	}
+	var names []recordName
+	for _, record := range records {
+		names = append(names, pastName(record.GetKey()))
+		for _, digest := range record.GetKeeps() {
+			names = append(names, manifestName(repositoryOf(record), digest))
+		}
+	}
+	past, err := s.readPasts(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	for _, record := range records {
+		fate, err := readLocal(s, func(v view) (*proto.RecordFate, error) { return s.fateOf(v, past, record) })
+		if err != nil {
+			return nil, err
+		}
+		fates = append(fates, fate)
+	}
+	return fates, nil
+}
+
+func (s *Store) fateOf(v view, past pasts, theirs *proto.StrandedRecord) (*proto.RecordFate, error) {
+	own, err := s.describeOwn(v, theirs.GetKey())
+	if err != nil {
+		return nil, err
+	}
+	name := pastName(theirs.GetKey())
+	_, removal := past.lastOf(name, theirs.GetDigest())
+	fate := &proto.RecordFate{
+		Exists: !own.GetRemoved(), Digest: own.GetDigest(), Same: isSameValue(own, theirs), Deleted: removal.unixMS > theirs.GetUnixMs(),
+		OnTrail: slices.ContainsFunc(past[name], func(step pastStep) bool { return step.unixMS == theirs.GetUnixMs() }),
+	}
+	for _, digest := range theirs.GetKeeps() {
+		part := manifestName(repositoryOf(theirs), digest)
+		live, err := v.has(bucketManifestAges, []byte(part.key))
+		if err != nil {
+			return nil, err
+		}
+		if _, removal := past.lastOf(part, digest); !live && !removal.expires && removal.unixMS > theirs.GetImageUnixMs() {
+			fate.Deleted = true
+		}
+	}
+	return fate, nil
+}
+
+func isSameValue(own, theirs *proto.StrandedRecord) bool {
+	switch {
+	case own.GetRemoved() || theirs.GetRemoved():
+		return own.GetRemoved() == theirs.GetRemoved()
+	case theirs.GetBan() != nil: // No ban changes.
+		return true
+	case theirs.GetProject() != nil: // A rescue keeps these, but not its members and its revision.
+		a, b := own.GetProject(), theirs.GetProject()
+		return a.GetCreatedUnixMs() == b.GetCreatedUnixMs() && a.GetUpdatedUnixMs() == b.GetUpdatedUnixMs()
+	}
+	return own.GetDigest() == theirs.GetDigest() && own.GetHash() == theirs.GetHash()
+}

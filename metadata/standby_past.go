@@ -1,0 +1,148 @@
+package metadata
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// Records say in what two sites differ. Only the trail can say whether a site has deleted what it lacks.
+
+// ruleActions has the changes that write and remove each kind of rule.
+var ruleActions = map[proto.ChangeAction]struct {
+	kind    string
+	removes bool
+}{
+	proto.ChangeAction_CHANGE_ACTION_POLICY_CHANGED:    {"policy", false},
+	proto.ChangeAction_CHANGE_ACTION_SETTINGS_CHANGED:  {"settings", false},
+	proto.ChangeAction_CHANGE_ACTION_ACCOUNT_CHANGED:   {"accounts", false},
+	proto.ChangeAction_CHANGE_ACTION_ACCOUNT_DELETED:   {"accounts", true},
+	proto.ChangeAction_CHANGE_ACTION_PROJECT_CHANGED:   {"projects", false},
+	proto.ChangeAction_CHANGE_ACTION_PROJECT_DELETED:   {"projects", true},
+	proto.ChangeAction_CHANGE_ACTION_BAN_ADDED:         {"rulings", false},
+	proto.ChangeAction_CHANGE_ACTION_BAN_REMOVED:       {"rulings", true},
+	proto.ChangeAction_CHANGE_ACTION_EXCEPTION_ADDED:   {"rulings", false},
+	proto.ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED: {"rulings", true},
+	proto.ChangeAction_CHANGE_ACTION_SIGNER_CHANGED:    {"signers", false},
+	proto.ChangeAction_CHANGE_ACTION_SIGNER_DELETED:    {"signers", true},
+	proto.ChangeAction_CHANGE_ACTION_UPSTREAM_CHANGED:  {"upstreams", false},
+	proto.ChangeAction_CHANGE_ACTION_UPSTREAM_DELETED:  {"upstreams", true},
+	proto.ChangeAction_CHANGE_ACTION_MIRROR_CHANGED:    {"mirrors", false},
+	proto.ChangeAction_CHANGE_ACTION_MIRROR_DELETED:    {"mirrors", true},
+	proto.ChangeAction_CHANGE_ACTION_WEBHOOK_CHANGED:   {"webhooks", false},
+	proto.ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED:   {"webhooks", true},
+	proto.ChangeAction_CHANGE_ACTION_EDGES_CHANGED:     {"edge-groups", false},
+	proto.ChangeAction_CHANGE_ACTION_EDGES_DELETED:     {"edge-groups", true},
+}
+
+// pastStep is a change on the trail that has written or removed one value of a record.
+type pastStep struct {
+	unixMS int64
+	// digest is empty for a rule.
+	digest  string
+	removes bool
+	// expires marks a removal that nobody has asked for.
+	expires bool
+}
+
+// pasts has the steps of some records, in the order of the trail.
+type pasts map[recordName][]pastStep
+
+// pastName lets a manifest have one past, whether it is in history or not.
+func pastName(key *proto.FollowedKey) recordName {
+	if key.GetKind() == string(bucketDeleted) {
+		return recordName{string(bucketManifests), string(key.GetKey())}
+	}
+	return nameOfKey(key)
+}
+
+func manifestName(repository, digest string) recordName {
+	return recordName{string(bucketManifests), string(keyOf(repository, digest))}
+}
+
+func (n recordName) isImage() bool {
+	return n.bucket == string(bucketManifests) || n.bucket == string(bucketTags)
+}
+
+// readPasts reads the changes of each repository once, and the whole trail if there is a rule among the names.
+func (s *Store) readPasts(ctx context.Context, names []recordName) (pasts, error) {
+	found := pasts{}
+	repositories := map[string]bool{}
+	for _, name := range names {
+		found[name] = nil
+		repository, _ := splitRepositoryKey(name.key)
+		repositories[repository] = true
+	}
+	if slices.ContainsFunc(names, func(name recordName) bool { return !name.isImage() }) {
+		repositories = map[string]bool{"": true}
+	}
+	for repository := range repositories {
+		for query, more := (TrailQuery{Repository: repository, Limit: garbagePage}), true; more; {
+			changes, err := s.Trail(ctx, query)
+			if err != nil {
+				return nil, err
+			}
+			for _, change := range changes {
+				query.Before = change.Place
+				found.add(change.Change)
+			}
+			more = len(changes) == query.Limit
+		}
+	}
+	for _, steps := range found {
+		slices.Reverse(steps)
+	}
+	return found, nil
+}
+
+func (p pasts) add(change *proto.Change) {
+	expires := change.GetAction() == proto.ChangeAction_CHANGE_ACTION_MANIFEST_EXPIRED || change.GetCause() == proto.ChangeCause_CHANGE_CAUSE_RETENTION
+	note := func(name recordName, digest string, removes bool) {
+		if steps, wanted := p[name]; wanted && name.isImage() == (digest != "") {
+			p[name] = append(steps, pastStep{change.GetTimeUnixMs(), digest, removes, expires})
+		}
+	}
+	repository, old, next := change.GetRepository(), change.GetOldDigest(), change.GetNewDigest()
+	switch rule, isRule := ruleActions[change.GetAction()]; {
+	case isRule:
+		note(recordName{rule.kind, cmp.Or(followedKinds()[rule.kind].Key, change.GetSubject())}, "", rule.removes)
+	case change.GetSubject() != "": // It was stranded, or history has given way.
+	case change.GetAction() > proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED:
+	case change.GetTag() != "":
+		tag := recordName{string(bucketTags), string(keyOf(repository, change.GetTag()))}
+		note(tag, next, false)
+		note(tag, old, true)
+	default:
+		note(manifestName(repository, next), next, false)
+		note(manifestName(repository, old), old, true)
+	}
+}
+
+// lastOf returns when a value was last written, and the removal after that, whose time is 0 if there is none. A removal counts as later
+// than the write before it on the trail, since the sites' clocks may differ.
+func (p pasts) lastOf(name recordName, digest string) (writtenUnixMS int64, removal pastStep) {
+	for _, step := range p[name] {
+		switch {
+		case step.digest != digest:
+		case step.removes:
+			step.unixMS = max(step.unixMS, removal.unixMS, writtenUnixMS+1)
+			removal = step
+		default:
+			writtenUnixMS = max(writtenUnixMS, step.unixMS)
+		}
+	}
+	if removal.unixMS <= writtenUnixMS {
+		removal = pastStep{}
+	}
+	return writtenUnixMS, removal
+}
+
+// newest returns a record's last step; the zero value if it has none.
+func (p pasts) newest(name recordName) pastStep {
+	if steps := p[name]; len(steps) > 0 {
+		return steps[len(steps)-1]
+	}
+	return pastStep{}
+}

@@ -1,0 +1,50 @@
+package metadata
+
+import (
+	"cmp"
+	"errors"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// PauseOutdated pauses a mirror, a webhook or retention in a state that may be out of date, as after a restore or a forced promotion.
+func PauseOutdated(record pb.Message) {
+	switch r := record.(type) {
+	case *proto.Mirror: // It would send old tags to the other registry, or undo the restore.
+		r.Paused = true
+		r.Confirmed = ""
+	case *proto.Webhook: // This may be a rehearsal, which must start no deployment.
+		r.Paused = true
+	case *proto.Settings: // The last pulls are unknown.
+		r.RetentionPaused = true
+	}
+}
+
+// pauseAll is PauseOutdated for the whole state.
+func (c *commandTx) pauseAll() error {
+	settings, err := c.settings()
+	if err != nil {
+		return err
+	}
+	PauseOutdated(settings)
+	c.republish = true
+	if err := c.put(bucketCluster, []byte(keySettings), settings); err != nil || c.level < RescueLevel {
+		return err
+	}
+	mirrors, mirrorsErr := recordsIn[*proto.Mirror](c.view, mirrorTable.bucket, span{})
+	hooks, hooksErr := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{})
+	err = errors.Join(mirrorsErr, hooksErr)
+	for _, mirror := range mirrors {
+		PauseOutdated(mirror)
+		mirror.Revision = c.at.logIndex
+		err = cmp.Or(err, mirrorTable.put(c, mirror))
+	}
+	for _, hook := range hooks {
+		PauseOutdated(hook)
+		hook.Revision = c.at.logIndex
+		err = cmp.Or(err, webhookTable.put(c, hook))
+	}
+	return err
+}

@@ -1,0 +1,130 @@
+package standby
+
+import (
+	"context"
+	"slices"
+
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// The kinds of records that a rescue treats apart.
+const (
+	kindTags      = "tags"
+	kindManifests = "manifests"
+	kindHistory   = "deleted-manifests"
+	kindProjects  = "projects"
+	kindPolicy    = "policy"
+	kindRulings   = "rulings"
+)
+
+// ruleKinds are the rules whose changes are on the trail.
+var ruleKinds = []string{kindRulings, kindPolicy, kindProjects, "accounts", "signers", "upstreams", "mirrors", "webhooks", "edge-groups", "settings"}
+
+// listedKinds is the order of lists, in which a tag stands for its image.
+var listedKinds = slices.Concat(ruleKinds, []string{kindTags, kindManifests})
+
+// recordsAtOnce bounds those that one request asks about.
+const recordsAtOnce = 1024
+
+// survey compares this site's records with the primary's, and passes on those that the primary never got. It changes neither site.
+func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*proto.StrandedRecord) error) error {
+	if err := s.Store.AwaitVerified(ctx); err != nil {
+		return err
+	}
+	primary, err := s.connect(to)
+	if err != nil {
+		return err
+	}
+	defer primary.close()
+	for _, kind := range listedKinds {
+		for after, more := []byte(nil), true; more; more = len(after) > 0 {
+			var keys []*proto.FollowedKey
+			if keys, after, err = s.nextDifferences(ctx, primary, kind, after); err != nil {
+				return err
+			}
+			records, err := s.strandedAmong(ctx, primary, keys)
+			if err == nil && len(records) > 0 {
+				err = found(records)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Site) nextDifferences(ctx context.Context, primary *partner, kind string, after []byte) (keys []*proto.FollowedKey, to []byte, _ error) {
+	ranges, err := s.Store.LocalRangeHashes(kind, after)
+	if err != nil {
+		return nil, nil, err
+	}
+	answer, err := primary.ask(ctx, &proto.SiteRequest{From: s.greeting(nil), Records: &proto.RecordsQuery{Compare: ranges}, OnlyCompares: true})
+	for _, listing := range answer.GetRecords().GetListings() {
+		lacking, extra, err := s.Store.LocalDifference(kind, listing)
+		if err != nil {
+			return nil, nil, err
+		}
+		keys = slices.Concat(keys, lacking, extra)
+	}
+	slices.SortFunc(keys, func(a, b *proto.FollowedKey) int { return slices.Compare(a.GetKey(), b.GetKey()) })
+	return keys, answer.GetRecords().GetComparedTo(), err
+}
+
+// strandedAmong returns the records that differ because the primary never got this site's value.
+func (s *Site) strandedAmong(ctx context.Context, primary *partner, keys []*proto.FollowedKey) (stranded []*proto.StrandedRecord, _ error) {
+	for some := range slices.Chunk(keys, recordsAtOnce) {
+		records, err := s.Store.DescribeOwn(ctx, some)
+		if err != nil {
+			return nil, err
+		}
+		fates, err := s.askFates(ctx, primary, records)
+		if err != nil {
+			return nil, err
+		}
+		for i, record := range records {
+			if fates[i].GetExists() {
+				record.Project = nil // Only an operator can join two values.
+			}
+			if isStranded(record, fates[i]) {
+				stranded = append(stranded, record)
+			}
+		}
+	}
+	return stranded, nil
+}
+
+// isStranded judges a record that differs. The trail proves that a rule or a deletion has arrived, but it runs ahead of images.
+func isStranded(record *proto.StrandedRecord, fate *proto.RecordFate) bool {
+	switch {
+	case isSettled(fate):
+		return false
+	case isImage(record):
+		return true
+	case record.GetUnixMs() == 0: // This site has not changed it for as long as its trail reaches.
+		return !fate.GetExists()
+	}
+	return !fate.GetOnTrail()
+}
+
+func isImage(record *proto.StrandedRecord) bool {
+	return record.GetDigest() != "" && !record.GetRemoved()
+}
+
+// isSettled reports whether the primary has got a stranded record, or has deleted it.
+func isSettled(fate *proto.RecordFate) bool { return fate.GetSame() || fate.GetDeleted() }
+
+// askFates returns one for each record. A primary of level 4 may know of none, which keeps them all.
+func (s *Site) askFates(ctx context.Context, primary receiver, records []*proto.StrandedRecord) ([]*proto.RecordFate, error) {
+	if len(records) == 0 {
+		return nil, nil
+	}
+	answer, err := primary.ask(ctx, &proto.SiteRequest{From: s.greeting(nil), Stranded: records})
+	fates := make([]*proto.RecordFate, len(records))
+	copy(fates, answer.GetFates())
+	return fates, err
+}
+
+// canRescue reports whether the state can list stranded records.
+func (s *Site) canRescue() bool { return s.Store.Level() >= metadata.RescueLevel }
