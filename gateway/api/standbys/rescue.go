@@ -50,4 +50,5 @@ func (r RescueReport) Summary() string {
 
 // Rescue is the route.
 var Rescue = api.Op[struct{ Body RescueOptions }, RescueReport]{ID: "rescueSite", Method: "POST", Path: "/standby/rescue",
-	Needs: api.NeedsOperate, Audit: "standby rescue", Summary: "Bring what only this site has to the primary. It can be cut off and repeated."}
+	Needs: api.NeedsOperate, On: api.Unrestricted("repositories"), Audit: "standby rescue",
+	Summary: "Bring what only this site has to the primary. It can be cut off and repeated."}
