@@ -63,9 +63,7 @@ func (r *reader) begin(ctx context.Context, cursor string) (at metadata.ChangePl
 	}
 	switch cursor {
 	case "":
-		var bounds metadata.FeedBounds
-		bounds, err = r.feed.Bounds()
-		at = bounds.Dropped
+		at, err = r.oldest()
 	case fromNow:
 		at = r.store.NewestPlace()
 	default:
@@ -73,7 +71,7 @@ func (r *reader) begin(ctx context.Context, cursor string) (at metadata.ChangePl
 		if !ok {
 			return at, api.Invalid("after is not a cursor: give the cursor of an event, or now")
 		}
-		if !own {
+		if !own || place.Before(r.promotion()) {
 			return at, r.explain(metadata.ErrChangesDropped)
 		}
 		at = place
@@ -84,18 +82,33 @@ func (r *reader) begin(ctx context.Context, cursor string) (at metadata.ChangePl
 	return at, r.explain(err)
 }
 
+// promotion returns the place at which this site last became the primary. The feed lacks what the other site did before that.
+func (r *reader) promotion() metadata.ChangePlace {
+	return metadata.ChangePlace{LogIndex: r.store.LocalSite().GetPromotion().GetLogIndex()}
+}
+
+// oldest returns the place after which the feed has no gap.
+func (r *reader) oldest() (metadata.ChangePlace, error) {
+	bounds, err := r.feed.Bounds()
+	if promotion := r.promotion(); bounds.Dropped.Before(promotion) {
+		return promotion, err
+	}
+	return bounds.Dropped, err
+}
+
 // explain says what the API's frame does not know of errors.
 func (r *reader) explain(err error) error {
 	if !errors.Is(err, metadata.ErrChangesDropped) {
 		return err
 	}
-	bounds, err := r.feed.Bounds()
+	oldest, err := r.oldest()
 	if err != nil {
 		return err
 	}
-	cursor := formatCursor(r.store.ClusterID(), bounds.Dropped)
+	cursor := formatCursor(r.store.ClusterID(), oldest)
 	return &api.Error{
 		Status: http.StatusGone, Code: "cursor_gone", Oldest: cursor,
-		Message: "events after this cursor are gone, or it is of another cluster: look at what there is now, and go on with the oldest cursor, " + cursor,
+		Message: "events after this cursor are gone or happened at another site, or it is of another cluster: " +
+			"look at what there is now, and go on with the oldest cursor, " + cursor,
 	}
 }

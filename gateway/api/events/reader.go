@@ -79,8 +79,12 @@ func (r *reader) sendAll(ctx context.Context, out *stream) error {
 	for more := true; more; {
 		var changes []*told
 		var err error
-		if changes, r.at, more, err = r.changesAfter(r.feed, r.at); err != nil {
+		from := r.at
+		if changes, r.at, more, err = r.changesAfter(r.feed, from); err != nil {
 			return err
+		}
+		if from.Before(r.promotion()) { // Checked after the read, which may have passed one.
+			return metadata.ErrChangesDropped
 		}
 		wanted := slices.DeleteFunc(slices.Clone(changes), func(change *told) bool {
 			return !r.actions.wants(change.RecordedChange) || !r.repositories.HasAll(metadata.ChangeScope(change.Change))
