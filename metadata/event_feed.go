@@ -123,14 +123,18 @@ func (s *Store) FeedBounds() (bounds FeedBounds, err error) { return s.FeedFor("
 // Bounds returns the bounds in this node's state. Error: ErrLevel.
 func (f Feed) Bounds() (bounds FeedBounds, err error) {
 	err = f.store.machine.view(atLevel(changesLevel, func(v view) error {
-		place, placeErr := f.beginning(v)
-		dropped, droppedErr := v.number(bucketCluster, keySerialDropped)
-		evicted, evictedErr := v.lastEvicted(f.evicted)
-		last, lastErr := v.lastSerial()
-		bounds = FeedBounds{place, max(dropped, evicted.GetSerial()), last}
-		return errors.Join(placeErr, droppedErr, evictedErr, lastErr)
+		bounds, err = f.bounds(v)
+		return err
 	}))
 	return bounds, err
+}
+
+func (f Feed) bounds(v view) (FeedBounds, error) {
+	place, placeErr := f.beginning(v)
+	dropped, droppedErr := v.number(bucketCluster, keySerialDropped)
+	evicted, evictedErr := v.lastEvicted(f.evicted)
+	last, lastErr := v.lastSerial()
+	return FeedBounds{place, max(dropped, evicted.GetSerial()), last}, errors.Join(placeErr, droppedErr, evictedErr, lastErr)
 }
 
 // droppedChanges returns the place of the last change that was dropped.

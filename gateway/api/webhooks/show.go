@@ -33,7 +33,7 @@ type Webhook struct {
 	Oldest        time.Time  `json:"oldest,omitzero" doc:"The time of the first waiting event."`
 	Delivered     uint64     `json:"delivered"`
 	Failed        uint64     `json:"failed" doc:"Requests that failed."`
-	Dropped       uint64     `json:"dropped" doc:"Changes that expired before they could be sent, whether or not they match the filters."`
+	Dropped       uint64     `json:"dropped" doc:"Changes that were lost to expiry or a failover, whether or not they match the filters."`
 	SetAside      int        `json:"set_aside" doc:"Refused events that wait for a retry."`
 	Last          []Delivery `json:"last,omitempty" doc:"The last requests, newest first."`
 	Refused       []Delivery `json:"refused,omitempty" doc:"The first hundred events that are set aside. Not in lists."`
