@@ -66,8 +66,8 @@ func (g *gateway) orCached(own, cached handler) handler {
 				return err
 			}
 		}
-		if x.cached.short && g.cfg.Upstreams.Store.UnfinishedRestore() != nil && g.cfg.Upstreams.Names().IsDefault(x.repository) {
-			return g.awaitRestore(ctx, x, own)
+		if doubt := g.doubtShort(x); doubt != nil {
+			return g.awaitName(ctx, x, own, doubt)
 		}
 		if x.mayBeProbing() {
 			var cancel context.CancelFunc
@@ -78,13 +78,29 @@ func (g *gateway) orCached(own, cached handler) handler {
 	}
 }
 
-// awaitRestore answers for a name that the restore of a backup may yet bring. At the default upstream a stranger may have it.
-func (g *gateway) awaitRestore(ctx context.Context, x *exchange, own handler) error {
+// doubtShort fails for a short name that a restore or the primary may yet bring. At the default upstream a stranger may have it.
+func (g *gateway) doubtShort(x *exchange) error {
+	if !x.cached.short || !g.cfg.Upstreams.Names().IsDefault(x.repository) {
+		return nil
+	}
+	if g.cfg.Upstreams.Store.UnfinishedRestore() != nil {
+		return refusal.ErrRestoring
+	}
+	why, err := g.cfg.Upstreams.Store.LocalShortNameDoubt(x.repository)
+	if err != nil || why == "" {
+		return err
+	}
+	message := why + ", and the primary may have a repository of this name: pull from the primary, or put the upstream's name in front"
+	return refusal.New(refusal.ErrBehind, message, nil)
+}
+
+// awaitName answers for a name that is in doubt.
+func (g *gateway) awaitName(ctx context.Context, x *exchange, own handler, doubt error) error {
 	if x.operation == opReferrers && x.mayBeProbing() && x.cached.denial == nil { // A 404 would say that there is no such API.
 		x.repository, x.cached = x.cached.asked, nil
 		return own(ctx, x)
 	}
-	return g.explainShort(ctx, x, refusal.ErrRestoring)
+	return g.explainShort(ctx, x, doubt)
 }
 
 // takePrefixed turns to the cached repository if the name has an upstream's prefix.

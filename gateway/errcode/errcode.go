@@ -111,6 +111,8 @@ var replies = []Reply{
 	{Err: refusal.ErrUpstreamLimit, Status: http.StatusTooManyRequests, Code: TooManyRequests, Message: "not in the cache, and the upstream's rate limit is used up", RetryAfter: retryOperator},
 	{Err: refusal.ErrRestoring, Status: http.StatusServiceUnavailable, Code: Unavailable, RetryAfter: retryOperator,
 		Message: "the registry is being restored from a backup and has no such repository yet: try again later, or put the upstream's name in front"},
+	{Err: refusal.ErrBehind, Status: http.StatusServiceUnavailable, Code: Unavailable, RetryAfter: retryOperator,
+		Message: "this site may lack repositories of the primary: pull from the primary"},
 	{Err: refusal.ErrPanic, Status: http.StatusInternalServerError, Code: Unknown, Message: "internal error"},
 
 	{Err: metadata.ErrRepositoryUnknown, Status: http.StatusNotFound, Code: NameUnknown, Message: "repository unknown"},

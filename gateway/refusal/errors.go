@@ -33,5 +33,6 @@ var (
 	ErrUpstream            = errors.New("upstream failed")
 	ErrUpstreamLimit       = errors.New("upstream limits requests")
 	ErrRestoring           = errors.New("a restore is unfinished")
+	ErrBehind              = errors.New("the site may lack repositories")
 	ErrPanic               = errors.New("panic")
 )
