@@ -51,7 +51,13 @@ type BackupSummary struct {
 	Deleted    uint64   `json:"deleted,omitempty"`
 	FaultCount uint64   `json:"fault_count,omitempty"`
 	Faults     []string `json:"faults,omitempty"`
+	// Incomplete says that the cluster was a standby that lacked part of its primary. That is also the first of the faults.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
+
+// incompleteFault counts as one fault wherever such a backup is made or read, so that it never passes for a whole one.
+const incompleteFault = "the backup is incomplete, since it is of a standby that had not copied everything from its primary: " +
+	"use a backup of the primary, or make one after 'atoll standby status --wait 1h'"
 
 // BackupMetadata writes the cluster's state to a file, through the node with this data
 // folder, and reads it back. The file is secret. It does not replace the state of another

@@ -47,6 +47,9 @@ func (l Location) Check(ctx context.Context) (*CheckSummary, error) {
 	defer func() { _ = o.close() }() // only read
 	c := &check{opened: o, summary: CheckSummary{Cluster: o.archive.ClusterID(), LogIndex: o.archive.LogIndex(), Metadata: o.name, Notes: o.notes}}
 	c.lostBlobs = map[string]bool{}
+	if o.incomplete {
+		c.fault(o.name, errors.New(incompleteFault))
+	}
 	c.summary.Projects = uint64(o.archive.LocalPolicy().Projects().Len())
 	if err = c.blobs(ctx); err == nil {
 		err = eachRepository(ctx, o.archive.Store, func(repository string) error { return c.repository(ctx, repository) })

@@ -14,19 +14,21 @@ import (
 
 // The name of a scheduled backup's state is all the record there is of it. It gets that name only after its blobs are durable:
 //
-//	metadata-LOGINDEX[-CLUSTER].TIME[.partial].atoll
-var scheduledForm = regexp.MustCompile(`^metadata-[0-9]{20}(-[0-9a-f-]{36})?\.([0-9T]{15}Z)(\.partial)?\.atoll$`)
+//	metadata-LOGINDEX[-CLUSTER].TIME[.partial[.incomplete]].atoll
+var scheduledForm = regexp.MustCompile(`^metadata-[0-9]{20}(-[0-9a-f-]{36})?\.([0-9T]{15}Z)(\.partial(?:\.incomplete)?)?\.atoll$`)
 
 const (
 	timeInName    = "20060102T150405Z"
 	partialInName = ".partial"
+	// incompleteInName is also in the names of manual backups.
+	incompleteInName = ".incomplete"
 )
 
 // Kinds of backups in a folder.
 const (
 	// KindGood was made on a schedule, with all its blobs.
 	KindGood = "good"
-	// KindPartial lacks blobs that the cluster could not read.
+	// KindPartial lacks blobs that the cluster could not read, or is incomplete.
 	KindPartial = "partial"
 	// KindManual was made or renamed by an operator, and is never removed.
 	KindManual = "manual"
@@ -40,6 +42,8 @@ type Listed struct {
 	Kind     string    `json:"kind"`
 	// Current marks the one that a restore of the folder takes.
 	Current bool `json:"current"`
+	// Incomplete marks that of a standby that lacked part of its primary.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// recovery tells backups from before and after each recovery of the cluster apart.
 	recovery string
 }
@@ -86,7 +90,7 @@ func list(ctx context.Context, p *place.Place) ([]Listed, BackupSummary, error) 
 
 // readName returns what the name of a state's file says.
 func readName(name string) Listed {
-	one := Listed{Metadata: name, Kind: KindManual}
+	one := Listed{Metadata: name, Kind: KindManual, Incomplete: strings.Contains(name, incompleteInName)}
 	parts := scheduledForm.FindStringSubmatch(name)
 	if parts == nil {
 		return one

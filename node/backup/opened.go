@@ -27,6 +27,8 @@ type opened struct {
 	archive    *metadata.Archive
 	// notes tell the operator why this is not the backup that they may expect.
 	notes []string
+	// incomplete is as in BackupSummary.
+	incomplete bool
 }
 
 // openBackup opens the backup that a location stands for.
@@ -45,6 +47,12 @@ func (l Location) openBackup(ctx context.Context) (*opened, error) {
 		err = l.adviseOnVersions(ctx, o.place, cmp.Or(o.name, backupFile), err)
 		o.place.Close()
 		return nil, errors.Join(err, os.RemoveAll(o.work))
+	}
+	if o.incomplete, err = o.archive.IsIncomplete(); err != nil {
+		return nil, errors.Join(err, o.close())
+	}
+	if o.incomplete {
+		o.notes = append(o.notes, incompleteFault)
 	}
 	return o, nil
 }
@@ -111,6 +119,8 @@ func (o *opened) noteChoice(current BackupSummary, all []Listed) {
 	switch {
 	case !current.WithBlobs:
 		o.notes = append(o.notes, fmt.Sprintf("%s was made without --blobs, so images may be missing: for another backup, %s", o.name, errNameAnother))
+	case len(all) > 0 && all[0].Metadata > o.name && all[0].Incomplete:
+		o.notes = append(o.notes, fmt.Sprintf("this takes %s; %s is newer, but of an incomplete standby", o.name, all[0].Metadata))
 	case len(all) > 0 && all[0].Metadata > o.name:
 		o.notes = append(o.notes, fmt.Sprintf("this takes the last good backup; %s is newer, but may lack blobs: name it with --from to take that", all[0].Metadata))
 	}

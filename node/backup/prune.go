@@ -12,10 +12,10 @@ import (
 
 // sortOut decides which backups stay: the current one, those of operators, and good ones by count and age. So do partial ones
 // until there is a good one, the last of each interval. Those from before a recovery are counted apart, since they may have the
-// only copy of what it lost. all is newest first.
+// only copy of what it lost. An incomplete one takes no other's place, and stays until the next. all is newest first.
 func sortOut(all []Listed, cfg settings.BackupConfig, now time.Time) (kept, expired []Listed) {
 	type tally struct {
-		good, partial int
+		good, partial, incomplete int
 		// interval is that of the last partial one.
 		interval time.Time
 	}
@@ -28,6 +28,9 @@ func sortOut(all []Listed, cfg settings.BackupConfig, now time.Time) (kept, expi
 		case one.Kind == KindGood:
 			t.good++
 			stays = t.good <= cfg.Keep || young
+		case one.Incomplete:
+			stays = t.good+t.partial+t.incomplete == 0
+			t.incomplete++
 		case t.good > 0 || t.interval.Equal(cfg.Next(one.Time)):
 			stays = false
 		default:

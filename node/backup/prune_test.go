@@ -13,7 +13,7 @@ import (
 const day = 24 * time.Hour
 
 func TestWhichBackupsStay(t *testing.T) {
-	kinds := map[byte]string{'g': KindGood, 'c': KindGood, 'r': KindGood, 'p': KindPartial, 'm': KindManual}
+	kinds := map[byte]string{'g': KindGood, 'c': KindGood, 'r': KindGood, 'p': KindPartial, 'i': KindPartial, 'm': KindManual}
 	// A backup is written as its kind, c for the current one or r for one before a recovery, and its age in days.
 	for name, test := range map[string]struct {
 		keep      int
@@ -24,6 +24,7 @@ func TestWhichBackupsStay(t *testing.T) {
 		"by age":                      {1, 3 * day, "c0 g2 g3", "c0 g2"},
 		"the last, however old":       {1, day, "g400 g401", "g400"},
 		"partial ones take no place":  {2, 9 * day, "p0 p0 p1 p10 c20 g21", "p0 p1 c20 g21"},
+		"nor do incomplete ones":      {1, 0, "i0 i1 p2 i3 c4", "i0 p2 c4"},
 		"from before a recovery":      {1, 0, "c0 g1 r50 r51", "c0 r50"},
 		"a good one ends a partial":   {7, 0, "c0 p1", "c0"},
 		"manual ones are left alone":  {1, 0, "m0 g1 g2 m900", "m0 g1 m900"},
@@ -35,6 +36,7 @@ func TestWhichBackupsStay(t *testing.T) {
 		for word := range strings.FieldsSeq(test.all) {
 			age, _ := strconv.Atoi(word[1:])
 			all = append(all, Listed{recovery: fmt.Sprint(word[0] == 'r'), Metadata: word, Kind: kinds[word[0]], Current: word[0] == 'c', Time: now.Add(-time.Duration(age) * day)})
+			all[len(all)-1].Incomplete = word[0] == 'i'
 		}
 		kept, expired := sortOut(all, settings.BackupConfig{Every: day, At: "02:00", Keep: test.keep, KeepFor: test.keepFor}, now)
 		var got []string

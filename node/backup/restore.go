@@ -94,6 +94,10 @@ func (l Location) Restore(ctx context.Context, dataDir string, options RestoreOp
 	defer func() { _ = o.close() }() // only read
 	r := &restore{opened: o, dataDir: dataDir, client: socket.Client(dataDir), options: options}
 	r.warn(o.notes...)
+	if o.incomplete { // The restore stays unfinished, so the missing names don't lead to the default upstream.
+		r.summary.FaultCount = 1
+		r.summary.Faults = []string{incompleteFault}
+	}
 	if options.Project != "" {
 		if err := r.oneProject(ctx); err != nil {
 			return nil, fmt.Errorf("restore project %s from %s: %w", options.Project, l.Path, err)

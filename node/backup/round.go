@@ -87,7 +87,10 @@ func (r *round) run(ctx context.Context) error {
 	if s.Replaced > 0 {
 		r.cfg.Log.Warn().Uint64("blobs", s.Replaced).Msg("replaced damaged blobs in the backup's folder: check its disk")
 	}
-	if s.FaultCount > 0 {
+	switch {
+	case s.Incomplete:
+		err = errors.New(incompleteFault)
+	case s.FaultCount > 0:
 		err = fmt.Errorf("%d blobs could not be read, so %w: 'atoll verify' lists them: %s", s.FaultCount, errPartial, s.Faults[0])
 	}
 	if pruneErr := r.prune(ctx); pruneErr != nil {

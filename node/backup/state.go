@@ -48,7 +48,12 @@ func (b *backup) receiveState(ctx context.Context) (err error) {
 		Cluster: b.archive.ClusterID(), LogIndex: b.archive.LogIndex(), Level: b.archive.Level(),
 		Copied: earlier.Copied, CopiedBytes: earlier.CopiedBytes, Replaced: earlier.Replaced,
 	}
-	return nil
+	b.summary.Incomplete, err = b.archive.IsIncomplete()
+	if b.summary.Incomplete {
+		b.summary.FaultCount = 1
+		b.summary.Faults = []string{incompleteFault}
+	}
+	return err
 }
 
 // storeState writes that copy to the place. In a plain folder, it replaces a file of that name only once it has been read back.

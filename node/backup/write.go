@@ -66,6 +66,9 @@ func (b *backup) write(ctx context.Context) error {
 	if b.expires {
 		b.summary.Metadata = scheduledName(b.summary.Metadata, &b.summary)
 	}
+	if b.summary.Incomplete {
+		b.summary.Metadata = strings.TrimSuffix(b.summary.Metadata, stateSuffix) + incompleteInName + stateSuffix
+	}
 	if err := b.avoidPredecessorsName(ctx); err != nil {
 		return err
 	}
@@ -97,8 +100,12 @@ func (b *backup) mayHideBetter(ctx context.Context) (bool, error) {
 	all, current, err := list(ctx, b.place)
 	if current.Metadata == "" { // backup.json is missing or damaged.
 		return slices.ContainsFunc(all, func(one Listed) bool {
-			return strings.HasPrefix(one.Metadata, statePrefix) && one.Metadata != b.summary.Metadata && one.Kind != KindPartial
+			mayBeBetter := !one.Incomplete && (one.Kind != KindPartial || b.summary.Incomplete)
+			return strings.HasPrefix(one.Metadata, statePrefix) && one.Metadata != b.summary.Metadata && mayBeBetter
 		}), err
+	}
+	if b.summary.Incomplete && !current.Incomplete {
+		return true, err
 	}
 	return current.isGood() || current.WithBlobs && !b.withBlobs, err
 }

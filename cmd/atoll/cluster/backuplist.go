@@ -23,7 +23,8 @@ func newBackupListCommand() *cobra.Command {
 		Short: "List the backups in a folder or a bucket",
 		Long: `List the backups in a folder or at s3://BUCKET/PREFIX, newest first. No node has to run.
 Scheduled backups are good, or partial if blobs could not be read; manual ones were made
-by 'atoll backup'. 'atoll restore' uses the current backup, unless you name another metadata file.`,
+by 'atoll backup'. 'atoll restore' uses the current backup, unless you name another metadata file.
+An incomplete backup is of a standby that had not copied everything from its primary.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			from, err := source.location()
@@ -44,6 +45,9 @@ by 'atoll backup'. 'atoll restore' uses the current backup, unless you name anot
 				table := cli.NewTable(w)
 				fmt.Fprintln(table, "TIME\tKIND\tFILE")
 				for _, one := range all {
+					if one.Incomplete {
+						one.Kind += ", incomplete"
+					}
 					if one.Current {
 						one.Kind += ", current"
 					}
