@@ -21,7 +21,8 @@ var reportMetrics = []struct {
 	{describe("set_aside_events", "Refused events that wait for a retry."), prometheus.GaugeValue, func(r Report) float64 { return float64(r.SetAside) }},
 	{describe("delivered_total", "Events delivered."), prometheus.CounterValue, func(r Report) float64 { return float64(r.GetDelivered()) }},
 	{describe("failed_total", "Requests that failed."), prometheus.CounterValue, func(r Report) float64 { return float64(r.GetFailed()) }},
-	{describe("dropped_total", "Changes that were lost to expiry or a failover."), prometheus.CounterValue, func(r Report) float64 { return float64(r.GetDropped()) }},
+	{describe("dropped_total", "Changes that were lost to expiry or a failover."), prometheus.CounterValue,
+		func(r Report) float64 { return float64(r.GetDropped()) }},
 }
 
 var pullsMetric = describe("pulls_total", "Pull events of this node, by whether they were delivered or lost.", "result")
