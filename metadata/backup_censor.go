@@ -49,7 +49,6 @@ func newCensor(encrypted bool) *censor {
 	for _, kind := range recordKinds {
 		c.kinds[recordName{kind.Bucket, kind.Key}] = kind.Backup.censor
 	}
-	c.kinds[recordName{bucket: string(siteTable.bucket)}] = censored(neverBackedUp, onlyStandbyRole).censor
 	return c
 }
 

@@ -210,16 +210,17 @@ func (c *commandTx) expireHistory(before int64, limit int) (dropped int, err err
 
 func (c *commandTx) dropHistory(command *proto.DropHistory) error {
 	scope := scopeOf(command.GetScope())
+	onRequest := !scope.Tree && command.GetReason() != droppedForQuota // Full disks evict from all repositories.
 	for dropped := 0; !c.isOverBudget(dropped); dropped++ {
 		usage, err := c.grownUsage(scope)
 		if err != nil || usage.GetBytes() <= command.GetDownToBytes() {
 			return err
 		}
-		repository, digest, err := c.nextToDrop(scope, command.GetReason())
+		repository, digest, err := c.nextToDrop(scope, onRequest)
 		if err != nil || digest == "" {
 			return err
 		}
-		if err := c.dropImageOf(repository, digest, command.GetReason()); err != nil {
+		if err := c.dropImageOf(repository, digest, command.GetReason(), onRequest); err != nil {
 			return err
 		}
 		c.result.Expired++
@@ -229,10 +230,10 @@ func (c *commandTx) dropHistory(command *proto.DropHistory) error {
 	return nil
 }
 
-// nextToDrop returns the oldest manifest in a scope's history, if there is one. Pinned ones go only with their repository, on request.
-func (v view) nextToDrop(scope policy.Scope, reason string) (repository, digest string, _ error) {
+// nextToDrop returns the oldest manifest in a scope's history, if there is one. Pinned ones go only on request.
+func (v view) nextToDrop(scope policy.Scope, onRequest bool) (repository, digest string, _ error) {
 	oldest, err := v.olderThan(bucketDeletedByTime, deletedPrefix(scope), math.MaxInt64, 1)
-	if err != nil || len(oldest) > 0 || reason != "" || scope.Tree {
+	if err != nil || len(oldest) > 0 || !onRequest {
 		repository, digest = splitRepositoryKey(cmp.Or(oldest...))
 		return repository, digest, err
 	}
@@ -253,10 +254,10 @@ func (v view) deletedOwner(repository string, deleted *proto.DeletedManifest) (s
 
 // dropImageOf drops the whole deleted image that a manifest belongs to, as far as one command may. Dropping manifests one
 // by one would ruin many images before the first layer is free.
-func (c *commandTx) dropImageOf(repository, digest, reason string) error {
+func (c *commandTx) dropImageOf(repository, digest, reason string, onRequest bool) error {
 	isSpared := func(manifest string) (bool, error) {
 		pinned, err := c.isPinned(repository, manifest)
-		return pinned && reason != "", err
+		return pinned && !onRequest, err
 	}
 	for owner, seen := digest, map[string]bool{}; owner != "" && !seen[owner]; {
 		if spared, err := isSpared(owner); err != nil {

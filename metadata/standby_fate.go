@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -56,11 +57,11 @@ func (s *Store) describeOwn(v view, key *proto.FollowedKey) (*proto.StrandedReco
 	switch own := decoded.(type) {
 	case *proto.Tag:
 		record.UnixMs = own.GetUpdatedUnixMs()
-		return record, errors.Join(err, s.describeImage(v, record, own.GetDigest()))
+		return record, errors.Join(err, v.describeImage(record, own.GetDigest()))
 	case *proto.Manifest:
-		return record, errors.Join(err, s.describeImage(v, record, own.GetDigest()))
+		return record, errors.Join(err, v.describeImage(record, own.GetDigest()))
 	case *proto.DeletedManifest:
-		return record, errors.Join(err, s.describeImage(v, record, own.GetManifest().GetDigest()))
+		return record, errors.Join(err, v.describeImage(record, own.GetManifest().GetDigest()))
 	case *proto.Project:
 		own.Members = nil // The primary may have removed their accounts, or given their names to others.
 		record.Project = own
@@ -73,10 +74,14 @@ func (s *Store) describeOwn(v view, key *proto.FollowedKey) (*proto.StrandedReco
 	return record, err
 }
 
-func (s *Store) describeImage(v view, record *proto.StrandedRecord, digest string) error {
+func (v view) describeImage(record *proto.StrandedRecord, digest string) error {
 	repository := repositoryOf(record)
-	if rules := s.LocalPolicy(); rules.InPrivateProject(repository) {
-		record.PrivateProjectUnixMs = new(rules.Project(repository).CreatedUnixMs)
+	project, err := v.project(policy.ProjectName(repository))
+	if err != nil {
+		return err
+	}
+	if project != nil && project.GetVisibility() != proto.Visibility_VISIBILITY_PUBLIC {
+		record.Within = &proto.Project{CreatedUnixMs: project.GetCreatedUnixMs(), Visibility: project.GetVisibility()}
 	}
 	record.Digest = digest
 	for queue := []string{digest}; len(queue) > 0 && len(record.GetKeeps()) < maxKeeps; queue = queue[1:] {
@@ -104,6 +109,7 @@ func (p pasts) date(record *proto.StrandedRecord) {
 	}
 	if record.GetRemoved() {
 		record.Digest = p.newest(name).digest
+		record.Forever = p.newest(name).forever
 	}
 	record.ImageUnixMs = max(record.GetImageUnixMs(), arrived)
 	record.UnixMs = max(record.GetUnixMs(), record.GetImageUnixMs(), written)
@@ -127,7 +133,7 @@ func (s *Store) Fates(ctx context.Context, records []*proto.StrandedRecord) (fat
 	}
 	var names []recordName
 	for _, record := range records {
-		names = append(names, pastName(record.GetKey()))
+		names = append(names, pastName(record.GetKey()), nameOfKey(record.GetKey()), repositoryName(repositoryOf(record)))
 		for _, digest := range record.GetKeeps() {
 			names = append(names, manifestName(repositoryOf(record), digest))
 		}
@@ -157,17 +163,33 @@ func (s *Store) fateOf(v view, past pasts, theirs *proto.StrandedRecord) (*proto
 		Exists: !own.GetRemoved(), Digest: own.GetDigest(), Same: isSameValue(own, theirs), Deleted: removal.unixMS > theirs.GetUnixMs(),
 		OnTrail: slices.ContainsFunc(past[name], func(step pastStep) bool { return step.unixMS == theirs.GetUnixMs() }),
 	}
-	for _, digest := range theirs.GetKeeps() {
-		part := manifestName(repositoryOf(theirs), digest)
-		live, err := v.has(bucketManifestAges, []byte(part.key))
-		if err != nil {
-			return nil, err
-		}
-		if _, removal := past.lastOf(part, digest); !live && !removal.expires && removal.unixMS > theirs.GetImageUnixMs() {
-			fate.Deleted = true
+	isLater := func(step pastStep) bool { return step.removes && step.unixMS > theirs.GetUnixMs() }
+	if theirs.GetKey().GetKind() == string(bucketDeleted) && isLater(past.newest(nameOfKey(theirs.GetKey()))) {
+		fate.Deleted = true
+	}
+	fate.TagDeleted = name.bucket == string(bucketTags) && own.GetRemoved() && isLater(past.newest(name)) && !past.newest(name).expires
+	if repository := repositoryOf(theirs); name.isImage() && isLater(past.newest(repositoryName(repository))) {
+		fate.DeletedPart = "repository " + repository
+	}
+	return fate, v.noteDeletedManifests(past, theirs, fate)
+}
+
+// noteDeletedManifests looks for those of an image that somebody has deleted here. What has merely expired may still be needed.
+func (v view) noteDeletedManifests(past pasts, image *proto.StrandedRecord, fate *proto.RecordFate) error {
+	for _, digest := range image.GetKeeps() {
+		name := manifestName(repositoryOf(image), digest)
+		live, err := v.has(bucketManifestAges, []byte(name.key))
+		switch _, removal := past.lastOf(name, digest); {
+		case err != nil:
+			return err
+		case live || removal.expires || removal.unixMS <= image.GetImageUnixMs():
+		case digest == image.GetDigest():
+			fate.ImageDeleted = true
+		default:
+			fate.DeletedPart = "its part " + digest
 		}
 	}
-	return fate, nil
+	return nil
 }
 
 func isSameValue(own, theirs *proto.StrandedRecord) bool {

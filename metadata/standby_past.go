@@ -44,7 +44,8 @@ type pastStep struct {
 	digest  string
 	removes bool
 	// expires marks a removal that nobody has asked for.
-	expires bool
+	expires           bool
+	imported, forever bool
 }
 
 // pasts has the steps of some records, in the order of the trail.
@@ -62,6 +63,14 @@ func manifestName(repository, digest string) recordName {
 	return recordName{string(bucketManifests), string(keyOf(repository, digest))}
 }
 
+func repositoryName(repository string) recordName {
+	return recordName{string(bucketRepositories), repository}
+}
+
+func (n recordName) isRule() bool {
+	return !n.isImage() && n.bucket != string(bucketRepositories) && n.bucket != string(bucketDeleted)
+}
+
 func (n recordName) isImage() bool {
 	return n.bucket == string(bucketManifests) || n.bucket == string(bucketTags)
 }
@@ -75,7 +84,7 @@ func (s *Store) readPasts(ctx context.Context, names []recordName) (pasts, error
 		repository, _ := splitRepositoryKey(name.key)
 		repositories[repository] = true
 	}
-	if slices.ContainsFunc(names, func(name recordName) bool { return !name.isImage() }) {
+	if slices.ContainsFunc(names, recordName.isRule) {
 		repositories = map[string]bool{"": true}
 	}
 	for repository := range repositories {
@@ -101,15 +110,19 @@ func (p pasts) add(change *proto.Change) {
 	expires := change.GetAction() == proto.ChangeAction_CHANGE_ACTION_MANIFEST_EXPIRED || change.GetCause() == proto.ChangeCause_CHANGE_CAUSE_RETENTION
 	note := func(name recordName, digest string, removes bool) {
 		if steps, wanted := p[name]; wanted && name.isImage() == (digest != "") {
-			p[name] = append(steps, pastStep{change.GetTimeUnixMs(), digest, removes, expires})
+			p[name] = append(steps, pastStep{change.GetTimeUnixMs(), digest, removes, expires, change.GetImported(), change.GetForever()})
 		}
 	}
 	repository, old, next := change.GetRepository(), change.GetOldDigest(), change.GetNewDigest()
 	switch rule, isRule := ruleActions[change.GetAction()]; {
+	case rule.kind == keySettings && change.GetSubject() == "restore": // Nobody can repeat that.
 	case isRule:
 		note(recordName{rule.kind, cmp.Or(followedKinds()[rule.kind].Key, change.GetSubject())}, "", rule.removes)
-	case change.GetSubject() != "": // It was stranded, or history has given way.
-	case change.GetAction() > proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED:
+	case change.GetSubject() == strandedSubject, change.GetAction() > proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED:
+	case change.GetSubject() != "": // History has given way, which says nothing about the image.
+		note(recordName{string(bucketDeleted), string(keyOf(repository, old))}, "", true)
+	case change.GetAction() == proto.ChangeAction_CHANGE_ACTION_REPOSITORY_DELETED:
+		note(repositoryName(repository), "", true)
 	case change.GetTag() != "":
 		tag := recordName{string(bucketTags), string(keyOf(repository, change.GetTag()))}
 		note(tag, next, false)
@@ -120,14 +133,17 @@ func (p pasts) add(change *proto.Change) {
 	}
 }
 
-// lastOf returns when a value was last written, and the removal after that, whose time is 0 if there is none. A removal counts as later
-// than the write before it on the trail, since the sites' clocks may differ.
+// lastOf returns when a value was last written, and the removal after that, whose time is 0 if there is none. The sites' clocks may differ,
+// but this site's own removal is later than the writes before it on the trail.
 func (p pasts) lastOf(name recordName, digest string) (writtenUnixMS int64, removal pastStep) {
 	for _, step := range p[name] {
 		switch {
 		case step.digest != digest:
 		case step.removes:
-			step.unixMS = max(step.unixMS, removal.unixMS, writtenUnixMS+1)
+			if !step.imported {
+				step.unixMS = max(step.unixMS, writtenUnixMS+1)
+			}
+			step.unixMS = max(step.unixMS, removal.unixMS)
 			removal = step
 		default:
 			writtenUnixMS = max(writtenUnixMS, step.unixMS)

@@ -23,11 +23,7 @@ func PauseOutdated(record pb.Message) {
 }
 
 // pauseAll is PauseOutdated for the whole state.
-func (c *commandTx) pauseAll() error {
-	settings, err := c.settings()
-	if err != nil {
-		return err
-	}
+func (c *commandTx) pauseAll(settings *proto.Settings) error {
 	PauseOutdated(settings)
 	c.republish = true
 	if err := c.put(bucketCluster, []byte(keySettings), settings); err != nil || c.level < RescueLevel {
@@ -35,7 +31,7 @@ func (c *commandTx) pauseAll() error {
 	}
 	mirrors, mirrorsErr := recordsIn[*proto.Mirror](c.view, mirrorTable.bucket, span{})
 	hooks, hooksErr := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{})
-	err = errors.Join(mirrorsErr, hooksErr)
+	err := errors.Join(mirrorsErr, hooksErr)
 	for _, mirror := range mirrors {
 		PauseOutdated(mirror)
 		mirror.Revision = c.at.logIndex

@@ -28,7 +28,9 @@ const (
 // ErrStandby says that only the primary takes a change. The error's text has the primary's address.
 var ErrStandby = errors.New("this cluster is not the primary")
 
-var siteTable = declareTable(&table[*proto.Site]{bucket: "site", level: StandbyLevel, noun: "site", backup: neverBackedUp, dump: NotDumped})
+var siteTable = declareTable(&table[*proto.Site]{
+	bucket: "site", level: StandbyLevel, noun: "site", backup: censored(neverBackedUp, onlyStandbyRole), dump: NotDumped,
+})
 
 func init() { declareCommand((*commandTx).putSite, commandKind{level: StandbyLevel, atStandby: true}) }
 
@@ -94,7 +96,15 @@ func (c *commandTx) promote(old, next *proto.Site) error {
 	if !forced {
 		return nil
 	}
-	return c.pauseAll()
+	settings, err := c.settings()
+	if err != nil {
+		return err
+	}
+	wasCopying := progress.GetCompleteIndex() == 0 && old.GetRole() == proto.SiteRole_SITE_ROLE_STANDBY && !old.GetYielded()
+	if wasCopying && c.level >= RescueLevel { // Any name may be missing, as in a restore that was cut off.
+		settings.Restore = &proto.Restore{ClusterId: old.GetPartner().GetCluster(), BeganUnixMs: c.now}
+	}
+	return c.pauseAll(settings)
 }
 
 // holdForSites keeps what another site may have used. Ages count from a promotion at the earliest, since renewals are not followed.

@@ -21,13 +21,18 @@ const strandedSubject = "stranded"
 
 var (
 	// bucketStranded has the list by kind 0 key 0 digest.
-	bucketStranded = declareBucket("stranded", RescueLevel, &proto.StrandedRecord{}, leftOut("a restored cluster has no primary"), NotDumped)
+	bucketStranded = declareBucket("stranded", RescueLevel, &proto.StrandedRecord{}, restored(), NotDumped)
 	// bucketPins has repository 0 digest 0 the key in bucketStranded.
-	bucketPins = declareRawBucket("stranded-pins", RescueLevel, leftOut(ofIndexes))
+	bucketPins = declareRawBucket("stranded-pins", RescueLevel, restored())
 )
+
+// DefinesStranded is the kind of definition whose records are proto.StrandedRecord.
+const DefinesStranded = "stranded"
 
 func init() {
 	declareCommand((*commandTx).putStranded, commandKind{level: RescueLevel, atStandby: true})
+	declareDefinitions(DefinesStranded, (*Store).defineStranded)
+	declareNotFollowed(bucketStranded)
 }
 
 func strandedKey(record *proto.StrandedRecord) []byte {
@@ -126,7 +131,7 @@ func (c *commandTx) isPinned(repository, digest string) (bool, error) {
 	return c.hasPrefix(bucketPins, keyOf(repository, digest, ""))
 }
 
-// checkUnrestricted refuses to restore a pinned manifest without the ban or the private project that it had.
+// checkUnrestricted refuses to restore a pinned manifest without the ban or the project that it had.
 func (c *commandTx) checkUnrestricted(repository, digest string) error {
 	if pinned, err := c.isPinned(repository, digest); err != nil || !pinned {
 		return err
@@ -139,20 +144,27 @@ func (c *commandTx) checkUnrestricted(repository, digest string) error {
 		}
 		return nil
 	})
-	if err := errors.Join(recordErr, bansErr); err != nil {
+	project, projectErr := c.project(policy.ProjectName(repository))
+	if err := errors.Join(recordErr, bansErr, projectErr); err != nil {
 		return err
 	}
-	if gate.NewRulings(bans).Ban(repository, digest, timeOf(c.now)) != nil || record != nil && !StaysPrivate(c.policy, record) {
-		return invalid("%s@%s had a ban or a private project that the other site never got: ask an operator to run 'atoll standby rescue'", repository, digest)
+	if gate.NewRulings(bans).Ban(repository, digest, timeOf(c.now)) != nil || !KeepsProject(record, project) {
+		return invalid("%s@%s had a ban or a project that this site no longer has: ask an operator to run 'atoll standby rescue'", repository, digest)
 	}
 	return nil
 }
 
-// StaysPrivate is false for a stranded image whose private project is gone, has been opened, or is somebody else's now.
-func StaysPrivate(rules *policy.Compiled, image *proto.StrandedRecord) bool {
-	repository := repositoryOf(image)
-	return image.PrivateProjectUnixMs == nil ||
-		rules.InPrivateProject(repository) && rules.Project(repository).CreatedUnixMs == image.GetPrivateProjectUnixMs()
+// KeepsProject is false for a stranded image whose project is gone, has been opened, or is somebody else's now.
+func KeepsProject(image *proto.StrandedRecord, now *proto.Project) bool {
+	then := image.GetWithin()
+	return then == nil || now != nil && now.GetCreatedUnixMs() == then.GetCreatedUnixMs() && now.GetVisibility() <= then.GetVisibility()
+}
+
+func (s *Store) defineStranded(define defineFunc) error {
+	if s.Level() < RescueLevel {
+		return nil
+	}
+	return visitRecords(s, bucketStranded, func(_ string, record *proto.StrandedRecord) { define(repositoryOf(record), record) })
 }
 
 // PutStranded changes the list, in as many commands as that takes. Errors: ErrChanged, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.

@@ -20,6 +20,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/push"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/registryca"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/internal/standby"
@@ -54,7 +55,12 @@ func standbyCapability(c *core, issuer *registryca.Issuer) capability {
 		metrics:    []prometheus.Collector{scrape.Func(site.Export)},
 		problems:   site.Problems,
 		lead:       []func(context.Context){site.Lead},
+		restorers:  map[string]restorer{metadata.DefinesStranded: restoreWith(c.store, restoreStranded)},
 	}
+}
+
+func restoreStranded(ctx context.Context, store *metadata.Store, record *atoll.StrandedRecord) error {
+	return store.PutStranded(ctx, &atoll.PutStranded{SiteRevision: store.LocalSite().GetRevision(), Records: []*atoll.StrandedRecord{record}})
 }
 
 // whilePrimary lets a duty rest while the cluster takes no writes.

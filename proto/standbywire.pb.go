@@ -42,8 +42,10 @@ type SiteGreeting struct {
 	PartnerUrl     string `protobuf:"bytes,10,opt,name=partner_url,json=partnerUrl,proto3" json:"partner_url,omitempty"`
 	BytesPerSecond uint64 `protobuf:"varint,11,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
 	PartnerCluster string `protobuf:"bytes,12,opt,name=partner_cluster,json=partnerCluster,proto3" json:"partner_cluster,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Its release knows only_compares, fates and rescues.
+	Compares      bool `protobuf:"varint,13,opt,name=compares,proto3" json:"compares,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SiteGreeting) Reset() {
@@ -158,6 +160,13 @@ func (x *SiteGreeting) GetPartnerCluster() string {
 		return x.PartnerCluster
 	}
 	return ""
+}
+
+func (x *SiteGreeting) GetCompares() bool {
+	if x != nil {
+		return x.Compares
+	}
+	return false
 }
 
 // SiteRequest asks a partner for one thing at most.
@@ -293,7 +302,13 @@ type RecordFate struct {
 	// It has had that value, and has deleted or replaced it.
 	Deleted bool `protobuf:"varint,4,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// Its trail has the change that made the value.
-	OnTrail       bool `protobuf:"varint,5,opt,name=on_trail,json=onTrail,proto3" json:"on_trail,omitempty"`
+	OnTrail bool `protobuf:"varint,5,opt,name=on_trail,json=onTrail,proto3" json:"on_trail,omitempty"`
+	// It has deleted the tag since, with another value.
+	TagDeleted bool `protobuf:"varint,6,opt,name=tag_deleted,json=tagDeleted,proto3" json:"tag_deleted,omitempty"`
+	// A part of the image or its repository, which it has deleted since.
+	DeletedPart string `protobuf:"bytes,7,opt,name=deleted_part,json=deletedPart,proto3" json:"deleted_part,omitempty"`
+	// Somebody has deleted the image since.
+	ImageDeleted  bool `protobuf:"varint,8,opt,name=image_deleted,json=imageDeleted,proto3" json:"image_deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -359,6 +374,27 @@ func (x *RecordFate) GetDeleted() bool {
 func (x *RecordFate) GetOnTrail() bool {
 	if x != nil {
 		return x.OnTrail
+	}
+	return false
+}
+
+func (x *RecordFate) GetTagDeleted() bool {
+	if x != nil {
+		return x.TagDeleted
+	}
+	return false
+}
+
+func (x *RecordFate) GetDeletedPart() string {
+	if x != nil {
+		return x.DeletedPart
+	}
+	return ""
+}
+
+func (x *RecordFate) GetImageDeleted() bool {
+	if x != nil {
+		return x.ImageDeleted
 	}
 	return false
 }
@@ -964,7 +1000,7 @@ var File_standbywire_proto protoreflect.FileDescriptor
 
 const file_standbywire_proto_rawDesc = "" +
 	"\n" +
-	"\x11standbywire.proto\x12\batoll.v1\x1a\rcommand.proto\x1a\rrecords.proto\x1a\rstandby.proto\x1a\x0estranded.proto\"\x86\x03\n" +
+	"\x11standbywire.proto\x12\batoll.v1\x1a\rcommand.proto\x1a\rrecords.proto\x1a\rstandby.proto\x1a\x0estranded.proto\"\xa2\x03\n" +
 	"\fSiteGreeting\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
 	"\x06family\x18\x02 \x01(\tR\x06family\x12\x14\n" +
@@ -979,7 +1015,8 @@ const file_standbywire_proto_rawDesc = "" +
 	" \x01(\tR\n" +
 	"partnerUrl\x12(\n" +
 	"\x10bytes_per_second\x18\v \x01(\x04R\x0ebytesPerSecond\x12'\n" +
-	"\x0fpartner_cluster\x18\f \x01(\tR\x0epartnerCluster\"\x9d\x03\n" +
+	"\x0fpartner_cluster\x18\f \x01(\tR\x0epartnerCluster\x12\x1a\n" +
+	"\bcompares\x18\r \x01(\bR\bcompares\"\x9d\x03\n" +
 	"\vSiteRequest\x12*\n" +
 	"\x04from\x18\x01 \x01(\v2\x16.atoll.v1.SiteGreetingR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x120\n" +
@@ -991,14 +1028,18 @@ const file_standbywire_proto_rawDesc = "" +
 	"\bstranded\x18\t \x03(\v2\x18.atoll.v1.StrandedRecordR\bstranded\x12-\n" +
 	"\x06rescue\x18\n" +
 	" \x01(\v2\x15.atoll.v1.RescueOfferR\x06rescue\x12\x0e\n" +
-	"\x02ca\x18\v \x01(\tR\x02ca\"\x85\x01\n" +
+	"\x02ca\x18\v \x01(\tR\x02ca\"\xee\x01\n" +
 	"\n" +
 	"RecordFate\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x12\n" +
 	"\x04same\x18\x03 \x01(\bR\x04same\x12\x18\n" +
 	"\adeleted\x18\x04 \x01(\bR\adeleted\x12\x19\n" +
-	"\bon_trail\x18\x05 \x01(\bR\aonTrail\"\x9e\x01\n" +
+	"\bon_trail\x18\x05 \x01(\bR\aonTrail\x12\x1f\n" +
+	"\vtag_deleted\x18\x06 \x01(\bR\n" +
+	"tagDeleted\x12!\n" +
+	"\fdeleted_part\x18\a \x01(\tR\vdeletedPart\x12#\n" +
+	"\rimage_deleted\x18\b \x01(\bR\fimageDeleted\"\x9e\x01\n" +
 	"\vRescueOffer\x120\n" +
 	"\x06record\x18\x01 \x01(\v2\x18.atoll.v1.StrandedRecordR\x06record\x12.\n" +
 	"\bmanifest\x18\x02 \x01(\v2\x12.atoll.v1.ManifestR\bmanifest\x12\x14\n" +

@@ -29,15 +29,16 @@ type StrandedRecord struct {
 	Key   *FollowedKey           `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// When it got this value, by the record or the trail; 0 if neither tells.
 	UnixMs int64 `protobuf:"varint,2,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
-	// Set if the site has deleted it.
+	// Set if the site has deleted it, and if that was for good.
 	Removed bool `protobuf:"varint,3,opt,name=removed,proto3" json:"removed,omitempty"`
+	Forever bool `protobuf:"varint,12,opt,name=forever,proto3" json:"forever,omitempty"`
 	// The manifest, or that of the tag, and when that came into the repository.
 	Digest      string `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
 	ImageUnixMs int64  `protobuf:"varint,5,opt,name=image_unix_ms,json=imageUnixMs,proto3" json:"image_unix_ms,omitempty"`
 	// The manifests of that image, parts first.
 	Keeps []string `protobuf:"bytes,6,rep,name=keeps,proto3" json:"keeps,omitempty"`
-	// When the image's project was created, if that is private.
-	PrivateProjectUnixMs *int64 `protobuf:"varint,7,opt,name=private_project_unix_ms,json=privateProjectUnixMs,proto3,oneof" json:"private_project_unix_ms,omitempty"`
+	// The visibility of the image's project and when that was created, unless it is public.
+	Within *Project `protobuf:"bytes,7,opt,name=within,proto3" json:"within,omitempty"`
 	// The hash of a rule. A ban, or a project that the primary lacks, is here whole.
 	Hash    uint64   `protobuf:"fixed64,8,opt,name=hash,proto3" json:"hash,omitempty"`
 	Ban     *Ruling  `protobuf:"bytes,9,opt,name=ban,proto3" json:"ban,omitempty"`
@@ -99,6 +100,13 @@ func (x *StrandedRecord) GetRemoved() bool {
 	return false
 }
 
+func (x *StrandedRecord) GetForever() bool {
+	if x != nil {
+		return x.Forever
+	}
+	return false
+}
+
 func (x *StrandedRecord) GetDigest() string {
 	if x != nil {
 		return x.Digest
@@ -120,11 +128,11 @@ func (x *StrandedRecord) GetKeeps() []string {
 	return nil
 }
 
-func (x *StrandedRecord) GetPrivateProjectUnixMs() int64 {
-	if x != nil && x.PrivateProjectUnixMs != nil {
-		return *x.PrivateProjectUnixMs
+func (x *StrandedRecord) GetWithin() *Project {
+	if x != nil {
+		return x.Within
 	}
-	return 0
+	return nil
 }
 
 func (x *StrandedRecord) GetHash() uint64 {
@@ -231,21 +239,21 @@ var File_stranded_proto protoreflect.FileDescriptor
 const file_stranded_proto_rawDesc = "" +
 	"\n" +
 	"\x0estranded.proto\x12\batoll.v1\x1a\n" +
-	"gate.proto\x1a\rproject.proto\x1a\rstandby.proto\"\x97\x03\n" +
+	"gate.proto\x1a\rproject.proto\x1a\rstandby.proto\"\x84\x03\n" +
 	"\x0eStrandedRecord\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.atoll.v1.FollowedKeyR\x03key\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12\x18\n" +
-	"\aremoved\x18\x03 \x01(\bR\aremoved\x12\x16\n" +
+	"\aremoved\x18\x03 \x01(\bR\aremoved\x12\x18\n" +
+	"\aforever\x18\f \x01(\bR\aforever\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\tR\x06digest\x12\"\n" +
 	"\rimage_unix_ms\x18\x05 \x01(\x03R\vimageUnixMs\x12\x14\n" +
-	"\x05keeps\x18\x06 \x03(\tR\x05keeps\x12:\n" +
-	"\x17private_project_unix_ms\x18\a \x01(\x03H\x00R\x14privateProjectUnixMs\x88\x01\x01\x12\x12\n" +
+	"\x05keeps\x18\x06 \x03(\tR\x05keeps\x12)\n" +
+	"\x06within\x18\a \x01(\v2\x11.atoll.v1.ProjectR\x06within\x12\x12\n" +
 	"\x04hash\x18\b \x01(\x06R\x04hash\x12\"\n" +
 	"\x03ban\x18\t \x01(\v2\x10.atoll.v1.RulingR\x03ban\x12+\n" +
 	"\aproject\x18\n" +
 	" \x01(\v2\x11.atoll.v1.ProjectR\aproject\x12\x1a\n" +
-	"\breported\x18\v \x01(\bR\breportedB\x1a\n" +
-	"\x18_private_project_unix_ms\"\x9c\x01\n" +
+	"\breported\x18\v \x01(\bR\breported\"\x9c\x01\n" +
 	"\vPutStranded\x12#\n" +
 	"\rsite_revision\x18\x01 \x01(\x04R\fsiteRevision\x122\n" +
 	"\arecords\x18\x02 \x03(\v2\x18.atoll.v1.StrandedRecordR\arecords\x12\x18\n" +
@@ -269,19 +277,20 @@ var file_stranded_proto_goTypes = []any{
 	(*StrandedRecord)(nil), // 0: atoll.v1.StrandedRecord
 	(*PutStranded)(nil),    // 1: atoll.v1.PutStranded
 	(*FollowedKey)(nil),    // 2: atoll.v1.FollowedKey
-	(*Ruling)(nil),         // 3: atoll.v1.Ruling
-	(*Project)(nil),        // 4: atoll.v1.Project
+	(*Project)(nil),        // 3: atoll.v1.Project
+	(*Ruling)(nil),         // 4: atoll.v1.Ruling
 }
 var file_stranded_proto_depIdxs = []int32{
 	2, // 0: atoll.v1.StrandedRecord.key:type_name -> atoll.v1.FollowedKey
-	3, // 1: atoll.v1.StrandedRecord.ban:type_name -> atoll.v1.Ruling
-	4, // 2: atoll.v1.StrandedRecord.project:type_name -> atoll.v1.Project
-	0, // 3: atoll.v1.PutStranded.records:type_name -> atoll.v1.StrandedRecord
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	3, // 1: atoll.v1.StrandedRecord.within:type_name -> atoll.v1.Project
+	4, // 2: atoll.v1.StrandedRecord.ban:type_name -> atoll.v1.Ruling
+	3, // 3: atoll.v1.StrandedRecord.project:type_name -> atoll.v1.Project
+	0, // 4: atoll.v1.PutStranded.records:type_name -> atoll.v1.StrandedRecord
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_stranded_proto_init() }
@@ -292,7 +301,6 @@ func file_stranded_proto_init() {
 	file_gate_proto_init()
 	file_project_proto_init()
 	file_standby_proto_init()
-	file_stranded_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -102,7 +102,8 @@ func TestEveryBucketIsFollowed(t *testing.T) {
 	after := recordsOf(t, second)
 	for name, records := range before {
 		for record := range records {
-			isOwn := name == "cluster/settings" || name == "cluster/outages" || name == "blobs" && !strings.Contains(record, "references")
+			isOwn := name == "cluster/settings" || name == "cluster/outages" || strings.HasPrefix(name, "stranded") ||
+				name == "blobs" && !strings.Contains(record, "references")
 			if recordKinds[name].Backup.Mode != metadata.NotRestored && unchanged[name][record] && !after[name][record] && !isOwn {
 				t.Errorf("%s lacks %s; it has %.600s", name, record, fmt.Sprint(slices.Sorted(maps.Keys(after[name]))))
 				break

@@ -20,7 +20,7 @@ const (
 type RescueOptions struct {
 	Repositories string `json:"repositories,omitempty" maxLength:"255" doc:"Only the images of this repository, or of a pattern like team/**."`
 	DryRun       bool   `json:"dry_run,omitempty" doc:"Only say what would happen."`
-	Force        bool   `json:"force,omitempty" doc:"Bring images although the primary lacks some of their restrictions."`
+	Force        bool   `json:"force,omitempty" doc:"Do without changes of rules that the primary lacks; with repositories, without any restriction."`
 	Discard      bool   `json:"discard,omitempty" doc:"Delete them for good instead."`
 }
 

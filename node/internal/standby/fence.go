@@ -3,6 +3,7 @@ package standby
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -153,8 +154,9 @@ func (f *follower) nextRole(ctx context.Context, primary *proto.SiteGreeting) (*
 	err := f.survey(ctx, f.site.GetPartner(), found.add)
 	next.Yielded = false
 	next.SharesPast = false
-	if found.unreported != "" {
+	if found.unreported != "" || errors.Is(err, errOldRelease) {
 		next.Role = roleFenced
+		return next, nil
 	}
 	return next, err
 }

@@ -3,6 +3,7 @@ package standby
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 
 	pb "google.golang.org/protobuf/proto"
@@ -42,11 +43,13 @@ func (s *Site) follow(ctx context.Context, in standbys.PrimaryToFollow) (*listin
 	}
 	found := newListing()
 	if next.Uncompared = len(repositories) > 0 || old.GetFamily() == primary.GetFamily(); next.GetUncompared() {
-		if err := s.survey(ctx, next.GetPartner(), found.add); err != nil {
-			return nil, err
-		}
+		err = s.survey(ctx, next.GetPartner(), found.add)
 	}
+	afterSwitch := old.GetRole() == roleStandby && primary.GetEpoch() > old.GetEpoch() && !primary.GetPromotion().GetForced()
+	doesWithout := errors.Is(err, errOldRelease) && !in.DryRun && (in.Force || afterSwitch)
 	switch {
+	case err != nil && !doesWithout:
+		return nil, err
 	case in.Force:
 	case len(repositories) > 0 && !hasSucceeded(primary, old):
 		return found, refused("this cluster has repositories, such as %s, and %s has not taken over from it: check that you are at the right site; "+

@@ -32,7 +32,7 @@ func (s *Site) mark(ctx context.Context) (standbys.StandbyMark, error) {
 	case err != nil || site.GetRole() == rolePrimary:
 		return standbys.StandbyMark{LogIndex: s.Store.LocalLogIndex()}, err
 	case site.GetRole() == roleFenced:
-		return standbys.StandbyMark{}, refused("%s", fencedAdvice(site.GetPartner().GetUrl()))
+		return standbys.StandbyMark{}, refused("%s", s.fencedAdvice(site.GetPartner().GetUrl()))
 	}
 	answer, err := s.askOnce(ctx, site.GetPartner(), &proto.SiteRequest{From: s.greeting(site)})
 	if err != nil {
@@ -52,7 +52,7 @@ func (s *Site) promote(ctx context.Context, force bool) error {
 	case force:
 		return s.takeOver(ctx, site, true)
 	case site.GetRole() == roleFenced:
-		return refused("%s", fencedAdvice(site.GetPartner().GetUrl()))
+		return refused("%s", s.fencedAdvice(site.GetPartner().GetUrl()))
 	}
 	if lost, err := s.Store.LocalLostLayer(); err != nil || lost != "" {
 		return cmp.Or(err, refused("the standby has lost blob %s, so it was not promoted: it fetches that again, so try again after 'atoll standby status --wait 1h'", lost))
@@ -192,10 +192,12 @@ func (s *Site) warnOfPromotion(ctx context.Context, in standbys.Promotion) (warn
 	defer cancel()
 	switch answer, err := s.askOnce(probe, site.GetPartner(), &proto.SiteRequest{From: s.greeting(nil)}); {
 	case isRefused(err):
-		warnings = append(warnings, site.GetPartner().GetUrl()+" still answers, but does not know this site, so it can't be fenced: keep clients away from it")
+		warnings = append(warnings, site.GetPartner().GetUrl()+" still answers, but does not know this site, so it can't be fenced: "+
+			"keep clients away from it, and run 'atoll standby follow URL --force' there before any rescue")
 	case err != nil:
+		warnings = append(warnings, "this site can't reach the primary: "+err.Error())
 	case answer.GetFrom().GetRole() == rolePrimary:
-		warnings = append(warnings, "the primary "+site.GetPartner().GetUrl()+" still answers: force fences it, while a planned switch loses nothing")
+		warnings = append(warnings, "the primary "+site.GetPartner().GetUrl()+" still answers: force fences it, while a planned switch from a standby loses nothing")
 	case answer.GetFrom().GetPartnerCluster() != s.Store.ClusterID():
 		warnings = append(warnings, "the old primary still answers, and says that "+cmp.Or(answer.GetFrom().GetPartnerUrl(), "another site")+" has taken over")
 	}

@@ -91,26 +91,25 @@ func (r ownReceiver) takeProject(ctx context.Context, offer *proto.RescueOffer) 
 	case err != nil:
 		return err
 	case used && !offer.GetForce():
-		return refused("the primary has images under this name, and the project would change who may pull them: add --force if that is right")
+		return refused("the primary has images under this name, and the project would change who may pull them; %s", insist(project.GetName()+"/**"))
 	case project.GetVisibility() == proto.Visibility_VISIBILITY_PUBLIC && r.Store.LocalSettings().GetPublicProjectsForbidden():
 		project.Visibility = proto.Visibility_VISIBILITY_INTERNAL
 	}
 	if offer.GetDryRun() {
 		return nil
 	}
-	return r.Store.RestoreProject(ctx, project)
+	return errors.Join(r.Store.RestoreProject(ctx, project), r.Store.CatchUp(ctx))
 }
 
 // takeManifest stores a manifest, or returns the blobs that it lacks. It moves no tag.
 func (r ownReceiver) takeManifest(ctx context.Context, offer *proto.RescueOffer) (lacking []string, err error) {
 	record, manifest := offer.GetRecord(), offer.GetManifest()
 	repository, tag := namesOf(record)
-	switch err := r.Store.CatchUp(ctx); {
+	switch project, err := r.Store.LocalProject(policy.ProjectName(repository)); {
 	case err != nil:
 		return nil, err
-	case !offer.GetForce() && !metadata.StaysPrivate(r.Store.LocalPolicy(), record):
-		return nil, refused("it was private, and the primary has removed, opened or replaced project %s: "+
-			"check who could pull it there, and then add --force", policy.ProjectName(repository))
+	case !offer.GetForce() && !metadata.KeepsProject(record, project):
+		return nil, refused("the primary has removed, opened or replaced its project: check who could pull it there; %s", insist(repository))
 	case offer.GetDryRun():
 		return nil, nil
 	}

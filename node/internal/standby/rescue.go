@@ -5,10 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-
-	pb "google.golang.org/protobuf/proto"
+	"strings"
+	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
@@ -19,9 +18,10 @@ import (
 
 const (
 	// maxReported bounds the records of each outcome that a rescue names.
-	maxReported = 10_000
-	// rescuedAtOnce is few, since the primary may delete an image between the question about it and its turn.
+	maxReported   = 10_000
 	rescuedAtOnce = 32
+	// fateLife is how long the primary's answer counts, since somebody may delete an image while others are sent.
+	fateLife = 2 * time.Second
 )
 
 // rescuedKinds has restrictions before images, and signatures before the tags that need them.
@@ -36,6 +36,10 @@ type rescuer struct {
 	repositories policy.Repositories
 	// missing has a restriction that has not reached the primary, by its project or for all by an empty name.
 	missing map[string]string
+	// refusedBans have not reached the primary.
+	refusedBans []*proto.Ruling
+	// matched is set once an image was among the repositories.
+	matched bool
 	// created has the projects that it has brought.
 	created map[string]bool
 	report  standbys.RescueReport
@@ -65,7 +69,18 @@ func (s *Site) rescue(ctx context.Context, options standbys.RescueOptions) (repo
 		}
 		return nil
 	})
-	return r.report, err
+	return r.report, cmp.Or(err, r.conclude(ctx))
+}
+
+func (r *rescuer) conclude(ctx context.Context) error {
+	switch {
+	case r.Repositories != "" && !r.matched:
+		return refused("no image in %s waits for a rescue: 'atoll standby status' lists them, and a whole project is written like team/**", r.Repositories)
+	case r.Discard && !r.DryRun && r.Repositories == "" && r.site.GetOnlyHereCount() > 0: // This list is from level 4.
+		r.site.OnlyHere, r.site.OnlyHereCount = nil, 0
+		return r.Store.PutSite(ctx, &proto.PutSite{Site: r.site})
+	}
+	return nil
 }
 
 // comparedSite returns once the list of stranded records is whole.
@@ -75,6 +90,8 @@ func (s *Site) comparedSite(ctx context.Context) (*proto.Site, error) {
 		return nil, err
 	case !s.canRescue():
 		return nil, fmt.Errorf("%w: a rescue requires level %d", metadata.ErrLevel, metadata.RescueLevel)
+	case s.isBeingRestored():
+		return nil, refused("the restore of this cluster is unfinished: see 'atoll status'")
 	case site.GetRole() == roleFenced:
 		if err := s.listStranded(ctx, site); err != nil {
 			return nil, refused("this site can't compare itself with the primary: %v; "+
@@ -86,24 +103,40 @@ func (s *Site) comparedSite(ctx context.Context) (*proto.Site, error) {
 	return s.currentSite(ctx)
 }
 
-// leavesOut is false for the restrictions of all repositories, unless they would be discarded.
+// leavesOut is false for the restrictions that may concern the repositories, unless they would be discarded.
 func (r *rescuer) leavesOut(record *proto.StrandedRecord) bool {
-	if repository, _ := namesOf(record); record.GetDigest() != "" {
-		return !r.repositories.Has(repository)
+	switch name, _ := namesOf(record); {
+	case r.Repositories == "":
+		return false
+	case record.GetDigest() != "":
+		r.matched = r.matched || r.repositories.Has(name)
+		return !r.repositories.Has(name)
+	case record.GetKey().GetKind() == kindProjects:
+		project := policy.ProjectName(r.Repositories)
+		return r.Discard || project != name && !strings.Contains(project, "*")
 	}
-	return r.Discard && r.Repositories != ""
+	return r.Discard || record.GetBan() == nil && record.GetKey().GetKind() != kindPolicy
+}
+
+// insists is for what could open an image or undo a deletion, which force allows only in named repositories.
+func (r *rescuer) insists() bool { return r.Force && r.Repositories != "" }
+
+func insist(repositories string) string {
+	return fmt.Sprintf("to bring it all the same, run 'atoll standby rescue %q --force'", repositories)
 }
 
 func (r *rescuer) rescueAll(ctx context.Context, records []*proto.StrandedRecord) (err error) {
 	fates := make([]*proto.RecordFate, len(records))
-	if !r.Discard {
-		if fates, err = r.askFates(ctx, r.primary, records); err != nil {
-			return err
-		}
-	}
+	var asked time.Time
 	done := &proto.PutStranded{SiteRevision: r.site.GetRevision(), Release: true}
 	reported := &proto.PutStranded{SiteRevision: r.site.GetRevision()}
 	for i, record := range records {
+		if !r.Discard && time.Since(asked) > fateLife {
+			if fates, err = r.askFates(ctx, r.primary, records); err != nil {
+				return err
+			}
+			asked = time.Now()
+		}
 		outcome, reason, err := r.rescueOne(ctx, record, fates[i])
 		if err != nil {
 			return fmt.Errorf("rescue %s: %w", describe(record), err)
@@ -130,7 +163,9 @@ func (r *rescuer) rescueAll(ctx context.Context, records []*proto.StrandedRecord
 
 func (r *rescuer) noteMissing(record *proto.StrandedRecord) {
 	switch name, _ := namesOf(record); {
-	case record.GetBan() != nil || record.GetKey().GetKind() == kindPolicy:
+	case record.GetBan() != nil:
+		r.refusedBans = append(r.refusedBans, record.GetBan())
+	case record.GetKey().GetKind() == kindPolicy:
 		r.missing[""] = describe(record)
 	case record.GetKey().GetKind() == kindProjects:
 		r.missing[name] = describe(record)
@@ -146,7 +181,7 @@ func (r *rescuer) rescueOne(ctx context.Context, record *proto.StrandedRecord, f
 		return "", "", refused("the primary runs a release without rescues: upgrade it")
 	case fate.GetSame():
 		return standbys.Rescued, "", nil
-	case fate.GetDeleted():
+	case isSettled(fate):
 		return standbys.Discarded, "the primary has deleted it", nil
 	case isImage(record):
 		err = r.sendImage(ctx, record, fate)
@@ -156,94 +191,17 @@ func (r *rescuer) rescueOne(ctx context.Context, record *proto.StrandedRecord, f
 		return standbys.Manual, "repeat it at the primary if you need it", nil
 	}
 	switch name, _ := namesOf(record); {
+	case errors.Is(err, metadata.ErrManifestUnknown):
+		return standbys.Discarded, "it was deleted for good at this site", nil
 	case isRefused(err):
 		return standbys.Refused, err.Error(), nil
 	case record.GetProject() != nil:
 		r.created[name] = true
 		return standbys.Rescued, "without its members: add them at the primary", err
+	case fate.GetTagDeleted():
+		return standbys.Conflict, "the primary has deleted the tag", err
 	case isImage(record) && fate.GetExists():
 		return standbys.Conflict, "the primary's tag stays at " + fate.GetDigest(), err
 	}
 	return standbys.Rescued, "", err
-}
-
-func (r *rescuer) offer(ctx context.Context, record *proto.StrandedRecord, manifest *proto.Manifest) (lacking []string, _ error) {
-	repository, _ := namesOf(record)
-	wouldHaveProject := r.DryRun && r.created[policy.ProjectName(repository)]
-	offer := &proto.RescueOffer{Record: record, Manifest: manifest, Force: r.Force || wouldHaveProject, DryRun: r.DryRun}
-	answer, err := r.primary.ask(ctx, &proto.SiteRequest{From: r.greeting(nil), Rescue: offer})
-	return answer.GetLackingBlobs(), err
-}
-
-func (r *rescuer) sendImage(ctx context.Context, record *proto.StrandedRecord, fate *proto.RecordFate) error {
-	repository, _ := namesOf(record)
-	if missing := cmp.Or(r.missing[""], r.missing[policy.ProjectName(repository)]); missing != "" && !r.Force {
-		return refused("the primary lacks what may restrict it (%s): repeat that there, and then add --force", missing)
-	}
-	if fate.GetExists() { // The image goes without its tag.
-		record = pb.CloneOf(record)
-		record.Key.Kind = kindManifests
-	}
-	for _, digest := range record.GetKeeps() {
-		manifest, err := r.readManifest(ctx, repository, digest)
-		if err != nil {
-			return unreadable(digest, err)
-		}
-		if err := r.sendManifest(ctx, record, manifest); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func unreadable(digest string, err error) error {
-	return refused("this site can't read %s: %v; see 'atoll verify', or give the image up with --discard", digest, err)
-}
-
-func (r *rescuer) readManifest(ctx context.Context, repository, digest string) (*proto.Manifest, error) {
-	manifest, err := r.Store.LocalKeptManifest(repository, digest)
-	if err != nil || !manifest.GetStoredAsBlob() {
-		return manifest, err
-	}
-	content, err := r.openBlob(ctx, digest)
-	if err != nil {
-		return nil, err
-	}
-	defer content.Close()
-	manifest.Content, err = io.ReadAll(content)
-	return manifest, err
-}
-
-func (r *rescuer) openBlob(ctx context.Context, digest string) (io.ReadCloser, error) {
-	blob, err := r.Store.StoredBlob(ctx, digest)
-	if err != nil || !r.Store.LocalHasSoundBlob(digest) {
-		return nil, cmp.Or(err, errors.New("it has lost too many shards"))
-	}
-	return r.Blobs.Read(ctx, blob.GetExtents(), 0, blob.GetSize())
-}
-
-func (r *rescuer) sendManifest(ctx context.Context, record *proto.StrandedRecord, manifest *proto.Manifest) error {
-	repository, _ := namesOf(record)
-	lacking, err := r.offer(ctx, record, manifest)
-	if err != nil || len(lacking) == 0 {
-		return err
-	}
-	for _, layer := range manifest.GetOptionalBlobs() {
-		if r.Store.LocalHasSoundBlob(layer.GetDigest()) {
-			lacking = append(lacking, layer.GetDigest())
-		}
-	}
-	for _, digest := range lacking {
-		content, err := r.openBlob(ctx, digest)
-		if err != nil {
-			return unreadable(digest, err)
-		}
-		if err := r.primary.push(ctx, repository, digest, content); err != nil {
-			return err
-		}
-	}
-	if lacking, err = r.offer(ctx, record, manifest); len(lacking) > 0 {
-		return refused("the primary has not kept blob %s: try again", lacking[0])
-	}
-	return err
 }

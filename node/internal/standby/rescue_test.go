@@ -151,6 +151,7 @@ func TestStrandedImageOutlastsHistory(t *testing.T) {
 			w.main.Image("app", "late")
 			w.main.Image("scratch", "late")
 			w.main.Image("leak", "late")
+			w.main.Image("past", "late")
 		})
 		w.failBack()
 		w.second.stop()
@@ -163,8 +164,10 @@ func TestStrandedImageOutlastsHistory(t *testing.T) {
 		w.main.SetPolicy("quotas: [{repositories: [app], bytes: 1KiB}]")
 		w.says(w.main.Write(w.Context(), "app", digest.FromBytes(make([]byte, 1000)).String(), strings.NewReader(strings.Repeat("\x00", 1000))), "quota")
 		w.main.Must(w.main.Store.DeleteForever(w.Context(), "leak", "", nil))
+		_, err = w.main.Store.GiveWay(w.Context(), "past", math.MaxUint64)
+		w.main.Must(err)
 		w.says(w.rescue(w.main, standbys.RescueOptions{Repositories: "scratch", Discard: true}).Summary(), "discarded: 2")
-		w.says(w.rescue(w.main, standbys.RescueOptions{}).Summary(), "rescued: 2, discarded: 2")
+		w.says(w.rescue(w.main, standbys.RescueOptions{}).Summary(), "rescued: 2, discarded: 4")
 		w.says([]any{w.main.has("app", "late"), w.main.inHistory("scratch"), w.main.inHistory("leak")}, "[true 0 0]")
 	})
 }
@@ -186,13 +189,59 @@ func TestWhatThePromotedSiteDeletesStaysDeleted(t *testing.T) {
 			w.main.tagAs("gone/app", "again", "leak")
 			w.main.Image("late/app", "v1")
 		})
-		w.says(w.rescue(w.main, standbys.RescueOptions{}).Records, "refused https://second: it was private")
+		w.says(w.rescue(w.main, standbys.RescueOptions{Force: true}).Records, "has removed, opened or replaced its project")
+		w.says(w.main.status().OnlyHere, "change of tag gone/app:again")
 		w.failBack()
 		for _, c := range []*cluster{w.main, w.second} {
 			rules := c.Store.LocalPolicy()
 			w.says([]any{c.serves("gone/app", leak), c.inHistory("gone/app"), rules.InPrivateProject("gone")}, "[false 0 false]")
 			w.says([]any{c.inHistory("late/app"), rules.InPrivateProject("late"), c.members("late")}, "[1 true []]")
 		}
+	})
+}
+
+func TestRescueUndoesNoDeletionNearAnImage(t *testing.T) {
+	run(t, func(w *world) {
+		part := w.main.Image("app", "part")
+		w.main.Image("app", "stable")
+		w.main.Image("whole", "v1")
+		w.main.Must(w.main.Store.DeleteManifest(w.Context(), "past", w.main.Image("past", "v1").Digest.String(), nil))
+		w.pair()
+		var index v1.Descriptor
+		w.failOver(func() {
+			index = w.main.Index("app", part)
+			w.main.tagAs("app", "stable", "next")
+			w.main.Image("whole", "v2")
+			time.Sleep(time.Second)
+			w.second.Must(w.second.Store.DeleteManifest(w.Context(), "app", part.Digest.String(), nil))
+			w.second.Must(w.second.Store.DeleteTag(w.Context(), "app", "stable", nil))
+			w.second.Must(w.second.Store.DeleteForever(w.Context(), "whole", "", nil))
+			_, err := w.second.Store.GiveWay(w.Context(), "past", math.MaxUint64)
+			w.second.Must(err)
+		})
+		w.followByForce()
+		records := w.rescue(w.main, standbys.RescueOptions{Force: true}).Records
+		w.says(records, "refused the primary has deleted its part")
+		w.says(records, "conflict the primary has deleted the tag")
+		w.says([]any{w.second.serves("app", part), w.second.has("app", "stable"), w.second.has("whole", "v2"), w.main.inHistory("past")}, "[false false false 0]")
+		w.rescue(w.main, standbys.RescueOptions{Force: true, Repositories: "app"})
+		w.says(w.second.serves("app", index), "true")
+	})
+}
+
+func TestPushAfterBothSitesHaveDeletedStays(t *testing.T) {
+	run(t, func(w *world) {
+		image := w.main.Image("app", "v1").Digest.String()
+		w.pair()
+		w.failOver(func() {
+			w.main.Must(w.main.Store.DeleteForever(w.Context(), "app", image, nil))
+			time.Sleep(time.Second)
+			w.second.Must(w.second.Store.DeleteForever(w.Context(), "app", image, nil))
+			time.Sleep(time.Second)
+			w.main.Image("app", "v1")
+		})
+		w.failBack()
+		w.says(w.rescue(w.main, standbys.RescueOptions{}).Summary(), "rescued: 2")
 	})
 }
 
@@ -207,7 +256,7 @@ func TestImageThatCameBackIsNotTakenForDeleted(t *testing.T) {
 			w.main.Must(w.main.Store.DeleteForever(w.Context(), "app", deleted.Digest.String(), nil))
 			w.main.SetPolicy("")
 		})
-		w.says(w.main.status().OnlyHere, "deletion of image app@"+deleted.Digest.String())
+		w.says(w.main.status().OnlyHere, "deletion of image app@"+deleted.Digest.String()+" for good")
 		w.followByForce()
 		w.says(w.rescue(w.main, standbys.RescueOptions{}).Records, "lacks what may restrict it (change of the policy)")
 		w.rescue(w.main, standbys.RescueOptions{Force: true})
@@ -227,6 +276,7 @@ func TestTrailThatRanAheadHidesNothing(t *testing.T) {
 		w.says(warnings, "first copy is not finished")
 		w.failOver(func() {})
 		w.says(w.follow(w.main, "second", false), "tag app:v1@")
+		w.says(w.second.Store.UnfinishedRestore().GetClusterId(), "main")
 		if reports := w.second.Store.LocalStandbyReports(); len(reports) > 0 || !w.main.has("app", "v1") {
 			w.Errorf("the comparison has changed a site: %v", reports)
 		}

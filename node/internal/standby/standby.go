@@ -143,9 +143,6 @@ func (s *Site) Lead(ctx context.Context) {
 		return map[uint64]*proto.Site{site.GetRevision(): site}
 	}
 	loop.ForEach(ctx, s.Store.SiteChanged, current, func(ctx context.Context, site *proto.Site) {
-		if site == nil {
-			return
-		}
 		var duties sync.WaitGroup
 		defer duties.Wait()
 		duties.Go(func() { s.keepReviewing(ctx, site) })
@@ -172,7 +169,7 @@ func (s *Site) currentSite(ctx context.Context) (*proto.Site, error) {
 
 func (s *Site) greeting(site *proto.Site) *proto.SiteGreeting {
 	return &proto.SiteGreeting{
-		Cluster: s.Store.ClusterID(), Level: s.Store.FollowedLevel(), LogIndex: s.Store.LocalLogIndex(), Logins: s.Logins,
+		Cluster: s.Store.ClusterID(), Level: s.Store.FollowedLevel(), LogIndex: s.Store.LocalLogIndex(), Logins: s.Logins, Compares: true,
 		Family: site.GetFamily(), Epoch: site.GetEpoch(), Role: site.GetRole(), Url: site.GetUrl(), Promotion: site.GetPromotion(),
 		PartnerCluster: site.GetPartner().GetCluster(), PartnerUrl: site.GetPartner().GetUrl(), BytesPerSecond: site.GetBytesPerSecond(),
 	}

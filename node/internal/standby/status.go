@@ -23,9 +23,12 @@ func lagOf(progress *proto.StandbyProgress) time.Duration {
 	return max(0, time.Since(time.UnixMilli(progress.GetCompleteUnixMs())))
 }
 
-func fencedAdvice(primary string) string {
-	return "another site was promoted, so this one takes no writes and gets no changes: " +
-		"run 'atoll standby rescue' for what only it has, and then 'atoll standby follow " + cmp.Or(primary, "URL") + "'"
+func (s *Site) fencedAdvice(primary string) string {
+	first := "run 'atoll standby rescue' for what only it has"
+	if !s.canRescue() {
+		first = "pull the images that only it has"
+	}
+	return "another site was promoted, so this one takes no writes and gets no changes: " + first + ", then run 'atoll standby follow " + cmp.Or(primary, "URL") + "'"
 }
 
 // status works without a quorum.
@@ -116,14 +119,15 @@ func (s *Site) Problems(context.Context) (problems, notes []string, _ error) {
 	status, err := s.briefStatus()
 	switch {
 	case status.Role == standbys.RoleFenced:
-		problems = append(problems, fencedAdvice(status.Primary))
+		problems = append(problems, s.fencedAdvice(status.Primary))
 	case status.Role == standbys.RoleStandby:
 		notes = append(notes, "this cluster is a standby of "+status.Primary+", and takes no pushes")
 	case status.Unfenced != "":
-		notes = append(notes, "the old primary "+status.Unfenced+" has not learnt of the promotion, and may still take pushes: if it is gone for good, remove the standby token")
+		notes = append(notes, "the old primary "+status.Unfenced+" has not learnt of the promotion, and may still take pushes: "+
+			"if it is gone for good, run 'atoll standby remove "+s.Store.LocalSite().GetPartner().GetCluster()+"'")
 	}
 	if status.AwaitsRescue {
-		problems = append(problems, "only this site has some images or changes: 'atoll standby status' lists them, and 'atoll standby rescue' brings them to the primary")
+		problems = append(problems, "a failover has stranded images or changes at this site: 'atoll standby status' lists them, and 'atoll standby rescue' saves them")
 	}
 	isRecent := time.Since(time.UnixMilli(s.Store.LocalSite().GetPromotion().GetUnixMs())) < metadata.StandbyAwayAfter
 	for _, other := range status.LeftBehind {

@@ -26,7 +26,7 @@ func (s *Site) listStranded(ctx context.Context, site *proto.Site) error {
 	err := s.survey(ctx, site.GetPartner(), func(records []*proto.StrandedRecord) error {
 		return s.Store.PutStranded(ctx, &proto.PutStranded{SiteRevision: site.GetRevision(), Records: records})
 	})
-	if err != nil {
+	if mayGoOn := errors.Is(err, errOldRelease) && site.GetRole() == roleStandby; err != nil && !mayGoOn {
 		return err
 	}
 	return s.Store.FinishComparison(ctx, site.GetRevision())
@@ -51,6 +51,9 @@ func (s *Site) keepReviewing(ctx context.Context, site *proto.Site) {
 }
 
 func (s *Site) review(ctx context.Context, site *proto.Site) error {
+	if s.isBeingRestored() {
+		return nil
+	}
 	return s.eachStranded(listedKinds, func(records []*proto.StrandedRecord) error {
 		primary, err := s.receiverOf(site)
 		if err != nil {
@@ -69,6 +72,11 @@ func (s *Site) review(ctx context.Context, site *proto.Site) error {
 		}
 		return s.Store.PutStranded(ctx, settled)
 	})
+}
+
+// isBeingRestored is true while the images of the list may be missing, or in service on their way into history.
+func (s *Site) isBeingRestored() bool {
+	return s.Store.IsPrimary() && s.Store.UnfinishedRestore().GetLogIndex() > 0
 }
 
 // eachStranded passes the stored list on in pages.
@@ -134,6 +142,9 @@ func (l *listing) add(records []*proto.StrandedRecord) error {
 		if record.GetUnixMs() > 0 {
 			line = time.UnixMilli(record.GetUnixMs()).UTC().Format(time.RFC3339) + " " + line
 		}
+		if record.GetReported() && isImage(record) {
+			line += " (conflict)"
+		}
 		l.lines = append(l.lines, line)
 	}
 	return nil
@@ -165,6 +176,8 @@ func describe(record *proto.StrandedRecord) (text string) {
 		text = strings.ReplaceAll(strings.TrimSuffix(kind, "s"), "-", " ") + " " + name
 	}
 	switch {
+	case record.GetForever():
+		return "deletion of " + text + " for good"
 	case record.GetRemoved():
 		return "deletion of " + text
 	case isImage(record) || record.GetProject() != nil:

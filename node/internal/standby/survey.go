@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -27,6 +28,10 @@ var listedKinds = slices.Concat(ruleKinds, []string{kindTags, kindManifests})
 // recordsAtOnce bounds those that one request asks about.
 const recordsAtOnce = 1024
 
+// errOldRelease is about a primary that would take a comparison for a standby's request.
+var errOldRelease = refused("the primary runs a release that can't tell what it lacks: upgrade it, " +
+	"or run 'atoll standby follow --force', which moves those images into ordinary history")
+
 // survey compares this site's records with the primary's, and passes on those that the primary never got. It changes neither site.
 func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*proto.StrandedRecord) error) error {
 	if err := s.Store.AwaitVerified(ctx); err != nil {
@@ -37,6 +42,9 @@ func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*
 		return err
 	}
 	defer primary.close()
+	if answer, err := primary.ask(ctx, &proto.SiteRequest{From: s.greeting(nil)}); err != nil || !answer.GetFrom().GetCompares() {
+		return cmp.Or(err, errOldRelease)
+	}
 	for _, kind := range listedKinds {
 		for after, more := []byte(nil), true; more; more = len(after) > 0 {
 			var keys []*proto.FollowedKey
@@ -87,6 +95,10 @@ func (s *Site) strandedAmong(ctx context.Context, primary *partner, keys []*prot
 			if fates[i].GetExists() {
 				record.Project = nil // Only an operator can join two values.
 			}
+			if fates[i].GetImageDeleted() && record.GetKey().GetKind() == kindTags { // The tag is named, and the image stays deleted.
+				record.Keeps = nil
+				fates[i].ImageDeleted = false
+			}
 			if isStranded(record, fates[i]) {
 				stranded = append(stranded, record)
 			}
@@ -109,11 +121,13 @@ func isStranded(record *proto.StrandedRecord, fate *proto.RecordFate) bool {
 }
 
 func isImage(record *proto.StrandedRecord) bool {
-	return record.GetDigest() != "" && !record.GetRemoved()
+	return len(record.GetKeeps()) > 0 || record.GetKey().GetKind() == kindHistory
 }
 
 // isSettled reports whether the primary has got a stranded record, or has deleted it.
-func isSettled(fate *proto.RecordFate) bool { return fate.GetSame() || fate.GetDeleted() }
+func isSettled(fate *proto.RecordFate) bool {
+	return fate.GetSame() || fate.GetDeleted() || fate.GetImageDeleted()
+}
 
 // askFates returns one for each record. A primary of level 4 may know of none, which keeps them all.
 func (s *Site) askFates(ctx context.Context, primary receiver, records []*proto.StrandedRecord) ([]*proto.RecordFate, error) {

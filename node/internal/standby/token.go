@@ -54,6 +54,8 @@ func (s *Site) removeToken(ctx context.Context, name string) error {
 	case slices.ContainsFunc(s.Store.LocalStandbys(), func(report *proto.StandbyReport) bool { return report.GetName() == name }),
 		slices.ContainsFunc(s.leftBehind(), func(site standbys.OtherSite) bool { return site.Cluster == name }):
 		remove = s.Store.ForgetSite
+	case s.Store.IsPrimary() && name == s.Store.LocalSite().GetPartner().GetCluster():
+		remove = s.forgetOldPrimary
 	default:
 		return &api.Error{Status: http.StatusNotFound, Code: "standby_unknown", Message: "there is no standby token " + name + ": 'atoll standby status' lists them"}
 	}
@@ -61,6 +63,19 @@ func (s *Site) removeToken(ctx context.Context, name string) error {
 		return err
 	}
 	return s.Store.CatchUp(ctx)
+}
+
+// forgetOldPrimary ends the wait for it. It is still fenced if it returns.
+func (s *Site) forgetOldPrimary(ctx context.Context, cluster string) error {
+	site, err := s.currentSite(ctx)
+	if err == nil && s.canRescue() {
+		err = s.Store.ForgetSite(ctx, cluster)
+	}
+	if err != nil || site.GetRole() != rolePrimary {
+		return err
+	}
+	site.Partner = nil
+	return s.Store.PutSite(ctx, &proto.PutSite{Site: site})
 }
 
 // accepts reports whether a token is valid, by this node's state.

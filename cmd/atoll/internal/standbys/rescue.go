@@ -16,7 +16,7 @@ func newRescueCommand() *cobra.Command {
 	var options standbys.RescueOptions
 	cmd := &cobra.Command{
 		Use: "rescue [REPOSITORIES]", Short: "Bring what only this site has to the primary", Args: cobra.MaximumNArgs(1),
-		Long: `Run it at the old site after a forced promotion. It brings bans and projects, and then images and tags.
+		Long: `Run it at the old site after a forced promotion. It brings bans, projects without their members, and then images and tags.
 It moves no tag of the primary, and brings back nothing that was deleted there. If it is cut off, run it again.`,
 		Example: "  atoll standby rescue --dry-run\n  atoll standby rescue\n  atoll standby rescue 'scratch/**' --discard",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -38,8 +38,8 @@ It moves no tag of the primary, and brings back nothing that was deleted there. 
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&options.DryRun, "dry-run", false, "only say what would happen")
-	flags.BoolVar(&options.Force, "force", false, "bring images although the primary lacks some of their restrictions")
-	flags.BoolVar(&options.Discard, "discard", false, "delete them for good instead")
+	flags.BoolVar(&options.Force, "force", false, "do without changes of rules that the primary lacks; with REPOSITORIES, without any restriction")
+	flags.BoolVar(&options.Discard, "discard", false, "delete them for good instead; a fenced site must follow first")
 	cli.AddYesFlag(cmd)
 	return cli.ForCluster(cmd)
 }

@@ -102,11 +102,11 @@ func printOnlyHere(w io.Writer, status *standbys.SiteStatus) {
 	if status.OnlyHereCount == 0 {
 		return
 	}
-	advice := "repeat there what you need, then clear the list with 'atoll standby rescue --discard' once this site follows"
+	advice := "repeat at the primary what you need, then clear the list with 'atoll standby rescue --discard'"
 	if status.AwaitsRescue {
-		advice = "'atoll standby rescue' brings the images there"
+		advice = "'atoll standby rescue' puts the images into service at the primary"
 	}
-	fmt.Fprintf(w, "the primary never got %s of this site; %s:\n", cli.Count(status.OnlyHereCount, "change"), advice)
+	fmt.Fprintf(w, "%s of this site never reached the other; %s:\n", cli.Count(status.OnlyHereCount, "change"), advice)
 	for _, change := range status.OnlyHere {
 		fmt.Fprintln(w, " ", cli.OneLine(change))
 	}

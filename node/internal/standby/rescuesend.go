@@ -1,0 +1,106 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
+)
+
+func (r *rescuer) offer(ctx context.Context, record *proto.StrandedRecord, manifest *proto.Manifest) (lacking []string, _ error) {
+	repository, _ := namesOf(record)
+	wouldHaveProject := r.DryRun && r.created[policy.ProjectName(repository)]
+	offer := &proto.RescueOffer{Record: record, Manifest: manifest, Force: r.insists() || wouldHaveProject, DryRun: r.DryRun}
+	answer, err := r.primary.ask(ctx, &proto.SiteRequest{From: r.greeting(nil), Rescue: offer})
+	return answer.GetLackingBlobs(), err
+}
+
+func (r *rescuer) sendImage(ctx context.Context, record *proto.StrandedRecord, fate *proto.RecordFate) error {
+	repository, _ := namesOf(record)
+	ban := gate.NewRulings(r.refusedBans).Ban(repository, record.GetDigest(), time.Now())
+	switch missing := cmp.Or(r.missing[""], r.missing[policy.ProjectName(repository)]); {
+	case r.insists():
+	case fate.GetDeletedPart() != "":
+		return refused("the primary has deleted %s since; %s", fate.GetDeletedPart(), insist(repository))
+	case ban != nil:
+		return refused("the primary has not taken its ban; %s", insist(repository))
+	case missing != "" && !r.Force:
+		return refused("the primary lacks what may restrict it (%s): repeat that there, and then add --force", missing)
+	}
+	if fate.GetExists() || fate.GetTagDeleted() { // The image goes without its tag.
+		record = pb.CloneOf(record)
+		record.Key.Kind = kindManifests
+	}
+	if _, err := r.Store.LocalKeptManifest(repository, record.GetDigest()); err != nil {
+		return err
+	}
+	for _, digest := range record.GetKeeps() {
+		manifest, err := r.readManifest(ctx, repository, digest)
+		if err != nil {
+			return unreadable(digest, err)
+		}
+		if err := r.sendManifest(ctx, record, manifest); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func unreadable(digest string, err error) error {
+	return refused("this site can't read %s: %v; see 'atoll verify', or give the image up with --discard", digest, err)
+}
+
+func (r *rescuer) readManifest(ctx context.Context, repository, digest string) (*proto.Manifest, error) {
+	manifest, err := r.Store.LocalKeptManifest(repository, digest)
+	if err != nil || !manifest.GetStoredAsBlob() {
+		return manifest, err
+	}
+	content, err := r.openBlob(ctx, digest)
+	if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+	manifest.Content, err = io.ReadAll(content)
+	return manifest, err
+}
+
+func (r *rescuer) openBlob(ctx context.Context, digest string) (io.ReadCloser, error) {
+	blob, err := r.Store.StoredBlob(ctx, digest)
+	if err != nil || !r.Store.LocalHasSoundBlob(digest) {
+		return nil, cmp.Or(err, errors.New("it has lost too many shards"))
+	}
+	return r.Blobs.Read(ctx, blob.GetExtents(), 0, blob.GetSize())
+}
+
+func (r *rescuer) sendManifest(ctx context.Context, record *proto.StrandedRecord, manifest *proto.Manifest) error {
+	repository, _ := namesOf(record)
+	lacking, err := r.offer(ctx, record, manifest)
+	if err != nil || len(lacking) == 0 {
+		return err
+	}
+	for _, layer := range manifest.GetOptionalBlobs() {
+		if r.Store.LocalHasSoundBlob(layer.GetDigest()) {
+			lacking = append(lacking, layer.GetDigest())
+		}
+	}
+	for _, digest := range lacking {
+		content, err := r.openBlob(ctx, digest)
+		if err != nil {
+			return unreadable(digest, err)
+		}
+		if err := r.primary.push(ctx, repository, digest, content); err != nil {
+			return err
+		}
+	}
+	if lacking, err = r.offer(ctx, record, manifest); len(lacking) > 0 {
+		return refused("the primary has not kept blob %s: try again", lacking[0])
+	}
+	return err
+}
