@@ -82,6 +82,9 @@ func (k *Keeper) Round(ctx context.Context) (first error) {
 		if err == nil {
 			_, err = k.retire(ctx, v, metadata.RetireOptions{})
 		}
+		if errors.Is(err, errStandbyBehind) { // Notes tells of it.
+			err = nil
+		}
 		if first = cmp.Or(first, err); err == nil {
 			looks[name] = look{time.Now(), len(v.inventory.Tags) + len(v.inventory.Images)}
 			read += looks[name].records

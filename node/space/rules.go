@@ -2,6 +2,7 @@ package space
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -153,6 +154,9 @@ func (k *Keeper) retire(ctx context.Context, v *verdict, how metadata.RetireOpti
 	if len(references) == 0 {
 		return metadata.Retired{}, nil
 	}
+	if err := k.awaitStandbys(ctx, v.inventory); err != nil {
+		return metadata.Retired{}, err
+	}
 	gone, err := k.store.Retire(ctx, v.inventory, references, how)
 	k.tags.Add(uint64(gone.Tags))
 	k.images.Add(uint64(gone.Images))
@@ -181,29 +185,34 @@ func (k *Keeper) Ready(ctx context.Context) error {
 type Taken struct{ Tags, Images, Blobs, Bytes uint64 }
 
 // Apply deletes what the rules let go, without notice. With forever, history does not keep it, and its space is given
-// back at once. progress gets the sums so far.
+// back at once. progress gets the sums so far. If it leaves repositories alone for a standby, it does the rest and then fails.
 func (k *Keeper) Apply(ctx context.Context, among policy.Repositories, forever bool, progress func(Taken)) error {
 	names, err := k.ruled(ctx, among)
 	if err != nil {
 		return err
 	}
 	var taken Taken
+	var left []string
 	for _, name := range names {
 		v, err := k.judge(ctx, name, false)
 		if err != nil {
 			return err
 		}
 		gone, err := k.retire(ctx, v, metadata.RetireOptions{Now: true, Forever: forever})
+		if errors.Is(err, errStandbyBehind) {
+			left = append(left, name)
+			continue
+		}
 		taken.Tags, taken.Images = taken.Tags+uint64(gone.Tags), taken.Images+uint64(gone.Images)
 		if progress(taken); err != nil {
 			return err
 		}
 	}
 	if !forever {
-		return nil
+		return explainLeft(left)
 	}
 	freed, err := k.store.CollectNow(ctx, metadata.DefaultSpare)
 	taken.Blobs, taken.Bytes = uint64(freed.Blobs), freed.Bytes
 	progress(taken)
-	return err
+	return errors.Join(err, explainLeft(left))
 }

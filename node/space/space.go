@@ -5,6 +5,7 @@ package space
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -36,11 +37,14 @@ type Keeper struct {
 	tags, images, gaveWay atomic.Uint64
 	// fault says why the last round of the rules failed, while this node leads.
 	fault atomic.Pointer[error]
+	// left has the repositories that the rules have left alone, each with the log index that the standbys must reach.
+	left   map[string]uint64
+	leftMu sync.Mutex
 }
 
 // New returns a node's Keeper.
 func New(store *metadata.Store, log zerolog.Logger) *Keeper {
-	return &Keeper{store: store, log: log, plans: share.NewPool("retention plans", plansAtOnce)}
+	return &Keeper{store: store, log: log, plans: share.NewPool("retention plans", plansAtOnce), left: map[string]uint64{}}
 }
 
 // ReportPulls writes down this node's pulls until ctx ends.
@@ -71,6 +75,9 @@ func (k *Keeper) Notes() (notes []string) {
 	}
 	if k.store.LocalSettings().GetRetentionPaused() {
 		notes = append(notes, errPaused.Error())
+	}
+	if err := explainLeft(k.stillLeft()); err != nil {
+		notes = append(notes, err.Error())
 	}
 	if fault := k.fault.Load(); fault != nil {
 		notes = append(notes, "retention has failed, and will try again: "+(*fault).Error())
