@@ -10,7 +10,7 @@ import (
 	"github.com/atollregistry/atoll/jepsen/registry"
 )
 
-// A run proves nothing unless each of these has happened minProofs times.
+// A run proves nothing unless each of these has happened often enough.
 const (
 	valuesPulled   = "values of moving tags were pulled"
 	blobsPulled    = "blobs were pulled"
@@ -18,10 +18,19 @@ const (
 	projectsOpened = "projects were opened after a deletion"
 	deletedMissing = "reads in an opened project found nothing"
 	answersEqual   = "answers were the same at both sites"
+	imagesKept     = "acknowledged images were served after a promotion"
+	switched       = "planned switches happened during a fault"
+	forced         = "forced promotions happened during a fault"
 	minProofs      = 5
 )
 
-var proofs = []string{valuesPulled, blobsPulled, privateRefused, projectsOpened, deletedMissing, answersEqual}
+var proofs = []struct {
+	what  string
+	least int
+}{
+	{valuesPulled, minProofs}, {blobsPulled, minProofs}, {privateRefused, minProofs}, {projectsOpened, minProofs}, {deletedMissing, minProofs},
+	{answersEqual, minProofs}, {imagesKept, minProofs}, {switched, switchesInRound}, {forced, 1},
+}
 
 // anonymous is the login with an empty name and password.
 const anonymous = "Basic Og=="
@@ -117,6 +126,63 @@ func (c *clients) pry(ctx context.Context, standby node) {
 	}
 }
 
+// checkRefusesPushes pushes to a site that knows of its successor.
+func (c *clients) checkRefusesPushes(ctx context.Context, old node) {
+	i := c.newImage(openProject, "refused")
+	c.push(ctx, old, i)
+	if i.acknowledged.Load() {
+		c.find("two writers: the old primary took %s", i.digest)
+	}
+}
+
+// checkKept asks a promoted site for every image, while the clients are stopped. An error means that it must be asked again.
+func (c *clients) checkKept(ctx context.Context, primary node) (err error) {
+	served := func(login, path string) (digest string) {
+		reply := primary.get(ctx, login, path)
+		if reply.Status == 0 || reply.Status >= http.StatusTooManyRequests {
+			err = fmt.Errorf("%s answers %d: %s", path, reply.Status, reply.Body)
+		}
+		if reply.Status != http.StatusOK {
+			return ""
+		}
+		return registry.Digest(reply.Body)
+	}
+	want := func(path string, digests ...string) {
+		if got := served(c.admin, path); err == nil && !slices.Contains(digests, got) {
+			c.find("lost: %s is %q at the primary, but %s was acknowledged", path, got, digests[0])
+		}
+	}
+	last := map[string]string{}
+	unanswered := map[string][]string{} // These may have taken effect at any time.
+	for _, i := range c.images {
+		tag := i.path("manifests/" + i.tag)
+		manifest := i.path("manifests/" + i.digest)
+		if i.project != openProject && served(c.outsider, manifest) != "" {
+			c.find("forbidden: an outsider got %s at the primary (deleted: %t)", manifest, i.opened.Load())
+		}
+		if !i.acknowledged.Load() {
+			unanswered[tag] = append(unanswered[tag], i.digest)
+		} else if !i.doomed.Load() {
+			last[tag] = i.digest
+			want(manifest, i.digest)
+			for _, blob := range i.blobs {
+				want(i.path("blobs/"+blob), blob)
+			}
+			c.count(imagesKept)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for tag, digest := range last {
+		want(tag, append([]string{digest}, unanswered[tag]...)...)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // compare asks both sites for every image, after all clients have ended.
 func (c *clients) compare(ctx context.Context, primary, standby func() node) {
 	ask := func(login, path string) (exists bool) {
@@ -147,9 +213,9 @@ func (c *clients) compare(ctx context.Context, primary, standby func() node) {
 
 // verdict returns all anomalies.
 func (c *clients) verdict() []string {
-	for _, what := range proofs {
-		if c.counts[what] < minProofs {
-			c.find("too little was done: %d %s", c.counts[what], what)
+	for _, proof := range proofs {
+		if c.counts[proof.what] < proof.least {
+			c.find("too little was done: %d %s", c.counts[proof.what], proof.what)
 		}
 	}
 	return c.anomalies

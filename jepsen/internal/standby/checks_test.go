@@ -38,10 +38,37 @@ func (f *fakeSite) node() node {
 	}
 }
 
+func TestOldPrimaryMustRefusePushes(t *testing.T) {
+	c := newClients()
+	old := &fakeSite{paths: map[string][]byte{}}
+	c.checkRefusesPushes(t.Context(), old.node())
+	if found := c.verdict(); !strings.HasPrefix(found[0], "two writers") {
+		t.Errorf("the anomalies are %q", found)
+	}
+}
+
+func TestRunMustPromoteDuringFaults(t *testing.T) {
+	for _, what := range []string{switched, forced} {
+		if found := newClients().verdict(); !slices.Contains(found, "too little was done: 0 "+what) {
+			t.Errorf("the anomalies are %q", found)
+		}
+	}
+	before := damage{down: 1, cuts: 2, dropped: 5}
+	for after, want := range map[damage]bool{{down: 1}: true, {cuts: 2, dropped: 6}: true, {cuts: 2, dropped: 5}: false, {dropped: 6}: false} {
+		if got := after.hasLastedSince(before); got != want {
+			t.Errorf("%+v counts as a lasting fault: %t", after, got)
+		}
+	}
+}
+
 func TestEachCheckCanFail(t *testing.T) {
 	const tag = "/v2/open/app/manifests/a"
 	var primary, standby *fakeSite
 	var old, current, other, secret *image
+	dropEverywhere := func(path string) {
+		delete(primary.paths, path)
+		delete(standby.paths, path)
+	}
 	for _, test := range []struct {
 		name, want string
 		damage     func()
@@ -64,6 +91,13 @@ func TestEachCheckCanFail(t *testing.T) {
 		}},
 		{"an untagged image that never arrives", "sites differ", func() { delete(standby.paths, old.path("manifests/"+old.digest)) }},
 		{"a tag that stays behind", "sites differ", func() { primary.paths[tag] = other.manifest }},
+		{"an image that both sites lack", "lost", func() { dropEverywhere(old.path("manifests/" + old.digest)) }},
+		{"a layer that both sites lack", "lost", func() { dropEverywhere(old.path("blobs/" + old.blobs[1])) }},
+		{"a tag that both sites lack", "lost", func() { dropEverywhere(other.path("manifests/b")) }},
+		{"a deletion is no loss", "too little", func() {
+			secret.doomed.Store(true)
+			dropEverywhere(secret.path("manifests/" + secret.digest))
+		}},
 		{"a standby that stays down", "not recovered", func() { standby.broken = true }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -84,6 +118,9 @@ func TestEachCheckCanFail(t *testing.T) {
 			c.pullTag(t.Context(), standby.node(), "a")
 			c.pry(t.Context(), standby.node())
 			c.compare(t.Context(), primary.node, standby.node)
+			if err := c.checkKept(t.Context(), primary.node()); err != nil {
+				t.Fatal(err)
+			}
 			if found := c.verdict(); len(found) == 0 || !strings.HasPrefix(found[0], test.want) {
 				t.Errorf("the anomalies are %q, want %q first", found, test.want)
 			}

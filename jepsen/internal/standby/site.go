@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -27,7 +28,10 @@ import (
 // site is one of the two clusters.
 type site struct {
 	*cluster.Cluster
-	name   string
+	// name is the role that it begins with.
+	name string
+	// url leads to its balancer.
+	url    string
 	client *registry.Client
 }
 
@@ -39,6 +43,11 @@ func (s *site) anyNode() node { return s.connect(pick(s.Members())) }
 
 // readyNode returns the node that a balancer would choose.
 func (s *site) readyNode() node { return s.connect(s.balance()) }
+
+// leadingNode returns a node that is on the side of the quorum, once that has a leader.
+func (s *site) leadingNode(ctx context.Context) node { return s.connect(s.leader(ctx)) }
+
+func (s *site) leader(ctx context.Context) *cluster.Node { return cmp.Or(s.Leader(ctx), s.balance()) }
 
 func (s *site) balance() *cluster.Node {
 	if ready := s.Ready(); len(ready) > 0 {
@@ -75,7 +84,7 @@ func (n node) get(ctx context.Context, login, path string) *registry.Reply {
 }
 
 // call uses a route of the API. The request and the answer may be nil.
-func (n node) call(ctx context.Context, login, method, path string, request map[string]string, answer any) (err error) {
+func (n node) call(ctx context.Context, login, method, path string, request map[string]any, answer any) (err error) {
 	var body []byte
 	if request != nil {
 		if body, err = json.Marshal(request); err != nil {

@@ -1,4 +1,4 @@
-// Package standby runs a primary and its standby under faults, and judges what the standby serves.
+// Package standby runs a primary and its standby under faults, swaps their roles, and judges what they serve.
 package standby
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/atollregistry/atoll/jepsen/netlab"
 )
 
-// balancer is the host by which the standby reaches the primary's ready nodes.
+// balancer is the host by which the other site reaches a site's ready nodes.
 const balancer = "balancer"
 
 // Config describes a run.
@@ -34,7 +34,10 @@ type Config struct {
 type run struct {
 	Config
 	*clients
+	// primary and standby are swapped only while the clients are stopped.
 	primary, standby *site
+	stopClients      func()
+	ca, token        string
 }
 
 // Run returns the anomalies. An error means that not everything was judged.
@@ -46,6 +49,7 @@ func Run(ctx context.Context, cfg Config) (anomalies []string, err error) {
 	}
 	client := newClient(cfg.Cluster.Client, certificate)
 	r := &run{Config: cfg, clients: newClients(), primary: &site{name: "primary", client: client}, standby: &site{name: "standby", client: client}}
+	r.ca = string(certificate)
 	sizes := []int{3, 5}
 	if cfg.Seed%2 == 1 {
 		slices.Reverse(sizes)
@@ -57,13 +61,14 @@ func Run(ctx context.Context, cfg Config) (anomalies []string, err error) {
 			return nil, err
 		}
 		cfg.Cluster.Log("the %s has %d nodes", s.name, sizes[i])
+		var front net.Listener
+		if front, err = r.startBalancer(ctx, s); err != nil {
+			return nil, err
+		}
+		defer front.Close()
+		s.url = "https://" + front.Addr().String()
 	}
-	front, err := r.startBalancer(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer front.Close()
-	if err := r.follow(ctx, "https://"+front.Addr().String(), certificate); err != nil {
+	if err := r.follow(ctx); err != nil {
 		return nil, err
 	}
 	if err := r.work(ctx); err != nil {
@@ -85,8 +90,8 @@ func (r *run) configOf(s *site, nodes int, certificate string) cluster.Config {
 	return config
 }
 
-func (r *run) startBalancer(ctx context.Context) (net.Listener, error) {
-	host, err := r.Network.Add(balancer)
+func (r *run) startBalancer(ctx context.Context, s *site) (net.Listener, error) {
+	host, err := r.Network.Add(s.host(balancer))
 	if err != nil {
 		return nil, err
 	}
@@ -94,12 +99,12 @@ func (r *run) startBalancer(ctx context.Context) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	go netlab.Relay(front, func() (net.Conn, error) { return host.DialContext(ctx, "tcp", address(r.primary.balance())) })
+	go netlab.Relay(front, func() (net.Conn, error) { return host.DialContext(ctx, "tcp", address(s.balance())) })
 	return front, nil
 }
 
 // follow sets the primary up, and makes the other cluster its standby.
-func (r *run) follow(ctx context.Context, url string, certificate []byte) (err error) {
+func (r *run) follow(ctx context.Context) (err error) {
 	if r.admin, err = r.primary.addUser(ctx, "admin", "--group=admins"); err != nil {
 		return err
 	}
@@ -107,26 +112,48 @@ func (r *run) follow(ctx context.Context, url string, certificate []byte) (err e
 		return err
 	}
 	var made struct{ Token string }
-	if err := r.primary.readyNode().call(ctx, r.admin, http.MethodPost, "/standby/tokens", map[string]string{}, &made); err != nil {
+	if err := r.primary.readyNode().call(ctx, r.admin, http.MethodPost, "/standby/tokens", map[string]any{}, &made); err != nil {
 		return err
 	}
 	founder, err := r.standby.addUser(ctx, "founder", "--group=admins")
 	if err != nil {
 		return err
 	}
-	request := map[string]string{"url": url, "token": made.Token, "ca": string(certificate)}
-	if err := r.standby.readyNode().call(ctx, founder, http.MethodPost, "/standby/follow", request, nil); err != nil {
+	r.token = made.Token
+	if err := r.standby.readyNode().call(ctx, founder, http.MethodPost, "/standby/follow", r.followRequest(), nil); err != nil {
 		return err
 	}
 	return r.catchUp(ctx) // Logins that the standby does not know yet would get the clients throttled.
 }
 
-// work runs the clients while there are faults.
+func (r *run) followRequest() map[string]any {
+	return map[string]any{"url": r.primary.url, "own_url": r.standby.url, "token": r.token, "ca": r.ca}
+}
+
+// work runs the clients while there are faults and promotions.
 func (r *run) work(ctx context.Context) error {
+	r.startClients(ctx)
+	defer func() { r.stopClients() }() // Each promotion starts new ones.
+	if err := r.disturb(ctx); err != nil {
+		return err
+	}
+	if err := r.failOver(ctx); err != nil {
+		return err
+	}
+	if err := r.comeBack(ctx); err != nil {
+		return err
+	}
+	r.stopClients()
+	return r.audit(ctx)
+}
+
+func (r *run) startClients(ctx context.Context) {
 	working, stop := context.WithCancel(ctx)
 	var all sync.WaitGroup
-	defer all.Wait()
-	defer stop()
+	r.stopClients = func() {
+		stop()
+		all.Wait()
+	}
 	repeat := func(pause time.Duration, step func()) {
 		all.Go(func() {
 			for sleep(working, pause) {
@@ -143,7 +170,6 @@ func (r *run) work(ctx context.Context) error {
 	}
 	repeat(writePause, func() { r.addProject(ctx, r.primary.readyNode()) })
 	repeat(2*writePause, func() { r.deleteAndOpen(ctx, r.primary.readyNode()) })
-	return r.disturb(ctx)
 }
 
 // sleep returns false if ctx ends first.
@@ -202,7 +228,7 @@ func (r *run) conclude(ctx context.Context) {
 			}
 		}
 	}
-	for _, what := range proofs {
-		r.Cluster.Log("%d %s", r.counts[what], what)
+	for _, proof := range proofs {
+		r.Cluster.Log("%d %s", r.counts[proof.what], proof.what)
 	}
 }

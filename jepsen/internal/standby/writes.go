@@ -34,6 +34,8 @@ type image struct {
 	acknowledged atomic.Bool
 	// served says that the standby has had it.
 	served atomic.Bool
+	// doomed is set before a client tries to delete it.
+	doomed atomic.Bool
 	// opened is set before the project is opened.
 	opened atomic.Bool
 }
@@ -93,7 +95,7 @@ func (c *clients) push(ctx context.Context, primary node, i *image) {
 // addProject makes a private project with one image.
 func (c *clients) addProject(ctx context.Context, primary node) {
 	name := fmt.Sprintf("p%x", rand.Uint64())
-	if primary.call(ctx, c.admin, http.MethodPost, "/projects", map[string]string{"name": name, "visibility": "private"}, nil) == nil {
+	if primary.call(ctx, c.admin, http.MethodPost, "/projects", map[string]any{"name": name, "visibility": "private"}, nil) == nil {
 		c.push(ctx, primary, c.newImage(name, "secret"))
 	}
 }
@@ -107,6 +109,7 @@ func (c *clients) deleteAndOpen(ctx context.Context, primary node) {
 		return
 	}
 	i := pick(candidates)
+	i.doomed.Store(true)
 	if primary(ctx, c.admin, http.MethodDelete, i.path("manifests/"+i.digest), "", nil).Status != http.StatusAccepted {
 		return
 	}
@@ -114,7 +117,7 @@ func (c *clients) deleteAndOpen(ctx context.Context, primary node) {
 	c.mu.Lock()
 	c.private = append(c.private, i)
 	c.mu.Unlock()
-	if primary.call(ctx, c.admin, http.MethodPatch, "/projects/"+i.project, map[string]string{"visibility": "public"}, nil) == nil {
+	if primary.call(ctx, c.admin, http.MethodPatch, "/projects/"+i.project, map[string]any{"visibility": "public"}, nil) == nil {
 		c.count(projectsOpened)
 	}
 }
