@@ -4,18 +4,16 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"time"
-)
 
-// stepTimeout is how long an operator repeats a step.
-const stepTimeout = time.Minute
+	"github.com/atollregistry/atoll/jepsen/cluster"
+)
 
 // contestedTag gets an image at each site while both take writes.
 const contestedTag = "contested"
 
 // insist repeats a step until it succeeds. It is an anomaly if it never does.
 func (r *run) insist(ctx context.Context, what string, step func() error) error {
-	if err := r.primary.Eventually(ctx, stepTimeout, what, step); err != nil {
+	if err := r.primary.Eventually(ctx, cluster.SettleTimeout, what, step); err != nil {
 		r.find("not recovered: %v", err)
 		return err
 	}
