@@ -30,11 +30,11 @@ const (
 
 var errStandbyBehind = errors.New("a standby may lack pushes to the repository")
 
-// standbysBefore returns the standbys that have finished their first copy, but are not complete up to a log index.
+// standbysBefore returns the standbys that are not complete up to a log index, apart from those whose first copy goes well.
 func (k *Keeper) standbysBefore(logIndex uint64) []*proto.StandbyReport {
 	return slices.DeleteFunc(k.store.LocalStandbys(), func(r *proto.StandbyReport) bool {
 		complete := r.GetProgress().GetCompleteIndex()
-		return complete == 0 || complete >= logIndex
+		return complete == 0 && r.GetProgress().GetProblem() == "" || complete >= logIndex
 	})
 }
 

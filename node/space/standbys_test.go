@@ -112,8 +112,12 @@ func TestStandbyThatIsAlwaysAPushBehindStarvesNoRepository(t *testing.T) {
 	})
 }
 
-func TestFirstCopyHoldsNothingUp(t *testing.T) {
-	withPrimary(t, time.Hour, func(_ *testing.T, p primary) {
+func TestFirstCopyHoldsNothingUpUnlessItFails(t *testing.T) {
+	withPrimary(t, time.Hour, func(t *testing.T, p primary) {
+		failing := &proto.StandbyReport{Name: "cluster", Token: "second", Progress: &proto.StandbyProgress{Problem: "its disks are full"}}
+		p.Must(p.Store.PutStandbyReport(t.Context(), failing))
+		p.Must(p.keeper.Round(t.Context()))
+		p.wantOldIn("app busy quiet")
 		p.report(0, time.Hour)
 		p.Must(p.run())
 		p.wantOldIn("")
