@@ -53,7 +53,8 @@ func (s *Site) follow(ctx context.Context, in standbys.PrimaryToFollow) (*listin
 	case in.Force:
 	case len(repositories) > 0 && !hasSucceeded(primary, old):
 		return found, refused("this cluster has repositories, such as %s, and %s has not taken over from it: check that you are at the right site; "+
-			"--dry-run lists what the primary lacks, and --force replaces all accounts and rules here, and keeps those images out of service", repositories[0], in.URL)
+			"--dry-run lists what the primary lacks, and --force replaces all accounts and rules here, and keeps those images out of service",
+			repositories[0], in.URL)
 	case found.unreported != "":
 		return found, refused("the primary never got %d of this site's images and changes, such as %s: --dry-run lists them; %s",
 			found.count, found.unreported, s.adviseOnStranded(old, primary))

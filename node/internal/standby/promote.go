@@ -55,7 +55,8 @@ func (s *Site) promote(ctx context.Context, force bool) error {
 		return refused("%s", s.fencedAdvice(site.GetPartner().GetUrl()))
 	}
 	if lost, err := s.Store.LocalLostLayer(); err != nil || lost != "" {
-		return cmp.Or(err, refused("the standby has lost blob %s, so it was not promoted: it fetches that again, so try again after 'atoll standby status --wait 1h'", lost))
+		return cmp.Or(err, refused("the standby has lost blob %s, so it was not promoted: "+
+			"it fetches that again, so try again after 'atoll standby status --wait 1h'", lost))
 	}
 	if err := s.catchUp(ctx); err != nil {
 		return refused("the standby has not caught up, so it was not promoted: %v; "+
@@ -197,7 +198,8 @@ func (s *Site) warnOfPromotion(ctx context.Context, in standbys.Promotion) (warn
 	case err != nil:
 		warnings = append(warnings, "this site can't reach the primary: "+err.Error())
 	case answer.GetFrom().GetRole() == rolePrimary:
-		warnings = append(warnings, "the primary "+site.GetPartner().GetUrl()+" still answers: force fences it, while a planned switch from a standby loses nothing")
+		warnings = append(warnings, "the primary "+site.GetPartner().GetUrl()+" still answers: "+
+			"force fences it, while a planned switch from a standby loses nothing")
 	case answer.GetFrom().GetPartnerCluster() != s.Store.ClusterID():
 		warnings = append(warnings, "the old primary still answers, and says that "+cmp.Or(answer.GetFrom().GetPartnerUrl(), "another site")+" has taken over")
 	}

@@ -108,7 +108,8 @@ func TestRescueBringsImagesWithTheirRestrictions(t *testing.T) {
 				w.says(done.Records, "conflict the primary's tag stays at "+theirs.Digest.String())
 				w.says([]bool{
 					primary.has("app", "renamed"), primary.has("pay/app", "bad"), primary.serves("app", index), primary.serves("app", large),
-					primary.serves("app", ours), primary.Store.LocalPolicy().InPrivateProject("pay/app"), primary.Store.LocalRulings().Names(banned.Digest.String()),
+					primary.serves("app", ours), primary.Store.LocalPolicy().InPrivateProject("pay/app"),
+					primary.Store.LocalRulings().Names(banned.Digest.String()),
 				}, "[true true true true true true true]")
 				if status := w.main.status(); status.AwaitsRescue || status.OnlyHereCount != 1 {
 					w.Errorf("more than the conflict is left: %+v", status)

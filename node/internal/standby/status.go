@@ -28,7 +28,8 @@ func (s *Site) fencedAdvice(primary string) string {
 	if !s.canRescue() {
 		first = "pull the images that only it has"
 	}
-	return "another site was promoted, so this one takes no writes and gets no changes: " + first + ", then run 'atoll standby follow " + cmp.Or(primary, "URL") + "'"
+	return "another site was promoted, so this one takes no writes and gets no changes: " +
+		first + ", then run 'atoll standby follow " + cmp.Or(primary, "URL") + "'"
 }
 
 // status works without a quorum.
@@ -127,7 +128,8 @@ func (s *Site) Problems(context.Context) (problems, notes []string, _ error) {
 			"if it is gone for good, run 'atoll standby remove "+s.Store.LocalSite().GetPartner().GetCluster()+"'")
 	}
 	if status.AwaitsRescue {
-		problems = append(problems, "a failover has stranded images or changes at this site: 'atoll standby status' lists them, and 'atoll standby rescue' saves them")
+		problems = append(problems, "a failover has stranded images or changes at this site: "+
+			"'atoll standby status' lists them, and 'atoll standby rescue' saves them")
 	}
 	isRecent := time.Since(time.UnixMilli(s.Store.LocalSite().GetPromotion().GetUnixMs())) < metadata.StandbyAwayAfter
 	for _, other := range status.LeftBehind {
