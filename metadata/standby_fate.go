@@ -122,6 +122,7 @@ func (s *Store) noteReported(record *proto.StrandedRecord) error {
 	return s.machine.view(func(v view) error {
 		listed, err := findRecord[*proto.StrandedRecord](v, bucketStranded, strandedKey(record))
 		record.Reported = listed.GetReported() && listed.GetUnixMs() == record.GetUnixMs()
+		record.OnlyMembers = record.GetReported() && listed.GetOnlyMembers()
 		return err
 	})
 }

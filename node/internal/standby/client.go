@@ -150,6 +150,7 @@ func (p *partner) send(ctx context.Context, method, path string, body io.Reader)
 	if response.StatusCode == http.StatusOK {
 		return response.Body, nil
 	}
+	defer p.close() // Its balancer may give the next connection a node that works.
 	defer response.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(response.Body, maxErrorBytes)) // Without it, the status has to do.
 	said := api.ReadError(text)

@@ -141,18 +141,21 @@ func (r *rescuer) rescueAll(ctx context.Context, records []*proto.StrandedRecord
 		if err != nil {
 			return fmt.Errorf("rescue %s: %w", describe(record), err)
 		}
-		switch outcome {
-		case standbys.Conflict, standbys.Manual:
+		if r.report.Counts[outcome]++; r.report.Counts[outcome] <= maxReported {
+			r.report.Records = append(r.report.Records, standbys.RescuedRecord{What: describe(record), Outcome: outcome, Reason: reason})
+		}
+		switch {
+		case outcome == standbys.Rescued && record.GetProject() != nil:
+			members := &proto.StrandedRecord{Key: record.GetKey(), UnixMs: record.GetUnixMs(), Reported: true, OnlyMembers: true}
+			reported.Records = append(reported.Records, members)
+		case outcome == standbys.Conflict, outcome == standbys.Manual:
 			record.Reported = true
 			reported.Records = append(reported.Records, record)
 			r.noteMissing(record)
-		case standbys.Refused:
+		case outcome == standbys.Refused:
 			r.noteMissing(record)
 		default:
 			done.Records = append(done.Records, record)
-		}
-		if r.report.Counts[outcome]++; r.report.Counts[outcome] <= maxReported {
-			r.report.Records = append(r.report.Records, standbys.RescuedRecord{What: describe(record), Outcome: outcome, Reason: reason})
 		}
 	}
 	if r.DryRun {
@@ -167,7 +170,7 @@ func (r *rescuer) noteMissing(record *proto.StrandedRecord) {
 		r.refusedBans = append(r.refusedBans, record.GetBan())
 	case record.GetKey().GetKind() == kindPolicy:
 		r.missing[""] = describe(record)
-	case record.GetKey().GetKind() == kindProjects:
+	case record.GetKey().GetKind() == kindProjects && !record.GetOnlyMembers():
 		r.missing[name] = describe(record)
 	}
 }
@@ -179,6 +182,7 @@ func (r *rescuer) rescueOne(ctx context.Context, record *proto.StrandedRecord, f
 		return standbys.Discarded, "", nil
 	case fate == nil:
 		return "", "", refused("the primary runs a release without rescues: upgrade it")
+	case fate.GetSame() && record.GetProject() != nil:
 	case fate.GetSame():
 		return standbys.Rescued, "", nil
 	case isSettled(fate):

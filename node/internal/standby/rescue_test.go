@@ -111,10 +111,11 @@ func TestRescueBringsImagesWithTheirRestrictions(t *testing.T) {
 					primary.serves("app", ours), primary.Store.LocalPolicy().InPrivateProject("pay/app"),
 					primary.Store.LocalRulings().Names(banned.Digest.String()),
 				}, "[true true true true true true true]")
-				if status := w.main.status(); status.AwaitsRescue || status.OnlyHereCount != 1 {
-					w.Errorf("more than the conflict is left: %+v", status)
+				if status := w.main.status(); status.AwaitsRescue || status.OnlyHereCount != 2 {
+					w.Errorf("more than the conflict and the members is left: %+v", status)
 				}
 				if primary == w.second {
+					w.second.Must(w.second.setMembers("pay", "user:lea"))
 					w.main.Must(w.follow(w.main, "second", false))
 				}
 			})

@@ -66,7 +66,7 @@ func (s *Site) review(ctx context.Context, site *proto.Site) error {
 		}
 		settled := &proto.PutStranded{SiteRevision: site.GetRevision(), Release: true}
 		for i, record := range records {
-			if isSettled(fates[i]) {
+			if isSettled(fates[i]) && (record.GetProject() == nil || fates[i].GetDeleted()) { // A rescue tells of a project's members.
 				settled.Records = append(settled.Records, record)
 			}
 		}
@@ -176,6 +176,8 @@ func describe(record *proto.StrandedRecord) (text string) {
 		text = strings.ReplaceAll(strings.TrimSuffix(kind, "s"), "-", " ") + " " + name
 	}
 	switch {
+	case record.GetOnlyMembers():
+		return "members of " + text
 	case record.GetForever():
 		return "deletion of " + text + " for good"
 	case record.GetRemoved():
