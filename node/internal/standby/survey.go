@@ -95,8 +95,9 @@ func (s *Site) strandedAmong(ctx context.Context, primary *partner, keys []*prot
 			if fates[i].GetExists() {
 				record.Project = nil // Only an operator can join two values.
 			}
-			if fates[i].GetImageDeleted() && record.GetKey().GetKind() == kindTags { // The tag is named, and the image stays deleted.
+			if fates[i].GetImageDeleted() && record.GetKey().GetKind() == kindTags { // The tag is only named, and the image stays deleted.
 				record.Keeps = nil
+				record.Reported = true
 				fates[i].ImageDeleted = false
 			}
 			if isStranded(record, fates[i]) {
