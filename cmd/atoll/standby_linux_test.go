@@ -87,6 +87,7 @@ func TestOldPrimaryListsWhatOnlyItHas(t *testing.T) {
 	second.has("the check", second.submit(200, "standbys", "do=check"), "If you promote", "is a standby")
 	second.atoll("standby promote --force", "behind", "retention is paused")
 	second.atoll("standby status", "may still take pushes")
+	second.has("the page", second.http(200, "GET", "/ui/standbys", ""), "Forget it")
 
 	a.Start()
 	a.WaitReady()

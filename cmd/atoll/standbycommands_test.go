@@ -9,6 +9,7 @@ func init() {
 		{command: "standby status"},
 		{command: "standby follow", args: "{endpoint}", refused: "the token is missing"},
 		{command: "standby promote"},
+		{command: "standby rescue"},
 		{command: "standby remove", args: "second"},
 	}...)
 }

@@ -25,19 +25,20 @@ const (
 
 // SiteStatus says which role a cluster has, and how far its standbys are behind.
 type SiteStatus struct {
-	Role           string         `json:"role" enum:"primary,standby,fenced" doc:"A fenced cluster was the primary, has learnt of a later one, and does not follow that yet."`
-	Epoch          uint64         `json:"epoch" doc:"Each promotion raises it."`
-	Primary        string         `json:"primary,omitempty" doc:"The URL of the primary, if this is another cluster."`
-	Unfenced       string         `json:"unfenced,omitempty" doc:"After a forced promotion, the URL of the old primary, until that has learnt of it."`
-	BytesPerSecond uint64         `json:"bytes_per_second,omitempty" doc:"The limit with which this cluster fetches blobs as a standby."`
-	Standbys       []Standby      `json:"standbys" doc:"At a primary, all its standbys. At a standby, only itself."`
-	Tokens         []StandbyToken `json:"tokens"`
-	OnlyHere       []string       `json:"only_here,omitempty" doc:"The first images and changes of this site that its primary never got."`
-	OnlyHereCount  uint64         `json:"only_here_count,omitempty"`
-	AwaitsRescue   bool           `json:"awaits_rescue,omitempty" doc:"No rescue has dealt with some of them."`
-	Uncompared     bool           `json:"uncompared,omitempty" doc:"It has not compared itself with the primary yet, so it may have more."`
-	LeftBehind     []OtherSite    `json:"left_behind,omitempty" doc:"At a primary, the sites that have not followed it since its promotion."`
-	Warnings       []string       `json:"warnings,omitempty" doc:"In the answer to a dry run or a forced promotion, what the operator must know."`
+	Role            string         `json:"role" enum:"primary,standby,fenced" doc:"A fenced cluster was the primary, has learnt of a later one, and does not follow that yet."`
+	Epoch           uint64         `json:"epoch" doc:"Each promotion raises it."`
+	Primary         string         `json:"primary,omitempty" doc:"The URL of the primary, if this is another cluster."`
+	Unfenced        string         `json:"unfenced,omitempty" doc:"After a forced promotion, the URL of the old primary, until that has learnt of it."`
+	UnfencedCluster string         `json:"unfenced_cluster,omitempty" doc:"The id of that cluster."`
+	BytesPerSecond  uint64         `json:"bytes_per_second,omitempty" doc:"The limit with which this cluster fetches blobs as a standby."`
+	Standbys        []Standby      `json:"standbys" doc:"At a primary, all its standbys. At a standby, only itself."`
+	Tokens          []StandbyToken `json:"tokens"`
+	OnlyHere        []string       `json:"only_here,omitempty" doc:"The first images and changes of this site that its primary never got."`
+	OnlyHereCount   uint64         `json:"only_here_count,omitempty"`
+	AwaitsRescue    bool           `json:"awaits_rescue,omitempty" doc:"No rescue has dealt with some of them."`
+	Uncompared      bool           `json:"uncompared,omitempty" doc:"It has not compared itself with the primary yet, so it may have more."`
+	LeftBehind      []OtherSite    `json:"left_behind,omitempty" doc:"At a primary, the sites that have not followed it since its promotion."`
+	Warnings        []string       `json:"warnings,omitempty" doc:"In the answer to a dry run or a forced promotion, what the operator must know."`
 }
 
 // OtherSite is a cluster that has been a standby or their primary.

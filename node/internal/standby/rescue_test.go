@@ -297,6 +297,18 @@ func TestForcedPromotionPauses(t *testing.T) {
 	})
 }
 
+func TestForgottenPrimaryIsStillFenced(t *testing.T) {
+	run(t, func(w *world) {
+		w.pair()
+		w.failOver(func() {
+			w.second.Must(w.second.site.removeToken(w.Context(), w.second.status().UnfencedCluster))
+			if status := w.second.status(); status.Unfenced != "" || len(status.LeftBehind) > 0 {
+				w.Errorf("the status still has it: %+v", status)
+			}
+		})
+	})
+}
+
 func TestStatusKnowsAllSites(t *testing.T) {
 	run(t, func(w *world) {
 		w.pair()

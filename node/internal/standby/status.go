@@ -61,6 +61,7 @@ func (s *Site) briefStatus() (standbys.SiteStatus, error) {
 	}
 	if site.GetRole() == rolePrimary {
 		status.Unfenced = site.GetPartner().GetUrl()
+		status.UnfencedCluster = site.GetPartner().GetCluster()
 		for _, report := range s.Store.LocalStandbys() {
 			status.Standbys = append(status.Standbys, describeStandby(report))
 		}
@@ -125,7 +126,7 @@ func (s *Site) Problems(context.Context) (problems, notes []string, _ error) {
 		notes = append(notes, "this cluster is a standby of "+status.Primary+", and takes no pushes")
 	case status.Unfenced != "":
 		notes = append(notes, "the old primary "+status.Unfenced+" has not learnt of the promotion, and may still take pushes: "+
-			"if it is gone for good, run 'atoll standby remove "+s.Store.LocalSite().GetPartner().GetCluster()+"'")
+			fmt.Sprintf("if it is gone for good, run 'atoll standby remove %s'", status.UnfencedCluster))
 	}
 	if status.AwaitsRescue {
 		problems = append(problems, "a failover has stranded images or changes at this site: "+
