@@ -25,7 +25,7 @@ func (a *access) publish(v view, settings *proto.Settings, after *commandTx) err
 	if err != nil {
 		return err
 	}
-	record, _, err := v.value(bucketCluster, []byte(keyPolicy))
+	record, _, err := v.Value(bucketCluster, []byte(keyPolicy))
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -95,7 +96,7 @@ func (c *commandTx) putAccount(command *proto.PutAccount) error {
 	key := keyOf(command.GetAccount().GetName())
 	var current *proto.Account
 	stored := &proto.Account{}
-	found, err := c.record(bucketAccounts, key, stored)
+	found, err := c.Record(bucketAccounts, key, stored)
 	if err != nil {
 		return err
 	}
@@ -115,14 +116,14 @@ func (c *commandTx) putAccount(command *proto.PutAccount) error {
 	next.UpdatedUnixMs = c.now
 	switch {
 	case !found:
-		next.Generation, next.CreatedUnixMs = c.at.logIndex, c.now
+		next.Generation, next.CreatedUnixMs = c.At.LogIndex, c.now
 	case next.GetKind() != current.GetKind():
 		return invalid("account %q can't change between user and robot; create another account", next.GetName())
 	default:
 		next.Generation, next.CreatedUnixMs = current.GetGeneration(), current.GetCreatedUnixMs()
 		if endsLogins(current, next, c.now) {
 			// A log index is never used again, so a later account of the same name can't revive old logins.
-			next.Generation = max(current.GetGeneration()+1, c.at.logIndex)
+			next.Generation = max(current.GetGeneration()+1, c.At.LogIndex)
 		}
 	}
 	if err := c.recordOrigin(current, next, command.GetAccount()); err != nil {
@@ -207,7 +208,7 @@ func checkSecrets(account *proto.Account) error {
 
 func (c *commandTx) deleteAccount(command *proto.DeleteAccount) error {
 	key, current := keyOf(command.GetName()), &proto.Account{}
-	found, err := c.record(bucketAccounts, key, current)
+	found, err := c.Record(bucketAccounts, key, current)
 	if err != nil {
 		return err
 	}
@@ -263,14 +264,14 @@ func (s *Store) LocalAccount(name string) (*proto.Account, error) {
 func (s *Store) Accounts(ctx context.Context, after string, limit int) (accounts []*proto.Account, more bool, err error) {
 	limit = pageLimit(limit)
 	err = s.read(ctx, func(v view) error {
-		return v.scan(bucketAccounts, span{after: []byte(after)}, func(name, value []byte) error {
+		return v.Scan(bucketAccounts, span{After: []byte(after)}, func(name, value []byte) error {
 			if len(accounts) == limit {
 				more = true
 				return errStop
 			}
 			account := &proto.Account{}
 			accounts = append(accounts, account)
-			return decode(bucketAccounts, name, value, account)
+			return state.Decode(bucketAccounts, name, value, account)
 		})
 	})
 	return accounts, more, err

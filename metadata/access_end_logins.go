@@ -52,7 +52,7 @@ func (s *Store) LocalEndedLogins(subject string) (ended EndedLogins, err error) 
 		return ended, nil
 	}
 	err = s.machine.view(func(v view) error {
-		return v.scan(bucketSessionsBySubject, span{prefix: keyOf(endedPrefix+policy.FoldSubject(subject), "")}, func(key, _ []byte) error {
+		return v.Scan(bucketSessionsBySubject, span{Prefix: keyOf(endedPrefix+policy.FoldSubject(subject), "")}, func(key, _ []byte) error {
 			created, sum, err := splitTimeKey(key)
 			if err != nil {
 				return err

@@ -61,7 +61,7 @@ func (c *commandTx) putLogin(command *proto.PutLogin) error {
 	if err := c.put(bucketLogins, keyOf(subject, id), login); err != nil {
 		return err
 	}
-	return c.putValue(bucketLoginsByTime, loginTimeKey(login), nil)
+	return c.PutValue(bucketLoginsByTime, loginTimeKey(login), nil)
 }
 
 // loginTimeKey is a record's key in bucketLoginsByTime.
@@ -70,15 +70,15 @@ func loginTimeKey(login *proto.LoginRecord) []byte {
 }
 
 func (c *commandTx) dropLogin(login *proto.LoginRecord) error {
-	if err := c.remove(bucketLoginsByTime, loginTimeKey(login)); err != nil {
+	if err := c.Remove(bucketLoginsByTime, loginTimeKey(login)); err != nil {
 		return err
 	}
-	return c.remove(bucketLogins, keyOf(login.GetSubject(), login.GetId()))
+	return c.Remove(bucketLogins, keyOf(login.GetSubject(), login.GetId()))
 }
 
 // loginsOf returns the records of a subject, newest first.
 func (v view) loginsOf(subject string) (logins []*proto.LoginRecord, err error) {
-	logins, err = recordsIn[*proto.LoginRecord](v, bucketLogins, span{prefix: keyOf(subject, "")})
+	logins, err = recordsIn[*proto.LoginRecord](v, bucketLogins, span{Prefix: keyOf(subject, "")})
 	slices.SortFunc(logins, func(a, b *proto.LoginRecord) int { return cmp.Compare(b.GetRecordedUnixMs(), a.GetRecordedUnixMs()) })
 	return logins, err
 }
@@ -98,7 +98,7 @@ func (c *commandTx) expireLogins(before int64, limit int) (int, error) {
 	}
 	for _, key := range keys {
 		var login proto.LoginRecord
-		if err := c.mustRecord(bucketLogins, []byte(key), &login); err != nil {
+		if err := c.MustRecord(bucketLogins, []byte(key), &login); err != nil {
 			return 0, err
 		}
 		if err := c.dropLogin(&login); err != nil {

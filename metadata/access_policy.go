@@ -81,7 +81,7 @@ func policyLevel(command *proto.Command) uint32 {
 // currentPolicy returns the policy, or the default one if none is stored.
 func (v view) currentPolicy() (*proto.Policy, error) {
 	current := &proto.Policy{}
-	found, err := v.record(bucketCluster, []byte(keyPolicy), current)
+	found, err := v.Record(bucketCluster, []byte(keyPolicy), current)
 	if err == nil && !found {
 		current = policy.Default()
 	}

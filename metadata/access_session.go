@@ -69,7 +69,7 @@ func (c *commandTx) putSession(command *proto.PutSession) error {
 			return invalid("a session with a text of %d bytes, more than %d", len(text), maxSessionText)
 		}
 	}
-	if found, err := c.has(bucketSessions, session.GetSha256()); err != nil || found {
+	if found, err := c.Has(bucketSessions, session.GetSha256()); err != nil || found {
 		return err // repeated
 	}
 	if err := c.endOldSessions(session.GetSubject()); err != nil {
@@ -86,10 +86,10 @@ func (c *commandTx) saveSession(session *proto.Session) error {
 	if err := c.put(bucketSessions, session.GetSha256(), session); err != nil {
 		return err
 	}
-	if err := c.putValue(bucketSessionsByTime, timeKey(session.GetExpiresUnixMs(), string(session.GetSha256())), nil); err != nil {
+	if err := c.PutValue(bucketSessionsByTime, timeKey(session.GetExpiresUnixMs(), string(session.GetSha256())), nil); err != nil {
 		return err
 	}
-	return c.putValue(bucketSessionsBySubject, sessionOfSubject(session), nil)
+	return c.PutValue(bucketSessionsBySubject, sessionOfSubject(session), nil)
 }
 
 // sessionOfSubject is a session's key in bucketSessionsBySubject.
@@ -113,7 +113,7 @@ func (c *commandTx) endOldSessions(subject string) error {
 
 // sessionsOf returns the hashes of a subject's sessions, oldest first.
 func (v view) sessionsOf(subject string) (sums [][]byte, err error) {
-	err = v.scan(bucketSessionsBySubject, span{prefix: keyOf(subject, "")}, func(key, _ []byte) error {
+	err = v.Scan(bucketSessionsBySubject, span{Prefix: keyOf(subject, "")}, func(key, _ []byte) error {
 		_, sum, err := splitTimeKey(key)
 		sums = append(sums, []byte(sum))
 		return err
@@ -122,7 +122,7 @@ func (v view) sessionsOf(subject string) (sums [][]byte, err error) {
 }
 
 func (c *commandTx) deleteSession(command *proto.DeleteSession) error {
-	found, err := c.has(bucketSessions, command.GetSha256())
+	found, err := c.Has(bucketSessions, command.GetSha256())
 	if err != nil || !found {
 		return err // it has ended already
 	}
@@ -131,16 +131,16 @@ func (c *commandTx) deleteSession(command *proto.DeleteSession) error {
 
 func (c *commandTx) dropSession(sum []byte) error {
 	var session proto.Session
-	if err := c.mustRecord(bucketSessions, sum, &session); err != nil {
+	if err := c.MustRecord(bucketSessions, sum, &session); err != nil {
 		return err
 	}
-	if err := c.remove(bucketSessionsByTime, timeKey(session.GetExpiresUnixMs(), string(sum))); err != nil {
+	if err := c.Remove(bucketSessionsByTime, timeKey(session.GetExpiresUnixMs(), string(sum))); err != nil {
 		return err
 	}
-	if err := c.remove(bucketSessionsBySubject, sessionOfSubject(&session)); err != nil {
+	if err := c.Remove(bucketSessionsBySubject, sessionOfSubject(&session)); err != nil {
 		return err
 	}
-	return c.remove(bucketSessions, sum)
+	return c.Remove(bucketSessions, sum)
 }
 
 // expireSessions drops sessions that ended before a time; 0 keeps all.
@@ -193,7 +193,7 @@ func (s *Store) Sessions(ctx context.Context, subject string) (sessions []*proto
 		}
 		for _, sum := range sums {
 			session := &proto.Session{}
-			if err := v.mustRecord(bucketSessions, sum, session); err != nil {
+			if err := v.MustRecord(bucketSessions, sum, session); err != nil {
 				return err
 			}
 			sessions = append(sessions, session)

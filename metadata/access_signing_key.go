@@ -59,7 +59,7 @@ func makeRoomForKey[K numberedKey](c *commandTx, b bucket, noun string, keys []K
 		return refuse(proto.Refusal_REFUSAL_KEY_KNOWN, "%s %d does not follow the newest, %d", noun, id, newest)
 	}
 	for count := len(keys); count >= kept; count-- {
-		if err := c.remove(b, signingKeyKey(keys[count-1].GetId())); err != nil {
+		if err := c.Remove(b, signingKeyKey(keys[count-1].GetId())); err != nil {
 			return err
 		}
 	}

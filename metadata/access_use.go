@@ -160,7 +160,7 @@ func (c *commandTx) recordAccountUse(command *proto.RecordAccountUse) error {
 		}
 		key, recorded := keyOf(use.GetName()), &proto.AccountUse{}
 		if err == nil {
-			_, err = c.record(bucketAccountUse, key, recorded)
+			_, err = c.Record(bucketAccountUse, key, recorded)
 		}
 		// A use from before the account was created is that of an earlier one with its name.
 		if used := min(use.GetUsedUnixMs(), c.now); err == nil && used >= account.GetCreatedUnixMs() && used > recorded.GetUsedUnixMs() {
@@ -178,8 +178,8 @@ func (c *commandTx) dropAccount(name, project string) error {
 	if err := c.moveRobot(name, project, ""); err != nil {
 		return err
 	}
-	if err := c.remove(bucketAccounts, keyOf(name)); err != nil || c.level < AccountOriginLevel {
+	if err := c.Remove(bucketAccounts, keyOf(name)); err != nil || c.level < AccountOriginLevel {
 		return err
 	}
-	return c.remove(bucketAccountUse, keyOf(name))
+	return c.Remove(bucketAccountUse, keyOf(name))
 }

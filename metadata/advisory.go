@@ -7,6 +7,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -93,7 +94,7 @@ func (c *commandTx) activateFeed(state *proto.Advisories, command *proto.Activat
 // requireWholeFeed refuses a feed whose manifest or blobs have been deleted since its proposer read them.
 func (c *commandTx) requireWholeFeed(digest string) error {
 	var manifest proto.Manifest
-	found, err := c.record(bucketManifests, keyOf(FeedRepository, digest), &manifest)
+	found, err := c.Record(bucketManifests, keyOf(FeedRepository, digest), &manifest)
 	if err != nil {
 		return err
 	}
@@ -123,7 +124,7 @@ func (c *commandTx) announceFindings(state *proto.Advisories, command *proto.Ann
 		if !isName(image.GetRepository()) || !isName(image.GetDigest()) || pb.Size(image.GetFindings()) > maxAdvisoryBytes {
 			return invalid("findings in repository %q, digest %q", image.GetRepository(), image.GetDigest())
 		}
-		there, err := c.has(bucketManifestAges, keyOf(image.GetRepository(), image.GetDigest()))
+		there, err := c.Has(bucketManifestAges, keyOf(image.GetRepository(), image.GetDigest()))
 		if err == nil && there {
 			err = c.recordChange(&proto.Change{
 				Action: proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND, Repository: image.GetRepository(), NewDigest: image.GetDigest(),
@@ -167,7 +168,7 @@ func (v view) spareFeed(repository, digest string) error {
 		return err
 	}
 	for _, feed := range feeds {
-		inFeed, err := v.has(bucketBlobReferences, keyOf(repository, digest, feed))
+		inFeed, err := v.Has(bucketBlobReferences, keyOf(repository, digest, feed))
 		if err != nil {
 			return err
 		}
@@ -214,7 +215,7 @@ func (s *Store) RetireFeeds(ctx context.Context, digests []string) error {
 func (s *Store) LocalFeedManifests(ctx context.Context) (manifests []*proto.Manifest, err error) {
 	err = s.eachRecord(ctx, bucketManifests, keyOf(FeedRepository, ""), func(_ view, digest string, value []byte) error {
 		manifests = append(manifests, &proto.Manifest{})
-		return decode(bucketManifests, []byte(digest), value, manifests[len(manifests)-1])
+		return state.Decode(bucketManifests, []byte(digest), value, manifests[len(manifests)-1])
 	})
 	return manifests, err
 }

@@ -30,9 +30,9 @@ func (c *commandTx) beginBackfills() error {
 		if b.level != c.level {
 			continue
 		}
-		needed, err := c.hasPrefix(b.source, nil)
+		needed, err := c.HasPrefix(b.source, nil)
 		if err == nil && needed {
-			err = c.putValue(bucketCluster, []byte(b.progress), nil)
+			err = c.PutValue(bucketCluster, []byte(b.progress), nil)
 		}
 		if err != nil {
 			return err
@@ -44,7 +44,7 @@ func (c *commandTx) beginBackfills() error {
 // pendingBackfill returns the first one that is not done, or nil, and the last key that it has added.
 func (v view) pendingBackfill() (*backfill, []byte, error) {
 	for i, b := range backfills {
-		if last, pending, err := v.value(bucketCluster, []byte(b.progress)); err != nil || pending {
+		if last, pending, err := v.Value(bucketCluster, []byte(b.progress)); err != nil || pending {
 			return &backfills[i], bytes.Clone(last), err
 		}
 	}
@@ -53,7 +53,7 @@ func (v view) pendingBackfill() (*backfill, []byte, error) {
 
 // isBackfilled reports whether a backfill has passed a key. Counters leave out the records that it has yet to come to.
 func (v view) isBackfilled(progress string, key []byte) (bool, error) {
-	last, pending, err := v.value(bucketCluster, []byte(progress))
+	last, pending, err := v.Value(bucketCluster, []byte(progress))
 	return !pending || bytes.Compare(key, last) <= 0, err
 }
 
@@ -63,7 +63,7 @@ func (c *commandTx) continueBackfill(limit int) error {
 	if err != nil || b == nil || limit == 0 {
 		return err
 	}
-	keys, more, err := c.suffixes(b.source, span{after: last}, limit)
+	keys, more, err := c.Suffixes(b.source, span{After: last}, limit)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (c *commandTx) continueBackfill(limit int) error {
 		}
 	}
 	if !more {
-		return c.remove(bucketCluster, []byte(b.progress))
+		return c.Remove(bucketCluster, []byte(b.progress))
 	}
-	return c.putValue(bucketCluster, []byte(b.progress), []byte(keys[len(keys)-1]))
+	return c.PutValue(bucketCluster, []byte(b.progress), []byte(keys[len(keys)-1]))
 }

@@ -54,12 +54,12 @@ func (c *commandTx) loginTime() int64 {
 
 // saveClock sets the state's clock to c.now.
 func (c *commandTx) saveClock() error {
-	return c.putValue(bucketCluster, []byte(keyClock), binary.BigEndian.AppendUint64(nil, uint64(c.now)))
+	return c.PutValue(bucketCluster, []byte(keyClock), binary.BigEndian.AppendUint64(nil, uint64(c.now)))
 }
 
 // clock returns the state's clock in Unix milliseconds.
 func (v view) clock() (int64, error) {
-	clock, err := v.number(bucketCluster, keyClock)
+	clock, err := v.Number(bucketCluster, keyClock)
 	return int64(clock), err
 }
 
@@ -88,7 +88,7 @@ var datedBuckets = []struct {
 // datedAhead returns the ids of at most limit records with times later than the state's clock. There are none
 // unless the clock went back.
 func (v view) datedAhead(b bucket, prefix string, clock int64, limit int) (ids []string, err error) {
-	err = v.scan(b, span{prefix: []byte(prefix), after: timeKey(clock, "\xff")}, func(key, _ []byte) error {
+	err = v.Scan(b, span{Prefix: []byte(prefix), After: timeKey(clock, "\xff")}, func(key, _ []byte) error {
 		if len(ids) == limit {
 			return errStop
 		}
@@ -155,7 +155,7 @@ func (c *commandTx) redateOne(b bucket, id string) error {
 		return c.setUntagged(repository, digest, c.nonZeroNow())
 	}
 	var link proto.Link
-	if err := c.mustRecord(bucketLinks, keyOf(repository, digest), &link); err != nil {
+	if err := c.MustRecord(bucketLinks, keyOf(repository, digest), &link); err != nil {
 		return err
 	}
 	return c.moveLink(repository, digest, &link, c.nonZeroNow())
@@ -163,7 +163,7 @@ func (c *commandTx) redateOne(b bucket, id string) error {
 
 func (c *commandTx) redateUpload(id string) error {
 	var record proto.UploadRecord
-	if err := c.mustRecord(bucketUploads, keyOf(id), &record); err != nil {
+	if err := c.MustRecord(bucketUploads, keyOf(id), &record); err != nil {
 		return err
 	}
 	if err := c.forgetUploadTime(id, &record); err != nil {
@@ -178,14 +178,14 @@ func (c *commandTx) redateUpload(id string) error {
 
 func (c *commandTx) redateBlob(digest string) error {
 	var record proto.BlobRecord
-	if err := c.mustRecord(bucketBlobs, keyOf(digest), &record); err != nil {
+	if err := c.MustRecord(bucketBlobs, keyOf(digest), &record); err != nil {
 		return err
 	}
-	if err := c.remove(bucketUnreferenced, timeKey(record.GetUnreferencedUnixMs(), digest)); err != nil {
+	if err := c.Remove(bucketUnreferenced, timeKey(record.GetUnreferencedUnixMs(), digest)); err != nil {
 		return err
 	}
 	record.UnreferencedUnixMs = c.now
-	if err := c.putValue(bucketUnreferenced, timeKey(c.now, digest), nil); err != nil {
+	if err := c.PutValue(bucketUnreferenced, timeKey(c.now, digest), nil); err != nil {
 		return err
 	}
 	return c.put(bucketBlobs, keyOf(digest), &record)

@@ -8,6 +8,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -40,15 +41,15 @@ func checksumOf(encoded []byte) uint32 {
 // command: skipping any part would make this node's state differ from the others'.
 func decodeCommand(data []byte) (*proto.Command, error) {
 	if len(data) < crc32.Size {
-		return nil, fmt.Errorf("%w: command of %d bytes has no checksum", errDamaged, len(data))
+		return nil, fmt.Errorf("%w: command of %d bytes has no checksum", state.ErrDamaged, len(data))
 	}
 	encoded := data[:len(data)-crc32.Size]
 	if checksumOf(encoded) != binary.BigEndian.Uint32(data[len(encoded):]) {
-		return nil, fmt.Errorf("%w: command's checksum does not match", errDamaged)
+		return nil, fmt.Errorf("%w: command's checksum does not match", state.ErrDamaged)
 	}
 	command := &proto.Command{}
 	if err := pb.Unmarshal(encoded, command); err != nil {
-		return nil, fmt.Errorf("%w: decode command: %w", errDamaged, err)
+		return nil, fmt.Errorf("%w: decode command: %w", state.ErrDamaged, err)
 	}
 	if field := unknownField(command.ProtoReflect()); field != "" {
 		return nil, fmt.Errorf("%w: %s has a field that this version does not know; upgrade this node", ErrUnknownCommand, field)
@@ -90,8 +91,8 @@ func (c *commandTx) admit(command *proto.Command) error {
 	if len(command.GetRequestId()) != requestIDBytes {
 		return invalid("request id has %d bytes, not %d", len(command.GetRequestId()), requestIDBytes)
 	}
-	if last := command.GetNotAfterIndex(); last != 0 && c.at.logIndex > last {
-		return refuse(proto.Refusal_REFUSAL_EXPIRED, "command was valid up to log index %d and got %d", last, c.at.logIndex)
+	if last := command.GetNotAfterIndex(); last != 0 && c.At.LogIndex > last {
+		return refuse(proto.Refusal_REFUSAL_EXPIRED, "command was valid up to log index %d and got %d", last, c.At.LogIndex)
 	}
 	if err := checkLevel(command, c.level); err != nil {
 		return invalid("%v", err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -25,46 +26,37 @@ type halt struct {
 	intact bool
 }
 
-// undoneError is the failure of a transaction that has left no trace, and that a bug may have caused.
-type undoneError struct{ error }
-
-func isUndone(err error) bool { return errors.As(err, new(undoneError)) }
-
 // guardCommands runs commands in a transaction that an error rolls back. Commands do no I/O, so no error is that of a failed write.
 func guardCommands(run func() error) error {
-	err := guard(run)
-	for _, explained := range []error{nil, errNoChange, errDamaged, ErrDiverged, ErrUnknownCommand} {
+	err := state.Guard(run)
+	for _, explained := range []error{nil, errNoChange, state.ErrDamaged, ErrDiverged, ErrUnknownCommand} {
 		if errors.Is(err, explained) {
 			return err
 		}
 	}
-	return undoneError{err}
+	return state.UndoneError{Cause: err}
 }
 
-// announceOrUndo shows a transaction to readers. If its records can't be loaded into memory, it is taken back, unless it is committed.
-func (m *Machine) announceOrUndo(c *commandTx) error {
-	before := m.pending.Load()
-	m.setPending(c.pending)
-	err := m.announce(c)
+// announceOrUndo announces a transaction. If its records can't be loaded into memory, it is taken back, unless it is committed.
+func (m *Machine) announceOrUndo(w state.Writer, c *commandTx) error {
+	err := m.announce(w, c)
 	if err == nil {
-		m.everApplied.raise(c.at.logIndex)
+		m.everApplied.raise(c.At.LogIndex)
 		return nil
 	}
-	if errors.Is(err, errDamaged) {
+	if errors.Is(err, state.ErrDamaged) {
 		return err
 	}
-	if c.pending == nil {
+	if !w.TakeBack() {
 		symptom := m.logSymptom(err, "applied records can't be loaded")
 		return fmt.Errorf("entries up to log index %d, term %d: %s; start the node again to learn whether this is a bug or damage",
-			c.at.logIndex, c.at.term, symptom)
+			c.At.LogIndex, c.At.Term, symptom)
 	}
-	m.backlogs.fail(errWritesUndone) // A walk may have seen the records, and must not see them go.
-	m.setPending(before)
 	m.names.forget()
-	if err := m.publish(nil); err != nil {
+	if err := m.publish(w, nil); err != nil {
 		return err
 	}
-	return undoneError{err}
+	return state.UndoneError{Cause: err}
 }
 
 // applyOrHalt is applySome, but after a failure it applies the entries one by one, and halts at the one that fails by itself.
@@ -73,14 +65,14 @@ func (m *Machine) applyOrHalt(entries []consensus.Entry, results [][]byte) (appl
 		return 0, err
 	}
 	applied, err = m.applySome(entries, results)
-	if !isUndone(err) {
+	if !state.IsUndone(err) {
 		return applied, err
 	}
 	symptom := m.logSymptom(err, "log entries have failed, and are tried one by one")
 	for i, entry := range entries {
 		refused := m.refusals.all() // One that arrives during the attempt has not been tried.
 		_, err = m.applySome(entries[i:i+1], results[i:i+1])
-		if isUndone(err) {
+		if state.IsUndone(err) {
 			return i, m.haltAt(entry, refused, symptom)
 		}
 		if err != nil {
@@ -96,7 +88,7 @@ func (m *Machine) haltAt(entry consensus.Entry, refused []*proto.EntryName, symp
 	if err != nil || HasEntry(refused, nameEntry(entry)) {
 		err = fmt.Errorf("log index %d, term %d can't even be skipped: %s; keep the data folder, and start the node again to have it checked",
 			entry.Index, entry.Term, symptom)
-		m.fail(err)
+		m.db.Fail(err)
 		return err
 	}
 	name := nameEntry(entry)

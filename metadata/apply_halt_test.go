@@ -10,10 +10,9 @@ import (
 	"testing"
 	"time"
 
-	bolt "go.etcd.io/bbolt"
-
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -101,10 +100,10 @@ func TestRefusedEntryIsAllThatIsLost(t *testing.T) {
 func TestEntryAppliedOnlyInMemoryIsReported(t *testing.T) {
 	log := logWithBadEntry(t, 4)
 	m := openMachine(t, t.TempDir())
-	m.syncAfter = time.Hour
+	m.db.SyncAfter = time.Hour
 	applyEntries(t, m, log[:2], nil)
 	applyEntries(t, m, log[2:3], nil)
-	m.fail(errors.New("killed"))
+	m.db.Fail(errors.New("killed"))
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -119,25 +118,19 @@ func TestRecordsThatCannotBeLoadedAreTakenBack(t *testing.T) {
 	m := openMachine(t, t.TempDir())
 	applyEntries(t, m, logWithBadEntry(t, 4)[:2], nil)
 	before := dump(t, m)
-	c := &commandTx{view: view{pending: m.pending.Load().next()}, republish: true}
-	c.pending.set(bucketNodes, []byte("bad"), seal(bucketNodes, []byte("bad"), []byte{7}))
-	if err := m.announceOrUndo(c); !isUndone(err) || dump(t, m) != before {
+	err := m.db.Write(func(w state.Writer) error {
+		noError(t, w.Update(func(tx *state.Tx) error { return tx.PutValue(bucketNodes, []byte("bad"), []byte{7}) }))
+		return m.announceOrUndo(w, &commandTx{republish: true})
+	})
+	if !state.IsUndone(err) || dump(t, m) != before {
 		t.Errorf("the transaction was not taken back: %v", err)
-	}
-}
-
-// loseNodeRecord damages a state in a way that only the whole check finds.
-func loseNodeRecord(t *testing.T, m *Machine) {
-	lose := func(tx *bolt.Tx) error { return writeRecord(tx, bucketNodes, []byte("before"), nil) }
-	if err := errors.Join(m.Sync(), m.db.Update(lose)); err != nil {
-		t.Fatal(err)
 	}
 }
 
 func TestHaltOnADamagedStateIsCorruption(t *testing.T) {
 	m := openWithBug(t, t.TempDir(), panickingBug)
 	applyEntries(t, m, logWithBadEntry(t, 4), ErrHalted)
-	loseNodeRecord(t, m)
+	loseRecord(t, m, bucketNodes, []byte("before"))
 	if err := m.CheckHalt(); !errors.Is(err, ErrCorrupt) || m.ApplyReport().GetIntact() {
 		t.Errorf("error is %v, not %v", err, ErrCorrupt)
 	}
@@ -150,7 +143,7 @@ func TestPanicInAReaderEndsOnlyADamagedNode(t *testing.T) {
 		m.cfg.Fatal = func(err error) { fatal = err }
 		applyEntries(t, m, logWithBadEntry(t, 4), nil)
 		if damaged {
-			loseNodeRecord(t, m)
+			loseRecord(t, m, bucketNodes, []byte("before"))
 		}
 		if err := m.view(func(view) error { return panickingBug() }); err == nil || strings.Contains(err.Error(), "corrupt") {
 			t.Errorf("error is %v", err)

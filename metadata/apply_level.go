@@ -2,14 +2,13 @@ package metadata
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 
-	bolt "go.etcd.io/bbolt"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -19,17 +18,11 @@ import (
 
 const (
 	// OldestLevel is the level of the first release, and of a state without a log.
-	OldestLevel uint32 = 1
+	OldestLevel uint32 = state.OldestLevel
 	// NewestLevel is the newest level that this program knows.
 	NewestLevel uint32 = 5
 	// HoldLevel is the level from which the settings say whether an operator holds back the next one.
 	HoldLevel uint32 = 2
-
-	// formatBefore is the number that the state's format had reached before there were levels. The format is this plus
-	// the level, so that even the first release, which has no levels, refuses states of newer ones. It covers buckets,
-	// keys and checksums, and everything that a program must know to open the database and its log
-	// (consensus/journal.go).
-	formatBefore = 6
 )
 
 // fieldLevels has the levels of fields and enumeration values that are newer than the first release. It leaves out
@@ -200,42 +193,6 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 
 func init() { declareCommand((*commandTx).raiseLevel, commandKind{atStandby: true}) }
 
-// level returns the state's level, or an error if this program does not know it.
-func (v view) level() (uint32, error) {
-	format, err := v.number(bucketMachine, keyFormat)
-	switch {
-	case err != nil:
-		return 0, err
-	case format == 0:
-		return 0, fmt.Errorf("%w: the format is missing", ErrCorrupt)
-	case format < formatBefore+uint64(OldestLevel):
-		return 0, fmt.Errorf("state has format %d, which is older than the first release: this atoll knows formats %d to %d",
-			format, formatBefore+OldestLevel, formatBefore+NewestLevel)
-	case format > formatBefore+uint64(NewestLevel):
-		return 0, fmt.Errorf("%w: it has level %d, and this atoll knows levels %d to %d: use the release that the other nodes run",
-			ErrLevelUnknown, format-formatBefore, OldestLevel, NewestLevel)
-	}
-	return uint32(format - formatBefore), nil
-}
-
-// beginLevel creates the level's buckets and sets its format, which older programs refuse.
-func beginLevel(tx *bolt.Tx, level uint32) error {
-	for _, b := range stateBuckets(level) {
-		if tx.Bucket([]byte(b)) == nil {
-			if err := createBucket(tx, b); err != nil {
-				return fmt.Errorf("create bucket %q: %w", b, err)
-			}
-		}
-		if level >= packedLevel {
-			if err := packIfEmpty(tx, b); err != nil {
-				return fmt.Errorf("pack bucket %q: %w", b, err)
-			}
-		}
-	}
-	format := binary.BigEndian.AppendUint64(nil, formatBefore+uint64(level))
-	return tx.Bucket([]byte(bucketMachine)).Put([]byte(keyFormat), seal(bucketMachine, []byte(keyFormat), format))
-}
-
 // raiseLevel begins the next level.
 func (c *commandTx) raiseLevel(command *proto.RaiseLevel) error {
 	if command.GetLevel() <= c.level {
@@ -261,17 +218,14 @@ func (c *commandTx) raiseLevel(command *proto.RaiseLevel) error {
 	return c.enterLevel(command.GetLevel())
 }
 
-// enterLevel changes the state's form. rollBack can't undo this, so nothing after it may refuse the command.
+// enterLevel changes the state's form. RollBack can't undo this, so nothing after it may refuse the command.
 func (c *commandTx) enterLevel(level uint32) error {
 	if level > NewestLevel {
 		return fmt.Errorf("%w: the cluster has gone on to level %d, and this atoll knows levels %d to %d: use the release that the other nodes run",
 			ErrUnknownCommand, level, OldestLevel, NewestLevel)
 	}
 	c.level, c.republish = level, true
-	if err := c.writeThrough(); err != nil { // New buckets can't be pending.
-		return err
-	}
-	if err := beginLevel(c.tx, level); err != nil {
+	if err := c.BeginLevel(level); err != nil {
 		return err
 	}
 	return errors.Join(c.beginBackfills(), c.beginCounting(), c.beginDays())
@@ -344,7 +298,7 @@ func (s *Store) RaiseLevel(ctx context.Context, level uint32, nodes []*proto.Nod
 // Errors about the level.
 var (
 	// ErrLevelUnknown: a newer release has raised the state's level.
-	ErrLevelUnknown = errors.New("state is of a newer release")
+	ErrLevelUnknown = state.ErrLevelUnknown
 	// ErrLevelHeld: the cluster's level can't be raised now.
 	ErrLevelHeld = errors.New("the cluster's level is not raised")
 	// ErrLevel: the cluster's level is too low for what is to be written.

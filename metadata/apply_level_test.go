@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -83,7 +84,7 @@ func TestNewerLevelIsRefused(t *testing.T) {
 	}
 	err = db.Update(func(tx *bolt.Tx) error {
 		newer := binary.BigEndian.AppendUint64(nil, formatBefore+uint64(NewestLevel)+1)
-		return tx.Bucket([]byte(bucketMachine)).Put([]byte(keyFormat), seal(bucketMachine, []byte(keyFormat), newer))
+		return tx.Bucket([]byte(state.LocalBucket)).Put([]byte(keyFormat), state.Seal(state.LocalBucket, []byte(keyFormat), newer))
 	})
 	if err := errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
@@ -143,11 +144,8 @@ func TestChangesAreBounded(t *testing.T) {
 	tag("first") // three changes
 	noError(t, log.machine.Sync())
 	// As if as many had come meanwhile as are kept.
-	err := log.update(func(tx *bolt.Tx) error {
-		c := &commandTx{view: view{tx: tx}, at: *log.machine.at.Load(), level: changesLevel}
-		err := c.put(bucketChanges, binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, log.last), 9), &proto.Change{Serial: maxChanges})
-		log.machine.at.Store(&c.at)
-		return errors.Join(err, c.savePosition())
+	err := update(log.machine, func(c *commandTx) error {
+		return c.put(bucketChanges, binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, log.last), 9), &proto.Change{Serial: maxChanges})
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -157,10 +155,10 @@ func TestChangesAreBounded(t *testing.T) {
 	}
 	var serials []uint64
 	err = log.machine.view(func(v view) error {
-		return v.scan(bucketChanges, span{}, func(key, value []byte) error {
+		return v.Scan(bucketChanges, span{}, func(key, value []byte) error {
 			var change proto.Change
 			serials = append(serials, 0)
-			err := decode(bucketChanges, key, value, &change)
+			err := state.Decode(bucketChanges, key, value, &change)
 			serials[len(serials)-1] = change.GetSerial()
 			return err
 		})

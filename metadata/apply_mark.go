@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+
+	"github.com/atollregistry/atoll/metadata/internal/state"
 )
 
 // appliedFile has the highest log index that was ever applied in this folder, in 8 bytes, sealed.
@@ -24,14 +26,14 @@ func (a *appliedMark) load(dir string) {
 	a.path = filepath.Join(dir, appliedFile)
 	content, err := os.ReadFile(a.path)
 	if err == nil {
-		content, err = unseal(bucketMachine, []byte(appliedFile), content)
+		content, err = state.Unseal(state.LocalBucket, []byte(appliedFile), content)
 	}
 	if err == nil && len(content) == 8 {
 		a.index.Store(binary.BigEndian.Uint64(content))
 	}
 }
 
-// raise notes an applied entry before it is acknowledged. Machine.applying is held.
+// raise notes an applied entry before it is acknowledged. The caller has the state.Writer.
 func (a *appliedMark) raise(logIndex uint64) {
 	if logIndex <= a.index.Load() {
 		return
@@ -45,7 +47,7 @@ func (a *appliedMark) raise(logIndex uint64) {
 		a.file = file
 	}
 	content := binary.BigEndian.AppendUint64(nil, logIndex)
-	_, _ = a.file.WriteAt(seal(bucketMachine, []byte(appliedFile), content), 0) // After an error the state alone counts.
+	_, _ = a.file.WriteAt(state.Seal(state.LocalBucket, []byte(appliedFile), content), 0) // After an error the state alone counts.
 }
 
 func (a *appliedMark) close() {

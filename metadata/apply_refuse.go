@@ -16,6 +16,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -80,7 +81,7 @@ func (r *entryRefusals) load(dir string) error {
 		return nil
 	}
 	if err == nil {
-		content, err = unseal(bucketMachine, []byte(refusedFile), content)
+		content, err = state.Unseal(state.LocalBucket, []byte(refusedFile), content)
 	}
 	known := &proto.RefusedEntries{}
 	if err == nil {
@@ -111,7 +112,7 @@ func (m *Machine) RefuseEntry(name *proto.EntryName) error {
 	known := &proto.RefusedEntries{Entries: append(slices.Clone(m.refusals.all()), name)}
 	content, err := encode(known)
 	if err == nil {
-		err = durable.WriteFile(filepath.Join(m.cfg.Dir, refusedFile), seal(bucketMachine, []byte(refusedFile), content))
+		err = durable.WriteFile(filepath.Join(m.cfg.Dir, refusedFile), state.Seal(state.LocalBucket, []byte(refusedFile), content))
 	}
 	if err != nil {
 		return fmt.Errorf("save the refusal of log entry %s: %w", FormatEntry(name), err)
@@ -131,7 +132,7 @@ func (c *commandTx) carryOutUnlessRefused(entry consensus.Entry, command *proto.
 		}
 		return result, err
 	}
-	if err := c.writeThrough(); err != nil { // An earlier release, which ignores refusedFile, must never replay the entry.
+	if err := c.WriteThrough(); err != nil { // An earlier release, which ignores refusedFile, must never replay the entry.
 		return nil, err
 	}
 	if c.level >= refusedEntriesLevel {

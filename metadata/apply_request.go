@@ -34,7 +34,7 @@ func (c *commandTx) answered(id []byte) (answer []byte, found bool, err error) {
 	if len(id) != requestIDBytes {
 		return nil, false, nil
 	}
-	return c.value(bucketRequests, id)
+	return c.Value(bucketRequests, id)
 }
 
 // remember keeps the answer to a request, and drops answers that have left the window.
@@ -50,8 +50,8 @@ func (c *commandTx) remember(id []byte, result *proto.Result) error {
 	if err := c.put(bucketRequests, id, kept); err != nil {
 		return err
 	}
-	order := binary.BigEndian.AppendUint64(nil, c.at.logIndex)
-	if err := c.putValue(bucketRequestOrder, order, id); err != nil {
+	order := binary.BigEndian.AppendUint64(nil, c.At.LogIndex)
+	if err := c.PutValue(bucketRequestOrder, order, id); err != nil {
 		return err
 	}
 	return c.dropRequests()
@@ -60,11 +60,11 @@ func (c *commandTx) remember(id []byte, result *proto.Result) error {
 func (c *commandTx) dropRequests() error {
 	type request struct{ order, id []byte }
 	var old []request
-	err := c.scan(bucketRequestOrder, span{}, func(order, id []byte) error {
+	err := c.Scan(bucketRequestOrder, span{}, func(order, id []byte) error {
 		if len(order) != 8 {
 			return fmt.Errorf("%w: bucket %q: key of %d bytes", ErrCorrupt, bucketRequestOrder, len(order))
 		}
-		if binary.BigEndian.Uint64(order)+requestWindow >= c.at.logIndex || len(old) == requestDrops {
+		if binary.BigEndian.Uint64(order)+requestWindow >= c.At.LogIndex || len(old) == requestDrops {
 			return errStop
 		}
 		old = append(old, request{order, id})
@@ -74,10 +74,10 @@ func (c *commandTx) dropRequests() error {
 		return err
 	}
 	for _, r := range old {
-		if err := c.remove(bucketRequestOrder, r.order); err != nil {
+		if err := c.Remove(bucketRequestOrder, r.order); err != nil {
 			return err
 		}
-		if err := c.remove(bucketRequests, r.id); err != nil {
+		if err := c.Remove(bucketRequests, r.id); err != nil {
 			return err
 		}
 	}

@@ -5,22 +5,19 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
-// commandTx applies commands in one write transaction. All writes go through put and remove, which maintain the
-// checksums, the state hash, and what it takes to undo a refused command.
+// commandTx applies commands in one write transaction.
 type commandTx struct {
 	view
-	at position
-	// backlogs get each write. They are nil while no walk runs.
-	backlogs *backlogs
+	*state.Tx
 	// level is the state's level before the current command.
 	level uint32
 	// now is the current command's time in Unix milliseconds, or that of an earlier command if that was later.
@@ -29,8 +26,6 @@ type commandTx struct {
 	clockBefore int64
 	// result is the answer to the current command.
 	result *proto.Result
-	// undo lists what the current command has overwritten.
-	undo []overwritten
 	// usage is by how much the current command changes what nodes hold.
 	usage map[string]usageDifference
 	// command is the current one, and cause why it changes tags and manifests.
@@ -45,8 +40,6 @@ type commandTx struct {
 	about string
 	// recorded is set when the transaction may have changes on record.
 	recorded bool
-	// work is the cost of the current log entry so far: one for each write of a record, and one for each KiB of it.
-	work int
 	// dropped are the extents that became garbage in this transaction.
 	dropped []DroppedExtent
 	// replaced are the shards that repair has taken off the records in it.
@@ -74,13 +67,6 @@ type commandTx struct {
 	afterCommand func(*proto.Command) error
 }
 
-type overwritten struct {
-	bucket bucket
-	key    []byte
-	value  []byte
-	found  bool
-}
-
 // refusal is the error of a command that is refused and changes nothing. Any other error of a command halts or
 // ends the node.
 type refusal struct {
@@ -104,13 +90,15 @@ func invalid(format string, args ...any) error {
 
 // apply runs one log entry and returns the encoded result.
 func (c *commandTx) apply(entry consensus.Entry) ([]byte, error) {
-	c.at.logIndex, c.at.term, c.work = entry.Index, entry.Term, 0
+	c.At.LogIndex = entry.Index
+	c.At.Term = entry.Term
+	c.Work = 0
 	if len(entry.Data) == 0 {
 		return nil, nil
 	}
 	command, err := decodeCommand(entry.Data)
 	if err == nil && kindOf(command).deletesInBulk {
-		err = c.writeThrough()
+		err = c.WriteThrough()
 	}
 	if err != nil {
 		return nil, err
@@ -135,7 +123,7 @@ func (c *commandTx) apply(entry consensus.Entry) ([]byte, error) {
 // carryOut runs the command, and undoes all of it if it is refused.
 func (c *commandTx) carryOut(command *proto.Command) (*proto.Result, error) {
 	c.result = &proto.Result{}
-	c.undo = c.undo[:0]
+	c.Savepoint()
 	c.usage = map[string]usageDifference{}
 	c.account, c.changes, c.about = command.GetAccount(), 0, ""
 	c.command, c.cause = command, proto.ChangeCause_CHANGE_CAUSE_UNSPECIFIED
@@ -165,26 +153,9 @@ func (c *commandTx) carryOut(command *proto.Command) (*proto.Result, error) {
 	}
 	if refused := (*refusal)(nil); errors.As(err, &refused) {
 		c.dropped, c.replaced, c.collected, c.names = c.dropped[:dropped], c.replaced[:replaced], c.collected[:collected], c.names[:names]
-		return refused.result, errors.Join(c.rollBack(), c.discardOverQuota(refused.result))
+		return refused.result, errors.Join(c.RollBack(), c.discardOverQuota(refused.result))
 	}
 	return c.result, err
-}
-
-// rollBack undoes what the command has written so far.
-func (c *commandTx) rollBack() error {
-	steps := slices.Clone(c.undo)
-	for _, step := range slices.Backward(steps) {
-		var err error
-		if step.found {
-			err = c.putValue(step.bucket, step.key, step.value)
-		} else {
-			err = c.remove(step.bucket, step.key)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (c *commandTx) put(b bucket, key []byte, m pb.Message) error {
@@ -192,51 +163,20 @@ func (c *commandTx) put(b bucket, key []byte, m pb.Message) error {
 	if err != nil {
 		return err
 	}
-	return c.putValue(b, key, value)
-}
-
-func (c *commandTx) putValue(b bucket, key, value []byte) error {
-	old, found, err := c.value(b, key)
-	if err != nil {
-		return err
-	}
-	if found && bytes.Equal(old, value) {
-		return nil
-	}
-	c.undo = append(c.undo, overwritten{b, key, old, found})
-	c.work += 1 + (len(old)+len(value))>>10
-	var difference stateHash
-	if found {
-		difference.remove(b, key, old)
-	}
-	difference.add(b, key, value)
-	return c.change(b, key, seal(b, key, value), difference)
-}
-
-// remove deletes a record, if there is one.
-func (c *commandTx) remove(b bucket, key []byte) error {
-	old, found, err := c.value(b, key)
-	if err != nil || !found {
-		return err
-	}
-	c.undo = append(c.undo, overwritten{b, key, old, true})
-	c.work += 1 + len(old)>>10
-	var difference stateHash
-	difference.remove(b, key, old)
-	return c.change(b, key, nil, difference)
+	return c.PutValue(b, key, value)
 }
 
 // setMark writes or removes an entry of an index.
 func (c *commandTx) setMark(b bucket, key []byte, present bool) error {
 	if present {
-		return c.putValue(b, key, nil)
+		return c.PutValue(b, key, nil)
 	}
-	return c.remove(b, key)
+	return c.Remove(b, key)
 }
 
 // count adds to a counter. It must not fall below zero.
 func (c *commandTx) count(b bucket, key string, difference int) error {
-	number, err := c.number(b, key)
+	number, err := c.Number(b, key)
 	if err != nil {
 		return err
 	}
@@ -244,11 +184,5 @@ func (c *commandTx) count(b bucket, key string, difference int) error {
 	if sum < 0 {
 		return fmt.Errorf("%w: counter %q falls below zero", ErrCorrupt, key)
 	}
-	return c.putValue(b, []byte(key), binary.BigEndian.AppendUint64(nil, uint64(sum)))
-}
-
-// savePosition writes which log entries the state covers, in the same transaction. The position is not part of the
-// state hash.
-func (c *commandTx) savePosition() error {
-	return c.write(bucketMachine, []byte(keyPosition), c.at.sealed())
+	return c.PutValue(b, []byte(key), binary.BigEndian.AppendUint64(nil, uint64(sum)))
 }

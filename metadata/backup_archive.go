@@ -1,16 +1,15 @@
 package metadata
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -22,10 +21,7 @@ type Archive struct {
 }
 
 // IsSnapshot reports whether something begins like the output of Machine.Snapshot.
-func IsSnapshot(content io.Reader) bool {
-	head, _ := io.ReadAll(io.LimitReader(content, int64(len(snapshotMagic)))) // what can't be read is none
-	return string(head) == snapshotMagic
-}
+func IsSnapshot(content io.Reader) bool { return state.IsSnapshot(content) }
 
 // OpenArchive restores the output of Machine.Snapshot into dir, which should be empty and is created if
 // missing, and verifies every byte and record. Error: ErrCorrupt.
@@ -51,36 +47,25 @@ type ArchiveConfig struct {
 }
 
 // Receive makes the copy from the output of Machine.SendState.
-func (cfg ArchiveConfig) Receive(state io.Reader) (*Archive, error) {
-	return cfg.build(func(take func(*proto.StateSlice) error) error { return readSlices(bufio.NewReader(state), take) })
+func (cfg ArchiveConfig) Receive(sent io.Reader) (*Archive, error) {
+	return cfg.build(func(db *state.DB, options state.CopyOptions) (*state.Copy, error) { return db.Receive(sent, options) })
 }
 
 // Copy makes the copy from another archive.
 func (cfg ArchiveConfig) Copy(ctx context.Context, whole *Archive) (*Archive, error) {
-	w := whole.machine.beginWalk()
-	defer w.end()
-	return cfg.build(func(take func(*proto.StateSlice) error) error { return w.run(ctx, take) })
+	return cfg.build(func(db *state.DB, options state.CopyOptions) (*state.Copy, error) {
+		return db.CopyFrom(ctx, whole.machine.db, options)
+	})
 }
 
-func (cfg ArchiveConfig) build(eachSlice func(take func(*proto.StateSlice) error) error) (*Archive, error) {
+func (cfg ArchiveConfig) build(copyBeside func(*state.DB, state.CopyOptions) (*state.Copy, error)) (*Archive, error) {
 	machine, err := OpenMachine(MachineConfig{Dir: cfg.Dir, Logger: zerolog.Nop()})
 	if err != nil {
 		return nil, err
 	}
-	copied, err := newStateCopy(cfg.Dir)
-	if err != nil {
-		return nil, errors.Join(err, machine.Close())
-	}
-	defer copied.Discard()
-	copied.checkRoom = cfg.CheckRoom
-	keys := newCensor(cfg.Encrypted)
-	err = eachSlice(func(slice *proto.StateSlice) error {
-		if err := keys.editSlice(slice); err != nil {
-			return err
-		}
-		return copied.add(slice)
-	})
+	copied, err := copyBeside(machine.db, state.CopyOptions{CheckRoom: cfg.CheckRoom, Censor: censorKeys(cfg.Encrypted)})
 	if err == nil {
+		defer copied.Discard()
 		err = receivedState{copied, machine}.Install()
 	}
 	if err != nil {
@@ -91,20 +76,12 @@ func (cfg ArchiveConfig) build(eachSlice func(take func(*proto.StateSlice) error
 
 // Snapshot returns the archive's file in the form that OpenArchive reads, and its size.
 func (a *Archive) Snapshot() (snapshot io.ReadCloser, size int64, err error) {
-	err = a.machine.viewCommitted(func(v view) error {
-		snapshot, size, err = openSnapshot(v, filepath.Join(a.machine.cfg.Dir, stateFile))
-		return err
-	})
-	return snapshot, size, err
+	return a.machine.db.Snapshot()
 }
 
 // CheckSnapshot reads a stored copy of Snapshot back, and checks every byte. It needs no room. Error: ErrCorrupt.
 func (a *Archive) CheckSnapshot(stored io.Reader) error {
-	header, err := readSnapshot(stored, io.Discard)
-	if err == nil && header.logIndex != a.LogIndex() {
-		return fmt.Errorf("%w: it has log index %d instead of %d", ErrCorrupt, header.logIndex, a.LogIndex())
-	}
-	return err
+	return state.CheckSnapshot(stored, a.LogIndex())
 }
 
 // ArchiveOf returns the archive of a state that no longer changes. Closing it closes the machine.

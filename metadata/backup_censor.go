@@ -3,7 +3,7 @@ package metadata
 import (
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/proto"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 )
 
 // A backup has no key that a restore does not need. Keys are taken out of the slices before these reach a file, since a database keeps
@@ -34,81 +34,18 @@ func censored[R pb.Message](fate BackupFate, part func(record R, encrypted bool)
 
 type recordName struct{ bucket, key string }
 
-// censor turns the slices of a walk into those of a state without keys. It corrects the state hash by exactly what it has changed,
-// so a record that is lost on the way is still noticed.
-type censor struct {
-	encrypted bool
-	// kinds has an empty key for a whole bucket.
-	kinds map[recordName]censorFunc
-	// differences has what the last version of each censored record changes about the hash.
-	differences map[recordName]stateHash
-}
-
-func newCensor(encrypted bool) *censor {
-	c := &censor{encrypted: encrypted, kinds: map[recordName]censorFunc{}, differences: map[recordName]stateHash{}}
+// censorKeys returns the censor that makes a copy one without keys.
+func censorKeys(encrypted bool) func(bucket, []byte) state.EditFunc {
+	edits := map[recordName]state.EditFunc{} // with an empty key for a whole bucket
 	for _, kind := range recordKinds {
-		c.kinds[recordName{kind.Bucket, kind.Key}] = kind.Backup.censor
-	}
-	return c
-}
-
-func (c *censor) editSlice(slice *proto.StateSlice) error {
-	for _, records := range [][]*proto.StateRecord{slice.GetChanged(), slice.GetNext()} {
-		for _, record := range records {
-			if err := c.editRecord(record); err != nil {
-				return err
-			}
+		if censor := kind.Backup.censor; censor != nil {
+			edits[recordName{kind.Bucket, kind.Key}] = func(value []byte) ([]byte, error) { return censor(value, encrypted) }
 		}
 	}
-	if len(slice.GetPosition()) == 0 {
-		return nil
+	return func(b bucket, key []byte) state.EditFunc {
+		if b != bucketCluster {
+			key = nil
+		}
+		return edits[recordName{string(b), string(key)}]
 	}
-	encoded, err := unseal(bucketMachine, []byte(keyPosition), slice.GetPosition())
-	if err != nil {
-		return err
-	}
-	at, err := decodePosition(encoded)
-	if err != nil {
-		return err
-	}
-	for _, difference := range c.differences {
-		at.hash.merge(difference)
-	}
-	slice.Position = at.sealed()
-	return nil
-}
-
-// editRecord turns a record that is left out into its deletion.
-func (c *censor) editRecord(record *proto.StateRecord) error {
-	b, key := bucket(record.GetBucket()), record.GetKey()
-	kind := recordName{bucket: string(b)}
-	if b == bucketCluster {
-		kind.key = string(key)
-	}
-	edit := c.kinds[kind]
-	if edit == nil {
-		return nil
-	}
-	name := recordName{string(b), string(key)}
-	if len(record.GetSealed()) == 0 {
-		delete(c.differences, name)
-		return nil
-	}
-	value, err := unseal(b, key, record.GetSealed())
-	if err != nil {
-		return err
-	}
-	kept, err := edit(value, c.encrypted)
-	if err != nil {
-		return err
-	}
-	var difference stateHash
-	difference.remove(b, key, value)
-	record.Sealed = nil
-	if len(kept) > 0 {
-		difference.add(b, key, kept)
-		record.Sealed = seal(b, key, kept)
-	}
-	c.differences[name] = difference
-	return nil
 }

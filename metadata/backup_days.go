@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -23,7 +24,7 @@ func (a *Archive) exportDays(ctx context.Context, e *exporter) error {
 		err = a.eachRecord(ctx, bucketUsageDays, nil, func(_ view, key string, value []byte) error {
 			begins, scope, err := splitTimeKey([]byte(key))
 			day := &proto.ImportedDay{Scope: scope, UnixMs: begins, Day: &proto.UsageDay{}}
-			if err := cmp.Or(err, decode(bucketUsageDays, []byte(key), value, day.GetDay())); err != nil {
+			if err := cmp.Or(err, state.Decode(bucketUsageDays, []byte(key), value, day.GetDay())); err != nil {
 				return err
 			}
 			e.part.Days = append(e.part.Days, day)
@@ -50,7 +51,7 @@ func (c *commandTx) importDays(part *proto.Import) error {
 			continue
 		}
 		key, day := timeKey(begins, imported.GetScope()), &proto.UsageDay{}
-		_, err := c.record(bucketUsageDays, key, day)
+		_, err := c.Record(bucketUsageDays, key, day)
 		day.BytesBefore, day.Pulls = imported.GetDay().GetBytesBefore(), max(day.GetPulls(), imported.GetDay().GetPulls())
 		if err := errors.Join(err, c.put(bucketUsageDays, key, day)); err != nil {
 			return err
@@ -72,7 +73,7 @@ func (c *commandTx) mendRestoreDays(scope policy.Scope, bytes uint64) error {
 	began := cmp.Or(settings.GetRestore().GetBeganUnixMs(), c.now)
 	for begins := max(dayOf(began), firstDay(c.now)); begins <= c.now && err == nil; begins += dayMS {
 		key, day, found := timeKey(begins, scope.String()), &proto.UsageDay{}, false
-		if found, err = c.record(bucketUsageDays, key, day); found && err == nil {
+		if found, err = c.Record(bucketUsageDays, key, day); found && err == nil {
 			day.BytesBefore = bytes
 			err = c.put(bucketUsageDays, key, day)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -54,10 +55,10 @@ func (a *Archive) Difference(ctx context.Context, cluster *Store) (*Difference, 
 func (d *Difference) compareTag(there view, repository, tag string, value []byte) error {
 	var own, current proto.Tag
 	key := keyOf(repository, tag)
-	if err := decode(bucketTags, key, value, &own); err != nil {
+	if err := state.Decode(bucketTags, key, value, &own); err != nil {
 		return err
 	}
-	_, err := there.record(bucketTags, key, &current)
+	_, err := there.Record(bucketTags, key, &current)
 	if err == nil && current.GetDigest() != own.GetDigest() {
 		d.Tags = append(d.Tags, Lacking{
 			Repository: repository, Digest: own.GetDigest(), Tag: tag, Current: current.GetDigest(), CurrentUnixMs: current.GetUpdatedUnixMs(),
@@ -67,7 +68,7 @@ func (d *Difference) compareTag(there view, repository, tag string, value []byte
 }
 
 func (d *Difference) compareManifest(there view, repository, digest string, _ []byte) error {
-	found, err := there.has(bucketManifests, keyOf(repository, digest))
+	found, err := there.Has(bucketManifests, keyOf(repository, digest))
 	if err == nil && !found {
 		d.Manifests = append(d.Manifests, Lacking{Repository: repository, Digest: digest})
 	}
@@ -78,10 +79,10 @@ func (d *Difference) compareManifest(there view, repository, digest string, _ []
 func (d *Difference) compareLink(there view, repository, digest string, value []byte, collected time.Time) error {
 	var own proto.Link
 	key := keyOf(repository, digest)
-	if err := decode(bucketLinks, key, value, &own); err != nil || own.GetUsed() || own.GetUnreferencedUnixMs() < collected.UnixMilli() {
+	if err := state.Decode(bucketLinks, key, value, &own); err != nil || own.GetUsed() || own.GetUnreferencedUnixMs() < collected.UnixMilli() {
 		return err
 	}
-	found, err := there.has(bucketLinks, key)
+	found, err := there.Has(bucketLinks, key)
 	if err == nil && !found {
 		d.Blobs = append(d.Blobs, Lacking{Repository: repository, Digest: digest})
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -70,7 +71,7 @@ func (a *Archive) ExportTimes(ctx context.Context, send func(*proto.Import) erro
 	err := a.eachRecord(ctx, bucketUsage, nil, func(_ view, key string, value []byte) error {
 		_, scope := splitRepositoryKey(key)
 		usage := &proto.ImportedUsage{Scope: cmp.Or(scope, everything.String()), Usage: &proto.Usage{}}
-		if err := decode(bucketUsage, []byte(key), value, usage.GetUsage()); err != nil {
+		if err := state.Decode(bucketUsage, []byte(key), value, usage.GetUsage()); err != nil {
 			return err
 		}
 		e.part.Usage = append(e.part.Usage, usage)
@@ -92,7 +93,7 @@ func (a *Archive) ExportTimeOf(repository, reference string) (*proto.Import, err
 		b = bucketManifests
 	}
 	return readLocal(a.Store, func(v view) (*proto.Import, error) {
-		value, _, err := v.value(b, key)
+		value, _, err := v.Value(b, key)
 		if err != nil {
 			return nil, err
 		}
@@ -107,14 +108,14 @@ func (a *Archive) exportLive(v view, b bucket, key string, value []byte) (*proto
 	var err error
 	if b == bucketTags {
 		var tag proto.Tag
-		err = decode(b, []byte(key), value, &tag)
+		err = state.Decode(b, []byte(key), value, &tag)
 		record.Target, record.Account = &proto.Target{Tag: name, Digest: tag.GetDigest(), PushedUnixMs: tag.GetUpdatedUnixMs()}, tag.GetAccount()
 		if tag.GetImported() || tag.GetOrigin() != nil || tag.GetRestoration() != nil {
 			record.Target.Earlier = &proto.Tag{Imported: tag.GetImported(), Origin: tag.GetOrigin(), Restoration: tag.GetRestoration()}
 		}
 	} else {
 		var manifest proto.Manifest
-		err = decode(b, []byte(key), value, &manifest)
+		err = state.Decode(b, []byte(key), value, &manifest)
 		record.Target = &proto.Target{Digest: name, PushedUnixMs: manifest.GetCreatedUnixMs()}
 	}
 	return record, errors.Join(err, a.addActivity(v, record))
@@ -183,7 +184,7 @@ func (a *Archive) DeletedImage(repository, digest string) (image *ArchivedImage,
 			Repository: repository, Target: &proto.Target{Digest: digest, PushedUnixMs: manifest.GetCreatedUnixMs()}, Deleted: deleted,
 		}}
 		for _, blob := range blobsOf(manifest) {
-			kept, err := v.has(bucketBlobClaims, claimKey(blob, repository, digest))
+			kept, err := v.Has(bucketBlobClaims, claimKey(blob, repository, digest))
 			if err == nil && kept {
 				_, image.Blobs[blob], err = v.garbageBlob(blob)
 			}
@@ -191,7 +192,7 @@ func (a *Archive) DeletedImage(repository, digest string) (image *ArchivedImage,
 				return err
 			}
 		}
-		content, _, err := v.value(bucketManifestContents, keyOf(repository, digest))
+		content, _, err := v.Value(bucketManifestContents, keyOf(repository, digest))
 		manifest.Content = bytes.Clone(content)
 		return errors.Join(err, a.addActivity(v, image.Record))
 	}))

@@ -174,7 +174,7 @@ func (c *commandTx) importSettings(old *proto.Settings) error {
 }
 
 func (c *commandTx) importChanges(changes []*proto.Change) error {
-	last, err := c.number(bucketCluster, keyImported)
+	last, err := c.Number(bucketCluster, keyImported)
 	if err != nil || len(changes) == 0 {
 		return err
 	}
@@ -187,14 +187,14 @@ func (c *commandTx) importChanges(changes []*proto.Change) error {
 			return err
 		}
 	}
-	return c.putValue(bucketCluster, []byte(keyImported), binary.BigEndian.AppendUint64(nil, last))
+	return c.PutValue(bucketCluster, []byte(keyImported), binary.BigEndian.AppendUint64(nil, last))
 }
 
 // importTag leaves a tag alone that a client has moved since the restore began.
 func (c *commandTx) importTag(record *proto.ImportedRecord) error {
 	repository, target := record.GetRepository(), record.GetTarget()
 	var current proto.Tag
-	found, err := c.record(bucketTags, keyOf(repository, target.GetTag()), &current)
+	found, err := c.Record(bucketTags, keyOf(repository, target.GetTag()), &current)
 	if err != nil || !found || current.GetDigest() != target.GetDigest() {
 		return err
 	}
@@ -223,10 +223,10 @@ func (c *commandTx) importManifest(record *proto.ImportedRecord) error {
 	if err != nil || deleted == nil {
 		return err
 	}
-	if tagged, err := c.hasPrefix(bucketTagsByManifest, keyOf(repository, digest, "")); err != nil || tagged {
+	if tagged, err := c.HasPrefix(bucketTagsByManifest, keyOf(repository, digest, "")); err != nil || tagged {
 		return err
 	}
-	if listed, err := c.hasPrefix(bucketManifestParents, keyOf(repository, digest, "")); err != nil || listed && !deleted.GetSingledOut() {
+	if listed, err := c.HasPrefix(bucketManifestParents, keyOf(repository, digest, "")); err != nil || listed && !deleted.GetSingledOut() {
 		return err
 	}
 	deleted.Manifest = manifest
@@ -244,7 +244,7 @@ func (c *commandTx) importActivity(repository, reference string, old *proto.Acti
 
 func (c *commandTx) importUsage(scope policy.Scope, old *proto.Usage) error {
 	u := &proto.Usage{}
-	if found, err := c.record(bucketUsage, usageKey(scope), u); err != nil || !found {
+	if found, err := c.Record(bucketUsage, usageKey(scope), u); err != nil || !found {
 		return err
 	}
 	u.Pushes, u.PushedUnixMs = max(u.GetPushes(), old.GetPushes()), max(u.GetPushedUnixMs(), old.GetPushedUnixMs())
@@ -253,10 +253,10 @@ func (c *commandTx) importUsage(scope policy.Scope, old *proto.Usage) error {
 }
 
 func (c *commandTx) importDeletion(repository string) error {
-	if exists, err := c.has(bucketRepositories, keyOf(repository)); err != nil || !exists {
+	if exists, err := c.Has(bucketRepositories, keyOf(repository)); err != nil || !exists {
 		return err
 	}
-	if used, err := c.hasPrefix(bucketManifestAges, keyOf(repository, "")); err != nil || used {
+	if used, err := c.HasPrefix(bucketManifestAges, keyOf(repository, "")); err != nil || used {
 		return err
 	}
 	return c.deleteRepository(&proto.DeleteRepository{Repository: repository})

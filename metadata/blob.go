@@ -69,7 +69,7 @@ func (c *commandTx) skipExtents(ids [][]byte, bytes uint64) (rest [][]byte, err 
 	rest, left := ids, bytes
 	for left > 0 && len(rest) > 0 {
 		var record proto.ExtentRecord
-		if err := c.mustRecord(bucketExtents, rest[0], &record); err != nil {
+		if err := c.MustRecord(bucketExtents, rest[0], &record); err != nil {
 			return nil, err
 		}
 		if record.GetExtent().GetSize() > left {
@@ -96,7 +96,7 @@ func (c *commandTx) uploadToCommit(command *proto.CommitBlob) (upload *proto.Upl
 // the blob again if it was unlinked since. If the blob is gone or lost, the upload is unknown.
 func (c *commandTx) commitAgain(command *proto.CommitBlob) error {
 	var record proto.BlobRecord
-	exists, err := c.record(bucketBlobs, keyOf(command.GetDigest()), &record)
+	exists, err := c.Record(bucketBlobs, keyOf(command.GetDigest()), &record)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ type blobContent struct {
 // replace them, so that pushing a blob again heals it.
 func (c *commandTx) storeBlob(content blobContent) error {
 	var record proto.BlobRecord
-	known, err := c.record(bucketBlobs, keyOf(content.digest), &record)
+	known, err := c.Record(bucketBlobs, keyOf(content.digest), &record)
 	if err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func (c *commandTx) checkContent(content blobContent) error {
 // blob returns a blob, including its extents.
 func (v view) blob(digest string) (*proto.Blob, error) {
 	var record proto.BlobRecord
-	if err := v.mustRecord(bucketBlobs, keyOf(digest), &record); err != nil {
+	if err := v.MustRecord(bucketBlobs, keyOf(digest), &record); err != nil {
 		return nil, err
 	}
 	extents, err := v.extents(record.GetExtentIds())
@@ -211,7 +211,7 @@ func (v view) blob(digest string) (*proto.Blob, error) {
 // or at the first if that is empty. A result shorter than limit is the last. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) Blobs(after string, limit int) (blobs []*proto.Blob, err error) {
 	err = s.machine.view(func(v view) error {
-		digests, _, err := v.suffixes(bucketBlobs, span{after: []byte(after)}, limit)
+		digests, _, err := v.Suffixes(bucketBlobs, span{After: []byte(after)}, limit)
 		if err != nil {
 			return err
 		}
@@ -238,7 +238,7 @@ func (s *Store) StoredBlob(ctx context.Context, digest string) (blob *proto.Blob
 		return nil, ErrBlobUnknown
 	}
 	err = s.readContent(ctx, func(v view) error {
-		known, err := v.record(bucketBlobs, keyOf(digest), &proto.BlobRecord{})
+		known, err := v.Record(bucketBlobs, keyOf(digest), &proto.BlobRecord{})
 		if err == nil && !known {
 			return ErrBlobUnknown
 		}

@@ -53,14 +53,14 @@ func (c *commandTx) claimRenewed(repository, blob string) error {
 	if c.level < historyLevel {
 		return nil
 	}
-	if kept, err := c.hasPrefix(bucketBlobClaims, keyOf(blob, historyClaim+claimPath(policy.Scope{Name: repository}))); err != nil || kept {
+	if kept, err := c.HasPrefix(bucketBlobClaims, keyOf(blob, historyClaim+claimPath(policy.Scope{Name: repository}))); err != nil || kept {
 		return err
 	}
 	return c.claimLink(repository, blob, true)
 }
 
 func (c *commandTx) claimOldLink(repository, blob string) error {
-	if referenced, err := c.hasPrefix(bucketBlobReferences, keyOf(repository, blob, "")); err != nil || !referenced {
+	if referenced, err := c.HasPrefix(bucketBlobReferences, keyOf(repository, blob, "")); err != nil || !referenced {
 		return err
 	}
 	return c.claimLink(repository, blob, true)
@@ -69,20 +69,20 @@ func (c *commandTx) claimOldLink(repository, blob string) error {
 // setClaim adds or removes a claim, and counts the difference.
 func (c *commandTx) setClaim(blob, repository, manifest string, claimed bool) (changed bool, err error) {
 	key := claimKey(blob, repository, manifest)
-	if was, err := c.has(bucketBlobClaims, key); err != nil || was == claimed {
+	if was, err := c.Has(bucketBlobClaims, key); err != nil || was == claimed {
 		return false, err
 	}
 	var record proto.BlobRecord
-	if err := c.mustRecord(bucketBlobs, keyOf(blob), &record); err != nil {
+	if err := c.MustRecord(bucketBlobs, keyOf(blob), &record); err != nil {
 		return false, err
 	}
 	if err := c.countBlob(blob, repository, -int64(record.GetSize())); err != nil {
 		return false, err
 	}
 	if claimed {
-		err = c.putValue(bucketBlobClaims, key, nil)
+		err = c.PutValue(bucketBlobClaims, key, nil)
 	} else {
-		err = c.remove(bucketBlobClaims, key)
+		err = c.Remove(bucketBlobClaims, key)
 	}
 	return true, errors.Join(err, c.countBlob(blob, repository, int64(record.GetSize())))
 }
@@ -125,7 +125,7 @@ type claims struct {
 
 func (v view) claimsOf(blob, kind string) (claims, error) {
 	prefix := keyOf(blob, kind)
-	first, several, err := v.suffixes(bucketBlobClaims, span{prefix: prefix}, 1)
+	first, several, err := v.Suffixes(bucketBlobClaims, span{Prefix: prefix}, 1)
 	return claims{view: v, prefix: prefix, first: cmp.Or(first...), several: several}, err
 }
 
@@ -134,7 +134,7 @@ func (c *claims) after(path string) string {
 	if !c.several {
 		return ""
 	}
-	next, _, err := c.suffixes(bucketBlobClaims, span{prefix: c.prefix, after: []byte(path)}, 1)
+	next, _, err := c.Suffixes(bucketBlobClaims, span{Prefix: c.prefix, After: []byte(path)}, 1)
 	c.err = cmp.Or(c.err, err)
 	return cmp.Or(next...)
 }

@@ -27,7 +27,7 @@ func lastConfirmed(link *proto.Link, pushIsOver bool) int64 {
 func (c *commandTx) dropLinksOf(repository string, manifest *proto.Manifest) error {
 	for _, blob := range blobsOf(manifest) {
 		link := &proto.Link{}
-		_, err := c.record(bucketLinks, keyOf(repository, blob), link)
+		_, err := c.Record(bucketLinks, keyOf(repository, blob), link)
 		if err == nil && link.GetUnreferencedUnixMs() != 0 && c.now-lastConfirmed(link, link.GetUsed()) > (confirmedFor+confirmEvery).Milliseconds() {
 			err = c.collectLink(repository, blob, link, c.now)
 		}
@@ -44,7 +44,7 @@ func (s *Store) needsConfirming(last int64) bool {
 
 // isUnconfirmed reports whether a manifest needs confirming, since retention rules may take it.
 func (s *Store) isUnconfirmed(v view, repository, digest string) (bool, error) {
-	if level, err := v.level(); err != nil || level < historyLevel || !s.LocalPolicy().Retention(repository).Any() {
+	if level, err := v.Level(); err != nil || level < historyLevel || !s.LocalPolicy().Retention(repository).Any() {
 		return false, err
 	}
 	activity, err := v.activity(repository, digest)

@@ -65,7 +65,7 @@ func (c *commandTx) putContent(e *proto.Extent) error {
 	e.Content = nil
 	for n := range contentPieces(e) {
 		piece := content[n*pieceBytes(e) : min((n+1)*pieceBytes(e), len(content))]
-		if err := c.putValue(bucketExtentContents, contentKey(e.GetId(), n), piece); err != nil {
+		if err := c.PutValue(bucketExtentContents, contentKey(e.GetId(), n), piece); err != nil {
 			return err
 		}
 	}
@@ -78,7 +78,7 @@ func (c *commandTx) dropContent(e *proto.Extent) error {
 		return nil
 	}
 	for n := range contentPieces(e) {
-		if err := c.remove(bucketExtentContents, contentKey(e.GetId(), n)); err != nil {
+		if err := c.Remove(bucketExtentContents, contentKey(e.GetId(), n)); err != nil {
 			return err
 		}
 	}
@@ -95,7 +95,7 @@ func (v view) fillContent(e *proto.Extent) (err error) {
 	}
 	content := make([]byte, 0, storedBytes(e))
 	for n := range contentPieces(e) {
-		piece, found, err := v.value(bucketExtentContents, contentKey(e.GetId(), n))
+		piece, found, err := v.Value(bucketExtentContents, contentKey(e.GetId(), n))
 		if err != nil {
 			return err
 		}

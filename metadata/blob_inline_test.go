@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	bolt "go.etcd.io/bbolt"
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/proto"
@@ -138,29 +137,19 @@ func TestInlineExtentOfTheLargestSize(t *testing.T) {
 
 // TestInlineExtentWithoutItsContent is damage, and no short blob.
 func TestInlineExtentWithoutItsContent(t *testing.T) {
-	for name, harm := range map[string]func(b *bolt.Bucket, key []byte) error{
-		"missing": func(b *bolt.Bucket, key []byte) error { return b.Delete(key) },
-		"short": func(b *bolt.Bucket, key []byte) error {
-			return b.Put(key, seal(bucketExtentContents, key, []byte("firs")))
+	for name, harm := range map[string]func(c *commandTx, key []byte) error{
+		"missing": func(c *commandTx, key []byte) error { return c.Remove(bucketExtentContents, key) },
+		"short": func(c *commandTx, key []byte) error {
+			return c.PutValue(bucketExtentContents, key, []byte("firs"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, log := openStore(t, StoreConfig{})
 			joinNodes(t, s, "n1", "n2")
 			extents := pushInline(t, s, digestOf("blob"))
-			dir := copyState(t, log.machine, nil)
-			db, err := openDatabase(dir + "/" + stateFile)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer db.Close()
-			if err := db.Update(func(tx *bolt.Tx) error {
-				return harm(tx.Bucket([]byte(bucketExtentContents)), contentKey(extents[0].GetId(), 0))
-			}); err != nil {
-				t.Fatal(err)
-			}
-			err = viewDatabase(db, func(v view) error {
-				_, err := v.blob(digestOf("blob"))
+			err := update(log.machine, func(c *commandTx) error {
+				noError(t, harm(c, contentKey(extents[0].GetId(), 0)))
+				_, err := c.blob(digestOf("blob"))
 				return err
 			})
 			if !errors.Is(err, ErrCorrupt) {

@@ -22,7 +22,7 @@ func (c *commandTx) link(repository, digest string) error {
 		return err
 	}
 	key := keyOf(repository, digest)
-	linked, err := c.has(bucketLinks, key)
+	linked, err := c.Has(bucketLinks, key)
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func (c *commandTx) link(repository, digest string) error {
 	if err := c.put(bucketLinks, key, &proto.Link{CreatedUnixMs: c.now}); err != nil {
 		return err
 	}
-	if err := c.putValue(bucketRepositoriesByBlob, keyOf(digest, repository), nil); err != nil {
+	if err := c.PutValue(bucketRepositoriesByBlob, keyOf(digest, repository), nil); err != nil {
 		return err
 	}
 	if err := c.addReference(digest); err != nil {
@@ -51,14 +51,14 @@ func (c *commandTx) link(repository, digest string) error {
 // unlink undoes link. If this was the blob's last reference, the blob counts as unreferenced since the given time.
 func (c *commandTx) unlink(repository, digest string, link *proto.Link, since int64) error {
 	if link.GetUnreferencedUnixMs() != 0 {
-		if err := c.remove(bucketUnreferencedLinks, linkTimeKey(link, repository, digest)); err != nil {
+		if err := c.Remove(bucketUnreferencedLinks, linkTimeKey(link, repository, digest)); err != nil {
 			return err
 		}
 	}
-	if err := c.remove(bucketLinks, keyOf(repository, digest)); err != nil {
+	if err := c.Remove(bucketLinks, keyOf(repository, digest)); err != nil {
 		return err
 	}
-	if err := c.remove(bucketRepositoriesByBlob, keyOf(digest, repository)); err != nil {
+	if err := c.Remove(bucketRepositoriesByBlob, keyOf(digest, repository)); err != nil {
 		return err
 	}
 	return errors.Join(c.claimLink(repository, digest, false), c.dropReference(digest, since))
@@ -75,12 +75,12 @@ func (c *commandTx) recheckLink(repository, digest string) error {
 
 // dateLink starts the grace of a link that no manifest refers to, and ends that of one that a manifest refers to.
 func (c *commandTx) dateLink(repository, digest string) (changed, referenced bool, err error) {
-	referenced, err = c.hasPrefix(bucketBlobReferences, keyOf(repository, digest, ""))
+	referenced, err = c.HasPrefix(bucketBlobReferences, keyOf(repository, digest, ""))
 	if err != nil {
 		return false, false, err
 	}
 	var link proto.Link
-	linked, err := c.record(bucketLinks, keyOf(repository, digest), &link)
+	linked, err := c.Record(bucketLinks, keyOf(repository, digest), &link)
 	if err != nil || !linked || referenced == (link.GetUnreferencedUnixMs() == 0) {
 		return false, referenced, err
 	}
@@ -94,7 +94,7 @@ func (c *commandTx) dateLink(repository, digest string) (changed, referenced boo
 // renewLink notes that a client relies on a linked blob, and restarts its grace if no manifest refers to it.
 func (c *commandTx) renewLink(repository, digest string) error {
 	var link proto.Link
-	if err := c.mustRecord(bucketLinks, keyOf(repository, digest), &link); err != nil {
+	if err := c.MustRecord(bucketLinks, keyOf(repository, digest), &link); err != nil {
 		return err
 	}
 	if c.level >= historyLevel {
@@ -109,13 +109,13 @@ func (c *commandTx) renewLink(repository, digest string) error {
 // moveLink sets the time since which a link is unreferenced; 0 means that it is referenced.
 func (c *commandTx) moveLink(repository, digest string, link *proto.Link, since int64) error {
 	if link.GetUnreferencedUnixMs() != 0 {
-		if err := c.remove(bucketUnreferencedLinks, linkTimeKey(link, repository, digest)); err != nil {
+		if err := c.Remove(bucketUnreferencedLinks, linkTimeKey(link, repository, digest)); err != nil {
 			return err
 		}
 	}
 	link.UnreferencedUnixMs = since
 	if since != 0 {
-		if err := c.putValue(bucketUnreferencedLinks, linkTimeKey(link, repository, digest), nil); err != nil {
+		if err := c.PutValue(bucketUnreferencedLinks, linkTimeKey(link, repository, digest), nil); err != nil {
 			return err
 		}
 	}
@@ -129,11 +129,11 @@ func linkTimeKey(link *proto.Link, repository, digest string) []byte {
 // addReference adds a reference to a blob, by a link or by a manifest stored in it.
 func (c *commandTx) addReference(digest string) error {
 	var record proto.BlobRecord
-	if err := c.mustRecord(bucketBlobs, keyOf(digest), &record); err != nil {
+	if err := c.MustRecord(bucketBlobs, keyOf(digest), &record); err != nil {
 		return err
 	}
 	if record.GetReferences() == 0 {
-		if err := c.remove(bucketUnreferenced, timeKey(record.GetUnreferencedUnixMs(), digest)); err != nil {
+		if err := c.Remove(bucketUnreferenced, timeKey(record.GetUnreferencedUnixMs(), digest)); err != nil {
 			return err
 		}
 		record.UnreferencedUnixMs = 0
@@ -145,7 +145,7 @@ func (c *commandTx) addReference(digest string) error {
 // dropReference removes a reference. If it was the last one, the blob counts as unreferenced since the given time.
 func (c *commandTx) dropReference(digest string, since int64) error {
 	var record proto.BlobRecord
-	if err := c.mustRecord(bucketBlobs, keyOf(digest), &record); err != nil {
+	if err := c.MustRecord(bucketBlobs, keyOf(digest), &record); err != nil {
 		return err
 	}
 	if record.GetReferences() == 0 {
@@ -154,7 +154,7 @@ func (c *commandTx) dropReference(digest string, since int64) error {
 	record.References--
 	if record.GetReferences() == 0 {
 		record.UnreferencedUnixMs = since
-		if err := c.putValue(bucketUnreferenced, timeKey(since, digest), nil); err != nil {
+		if err := c.PutValue(bucketUnreferenced, timeKey(since, digest), nil); err != nil {
 			return err
 		}
 	}
@@ -169,7 +169,7 @@ func (c *commandTx) mountBlob(command *proto.MountBlob) error {
 		return err
 	}
 	var record proto.BlobRecord
-	if err := c.mustRecord(bucketBlobs, keyOf(command.GetDigest()), &record); err != nil {
+	if err := c.MustRecord(bucketBlobs, keyOf(command.GetDigest()), &record); err != nil {
 		return err
 	}
 	lost, err := c.areLost(record.GetExtentIds())
@@ -179,7 +179,7 @@ func (c *commandTx) mountBlob(command *proto.MountBlob) error {
 	if lost {
 		return refuse(proto.Refusal_REFUSAL_BLOB_UNKNOWN, "%s in repository %q is lost", command.GetDigest(), command.GetFrom())
 	}
-	known, err := c.has(bucketLinks, keyOf(command.GetRepository(), command.GetDigest()))
+	known, err := c.Has(bucketLinks, keyOf(command.GetRepository(), command.GetDigest()))
 	if err != nil {
 		return err
 	}
@@ -227,7 +227,7 @@ func (c *commandTx) renewBlob(command *proto.RenewBlob) error {
 
 // requireLink refuses a command on a blob that is not linked in the repository.
 func (c *commandTx) requireLink(repository, digest string, link *proto.Link) error {
-	linked, err := c.record(bucketLinks, keyOf(repository, digest), link)
+	linked, err := c.Record(bucketLinks, keyOf(repository, digest), link)
 	if err == nil && !linked {
 		err = refuse(proto.Refusal_REFUSAL_BLOB_UNKNOWN, "%s in repository %q", digest, repository)
 	}
@@ -284,7 +284,7 @@ func (s *Store) isHalfOver(since int64, grace time.Duration) (over bool, err err
 func (s *Store) linkedBlob(ctx context.Context, repository, digest string, sound bool) (blob *proto.Blob, link *proto.Link, err error) {
 	err = s.readContent(ctx, func(v view) error {
 		link = &proto.Link{}
-		linked, err := v.record(bucketLinks, keyOf(repository, digest), link)
+		linked, err := v.Record(bucketLinks, keyOf(repository, digest), link)
 		if err != nil {
 			return err
 		}
@@ -328,21 +328,13 @@ func (s *Store) BlobRepositories(ctx context.Context, digest, after string, limi
 	if !isName(digest) {
 		return nil, false, nil
 	}
-	return readPage(ctx, s.read, bucketRepositoriesByBlob, span{prefix: keyOf(digest, ""), after: []byte(after)}, limit)
+	return readPage(ctx, s.read, bucketRepositoriesByBlob, span{Prefix: keyOf(digest, ""), After: []byte(after)}, limit)
 }
 
 // Links returns at most limit digests of the repository's blobs, after the given one in byte order, and whether
 // there are more. Error: ErrUnavailable.
 func (s *Store) Links(ctx context.Context, repository, after string, limit int) (digests []string, more bool, err error) {
-	return readPage(ctx, s.read, bucketLinks, span{prefix: keyOf(repository, ""), after: []byte(after)}, limit)
-}
-
-func (v view) hasPrefix(b bucket, prefix []byte) (found bool, err error) {
-	err = v.scan(b, span{prefix: prefix}, func(_, _ []byte) error {
-		found = true
-		return errStop
-	})
-	return found, err
+	return readPage(ctx, s.read, bucketLinks, span{Prefix: keyOf(repository, ""), After: []byte(after)}, limit)
 }
 
 // nonZeroNow returns the command's time for records in which 0 means never.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -25,8 +26,8 @@ const (
 	maxOutages = 1024
 )
 
-// keyOutages is also the key of a node's own notes in bucketMachine.
-var keyOutages = declareKey("outages", outagesLevel, &proto.Outages{}, restoredKeys, NotDumped)
+// keyOutages is also the key of a node's own notes in state.LocalBucket.
+var keyOutages = declareKey(state.KeyOutages, outagesLevel, &proto.Outages{}, restoredKeys, NotDumped)
 
 // Outages are the times in which the cluster did not serve, oldest first. They don't overlap.
 type Outages []*proto.Outage
@@ -101,12 +102,12 @@ func (v view) outagesIn(b bucket) (Outages, error) {
 // outages returns all that this node knows, including one that lasts until now because no command has ended it yet.
 func (v view) outages(now int64) (Outages, error) {
 	replicated, err := v.outagesIn(bucketCluster)
-	noted, notedErr := v.outagesIn(bucketMachine)
+	noted, notedErr := v.outagesIn(state.LocalBucket)
 	clock, clockErr := v.clock()
 	return mergeOutages(max(now, clock), replicated, noted, outageBetween(clock, now)), errors.Join(err, notedErr, clockErr)
 }
 
-// noteClockStep records what a command has done to the state's clock. rollBack can't undo a node's own notes, so nothing after
+// noteClockStep records what a command has done to the state's clock. RollBack can't undo a node's own notes, so nothing after
 // this may refuse the command.
 func (c *commandTx) noteClockStep() error {
 	outage := outageBetween(c.clockBefore, c.now)
@@ -120,7 +121,7 @@ func (c *commandTx) noteClockStep() error {
 func (c *commandTx) addOutages(more Outages) error {
 	b := bucketCluster
 	if c.level < outagesLevel {
-		b = bucketMachine
+		b = state.LocalBucket
 	}
 	known, err := c.outagesIn(b)
 	if err != nil {
@@ -130,11 +131,10 @@ func (c *commandTx) addOutages(more Outages) error {
 	if err != nil {
 		return err
 	}
-	key := []byte(keyOutages)
-	if b == bucketMachine {
-		return c.write(b, key, seal(b, key, value))
+	if b == state.LocalBucket {
+		return c.PutLocal(keyOutages, value)
 	}
-	return c.putValue(b, key, value)
+	return c.PutValue(b, []byte(keyOutages), value)
 }
 
 // adoptOutages replaces this node's own notes with the leader's.
@@ -145,7 +145,7 @@ func (c *commandTx) adoptOutages(noted Outages) error {
 	if err := c.addOutages(noted); err != nil {
 		return err
 	}
-	return c.write(bucketMachine, []byte(keyOutages), nil)
+	return c.RemoveLocal(keyOutages)
 }
 
 // importOutages adds those of a backup.

@@ -71,7 +71,7 @@ func (c *commandTx) continueRedating(limit int) error {
 		return err
 	}
 	step := redatingSteps[progress.GetStep()]
-	keys, more, err := c.suffixes(step.bucket, span{after: progress.GetAfter()}, limit)
+	keys, more, err := c.Suffixes(step.bucket, span{After: progress.GetAfter()}, limit)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (c *commandTx) continueRedating(limit int) error {
 		c.result.Renewed++
 	}
 	if int(progress.GetStep()) == len(redatingSteps) {
-		return c.remove(bucketCluster, []byte(keyRedating))
+		return c.Remove(bucketCluster, []byte(keyRedating))
 	}
 	return c.put(bucketCluster, []byte(keyRedating), progress)
 }
@@ -114,7 +114,7 @@ func (r redater) correct(times ...*int64) (changed bool) {
 
 // correctRecord reads a record, if it exists, and corrects times that are fields of it.
 func (r redater) correctRecord(b bucket, key string, record pb.Message, times ...*int64) error {
-	if _, err := r.record(b, []byte(key), record); err != nil || !r.correct(times...) {
+	if _, err := r.Record(b, []byte(key), record); err != nil || !r.correct(times...) {
 		return err
 	}
 	return r.put(b, []byte(key), record)
@@ -168,7 +168,7 @@ func (r redater) redateActivity(key string) error {
 // millisecond, so they become older by an hour at most.
 func (r redater) redateManifest(key string) error {
 	var manifest proto.Manifest
-	if err := r.mustRecord(bucketManifests, []byte(key), &manifest); err != nil || manifest.GetCreatedUnixMs() <= r.now {
+	if err := r.MustRecord(bucketManifests, []byte(key), &manifest); err != nil || manifest.GetCreatedUnixMs() <= r.now {
 		return err
 	}
 	seconds := max(0, r.GetWrongUnixMs()-manifest.GetCreatedUnixMs()) / time.Second.Milliseconds()
@@ -179,7 +179,7 @@ func (r redater) redateManifest(key string) error {
 // redateSession ends a session that would last too long. The mark of ended logins stays, but no longer refuses new ones.
 func (r redater) redateSession(sum string) error {
 	var session proto.Session
-	if err := r.mustRecord(bucketSessions, []byte(sum), &session); err != nil || !r.correct(&session.CreatedUnixMs) {
+	if err := r.MustRecord(bucketSessions, []byte(sum), &session); err != nil || !r.correct(&session.CreatedUnixMs) {
 		return err
 	}
 	if err := r.dropSession([]byte(sum)); err != nil || !strings.HasPrefix(session.GetSubject(), endedPrefix) {
@@ -191,7 +191,7 @@ func (r redater) redateSession(sum string) error {
 // endJoinToken ends a token that would last too long.
 func (r redater) endJoinToken(id string) error {
 	var token proto.JoinToken
-	if err := r.mustRecord(bucketJoinTokens, []byte(id), &token); err != nil || !r.correct(&token.CreatedUnixMs) {
+	if err := r.MustRecord(bucketJoinTokens, []byte(id), &token); err != nil || !r.correct(&token.CreatedUnixMs) {
 		return err
 	}
 	token.ExpiresUnixMs = token.GetCreatedUnixMs()
@@ -234,7 +234,7 @@ func (r redater) redateTags(repository string) error {
 // firstTagsAhead returns the tags that share the earliest time ahead of the state's clock, at most expireLimit.
 func (r redater) firstTagsAhead(repository string) ([]string, error) {
 	prefix := keyOf(repository, "")
-	first, _, err := r.suffixes(bucketTagsByTime, span{prefix: prefix, after: timeKey(r.now, "\xff")}, 1)
+	first, _, err := r.Suffixes(bucketTagsByTime, span{Prefix: prefix, After: timeKey(r.now, "\xff")}, 1)
 	if err != nil || len(first) == 0 {
 		return nil, err
 	}
@@ -242,13 +242,13 @@ func (r redater) firstTagsAhead(repository string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	names, _, err := r.suffixes(bucketTagsByTime, span{prefix: slices.Concat(prefix, timeKey(pushed, ""))}, expireLimit)
+	names, _, err := r.Suffixes(bucketTagsByTime, span{Prefix: slices.Concat(prefix, timeKey(pushed, ""))}, expireLimit)
 	return names, err
 }
 
 func (r redater) redateTag(repository, name string, unixMS int64) error {
 	var old proto.Tag
-	if err := r.mustRecord(bucketTags, keyOf(repository, name), &old); err != nil {
+	if err := r.MustRecord(bucketTags, keyOf(repository, name), &old); err != nil {
 		return err
 	}
 	tag := pb.CloneOf(&old)
@@ -262,7 +262,7 @@ func (r redater) redateTag(repository, name string, unixMS int64) error {
 
 // lastPushBefore returns the time of a repository's newest tag before a place, or of all without one; 0 if there is none.
 func (v view) lastPushBefore(repository, place string) (unixMS int64, err error) {
-	err = v.scanBack(bucketTagsByTime, keyOf(repository, ""), behindTags(repository, place), func(key, _ []byte) (err error) {
+	err = v.ScanBack(bucketTagsByTime, keyOf(repository, ""), behindTags(repository, place), func(key, _ []byte) (err error) {
 		if unixMS, _, err = splitTimeKey(key); err != nil {
 			return err
 		}

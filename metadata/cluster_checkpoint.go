@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -15,14 +16,14 @@ func init() { declareCommand((*commandTx).checkpoint, commandKind{atStandby: tru
 // is nothing to compare at a node's first checkpoint, after it restored a snapshot, or if the node replays
 // the entry of a checkpoint that its state already covers.
 func (c *commandTx) checkpoint(command *proto.Checkpoint) error {
-	if command.GetPreviousIndex() != 0 && len(command.GetPreviousHash()) != stateHashBytes {
-		return invalid("hash of the previous checkpoint has %d bytes, not %d", len(command.GetPreviousHash()), stateHashBytes)
+	if command.GetPreviousIndex() != 0 && len(command.GetPreviousHash()) != state.HashBytes {
+		return invalid("hash of the previous checkpoint has %d bytes, not %d", len(command.GetPreviousHash()), state.HashBytes)
 	}
-	if command.GetPreviousIndex() != 0 && command.GetPreviousIndex() == c.at.checkpointIndex &&
-		!bytes.Equal(command.GetPreviousHash(), c.at.checkpointHash.bytes()) {
+	if command.GetPreviousIndex() != 0 && command.GetPreviousIndex() == c.At.CheckpointIndex &&
+		!bytes.Equal(command.GetPreviousHash(), c.At.CheckpointHash.Bytes()) {
 		return fmt.Errorf("%w: at log index %d this node has hash %x, the majority %x; "+
 			"this node's state must be replaced", ErrDiverged,
-			c.at.checkpointIndex, c.at.checkpointHash.bytes(), command.GetPreviousHash())
+			c.At.CheckpointIndex, c.At.CheckpointHash.Bytes(), command.GetPreviousHash())
 	}
 	if err := c.correctClock(command.GetClockUnixMs()); err != nil {
 		return err
@@ -30,7 +31,7 @@ func (c *commandTx) checkpoint(command *proto.Checkpoint) error {
 	if err := c.adoptOutages(command.GetOutages()); err != nil {
 		return err
 	}
-	c.at.checkpointIndex, c.at.checkpointHash = c.at.logIndex, c.at.hash
+	c.At.CheckpointIndex, c.At.CheckpointHash = c.At.LogIndex, c.At.Hash
 	return nil
 }
 
@@ -55,7 +56,7 @@ func (s *Store) Checkpoint(ctx context.Context, members int, reports []Checkpoin
 	var err error
 	checkpoint.ClockUnixMs, err = s.correctedClock(members, reports)
 	if err == nil && s.Level() >= outagesLevel {
-		checkpoint.Outages, err = readLocal(s, func(v view) (Outages, error) { return v.outagesIn(bucketMachine) })
+		checkpoint.Outages, err = readLocal(s, func(v view) (Outages, error) { return v.outagesIn(state.LocalBucket) })
 	}
 	if err == nil {
 		_, err = s.propose(ctx, &proto.Command{Body: &proto.Command_Checkpoint{Checkpoint: checkpoint}})
@@ -76,7 +77,7 @@ func majorityReport(members int, reports []CheckpointReport) (majority Checkpoin
 				alike++
 			}
 		}
-		if report.LogIndex > majority.LogIndex && len(report.Hash) == stateHashBytes && 2*alike > members {
+		if report.LogIndex > majority.LogIndex && len(report.Hash) == state.HashBytes && 2*alike > members {
 			majority = report
 		}
 	}

@@ -49,14 +49,14 @@ func (c *commandTx) putJoinToken(command *proto.PutJoinToken) error {
 	if err := c.checkTokenMember(token); err != nil {
 		return err
 	}
-	known, more, err := c.suffixes(bucketJoinTokens, span{}, maxJoinTokens-1)
+	known, more, err := c.Suffixes(bucketJoinTokens, span{}, maxJoinTokens-1)
 	if err != nil {
 		return err
 	}
 	if more {
 		return invalid("there are %d join tokens already: revoke some first", len(known)+1)
 	}
-	if found, err := c.has(bucketJoinTokens, keyOf(token.GetId())); err != nil || found {
+	if found, err := c.Has(bucketJoinTokens, keyOf(token.GetId())); err != nil || found {
 		if err == nil {
 			err = refuse(proto.Refusal_REFUSAL_CHANGED, "join token %s exists already", token.GetId())
 		}
@@ -97,7 +97,7 @@ func (c *commandTx) redeemJoinToken(command *proto.RedeemJoinToken) error {
 		return invalid("join token is used by node %q named %q with a key hash of %d bytes", use.GetNodeId(), use.GetNodeName(), len(use.GetKeySha256()))
 	}
 	var token proto.JoinToken
-	found, err := c.record(bucketJoinTokens, keyOf(command.GetId()), &token)
+	found, err := c.Record(bucketJoinTokens, keyOf(command.GetId()), &token)
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func isSecretOf(token *proto.JoinToken, sum []byte) bool {
 // make its thief a known node, with that node's vote and shards.
 func (c *commandTx) checkEnrolling(token *proto.JoinToken, use *proto.JoinTokenUse, earlier bool) error {
 	var node proto.Node
-	isMember, err := c.record(bucketNodes, keyOf(use.GetNodeId()), &node)
+	isMember, err := c.Record(bucketNodes, keyOf(use.GetNodeId()), &node)
 	switch {
 	case err != nil:
 		return err
@@ -154,14 +154,14 @@ func (c *commandTx) checkEnrolling(token *proto.JoinToken, use *proto.JoinTokenU
 
 // deleteJoinToken revokes a token. Nodes that it has admitted stay.
 func (c *commandTx) deleteJoinToken(command *proto.DeleteJoinToken) error {
-	found, err := c.has(bucketJoinTokens, keyOf(command.GetId()))
+	found, err := c.Has(bucketJoinTokens, keyOf(command.GetId()))
 	if err != nil {
 		return err
 	}
 	if !found {
 		return refuse(proto.Refusal_REFUSAL_JOIN_TOKEN, "there is no token %q", command.GetId())
 	}
-	return c.remove(bucketJoinTokens, keyOf(command.GetId()))
+	return c.Remove(bucketJoinTokens, keyOf(command.GetId()))
 }
 
 // expireJoinTokens drops tokens that expired long ago.
@@ -175,7 +175,7 @@ func (c *commandTx) expireJoinTokens(limit int) (int, error) {
 		if dropped == limit || c.now < token.GetExpiresUnixMs()+joinTokenKept.Milliseconds() {
 			continue
 		}
-		if err := c.remove(bucketJoinTokens, keyOf(token.GetId())); err != nil {
+		if err := c.Remove(bucketJoinTokens, keyOf(token.GetId())); err != nil {
 			return dropped, err
 		}
 		dropped++
@@ -198,7 +198,7 @@ func (s *Store) JoinTokens(ctx context.Context) ([]*proto.JoinToken, error) {
 func (s *Store) KnowsJoinToken(ctx context.Context, id string, sum []byte) (known bool, err error) {
 	err = s.read(ctx, func(v view) error {
 		var token proto.JoinToken
-		found, err := v.record(bucketJoinTokens, keyOf(id), &token)
+		found, err := v.Record(bucketJoinTokens, keyOf(id), &token)
 		known = found && isSecretOf(&token, sum)
 		return err
 	})

@@ -34,7 +34,7 @@ func (c *commandTx) initCluster(command *proto.InitCluster) error {
 		return refuse(proto.Refusal_REFUSAL_CLUSTER_ID, "the cluster is %s, not %s", id, command.GetClusterId())
 	}
 	c.republish = true
-	if err := c.putValue(bucketCluster, []byte(keyClusterID), []byte(command.GetClusterId())); err != nil || id != "" || command.GetLevel() <= c.level {
+	if err := c.PutValue(bucketCluster, []byte(keyClusterID), []byte(command.GetClusterId())); err != nil || id != "" || command.GetLevel() <= c.level {
 		return err
 	}
 	if err := c.enterLevel(command.GetLevel()); err != nil {
@@ -61,7 +61,7 @@ func (c *commandTx) putNode(command *proto.PutNode) error {
 	node.Liveness, node.LivenessUnixMs, node.LostWritesUnixMs = proto.Liveness_LIVENESS_UNSPECIFIED, 0, 0
 	node.MaintenanceUntilUnixMs = 0
 	var old proto.Node
-	known, err := c.record(bucketNodes, keyOf(node.GetId()), &old)
+	known, err := c.Record(bucketNodes, keyOf(node.GetId()), &old)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (c *commandTx) putNode(command *proto.PutNode) error {
 // and is merely started without that setting, must not receive shards.
 func (c *commandTx) replaceNode(id string, successor *proto.Node) error {
 	var old proto.Node
-	found, err := c.record(bucketNodes, keyOf(id), &old)
+	found, err := c.Record(bucketNodes, keyOf(id), &old)
 	switch {
 	case err != nil:
 		return err
@@ -174,7 +174,7 @@ func (c *commandTx) setNodeState(command *proto.SetNodeState) error {
 
 func (c *commandTx) recordNodeState() error {
 	var node proto.Node
-	if _, err := c.record(bucketNodes, keyOf(c.command.GetSetNodeState().GetId()), &node); err != nil {
+	if _, err := c.Record(bucketNodes, keyOf(c.command.GetSetNodeState().GetId()), &node); err != nil {
 		return err
 	}
 	return c.recordAction(proto.ChangeAction_CHANGE_ACTION_NODE_CHANGED, node.GetName())
@@ -204,7 +204,7 @@ func activeIDs(nodes []*proto.Node) (ids []string) {
 // checkEmpty refuses a node that holds shards.
 func (c *commandTx) checkEmpty(id string) error {
 	var usage proto.ShardUsage
-	if _, err := c.record(bucketShardUsage, keyOf(id), &usage); err != nil {
+	if _, err := c.Record(bucketShardUsage, keyOf(id), &usage); err != nil {
 		return err
 	}
 	if usage.GetShards() > 0 {
@@ -237,7 +237,7 @@ func (c *commandTx) setLiveness(command *proto.SetLiveness) error {
 // isAvailable reports whether the node's shards count: it is neither removed nor down.
 func (v view) isAvailable(id string) (bool, error) {
 	var node proto.Node
-	found, err := v.record(bucketNodes, keyOf(id), &node)
+	found, err := v.Record(bucketNodes, keyOf(id), &node)
 	return found && node.GetState() != proto.NodeState_NODE_STATE_REMOVED && node.GetLiveness() != proto.Liveness_LIVENESS_DOWN, err
 }
 
@@ -248,7 +248,7 @@ func (v view) nodes() (nodes []*proto.Node, err error) {
 
 // clusterID returns the cluster's id, or an empty string if it has none yet.
 func (v view) clusterID() (string, error) {
-	value, _, err := v.value(bucketCluster, []byte(keyClusterID))
+	value, _, err := v.Value(bucketCluster, []byte(keyClusterID))
 	return string(value), err
 }
 

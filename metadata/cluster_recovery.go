@@ -43,13 +43,13 @@ func (c *commandTx) recoverCluster(command *proto.RecoverCluster) error {
 	if err := c.put(bucketCluster, []byte(keyRecoveries), &proto.Recoveries{Recoveries: all}); err != nil {
 		return err
 	}
-	return c.putValue(bucketCluster, []byte(keyClusterID), []byte(command.GetClusterId()))
+	return c.PutValue(bucketCluster, []byte(keyClusterID), []byte(command.GetClusterId()))
 }
 
 // recoveries returns the cluster's recoveries, oldest first.
 func (v view) recoveries() ([]*proto.Recovery, error) {
 	var all proto.Recoveries
-	_, err := v.record(bucketCluster, []byte(keyRecoveries), &all)
+	_, err := v.Record(bucketCluster, []byte(keyRecoveries), &all)
 	return all.GetRecoveries(), err
 }
 

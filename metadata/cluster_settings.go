@@ -68,7 +68,7 @@ func (c *commandTx) putSettings(command *proto.PutSettings) error {
 // settings returns the cluster's settings, with defaults if they were never changed.
 func (v view) settings() (*proto.Settings, error) {
 	settings := &proto.Settings{}
-	found, err := v.record(bucketCluster, []byte(keySettings), settings)
+	found, err := v.Record(bucketCluster, []byte(keySettings), settings)
 	if err == nil && !found {
 		settings.RepairBytesPerSecond, settings.RepairConcurrency = DefaultRepairBytesPerSecond, DefaultRepairConcurrency
 	}

@@ -102,7 +102,7 @@ func (c *commandTx) trimTimeline() error {
 	}
 	slices.SortStableFunc(ended, func(a, b *proto.TimelineEntry) int { return cmp.Compare(a.UntilUnixMs, b.UntilUnixMs) })
 	for _, entry := range ended[:excess] {
-		if err := c.remove(bucketTimeline, timelineKey(entry)); err != nil {
+		if err := c.Remove(bucketTimeline, timelineKey(entry)); err != nil {
 			return err
 		}
 	}

@@ -157,7 +157,7 @@ func (v view) family(repository, digest string) (targets []*proto.Target, next [
 	}
 	targets, next = []*proto.Target{{Digest: digest}}, partsOf(manifest)
 	for _, b := range []bucket{bucketReferrers, bucketDeletedReferrers} {
-		referrers, _, err := v.suffixes(b, span{prefix: keyOf(repository, digest, "")}, math.MaxInt)
+		referrers, _, err := v.Suffixes(b, span{Prefix: keyOf(repository, digest, "")}, math.MaxInt)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -165,7 +165,7 @@ func (v view) family(repository, digest string) (targets []*proto.Target, next [
 	}
 	for _, name := range attachment.Tags(digest) {
 		var tag proto.Tag
-		if _, err := v.record(bucketTags, keyOf(repository, name), &tag); err != nil {
+		if _, err := v.Record(bucketTags, keyOf(repository, name), &tag); err != nil {
 			return nil, nil, err
 		}
 		subject, err := v.tagSubject(repository, name, tag.GetDigest())

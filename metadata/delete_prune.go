@@ -83,7 +83,7 @@ func (c *commandTx) checkBasis(repository string, basis *proto.RetentionBasis) e
 		return refuse(proto.Refusal_REFUSAL_CHANGED, "project %s", policy.ProjectName(repository))
 	}
 	var current proto.Policy
-	if _, err := c.record(bucketCluster, []byte(keyPolicy), &current); err != nil || current.GetRevision() == basis.GetPolicyRevision() {
+	if _, err := c.Record(bucketCluster, []byte(keyPolicy), &current); err != nil || current.GetRevision() == basis.GetPolicyRevision() {
 		return err
 	}
 	return refuse(proto.Refusal_REFUSAL_CHANGED, "the policy is at revision %d, not %d", current.GetRevision(), basis.GetPolicyRevision())
@@ -122,7 +122,7 @@ func (j pruneJudge) goes(target *proto.Target) (bool, error) {
 
 func (j pruneJudge) tagGoes(target *proto.Target) (bool, error) {
 	var tag proto.Tag
-	_, err := j.record(bucketTags, keyOf(j.GetRepository(), target.GetTag()), &tag)
+	_, err := j.Record(bucketTags, keyOf(j.GetRepository(), target.GetTag()), &tag)
 	if err != nil || tag.GetDigest() != target.GetDigest() || tag.GetUpdatedUnixMs() != target.GetPushedUnixMs() {
 		return false, err
 	}
@@ -139,7 +139,7 @@ func (j pruneJudge) manifestGoes(digest string) (bool, error) {
 		return false, nil
 	}
 	for _, needs := range []bucket{bucketTagsByManifest, bucketManifestParents} {
-		if needed, err := j.hasPrefix(needs, keyOf(j.GetRepository(), digest, "")); err != nil || needed {
+		if needed, err := j.HasPrefix(needs, keyOf(j.GetRepository(), digest, "")); err != nil || needed {
 			return false, err
 		}
 	}

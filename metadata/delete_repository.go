@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -46,7 +47,7 @@ func (c *commandTx) deleteRepository(command *proto.DeleteRepository) error {
 
 // dropRepository removes an empty repository.
 func (c *commandTx) dropRepository(repository string) error {
-	if err := errors.Join(c.remove(bucketRepositories, keyOf(repository)), c.unlist(repository), c.deleteDescription(repository)); err != nil {
+	if err := errors.Join(c.Remove(bucketRepositories, keyOf(repository)), c.unlist(repository), c.deleteDescription(repository)); err != nil {
 		return err
 	}
 	c.names = append(c.names, nameChange{repository, false})
@@ -56,12 +57,12 @@ func (c *commandTx) dropRepository(repository string) error {
 // deleteEach removes what a bucket has of the repository, as far as one command may go.
 func (c *commandTx) deleteEach(b bucket, repository string, remove func(repository, name string) error) error {
 	for more := true; more; {
-		names, left, err := c.suffixes(b, span{prefix: keyOf(repository, "")}, tagsAtOnce)
+		names, left, err := c.Suffixes(b, span{Prefix: keyOf(repository, "")}, tagsAtOnce)
 		if err != nil {
 			return err
 		}
 		for _, name := range names {
-			if c.work >= expireWork {
+			if c.Work >= expireWork {
 				c.result.Unfinished = true
 				return nil
 			}
@@ -79,7 +80,7 @@ func (c *commandTx) deleteAnyTag(repository, tag string) error {
 		return refuseImmutable(repository, tag)
 	}
 	var record proto.Tag
-	if err := c.mustRecord(bucketTags, keyOf(repository, tag), &record); err != nil {
+	if err := c.MustRecord(bucketTags, keyOf(repository, tag), &record); err != nil {
 		return err
 	}
 	if err := c.dropTag(repository, tag, record.GetDigest()); err != nil {
@@ -90,7 +91,7 @@ func (c *commandTx) deleteAnyTag(repository, tag string) error {
 
 func (c *commandTx) deleteAnyManifest(repository, digest string) error {
 	var manifest proto.Manifest
-	if err := c.mustRecord(bucketManifests, keyOf(repository, digest), &manifest); err != nil {
+	if err := c.MustRecord(bucketManifests, keyOf(repository, digest), &manifest); err != nil {
 		return err
 	}
 	return c.dropManifest(repository, &proto.DeletedManifest{Manifest: &manifest, SinceUnixMs: c.now}, proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED)
@@ -98,7 +99,7 @@ func (c *commandTx) deleteAnyManifest(repository, digest string) error {
 
 func (c *commandTx) deleteAnyLink(repository, digest string) error {
 	var link proto.Link
-	if err := c.mustRecord(bucketLinks, keyOf(repository, digest), &link); err != nil {
+	if err := c.MustRecord(bucketLinks, keyOf(repository, digest), &link); err != nil {
 		return err
 	}
 	return c.unlink(repository, digest, &link, c.now)
@@ -135,7 +136,7 @@ func (s *Store) checkNoImmutable(ctx context.Context, repository string) error {
 	}
 	err = s.eachRecord(ctx, bucketTags, keyOf(repository, ""), func(v view, name string, value []byte) error {
 		var tag proto.Tag
-		if err := decode(bucketTags, []byte(name), value, &tag); err != nil {
+		if err := state.Decode(bucketTags, []byte(name), value, &tag); err != nil {
 			return err
 		}
 		return judge(v).checkTagDeletable(repository, name, tag.GetDigest())

@@ -78,7 +78,7 @@ func (c *commandTx) putEdgeGroup(command *proto.PutEdgeGroup) error {
 	if _, err := edgeGroupTable.checkPut(c, next, next.GetRevision()); err != nil {
 		return err
 	}
-	next.Revision = c.at.logIndex
+	next.Revision = c.At.LogIndex
 	return edgeGroupTable.put(c, next)
 }
 
@@ -138,7 +138,7 @@ func (c *commandTx) invalidateEdgeCaches() error {
 }
 
 func (c *commandTx) beginEdgeReview() error {
-	if _, some, err := c.suffixes(edgeGroupTable.bucket, span{}, 0); err != nil || !some {
+	if _, some, err := c.Suffixes(edgeGroupTable.bucket, span{}, 0); err != nil || !some {
 		return err
 	}
 	c.republish = true
@@ -147,7 +147,7 @@ func (c *commandTx) beginEdgeReview() error {
 
 // publishEdgeReviews wakes those who have edges review what they hold. The rules for that review must be published first.
 func (m *Machine) publishEdgeReviews(v view) error {
-	reviews, err := v.number(bucketCluster, keyEdgeReviews)
+	reviews, err := v.Number(bucketCluster, keyEdgeReviews)
 	if err == nil && reviews != m.edgeReviews.Load() {
 		m.edgeReviews.Store(reviews)
 		edgeGroupTable.changed(m).Raise()

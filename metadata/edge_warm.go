@@ -26,7 +26,7 @@ func (s *Store) LocalWarmImages(group *proto.EdgeGroup, repositories []string, l
 			if _, wanted := slices.BinarySearch(repositories, image.GetRepository()); !wanted || image.GetUntilUnixMs() <= s.cfg.Now().UnixMilli() {
 				continue
 			}
-			if found, err := v.has(bucketManifests, keyOf(image.GetRepository(), image.GetDigest())); err != nil {
+			if found, err := v.Has(bucketManifests, keyOf(image.GetRepository(), image.GetDigest())); err != nil {
 				return err
 			} else if found {
 				add(image)
@@ -53,7 +53,7 @@ func (s *Store) LocalWarmImages(group *proto.EdgeGroup, repositories []string, l
 // What looks like a build cache or an SBOM may be what the rule is for, so it is visited too, but displaces no image.
 func (v view) eachNewestTag(repository string, tags policy.Tags, places uint32, visit func(*proto.WarmImage)) error {
 	looks, placesOfAll := 0, int64(places)
-	return v.scanBack(bucketTagsByTime, keyOf(repository, ""), behindTags(repository, ""), func(place, _ []byte) error {
+	return v.ScanBack(bucketTagsByTime, keyOf(repository, ""), behindTags(repository, ""), func(place, _ []byte) error {
 		if looks++; places == 0 || looks > warmLooks {
 			return errStop
 		}
@@ -62,7 +62,7 @@ func (v view) eachNewestTag(repository string, tags policy.Tags, places uint32, 
 			return nil
 		}
 		var tag proto.Tag
-		if err := v.mustRecord(bucketTags, keyOf(repository, name), &tag); err != nil {
+		if err := v.MustRecord(bucketTags, keyOf(repository, name), &tag); err != nil {
 			return err
 		}
 		if subject, err := v.tagSubject(repository, name, tag.GetDigest()); err != nil || subject != "" {

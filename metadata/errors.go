@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -96,15 +97,15 @@ var (
 // Errors that end the process: the state on this node's disk can't be trusted or written.
 var (
 	// ErrCorrupt: a record, a command, or the database itself is damaged.
-	ErrCorrupt = errors.New("state is corrupt")
+	ErrCorrupt = state.ErrCorrupt
 	// ErrDiverged: this node's state differs from the majority's.
 	ErrDiverged = errors.New("state differs from the cluster's")
 	// ErrUnknownCommand: a newer version of atoll wrote the command.
 	ErrUnknownCommand = errors.New("command is from a newer version")
 	// ErrLocked: another process has the state open.
-	ErrLocked = errors.New("state is in use by another process")
+	ErrLocked = state.ErrLocked
 	// ErrClosed: the machine was closed, or has failed.
-	ErrClosed = errors.New("state machine is closed")
+	ErrClosed = state.ErrClosed
 )
 
 // UploadSizeError is an ErrUploadSize with the upload's size.

@@ -8,7 +8,7 @@ import (
 
 // addDetails adds to a change what only webhooks are told. That doubles its size, so a cluster without any does without.
 func (c *commandTx) addDetails(what *proto.Change) error {
-	if wanted, err := c.hasPrefix(webhookTable.bucket, nil); err != nil || !wanted || what.GetTagged() {
+	if wanted, err := c.HasPrefix(webhookTable.bucket, nil); err != nil || !wanted || what.GetTagged() {
 		return err
 	}
 	what.Request = c.command.GetClientRequest()
@@ -16,7 +16,7 @@ func (c *commandTx) addDetails(what *proto.Change) error {
 		return nil
 	}
 	var manifest proto.Manifest
-	_, err := c.record(bucketManifests, keyOf(what.GetRepository(), what.GetNewDigest()), &manifest)
+	_, err := c.Record(bucketManifests, keyOf(what.GetRepository(), what.GetNewDigest()), &manifest)
 	what.MediaType, what.Size = manifest.GetMediaType(), manifest.GetSize()
 	return err
 }

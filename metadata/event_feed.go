@@ -66,10 +66,10 @@ func (f Feed) ChangesAfter(after ChangePlace, limit int) (changes []RecordedChan
 
 // changesBetween returns at most limit changes after one place and not after another, and whether there are more.
 func (v view) changesBetween(after, end ChangePlace, limit int) (changes []RecordedChange, more bool, err error) {
-	if level, err := v.level(); err != nil || level < changesLevel {
+	if level, err := v.Level(); err != nil || level < changesLevel {
 		return nil, false, orLevel(err)
 	}
-	err = v.scan(bucketChanges, span{after: after.key()}, func(key, value []byte) error {
+	err = v.Scan(bucketChanges, span{After: after.key()}, func(key, value []byte) error {
 		found, err := recordedChange(key, value)
 		if err != nil {
 			return err
@@ -131,7 +131,7 @@ func (f Feed) Bounds() (bounds FeedBounds, err error) {
 
 func (f Feed) bounds(v view) (FeedBounds, error) {
 	place, placeErr := f.beginning(v)
-	dropped, droppedErr := v.number(bucketCluster, keySerialDropped)
+	dropped, droppedErr := v.Number(bucketCluster, keySerialDropped)
 	evicted, evictedErr := v.lastEvicted(f.evicted)
 	last, lastErr := v.lastSerial()
 	return FeedBounds{place, max(dropped, evicted.GetSerial()), last}, errors.Join(placeErr, droppedErr, evictedErr, lastErr)
@@ -139,7 +139,7 @@ func (f Feed) bounds(v view) (FeedBounds, error) {
 
 // droppedChanges returns the place of the last change that was dropped.
 func (v view) droppedChanges() (ChangePlace, error) {
-	key, found, err := v.value(bucketCluster, []byte(keyChangesDropped))
+	key, found, err := v.Value(bucketCluster, []byte(keyChangesDropped))
 	if err != nil || !found {
 		return ChangePlace{}, err
 	}

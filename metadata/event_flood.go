@@ -60,7 +60,7 @@ func (c *commandTx) evictChanges(command *proto.EvictChanges) error {
 		if change == nil || projectOf(change) != command.GetProject() || change.GetSerial()+runChanges > last { // The open run stays whole.
 			continue
 		}
-		if err := c.remove(bucketChanges, place); err != nil {
+		if err := c.Remove(bucketChanges, place); err != nil {
 			return err
 		}
 		evicted = append(evicted, place)
@@ -70,7 +70,7 @@ func (c *commandTx) evictChanges(command *proto.EvictChanges) error {
 		return nil
 	}
 	return errors.Join(
-		c.putValue(bucketCluster, []byte(keyChangesGone), binary.BigEndian.AppendUint64(nil, gone+uint64(len(evicted)))),
+		c.PutValue(bucketCluster, []byte(keyChangesGone), binary.BigEndian.AppendUint64(nil, gone+uint64(len(evicted)))),
 		c.noteEvicted(evictedKey(command.GetProject()), newest),
 		c.noteEvicted(evictedOfAll, newest),
 		c.dropFromRuns(evicted),
@@ -106,7 +106,7 @@ func (c *commandTx) noteEvicted(key []byte, change *proto.EvictedChange) error {
 
 // lastEvicted returns nil if no change was evicted under a key.
 func (v view) lastEvicted(key []byte) (*proto.EvictedChange, error) {
-	if level, err := v.level(); err != nil || level < sharesLevel {
+	if level, err := v.Level(); err != nil || level < sharesLevel {
 		return nil, err
 	}
 	return findRecord[*proto.EvictedChange](v, bucketEvictedChanges, key)
@@ -114,7 +114,7 @@ func (v view) lastEvicted(key []byte) (*proto.EvictedChange, error) {
 
 // changesGone returns how many changes are no longer on record.
 func (v view) changesGone() (uint64, error) {
-	gone, err := v.number(bucketCluster, keyChangesGone)
+	gone, err := v.Number(bucketCluster, keyChangesGone)
 	if err != nil || gone > 0 {
 		return gone, err
 	}

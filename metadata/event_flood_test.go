@@ -59,7 +59,7 @@ func TestAFloodEvictsItsOwnChanges(t *testing.T) {
 				t.Errorf("%s at an early time: %v", repository, err)
 			}
 		}
-		runs, _, err := v.suffixes(bucketChangeRuns, span{}, 10)
+		runs, _, err := v.Suffixes(bucketChangeRuns, span{}, 10)
 		if len(runs) != 2 {
 			t.Errorf("%d of 5 runs are left", len(runs))
 		}

@@ -43,7 +43,7 @@ func (c *commandTx) appendChange(what *proto.Change) error {
 		return err
 	}
 	what.Serial = serial + 1
-	place := ChangePlace{c.at.logIndex, c.changes}
+	place := ChangePlace{c.At.LogIndex, c.changes}
 	c.changes++
 	c.recorded = true
 	if err := cmp.Or(c.put(bucketChanges, place.key(), what), c.adoptEviction(what)); err != nil {
@@ -57,7 +57,7 @@ func (c *commandTx) appendChange(what *proto.Change) error {
 	if what.GetSerial() <= maxChanges {
 		return nil
 	}
-	gone, err := c.number(bucketCluster, keyChangesGone) // 0 until evictions have left gaps among the serials
+	gone, err := c.Number(bucketCluster, keyChangesGone) // 0 until evictions have left gaps among the serials
 	if err != nil || what.GetSerial()-gone <= maxChanges {
 		return err
 	}
@@ -70,7 +70,7 @@ func (c *commandTx) appendChange(what *proto.Change) error {
 func (c *commandTx) oldChanges(after ChangePlace, isOld func(*proto.Change) bool, limit int) ([]ChangePlace, error) {
 	var places []ChangePlace
 	count := 0
-	err := c.scan(bucketChanges, span{after: after.key()}, func(key, value []byte) error {
+	err := c.Scan(bucketChanges, span{After: after.key()}, func(key, value []byte) error {
 		first, err := recordedChange(key, value)
 		if err != nil {
 			return err
@@ -98,11 +98,11 @@ func (c *commandTx) dropChanges(isOld func(*proto.Change) bool, limit int) (drop
 		return 0, err
 	}
 	for _, place := range places {
-		if err := c.remove(bucketChanges, place.key()); err != nil {
+		if err := c.Remove(bucketChanges, place.key()); err != nil {
 			return 0, err
 		}
 	}
-	counted, err := c.has(bucketCluster, []byte(keyChangesGone))
+	counted, err := c.Has(bucketCluster, []byte(keyChangesGone))
 	if counted {
 		err = c.count(bucketCluster, keyChangesGone, len(places))
 	}
@@ -137,13 +137,13 @@ func (c *commandTx) endEvents(last ChangePlace) error {
 		return err
 	}
 	var change proto.Change
-	if err := c.mustRecord(bucketChanges, last.key(), &change); err != nil {
+	if err := c.MustRecord(bucketChanges, last.key(), &change); err != nil {
 		return err
 	}
-	if err := c.putValue(bucketCluster, []byte(keySerialDropped), binary.BigEndian.AppendUint64(nil, change.GetSerial())); err != nil {
+	if err := c.PutValue(bucketCluster, []byte(keySerialDropped), binary.BigEndian.AppendUint64(nil, change.GetSerial())); err != nil {
 		return err
 	}
-	return c.putValue(bucketCluster, []byte(keyChangesDropped), last.key())
+	return c.PutValue(bucketCluster, []byte(keyChangesDropped), last.key())
 }
 
 // expiresChange reports whether the first change after a place is from before a time.
@@ -151,7 +151,7 @@ func (v view) expiresChange(after ChangePlace, before int64) (expires bool, err 
 	if before == 0 {
 		return false, nil
 	}
-	err = scanRecords(v, bucketChanges, span{after: after.key()}, func(_ []byte, first *proto.Change) error {
+	err = scanRecords(v, bucketChanges, span{After: after.key()}, func(_ []byte, first *proto.Change) error {
 		expires = first.GetTimeUnixMs() < before
 		return errStop
 	})
@@ -168,7 +168,7 @@ func (v view) lastSerial() (uint64, error) {
 	if err != nil || last != nil {
 		return last.GetSerial(), err
 	}
-	return v.number(bucketCluster, keySerialDropped)
+	return v.Number(bucketCluster, keySerialDropped)
 }
 
 type accountKey struct{}

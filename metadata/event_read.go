@@ -3,6 +3,7 @@ package metadata
 import (
 	"context"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -17,7 +18,7 @@ func recordedChange(key, value []byte) (found RecordedChange, err error) {
 		return found, err
 	}
 	found.Change = &proto.Change{}
-	return found, decode(bucketChanges, key, value, found.Change)
+	return found, state.Decode(bucketChanges, key, value, found.Change)
 }
 
 // NewestChanges returns at most limit events from before a place, newest first: of a tag, or of a whole repository, or
@@ -42,7 +43,7 @@ func (s *Store) NewestChanges(ctx context.Context, repository, tag, account stri
 
 // scanChangesBack calls visit for each change from before a place, newest first.
 func (v view) scanChangesBack(before ChangePlace, visit func(RecordedChange) error) error {
-	return v.scanBack(bucketChanges, nil, before.key(), func(key, value []byte) error {
+	return v.ScanBack(bucketChanges, nil, before.key(), func(key, value []byte) error {
 		found, err := recordedChange(key, value)
 		if err != nil {
 			return err
@@ -62,7 +63,7 @@ func orLevel(err error) error {
 // atLevel makes a read fail with ErrLevel below a level.
 func atLevel(needed uint32, read func(view) error) func(view) error {
 	return func(v view) error {
-		if level, err := v.level(); err != nil || level < needed {
+		if level, err := v.Level(); err != nil || level < needed {
 			return orLevel(err)
 		}
 		return read(v)

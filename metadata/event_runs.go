@@ -53,20 +53,20 @@ func (c *commandTx) endRun(last ChangePlace) error {
 		return err
 	}
 	slices.SortFunc(entries, bytes.Compare)
-	return c.putValue(bucketChangeRuns, last.key(), slices.Concat(entries...))
+	return c.PutValue(bucketChangeRuns, last.key(), slices.Concat(entries...))
 }
 
 // dropRuns removes the runs that have nothing after a place.
 func (c *commandTx) dropRuns(dropped ChangePlace) error {
 	for {
-		first, _, err := c.suffixes(bucketChangeRuns, span{}, 1)
+		first, _, err := c.Suffixes(bucketChangeRuns, span{}, 1)
 		if err != nil || len(first) == 0 {
 			return err
 		}
 		if last, err := placeOf([]byte(first[0])); err != nil || dropped.Before(last) {
 			return err
 		}
-		if err := c.remove(bucketChangeRuns, []byte(first[0])); err != nil {
+		if err := c.Remove(bucketChangeRuns, []byte(first[0])); err != nil {
 			return err
 		}
 	}
@@ -80,7 +80,7 @@ func (c *commandTx) dropFromRuns(places [][]byte) error {
 			continue // Its run is done.
 		}
 		var kept [][]byte
-		err := c.scan(bucketChangeRuns, span{after: place[:placeBytes-1]}, func(last, run []byte) error {
+		err := c.Scan(bucketChangeRuns, span{After: place[:placeBytes-1]}, func(last, run []byte) error {
 			if bytes.Compare(last, place) < 0 {
 				return nil
 			}
@@ -105,7 +105,7 @@ func (c *commandTx) dropFromRuns(places [][]byte) error {
 // shrinkRun replaces the entries of a run. It takes in the run before if both are small, since readers search every run.
 func (c *commandTx) shrinkRun(key []byte, entries [][]byte) error {
 	var merged []byte
-	err := c.scanBack(bucketChangeRuns, nil, key, func(before, run []byte) error {
+	err := c.ScanBack(bucketChangeRuns, nil, key, func(before, run []byte) error {
 		if len(entries)+len(run)/runEntryBytes <= maxRunEntries {
 			merged = bytes.Clone(before)
 			entries = slices.AppendSeq(entries, slices.Chunk(run, runEntryBytes))
@@ -116,10 +116,10 @@ func (c *commandTx) shrinkRun(key []byte, entries [][]byte) error {
 		return err
 	}
 	slices.SortFunc(entries, bytes.Compare)
-	if err := c.putValue(bucketChangeRuns, key, slices.Concat(entries...)); err != nil || merged == nil {
+	if err := c.PutValue(bucketChangeRuns, key, slices.Concat(entries...)); err != nil || merged == nil {
 		return err
 	}
-	return c.remove(bucketChangeRuns, merged)
+	return c.Remove(bucketChangeRuns, merged)
 }
 
 // namedChanges reads the changes that have some names. An empty name stands for all.
@@ -153,7 +153,7 @@ func (n *namedChanges) read() error {
 	named := n.repository != "" || n.account != "" || n.project != ""
 	var last []byte
 	if named {
-		err := n.scanBack(bucketChangeRuns, nil, lastPlace.key(), func(key, _ []byte) error {
+		err := n.ScanBack(bucketChangeRuns, nil, lastPlace.key(), func(key, _ []byte) error {
 			last = key
 			return errStop
 		})
@@ -172,14 +172,14 @@ func (n *namedChanges) read() error {
 		return err
 	}
 	behind := lastPlace.key()
-	err = n.scan(bucketChangeRuns, span{after: n.before.key()}, func(key, _ []byte) error {
+	err = n.Scan(bucketChangeRuns, span{After: n.before.key()}, func(key, _ []byte) error {
 		behind = append(bytes.Clone(key), 0) // This run may have changes from before, too.
 		return errStop
 	})
 	if err != nil {
 		return err
 	}
-	return n.scanBack(bucketChangeRuns, nil, behind, func(_, run []byte) error {
+	return n.ScanBack(bucketChangeRuns, nil, behind, func(_, run []byte) error {
 		if len(n.found) == n.limit {
 			return errStop
 		}
@@ -206,7 +206,7 @@ func (n *namedChanges) search(run []byte) error {
 			return err
 		}
 		change := &proto.Change{}
-		found, err := n.record(bucketChanges, place.key(), change)
+		found, err := n.Record(bucketChanges, place.key(), change)
 		if err != nil {
 			return err
 		}

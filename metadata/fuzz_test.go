@@ -128,8 +128,9 @@ func commandsOfAllKinds(t testing.TB) (commands []*proto.Command) {
 // FuzzRestore: whatever comes over the network, the state is whole afterwards.
 func FuzzRestore(f *testing.F) {
 	f.Add([]byte{})
-	f.Add(snapshotHeader{logIndex: 1 << 40, databaseBytes: 100}.encode())
-	f.Add(snapshotOf(f, makeHistory(f, 30, 20).machine))
+	whole := snapshotOf(f, makeHistory(f, 30, 20).machine)
+	f.Add(whole[:snapshotHeaderBytes])
+	f.Add(whole)
 	f.Fuzz(func(t *testing.T, content []byte) {
 		m := openMachine(t, t.TempDir())
 		err := m.Restore(bytes.NewReader(content))

@@ -98,8 +98,8 @@ func (c *commandTx) admissionToChange(repository, digest string) (admission *pro
 		return nil, false, invalid("repository %q, digest %q", repository, digest)
 	}
 	admission = &proto.Admission{}
-	_, recordErr := c.record(bucketAdmissions, keyOf(repository, digest), admission)
-	present, err = c.has(bucketManifestAges, keyOf(repository, digest))
+	_, recordErr := c.Record(bucketAdmissions, keyOf(repository, digest), admission)
+	present, err = c.Has(bucketManifestAges, keyOf(repository, digest))
 	return admission, present, errors.Join(recordErr, err)
 }
 
@@ -124,7 +124,7 @@ func (c *commandTx) dropAdmission(repository, digest string) error {
 	if c.level < GatesLevel {
 		return nil
 	}
-	return c.remove(bucketAdmissions, keyOf(repository, digest))
+	return c.Remove(bucketAdmissions, keyOf(repository, digest))
 }
 
 // LocalCase returns what this node's state says about a manifest, without asking other nodes. It looks at the indexes that list the
@@ -136,12 +136,12 @@ func (s *Store) LocalCase(repository, digest string, enough func(*gate.Case) boo
 	}
 	return c, s.machine.view(func(v view) error {
 		c.Admission = &proto.Admission{}
-		if _, err := v.record(bucketAdmissions, keyOf(repository, digest), c.Admission); err != nil || enough(c) {
+		if _, err := v.Record(bucketAdmissions, keyOf(repository, digest), c.Admission); err != nil || enough(c) {
 			return err
 		}
 		return v.eachIndexAbove(c, func(index string) error {
 			var above proto.Admission
-			if _, err := v.record(bucketAdmissions, keyOf(repository, index), &above); err != nil || len(above.GetProofs()) == 0 {
+			if _, err := v.Record(bucketAdmissions, keyOf(repository, index), &above); err != nil || len(above.GetProofs()) == 0 {
 				return err
 			}
 			if c.Inherited = append(c.Inherited, above.GetProofs()...); enough(c) {
@@ -156,7 +156,7 @@ func (s *Store) LocalCase(repository, digest string, enough func(*gate.Case) boo
 func (v view) eachIndexAbove(c *gate.Case, visit func(index string) error) error {
 	queue, stopped := []string{c.Digest}, false
 	for i := 0; i < len(queue) && !stopped; i++ {
-		err := v.scan(bucketManifestParents, span{prefix: keyOf(c.Repository, queue[i], "")}, func(rest, _ []byte) error {
+		err := v.Scan(bucketManifestParents, span{Prefix: keyOf(c.Repository, queue[i], "")}, func(rest, _ []byte) error {
 			index := string(rest)
 			if slices.Contains(queue, index) || c.Rulings.Ban(c.Repository, index, c.Now) != nil {
 				return nil

@@ -43,7 +43,7 @@ func (c *commandTx) putRuling(command *proto.PutRuling) error {
 	if err := cmp.Or(checkRuling(ruling), c.checkProject(ruling.GetProject(), 0)); err != nil {
 		return err
 	}
-	if taken, err := c.has(bucketRulings, keyOf(ruling.GetId())); err != nil || taken {
+	if taken, err := c.Has(bucketRulings, keyOf(ruling.GetId())); err != nil || taken {
 		return cmp.Or(err, refuse(proto.Refusal_REFUSAL_CHANGED, "ruling %s", ruling.GetId()))
 	}
 	left, err := c.dropRulings(func(old *proto.Ruling) bool { return !gate.InForce(old, timeOf(c.now)) })
@@ -122,11 +122,11 @@ func isPackageName(name string) bool {
 func (c *commandTx) deleteRuling(command *proto.DeleteRuling) error {
 	id := command.GetId()
 	ruling := &proto.Ruling{}
-	if found, err := c.record(bucketRulings, keyOf(id), ruling); err != nil || !found {
+	if found, err := c.Record(bucketRulings, keyOf(id), ruling); err != nil || !found {
 		return cmp.Or(err, refuse(proto.Refusal_REFUSAL_CHANGED, "ruling %.80s", id))
 	}
 	c.rulings = true
-	return errors.Join(c.remove(bucketRulings, keyOf(id)),
+	return errors.Join(c.Remove(bucketRulings, keyOf(id)),
 		c.recordRuling(ruling, proto.ChangeAction_CHANGE_ACTION_BAN_REMOVED, proto.ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED))
 }
 
@@ -167,7 +167,7 @@ func (c *commandTx) dropRulings(goes func(*proto.Ruling) bool) (left []*proto.Ru
 	all, err := c.allRulings()
 	for _, ruling := range all {
 		if goes(ruling) {
-			err = cmp.Or(err, c.remove(bucketRulings, keyOf(ruling.GetId())))
+			err = cmp.Or(err, c.Remove(bucketRulings, keyOf(ruling.GetId())))
 		} else {
 			left = append(left, ruling)
 		}
@@ -176,7 +176,7 @@ func (c *commandTx) dropRulings(goes func(*proto.Ruling) bool) (left []*proto.Ru
 }
 
 func (v view) allRulings() (all []*proto.Ruling, _ error) {
-	if level, err := v.level(); err != nil || level < GatesLevel {
+	if level, err := v.Level(); err != nil || level < GatesLevel {
 		return nil, err
 	}
 	return recordsIn[*proto.Ruling](v, bucketRulings, span{})

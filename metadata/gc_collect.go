@@ -42,7 +42,7 @@ func (c *commandTx) expireManifests(before int64, limit int) (dropped int, err e
 		}
 		repository, digest := splitRepositoryKey(key)
 		var manifest proto.Manifest
-		if err := c.mustRecord(bucketManifests, keyOf(repository, digest), &manifest); err != nil {
+		if err := c.MustRecord(bucketManifests, keyOf(repository, digest), &manifest); err != nil {
 			return 0, err
 		}
 		kept, err := c.staysUntagged(repository, &manifest)
@@ -88,7 +88,7 @@ func (c *commandTx) expireLinks(before int64, limit int) (dropped int, err error
 		}
 		repository, digest := splitRepositoryKey(key)
 		var link proto.Link
-		if err := c.mustRecord(bucketLinks, keyOf(repository, digest), &link); err != nil {
+		if err := c.MustRecord(bucketLinks, keyOf(repository, digest), &link); err != nil {
 			return 0, err
 		}
 		if err := c.collectLink(repository, digest, &link, link.GetUnreferencedUnixMs()); err != nil {
@@ -101,7 +101,7 @@ func (c *commandTx) expireLinks(before int64, limit int) (dropped int, err error
 
 // collectLink is unlink for a link that is listed as unreferenced.
 func (c *commandTx) collectLink(repository, digest string, link *proto.Link, since int64) error {
-	referenced, err := c.hasPrefix(bucketBlobReferences, keyOf(repository, digest, ""))
+	referenced, err := c.HasPrefix(bucketBlobReferences, keyOf(repository, digest, ""))
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (c *commandTx) expireBlobs(before int64, limit int) (dropped int, err error
 			break
 		}
 		var record proto.BlobRecord
-		if err := c.mustRecord(bucketBlobs, keyOf(digest), &record); err != nil {
+		if err := c.MustRecord(bucketBlobs, keyOf(digest), &record); err != nil {
 			return 0, err
 		}
 		if record.GetReferences() != 0 {
@@ -133,13 +133,13 @@ func (c *commandTx) expireBlobs(before int64, limit int) (dropped int, err error
 		if err := c.dropExtents(record.GetExtentIds()); err != nil {
 			return 0, err
 		}
-		if err := c.remove(bucketUnreferenced, timeKey(record.GetUnreferencedUnixMs(), digest)); err != nil {
+		if err := c.Remove(bucketUnreferenced, timeKey(record.GetUnreferencedUnixMs(), digest)); err != nil {
 			return 0, err
 		}
 		if err := c.dropLayer(digest); err != nil {
 			return 0, err
 		}
-		if err := c.remove(bucketBlobs, keyOf(digest)); err != nil {
+		if err := c.Remove(bucketBlobs, keyOf(digest)); err != nil {
 			return 0, err
 		}
 		if err := c.count(bucketCluster, keyBlobCount, -1); err != nil {

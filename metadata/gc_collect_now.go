@@ -20,7 +20,7 @@ func init() {
 }
 
 func (c *commandTx) collectNow(command *proto.CollectNow) error {
-	keys, more, err := c.suffixes(bucketUnreferencedLinks, span{after: command.GetAfter()}, collectNowLooks)
+	keys, more, err := c.Suffixes(bucketUnreferencedLinks, span{After: command.GetAfter()}, collectNowLooks)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (c *commandTx) collectNow(command *proto.CollectNow) error {
 // sparedLink returns an unreferenced link, and whether a client has relied on it since a time.
 func (v view) sparedLink(repository, digest string, from int64) (link *proto.Link, spared bool, err error) {
 	link = &proto.Link{}
-	if err := v.mustRecord(bucketLinks, keyOf(repository, digest), link); err != nil {
+	if err := v.MustRecord(bucketLinks, keyOf(repository, digest), link); err != nil {
 		return nil, false, err
 	}
 	upgraded, err := v.countingSince() // Before that, only the grace was renewed.
@@ -125,7 +125,7 @@ func (s *Store) unreferencedBytes(ctx context.Context, from int64) (freed, pushi
 	going := map[string]uint64{} // links, by blob
 	count := func(v view, _ int64, digest string) error {
 		var record proto.BlobRecord
-		err := v.mustRecord(bucketBlobs, keyOf(digest), &record)
+		err := v.MustRecord(bucketBlobs, keyOf(digest), &record)
 		if record.GetReferences() == going[digest] {
 			freed += record.GetSize()
 			if unused[digest] {

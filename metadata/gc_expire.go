@@ -78,11 +78,11 @@ func (c *commandTx) expire(command *proto.Expire) error {
 }
 
 // isOverBudget reports whether an Expire that has dropped some records of a kind leaves the rest to the next command.
-func (c *commandTx) isOverBudget(dropped int) bool { return dropped > 0 && c.work >= expireWork }
+func (c *commandTx) isOverBudget(dropped int) bool { return dropped > 0 && c.Work >= expireWork }
 
 // olderThan returns the ids of at most limit records from before a time, of a bucket in order of time.
 func (v view) olderThan(b bucket, prefix string, before int64, limit int) (ids []string, err error) {
-	err = v.scan(b, span{prefix: []byte(prefix)}, func(key, _ []byte) error {
+	err = v.Scan(b, span{Prefix: []byte(prefix)}, func(key, _ []byte) error {
 		unixMS, id, err := splitTimeKey(key)
 		if err != nil {
 			return err
@@ -106,7 +106,7 @@ func (c *commandTx) expireUploads(part string, before int64, limit int) (dropped
 			break
 		}
 		var record proto.UploadRecord
-		if err := c.mustRecord(bucketUploads, keyOf(id), &record); err != nil {
+		if err := c.MustRecord(bucketUploads, keyOf(id), &record); err != nil {
 			return 0, err
 		}
 		if err := c.dropUpload(id, &record); err != nil {
@@ -144,7 +144,7 @@ type shard struct {
 
 func (c *commandTx) releaseShard(s shard) error {
 	var record proto.ExtentRecord
-	if err := c.mustRecord(bucketExtents, s.extentID, &record); err != nil {
+	if err := c.MustRecord(bucketExtents, s.extentID, &record); err != nil {
 		return err
 	}
 	holders := record.GetExtent().GetHolders()
@@ -164,7 +164,7 @@ func (v view) removedShards(limit int) (shards []shard, err error) {
 		if node.GetState() != proto.NodeState_NODE_STATE_REMOVED || len(shards) == limit {
 			continue
 		}
-		err := v.scan(bucketShardsByNode, span{prefix: keyOf(node.GetId(), "")}, func(id, value []byte) error {
+		err := v.Scan(bucketShardsByNode, span{Prefix: keyOf(node.GetId(), "")}, func(id, value []byte) error {
 			if len(shards) == limit {
 				return errStop
 			}
@@ -334,7 +334,7 @@ func (v view) expires(command *proto.Expire) (bool, error) {
 			return len(ids) > 0, err
 		}
 	}
-	level, err := v.level()
+	level, err := v.Level()
 	if err != nil {
 		return false, err
 	}

@@ -218,7 +218,7 @@ func TestCensusCountsEveryBlobOnce(t *testing.T) {
 func countBlobs(t *testing.T, s *Store, unhealthy map[string]bool) (counts [3]uint64) {
 	t.Helper()
 	err := s.machine.view(func(v view) error {
-		return v.scan(bucketBlobs, span{}, func(digest, _ []byte) error {
+		return v.Scan(bucketBlobs, span{}, func(digest, _ []byte) error {
 			blob, err := v.blob(string(digest))
 			if err != nil {
 				return err

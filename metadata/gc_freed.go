@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -25,13 +26,13 @@ func (s *Store) Freed(ctx context.Context) (now, later uint64, err error) {
 	for more := true; more && ctx.Err() == nil; {
 		seen := 0
 		err := s.read(ctx, func(v view) error {
-			return v.scan(bucketBlobs, span{after: after}, func(key, value []byte) error {
+			return v.Scan(bucketBlobs, span{After: after}, func(key, value []byte) error {
 				if seen++; seen > garbagePage {
 					return errStop
 				}
 				after = append([]byte(nil), key...)
 				var record proto.BlobRecord
-				if err := decode(bucketBlobs, key, value, &record); err != nil {
+				if err := state.Decode(bucketBlobs, key, value, &record); err != nil {
 					return err
 				}
 				fate, err := v.blobFate(string(key), &record, command)
@@ -64,7 +65,7 @@ func (v view) blobFate(digest string, record *proto.BlobRecord, command *proto.E
 		return fateSince(record.GetUnreferencedUnixMs(), command.GetBlobsBeforeUnixMs()), nil
 	}
 	links := uint64(0)
-	err = v.scan(bucketRepositoriesByBlob, span{prefix: keyOf(digest, "")}, func(repository, _ []byte) error {
+	err = v.Scan(bucketRepositoriesByBlob, span{Prefix: keyOf(digest, "")}, func(repository, _ []byte) error {
 		links++
 		fate, err := v.linkFate(string(repository), digest, command)
 		if last = max(last, fate); err == nil && last == stays {
@@ -80,7 +81,7 @@ func (v view) blobFate(digest string, record *proto.BlobRecord, command *proto.E
 
 func (v view) linkFate(repository, digest string, command *proto.Expire) (fate, error) {
 	var link proto.Link
-	if err := v.mustRecord(bucketLinks, keyOf(repository, digest), &link); err != nil {
+	if err := v.MustRecord(bucketLinks, keyOf(repository, digest), &link); err != nil {
 		return stays, err
 	}
 	if since := link.GetUnreferencedUnixMs(); since != 0 {
@@ -99,7 +100,7 @@ func (v view) linkFate(repository, digest string, command *proto.Expire) (fate, 
 // anyStays reports whether any manifest that a bucket lists for a digest is kept when untagged ones are collected.
 // Those in seen are not: otherwise the search would have ended.
 func (v view) anyStays(b bucket, repository, digest string, seen map[string]bool) (kept bool, err error) {
-	err = v.scan(b, span{prefix: keyOf(repository, digest, "")}, func(manifest, _ []byte) error {
+	err = v.Scan(b, span{Prefix: keyOf(repository, digest, "")}, func(manifest, _ []byte) error {
 		var err error
 		if kept, err = v.manifestStays(repository, string(manifest), seen); err == nil && kept {
 			err = errStop
@@ -117,11 +118,11 @@ func (v view) manifestStays(repository, digest string, seen map[string]bool) (bo
 	}
 	seen[digest] = true
 	var manifest proto.Manifest
-	found, err := v.record(bucketManifests, keyOf(repository, digest), &manifest)
+	found, err := v.Record(bucketManifests, keyOf(repository, digest), &manifest)
 	if err != nil || !found {
 		return false, err
 	}
-	if tagged, err := v.hasPrefix(bucketTagsByManifest, keyOf(repository, digest, "")); err != nil || tagged {
+	if tagged, err := v.HasPrefix(bucketTagsByManifest, keyOf(repository, digest, "")); err != nil || tagged {
 		return tagged, err
 	}
 	if manifest.GetSubject() != "" {

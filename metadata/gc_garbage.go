@@ -94,7 +94,7 @@ func (s *Store) eachByTime(ctx context.Context, b bucket, prefix string, visit f
 	for more := true; more; {
 		seen := 0
 		err := s.read(ctx, func(v view) error {
-			return v.scan(b, span{prefix: []byte(prefix), after: after}, func(rest, _ []byte) error {
+			return v.Scan(b, span{Prefix: []byte(prefix), After: after}, func(rest, _ []byte) error {
 				if seen++; seen > garbagePage {
 					return errStop
 				}
@@ -116,7 +116,7 @@ func (s *Store) eachByTime(ctx context.Context, b bucket, prefix string, visit f
 
 func (v view) garbageUpload(id string) (name string, bytes uint64, err error) {
 	var record proto.UploadRecord
-	err = v.mustRecord(bucketUploads, keyOf(id), &record)
+	err = v.MustRecord(bucketUploads, keyOf(id), &record)
 	return record.GetRepository() + "@" + id, record.GetSize(), err
 }
 
@@ -125,7 +125,7 @@ func (v view) garbageUpload(id string) (name string, bytes uint64, err error) {
 func (s *Store) garbageManifest(v view, key string) (name string, bytes uint64, err error) {
 	repository, digest := splitRepositoryKey(key)
 	var manifest proto.Manifest
-	if err := v.mustRecord(bucketManifests, keyOf(repository, digest), &manifest); err != nil {
+	if err := v.MustRecord(bucketManifests, keyOf(repository, digest), &manifest); err != nil {
 		return "", 0, err
 	}
 	kept, err := v.staysUntagged(repository, &manifest)
@@ -138,7 +138,7 @@ func (s *Store) garbageManifest(v view, key string) (name string, bytes uint64, 
 func (v view) garbageLink(key string) (name string, bytes uint64, err error) {
 	repository, digest := splitRepositoryKey(key)
 	var record proto.BlobRecord
-	if err := v.mustRecord(bucketBlobs, keyOf(digest), &record); err != nil {
+	if err := v.MustRecord(bucketBlobs, keyOf(digest), &record); err != nil {
 		return "", 0, err
 	}
 	if record.GetReferences() == 1 {
@@ -149,6 +149,6 @@ func (v view) garbageLink(key string) (name string, bytes uint64, err error) {
 
 func (v view) garbageBlob(digest string) (name string, bytes uint64, err error) {
 	var record proto.BlobRecord
-	err = v.mustRecord(bucketBlobs, keyOf(digest), &record)
+	err = v.MustRecord(bucketBlobs, keyOf(digest), &record)
 	return digest, record.GetSize(), err
 }

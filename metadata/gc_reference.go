@@ -16,7 +16,7 @@ import (
 func (c *commandTx) indexReferences(repository string, manifest *proto.Manifest) error {
 	digest := manifest.GetDigest()
 	for _, blob := range blobsOf(manifest) {
-		if err := c.putValue(bucketBlobReferences, keyOf(repository, blob, digest), nil); err != nil {
+		if err := c.PutValue(bucketBlobReferences, keyOf(repository, blob, digest), nil); err != nil {
 			return err
 		}
 		if err := c.recheckLink(repository, blob); err != nil {
@@ -27,7 +27,7 @@ func (c *commandTx) indexReferences(repository string, manifest *proto.Manifest)
 		return err
 	}
 	for _, child := range manifest.GetManifests() {
-		if err := c.putValue(bucketManifestParents, keyOf(repository, child.GetDigest(), digest), nil); err != nil {
+		if err := c.PutValue(bucketManifestParents, keyOf(repository, child.GetDigest(), digest), nil); err != nil {
 			return err
 		}
 		if err := c.recheckManifest(repository, child.GetDigest()); err != nil {
@@ -37,14 +37,14 @@ func (c *commandTx) indexReferences(repository string, manifest *proto.Manifest)
 	if manifest.GetSubject() == "" {
 		return nil
 	}
-	return c.putValue(bucketReferrers, keyOf(repository, manifest.GetSubject(), digest), nil)
+	return c.PutValue(bucketReferrers, keyOf(repository, manifest.GetSubject(), digest), nil)
 }
 
 // unindexReferences undoes indexReferences.
 func (c *commandTx) unindexReferences(repository string, manifest *proto.Manifest) error {
 	digest := manifest.GetDigest()
 	for _, blob := range blobsOf(manifest) {
-		if err := c.remove(bucketBlobReferences, keyOf(repository, blob, digest)); err != nil {
+		if err := c.Remove(bucketBlobReferences, keyOf(repository, blob, digest)); err != nil {
 			return err
 		}
 		if err := c.recheckLink(repository, blob); err != nil {
@@ -52,7 +52,7 @@ func (c *commandTx) unindexReferences(repository string, manifest *proto.Manifes
 		}
 	}
 	for _, child := range manifest.GetManifests() {
-		if err := c.remove(bucketManifestParents, keyOf(repository, child.GetDigest(), digest)); err != nil {
+		if err := c.Remove(bucketManifestParents, keyOf(repository, child.GetDigest(), digest)); err != nil {
 			return err
 		}
 		if err := c.recheckManifest(repository, child.GetDigest()); err != nil {
@@ -62,7 +62,7 @@ func (c *commandTx) unindexReferences(repository string, manifest *proto.Manifes
 	if manifest.GetSubject() == "" {
 		return nil
 	}
-	return c.remove(bucketReferrers, keyOf(repository, manifest.GetSubject(), digest))
+	return c.Remove(bucketReferrers, keyOf(repository, manifest.GetSubject(), digest))
 }
 
 // blobsOf returns the digests of the blobs that a manifest keeps.
@@ -89,7 +89,7 @@ func sameReferences(a, b *proto.Manifest) bool {
 
 // untaggedSince returns since when no tag points at a manifest and no image index lists it, or 0 while one does.
 func (v view) untaggedSince(repository, digest string) (since int64, found bool, err error) {
-	value, found, err := v.value(bucketManifestAges, keyOf(repository, digest))
+	value, found, err := v.Value(bucketManifestAges, keyOf(repository, digest))
 	if err != nil || !found {
 		return 0, false, err
 	}
@@ -105,11 +105,11 @@ func (c *commandTx) setUntagged(repository, digest string, since int64) error {
 		return err
 	}
 	if since != 0 {
-		if err := c.putValue(bucketUntagged, manifestTimeKey(since, repository, digest), nil); err != nil {
+		if err := c.PutValue(bucketUntagged, manifestTimeKey(since, repository, digest), nil); err != nil {
 			return err
 		}
 	}
-	return c.putValue(bucketManifestAges, keyOf(repository, digest), binary.BigEndian.AppendUint64(nil, uint64(since)))
+	return c.PutValue(bucketManifestAges, keyOf(repository, digest), binary.BigEndian.AppendUint64(nil, uint64(since)))
 }
 
 // forgetUntagged removes a manifest from the list of untagged ones.
@@ -118,7 +118,7 @@ func (c *commandTx) forgetUntagged(repository, digest string) error {
 	if err != nil || since == 0 {
 		return err
 	}
-	return c.remove(bucketUntagged, manifestTimeKey(since, repository, digest))
+	return c.Remove(bucketUntagged, manifestTimeKey(since, repository, digest))
 }
 
 // recheckManifest records whether a manifest is untagged: no tag points at it, and no image index of the repository
@@ -128,9 +128,9 @@ func (c *commandTx) recheckManifest(repository, digest string) error {
 	if err != nil || !found {
 		return err
 	}
-	kept, err := c.hasPrefix(bucketTagsByManifest, keyOf(repository, digest, ""))
+	kept, err := c.HasPrefix(bucketTagsByManifest, keyOf(repository, digest, ""))
 	if err == nil && !kept {
-		kept, err = c.hasPrefix(bucketManifestParents, keyOf(repository, digest, ""))
+		kept, err = c.HasPrefix(bucketManifestParents, keyOf(repository, digest, ""))
 	}
 	switch {
 	case err != nil || kept == (since == 0):

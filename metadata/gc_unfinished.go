@@ -23,7 +23,7 @@ func (c *commandTx) dropUnfinished(command *proto.DropUnfinished) error {
 	repository := command.GetRepository()
 	for _, digest := range command.GetDigests() {
 		var link proto.Link
-		_, err := c.record(bucketLinks, keyOf(repository, digest), &link)
+		_, err := c.Record(bucketLinks, keyOf(repository, digest), &link)
 		if err == nil && link.GetUnreferencedUnixMs() != 0 && lastConfirmed(&link, false) < command.GetSpareFromUnixMs() {
 			c.result.Expired++
 			err = c.collectLink(repository, digest, &link, c.now)
@@ -48,7 +48,7 @@ func (s *Store) eachUnfinished(ctx context.Context, scope policy.Scope, visit fu
 		if err != nil || !inScope(scope, repository) {
 			return err
 		}
-		if counts, err := v.has(bucketBlobClaims, claimKey(blob, repository, "")); err != nil || !counts {
+		if counts, err := v.Has(bucketBlobClaims, claimKey(blob, repository, "")); err != nil || !counts {
 			return err
 		}
 		return visit(v, repository, blob)
@@ -116,12 +116,12 @@ func (s *Store) UnfinishedBytes(ctx context.Context, scope string) (map[string]u
 // isNeededIn reports whether a manifest in a scope, or in its history, refers to a blob.
 func (v view) isNeededIn(scope policy.Scope, blob string) (needed bool, err error) {
 	path := claimPath(scope)
-	if needed, err = v.hasPrefix(bucketBlobClaims, keyOf(blob, historyClaim+path)); err != nil || needed {
+	if needed, err = v.HasPrefix(bucketBlobClaims, keyOf(blob, historyClaim+path)); err != nil || needed {
 		return needed, err
 	}
-	err = v.scan(bucketBlobClaims, span{prefix: keyOf(blob, liveClaim+path)}, func(rest, _ []byte) (err error) {
+	err = v.Scan(bucketBlobClaims, span{Prefix: keyOf(blob, liveClaim+path)}, func(rest, _ []byte) (err error) {
 		repository := strings.TrimSuffix(path+string(rest), "/\x00")
-		if needed, err = v.hasPrefix(bucketBlobReferences, keyOf(repository, blob, "")); err == nil && needed {
+		if needed, err = v.HasPrefix(bucketBlobReferences, keyOf(repository, blob, "")); err == nil && needed {
 			return errStop
 		}
 		return err

@@ -68,7 +68,7 @@ func TestAdviceOfAQuota(t *testing.T) {
 	advises(k.refusal("team/app", "more"), "every image there has an immutable tag")
 	extents := 0
 	noError(t, k.machine.view(func(v view) error {
-		return v.scan(bucketExtents, span{}, func(_, _ []byte) error { extents++; return nil })
+		return v.Scan(bucketExtents, span{}, func(_, _ []byte) error { extents++; return nil })
 	}))
 	expect(t, "extents on record", extents, 4)
 }

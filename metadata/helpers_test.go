@@ -6,12 +6,9 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
-	"path/filepath"
 	"sort"
 	"strings"
 	"sync"
@@ -21,9 +18,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/rs/zerolog"
-	bolt "go.etcd.io/bbolt"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/node/ramdisk"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -102,11 +99,6 @@ func (l *localLog) Propose(_ context.Context, command []byte) ([]byte, uint64, e
 }
 
 func (l *localLog) ReadIndex(context.Context) error { return nil }
-
-// update writes to the state without a command.
-func (l *localLog) update(write func(*bolt.Tx) error) error {
-	return errors.Join(l.machine.Sync(), l.machine.db.Update(write))
-}
 
 // openStore returns a store on a cluster of one node.
 func openStore(t testing.TB, cfg StoreConfig) (*Store, *localLog) {
@@ -187,7 +179,7 @@ func dump(t testing.TB, m *Machine, only ...string) string {
 				continue
 			}
 			header := fmt.Sprintf("%s:\n", b)
-			err := v.scan(b, span{}, func(key, value []byte) error {
+			err := v.Scan(b, span{}, func(key, value []byte) error {
 				out.WriteString(header)
 				header = ""
 				_, err := fmt.Fprintf(&out, "  %s = %s\n", formatKey(b, key), formatValue(t, b, key, value))
@@ -253,7 +245,7 @@ func formatValue(t testing.TB, b bucket, key, value []byte) string {
 	switch {
 	case kind.Message != nil:
 		m := kind.Message.ProtoReflect().New()
-		noError(t, decode(b, key, value, m.Interface()))
+		noError(t, state.Decode(b, key, value, m.Interface()))
 		return formatMessage(m)
 	case b == bucketUploadsByOwner, b == bucketCluster && len(value) == 8:
 		return fmt.Sprint(binary.BigEndian.Uint64(value))
@@ -307,45 +299,4 @@ func formatField(field protoreflect.FieldDescriptor, value protoreflect.Value) s
 	default:
 		return value.String()
 	}
-}
-
-// compacted opens a copy of a machine's state without its free pages.
-func compacted(t testing.TB, m *Machine) *Machine {
-	t.Helper()
-	dir := t.TempDir()
-	db, err := bolt.Open(filepath.Join(dir, stateFile), 0o600, &bolt.Options{PageSize: pageBytes})
-	if err == nil {
-		err = errors.Join(m.Sync(), bolt.Compact(db, m.db, 0), db.Close())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return openMachine(t, dir)
-}
-
-// copyState copies the database of a machine that is not being written to, as it would be
-// closed, without the room that bbolt has made for growth. harm, if
-// given, changes it.
-func copyState(t testing.TB, from *Machine, harm func(content []byte) []byte) (to string) {
-	t.Helper()
-	to = t.TempDir()
-	var content []byte
-	err := from.viewCommitted(func(v view) error {
-		file, err := os.Open(filepath.Join(from.cfg.Dir, stateFile))
-		if err != nil {
-			return err
-		}
-		content, err = io.ReadAll(io.LimitReader(file, v.tx.Size()))
-		return errors.Join(err, file.Close())
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if harm != nil {
-		content = harm(content)
-	}
-	if err := os.WriteFile(filepath.Join(to, stateFile), content, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return to
 }

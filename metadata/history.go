@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -39,7 +40,7 @@ func (v view) deleted(repository, digest string) (*proto.DeletedManifest, error)
 // anyManifest returns a manifest of the repository or of its history, without content, or nil.
 func (v view) anyManifest(repository, digest string) (manifest *proto.Manifest, live bool, err error) {
 	manifest = &proto.Manifest{}
-	if live, err = v.record(bucketManifests, keyOf(repository, digest), manifest); err != nil || live {
+	if live, err = v.Record(bucketManifests, keyOf(repository, digest), manifest); err != nil || live {
 		return manifest, live, err
 	}
 	deleted, err := v.deleted(repository, digest)
@@ -70,7 +71,7 @@ func (c *commandTx) keepDeleted(repository string, deleted *proto.DeletedManifes
 }
 
 func (c *commandTx) keepBlob(repository, blob, manifest string) error {
-	if linked, err := c.has(bucketLinks, keyOf(repository, blob)); err != nil || !linked {
+	if linked, err := c.Has(bucketLinks, keyOf(repository, blob)); err != nil || !linked {
 		return err
 	}
 	return c.claimForDeleted(repository, blob, manifest)
@@ -86,9 +87,9 @@ func (c *commandTx) claimForDeleted(repository, blob, manifest string) error {
 // absentParts returns what an image index lists and neither the repository nor its history has.
 func (v view) absentParts(repository string, index *proto.Manifest) (absent []string, err error) {
 	for _, part := range index.GetManifests() {
-		found, err := v.has(bucketManifestAges, keyOf(repository, part.GetDigest()))
+		found, err := v.Has(bucketManifestAges, keyOf(repository, part.GetDigest()))
 		if err == nil && !found {
-			found, err = v.has(bucketDeleted, keyOf(repository, part.GetDigest()))
+			found, err = v.Has(bucketDeleted, keyOf(repository, part.GetDigest()))
 		}
 		if err != nil {
 			return nil, err
@@ -108,7 +109,7 @@ func (c *commandTx) indexDeleted(repository string, deleted *proto.DeletedManife
 		err = c.put(bucketDeleted, keyOf(repository, digest), deleted)
 	} else {
 		size = -size
-		err = c.remove(bucketDeleted, keyOf(repository, digest))
+		err = c.Remove(bucketDeleted, keyOf(repository, digest))
 	}
 	c.grow(repository, growth{bytes: size, own: size, history: size})
 	err = errors.Join(err, c.orderDeleted(repository, deleted, present))
@@ -161,7 +162,7 @@ func (c *commandTx) replaceDeleted(repository, digest string) error {
 // dropDeleted drops a manifest from history for good. If it is for its age, its blobs have had their grace.
 func (c *commandTx) dropDeleted(repository, digest, reason string) error {
 	deleted := &proto.DeletedManifest{}
-	if err := c.mustRecord(bucketDeleted, keyOf(repository, digest), deleted); err != nil {
+	if err := c.MustRecord(bucketDeleted, keyOf(repository, digest), deleted); err != nil {
 		return err
 	}
 	if c.level >= keptAdmissionsLevel {
@@ -185,7 +186,7 @@ func (c *commandTx) dropDeleted(repository, digest, reason string) error {
 
 func (c *commandTx) redateDeleted(repository, digest string) error {
 	deleted := &proto.DeletedManifest{}
-	if err := c.mustRecord(bucketDeleted, keyOf(repository, digest), deleted); err != nil {
+	if err := c.MustRecord(bucketDeleted, keyOf(repository, digest), deleted); err != nil {
 		return err
 	}
 	if err := c.indexDeleted(repository, deleted, false); err != nil {
@@ -237,14 +238,14 @@ func (v view) nextToDrop(scope policy.Scope, onRequest bool) (repository, digest
 		repository, digest = splitRepositoryKey(cmp.Or(oldest...))
 		return repository, digest, err
 	}
-	pinned, _, err := v.suffixes(bucketDeleted, span{prefix: keyOf(scope.Name, "")}, 1)
+	pinned, _, err := v.Suffixes(bucketDeleted, span{Prefix: keyOf(scope.Name, "")}, 1)
 	return scope.Name, cmp.Or(pinned...), err
 }
 
 // deletedOwner returns a deleted index or subject that a deleted manifest would come back with, or an empty string.
 func (v view) deletedOwner(repository string, deleted *proto.DeletedManifest) (string, error) {
 	manifest := deleted.GetManifest()
-	indexes, _, err := v.suffixes(bucketDeletedParents, span{prefix: keyOf(repository, manifest.GetDigest(), "")}, 1)
+	indexes, _, err := v.Suffixes(bucketDeletedParents, span{Prefix: keyOf(repository, manifest.GetDigest(), "")}, 1)
 	if err != nil || len(indexes) > 0 || deleted.GetSingledOut() {
 		return cmp.Or(indexes...), err
 	}
@@ -325,12 +326,12 @@ type DeletedImage struct {
 // whether there are more. Errors: ErrLevel, ErrUnavailable.
 func (s *Store) DeletedImages(ctx context.Context, repository, after string, limit int) (images []DeletedImage, more bool, err error) {
 	err = s.readNamed(ctx, atLevel(historyLevel, func(v view) error {
-		return v.scan(bucketDeleted, span{prefix: keyOf(repository, ""), after: []byte(after)}, func(key, value []byte) error {
+		return v.Scan(bucketDeleted, span{Prefix: keyOf(repository, ""), After: []byte(after)}, func(key, value []byte) error {
 			if more = len(images) == pageLimit(limit); more {
 				return errStop
 			}
 			var deleted proto.DeletedManifest
-			err := decode(bucketDeleted, key, value, &deleted)
+			err := state.Decode(bucketDeleted, key, value, &deleted)
 			images = append(images, DeletedImage{deleted.GetManifest(), time.UnixMilli(deleted.GetSinceUnixMs())})
 			return err
 		})

@@ -22,7 +22,7 @@ type Belonging struct {
 func (s *Store) LocalBelonging(repository, digest string) (b Belonging, err error) {
 	err = s.machine.view(atLevel(historyLevel, func(v view) error {
 		for _, parents := range []bucket{bucketManifestParents, bucketDeletedParents} {
-			if b.Listed, err = v.hasPrefix(parents, keyOf(repository, digest, "")); err != nil || b.Listed {
+			if b.Listed, err = v.HasPrefix(parents, keyOf(repository, digest, "")); err != nil || b.Listed {
 				return err
 			}
 		}
@@ -47,11 +47,11 @@ type Fate struct {
 func (s *Store) LocalFate(repository, tag, digest string) (fate Fate, err error) {
 	err = s.machine.view(atLevel(historyLevel, func(v view) error {
 		var current proto.Tag
-		_, tagErr := v.record(bucketTags, keyOf(repository, tag), &current)
-		there, thereErr := v.has(bucketManifestAges, keyOf(repository, digest))
+		_, tagErr := v.Record(bucketTags, keyOf(repository, tag), &current)
+		there, thereErr := v.Has(bucketManifestAges, keyOf(repository, digest))
 		restorable, restorableErr := v.isRestorable(repository, digest, map[string]bool{})
-		exists, existsErr := v.has(bucketRepositories, keyOf(repository))
-		kept, keptErr := v.hasPrefix(bucketDeleted, keyOf(repository, ""))
+		exists, existsErr := v.Has(bucketRepositories, keyOf(repository))
+		kept, keptErr := v.HasPrefix(bucketDeleted, keyOf(repository, ""))
 		fate = Fate{current.GetDigest(), there, restorable, !exists && kept}
 		return errors.Join(tagErr, thereErr, restorableErr, existsErr, keptErr)
 	}))

@@ -29,7 +29,7 @@ func (v view) isRestorable(repository, digest string, known map[string]bool) (re
 	}
 	known[digest] = false
 	defer func() { known[digest] = restorable }()
-	if live, err := v.has(bucketManifestAges, keyOf(repository, digest)); err != nil || live {
+	if live, err := v.Has(bucketManifestAges, keyOf(repository, digest)); err != nil || live {
 		return live, err
 	}
 	deleted, err := v.deleted(repository, digest)
@@ -104,7 +104,7 @@ func (r restorer) undelete(deleted *proto.DeletedManifest) error {
 		return err
 	}
 	for _, blob := range blobsOf(manifest) {
-		kept, err := r.has(bucketBlobClaims, claimKey(blob, r.repository, digest))
+		kept, err := r.Has(bucketBlobClaims, claimKey(blob, r.repository, digest))
 		if err == nil && kept {
 			err = r.link(r.repository, blob)
 		}
@@ -127,7 +127,7 @@ func (r restorer) undelete(deleted *proto.DeletedManifest) error {
 
 // referrers restores what went with a subject, but not a signature that somebody has withdrawn.
 func (r restorer) referrers(subject *proto.DeletedManifest) error {
-	digests, _, err := r.suffixes(bucketDeletedReferrers, span{prefix: keyOf(r.repository, subject.GetManifest().GetDigest(), "")}, maxRestoredReferrers)
+	digests, _, err := r.Suffixes(bucketDeletedReferrers, span{Prefix: keyOf(r.repository, subject.GetManifest().GetDigest(), "")}, maxRestoredReferrers)
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (c *commandTx) checkRestore(command *proto.RestoreTag) error {
 		return err
 	}
 	var current proto.Tag
-	if _, err := c.record(bucketTags, keyOf(repository, tag), &current); err != nil {
+	if _, err := c.Record(bucketTags, keyOf(repository, tag), &current); err != nil {
 		return err
 	}
 	if command.Seen != nil && command.GetSeen() != current.GetDigest() {
@@ -191,7 +191,7 @@ func (c *commandTx) restoreMissing(command *proto.RestoreMissing) error {
 	r := c.restorer(command.GetRepository())
 	err := c.eachTarget(command.GetTargets(), func(target *proto.Target) error {
 		var current proto.Tag
-		taken, err := c.record(bucketTags, keyOf(r.repository, target.GetTag()), &current)
+		taken, err := c.Record(bucketTags, keyOf(r.repository, target.GetTag()), &current)
 		there := current.GetDigest() == target.GetDigest()
 		if err == nil && !taken {
 			there, err = r.image(target.GetDigest())

@@ -78,7 +78,7 @@ func (s *Store) eachTagChange(v view, repository, tag string, visit func(Recorde
 // ErrNotInHistory.
 func (s *Store) earlierDigest(v view, repository, tag string, at time.Time) (current, earlier string, err error) {
 	var record proto.Tag
-	if _, err := v.record(bucketTags, keyOf(repository, tag), &record); err != nil {
+	if _, err := v.Record(bucketTags, keyOf(repository, tag), &record); err != nil {
 		return "", "", err
 	}
 	current = record.GetDigest()

@@ -15,7 +15,6 @@ func TestAllocations(t *testing.T) { alloctest.Check(t, hotFunctions) }
 // hotFunctions are those of every pull and push.
 func hotFunctions(t testing.TB) []alloctest.Function {
 	s, log := openStore(t, StoreConfig{})
-	log.machine.db.NoSync = true // What is counted does not depend on the disk.
 	c := newCrowd(t, s, log)
 	c.putBlobs(20*crowdRepositories, fillBatch)
 	c.putImages(2 * crowdRepositories)

@@ -39,7 +39,7 @@ func (v view) signedImage(repository, tag, digest string) (string, error) {
 	if err != nil || subject == "" {
 		return "", err
 	}
-	rests, _, err := v.suffixes(bucketManifestAges, span{prefix: keyOf(repository, subject)}, 1)
+	rests, _, err := v.Suffixes(bucketManifestAges, span{Prefix: keyOf(repository, subject)}, 1)
 	if len(rests) == 0 {
 		return "", err
 	}
@@ -50,7 +50,7 @@ var level2SignatureTag = regexp.MustCompile(`^sha256-([0-9a-f]{64})(\.|$)`)
 
 // signsImage reports whether a tag is attached to an image that the repository has. Below attachmentLevel its name decides.
 func (v view) signsImage(repository, tag, digest string) (bool, error) {
-	level, err := v.level()
+	level, err := v.Level()
 	if err != nil {
 		return false, err
 	}
@@ -62,7 +62,7 @@ func (v view) signsImage(repository, tag, digest string) (bool, error) {
 	if match == nil || "sha256:"+match[1] == digest {
 		return false, nil
 	}
-	return v.has(bucketManifestAges, keyOf(repository, "sha256:"+match[1]))
+	return v.Has(bucketManifestAges, keyOf(repository, "sha256:"+match[1]))
 }
 
 // hasSubject reports whether the manifest's subject is in its repository.
@@ -70,7 +70,7 @@ func (v view) hasSubject(repository string, manifest *proto.Manifest) (bool, err
 	if manifest.GetSubject() == "" {
 		return false, nil
 	}
-	return v.has(bucketManifests, keyOf(repository, manifest.GetSubject()))
+	return v.Has(bucketManifests, keyOf(repository, manifest.GetSubject()))
 }
 
 // isKeptBySubject is hasSubject, but from attachmentLevel on the subject may be in any repository.
@@ -78,7 +78,7 @@ func (v view) isKeptBySubject(repository string, manifest *proto.Manifest) (bool
 	if here, err := v.hasSubject(repository, manifest); err != nil || here || manifest.GetSubject() == "" {
 		return here, err
 	}
-	if level, err := v.level(); err != nil || level < attachmentLevel {
+	if level, err := v.Level(); err != nil || level < attachmentLevel {
 		return false, err
 	}
 	return v.isAnywhere(manifest.GetSubject())
@@ -87,10 +87,10 @@ func (v view) isKeptBySubject(repository string, manifest *proto.Manifest) (bool
 // isAnywhere reports whether any repository has a manifest whose digest begins so. After an upgrade it says yes until all
 // manifests are indexed.
 func (v view) isAnywhere(digest string) (bool, error) {
-	if pending, err := v.has(bucketCluster, []byte(keyManifestDigests)); err != nil || pending {
+	if pending, err := v.Has(bucketCluster, []byte(keyManifestDigests)); err != nil || pending {
 		return pending, err
 	}
-	return v.hasPrefix(bucketRepositoriesByManifest, []byte(digest))
+	return v.HasPrefix(bucketRepositoriesByManifest, []byte(digest))
 }
 
 // noteExtended names in a push the lists of signatures that it adds to, since Apply does not parse content. This node's state

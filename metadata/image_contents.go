@@ -82,7 +82,7 @@ func (s *Store) TagPage(ctx context.Context, repository string, page TagPage) (t
 				break
 			}
 			tag := TagRecords{Name: string(page.tagAt([]byte(place))), Tag: &proto.Tag{}}
-			if err := v.mustRecord(bucketTags, keyOf(repository, tag.Name), tag.Tag); err != nil {
+			if err := v.MustRecord(bucketTags, keyOf(repository, tag.Name), tag.Tag); err != nil {
 				return err
 			}
 			if tag.Image, err = r.image(tag.Tag.GetDigest(), false); err != nil {
@@ -108,7 +108,7 @@ func (s *Store) ImageRecords(ctx context.Context, repository, reference string) 
 		digest := reference
 		if !strings.Contains(reference, ":") {
 			tag = &proto.Tag{}
-			found, err := v.record(bucketTags, keyOf(repository, reference), tag)
+			found, err := v.Record(bucketTags, keyOf(repository, reference), tag)
 			if err == nil && !found {
 				err = v.notFound(repository, ErrManifestUnknown)
 			}
@@ -117,7 +117,7 @@ func (s *Store) ImageRecords(ctx context.Context, repository, reference string) 
 			}
 			digest = tag.GetDigest()
 		}
-		found, err := v.has(bucketManifestAges, keyOf(repository, digest))
+		found, err := v.Has(bucketManifestAges, keyOf(repository, digest))
 		if err == nil && !found {
 			err = v.notFound(repository, ErrManifestUnknown)
 		}
@@ -171,7 +171,7 @@ func (r *imageReader) image(digest string, whole bool) (*ImageRecords, error) {
 func (r *imageReader) part(of *ImageRecords, digest string, whole bool) error {
 	key := keyOf(r.repository, digest)
 	manifest := &proto.Manifest{}
-	found, err := r.record(bucketManifests, key, manifest)
+	found, err := r.Record(bucketManifests, key, manifest)
 	if err != nil || !found {
 		return err
 	}
@@ -195,7 +195,7 @@ func (r *imageReader) config(manifest *proto.Manifest) ([]byte, error) {
 		return nil, nil
 	}
 	digest := manifest.GetBlobs()[0].GetDigest()
-	if linked, err := r.has(bucketLinks, keyOf(r.repository, digest)); err != nil || !linked {
+	if linked, err := r.Has(bucketLinks, keyOf(r.repository, digest)); err != nil || !linked {
 		return nil, err
 	}
 	blob, err := r.blob(digest)
@@ -219,7 +219,7 @@ func (s *Store) TaggedManifests(ctx context.Context, repository string, tags ...
 		manifests = map[string]*proto.Manifest{}
 		for _, name := range tags {
 			var tag proto.Tag
-			found, err := v.record(bucketTags, keyOf(repository, name), &tag)
+			found, err := v.Record(bucketTags, keyOf(repository, name), &tag)
 			if err != nil || !found {
 				if err != nil {
 					return err
@@ -247,7 +247,7 @@ func (s *Store) TagsFrom(ctx context.Context, repository, text string, limit int
 
 func (s *Store) namesFrom(ctx context.Context, b bucket, repository, text string, limit int) (names []string, err error) {
 	err = s.readNamed(ctx, func(v view) error {
-		names, _, err = v.suffixes(b, span{prefix: keyOf(repository, text)}, limit)
+		names, _, err = v.Suffixes(b, span{Prefix: keyOf(repository, text)}, limit)
 		return err
 	})
 	for i := range names {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/attachment"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -96,7 +97,7 @@ func (s *Store) Inventory(ctx context.Context, repository string) (*Inventory, e
 	}
 	err = s.eachRecord(ctx, bucketTags, keyOf(repository, ""), func(v view, name string, value []byte) error {
 		var tag proto.Tag
-		if err := decode(bucketTags, []byte(name), value, &tag); err != nil || slices.Contains(feeds, tag.GetDigest()) {
+		if err := state.Decode(bucketTags, []byte(name), value, &tag); err != nil || slices.Contains(feeds, tag.GetDigest()) {
 			return err
 		}
 		facts, err := v.tagFacts(repository, name, &tag, counting)
@@ -108,7 +109,7 @@ func (s *Store) Inventory(ctx context.Context, repository string) (*Inventory, e
 	}
 	return in, s.eachRecord(ctx, bucketManifests, keyOf(repository, ""), func(v view, digest string, value []byte) error {
 		var manifest proto.Manifest
-		if err := decode(bucketManifests, []byte(digest), value, &manifest); err != nil || slices.Contains(feeds, digest) {
+		if err := state.Decode(bucketManifests, []byte(digest), value, &manifest); err != nil || slices.Contains(feeds, digest) {
 			return err
 		}
 		facts, err := v.imageFacts(repository, &manifest, counting)
@@ -120,13 +121,13 @@ func (s *Store) Inventory(ctx context.Context, repository string) (*Inventory, e
 // begin notes the state from which the inventory is read.
 func (in *Inventory) begin(v view) error {
 	current, policyErr := v.currentPolicy()
-	at, positionErr := v.position()
+	at, positionErr := v.Position()
 	clock, clockErr := v.clock()
 	usage, usageErr := v.scopeUsage(policy.Scope{Name: in.Repository})
 	project, projectErr := v.project(policy.ProjectName(in.Repository))
 	in.Project = project
 	in.Policy, in.Tags, in.Images = current, make([]TagFacts, 0, usage.GetTags()), make([]ImageFacts, 0, usage.GetImages())
-	in.basis = proto.RetentionBasis{PolicyRevision: current.GetRevision(), LogIndex: at.logIndex, ClockUnixMs: clock, ProjectRevision: project.GetRevision()}
+	in.basis = proto.RetentionBasis{PolicyRevision: current.GetRevision(), LogIndex: at.LogIndex, ClockUnixMs: clock, ProjectRevision: project.GetRevision()}
 	return errors.Join(policyErr, positionErr, clockErr, usageErr, projectErr)
 }
 
@@ -135,7 +136,7 @@ func (s *Store) eachRecord(ctx context.Context, b bucket, prefix []byte, visit f
 	for after, more := "", true; more; {
 		seen, began := 0, time.Now()
 		err := s.machine.view(func(v view) error {
-			return v.scan(b, span{prefix: prefix, after: []byte(after)}, func(rest, value []byte) error {
+			return v.Scan(b, span{Prefix: prefix, After: []byte(after)}, func(rest, value []byte) error {
 				if seen++; seen > garbagePage {
 					return errStop
 				}
@@ -203,7 +204,7 @@ func (s *Store) UntaggedImages(ctx context.Context, repository, after string, li
 		}
 		var last []byte
 		looks, named := 0, make([]byte, 8)
-		return v.scan(bucketManifestAges, span{prefix: keyOf(repository, ""), after: []byte(after)}, func(digest, age []byte) error {
+		return v.Scan(bucketManifestAges, span{Prefix: keyOf(repository, ""), After: []byte(after)}, func(digest, age []byte) error {
 			untagged := !bytes.Equal(age, named)
 			if looks++; looks > untaggedLooks || untagged && len(images) == limit {
 				next = string(last)
@@ -213,7 +214,7 @@ func (s *Store) UntaggedImages(ctx context.Context, repository, after string, li
 				return nil
 			}
 			var manifest proto.Manifest
-			if err := v.mustRecord(bucketManifests, keyOf(repository, string(digest)), &manifest); err != nil {
+			if err := v.MustRecord(bucketManifests, keyOf(repository, string(digest)), &manifest); err != nil {
 				return err
 			}
 			if kept, err := v.isKeptBySubject(repository, &manifest); err != nil || kept {
@@ -244,7 +245,7 @@ func (s *Store) frees(ctx context.Context, inventory *Inventory, references []st
 		err := s.read(ctx, atLevel(historyLevel, func(v view) error {
 			for _, digest := range some {
 				var manifest proto.Manifest
-				if _, err := v.record(bucketManifests, keyOf(inventory.Repository, digest), &manifest); err != nil {
+				if _, err := v.Record(bucketManifests, keyOf(inventory.Repository, digest), &manifest); err != nil {
 					return err
 				}
 				freed += manifest.GetSize()
@@ -270,7 +271,7 @@ func (s *Store) frees(ctx context.Context, inventory *Inventory, references []st
 
 // freedWith returns a blob's size if only the given manifests of the repository have it, otherwise 0.
 func (v view) freedWith(repository, blob string, going map[string]bool) (size uint64, err error) {
-	first, others, err := v.suffixes(bucketBlobClaims, span{prefix: keyOf(blob, "")}, 1)
+	first, others, err := v.Suffixes(bucketBlobClaims, span{Prefix: keyOf(blob, "")}, 1)
 	if err != nil || others || !bytes.Equal(keyOf(blob, cmp.Or(first...)), claimKey(blob, repository, "")) {
 		return 0, err
 	}
@@ -279,13 +280,13 @@ func (v view) freedWith(repository, blob string, going map[string]bool) (size ui
 
 // unlinkedWith returns a blob's size if the repository has it, and needs it only for the given manifests, otherwise 0.
 func (v view) unlinkedWith(repository, blob string, going map[string]bool) (size uint64, err error) {
-	if linked, err := v.has(bucketLinks, keyOf(repository, blob)); err != nil || !linked {
+	if linked, err := v.Has(bucketLinks, keyOf(repository, blob)); err != nil || !linked {
 		return 0, err
 	}
 	if _, size, err = v.garbageBlob(blob); err != nil {
 		return 0, err
 	}
-	err = v.scan(bucketBlobReferences, span{prefix: keyOf(repository, blob, "")}, func(manifest, _ []byte) error {
+	err = v.Scan(bucketBlobReferences, span{Prefix: keyOf(repository, blob, "")}, func(manifest, _ []byte) error {
 		if going[string(manifest)] {
 			return nil
 		}

@@ -16,7 +16,7 @@ type ListedManifest struct {
 // ListManifests returns a page of all manifests of a repository, by digest. Errors: ErrLevel, ErrUnavailable.
 func (s *Store) ListManifests(ctx context.Context, repository, after string, limit int) (page []ListedManifest, more bool, err error) {
 	err = s.readNamed(ctx, atLevel(historyLevel, func(v view) error {
-		return v.scan(bucketManifests, span{prefix: keyOf(repository, ""), after: []byte(after)}, func(digest, _ []byte) error {
+		return v.Scan(bucketManifests, span{Prefix: keyOf(repository, ""), After: []byte(after)}, func(digest, _ []byte) error {
 			if more = len(page) == pageLimit(limit); more {
 				return errStop
 			}
@@ -30,16 +30,16 @@ func (s *Store) ListManifests(ctx context.Context, repository, after string, lim
 
 func (v view) listedManifest(repository, digest string) (listed ListedManifest, err error) {
 	listed = ListedManifest{Manifest: &proto.Manifest{}, Tags: map[string]*proto.Tag{}}
-	if _, err = v.record(bucketManifests, keyOf(repository, digest), listed.Manifest); err != nil {
+	if _, err = v.Record(bucketManifests, keyOf(repository, digest), listed.Manifest); err != nil {
 		return listed, err
 	}
 	if listed.Activity, err = v.activity(repository, digest); err != nil {
 		return listed, err
 	}
-	return listed, v.scan(bucketTagsByManifest, span{prefix: keyOf(repository, digest, "")}, func(name, _ []byte) error {
+	return listed, v.Scan(bucketTagsByManifest, span{Prefix: keyOf(repository, digest, "")}, func(name, _ []byte) error {
 		tag := &proto.Tag{}
 		listed.Tags[string(name)] = tag
-		_, err := v.record(bucketTags, keyOf(repository, string(name)), tag)
+		_, err := v.Record(bucketTags, keyOf(repository, string(name)), tag)
 		return err
 	})
 }

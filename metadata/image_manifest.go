@@ -40,7 +40,7 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 		return err
 	}
 	var old proto.Manifest
-	known, err := c.record(bucketManifests, keyOf(repository, manifest.GetDigest()), &old)
+	known, err := c.Record(bucketManifests, keyOf(repository, manifest.GetDigest()), &old)
 	if err != nil {
 		return err
 	}
@@ -213,7 +213,7 @@ func (c *commandTx) checkReferences(command *proto.PutManifest) error {
 // missingOf returns the digests that a repository's bucket does not have.
 func (c *commandTx) missingOf(b bucket, repository string, descriptors []*proto.Descriptor) (missing []string, err error) {
 	for _, d := range descriptors {
-		found, err := c.has(b, keyOf(repository, d.GetDigest()))
+		found, err := c.Has(b, keyOf(repository, d.GetDigest()))
 		if err != nil {
 			return nil, err
 		}
@@ -232,7 +232,7 @@ func (c *commandTx) storeManifest(command *proto.PutManifest, asBlob, known bool
 	case !asBlob && known, asBlob && !manifest.GetStoredAsBlob():
 		return nil // the bytes are stored
 	case !asBlob:
-		return c.putValue(bucketManifestContents, keyOf(command.GetRepository(), manifest.GetDigest()), manifest.GetContent())
+		return c.PutValue(bucketManifestContents, keyOf(command.GetRepository(), manifest.GetDigest()), manifest.GetContent())
 	}
 	content := blobContent{digest: manifest.GetDigest(), size: manifest.GetSize(), fresh: command.GetExtents()}
 	if err := c.storeBlob(content); err != nil || known {
@@ -250,7 +250,7 @@ func (c *commandTx) deleteManifest(command *proto.DeleteManifest) error {
 		return err
 	}
 	var manifest proto.Manifest
-	found, err := c.record(bucketManifests, keyOf(repository, digest), &manifest)
+	found, err := c.Record(bucketManifests, keyOf(repository, digest), &manifest)
 	if err != nil {
 		return err
 	}
@@ -271,10 +271,10 @@ func (c *commandTx) dropManifest(repository string, deleted *proto.DeletedManife
 	if err := c.forgetUntagged(repository, digest); err != nil {
 		return err
 	}
-	if err := c.remove(bucketManifestAges, keyOf(repository, digest)); err != nil {
+	if err := c.Remove(bucketManifestAges, keyOf(repository, digest)); err != nil {
 		return err
 	}
-	if err := c.remove(bucketManifests, keyOf(repository, digest)); err != nil {
+	if err := c.Remove(bucketManifests, keyOf(repository, digest)); err != nil {
 		return err
 	}
 	if err := errors.Join(c.unindexDigest(repository, digest), c.countManifest(repository, manifest, -1)); err != nil {
@@ -309,14 +309,14 @@ func (c *commandTx) dropManifestBytes(repository string, manifest *proto.Manifes
 	if manifest.GetStoredAsBlob() {
 		return c.dropReference(manifest.GetDigest(), c.now)
 	}
-	return c.remove(bucketManifestContents, keyOf(repository, manifest.GetDigest()))
+	return c.Remove(bucketManifestContents, keyOf(repository, manifest.GetDigest()))
 }
 
 // manifest returns a manifest, including its bytes unless they are in a blob. Error: ErrManifestUnknown.
 func (v view) manifest(repository, digest string) (*proto.Manifest, error) {
 	manifest := &proto.Manifest{}
 	key := keyOf(repository, digest)
-	found, err := v.record(bucketManifests, key, manifest)
+	found, err := v.Record(bucketManifests, key, manifest)
 	if err != nil {
 		return nil, err
 	}
@@ -326,7 +326,7 @@ func (v view) manifest(repository, digest string) (*proto.Manifest, error) {
 	if manifest.GetStoredAsBlob() {
 		return manifest, nil
 	}
-	content, found, err := v.value(bucketManifestContents, key)
+	content, found, err := v.Value(bucketManifestContents, key)
 	if err == nil && !found {
 		err = fmt.Errorf("%w: manifest %s in repository %q has no content", ErrCorrupt, digest, repository)
 	}
@@ -348,7 +348,7 @@ func (s *Store) Manifest(ctx context.Context, repository, digest string) (manife
 // Manifests returns at most limit digests of the repository's manifests, after the given one in byte order, and whether
 // there are more. Error: ErrUnavailable.
 func (s *Store) Manifests(ctx context.Context, repository, after string, limit int) (digests []string, more bool, err error) {
-	return readPage(ctx, s.read, bucketManifests, span{prefix: keyOf(repository, ""), after: []byte(after)}, limit)
+	return readPage(ctx, s.read, bucketManifests, span{Prefix: keyOf(repository, ""), After: []byte(after)}, limit)
 }
 
 // ManifestByTag returns the manifest that a tag points at. Errors:
@@ -356,7 +356,7 @@ func (s *Store) Manifests(ctx context.Context, repository, after string, limit i
 func (s *Store) ManifestByTag(ctx context.Context, repository, tag string) (manifest *proto.Manifest, err error) {
 	err = s.readNamed(ctx, func(v view) error {
 		var target proto.Tag
-		found, err := v.record(bucketTags, keyOf(repository, tag), &target)
+		found, err := v.Record(bucketTags, keyOf(repository, tag), &target)
 		if err != nil {
 			return err
 		}
@@ -431,13 +431,13 @@ func (s *Store) Referrers(ctx context.Context, repository, subject, after string
 	limit = pageLimit(limit)
 	err = s.readNamed(ctx, func(v view) error {
 		var digests []string
-		digests, more, err = v.suffixes(bucketReferrers, span{prefix: keyOf(repository, subject, ""), after: []byte(after)}, limit)
+		digests, more, err = v.Suffixes(bucketReferrers, span{Prefix: keyOf(repository, subject, ""), After: []byte(after)}, limit)
 		if err != nil {
 			return err
 		}
 		for _, digest := range digests {
 			manifest := &proto.Manifest{}
-			if err := v.mustRecord(bucketManifests, keyOf(repository, digest), manifest); err != nil {
+			if err := v.MustRecord(bucketManifests, keyOf(repository, digest), manifest); err != nil {
 				return err
 			}
 			referrers = append(referrers, manifest)
@@ -470,7 +470,7 @@ func (s *Store) deleteManifest(ctx context.Context, repository, digest string, w
 	for {
 		many := false
 		err := s.machine.view(func(v view) error {
-			_, more, err := v.suffixes(bucketTagsByManifest, span{prefix: keyOf(repository, digest, "")}, tagsAtOnce)
+			_, more, err := v.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, digest, "")}, tagsAtOnce)
 			many = more
 			return err
 		})

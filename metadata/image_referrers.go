@@ -24,7 +24,7 @@ func (s *Store) FirstReferrers(ctx context.Context, repository string, digests [
 		found = make(map[string]SomeReferrers, len(digests))
 		left := referrersBytes
 		for _, digest := range digests {
-			referrers, more, err := v.suffixes(bucketReferrers, span{prefix: keyOf(repository, digest, "")}, limit)
+			referrers, more, err := v.Suffixes(bucketReferrers, span{Prefix: keyOf(repository, digest, "")}, limit)
 			if err != nil {
 				return err
 			}
@@ -35,7 +35,7 @@ func (s *Store) FirstReferrers(ctx context.Context, repository string, digests [
 					break
 				}
 				manifest := &proto.Manifest{}
-				if err := v.mustRecord(bucketManifests, keyOf(repository, referrer), manifest); err != nil {
+				if err := v.MustRecord(bucketManifests, keyOf(repository, referrer), manifest); err != nil {
 					return err
 				}
 				left -= partBytes

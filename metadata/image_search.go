@@ -12,14 +12,14 @@ func (c *commandTx) indexDigest(repository, digest string) error {
 	if c.level < digestSearchLevel {
 		return nil
 	}
-	return c.putValue(bucketRepositoriesByManifest, keyOf(digest, repository), nil)
+	return c.PutValue(bucketRepositoriesByManifest, keyOf(digest, repository), nil)
 }
 
 func (c *commandTx) unindexDigest(repository, digest string) error {
 	if c.level < digestSearchLevel {
 		return nil
 	}
-	return c.remove(bucketRepositoriesByManifest, keyOf(digest, repository))
+	return c.Remove(bucketRepositoriesByManifest, keyOf(digest, repository))
 }
 
 // DigestMatch is a manifest that was found by its own digest, or by that of a blob that it refers to.
@@ -36,9 +36,9 @@ func (s *Store) FindDigest(ctx context.Context, prefix string, may func(reposito
 	var manifests, links []string
 	indexed := s.Level() >= digestSearchLevel
 	err = s.readNamed(ctx, func(v view) (err error) {
-		links, _, err = v.suffixes(bucketRepositoriesByBlob, span{prefix: []byte(prefix)}, looks)
+		links, _, err = v.Suffixes(bucketRepositoriesByBlob, span{Prefix: []byte(prefix)}, looks)
 		if err == nil && indexed {
-			manifests, _, err = v.suffixes(bucketRepositoriesByManifest, span{prefix: []byte(prefix)}, looks)
+			manifests, _, err = v.Suffixes(bucketRepositoriesByManifest, span{Prefix: []byte(prefix)}, looks)
 		}
 		return err
 	})
@@ -56,7 +56,7 @@ func (s *Store) FindDigest(ctx context.Context, prefix string, may func(reposito
 			continue
 		}
 		err := s.machine.view(func(v view) error {
-			users, _, err := v.suffixes(bucketBlobReferences, span{prefix: keyOf(repository, prefix+rest, "")}, limit-len(matches))
+			users, _, err := v.Suffixes(bucketBlobReferences, span{Prefix: keyOf(repository, prefix+rest, "")}, limit-len(matches))
 			for _, manifest := range users {
 				matches = append(matches, DigestMatch{Repository: repository, Manifest: manifest, Blob: prefix + rest})
 			}
@@ -79,7 +79,7 @@ func (s *Store) FindTag(ctx context.Context, prefix string, may func(repository 
 	}
 	var keys []string
 	err = s.readNamed(ctx, func(v view) (err error) {
-		keys, _, err = v.suffixes(bucketRepositoriesByTag, span{prefix: []byte(prefix)}, looks)
+		keys, _, err = v.Suffixes(bucketRepositoriesByTag, span{Prefix: []byte(prefix)}, looks)
 		return err
 	})
 	for _, key := range keys {
@@ -94,14 +94,14 @@ func (s *Store) FindTag(ctx context.Context, prefix string, may func(repository 
 // there is none. Error: ErrUnavailable.
 func (s *Store) IndexOf(ctx context.Context, repository, digest string) (index, tag string, err error) {
 	err = s.read(ctx, func(v view) error {
-		if live, err := v.has(bucketManifestAges, keyOf(repository, digest)); err != nil || !live {
+		if live, err := v.Has(bucketManifestAges, keyOf(repository, digest)); err != nil || !live {
 			return err
 		}
-		indexes, _, err := v.suffixes(bucketManifestParents, span{prefix: keyOf(repository, digest, "")}, 1)
+		indexes, _, err := v.Suffixes(bucketManifestParents, span{Prefix: keyOf(repository, digest, "")}, 1)
 		if err != nil || len(indexes) == 0 {
 			return err
 		}
-		tags, _, err := v.suffixes(bucketTagsByManifest, span{prefix: keyOf(repository, indexes[0], "")}, 1)
+		tags, _, err := v.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, indexes[0], "")}, 1)
 		index, tag = indexes[0], cmp.Or(tags...)
 		return err
 	})

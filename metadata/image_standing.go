@@ -25,8 +25,8 @@ type Standing struct {
 // Standing returns what ties a manifest to its repository; nothing for one that is not there. Error: ErrUnavailable.
 func (s *Store) Standing(ctx context.Context, repository, digest string) (standing Standing, err error) {
 	err = s.readNamed(ctx, func(v view) (err error) {
-		own := span{prefix: keyOf(repository, digest, "")}
-		if standing.Tags, standing.MoreTags, err = v.suffixes(bucketTagsByManifest, own, standingTags); err != nil {
+		own := span{Prefix: keyOf(repository, digest, "")}
+		if standing.Tags, standing.MoreTags, err = v.Suffixes(bucketTagsByManifest, own, standingTags); err != nil {
 			return err
 		}
 		for _, tag := range standing.Tags {
@@ -36,12 +36,12 @@ func (s *Store) Standing(ctx context.Context, repository, digest string) (standi
 			}
 			standing.AttachedTo = cmp.Or(standing.AttachedTo, subject)
 		}
-		indexes, _, err := v.suffixes(bucketManifestParents, own, 1)
+		indexes, _, err := v.Suffixes(bucketManifestParents, own, 1)
 		if err != nil {
 			return err
 		}
 		standing.Index = cmp.Or(indexes...)
-		level, err := v.level()
+		level, err := v.Level()
 		if err != nil {
 			return err
 		}

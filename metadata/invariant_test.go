@@ -9,6 +9,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -50,7 +51,7 @@ func (i *invariants) run(v view) error {
 		bucketUnreferencedLinks, bucketRepositoriesByBlob, bucketBlobReferences, bucketManifestParents, bucketUntagged, bucketManifestAges,
 		bucketDegraded, bucketShardsByNode, bucketShardUsage, bucketUploadsByTime, bucketUploadsByOwner, bucketExtents, bucketExtentContents, bucketRequests,
 	}
-	if level, err := v.level(); err != nil || level >= uploadExtentsLevel {
+	if level, err := v.Level(); err != nil || level >= uploadExtentsLevel {
 		derived = append(derived, bucketUploadExtents, bucketOwnerUploads, bucketDeletedByTime, bucketDeletedReferrers, bucketDeletedParents)
 		if pending, _, err := v.pendingBackfill(); err == nil && pending == nil {
 			derived = append(derived, bucketTagsByTime, bucketTagsByVersion, bucketRepositoriesByTag, bucketRepositoriesByManifest)
@@ -60,7 +61,7 @@ func (i *invariants) run(v view) error {
 		}
 	}
 	for _, b := range derived {
-		actual, _, err := v.suffixes(b, span{}, 1<<30)
+		actual, _, err := v.Suffixes(b, span{}, 1<<30)
 		if err != nil {
 			return err
 		}
@@ -76,7 +77,7 @@ func (i *invariants) expect(b bucket, key []byte) { i.expected[b] = append(i.exp
 
 // changes are numbered without gaps after the last one that was evicted, and found by the names of what they are about.
 func (i *invariants) changes() error {
-	if level, err := i.level(); err != nil || level < changesLevel {
+	if level, err := i.Level(); err != nil || level < changesLevel {
 		return err
 	}
 	before, named := uint64(0), map[[2]string][]string{}
@@ -84,7 +85,7 @@ func (i *invariants) changes() error {
 	if err != nil {
 		return err
 	}
-	err = i.scan(bucketChanges, span{}, func(key, value []byte) error {
+	err = i.Scan(bucketChanges, span{}, func(key, value []byte) error {
 		change, err := recordedChange(key, value)
 		if before > evicted.GetSerial() && change.GetSerial() != before+1 {
 			i.t.Errorf("change %v comes behind number %d", &change, before)
@@ -115,15 +116,15 @@ func (i *invariants) changes() error {
 }
 
 func (i *invariants) links() error {
-	return i.scan(bucketLinks, span{}, func(key, value []byte) error {
+	return i.Scan(bucketLinks, span{}, func(key, value []byte) error {
 		repository, digest, _ := strings.Cut(string(key), "\x00")
 		i.references[digest]++
 		var link proto.Link
-		if err := decode(bucketLinks, key, value, &link); err != nil {
+		if err := state.Decode(bucketLinks, key, value, &link); err != nil {
 			return err
 		}
 		i.expect(bucketRepositoriesByBlob, keyOf(digest, repository))
-		referenced, err := i.hasPrefix(bucketBlobReferences, keyOf(repository, digest, ""))
+		referenced, err := i.HasPrefix(bucketBlobReferences, keyOf(repository, digest, ""))
 		if err != nil {
 			return err
 		}
@@ -133,7 +134,7 @@ func (i *invariants) links() error {
 		if !referenced {
 			i.expect(bucketUnreferencedLinks, linkTimeKey(&link, repository, digest))
 		}
-		exists, err := i.has(bucketRepositories, keyOf(repository))
+		exists, err := i.Has(bucketRepositories, keyOf(repository))
 		if !exists {
 			i.t.Errorf("blob %s is linked in repository %q, which does not exist", digest, repository)
 		}
@@ -142,10 +143,10 @@ func (i *invariants) links() error {
 }
 
 func (i *invariants) manifests() error {
-	return i.scan(bucketManifests, span{}, func(key, value []byte) error {
+	return i.Scan(bucketManifests, span{}, func(key, value []byte) error {
 		repository, digest, _ := strings.Cut(string(key), "\x00")
 		var manifest proto.Manifest
-		if err := decode(bucketManifests, key, value, &manifest); err != nil {
+		if err := state.Decode(bucketManifests, key, value, &manifest); err != nil {
 			return err
 		}
 		if manifest.GetStoredAsBlob() {
@@ -174,11 +175,11 @@ func (i *invariants) manifests() error {
 }
 
 func (i *invariants) untagged(repository string, manifest *proto.Manifest) error {
-	tagged, err := i.hasPrefix(bucketTagsByManifest, keyOf(repository, manifest.GetDigest(), ""))
+	tagged, err := i.HasPrefix(bucketTagsByManifest, keyOf(repository, manifest.GetDigest(), ""))
 	if err != nil {
 		return err
 	}
-	listed, err := i.hasPrefix(bucketManifestParents, keyOf(repository, manifest.GetDigest(), ""))
+	listed, err := i.HasPrefix(bucketManifestParents, keyOf(repository, manifest.GetDigest(), ""))
 	if err != nil {
 		return err
 	}
@@ -197,17 +198,17 @@ func (i *invariants) untagged(repository string, manifest *proto.Manifest) error
 }
 
 func (i *invariants) tags() error {
-	return i.scan(bucketTags, span{}, func(key, value []byte) error {
+	return i.Scan(bucketTags, span{}, func(key, value []byte) error {
 		repository, name, _ := strings.Cut(string(key), "\x00")
 		var tag proto.Tag
-		if err := decode(bucketTags, key, value, &tag); err != nil {
+		if err := state.Decode(bucketTags, key, value, &tag); err != nil {
 			return err
 		}
 		i.expect(bucketTagsByManifest, keyOf(repository, tag.GetDigest(), name))
 		i.expect(bucketTagsByTime, tagTimeKey(repository, name, &tag))
 		i.expect(bucketRepositoriesByTag, keyOf(name, repository))
 		i.expect(bucketTagsByVersion, tagVersionKey(repository, name))
-		exists, err := i.has(bucketManifests, keyOf(repository, tag.GetDigest()))
+		exists, err := i.Has(bucketManifests, keyOf(repository, tag.GetDigest()))
 		if !exists {
 			i.t.Errorf("tag %s of repository %q points at %s, which does not exist", name, repository, tag.GetDigest())
 		}
@@ -216,9 +217,9 @@ func (i *invariants) tags() error {
 }
 
 func (i *invariants) uploads() error {
-	return i.scan(bucketUploads, span{}, func(key, value []byte) error {
+	return i.Scan(bucketUploads, span{}, func(key, value []byte) error {
 		var upload proto.UploadRecord
-		if err := decode(bucketUploads, key, value, &upload); err != nil {
+		if err := state.Decode(bucketUploads, key, value, &upload); err != nil {
 			return err
 		}
 		i.expect(bucketUploadsByTime, uploadTimeKey(string(key), &upload))
@@ -254,7 +255,7 @@ func (i *invariants) listed(upload string, ids [][]byte) error {
 	for _, id := range ids {
 		i.expect(bucketUploadExtents, uploadExtentKey(upload, offset))
 		var extent proto.ExtentRecord
-		if err := i.mustRecord(bucketExtents, id, &extent); err != nil {
+		if err := i.MustRecord(bucketExtents, id, &extent); err != nil {
 			return err
 		}
 		offset += extent.GetExtent().GetSize()
@@ -272,9 +273,9 @@ func (i *invariants) owners() error {
 }
 
 func (i *invariants) accounts() error {
-	return i.scan(bucketAccounts, span{}, func(key, value []byte) error {
+	return i.Scan(bucketAccounts, span{}, func(key, value []byte) error {
 		var account proto.Account
-		if err := decode(bucketAccounts, key, value, &account); err != nil {
+		if err := state.Decode(bucketAccounts, key, value, &account); err != nil {
 			return err
 		}
 		if account.GetProject() != "" {
@@ -289,11 +290,11 @@ func (i *invariants) accounts() error {
 
 func (i *invariants) blobs() error {
 	count := uint64(0)
-	err := i.scan(bucketBlobs, span{}, func(key, value []byte) error {
+	err := i.Scan(bucketBlobs, span{}, func(key, value []byte) error {
 		count++
 		digest := string(key)
 		var blob proto.BlobRecord
-		if err := decode(bucketBlobs, key, value, &blob); err != nil {
+		if err := state.Decode(bucketBlobs, key, value, &blob); err != nil {
 			return err
 		}
 		if blob.GetReferences() != i.references[digest] {
@@ -313,7 +314,7 @@ func (i *invariants) blobs() error {
 	for digest, references := range i.references {
 		i.t.Errorf("blob %s has %d references and does not exist", digest, references)
 	}
-	counted, err := i.number(bucketCluster, keyBlobCount)
+	counted, err := i.Number(bucketCluster, keyBlobCount)
 	if counted != count {
 		i.t.Errorf("there are %d blobs, the counter says %d", count, counted)
 	}
@@ -327,7 +328,7 @@ func (i *invariants) owned(ids [][]byte, size uint64, isOwner func(*proto.Extent
 		id := ids[0]
 		i.expect(bucketExtents, id)
 		var extent proto.ExtentRecord
-		if err := i.mustRecord(bucketExtents, id, &extent); err != nil {
+		if err := i.MustRecord(bucketExtents, id, &extent); err != nil {
 			return err
 		}
 		size -= extent.GetExtent().GetSize()
@@ -364,9 +365,9 @@ func (i *invariants) inline(e *proto.Extent, end uint64) error {
 
 func (i *invariants) extents() error {
 	usage := map[string]*proto.ShardUsage{}
-	err := i.scan(bucketExtents, span{}, func(key, value []byte) error {
+	err := i.Scan(bucketExtents, span{}, func(key, value []byte) error {
 		var record proto.ExtentRecord
-		if err := decode(bucketExtents, key, value, &record); err != nil {
+		if err := state.Decode(bucketExtents, key, value, &record); err != nil {
 			return err
 		}
 		for _, damaged := range record.GetExtent().GetDamagedShards() {
@@ -388,7 +389,7 @@ func (i *invariants) extents() error {
 			usage[holder].Bytes += shardBytes(record.GetExtent())
 			shard := keyOf(holder, string(key))
 			i.expect(bucketShardsByNode, shard)
-			value, _, err := i.value(bucketShardsByNode, shard)
+			value, _, err := i.Value(bucketShardsByNode, shard)
 			if err != nil {
 				return err
 			}
@@ -401,9 +402,9 @@ func (i *invariants) extents() error {
 	if err != nil {
 		return err
 	}
-	return i.scan(bucketShardUsage, span{}, func(key, value []byte) error {
+	return i.Scan(bucketShardUsage, span{}, func(key, value []byte) error {
 		var counted proto.ShardUsage
-		if err := decode(bucketShardUsage, key, value, &counted); err != nil {
+		if err := state.Decode(bucketShardUsage, key, value, &counted); err != nil {
 			return err
 		}
 		if !pb.Equal(&counted, usage[string(key)]) {
@@ -414,7 +415,7 @@ func (i *invariants) extents() error {
 }
 
 func (i *invariants) requests() error {
-	return i.scan(bucketRequestOrder, span{}, func(_, id []byte) error {
+	return i.Scan(bucketRequestOrder, span{}, func(_, id []byte) error {
 		i.expect(bucketRequests, id)
 		return nil
 	})

@@ -64,7 +64,7 @@ func (c *commandTx) putIssuer(command *proto.PutIssuer) error {
 	if err := CheckIssuerApart(next, others); err != nil {
 		return invalid("%v", err)
 	}
-	next.Revision = c.at.logIndex
+	next.Revision = c.At.LogIndex
 	return issuerTable.put(c, next)
 }
 

@@ -63,16 +63,16 @@ func (c *commandTx) changeLayer(digest string, old, next *proto.LayerState) erro
 		}
 	}
 	if key := layerQueueKey(digest, old); key != nil {
-		if err := c.remove(bucketLayerQueue, key); err != nil {
+		if err := c.Remove(bucketLayerQueue, key); err != nil {
 			return err
 		}
 	}
 	if next == nil {
-		return c.remove(bucketLayers, keyOf(digest))
+		return c.Remove(bucketLayers, keyOf(digest))
 	}
-	next.Revision = c.at.logIndex
+	next.Revision = c.At.LogIndex
 	if key := layerQueueKey(digest, next); key != nil {
-		if err := c.putValue(bucketLayerQueue, key, nil); err != nil {
+		if err := c.PutValue(bucketLayerQueue, key, nil); err != nil {
 			return err
 		}
 	}
@@ -124,7 +124,7 @@ func checkLayerState(command *proto.PutLayerState) error {
 }
 
 func (c *commandTx) announceLayer(digest, reason string) error {
-	repositories, _, err := c.suffixes(bucketRepositoriesByBlob, span{prefix: keyOf(digest, "")}, maxLayerEvents)
+	repositories, _, err := c.Suffixes(bucketRepositoriesByBlob, span{Prefix: keyOf(digest, "")}, maxLayerEvents)
 	if err != nil {
 		return err
 	}
@@ -170,7 +170,7 @@ func (c *commandTx) dropLayer(digest string) error {
 // replaceInList replaces an extent's id in the state of the layer that owns it.
 func (c *commandTx) replaceInList(digest string, id []byte, next []*proto.Extent) error {
 	var state proto.LayerState
-	if err := c.mustRecord(bucketLayers, keyOf(digest), &state); err != nil {
+	if err := c.MustRecord(bucketLayers, keyOf(digest), &state); err != nil {
 		return err
 	}
 	ids, err := replaceID(state.GetList().GetExtentIds(), id, idsOf(next))
@@ -217,13 +217,13 @@ func (s *Store) LocalLayer(digest string) (state *proto.LayerState, extents []*p
 // nil at the end.
 func (s *Store) LocalLostLists(after []byte) (digests []string, next []byte, err error) {
 	err = s.viewLayers(func(v view) error {
-		ids, more, err := v.suffixes(bucketDegraded, span{after: after}, MaxRetriedLayers)
+		ids, more, err := v.Suffixes(bucketDegraded, span{After: after}, MaxRetriedLayers)
 		if err != nil {
 			return err
 		}
 		for _, id := range ids {
 			var record proto.ExtentRecord
-			if err := v.mustRecord(bucketExtents, []byte(id), &record); err != nil {
+			if err := v.MustRecord(bucketExtents, []byte(id), &record); err != nil {
 				return err
 			}
 			missing := missingShards(record.GetExtent(), map[string]bool{"": true})
@@ -244,7 +244,7 @@ func (s *Store) LocalLostLists(after []byte) (digests []string, next []byte, err
 func (s *Store) LocalOutdatedLayers(version uint32, after string) (layers []QueuedLayer, next string, err error) {
 	const page = 500
 	err = s.viewLayers(func(v view) error {
-		digests, more, err := v.suffixes(bucketLayers, span{after: []byte(after)}, page)
+		digests, more, err := v.Suffixes(bucketLayers, span{After: []byte(after)}, page)
 		if err != nil {
 			return err
 		}

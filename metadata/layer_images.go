@@ -69,7 +69,7 @@ func (l *layerStates) image(v view, repository string, manifest *proto.Manifest)
 	for i, descriptor := range layers {
 		layer := &image.Layers[i]
 		layer.Descriptor = descriptor
-		if layer.Linked, err = v.has(bucketLinks, keyOf(repository, descriptor.GetDigest())); err == nil && layer.Linked {
+		if layer.Linked, err = v.Has(bucketLinks, keyOf(repository, descriptor.GetDigest())); err == nil && layer.Linked {
 			layer.State, err = l.of(v, descriptor.GetDigest())
 		}
 		if err != nil {
@@ -120,13 +120,13 @@ func (s *Store) LocalLayeredImage(repository, digest string) (image LayeredImage
 func (s *Store) EachLayeredImage(ctx context.Context, repositories []string, visit func(LayeredImage)) error {
 	states, page := s.newLayerStates(), []LayeredImage(nil)
 	for _, repository := range repositories {
-		keys := span{prefix: keyOf(repository, "")}
+		keys := span{Prefix: keyOf(repository, "")}
 		for more := true; more; {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
 			err := s.machine.view(func(v view) (err error) {
-				page, keys.after, err = states.page(v, repository, keys, page[:0])
+				page, keys.After, err = states.page(v, repository, keys, page[:0])
 				return err
 			})
 			if err != nil {
@@ -135,7 +135,7 @@ func (s *Store) EachLayeredImage(ctx context.Context, repositories []string, vis
 			for _, image := range page {
 				visit(image)
 			}
-			more = keys.after != nil
+			more = keys.After != nil
 		}
 	}
 	return nil
@@ -146,7 +146,7 @@ func (s *Store) LocalLayeredImages(repository, after string) (images []LayeredIm
 	states := s.newLayerStates()
 	var last []byte
 	err = s.machine.view(func(v view) error {
-		images, last, err = states.page(v, repository, span{prefix: keyOf(repository, ""), after: []byte(after)}, nil)
+		images, last, err = states.page(v, repository, span{Prefix: keyOf(repository, ""), After: []byte(after)}, nil)
 		return err
 	})
 	return images, string(last), err
@@ -175,12 +175,12 @@ func (l *layerStates) page(v view, repository string, keys span, images []Layere
 // LocalTagsOf returns at most limit tags that point at a manifest, or at an index that lists it, from this node's state.
 func (s *Store) LocalTagsOf(repository, digest string, limit int) (tags []string, err error) {
 	err = s.machine.view(func(v view) error {
-		indexes, _, err := v.suffixes(bucketManifestParents, span{prefix: keyOf(repository, digest, "")}, maxNamingIndexes)
+		indexes, _, err := v.Suffixes(bucketManifestParents, span{Prefix: keyOf(repository, digest, "")}, maxNamingIndexes)
 		if err != nil {
 			return err
 		}
 		for _, named := range append([]string{digest}, indexes...) {
-			more, _, err := v.suffixes(bucketTagsByManifest, span{prefix: keyOf(repository, named, "")}, limit-len(tags))
+			more, _, err := v.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, named, "")}, limit-len(tags))
 			if err != nil {
 				return err
 			}

@@ -32,10 +32,10 @@ func (c *commandTx) movePull(repository, reference string, from, to int64) error
 	if c.level < pullOrderLevel || from == to || !isDigest(reference) {
 		return nil
 	}
-	if err := c.remove(bucketManifestsByPull, pullOrderKey(from, repository, reference)); err != nil || to == 0 {
+	if err := c.Remove(bucketManifestsByPull, pullOrderKey(from, repository, reference)); err != nil || to == 0 {
 		return err
 	}
-	return c.putValue(bucketManifestsByPull, pullOrderKey(to, repository, reference), nil)
+	return c.PutValue(bucketManifestsByPull, pullOrderKey(to, repository, reference), nil)
 }
 
 func (c *commandTx) sortOldPull(repository, reference string) error {
@@ -51,7 +51,7 @@ func (s *Store) HasPullOrder() (bool, error) {
 	if s.Level() < pullOrderLevel {
 		return false, nil
 	}
-	pending, err := readLocal(s, func(v view) (bool, error) { return v.has(bucketCluster, []byte(keyPullOrder)) })
+	pending, err := readLocal(s, func(v view) (bool, error) { return v.Has(bucketCluster, []byte(keyPullOrder)) })
 	return !pending, err
 }
 
@@ -100,8 +100,8 @@ func (s *Store) LocalImagesByPull(ctx context.Context, repositories []string, af
 
 // pulled reads a page of bucketManifestsByPull, and returns how far it has come.
 func (l *layerStates) pulled(v view, repositories []string, after ImagePlace) (slice ImageSlice, reached ImagePlace, _ error) {
-	rest := span{after: pullOrderKey(after.PulledUnixMs, after.Repository, after.Through)}
-	keys, more, err := v.suffixes(bucketManifestsByPull, rest, layeredImagesPage)
+	rest := span{After: pullOrderKey(after.PulledUnixMs, after.Repository, after.Through)}
+	keys, more, err := v.Suffixes(bucketManifestsByPull, rest, layeredImagesPage)
 	if err != nil {
 		return slice, reached, err
 	}

@@ -110,7 +110,7 @@ func (c *commandTx) queueLayer(digest string, backlog bool) error {
 	case err != nil:
 		return err
 	case old == nil:
-		if exists, err := c.has(bucketBlobs, keyOf(digest)); err != nil || !exists {
+		if exists, err := c.Has(bucketBlobs, keyOf(digest)); err != nil || !exists {
 			return err
 		}
 	case backlog || !old.GetBacklog() || old.GetPhase() != proto.LayerPhase_LAYER_PHASE_WAITING || old.GetTries() > 0:
@@ -124,7 +124,7 @@ func (c *commandTx) queueLateLayer(repository, digest string) error {
 	if c.level < InventoryLevel {
 		return nil
 	}
-	manifests, _, err := c.suffixes(bucketBlobReferences, span{prefix: keyOf(repository, digest, "")}, 1)
+	manifests, _, err := c.Suffixes(bucketBlobReferences, span{Prefix: keyOf(repository, digest, "")}, 1)
 	if err != nil || len(manifests) == 0 {
 		return err
 	}
@@ -133,7 +133,7 @@ func (c *commandTx) queueLateLayer(repository, digest string) error {
 
 func (c *commandTx) queueLayersOf(key []byte, backlog bool) error {
 	var manifest proto.Manifest
-	if found, err := c.record(bucketManifests, key, &manifest); err != nil || !found {
+	if found, err := c.Record(bucketManifests, key, &manifest); err != nil || !found {
 		return err
 	}
 	return c.queueLayers(&manifest, backlog)
@@ -145,18 +145,18 @@ func (c *commandTx) followInventorySetting(had bool, next *proto.Settings) error
 	case has == had:
 		return nil
 	case has:
-		return c.putValue(bucketCluster, []byte(keyOldLayers), nil)
+		return c.PutValue(bucketCluster, []byte(keyOldLayers), nil)
 	default:
-		return c.remove(bucketCluster, []byte(keyOldLayers))
+		return c.Remove(bucketCluster, []byte(keyOldLayers))
 	}
 }
 
 func (c *commandTx) queueOldLayers(*proto.QueueOldLayers) error {
-	last, pending, err := c.value(bucketCluster, []byte(keyOldLayers))
+	last, pending, err := c.Value(bucketCluster, []byte(keyOldLayers))
 	if err != nil || !pending {
 		return err
 	}
-	keys, more, err := c.suffixes(bucketManifestAges, span{after: last}, oldLayersPage)
+	keys, more, err := c.Suffixes(bucketManifestAges, span{After: last}, oldLayersPage)
 	if err != nil {
 		return err
 	}
@@ -170,9 +170,9 @@ func (c *commandTx) queueOldLayers(*proto.QueueOldLayers) error {
 		}
 	}
 	if !more {
-		return c.remove(bucketCluster, []byte(keyOldLayers))
+		return c.Remove(bucketCluster, []byte(keyOldLayers))
 	}
-	return c.putValue(bucketCluster, []byte(keyOldLayers), []byte(keys[len(keys)-1]))
+	return c.PutValue(bucketCluster, []byte(keyOldLayers), []byte(keys[len(keys)-1]))
 }
 
 // QueueOldLayers queues the layers of some more images, while LayerCounts.CatchingUp is set. Errors: ErrLevel, ErrUnavailable,
@@ -195,11 +195,11 @@ func (s *Store) LocalLayerCounts() (counts LayerCounts, err error) {
 			proto.LayerPhase_LAYER_PHASE_WAITING: &counts.Waiting, proto.LayerPhase_LAYER_PHASE_READING: &counts.Reading,
 			proto.LayerPhase_LAYER_PHASE_EXAMINED: &counts.Examined, proto.LayerPhase_LAYER_PHASE_NOT_EXAMINED: &counts.NotExamined,
 		} {
-			if *count, err = v.number(bucketCluster, phaseCounters[phase]); err != nil {
+			if *count, err = v.Number(bucketCluster, phaseCounters[phase]); err != nil {
 				return err
 			}
 		}
-		counts.CatchingUp, err = v.has(bucketCluster, []byte(keyOldLayers))
+		counts.CatchingUp, err = v.Has(bucketCluster, []byte(keyOldLayers))
 		return err
 	})
 	return counts, err
@@ -214,12 +214,12 @@ type QueuedLayer struct {
 // LocalLayerQueue returns at most limit layers of a queue in this node's state. They follow the layer after, or are the first if
 // that is nil.
 func (s *Store) LocalLayerQueue(queue LayerQueue, after *QueuedLayer, limit int) (layers []QueuedLayer, err error) {
-	keys := span{prefix: []byte(queue)}
+	keys := span{Prefix: []byte(queue)}
 	if after != nil {
-		keys.after = timeKey(after.State.GetTimeUnixMs(), after.Digest)
+		keys.After = timeKey(after.State.GetTimeUnixMs(), after.Digest)
 	}
 	err = s.viewLayers(func(v view) error {
-		rests, _, err := v.suffixes(bucketLayerQueue, keys, limit)
+		rests, _, err := v.Suffixes(bucketLayerQueue, keys, limit)
 		if err != nil {
 			return err
 		}
@@ -228,7 +228,7 @@ func (s *Store) LocalLayerQueue(queue LayerQueue, after *QueuedLayer, limit int)
 			if _, layer.Digest, err = splitTimeKey([]byte(rest)); err != nil {
 				return err
 			}
-			if err := v.mustRecord(bucketLayers, keyOf(layer.Digest), layer.State); err != nil {
+			if err := v.MustRecord(bucketLayers, keyOf(layer.Digest), layer.State); err != nil {
 				return err
 			}
 			layers = append(layers, layer)
@@ -250,7 +250,7 @@ func (s *Store) LocalQueuedDigests(queue LayerQueue, limit int) (digests []strin
 // LocalProjectOfBlob returns the first element of the name of a repository that has a blob; empty if none has.
 func (s *Store) LocalProjectOfBlob(digest string) (string, error) {
 	return readLocal(s, func(v view) (string, error) {
-		repositories, _, err := v.suffixes(bucketRepositoriesByBlob, span{prefix: keyOf(digest, "")}, 1)
+		repositories, _, err := v.Suffixes(bucketRepositoriesByBlob, span{Prefix: keyOf(digest, "")}, 1)
 		return policy.ProjectName(cmp.Or(repositories...)), err
 	})
 }

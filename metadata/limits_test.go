@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	bolt "go.etcd.io/bbolt"
 )
 
 var limitEntries = flag.Int("limits", 200_000, "how many tags, and as many blobs, BenchmarkLimits puts into the state; a multiple of 200,000")
@@ -89,13 +91,12 @@ func (m *limitsMeasure) sizes(size int) {
 	m.must(err)
 	m.table.add("database file, MiB", mebibytes(info.Size()))
 	used := map[string]int{}
-	m.must(m.machine().view(func(v view) error {
+	inspectFile(m.b, m.machine(), func(tx *bolt.Tx) {
 		for _, bucket := range stateBuckets(m.machine().Level()) {
-			stats := v.tx.Bucket([]byte(bucket)).Stats()
+			stats := tx.Bucket([]byte(bucket)).Stats()
 			used[limitsGroup(bucket)] += stats.LeafAlloc + stats.BranchAlloc
 		}
-		return nil
-	}))
+	})
 	m.table.add("database, bytes a tag", float64(used["tag"])/float64(size))
 	m.table.add("database, bytes a manifest of 10 blobs", float64(used["manifest"])/float64(size/tagsPerImage))
 	m.table.add("database, bytes a blob", float64(used["blob"])/float64(size))

@@ -65,13 +65,13 @@ func (c *commandTx) list(repository string) error {
 	if c.level < listingsLevel {
 		return nil
 	}
-	if listed, err := c.has(bucketListings, keyOf(repository)); err != nil || listed {
+	if listed, err := c.Has(bucketListings, keyOf(repository)); err != nil || listed {
 		return err
 	}
 	usage, err := c.scopeUsage(policy.Scope{Name: repository})
 	listing := &proto.Listing{PushedUnixMs: usage.GetPushedUnixMs(), Bytes: liveBytes(usage), Pulls: usage.GetPulls()}
 	for _, order := range numberedOrders {
-		err = errors.Join(err, c.putValue(bucketListingOrders, order.key(repository, listing), nil))
+		err = errors.Join(err, c.PutValue(bucketListingOrders, order.key(repository, listing), nil))
 	}
 	return errors.Join(err, c.put(bucketListings, keyOf(repository), listing))
 }
@@ -88,14 +88,14 @@ func (c *commandTx) listOldRepository(repository, _ string) error {
 // editListing changes a listing, and moves it in the orders. It passes over a repository that is gone, or that the backfill has yet to list.
 func (c *commandTx) editListing(repository string, edit func(*proto.Listing)) error {
 	old := &proto.Listing{}
-	if found, err := c.record(bucketListings, keyOf(repository), old); err != nil || !found {
+	if found, err := c.Record(bucketListings, keyOf(repository), old); err != nil || !found {
 		return err
 	}
 	listing := pb.CloneOf(old)
 	edit(listing)
 	for _, order := range numberedOrders {
 		if from, to := order.key(repository, old), order.key(repository, listing); string(from) != string(to) {
-			if err := errors.Join(c.remove(bucketListingOrders, from), c.putValue(bucketListingOrders, to, nil)); err != nil {
+			if err := errors.Join(c.Remove(bucketListingOrders, from), c.PutValue(bucketListingOrders, to, nil)); err != nil {
 				return err
 			}
 		}
@@ -125,9 +125,9 @@ func (c *commandTx) unlist(repository string) error {
 		return nil
 	}
 	listing := &proto.Listing{}
-	_, err := c.record(bucketListings, keyOf(repository), listing)
+	_, err := c.Record(bucketListings, keyOf(repository), listing)
 	for _, order := range numberedOrders {
-		err = errors.Join(err, c.remove(bucketListingOrders, order.key(repository, listing)))
+		err = errors.Join(err, c.Remove(bucketListingOrders, order.key(repository, listing)))
 	}
-	return errors.Join(err, c.remove(bucketListingOrders, queueKey(repository)), c.remove(bucketListings, keyOf(repository)))
+	return errors.Join(err, c.Remove(bucketListingOrders, queueKey(repository)), c.Remove(bucketListings, keyOf(repository)))
 }

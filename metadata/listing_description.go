@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -29,7 +30,7 @@ func (c *commandTx) describeRepository(command *proto.DescribeRepository) error 
 	if err := c.requireRepository(repository); err != nil {
 		return err
 	}
-	if _, err := c.record(bucketDescriptions, keyOf(repository), description); err != nil {
+	if _, err := c.Record(bucketDescriptions, keyOf(repository), description); err != nil {
 		return err
 	}
 	text, readme := *cmp.Or(command.Text, &description.Text), *cmp.Or(command.Readme, &description.Readme)
@@ -49,7 +50,7 @@ func (c *commandTx) putDescription(repository string, description *proto.Descrip
 	}
 	err := errors.Join(c.list(repository), c.editListing(repository, func(listing *proto.Listing) { listing.Description = description.GetText() }))
 	if description.GetText() == "" && description.GetReadme() == "" {
-		return errors.Join(err, c.remove(bucketDescriptions, keyOf(repository)))
+		return errors.Join(err, c.Remove(bucketDescriptions, keyOf(repository)))
 	}
 	return errors.Join(err, c.put(bucketDescriptions, keyOf(repository), description))
 }
@@ -70,10 +71,10 @@ func (c *commandTx) deleteDescription(repository string) error {
 		return nil
 	}
 	description := &proto.Description{}
-	if found, err := c.record(bucketDescriptions, keyOf(repository), description); err != nil || !found {
+	if found, err := c.Record(bucketDescriptions, keyOf(repository), description); err != nil || !found {
 		return err
 	}
-	return errors.Join(c.remove(bucketDescriptions, keyOf(repository)), c.put(bucketDeletedDescriptions, keyOf(repository), description), c.releaseDescription(repository))
+	return errors.Join(c.Remove(bucketDescriptions, keyOf(repository)), c.put(bucketDeletedDescriptions, keyOf(repository), description), c.releaseDescription(repository))
 }
 
 // releaseDescription drops a deleted repository's description if history has nothing more of it.
@@ -81,13 +82,13 @@ func (c *commandTx) releaseDescription(repository string) error {
 	if c.level < listingsLevel {
 		return nil
 	}
-	if waits, err := c.has(bucketDeletedDescriptions, keyOf(repository)); err != nil || !waits {
+	if waits, err := c.Has(bucketDeletedDescriptions, keyOf(repository)); err != nil || !waits {
 		return err
 	}
-	if kept, err := c.hasPrefix(bucketDeleted, keyOf(repository, "")); err != nil || kept {
+	if kept, err := c.HasPrefix(bucketDeleted, keyOf(repository, "")); err != nil || kept {
 		return err
 	}
-	return c.remove(bucketDeletedDescriptions, keyOf(repository))
+	return c.Remove(bucketDeletedDescriptions, keyOf(repository))
 }
 
 // restoreDescription brings back a deleted repository's description, unless somebody has written a new one.
@@ -96,18 +97,18 @@ func (c *commandTx) restoreDescription(repository string) error {
 		return nil
 	}
 	description := &proto.Description{}
-	if waits, err := c.record(bucketDeletedDescriptions, keyOf(repository), description); err != nil || !waits {
+	if waits, err := c.Record(bucketDeletedDescriptions, keyOf(repository), description); err != nil || !waits {
 		return err
 	}
-	return errors.Join(c.remove(bucketDeletedDescriptions, keyOf(repository)), c.addDescription(repository, description))
+	return errors.Join(c.Remove(bucketDeletedDescriptions, keyOf(repository)), c.addDescription(repository, description))
 }
 
 // addDescription is putDescription for a repository that exists and has none. It passes over others.
 func (c *commandTx) addDescription(repository string, description *proto.Description) error {
-	if exists, err := c.has(bucketRepositories, keyOf(repository)); err != nil || !exists {
+	if exists, err := c.Has(bucketRepositories, keyOf(repository)); err != nil || !exists {
 		return err
 	}
-	if described, err := c.has(bucketDescriptions, keyOf(repository)); err != nil || described {
+	if described, err := c.Has(bucketDescriptions, keyOf(repository)); err != nil || described {
 		return err
 	}
 	return c.putDescription(repository, description)
@@ -136,7 +137,7 @@ func (a *Archive) ExportDescriptions(ctx context.Context, send func(*proto.Impor
 	for _, b := range []bucket{bucketDescriptions, bucketDeletedDescriptions} {
 		err := a.eachRecord(ctx, b, nil, func(_ view, repository string, value []byte) error {
 			imported := &proto.ImportedDescription{Repository: repository, Description: &proto.Description{}, Deleted: b == bucketDeletedDescriptions}
-			if err := decode(b, []byte(repository), value, imported.GetDescription()); err != nil {
+			if err := state.Decode(b, []byte(repository), value, imported.GetDescription()); err != nil {
 				return err
 			}
 			part.Descriptions, size = append(part.Descriptions, imported), size+len(repository)+len(value)
@@ -183,10 +184,10 @@ func (s *Store) Description(ctx context.Context, repository string) (*proto.Desc
 		if err := v.notFound(repository, nil); err != nil {
 			return err
 		}
-		if level, err := v.level(); err != nil || level < listingsLevel {
+		if level, err := v.Level(); err != nil || level < listingsLevel {
 			return err
 		}
-		_, err := v.record(bucketDescriptions, keyOf(repository), description)
+		_, err := v.Record(bucketDescriptions, keyOf(repository), description)
 		return err
 	})
 }

@@ -21,8 +21,8 @@ func (i *invariants) listings() error {
 	var expected []string
 	for _, repository := range repositories {
 		listing, description := &proto.Listing{}, &proto.Description{}
-		noError(i.t, i.mustRecord(bucketListings, keyOf(repository), listing))
-		_, err := i.record(bucketDescriptions, keyOf(repository), description)
+		noError(i.t, i.MustRecord(bucketListings, keyOf(repository), listing))
+		_, err := i.Record(bucketDescriptions, keyOf(repository), description)
 		noError(i.t, err)
 		usage, err := i.scopeUsage(policy.Scope{Name: repository})
 		noError(i.t, err)
@@ -48,7 +48,7 @@ func (i *invariants) listings() error {
 		}
 	}
 	for _, repository := range i.keys(bucketDeletedDescriptions) {
-		if kept, err := i.hasPrefix(bucketDeleted, keyOf(repository, "")); err != nil || !kept {
+		if kept, err := i.HasPrefix(bucketDeleted, keyOf(repository, "")); err != nil || !kept {
 			i.t.Errorf("history has nothing of repository %s but its description (%v)", repository, err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -82,7 +83,7 @@ func (s *Store) FindRepositories(ctx context.Context, query RepositoryQuery) (pa
 // checkListed fails while not all repositories have listings.
 func (v view) checkListed() error {
 	return atLevel(listingsLevel, func(v view) error {
-		if pending, err := v.has(bucketCluster, []byte(keyListings)); err != nil || pending {
+		if pending, err := v.Has(bucketCluster, []byte(keyListings)); err != nil || pending {
 			return cmp.Or(err, ErrRepositoriesUnsorted)
 		}
 		return nil
@@ -158,7 +159,7 @@ func (f *finder) find(v view) error {
 
 // followOrder looks at some keys of the order, and reports whether that was enough.
 func (f *finder) followOrder(v view, looks int) (done bool, err error) {
-	err = v.scan(bucketListingOrders, span{prefix: []byte(f.Order), after: []byte(f.After)}, func(place, _ []byte) error {
+	err = v.Scan(bucketListingOrders, span{Prefix: []byte(f.Order), After: []byte(f.After)}, func(place, _ []byte) error {
 		if looks--; looks < 0 || f.isFull() {
 			return errStop
 		}
@@ -166,7 +167,7 @@ func (f *finder) followOrder(v view, looks int) (done bool, err error) {
 		if _, wanted := slices.BinarySearch(f.Among, repository); err != nil || !wanted {
 			return err
 		}
-		value, _, err := v.value(bucketListings, keyOf(repository))
+		value, _, err := v.Value(bucketListings, keyOf(repository))
 		return cmp.Or(err, f.consider(repository, value))
 	})
 	return looks >= 0 || f.isFull(), err
@@ -176,14 +177,14 @@ func (f *finder) followOrder(v view, looks int) (done bool, err error) {
 func (v view) eachListing(repositories []string, visit func(repository string, value []byte) (more bool, err error)) (err error) {
 	for more := true; more && err == nil && len(repositories) > 0; {
 		first, skipped := repositories[0], 0
-		value, found, readErr := v.value(bucketListings, keyOf(first))
+		value, found, readErr := v.Value(bucketListings, keyOf(first))
 		if repositories, err = repositories[1:], readErr; found {
 			more, err = visit(first, value)
 		}
 		if !more || err != nil || len(repositories) == 0 {
 			break
 		}
-		err = v.scan(bucketListings, span{after: keyOf(first)}, func(key, value []byte) (err error) {
+		err = v.Scan(bucketListings, span{After: keyOf(first)}, func(key, value []byte) (err error) {
 			for len(repositories) > 0 && repositories[0] < string(key) {
 				repositories = repositories[1:]
 			}
@@ -207,7 +208,7 @@ func (f *finder) consider(repository string, value []byte) error {
 		return nil
 	}
 	listing := &proto.Listing{}
-	if err := decode(bucketListings, keyOf(repository), value, listing); err != nil {
+	if err := state.Decode(bucketListings, keyOf(repository), value, listing); err != nil {
 		return err
 	}
 	if fresh != nil {
@@ -273,13 +274,13 @@ func (s *Store) LocalListings(repositories []string) (map[string]RepositoryListi
 // listing returns a repository's listing, and whether it lacks a summary of the present tags. Without one, it goes by the usage.
 func (v view) listing(repository string) (listing *proto.Listing, outdated bool, err error) {
 	listing = &proto.Listing{}
-	level, err := v.level()
+	level, err := v.Level()
 	if err != nil || level < historyLevel {
 		return listing, false, err
 	}
 	if level >= listingsLevel {
-		if found, err := v.record(bucketListings, keyOf(repository), listing); err != nil || found {
-			queued, queueErr := v.has(bucketListingOrders, queueKey(repository))
+		if found, err := v.Record(bucketListings, keyOf(repository), listing); err != nil || found {
+			queued, queueErr := v.Has(bucketListingOrders, queueKey(repository))
 			return listing, queued, errors.Join(err, queueErr)
 		}
 	}

@@ -41,7 +41,7 @@ func (c *commandTx) queueSummary(repository string) error {
 	if c.level < listingsLevel {
 		return nil
 	}
-	return c.putValue(bucketListingOrders, queueKey(repository), binary.BigEndian.AppendUint64(nil, c.at.logIndex))
+	return c.PutValue(bucketListingOrders, queueKey(repository), binary.BigEndian.AppendUint64(nil, c.At.LogIndex))
 }
 
 func (c *commandTx) putSummaries(command *proto.PutSummaries) error {
@@ -53,7 +53,7 @@ func (c *commandTx) putSummaries(command *proto.PutSummaries) error {
 		if !isName(repository) || len(summary.GetKind()) > maxKindBytes || len(summary.GetDescription()) > maxLineBytes {
 			return invalid("summary of repository %q", repository)
 		}
-		changed, err := c.number(bucketListingOrders, string(queueKey(repository)))
+		changed, err := c.Number(bucketListingOrders, string(queueKey(repository)))
 		if err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ func (c *commandTx) putSummaries(command *proto.PutSummaries) error {
 		err = c.editListing(repository, func(listing *proto.Listing) {
 			listing.Kind, listing.ImageDescription, listing.PushedUnixMs = summary.GetKind(), summary.GetDescription(), summary.GetPushedUnixMs()
 		})
-		if err := errors.Join(err, c.remove(bucketListingOrders, queueKey(repository))); err != nil {
+		if err := errors.Join(err, c.Remove(bucketListingOrders, queueKey(repository))); err != nil {
 			return err
 		}
 	}
@@ -103,7 +103,7 @@ func (s *Store) Summarize(ctx context.Context) error {
 // queued returns at most limit repositories of the queue, after the given one.
 func (s *Store) queued(after string, limit int) (repositories []string, err error) {
 	err = s.machine.view(func(v view) error {
-		repositories, _, err = v.suffixes(bucketListingOrders, span{prefix: []byte(queuePrefix), after: []byte(after)}, limit)
+		repositories, _, err = v.Suffixes(bucketListingOrders, span{Prefix: []byte(queuePrefix), After: []byte(after)}, limit)
 		return err
 	})
 	return repositories, err
@@ -115,8 +115,8 @@ func (s *Store) summary(repository string, left *int) (*proto.Summary, error) {
 	summary := &proto.Summary{Repository: repository}
 	var main MainImage
 	err := s.machine.view(func(v view) (err error) {
-		if level, err := v.level(); err == nil && level >= listingsLevel {
-			if summary.LogIndex, err = v.number(bucketListingOrders, string(queueKey(repository))); err != nil {
+		if level, err := v.Level(); err == nil && level >= listingsLevel {
+			if summary.LogIndex, err = v.Number(bucketListingOrders, string(queueKey(repository))); err != nil {
 				return err
 			}
 		}
@@ -167,7 +167,7 @@ func (v view) mainImage(repository string) (main MainImage, pushedUnixMs int64, 
 	}
 	for _, name := range names {
 		var tag proto.Tag
-		found, err := v.record(bucketTags, keyOf(repository, name), &tag)
+		found, err := v.Record(bucketTags, keyOf(repository, name), &tag)
 		if err != nil {
 			return main, 0, err
 		}

@@ -6,7 +6,7 @@
 // the typed interface to it: it proposes writes, and answers reads that have seen every write acknowledged before them
 // on any node.
 //
-// DESIGN.md describes the buckets and keys, the invariants, the rules for commands, and each crash point.
+// DESIGN.md describes the buckets and keys, the invariants, and the rules for commands. internal/state stores the records.
 package metadata
 
 // MaxInlineManifest is the size in bytes up to which a manifest is stored in a record. Larger ones are stored as blobs,

@@ -57,8 +57,8 @@ func (c *commandTx) putMirror(command *proto.PutMirror) error {
 	if err != nil {
 		return err
 	}
-	next.Id = cmp.Or(old.GetId(), c.at.logIndex)
-	next.Revision = c.at.logIndex
+	next.Id = cmp.Or(old.GetId(), c.At.LogIndex)
+	next.Revision = c.At.LogIndex
 	if old.GetId() == 0 {
 		progress := &proto.MirrorProgress{Name: next.GetName(), Id: next.GetId(), Source: command.GetSource()}
 		if err := c.put(bucketMirrorProgress, keyOf(next.GetName()), progress); err != nil {
@@ -73,7 +73,7 @@ func (c *commandTx) deleteMirror(command *proto.DeleteMirror) error {
 	if _, err := mirrorTable.unchanged(c, name, command.GetRevision()); err != nil {
 		return err
 	}
-	return errors.Join(c.remove(bucketMirrorProgress, keyOf(name)), mirrorTable.remove(c, name))
+	return errors.Join(c.Remove(bucketMirrorProgress, keyOf(name)), mirrorTable.remove(c, name))
 }
 
 func (c *commandTx) advanceMirror(command *proto.AdvanceMirror) error {

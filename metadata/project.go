@@ -76,7 +76,7 @@ func (c *commandTx) putProject(command *proto.PutProject) error {
 	if !restored {
 		next.UpdatedUnixMs = c.now
 	}
-	next.Id, next.Revision = cmp.Or(old.GetId(), c.at.logIndex), c.at.logIndex
+	next.Id, next.Revision = cmp.Or(old.GetId(), c.At.LogIndex), c.At.LogIndex
 	next.RetentionChangedUnixMs = old.GetRetentionChangedUnixMs()
 	if !policy.SameRetention(old.GetRules(), next.GetRules()) {
 		next.RetentionChangedUnixMs = c.now
@@ -113,7 +113,7 @@ func (c *commandTx) checkSelfService(p *proto.Project, settings *proto.Settings)
 
 // hasImagesIn reports whether there are repositories with this first element, or deleted images of such in history.
 func (v view) hasImagesIn(project string) (bool, error) {
-	if found, err := v.has(bucketRepositories, keyOf(project)); err != nil || found {
+	if found, err := v.Has(bucketRepositories, keyOf(project)); err != nil || found {
 		return found, err
 	}
 	for _, in := range []struct {
@@ -122,7 +122,7 @@ func (v view) hasImagesIn(project string) (bool, error) {
 	}{
 		{bucketRepositories, []byte(project + "/")}, {bucketDeleted, []byte(project + "/")}, {bucketDeleted, keyOf(project, "")},
 	} {
-		if found, err := v.hasPrefix(in.bucket, in.prefix); err != nil || found {
+		if found, err := v.HasPrefix(in.bucket, in.prefix); err != nil || found {
 			return found, err
 		}
 	}
@@ -145,7 +145,7 @@ func (c *commandTx) deleteProject(command *proto.DeleteProject) error {
 		return err
 	}
 	others, err := c.endRolesOf(name, robots)
-	if err := cmp.Or(err, c.deleteWebhooksOf(name), c.deleteRulingsOf(name), c.remove(bucketProjects, keyOf(name))); err != nil {
+	if err := cmp.Or(err, c.deleteWebhooksOf(name), c.deleteRulingsOf(name), c.Remove(bucketProjects, keyOf(name))); err != nil {
 		return err
 	}
 	c.adoptProjects(others)
@@ -161,7 +161,7 @@ func (c *commandTx) adoptProjects(all policy.Projects) {
 func (c *commandTx) unchangedProject(name string, revision uint64, policyRevision *uint64) (*proto.Project, error) {
 	c.about = name
 	p := &proto.Project{}
-	if _, err := c.record(bucketProjects, keyOf(name), p); err != nil {
+	if _, err := c.Record(bucketProjects, keyOf(name), p); err != nil {
 		return nil, err
 	}
 	if p.GetRevision() != revision {
@@ -187,7 +187,7 @@ func (c *commandTx) checkProject(name string, revision uint64) error {
 
 // project returns a project, or nil.
 func (v view) project(name string) (*proto.Project, error) {
-	if level, err := v.level(); err != nil || level < ProjectsLevel {
+	if level, err := v.Level(); err != nil || level < ProjectsLevel {
 		return nil, err
 	}
 	return findRecord[*proto.Project](v, bucketProjects, keyOf(name))
@@ -195,7 +195,7 @@ func (v view) project(name string) (*proto.Project, error) {
 
 // eachProject visits all projects by name.
 func (v view) eachProject(visit func(*proto.Project)) error {
-	if level, err := v.level(); err != nil || level < ProjectsLevel {
+	if level, err := v.Level(); err != nil || level < ProjectsLevel {
 		return err
 	}
 	return scanRecords(v, bucketProjects, span{}, func(_ []byte, p *proto.Project) error {

@@ -128,12 +128,12 @@ func (c *commandTx) checkRepositoryLimit(project string) error {
 		return err
 	}
 	var count uint64
-	if exists, err := c.has(bucketRepositories, keyOf(project)); err != nil {
+	if exists, err := c.Has(bucketRepositories, keyOf(project)); err != nil {
 		return err
 	} else if exists {
 		count++
 	}
-	err = c.scan(bucketRepositories, span{prefix: []byte(project + "/")}, func(_, _ []byte) error {
+	err = c.Scan(bucketRepositories, span{Prefix: []byte(project + "/")}, func(_, _ []byte) error {
 		if count++; count >= most {
 			return errStop
 		}

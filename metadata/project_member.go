@@ -43,7 +43,7 @@ func (c *commandTx) endRolesOf(project string, robots []string) (policy.Projects
 			continue
 		}
 		record := &proto.Project{}
-		if err := c.mustRecord(bucketProjects, keyOf(other.Name), record); err != nil {
+		if err := c.MustRecord(bucketProjects, keyOf(other.Name), record); err != nil {
 			return policy.Projects{}, err
 		}
 		change := &proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_PROJECT_CHANGED, Subject: other.Name, Project: other.Name}
@@ -56,7 +56,7 @@ func (c *commandTx) endRolesOf(project string, robots []string) (policy.Projects
 		if len(change.Details) == 0 {
 			continue
 		}
-		record.Revision, record.UpdatedUnixMs = c.at.logIndex, c.now
+		record.Revision, record.UpdatedUnixMs = c.At.LogIndex, c.now
 		if err := cmp.Or(c.put(bucketProjects, keyOf(other.Name), record), c.recordChange(change)); err != nil {
 			return policy.Projects{}, err
 		}

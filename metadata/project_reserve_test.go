@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"testing"
 
-	bolt "go.etcd.io/bbolt"
-
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -54,10 +52,10 @@ func TestUsersLeaveProjectsToOperators(t *testing.T) {
 
 func TestOthersLeaveRoomForWebhooks(t *testing.T) {
 	s, log := openWithProjects(t, "pay")
-	noError(t, log.update(func(tx *bolt.Tx) (err error) {
+	noError(t, update(log.machine, func(c *commandTx) (err error) {
 		for i := range MaxProjectWebhooks {
 			key := keyOf(fmt.Sprintf("team%04d+hook", i))
-			err = errors.Join(err, tx.Bucket([]byte(webhookTable.bucket)).Put(key, seal(webhookTable.bucket, key, nil)))
+			err = errors.Join(err, c.PutValue(webhookTable.bucket, key, nil))
 		}
 		return err
 	}))

@@ -22,15 +22,15 @@ func (c *commandTx) moveRobot(name, from, to string) error {
 	if c.level < projectRobotsLevel || from == to {
 		return nil
 	}
-	if err := c.remove(bucketRobotsByProject, keyOf(from, name)); err != nil || to == "" {
+	if err := c.Remove(bucketRobotsByProject, keyOf(from, name)); err != nil || to == "" {
 		return err
 	}
-	return c.putValue(bucketRobotsByProject, keyOf(to, name), nil)
+	return c.PutValue(bucketRobotsByProject, keyOf(to, name), nil)
 }
 
 func (c *commandTx) listOldRobot(name, _ string) error {
 	var account proto.Account
-	if err := c.mustRecord(bucketAccounts, keyOf(name), &account); err != nil {
+	if err := c.MustRecord(bucketAccounts, keyOf(name), &account); err != nil {
 		return err
 	}
 	return c.moveRobot(name, "", account.GetProject())
@@ -38,12 +38,12 @@ func (c *commandTx) listOldRobot(name, _ string) error {
 
 // robotsOf returns the sorted names of a project's robots. Until they are all listed, it has to read every account.
 func (c *commandTx) robotsOf(project string) (names []string, _ error) {
-	pending, err := c.has(bucketCluster, []byte(keyProjectRobots))
+	pending, err := c.Has(bucketCluster, []byte(keyProjectRobots))
 	if err != nil {
 		return nil, err
 	}
 	if c.level >= projectRobotsLevel && !pending {
-		names, _, err = c.suffixes(bucketRobotsByProject, span{prefix: keyOf(project, "")}, math.MaxInt)
+		names, _, err = c.Suffixes(bucketRobotsByProject, span{Prefix: keyOf(project, "")}, math.MaxInt)
 		return names, err
 	}
 	err = scanRecords(c.view, bucketAccounts, span{}, func(_ []byte, account *proto.Account) error {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -324,7 +325,7 @@ func (w *world) check() {
 func (w *world) checkPromises(v view) error {
 	for b, kept := range map[bucket]map[name]time.Time{bucketLinks: w.blobs, bucketManifests: w.manifests} {
 		for what, until := range kept {
-			switch found, err := v.has(b, keyOf(what.repository, what.digest)); {
+			switch found, err := v.Has(b, keyOf(what.repository, what.digest)); {
 			case err != nil || !found && w.now.Before(until):
 				w.t.Errorf("%v is gone from %s, and was promised for %s more (%v)", what, b, until.Sub(w.now), err)
 			case !found:
@@ -341,17 +342,17 @@ func (w *world) checkPromises(v view) error {
 // that refers to a manifest.
 func (w *world) checkManifests(v view) error {
 	for referrer, subject := range w.referrers {
-		gone, err := v.has(bucketManifests, keyOf(referrer.repository, referrer.digest))
+		gone, err := v.Has(bucketManifests, keyOf(referrer.repository, referrer.digest))
 		gone = !gone && !w.deleted[referrer]
-		there, subjectErr := v.has(bucketManifests, keyOf(subject.repository, subject.digest))
+		there, subjectErr := v.Has(bucketManifests, keyOf(subject.repository, subject.digest))
 		if err := errors.Join(err, subjectErr); err != nil || gone && there {
 			w.t.Errorf("referrer %v is gone, its subject is there (%v)", referrer, err)
 		}
 	}
 	clear(w.referrers)
-	return v.scan(bucketManifests, span{}, func(key, value []byte) error {
+	return v.Scan(bucketManifests, span{}, func(key, value []byte) error {
 		var manifest proto.Manifest
-		if err := decode(bucketManifests, key, value, &manifest); err != nil {
+		if err := state.Decode(bucketManifests, key, value, &manifest); err != nil {
 			return err
 		}
 		repository, digest := splitRepositoryKey(string(key))
@@ -360,12 +361,12 @@ func (w *world) checkManifests(v view) error {
 			w.happened["a referrer"] = true
 		}
 		for _, blob := range manifest.GetBlobs() {
-			if found, err := v.has(bucketLinks, keyOf(repository, blob.GetDigest())); err != nil || !found {
+			if found, err := v.Has(bucketLinks, keyOf(repository, blob.GetDigest())); err != nil || !found {
 				w.t.Errorf("manifest %q refers to %s, which is gone (%v)", key, blob.GetDigest(), err)
 			}
 		}
 		for _, child := range manifest.GetManifests() {
-			found, err := v.has(bucketManifests, keyOf(repository, child.GetDigest()))
+			found, err := v.Has(bucketManifests, keyOf(repository, child.GetDigest()))
 			if err != nil || !found && !w.deleted[name{repository, child.GetDigest()}] {
 				w.t.Errorf("index %q lists %s, which is gone (%v)", key, child.GetDigest(), err)
 			}

@@ -38,7 +38,7 @@ func (c *commandTx) putProvenance(command *proto.PutProvenance) (err error) {
 	for _, record := range command.GetRecords() {
 		key := keyOf(record.GetSource(), record.GetSection(), record.GetName())
 		if len(record.GetParts()) == 0 {
-			err = c.remove(bucketProvenance, key)
+			err = c.Remove(bucketProvenance, key)
 		} else {
 			err = c.put(bucketProvenance, key, record)
 		}

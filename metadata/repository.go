@@ -10,7 +10,7 @@ import (
 // ensureRepository creates the repository if it does not exist. The first blob or manifest does that; an upload that
 // has only begun does not.
 func (c *commandTx) ensureRepository(repository string) error {
-	exists, err := c.has(bucketRepositories, keyOf(repository))
+	exists, err := c.Has(bucketRepositories, keyOf(repository))
 	if err != nil || exists {
 		return err
 	}
@@ -29,7 +29,7 @@ func (c *commandTx) ensureRepository(repository string) error {
 
 // requireRepository refuses a command on a repository that does not exist.
 func (c *commandTx) requireRepository(repository string) error {
-	exists, err := c.has(bucketRepositories, keyOf(repository))
+	exists, err := c.Has(bucketRepositories, keyOf(repository))
 	if err == nil && !exists {
 		err = refuse(proto.Refusal_REFUSAL_REPOSITORY_UNKNOWN, "repository %q", repository)
 	}
@@ -39,7 +39,7 @@ func (c *commandTx) requireRepository(repository string) error {
 // notFound returns the error of a read that found nothing in the repository: ErrRepositoryUnknown if the repository
 // does not exist, otherwise unknown.
 func (v view) notFound(repository string, unknown error) error {
-	exists, err := v.has(bucketRepositories, keyOf(repository))
+	exists, err := v.Has(bucketRepositories, keyOf(repository))
 	if err == nil && !exists {
 		return ErrRepositoryUnknown
 	}
@@ -52,7 +52,7 @@ func (v view) notFound(repository string, unknown error) error {
 // Repositories returns at most limit names, after the given one in byte order, and whether there are more. Error:
 // ErrUnavailable.
 func (s *Store) Repositories(ctx context.Context, after string, limit int) (repositories []string, more bool, err error) {
-	return readPage(ctx, s.readNamed, bucketRepositories, span{after: []byte(after)}, limit)
+	return readPage(ctx, s.readNamed, bucketRepositories, span{After: []byte(after)}, limit)
 }
 
 // maxPage bounds how many names one call returns. Callers ask again for more.

@@ -123,7 +123,7 @@ func (s *Store) RepositoryNames(ctx context.Context) (names []string, err error)
 		if names = n.current(); names != nil {
 			return nil
 		}
-		names, _, err = v.suffixes(bucketRepositories, span{}, math.MaxInt)
+		names, _, err = v.Suffixes(bucketRepositories, span{}, math.MaxInt)
 		if err == nil {
 			n.keep(names, forgotten)
 		}
@@ -168,11 +168,11 @@ func (v view) repositoryInfo(name string, countTags int) (info RepositoryInfo, f
 	if !isName(name) {
 		return info, false, nil
 	}
-	if found, err = v.record(bucketRepositories, keyOf(name), &record); err != nil || !found {
+	if found, err = v.Record(bucketRepositories, keyOf(name), &record); err != nil || !found {
 		return info, false, err
 	}
 	info = RepositoryInfo{Name: name, CreatedUnixMs: record.GetCreatedUnixMs()}
-	tags, more, err := v.suffixes(bucketTags, span{prefix: keyOf(name, "")}, countTags)
+	tags, more, err := v.Suffixes(bucketTags, span{Prefix: keyOf(name, "")}, countTags)
 	if err != nil {
 		return info, false, err
 	}

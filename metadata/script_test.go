@@ -188,7 +188,7 @@ func (s *script) resultOf(input string) *proto.Result {
 }
 
 func (s *script) apply(input string) string {
-	before, undone := dump(s.t, s.machine), s.machine.at.Load().hash
+	before, undone := dump(s.t, s.machine), s.machine.at.Load().Hash
 	result := s.resultOf(input)
 	if result.GetRefusal() != proto.Refusal_REFUSAL_UNSPECIFIED && withoutRequests(before) != withoutRequests(dump(s.t, s.machine)) {
 		s.t.Errorf("%s: was refused and changed the state (hash before: %x)", input, undone)

@@ -40,13 +40,13 @@ func (s *Store) CountBlobs(ctx context.Context, unhealthy func(nodeID string) bo
 		}
 	}
 	for _, source := range sources {
-		keys := span{prefix: source.prefix}
+		keys := span{Prefix: source.prefix}
 		for more := true; more; {
 			if err := ctx.Err(); err != nil {
 				return BlobCensus{}, err
 			}
 			err := s.machine.view(func(v view) error {
-				keys.after, more, err = census.page(v, source, keys)
+				keys.After, more, err = census.page(v, source, keys)
 				return err
 			})
 			if err != nil {
@@ -56,7 +56,7 @@ func (s *Store) CountBlobs(ctx context.Context, unhealthy func(nodeID string) bo
 	}
 	var total uint64
 	if err := s.machine.view(func(v view) error {
-		total, err = v.number(bucketCluster, keyBlobCount)
+		total, err = v.Number(bucketCluster, keyBlobCount)
 		return err
 	}); err != nil {
 		return BlobCensus{}, fmt.Errorf("count blobs: %w", err)
@@ -82,7 +82,7 @@ type census struct {
 
 // page counts the blobs of one page of a source's extents.
 func (n *census) page(v view, source censusSource, s span) (last []byte, more bool, err error) {
-	ids, more, err := v.suffixes(source.bucket, s, censusPage)
+	ids, more, err := v.Suffixes(source.bucket, s, censusPage)
 	if err != nil {
 		return nil, false, err
 	}
@@ -102,7 +102,7 @@ func (n *census) page(v view, source censusSource, s span) (last []byte, more bo
 // millions of blobs.
 func (n *census) extent(v view, source censusSource, id []byte) error {
 	var record proto.ExtentRecord
-	if err := v.mustRecord(bucketExtents, id, &record); err != nil {
+	if err := v.MustRecord(bucketExtents, id, &record); err != nil {
 		return err
 	}
 	digest := record.GetBlobDigest()
@@ -110,12 +110,12 @@ func (n *census) extent(v view, source censusSource, id []byte) error {
 		return nil
 	}
 	var blob proto.BlobRecord
-	if err := v.mustRecord(bucketBlobs, keyOf(digest), &blob); err != nil {
+	if err := v.MustRecord(bucketBlobs, keyOf(digest), &blob); err != nil {
 		return err
 	}
 	first, unreadable, gone := true, false, false
 	for _, other := range blob.GetExtentIds() {
-		if err := v.mustRecord(bucketExtents, other, &record); err != nil {
+		if err := v.MustRecord(bucketExtents, other, &record); err != nil {
 			return err
 		}
 		missing := missingShards(record.GetExtent(), n.bad)

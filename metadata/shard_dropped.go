@@ -24,7 +24,7 @@ func (c *commandTx) discardExtents(ids [][]byte) error {
 // discardFresh marks extents from the current command as garbage, except those on record, which are in use.
 func (c *commandTx) discardFresh(extents []*proto.Extent) error {
 	for _, e := range extents {
-		recorded, err := c.has(bucketExtents, e.GetId())
+		recorded, err := c.Has(bucketExtents, e.GetId())
 		if err != nil {
 			return err
 		}

@@ -41,7 +41,7 @@ func checkEra(e *proto.Extent, era uint64) error {
 }
 
 // era returns the current era; the first is 0.
-func (v view) era() (uint64, error) { return v.number(bucketCluster, keyEra) }
+func (v view) era() (uint64, error) { return v.Number(bucketCluster, keyEra) }
 
 // publishEra publishes the era. A known era keeps its time.
 func (m *Machine) publishEra(era uint64) {

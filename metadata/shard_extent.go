@@ -55,7 +55,7 @@ func (c *commandTx) checkExtent(e *proto.Extent, offset uint64) error {
 	if err := checkForm(e, offset); err != nil {
 		return err
 	}
-	exists, err := c.has(bucketExtents, e.GetId())
+	exists, err := c.Has(bucketExtents, e.GetId())
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (c *commandTx) checkHolders(e *proto.Extent) error {
 			return invalid("extent %x has two shards on node %s", e.GetId(), holder)
 		}
 		var node proto.Node
-		found, err := c.record(bucketNodes, keyOf(holder), &node)
+		found, err := c.Record(bucketNodes, keyOf(holder), &node)
 		switch {
 		case err != nil:
 			return err
@@ -162,10 +162,10 @@ func (c *commandTx) recordExtents(extents []*proto.Extent, owner *proto.ExtentRe
 func (c *commandTx) putExtent(record *proto.ExtentRecord) error {
 	e := record.GetExtent()
 	if slices.Contains(e.GetHolders(), "") || len(e.GetDamagedShards()) > 0 {
-		if err := c.putValue(bucketDegraded, e.GetId(), nil); err != nil {
+		if err := c.PutValue(bucketDegraded, e.GetId(), nil); err != nil {
 			return err
 		}
-	} else if err := c.remove(bucketDegraded, e.GetId()); err != nil {
+	} else if err := c.Remove(bucketDegraded, e.GetId()); err != nil {
 		return err
 	}
 	return c.put(bucketExtents, e.GetId(), record)
@@ -177,7 +177,7 @@ func (c *commandTx) addShard(e *proto.Extent, number int, holder string) error {
 		return nil
 	}
 	value := binary.BigEndian.AppendUint32(nil, uint32(number))
-	if err := c.putValue(bucketShardsByNode, keyOf(holder, string(e.GetId())), value); err != nil {
+	if err := c.PutValue(bucketShardsByNode, keyOf(holder, string(e.GetId())), value); err != nil {
 		return err
 	}
 	c.countShard(e, holder, 1)
@@ -189,7 +189,7 @@ func (c *commandTx) dropShard(e *proto.Extent, holder string) error {
 	if holder == "" {
 		return nil
 	}
-	if err := c.remove(bucketShardsByNode, keyOf(holder, string(e.GetId()))); err != nil {
+	if err := c.Remove(bucketShardsByNode, keyOf(holder, string(e.GetId()))); err != nil {
 		return err
 	}
 	c.countShard(e, holder, -1)
@@ -211,7 +211,7 @@ type usageDifference struct{ shards, bytes int64 }
 func (c *commandTx) saveUsage() error {
 	for _, holder := range slices.Sorted(maps.Keys(c.usage)) {
 		var usage proto.ShardUsage
-		if _, err := c.record(bucketShardUsage, keyOf(holder), &usage); err != nil {
+		if _, err := c.Record(bucketShardUsage, keyOf(holder), &usage); err != nil {
 			return err
 		}
 		shards := int64(usage.GetShards()) + c.usage[holder].shards
@@ -221,7 +221,7 @@ func (c *commandTx) saveUsage() error {
 		}
 		usage.Shards, usage.Bytes = uint64(shards), uint64(bytes)
 		if shards == 0 {
-			if err := c.remove(bucketShardUsage, keyOf(holder)); err != nil {
+			if err := c.Remove(bucketShardUsage, keyOf(holder)); err != nil {
 				return err
 			}
 		} else if err := c.put(bucketShardUsage, keyOf(holder), &usage); err != nil {
@@ -242,7 +242,7 @@ func shardBytes(e *proto.Extent) uint64 {
 func (c *commandTx) ownExtents(ids [][]byte, digest string) error {
 	for _, id := range ids {
 		var record proto.ExtentRecord
-		if err := c.mustRecord(bucketExtents, id, &record); err != nil {
+		if err := c.MustRecord(bucketExtents, id, &record); err != nil {
 			return err
 		}
 		record.Owner = &proto.ExtentRecord_BlobDigest{BlobDigest: digest}
@@ -258,7 +258,7 @@ func (c *commandTx) ownExtents(ids [][]byte, digest string) error {
 func (c *commandTx) dropExtents(ids [][]byte) error {
 	for _, id := range ids {
 		var record proto.ExtentRecord
-		if err := c.mustRecord(bucketExtents, id, &record); err != nil {
+		if err := c.MustRecord(bucketExtents, id, &record); err != nil {
 			return err
 		}
 		for _, holder := range record.GetExtent().GetHolders() {
@@ -266,7 +266,7 @@ func (c *commandTx) dropExtents(ids [][]byte) error {
 				return err
 			}
 		}
-		if err := errors.Join(c.remove(bucketDegraded, id), c.remove(bucketExtents, id)); err != nil {
+		if err := errors.Join(c.Remove(bucketDegraded, id), c.Remove(bucketExtents, id)); err != nil {
 			return err
 		}
 		if err := c.dropContent(record.GetExtent()); err != nil {
@@ -336,7 +336,7 @@ func (v view) bareExtents(ids [][]byte) ([]*proto.Extent, error) {
 	extents := make([]*proto.Extent, len(ids))
 	for i, id := range ids {
 		var record proto.ExtentRecord
-		if err := v.mustRecord(bucketExtents, id, &record); err != nil {
+		if err := v.MustRecord(bucketExtents, id, &record); err != nil {
 			return nil, err
 		}
 		extents[i] = record.GetExtent()
@@ -367,7 +367,7 @@ func (s *Store) LiveShards(ctx context.Context, shards []*proto.ShardRef) (live 
 				return fmt.Errorf("%w: extent id has %d bytes, not %d", ErrInvalid, len(shard.GetExtentId()), extentIDBytes)
 			}
 			var record proto.ExtentRecord
-			if _, err := v.record(bucketExtents, shard.GetExtentId(), &record); err != nil {
+			if _, err := v.Record(bucketExtents, shard.GetExtentId(), &record); err != nil {
 				return err
 			}
 			holders := record.GetExtent().GetHolders()

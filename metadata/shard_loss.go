@@ -42,13 +42,13 @@ func (s *Store) Losses(ctx context.Context, nodeID string, gone func(nodeID stri
 			count.bad[node.GetId()] = true
 		}
 	}
-	keys := span{prefix: keyOf(nodeID, "")}
+	keys := span{Prefix: keyOf(nodeID, "")}
 	for more := true; more; {
 		if err := ctx.Err(); err != nil {
 			return nil, fmt.Errorf("find what would be lost: %w", err)
 		}
 		if err := s.machine.view(func(v view) (err error) {
-			keys.after, more, err = count.page(v, keys)
+			keys.After, more, err = count.page(v, keys)
 			return err
 		}); err != nil {
 			return nil, fmt.Errorf("find what would be lost: %w", err)
@@ -68,7 +68,7 @@ type lossCount struct {
 
 // page counts the losses in one page of the node's extents.
 func (n *lossCount) page(v view, s span) (last []byte, more bool, err error) {
-	ids, more, err := v.suffixes(bucketShardsByNode, s, censusPage)
+	ids, more, err := v.Suffixes(bucketShardsByNode, s, censusPage)
 	if err != nil {
 		return nil, false, err
 	}
@@ -84,7 +84,7 @@ func (n *lossCount) page(v view, s span) (last []byte, more bool, err error) {
 // extent counts the owner of an extent that would be lost. A blob is counted at the first of its extents that would be.
 func (n *lossCount) extent(v view, id []byte) error {
 	var record proto.ExtentRecord
-	if err := v.mustRecord(bucketExtents, id, &record); err != nil || !n.isLost(record.GetExtent()) {
+	if err := v.MustRecord(bucketExtents, id, &record); err != nil || !n.isLost(record.GetExtent()) {
 		return err
 	}
 	if record.GetLayerDigest() != "" {
@@ -98,7 +98,7 @@ func (n *lossCount) extent(v view, id []byte) error {
 		return nil
 	}
 	var blob proto.BlobRecord
-	if err := v.mustRecord(bucketBlobs, keyOf(record.GetBlobDigest()), &blob); err != nil {
+	if err := v.MustRecord(bucketBlobs, keyOf(record.GetBlobDigest()), &blob); err != nil {
 		return err
 	}
 	for _, other := range blob.GetExtentIds() {
@@ -106,7 +106,7 @@ func (n *lossCount) extent(v view, id []byte) error {
 			break
 		}
 		var before proto.ExtentRecord
-		if err := v.mustRecord(bucketExtents, other, &before); err != nil {
+		if err := v.MustRecord(bucketExtents, other, &before); err != nil {
 			return err
 		}
 		if n.isLost(before.GetExtent()) {
@@ -126,7 +126,7 @@ func (n *lossCount) blob(v view, digest string, size uint64) error {
 	if len(n.losses.First) == lostListed {
 		return nil
 	}
-	repositories, _, err := v.suffixes(bucketRepositoriesByBlob, span{prefix: keyOf(digest, "")}, lostRepositories)
+	repositories, _, err := v.Suffixes(bucketRepositoriesByBlob, span{Prefix: keyOf(digest, "")}, lostRepositories)
 	n.losses.First = append(n.losses.First, LostBlob{Digest: digest, Size: size, Repositories: repositories})
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 	"github.com/atollregistry/atoll/proto/eras"
 )
@@ -33,7 +34,7 @@ func (c *commandTx) moveShards(command *proto.MoveShards) error {
 			continue // The sweep may have removed the shard.
 		}
 		var record proto.ExtentRecord
-		found, err := c.record(bucketExtents, move.GetExtentId(), &record)
+		found, err := c.Record(bucketExtents, move.GetExtentId(), &record)
 		if err != nil {
 			return err
 		}
@@ -69,7 +70,7 @@ func (c *commandTx) mayMove(e *proto.Extent, move *proto.ShardMove) (bool, error
 		return true, nil
 	}
 	var node proto.Node
-	found, err := c.record(bucketNodes, keyOf(move.GetTo()), &node)
+	found, err := c.Record(bucketNodes, keyOf(move.GetTo()), &node)
 	takes := found && node.GetState() == proto.NodeState_NODE_STATE_ACTIVE && !node.GetWitness()
 	return takes && !slices.Contains(e.GetHolders(), move.GetTo()), err
 }
@@ -97,7 +98,7 @@ func (c *commandTx) reportShards(command *proto.ReportShards) error {
 	}
 	for _, shard := range command.GetShards() {
 		var record proto.ExtentRecord
-		found, err := c.record(bucketExtents, shard.GetExtentId(), &record)
+		found, err := c.Record(bucketExtents, shard.GetExtentId(), &record)
 		if err != nil {
 			return err
 		}
@@ -119,7 +120,7 @@ func (c *commandTx) reportShards(command *proto.ReportShards) error {
 func (c *commandTx) replaceExtent(command *proto.ReplaceExtent) error {
 	id := command.GetExtentId()
 	var old proto.ExtentRecord
-	found, err := c.record(bucketExtents, id, &old)
+	found, err := c.Record(bucketExtents, id, &old)
 	if err != nil {
 		return err
 	}
@@ -154,7 +155,7 @@ func (c *commandTx) replaceInOwner(old *proto.ExtentRecord, id []byte, next []*p
 		return c.replaceInUpload(old.GetUploadId(), id, next)
 	}
 	var blob proto.BlobRecord
-	if err := c.mustRecord(bucketBlobs, keyOf(old.GetBlobDigest()), &blob); err != nil {
+	if err := c.MustRecord(bucketBlobs, keyOf(old.GetBlobDigest()), &blob); err != nil {
 		return err
 	}
 	exchanged, err := replaceID(blob.GetExtentIds(), id, idsOf(next))
@@ -200,12 +201,12 @@ func (s *Store) ReplaceExtent(ctx context.Context, id []byte, extents []*proto.E
 // if that is nil. A result shorter than limit is the last. Inline extents come without their bytes. Errors:
 // ErrCorrupt, ErrClosed.
 func (s *Store) Extents(after []byte, limit int) ([]*proto.Extent, error) {
-	return s.extentsListed(bucketExtents, span{after: after}, limit)
+	return s.extentsListed(bucketExtents, span{After: after}, limit)
 }
 
 // DegradedExtents is Extents for those with missing or damaged shards.
 func (s *Store) DegradedExtents(after []byte, limit int) ([]*proto.Extent, error) {
-	return s.extentsListed(bucketDegraded, span{after: after}, limit)
+	return s.extentsListed(bucketDegraded, span{After: after}, limit)
 }
 
 // CountDegraded counts the extents with missing or damaged shards in this node's state. Errors: ErrCorrupt, ErrClosed.
@@ -213,7 +214,7 @@ func (s *Store) CountDegraded() (extents uint64, err error) {
 	for after, more := []byte(nil), true; more && err == nil; {
 		err = s.machine.view(func(v view) error {
 			var ids []string
-			ids, more, err = v.suffixes(bucketDegraded, span{after: after}, censusPage)
+			ids, more, err = v.Suffixes(bucketDegraded, span{After: after}, censusPage)
 			if len(ids) > 0 {
 				after = []byte(ids[len(ids)-1])
 			}
@@ -226,20 +227,20 @@ func (s *Store) CountDegraded() (extents uint64, err error) {
 
 // ExtentsOn is Extents for those with a shard on a node.
 func (s *Store) ExtentsOn(nodeID string, after []byte, limit int) ([]*proto.Extent, error) {
-	return s.extentsListed(bucketShardsByNode, span{prefix: keyOf(nodeID, ""), after: after}, limit)
+	return s.extentsListed(bucketShardsByNode, span{Prefix: keyOf(nodeID, ""), After: after}, limit)
 }
 
 // extentsListed returns the extents whose ids end the bucket's keys.
 func (s *Store) extentsListed(b bucket, keys span, limit int) (extents []*proto.Extent, err error) {
 	err = s.machine.view(func(v view) error {
-		ids, _, err := v.suffixes(b, keys, limit)
+		ids, _, err := v.Suffixes(b, keys, limit)
 		if err != nil {
 			return err
 		}
 		extents = make([]*proto.Extent, len(ids))
 		for i, id := range ids {
 			var record proto.ExtentRecord
-			if err := v.mustRecord(bucketExtents, []byte(id), &record); err != nil {
+			if err := v.MustRecord(bucketExtents, []byte(id), &record); err != nil {
 				return err
 			}
 			extents[i] = record.GetExtent()
@@ -253,10 +254,10 @@ func (s *Store) extentsListed(b bucket, keys span, limit int) (extents []*proto.
 func (s *Store) ShardUsage() (usage map[string]*proto.ShardUsage, err error) {
 	usage = make(map[string]*proto.ShardUsage)
 	err = s.machine.view(func(v view) error {
-		return v.scan(bucketShardUsage, span{}, func(node, value []byte) error {
+		return v.Scan(bucketShardUsage, span{}, func(node, value []byte) error {
 			of := &proto.ShardUsage{}
 			usage[string(node)] = of
-			return decode(bucketShardUsage, node, value, of)
+			return state.Decode(bucketShardUsage, node, value, of)
 		})
 	})
 	return usage, err

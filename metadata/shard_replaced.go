@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -27,17 +28,17 @@ const maxDepartedShards = 1 << 19
 
 // shardsMissingFrom returns the shards that the state places on this node, and a later state does not. A node that was away for long
 // catches up by a snapshot, and never applies the entries that have replaced them.
-func (m *Machine) shardsMissingFrom(later *stateCopy) (departed []*proto.ShardRef) {
-	if m.cfg.Replaced == nil || later.level < replacedLevel {
+func (m *Machine) shardsMissingFrom(later *state.Copy) (departed []*proto.ShardRef) {
+	if m.cfg.Replaced == nil || later.Level() < replacedLevel {
 		return nil
 	}
 	node := m.cfg.NodeID
 	compare := func(before, after view) error {
-		return before.scan(bucketShardsByNode, span{prefix: keyOf(node, "")}, func(id, number []byte) error {
+		return before.Scan(bucketShardsByNode, span{Prefix: keyOf(node, "")}, func(id, number []byte) error {
 			if len(departed) == maxDepartedShards {
 				return errStop
 			}
-			laterNumber, _, err := after.value(bucketShardsByNode, keyOf(node, string(id)))
+			laterNumber, _, err := after.Value(bucketShardsByNode, keyOf(node, string(id)))
 			if err == nil && !bytes.Equal(number, laterNumber) {
 				departed = append(departed, &proto.ShardRef{ExtentId: bytes.Clone(id), ShardNumber: binary.BigEndian.Uint32(number), NodeId: node})
 			}
@@ -45,7 +46,7 @@ func (m *Machine) shardsMissingFrom(later *stateCopy) (departed []*proto.ShardRe
 		})
 	}
 	err := m.view(func(before view) error {
-		return viewDatabase(later.db, func(after view) error { return compare(before, after) })
+		return later.View(func(after state.View) error { return compare(before, view{after}) })
 	})
 	if err != nil {
 		m.cfg.Logger.Warn().Err(err).Msg("cannot tell which shards were replaced while this node was away; the sweep will")
@@ -80,7 +81,7 @@ func (s *Store) Follow(digest string, id []byte) func(context.Context) ([]*proto
 	var record proto.ExtentRecord
 	var offset uint64
 	err := s.machine.view(func(v view) error {
-		if found, err := v.record(bucketExtents, id, &record); err != nil || !found {
+		if found, err := v.Record(bucketExtents, id, &record); err != nil || !found {
 			return err
 		}
 		ids, err := v.extentsOfOwner(&record)

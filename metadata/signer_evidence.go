@@ -21,7 +21,7 @@ func (s *Store) IndexesOf(ctx context.Context, repository, digest, after string,
 }
 
 func (s *Store) digestsUnder(ctx context.Context, b bucket, prefix []byte, after string, limit int) (digests []string, more bool, err error) {
-	return readPage(ctx, s.readNamed, b, span{prefix: prefix, after: []byte(after)}, limit)
+	return readPage(ctx, s.readNamed, b, span{Prefix: prefix, After: []byte(after)}, limit)
 }
 
 // TaggedDigests returns what some tags point at. Unknown tags are left out. Error: ErrUnavailable.
@@ -30,7 +30,7 @@ func (s *Store) TaggedDigests(ctx context.Context, repository string, tags ...st
 		digests = nil
 		for _, name := range tags {
 			var tag proto.Tag
-			if found, err := v.record(bucketTags, keyOf(repository, name), &tag); err != nil {
+			if found, err := v.Record(bucketTags, keyOf(repository, name), &tag); err != nil {
 				return err
 			} else if found {
 				digests = append(digests, tag.GetDigest())

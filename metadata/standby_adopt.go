@@ -70,13 +70,13 @@ func (c *commandTx) adoptRecord(from *proto.FollowedRecord) error {
 			return invalid("the primary's record %q of the kind %q can't be decoded", from.GetKey().GetKey(), k.name())
 		}
 	}
-	writes := len(c.undo)
+	workBefore := c.Work
 	if k.adopt == nil {
 		err = c.copyRecord(from)
 	} else {
 		err = k.adopt(c, record, from)
 	}
-	if err != nil || k.stage != stageRules || len(c.undo) == writes {
+	if err != nil || k.stage != stageRules || c.Work == workBefore {
 		return err
 	}
 	return c.beginEdgeReview()
@@ -89,9 +89,9 @@ func (c *commandTx) copyRecord(from *proto.FollowedRecord) error {
 		c.noteWritten(b, string(key))
 	}
 	if from.GetRemoved() {
-		return c.remove(b, key)
+		return c.Remove(b, key)
 	}
-	return c.putValue(b, key, from.GetValue())
+	return c.PutValue(b, key, from.GetValue())
 }
 
 // LocalStandbyProgress returns how far this standby has come.
@@ -175,7 +175,7 @@ func (v view) waits(record *proto.FollowedRecord, coming map[recordName]bool, bl
 		if err != nil {
 			return false, err
 		}
-		if found, err := v.has(bucket(k.Bucket), need.GetKey()); err != nil || !found && !coming[nameOfKey(need)] {
+		if found, err := v.Has(bucket(k.Bucket), need.GetKey()); err != nil || !found && !coming[nameOfKey(need)] {
 			return true, err
 		}
 	}
@@ -201,15 +201,15 @@ func (s *Store) LocalHasSoundBlob(digest string) bool {
 // LocalLostLayer returns the digest of a repository's blob that has lost too many shards, or an empty string.
 func (s *Store) LocalLostLayer() (digest string, _ error) {
 	err := s.machine.view(func(v view) error {
-		return v.scan(bucketDegraded, span{}, func(id, _ []byte) error {
+		return v.Scan(bucketDegraded, span{}, func(id, _ []byte) error {
 			if lost, err := v.areLost([][]byte{id}); err != nil || !lost {
 				return err
 			}
 			var extent proto.ExtentRecord
-			if err := v.mustRecord(bucketExtents, id, &extent); err != nil {
+			if err := v.MustRecord(bucketExtents, id, &extent); err != nil {
 				return err
 			}
-			if linked, err := v.hasPrefix(bucketRepositoriesByBlob, keyOf(extent.GetBlobDigest(), "")); err != nil || !linked {
+			if linked, err := v.HasPrefix(bucketRepositoriesByBlob, keyOf(extent.GetBlobDigest(), "")); err != nil || !linked {
 				return err
 			}
 			digest = extent.GetBlobDigest()

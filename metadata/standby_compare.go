@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -18,12 +19,12 @@ const (
 // hashes returns those of at most limit records in a range, which has no end if last is empty.
 func (v view) hashes(kind string, site *proto.Site, after, last []byte, limit int) (hashes []*proto.KeyHash, err error) {
 	k := followedKinds()[kind]
-	level, err := v.level()
+	level, err := v.Level()
 	if err != nil || k == nil || k.Level > level { // A standby of a later level knows further kinds.
 		return nil, err
 	}
 	b := bucket(k.Bucket)
-	err = v.scan(b, span{after: after}, func(key, value []byte) error {
+	err = v.Scan(b, span{After: after}, func(key, value []byte) error {
 		if len(hashes) == limit || len(last) > 0 && bytes.Compare(key, last) > 0 {
 			return errStop
 		}
@@ -32,7 +33,7 @@ func (v view) hashes(kind string, site *proto.Site, after, last []byte, limit in
 		}
 		value, isShared, err := k.shared(key, value, site)
 		if isShared {
-			hash, _ := recordHash(b, key, value)
+			hash, _ := state.RecordHash(b, key, value)
 			hashes = append(hashes, &proto.KeyHash{Key: bytes.Clone(key), Hash: hash})
 		}
 		return err

@@ -108,7 +108,7 @@ func (c *commandTx) adoptUsage(shared *proto.Usage, from *proto.FollowedRecord) 
 
 func (c *commandTx) adoptDescription(description *proto.Description, from *proto.FollowedRecord) error {
 	repository, _ := namesOf(from)
-	if exists, err := c.has(bucketRepositories, keyOf(repository)); err != nil || !exists {
+	if exists, err := c.Has(bucketRepositories, keyOf(repository)); err != nil || !exists {
 		return err
 	}
 	return c.putDescription(repository, description)

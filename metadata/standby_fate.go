@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -45,7 +46,7 @@ func (s *Store) describeOwn(v view, key *proto.FollowedKey) (*proto.StrandedReco
 	if err != nil {
 		return nil, err
 	}
-	value, found, err := v.value(bucket(k.Bucket), key.GetKey())
+	value, found, err := v.Value(bucket(k.Bucket), key.GetKey())
 	if found && !pastName(key).isImage() {
 		value, found, err = k.shared(key.GetKey(), value, s.LocalSite())
 	}
@@ -70,7 +71,7 @@ func (s *Store) describeOwn(v view, key *proto.FollowedKey) (*proto.StrandedReco
 			record.Ban = own
 		}
 	}
-	record.Hash, _ = recordHash(bucket(k.Bucket), key.GetKey(), value)
+	record.Hash, _ = state.RecordHash(bucket(k.Bucket), key.GetKey(), value)
 	return record, err
 }
 
@@ -179,7 +180,7 @@ func (s *Store) fateOf(v view, past pasts, theirs *proto.StrandedRecord) (*proto
 func (v view) noteDeletedManifests(past pasts, image *proto.StrandedRecord, fate *proto.RecordFate) error {
 	for _, digest := range image.GetKeeps() {
 		name := manifestName(repositoryOf(image), digest)
-		live, err := v.has(bucketManifestAges, []byte(name.key))
+		live, err := v.Has(bucketManifestAges, []byte(name.key))
 		switch _, removal := past.lastOf(name, digest); {
 		case err != nil:
 			return err

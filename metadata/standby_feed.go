@@ -71,17 +71,14 @@ func (w *writtenKeys) after(logIndex uint64) ([]writtenKey, bool) {
 
 // noteForStandbys adds a write to the feed. The removal of a manifest also tells what history has of it.
 func (c *commandTx) noteForStandbys(b bucket, key []byte, removed bool) {
-	if c.feed == nil {
-		return
-	}
-	c.feed.add(c.at.logIndex, b, key)
+	c.feed.add(c.At.LogIndex, b, key)
 	if b == bucketManifests && removed {
-		c.feed.add(c.at.logIndex, bucketDeleted, key)
+		c.feed.add(c.At.LogIndex, bucketDeleted, key)
 	}
 }
 
 // LocalLogIndex returns the index of the last log entry that this node has applied.
-func (s *Store) LocalLogIndex() uint64 { return s.machine.at.Load().logIndex }
+func (s *Store) LocalLogIndex() uint64 { return s.machine.at.Load().LogIndex }
 
 // Records answers a standby. Errors: ErrLevel, ErrInvalid, ErrUnverified, ErrUnavailable.
 func (s *Store) Records(ctx context.Context, query *proto.RecordsQuery) (*proto.RecordsAnswer, error) {
@@ -105,11 +102,11 @@ type recordsReader struct {
 }
 
 func (r *recordsReader) read(feed *writtenKeys) error {
-	at, err := r.position()
+	at, err := r.Position()
 	if err != nil {
 		return err
 	}
-	r.answer.LogIndex = at.logIndex
+	r.answer.LogIndex = at.LogIndex
 	if r.query.GetRulesAfter() == 0 {
 		return r.compare()
 	}
@@ -168,7 +165,7 @@ func (r *recordsReader) readWanted() error {
 		if err != nil {
 			return err
 		}
-		if level, err := r.level(); err != nil || k.Level > level {
+		if level, err := r.Level(); err != nil || k.Level > level {
 			return cmp.Or(err, fmt.Errorf("%w: the standby asks for %s", ErrLevel, k.name()))
 		}
 		size, err := r.add(k, string(left[0].GetKey()), false)
@@ -187,7 +184,7 @@ func (r *recordsReader) readTrail() error {
 		r.answer.TrailPlace = ChangePlace{r.site.GetPromotion().GetLogIndex(), 0}.key()
 	}
 	total := 0
-	return scanRecords(r.view, bucketChanges, span{after: r.answer.GetTrailPlace()}, func(key []byte, change *proto.Change) error {
+	return scanRecords(r.view, bucketChanges, span{After: r.answer.GetTrailPlace()}, func(key []byte, change *proto.Change) error {
 		if total += pb.Size(change); total > answerBytes && len(r.answer.GetTrail()) > 0 {
 			r.answer.MoreTrail = true
 			return errStop

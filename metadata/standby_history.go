@@ -18,7 +18,7 @@ func shareDeleted(deleted *proto.DeletedManifest, site *proto.Site) bool {
 
 func (v view) describeDeleted(deleted *proto.DeletedManifest, into *proto.FollowedRecord) error {
 	repository, digest := namesOf(into)
-	isKept := func(blob string) (bool, error) { return v.has(bucketBlobClaims, claimKey(blob, repository, digest)) }
+	isKept := func(blob string) (bool, error) { return v.Has(bucketBlobClaims, claimKey(blob, repository, digest)) }
 	return v.describeBytes(deleted.GetManifest(), into, isKept)
 }
 
@@ -59,7 +59,7 @@ func (c *commandTx) recordStranding(repository, digest string) error {
 			InPrivateProject: c.policy.InPrivateProject(repository),
 		})
 	}
-	tags, _, err := c.suffixes(bucketTagsByManifest, span{prefix: keyOf(repository, digest, "")}, tagsAtOnce)
+	tags, _, err := c.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, digest, "")}, tagsAtOnce)
 	for _, tag := range tags {
 		err = cmp.Or(err, record(proto.ChangeAction_CHANGE_ACTION_TAG_DELETED, tag))
 	}
@@ -67,7 +67,7 @@ func (c *commandTx) recordStranding(repository, digest string) error {
 }
 
 func (v view) hasStrandedIn(project string) (found bool, _ error) {
-	err := scanRecords(v, bucketDeleted, span{prefix: []byte(project)}, func(rest []byte, deleted *proto.DeletedManifest) error {
+	err := scanRecords(v, bucketDeleted, span{Prefix: []byte(project)}, func(rest []byte, deleted *proto.DeletedManifest) error {
 		if found = deleted.GetStranded() && (rest[0] == '/' || rest[0] == separator); found {
 			return errStop
 		}

@@ -37,7 +37,7 @@ func namesOf(record *proto.FollowedRecord) (repository, name string) {
 
 // need makes a record wait for another one, if the primary has that.
 func (v view) need(b bucket, key []byte, into *proto.FollowedRecord) error {
-	found, err := v.has(b, key)
+	found, err := v.Has(b, key)
 	if found {
 		into.Needs = append(into.Needs, &proto.FollowedKey{Kind: string(b), Key: key})
 	}
@@ -46,7 +46,7 @@ func (v view) need(b bucket, key []byte, into *proto.FollowedRecord) error {
 
 func (v view) needBlob(digest string, into *proto.FollowedRecord) error {
 	var blob proto.BlobRecord
-	if err := v.mustRecord(bucketBlobs, keyOf(digest), &blob); err != nil {
+	if err := v.MustRecord(bucketBlobs, keyOf(digest), &blob); err != nil {
 		return err
 	}
 	if into.Blobs == nil {
@@ -58,7 +58,7 @@ func (v view) needBlob(digest string, into *proto.FollowedRecord) error {
 
 // requireRecord refuses a command whose proposer has seen a record that is gone.
 func (c *commandTx) requireRecord(b bucket, key []byte) error {
-	found, err := c.has(b, key)
+	found, err := c.Has(b, key)
 	if err == nil && !found {
 		return refuse(proto.Refusal_REFUSAL_CHANGED, "%q is not among the %s", key, b)
 	}
@@ -72,11 +72,11 @@ func (c *commandTx) adoptRepository(record *proto.Repository, from *proto.Follow
 		return errors.Join(c.ensureRepository(repository), c.copyRecord(from))
 	}
 	for _, b := range []bucket{bucketManifestAges, bucketLinks} {
-		if used, err := c.hasPrefix(b, keyOf(repository, "")); err != nil || used {
+		if used, err := c.HasPrefix(b, keyOf(repository, "")); err != nil || used {
 			return err
 		}
 	}
-	if exists, err := c.has(bucketRepositories, keyOf(repository)); err != nil || !exists {
+	if exists, err := c.Has(bucketRepositories, keyOf(repository)); err != nil || !exists {
 		return err
 	}
 	return c.dropRepository(repository)
@@ -98,10 +98,10 @@ func (c *commandTx) adoptLink(link *proto.Link, from *proto.FollowedRecord) erro
 	if link != nil {
 		return c.ensureLink(repository, digest)
 	}
-	if linked, err := c.has(bucketLinks, keyOf(repository, digest)); err != nil || !linked {
+	if linked, err := c.Has(bucketLinks, keyOf(repository, digest)); err != nil || !linked {
 		return err
 	}
-	referenced, err := c.hasPrefix(bucketBlobReferences, keyOf(repository, digest, ""))
+	referenced, err := c.HasPrefix(bucketBlobReferences, keyOf(repository, digest, ""))
 	if referenced { // So it has not just expired.
 		err = c.beginEdgeReview()
 	}
@@ -109,7 +109,7 @@ func (c *commandTx) adoptLink(link *proto.Link, from *proto.FollowedRecord) erro
 }
 
 func (c *commandTx) ensureLink(repository, digest string) error {
-	if linked, err := c.has(bucketLinks, keyOf(repository, digest)); err != nil || linked {
+	if linked, err := c.Has(bucketLinks, keyOf(repository, digest)); err != nil || linked {
 		return err
 	}
 	if err := c.requireRecord(bucketBlobs, keyOf(digest)); err != nil {
@@ -118,7 +118,7 @@ func (c *commandTx) ensureLink(repository, digest string) error {
 	if err := c.link(repository, digest); err != nil {
 		return err
 	}
-	referenced, err := c.hasPrefix(bucketBlobReferences, keyOf(repository, digest, ""))
+	referenced, err := c.HasPrefix(bucketBlobReferences, keyOf(repository, digest, ""))
 	return cmp.Or(err, c.claimLink(repository, digest, referenced))
 }
 
@@ -138,7 +138,7 @@ func (v view) describeBytes(manifest *proto.Manifest, into *proto.FollowedRecord
 	if manifest.GetStoredAsBlob() {
 		return v.needBlob(manifest.GetDigest(), into)
 	}
-	content, _, err := v.value(bucketManifestContents, into.GetKey().GetKey())
+	content, _, err := v.Value(bucketManifestContents, into.GetKey().GetKey())
 	into.Content = bytes.Clone(content)
 	return err
 }
@@ -150,7 +150,7 @@ func (v view) describeManifest(manifest *proto.Manifest, into *proto.FollowedRec
 			return err
 		}
 	}
-	return v.describeBytes(manifest, into, func(blob string) (bool, error) { return v.has(bucketLinks, keyOf(repository, blob)) })
+	return v.describeBytes(manifest, into, func(blob string) (bool, error) { return v.Has(bucketLinks, keyOf(repository, blob)) })
 }
 
 // presentBlobs returns the blobs that the primary has of a manifest.
@@ -181,7 +181,7 @@ func (c *commandTx) adoptBytes(manifest *proto.Manifest, from *proto.FollowedRec
 		return invalid("the primary's manifest does not match digest %s", digest)
 	}
 	if !manifest.GetStoredAsBlob() {
-		return c.putValue(bucketManifestContents, from.GetKey().GetKey(), from.GetContent())
+		return c.PutValue(bucketManifestContents, from.GetKey().GetKey(), from.GetContent())
 	}
 	if err := c.requireRecord(bucketBlobs, keyOf(digest)); err != nil {
 		return err

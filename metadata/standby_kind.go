@@ -10,6 +10,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -117,12 +118,12 @@ func (k *followedKind) shared(key, value []byte, site *proto.Site) ([]byte, bool
 
 func (k *followedKind) decode(key, value []byte) (pb.Message, error) {
 	record := k.Message.ProtoReflect().New().Interface()
-	return record, decode(bucket(k.Bucket), key, value, record)
+	return record, state.Decode(bucket(k.Bucket), key, value, record)
 }
 
 // read returns a record as a standby gets it.
 func (k *followedKind) read(v view, key []byte, site *proto.Site) (*proto.FollowedRecord, error) {
-	value, found, err := v.value(bucket(k.Bucket), key)
+	value, found, err := v.Value(bucket(k.Bucket), key)
 	if err == nil && found {
 		value, found, err = k.shared(key, value, site)
 	}

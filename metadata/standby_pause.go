@@ -34,12 +34,12 @@ func (c *commandTx) pauseAll(settings *proto.Settings) error {
 	err := errors.Join(mirrorsErr, hooksErr)
 	for _, mirror := range mirrors {
 		PauseOutdated(mirror)
-		mirror.Revision = c.at.logIndex
+		mirror.Revision = c.At.LogIndex
 		err = cmp.Or(err, mirrorTable.put(c, mirror))
 	}
 	for _, hook := range hooks {
 		PauseOutdated(hook)
-		hook.Revision = c.at.logIndex
+		hook.Revision = c.At.LogIndex
 		err = cmp.Or(err, webhookTable.put(c, hook))
 	}
 	return err

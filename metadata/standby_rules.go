@@ -73,7 +73,7 @@ func (c *commandTx) removeProject(project *proto.Project) error {
 		return c.put(bucketProjects, keyOf(name), project)
 	}
 	c.adoptProjects(c.policy.Projects().Without(name))
-	return c.remove(bucketProjects, keyOf(name))
+	return c.Remove(bucketProjects, keyOf(name))
 }
 
 func (c *commandTx) adoptProject(project *proto.Project, from *proto.FollowedRecord) error {
@@ -85,7 +85,7 @@ func (c *commandTx) adoptProject(project *proto.Project, from *proto.FollowedRec
 	if project == nil {
 		return c.removeProject(old)
 	}
-	project.Id = c.at.logIndex
+	project.Id = c.At.LogIndex
 	if old != nil && old.GetCreatedUnixMs() == project.GetCreatedUnixMs() {
 		project.Id = old.GetId()
 	}

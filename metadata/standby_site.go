@@ -73,11 +73,11 @@ func (c *commandTx) putSite(command *proto.PutSite) error {
 		return err
 	}
 	if command.GetBeginsAnew() {
-		if err := c.remove(bucketCluster, []byte(keyStandbyProgress)); err != nil {
+		if err := c.Remove(bucketCluster, []byte(keyStandbyProgress)); err != nil {
 			return err
 		}
 	}
-	next.Revision = c.at.logIndex
+	next.Revision = c.At.LogIndex
 	c.site = next // Nothing after this may refuse the command.
 	return siteTable.put(c, next)
 }
@@ -91,7 +91,7 @@ func (c *commandTx) promote(old, next *proto.Site) error {
 	forced := next.GetPromotion().GetForced()
 	next.Promotion = &proto.SitePromotion{
 		OldCluster: old.GetPartner().GetCluster(), OldIndex: progress.GetCompleteIndex(), OldTrailPlace: progress.GetTrailPlace(),
-		LogIndex: c.at.logIndex, UnixMs: c.now, Forced: forced,
+		LogIndex: c.At.LogIndex, UnixMs: c.now, Forced: forced,
 	}
 	if !forced {
 		return nil
@@ -165,7 +165,7 @@ func (s *Store) PutSite(ctx context.Context, put *proto.PutSite) error {
 func (s *Store) LocalChangesSince(logIndex uint64) (first []*proto.Change, count uint64, err error) {
 	after := ChangePlace{logIndex, math.MaxUint32}
 	err = s.machine.view(func(v view) error {
-		return scanRecords(v, bucketChanges, span{after: after.key()}, func(_ []byte, change *proto.Change) error {
+		return scanRecords(v, bucketChanges, span{After: after.key()}, func(_ []byte, change *proto.Change) error {
 			if change.GetImported() || change.GetTagged() { // The change of its tag follows.
 				return nil
 			}

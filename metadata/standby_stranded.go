@@ -84,7 +84,7 @@ func (c *commandTx) releaseStranded(old, seen *proto.StrandedRecord) error {
 	if old == nil || old.GetUnixMs() != seen.GetUnixMs() {
 		return nil
 	}
-	err := errors.Join(c.setPins(old, false), c.remove(bucketStranded, strandedKey(old)))
+	err := errors.Join(c.setPins(old, false), c.Remove(bucketStranded, strandedKey(old)))
 	for _, digest := range old.GetKeeps() {
 		err = cmp.Or(err, c.forgetUnpinned(repositoryOf(old), digest))
 	}
@@ -128,7 +128,7 @@ func (c *commandTx) isPinned(repository, digest string) (bool, error) {
 	if c.level < RescueLevel {
 		return false, nil
 	}
-	return c.hasPrefix(bucketPins, keyOf(repository, digest, ""))
+	return c.HasPrefix(bucketPins, keyOf(repository, digest, ""))
 }
 
 // checkUnrestricted refuses to restore a pinned manifest without the ban or the project that it had.
@@ -138,7 +138,7 @@ func (c *commandTx) checkUnrestricted(repository, digest string) error {
 	}
 	record, recordErr := findRecord[*proto.StrandedRecord](c.view, bucketStranded, keyOf(string(bucketManifests), repository, digest, digest))
 	var bans []*proto.Ruling
-	bansErr := scanRecords(c.view, bucketStranded, span{prefix: keyOf(string(bucketRulings), "")}, func(_ []byte, ruling *proto.StrandedRecord) error {
+	bansErr := scanRecords(c.view, bucketStranded, span{Prefix: keyOf(string(bucketRulings), "")}, func(_ []byte, ruling *proto.StrandedRecord) error {
 		if ruling.GetBan() != nil {
 			bans = append(bans, ruling.GetBan())
 		}
@@ -195,9 +195,9 @@ func (s *Store) LocalStranded(kind string, after *proto.StrandedRecord, limit in
 	if s.Level() < RescueLevel {
 		return nil, nil
 	}
-	within := span{prefix: keyOf(kind, "")}
+	within := span{Prefix: keyOf(kind, "")}
 	if after != nil {
-		within.after = strandedKey(after)[len(within.prefix):]
+		within.After = strandedKey(after)[len(within.Prefix):]
 	}
 	err = s.machine.view(func(v view) error {
 		return scanRecords(v, bucketStranded, within, func(_ []byte, record *proto.StrandedRecord) error {
@@ -218,7 +218,7 @@ func (s *Store) LocalKeptManifest(repository, digest string) (*proto.Manifest, e
 		if err != nil || manifest == nil {
 			return nil, cmp.Or(err, ErrManifestUnknown)
 		}
-		content, _, err := v.value(bucketManifestContents, keyOf(repository, digest))
+		content, _, err := v.Value(bucketManifestContents, keyOf(repository, digest))
 		manifest.Content = slices.Clone(content)
 		return manifest, err
 	})

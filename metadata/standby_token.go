@@ -47,7 +47,7 @@ func (c *commandTx) putStandbyToken(command *proto.PutStandbyToken) error {
 	if _, err := standbyTokenTable.checkPut(c, next, 0); err != nil {
 		return err
 	}
-	next.Revision = c.at.logIndex
+	next.Revision = c.At.LogIndex
 	next.CreatedUnixMs = c.now
 	next.CreatedBy = c.tokenCreator()
 	return standbyTokenTable.put(c, next)
@@ -71,7 +71,7 @@ func (c *commandTx) putStandbyReport(command *proto.PutStandbyReport) error {
 	if !isName(next.GetName()) || !isName(next.GetToken()) {
 		return invalid("standby %q with the token %q", next.GetName(), next.GetToken())
 	}
-	if valid, err := c.has(standbyTokenTable.bucket, keyOf(next.GetToken())); err != nil || !valid {
+	if valid, err := c.Has(standbyTokenTable.bucket, keyOf(next.GetToken())); err != nil || !valid {
 		return cmp.Or(err, refuse(proto.Refusal_REFUSAL_CHANGED, "standby token %s", next.GetToken()))
 	}
 	old, err := findRecord[*proto.StandbyReport](c.view, standbyReportTable.bucket, keyOf(next.GetName()))
@@ -81,7 +81,7 @@ func (c *commandTx) putStandbyReport(command *proto.PutStandbyReport) error {
 	if err != nil {
 		return err
 	}
-	next.Revision = c.at.logIndex
+	next.Revision = c.At.LogIndex
 	next.SeenUnixMs = c.now
 	next.BackUnixMs = old.GetBackUnixMs()
 	if old != nil && c.now-old.GetSeenUnixMs() > StandbyAwayAfter.Milliseconds() {

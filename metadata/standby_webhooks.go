@@ -18,7 +18,7 @@ func sendsEvents(site *proto.Site) bool { return isPrimary(site) || site.GetYiel
 
 func (c *commandTx) adoptWebhook(hook *proto.Webhook, from *proto.FollowedRecord) error {
 	if key := from.GetKey().GetKey(); hook == nil {
-		return errors.Join(c.trimRefused(string(key), 0), c.remove(bucketWebhookProgress, key), c.copyRecord(from))
+		return errors.Join(c.trimRefused(string(key), 0), c.Remove(bucketWebhookProgress, key), c.copyRecord(from))
 	}
 	if c.level < RescueLevel {
 		return errors.Join(c.skipEvents(hook), c.copyRecord(from))
@@ -36,7 +36,7 @@ func (c *commandTx) skipEvents(hook *proto.Webhook) error {
 	if err != nil {
 		return err
 	}
-	progress := &proto.WebhookProgress{Name: hook.GetName(), Id: hook.GetId(), LogIndex: c.at.logIndex, Serial: serial}
+	progress := &proto.WebhookProgress{Name: hook.GetName(), Id: hook.GetId(), LogIndex: c.At.LogIndex, Serial: serial}
 	return c.put(bucketWebhookProgress, keyOf(hook.GetName()), progress)
 }
 
@@ -73,7 +73,7 @@ func (c *commandTx) dropOwedEvents(wasSending bool) error {
 		if wasSending && reached.Before(read.Dropped) {
 			progress.Dropped += read.DroppedSerial - min(read.DroppedSerial, progress.GetSerial())
 		}
-		progress.LogIndex = c.at.logIndex
+		progress.LogIndex = c.At.LogIndex
 		progress.Number = 0
 		progress.Serial = read.LastSerial
 		progress.FailingSinceUnixMs = 0

@@ -2,15 +2,8 @@ package metadata
 
 import "github.com/atollregistry/atoll/proto"
 
-const (
-	// bucketMachine is what this node knows about its own state. It differs between nodes and is not part of the state hash.
-	bucketMachine bucket = "machine"
-	// bucketCluster has single values, each of which is declared by itself.
-	bucketCluster bucket = "cluster"
-
-	keyFormat   = "format"   // in bucketMachine
-	keyPosition = "position" // in bucketMachine
-)
+// bucketCluster has single values, each of which is declared by itself.
+const bucketCluster bucket = "cluster"
 
 // Why a restore leaves records out.
 const (

@@ -1,13 +1,13 @@
 package metadata
 
 import (
+	"bytes"
 	"errors"
-	"hash/crc32"
 	"math/rand/v2"
-	"slices"
 	"testing"
 
 	"github.com/rs/zerolog"
+	bolt "go.etcd.io/bbolt"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 )
@@ -61,24 +61,6 @@ func TestNoFlippedBitGoesUnseen(t *testing.T) {
 	}
 }
 
-func TestSealCoversWhereAValueIs(t *testing.T) {
-	sealed := seal("ab", []byte("key"), []byte("value"))
-	if value, err := unseal("ab", []byte("key"), sealed); err != nil || string(value) != "value" {
-		t.Fatalf("value is %q (%v)", value, err)
-	}
-	for _, place := range []struct {
-		bucket bucket
-		key    string
-	}{{"ab", "kez"}, {"ac", "key"}, {"abk", "ey"}, {"ab", "ke"}} {
-		if _, err := unseal(place.bucket, []byte(place.key), sealed); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("in bucket %q, key %q: error is %v", place.bucket, place.key, err)
-		}
-	}
-	if _, err := unseal("ab", []byte("key"), sealed[:3]); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("cut off: error is %v", err)
-	}
-}
-
 // TestDamageFoundByAReadEndsTheNode flips a bit of one tag and reads it.
 func TestDamageFoundByAReadEndsTheNode(t *testing.T) {
 	s, log := openStore(t, StoreConfig{})
@@ -86,20 +68,14 @@ func TestDamageFoundByAReadEndsTheNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	var sealed []byte
-	err := log.machine.viewCommitted(func(v view) error {
-		value := v.tx.Bucket([]byte(bucketTags)).Get(keyOf("app", "v1"))
-		sealed = append(sealed, value...)
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, log.machine.Sync())
+	inspectFile(t, log.machine, func(tx *bolt.Tx) { sealed = bytes.Clone(tx.Bucket([]byte(bucketTags)).Get(keyOf("app", "v1"))) })
 	dir := copyState(t, log.machine, func(content []byte) []byte {
 		return replaceAll(t, content, sealed, func(found []byte) { found[4] ^= 4 })
 	})
 	var fatal []error
 	var m *Machine
-	m, err = OpenMachine(MachineConfig{Dir: dir, Fatal: func(err error) {
+	m, err := OpenMachine(MachineConfig{Dir: dir, Fatal: func(err error) {
 		fatal = append(fatal, err, m.Close())
 	}})
 	if err != nil {
@@ -114,17 +90,5 @@ func TestDamageFoundByAReadEndsTheNode(t *testing.T) {
 	}
 	if len(fatal) != 2 || !errors.Is(fatal[0], ErrCorrupt) || fatal[1] != nil {
 		t.Errorf("fatal errors are %v", fatal)
-	}
-}
-
-// TestSealIsCRC32C: the checksum is that of bucket, key and value in one piece, however
-// it is computed. It is in every database.
-func TestSealIsCRC32C(t *testing.T) {
-	key, value := []byte("key"), []byte("value")
-	for _, b := range stateBuckets(OldestLevel) {
-		whole := slices.Concat(recordPrefix(b, key), key, value)
-		if want := crc32.Checksum(whole, crc32.MakeTable(crc32.Castagnoli)); checksum(b, key, value) != want {
-			t.Errorf("bucket %q: %08x, want %08x", b, checksum(b, key, value), want)
-		}
 	}
 }

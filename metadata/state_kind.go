@@ -92,7 +92,7 @@ func RecordKinds() []RecordKind {
 	})
 }
 
-// stateBuckets returns the buckets of a state of that level, except bucketMachine. No hash depends on their order.
+// stateBuckets returns the buckets of a state of that level, except state.LocalBucket. No hash depends on their order.
 func stateBuckets(level uint32) (buckets []bucket) {
 	for _, kind := range RecordKinds() {
 		if kind.Level <= level {

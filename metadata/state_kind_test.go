@@ -36,11 +36,11 @@ func kindOfRecord(b bucket, key []byte) (_ RecordKind, declared bool) {
 
 // checkKeysAreDeclared finds single values without a fate. Buckets need no such check: only declared ones exist.
 func checkKeysAreDeclared(v view) error {
-	level, err := v.level()
+	level, err := v.Level()
 	if err != nil {
 		return err
 	}
-	return v.scan(bucketCluster, span{}, func(key, _ []byte) error {
+	return v.Scan(bucketCluster, span{}, func(key, _ []byte) error {
 		if kind, declared := kindOfRecord(bucketCluster, key); !declared || kind.Level > level {
 			return fmt.Errorf("key %q is not declared for level %d: use declareKey", key, level)
 		}

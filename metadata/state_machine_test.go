@@ -17,6 +17,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -116,7 +117,7 @@ func (h *history) extentAt(size uint64) *proto.Extent {
 func (h *history) uploadSize(id string) uint64 {
 	var record proto.UploadRecord
 	err := h.machine.view(func(v view) error {
-		_, err := v.record(bucketUploads, keyOf(id), &record)
+		_, err := v.Record(bucketUploads, keyOf(id), &record)
 		return err
 	})
 	if err != nil {
@@ -268,7 +269,7 @@ func (h *history) accessCommand() *proto.Command {
 	case 1:
 		previous := &proto.Account{}
 		err := h.machine.view(func(v view) error {
-			_, err := v.record(bucketAccounts, keyOf(name), previous)
+			_, err := v.Record(bucketAccounts, keyOf(name), previous)
 			return err
 		})
 		if err != nil {
@@ -399,7 +400,7 @@ func TestApplyRefusesWhatItDoesNotUnderstand(t *testing.T) {
 		"bit flip":       {flipped, ErrCorrupt},
 		"cut off":        {good[:len(good)-1], ErrCorrupt},
 		"too short":      {good[:3], ErrCorrupt},
-		"no protobuf":    {seal("", nil, []byte{7}), ErrCorrupt},
+		"no protobuf":    {state.Seal("", nil, []byte{7}), ErrCorrupt},
 		"no body":        {entryOf(t, 1, &proto.Command{RequestId: requestID(1)}).Data, ErrUnknownCommand},
 		"unknown body":   {unknown(newer, newer), ErrUnknownCommand},
 		"unknown nested": {unknown(nested, nested.GetPutManifest().GetManifest().GetBlobs()[1]), ErrUnknownCommand},
@@ -448,7 +449,7 @@ func TestDivergedNodeStops(t *testing.T) {
 	if err := checkpoint(index, hash); err != nil {
 		t.Fatalf("the same state: %v", err)
 	}
-	other := bytes.Repeat([]byte{1}, stateHashBytes)
+	other := bytes.Repeat([]byte{1}, state.HashBytes)
 	if err := checkpoint(index, other); err != nil {
 		t.Fatalf("a checkpoint that is not the newest: %v", err)
 	}
@@ -470,7 +471,7 @@ func TestDivergedNodeStops(t *testing.T) {
 }
 
 func TestMajorityReport(t *testing.T) {
-	a, b := bytes.Repeat([]byte{1}, stateHashBytes), bytes.Repeat([]byte{2}, stateHashBytes)
+	a, b := bytes.Repeat([]byte{1}, state.HashBytes), bytes.Repeat([]byte{2}, state.HashBytes)
 	for name, test := range map[string]struct {
 		members  int
 		reports  []CheckpointReport
@@ -508,7 +509,7 @@ func TestRequestsAreForgottenInOrder(t *testing.T) {
 	remembered := func() (ids []string) {
 		t.Helper()
 		err := m.view(func(v view) (err error) {
-			ids, _, err = v.suffixes(bucketRequests, span{}, 1000)
+			ids, _, err = v.Suffixes(bucketRequests, span{}, 1000)
 			return err
 		})
 		if err != nil {
@@ -569,7 +570,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		check(t, db.Update(func(tx *bolt.Tx) error {
 			key, older := []byte(keyFormat), binary.BigEndian.AppendUint64(nil, formatBefore)
 			return errors.Join(
-				tx.Bucket([]byte(bucketMachine)).Put(key, seal(bucketMachine, key, older)), tx.DeleteBucket([]byte(bucketExtentContents)),
+				tx.Bucket([]byte(state.LocalBucket)).Put(key, state.Seal(state.LocalBucket, key, older)), tx.DeleteBucket([]byte(bucketExtentContents)),
 			)
 		}))
 		check(t, db.Close())

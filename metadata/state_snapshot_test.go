@@ -12,21 +12,21 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 )
 
 func snapshotOf(t testing.TB, m *Machine) []byte {
 	t.Helper()
-	state, size, index, err := m.Snapshot()
+	snapshot, size, index, err := m.Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	content, err := io.ReadAll(state)
-	if err := errors.Join(err, state.Close()); err != nil {
+	content, err := io.ReadAll(snapshot)
+	if err := errors.Join(err, snapshot.Close()); err != nil {
 		t.Fatal(err)
 	}
-	header, err := decodeSnapshotHeader(content[:snapshotHeaderBytes])
-	if err != nil || int64(len(content)) != size || header.logIndex != index {
-		t.Fatalf("snapshot has %d bytes and header %+v, it said %d bytes, log index %d (%v)", len(content), header, size, index, err)
+	if err := state.CheckSnapshot(bytes.NewReader(content), index); err != nil || int64(len(content)) != size {
+		t.Fatalf("snapshot has %d bytes, it said %d (%v)", len(content), size, err)
 	}
 	return content
 }

@@ -1,26 +1,16 @@
 package metadata
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/atollregistry/atoll/metadata/internal/state"
 )
-
-// A wrong checksum proves damage. A panic, or records that contradict each other, may just as well come from a bug, which all nodes
-// share. Only a check of the whole state tells which it is.
-
-// errDamaged is an ErrCorrupt that needs no further proof.
-var errDamaged = fmt.Errorf("%w", ErrCorrupt)
 
 // suspectCheckPause is the least time between two checks that failed reads cause, since a client can repeat such a read at will.
 const suspectCheckPause = 10 * time.Minute
-
-// isSuspect reports whether err claims corruption without proof.
-func isSuspect(err error) bool {
-	return errors.Is(err, ErrCorrupt) && !errors.Is(err, errDamaged) && !errors.Is(err, ErrClosed)
-}
 
 // logSymptom logs err with its stack, if it has one, and returns its first line. Neither claims corruption.
 func (m *Machine) logSymptom(err error, message string) string {
@@ -37,20 +27,18 @@ type suspectChecks struct {
 	passed time.Time
 }
 
-// runSuspectRead is runRead for a reader that may have a bug. Unless its error proves damage, only this read fails, and the state
-// is checked in the background.
-func (m *Machine) runSuspectRead(read func() error) error {
-	return m.runRead(func() error {
-		err := read()
-		if !isSuspect(err) {
-			return err
-		}
-		symptom := m.logSymptom(err, "a read of the state has failed")
-		if m.suspectChecks.running.CompareAndSwap(false, true) {
-			go m.checkAfterFailedRead() // ends with the machine at the latest
-		}
-		return fmt.Errorf("read state: %s", symptom)
-	})
+// view reads the current state. If its error proves damage, the node has to stop. If the cause may be a bug, only this read fails, and
+// the state is checked in the background.
+func (m *Machine) view(read func(view) error) error {
+	err := m.db.View(viewOf(read))
+	if !state.IsSuspect(err) {
+		return err
+	}
+	symptom := m.logSymptom(err, "a read of the state has failed")
+	if m.suspectChecks.running.CompareAndSwap(false, true) {
+		go m.checkAfterFailedRead() // ends with the machine at the latest
+	}
+	return fmt.Errorf("read state: %s", symptom)
 }
 
 // checkAfterFailedRead ends the node if the state is damaged.
@@ -68,7 +56,7 @@ func (m *Machine) checkAfterFailedRead() {
 
 // explainFailedOpen tells a bug from corruption when the records that stay in memory can't be loaded.
 func (m *Machine) explainFailedOpen(err error) error {
-	if !isSuspect(err) || m.verifyUnused() != nil {
+	if !state.IsSuspect(err) || m.db.VerifyUnused() != nil {
 		return err
 	}
 	symptom := m.logSymptom(err, "the state can't be loaded")

@@ -68,7 +68,7 @@ func (t *table[R]) unchanged(c *commandTx, name string, seen uint64) (R, error) 
 	if !isName(name) {
 		return record, invalid("%s name %q", t.noun, name)
 	}
-	_, err := c.record(t.bucket, keyOf(name), record)
+	_, err := c.Record(t.bucket, keyOf(name), record)
 	if err == nil && record.GetRevision() != seen {
 		err = refuse(proto.Refusal_REFUSAL_CHANGED, "%s %s", t.noun, name)
 	}
@@ -77,7 +77,7 @@ func (t *table[R]) unchanged(c *commandTx, name string, seen uint64) (R, error) 
 
 // checkRoom refuses a new record in a full table.
 func (t *table[R]) checkRoom(c *commandTx) error {
-	names, _, err := c.suffixes(t.bucket, span{}, t.limit)
+	names, _, err := c.Suffixes(t.bucket, span{}, t.limit)
 	if err == nil && len(names) == t.limit {
 		err = invalid("the cluster has %d %s, its limit: remove one", t.limit, t.plural)
 	}
@@ -104,7 +104,7 @@ func (t *table[R]) put(c *commandTx, record R) error {
 
 func (t *table[R]) remove(c *commandTx, name string) error {
 	c.noteWritten(t.bucket, name)
-	return c.remove(t.bucket, keyOf(name))
+	return c.Remove(t.bucket, keyOf(name))
 }
 
 func (c *commandTx) noteWritten(b bucket, name string) {
@@ -131,7 +131,7 @@ func (m *Machine) publishTables(v view, after *commandTx) (err error) {
 
 func (t *table[R]) load(m *Machine, v view) error {
 	var records []R
-	level, err := v.level()
+	level, err := v.Level()
 	if err == nil && level >= t.level {
 		records, err = recordsIn[R](v, t.bucket, span{})
 	}
@@ -146,7 +146,7 @@ func (t *table[R]) reload(m *Machine, v view, names []string) error {
 	records := slices.Clone(t.local(m))
 	for _, name := range names {
 		record := newMessage[R]()
-		stored, err := v.record(t.bucket, keyOf(name), record)
+		stored, err := v.Record(t.bucket, keyOf(name), record)
 		if err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -25,7 +26,7 @@ func TestOnlyChangedRecordsAreDecoded(t *testing.T) {
 	mirrorsChanged := s.MirrorsChanged()
 	noError(t, s.PutSigner(ctx, &proto.Signer{Name: "a"}, 0))
 	joinNodes(t, s, "n1")
-	noError(t, log.machine.publish(nil)) // as after a snapshot
+	noError(t, log.machine.db.Write(func(w state.Writer) error { return log.machine.publish(w, nil) })) // as after a snapshot
 	both := s.LocalSigners()
 	if len(both) != 2 || both[0].GetName() != "a" || both[1] != first {
 		t.Fatalf("signers are %v, and the second must be the same pointer as before", both)

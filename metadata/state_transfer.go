@@ -1,33 +1,19 @@
 package metadata
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
 
-	"google.golang.org/protobuf/encoding/protodelim"
-
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/proto"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 )
-
-// A state is sent as the slices of a walk, each preceded by its length. The one with a position is the last.
-
-// maxSliceBytes bounds a slice that is received.
-const maxSliceBytes = 2 * maxBacklogBytes
 
 var _ consensus.StateStreamer = (*Machine)(nil)
 
 // SendState writes the whole state as it is when the call ends. It needs no room on the disk, and a slow receiver holds up nothing.
 func (m *Machine) SendState(ctx context.Context, to io.Writer) error {
-	w := m.beginWalk()
-	defer w.end()
-	err := w.run(ctx, func(slice *proto.StateSlice) error {
-		_, err := protodelim.MarshalTo(to, slice)
-		return err
-	})
-	if err != nil {
+	if err := m.db.Send(ctx, to); err != nil {
 		return fmt.Errorf("send state: %w", err)
 	}
 	return nil
@@ -35,55 +21,62 @@ func (m *Machine) SendState(ctx context.Context, to io.Writer) error {
 
 // ReceiveState builds a database from the output of SendState, beside the current one, and verifies it.
 func (m *Machine) ReceiveState(from io.Reader) (consensus.ReceivedState, error) {
-	received, err := newStateCopy(m.cfg.Dir)
+	received, err := m.db.Receive(from, state.CopyOptions{CheckRoom: m.cfg.CheckRoom})
 	if err != nil {
-		return nil, fmt.Errorf("receive state: %w", err)
-	}
-	received.checkRoom = m.cfg.CheckRoom
-	if err := readSlices(bufio.NewReader(from), received.add); err != nil {
-		received.Discard()
 		return nil, fmt.Errorf("receive state: %w", err)
 	}
 	return receivedState{received, m}, nil
 }
 
-func readSlices(from *bufio.Reader, take func(*proto.StateSlice) error) error {
-	decoder := protodelim.UnmarshalOptions{MaxSize: maxSliceBytes}
-	for {
-		slice := &proto.StateSlice{}
-		if err := decoder.UnmarshalFrom(from, slice); err != nil {
-			return fmt.Errorf("it is cut short; the sender's log says why: %w", err)
-		}
-		if err := take(slice); err != nil || len(slice.GetPosition()) > 0 {
-			return err
-		}
+// Snapshot returns a snapshot of the whole current state, its size in bytes, and the log index that it covers. It first
+// copies the live records to a file, which closing the stream frees. SendState needs no such room.
+func (m *Machine) Snapshot() (snapshot io.ReadCloser, size int64, logIndex uint64, err error) {
+	live, err := m.db.CopyFrom(context.Background(), m.db, state.CopyOptions{})
+	if err == nil {
+		defer live.Discard()
+		snapshot, size, err = live.Snapshot()
 	}
+	if err != nil {
+		return nil, 0, 0, fmt.Errorf("take snapshot: %w", err)
+	}
+	return snapshot, size, live.LogIndex(), nil
+}
+
+// Restore replaces the state by one from Snapshot. It checks every record before it replaces the old state with a
+// single rename; after an error before that, the old state is intact and in use. A snapshot older than the current
+// state is read to its end and dropped. Restore must not overlap with Apply.
+func (m *Machine) Restore(snapshot io.Reader) error {
+	received, err := m.db.ReceiveSnapshot(snapshot)
+	if err == nil {
+		defer received.Discard()
+		err = receivedState{received, m}.Install()
+	}
+	if err != nil {
+		return fmt.Errorf("restore state: %w", err)
+	}
+	return nil
 }
 
 // receivedState is a complete copy of another node's state.
 type receivedState struct {
-	*stateCopy
+	*state.Copy
 	machine *Machine
 }
 
 // Install implements consensus.ReceivedState.
 func (r receivedState) Install() error {
 	m := r.machine
-	if applied, _ := m.Applied(); r.at.logIndex < applied {
-		m.cfg.Logger.Info().Uint64("index", r.at.logIndex).Uint64("applied", applied).Msg("ignored a snapshot older than the state")
+	if applied, _ := m.Applied(); r.LogIndex() < applied {
+		m.cfg.Logger.Info().Uint64("index", r.LogIndex()).Uint64("applied", applied).Msg("ignored a snapshot older than the state")
 		return nil
 	}
-	departed := m.shardsMissingFrom(r.stateCopy)
-	return m.replaceDatabase(func() error {
-		if err := m.adopt(r.stateCopy); err != nil {
-			return err
-		}
-		m.backlogs.fail(errStateReplaced)
+	departed := m.shardsMissingFrom(r.Copy)
+	return m.db.Install(r.Copy, func(w state.Writer) error {
 		m.names.forget()
 		if len(departed) > 0 {
 			m.cfg.Replaced(departed)
 		}
 		defer m.moreChanges.Raise()
-		return m.publish(nil)
+		return m.publish(w, nil)
 	})
 }

@@ -1,120 +1,27 @@
 package metadata
 
 import (
-	"bytes"
-	"encoding/binary"
-	"errors"
 	"fmt"
-	"runtime/debug"
 
-	bolt "go.etcd.io/bbolt"
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/metadata/internal/packed"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 )
 
-// view reads one consistent state and verifies the checksum of every value. Slices are valid until the transaction
-// ends, decoded messages forever.
-type view struct {
-	// tx must not be written while pending is set, since it is not committed then: see commandTx.writeThrough.
-	tx *bolt.Tx
-	// pending hide the transaction's records with the same keys.
-	pending *pending
-	// finders has a cursor for each bucket that value has looked into, if it is not nil: a new one allocates its path.
-	finders map[bucket]*bolt.Cursor
-	// size counts the records that are read from the database, if it is not nil.
-	size *liveSize
-}
+type (
+	bucket = state.Bucket
+	span   = state.Span
+)
 
-// viewDatabase runs read in a read transaction of a database for which nothing is pending.
-func viewDatabase(db *bolt.DB, read func(view) error) error { return viewPending(db, nil, read) }
+// view reads one consistent state. Each subject adds the methods that read its records.
+type view struct{ state.View }
 
-// viewPending runs read in a read transaction.
-func viewPending(db *bolt.DB, p *pending, read func(view) error) error {
-	return guard(func() error {
-		return db.View(func(tx *bolt.Tx) error { return read(p.over(tx)) })
-	})
-}
+// errStop ends a scan early.
+var errStop = state.ErrStop
 
-// guard turns a panic into ErrCorrupt. bbolt panics on pages that make no sense, and reading a mapped page that the
-// file has lost or the disk can't deliver is a memory fault. Neither may be swallowed by a handler that recovers
-// from panics. state_suspect.go tells them from bugs.
-func guard(run func() error) (err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("%w: %v\n%s", ErrCorrupt, cause, debug.Stack())
-		}
-	}()
-	return run()
-}
-
-// value returns the bytes stored under key.
-func (v view) value(b bucket, key []byte) (value []byte, found bool, err error) {
-	var sealed []byte
-	records := v.pending.of(b)
-	if at, isPending := findPending(records, key); isPending {
-		sealed = records[at].sealed
-	} else {
-		sealed, err = v.stored(b, key)
-	}
-	if sealed == nil {
-		return nil, false, err
-	}
-	value, err = unseal(b, key, sealed)
-	return value, err == nil, err
-}
-
-// stored returns the sealed value that the database has under key, or nil.
-func (v view) stored(b bucket, key []byte) ([]byte, error) {
-	if v.finders == nil {
-		in := v.tx.Bucket([]byte(b))
-		return unpackValue(new(packed.Unpacker), in, in.Get(packKey(in, key)))
-	}
-	finder := v.finders[b]
-	if finder == nil {
-		finder = v.tx.Bucket([]byte(b)).Cursor()
-		v.finders[b] = finder
-	}
-	in := finder.Bucket()
-	wanted := packKey(in, key)
-	found, value := finder.Seek(wanted)
-	if !bytes.Equal(found, wanted) {
-		return nil, nil
-	}
-	v.size.count(in, found, value)
-	return unpackValue(new(packed.Unpacker), in, value)
-}
-
-// has reports whether there is a record under key.
-func (v view) has(b bucket, key []byte) (bool, error) {
-	_, found, err := v.value(b, key)
-	return found, err
-}
-
-// record decodes the message stored under key. If there is none, it leaves into as it is.
-func (v view) record(b bucket, key []byte, into pb.Message) (found bool, err error) {
-	value, found, err := v.value(b, key)
-	if err != nil || !found {
-		return false, err
-	}
-	return true, decode(b, key, value, into)
-}
-
-// mustRecord is record for a record that must exist, since another one refers to it.
-func (v view) mustRecord(b bucket, key []byte, into pb.Message) error {
-	found, err := v.record(b, key, into)
-	if err == nil && !found {
-		err = fmt.Errorf("%w: bucket %q, key %q: record is named by another and missing", ErrCorrupt, b, key)
-	}
-	return err
-}
-
-func decode(b bucket, key, value []byte, into pb.Message) error {
-	if err := pb.Unmarshal(value, into); err != nil {
-		return fmt.Errorf("%w: bucket %q, key %q: %w", ErrCorrupt, b, key, err)
-	}
-	return nil
+// viewOf adapts a function that reads records to the storage engine.
+func viewOf(read func(view) error) func(state.View) error {
+	return func(v state.View) error { return read(view{v}) }
 }
 
 // newMessage returns an empty message.
@@ -126,7 +33,7 @@ func newMessage[M pb.Message]() M {
 // findRecord returns the message stored under key, or nil if there is none.
 func findRecord[M pb.Message](v view, b bucket, key []byte) (none M, _ error) {
 	record := newMessage[M]()
-	if found, err := v.record(b, key, record); err != nil || !found {
+	if found, err := v.Record(b, key, record); err != nil || !found {
 		return none, err
 	}
 	return record, nil
@@ -134,182 +41,19 @@ func findRecord[M pb.Message](v view, b bucket, key []byte) (none M, _ error) {
 
 // recordsIn decodes all messages of a span, in the order of their keys.
 func recordsIn[M pb.Message](v view, b bucket, s span) (records []M, err error) {
-	err = v.scan(b, s, func(key, value []byte) error {
+	err = v.Scan(b, s, func(key, value []byte) error {
 		record := newMessage[M]()
 		records = append(records, record)
-		return decode(b, key, value, record)
+		return state.Decode(b, key, value, record)
 	})
 	return records, err
 }
 
-// number returns a counter, which is 0 if it was never set.
-func (v view) number(b bucket, key string) (uint64, error) {
-	value, found, err := v.value(b, []byte(key))
-	if err != nil || !found {
-		return 0, err
-	}
-	if len(value) != 8 {
-		return 0, fmt.Errorf("%w: bucket %q, key %q: number of %d bytes", ErrCorrupt, b, key, len(value))
-	}
-	return binary.BigEndian.Uint64(value), nil
-}
-
-// position returns which log entries this state covers.
-func (v view) position() (position, error) {
-	value, found, err := v.value(bucketMachine, []byte(keyPosition))
-	if err != nil || !found {
-		return position{}, err
-	}
-	return decodePosition(value)
-}
-
-// span is a range of keys: those with a prefix whose rest comes after another one.
-type span struct {
-	prefix []byte
-	// after is the rest of the last key to leave out; nil for none.
-	after []byte
-}
-
-// errStop ends a scan early.
-var errStop = errors.New("stop")
-
-// scan calls visit for each record of the span in the order of keys, with the part of the key after the prefix. visit
-// must not change the bucket. It can return errStop to end the scan without an error.
-func (v view) scan(b bucket, s span, visit func(rest, value []byte) error) error {
-	start := s.prefix
-	if s.after != nil {
-		start = append(bytes.Clone(s.prefix), s.after...)
-		start = append(start, 0) // the next possible key
-	}
-	records := v.pending.of(b)
-	at, _ := findPending(records, start)
-	in := v.tx.Bucket([]byte(b))
-	c := cursor{stored: in.Cursor(), pending: records, at: at, step: 1, size: v.size}
-	c.moveTo(c.stored.Seek(packKey(in, start)))
-	return v.visitAll(&c, b, s.prefix, visit)
-}
-
-// scanBack is scan from the last key to the first, of those with the prefix that come before end.
-func (v view) scanBack(b bucket, prefix, end []byte, visit func(rest, value []byte) error) error {
-	records := v.pending.of(b)
-	at, _ := findPending(records, end)
-	in := v.tx.Bucket([]byte(b))
-	c := cursor{stored: in.Cursor(), pending: records, at: at - 1, step: -1}
-	if v.tx.Writable() {
-		c.first, _ = c.stored.First()
-	}
-	if c.storedKey, _ = c.stored.Seek(packKey(in, end)); c.storedKey == nil {
-		c.moveTo(c.stored.Last())
-	} else {
-		c.advance()
-	}
-	return v.visitAll(&c, b, prefix, visit)
-}
-
-// cursor goes through the stored and the pending records of a bucket at once.
-type cursor struct {
-	// key and sealed are the next of stored; key is nil at its end.
-	stored      *bolt.Cursor
-	key, sealed []byte
-	// storedKey is key as the bucket has it. first is the bucket's first such key, if the cursor goes backwards in a write transaction.
-	storedKey, first []byte
-	// at is the next of pending.
-	pending []*pendingRecord
-	at      int
-	// step is 1 for forwards, and -1 for backwards.
-	step     int
-	unpacker packed.Unpacker
-	size     *liveSize
-	// err is set at a stored record that can't be unpacked.
-	err error
-}
-
-// moveTo makes a stored record the next one.
-func (c *cursor) moveTo(key, value []byte) {
-	in := c.stored.Bucket()
-	c.storedKey = key
-	c.size.count(in, key, value)
-	if c.key, c.err = unpackKey(&c.unpacker, in, key); c.err == nil {
-		c.sealed, c.err = unpackValue(&c.unpacker, in, value)
-	}
-}
-
-// advance moves on among the stored records.
-func (c *cursor) advance() {
-	if c.step > 0 {
-		c.moveTo(c.stored.Next())
-		return
-	}
-	// Deletions leave empty pages until the commit, and Prev reports each as the end. Where pages begin differs between nodes.
-	hasEarlier := c.first != nil && !bytes.Equal(c.storedKey, c.first)
-	key, value := c.stored.Prev()
-	for key == nil && hasEarlier {
-		key, value = c.stored.Prev()
-	}
-	c.moveTo(key, value)
-}
-
-// next returns the next record, or a nil key at the end and after an error.
-func (c *cursor) next() (key, sealed []byte) {
-	if c.err != nil {
-		return nil, nil
-	}
-	key, sealed = c.key, c.sealed
-	if c.at >= 0 && c.at < len(c.pending) {
-		if r := c.pending[c.at]; key == nil || bytes.Compare(r.key, key) != c.step {
-			key, sealed = r.key, r.sealed
-			c.at += c.step
-		}
-	}
-	if c.key != nil && bytes.Equal(key, c.key) {
-		c.advance()
-	}
-	return key, sealed
-}
-
-// visitAll calls a scan's function for as long as keys have the prefix.
-func (v view) visitAll(c *cursor, b bucket, prefix []byte, visit func(rest, value []byte) error) error {
-	if v.pending != nil && v.tx.Writable() {
-		v.pending.scans++
-		defer func() { v.pending.scans-- }()
-	}
-	for key, sealed := c.next(); key != nil && bytes.HasPrefix(key, prefix); key, sealed = c.next() {
-		if sealed == nil {
-			continue // deleted, or the empty bucket that createBucket puts into each bucket
-		}
-		value, err := unseal(b, key, sealed)
-		if err != nil {
-			return err
-		}
-		if err := visit(key[len(prefix):], value); err != nil {
-			if errors.Is(err, errStop) {
-				return nil
-			}
-			return err
-		}
-	}
-	return c.err
-}
-
-// suffixes returns what follows the prefix in at most limit keys of the span, and whether there are more. The strings
-// are copies.
-func (v view) suffixes(b bucket, s span, limit int) (rests []string, more bool, err error) {
-	err = v.scan(b, s, func(rest, _ []byte) error {
-		if len(rests) == limit {
-			more = true
-			return errStop
-		}
-		rests = append(rests, string(rest))
-		return nil
-	})
-	return rests, more, err
-}
-
 // scanRecords is like scan, but decodes each record for visit.
 func scanRecords[M pb.Message](v view, b bucket, s span, visit func(rest []byte, record M) error) error {
-	return v.scan(b, s, func(rest, value []byte) error {
+	return v.Scan(b, s, func(rest, value []byte) error {
 		record := newMessage[M]()
-		if err := decode(b, rest, value, record); err != nil {
+		if err := state.Decode(b, rest, value, record); err != nil {
 			return err
 		}
 		return visit(rest, record)
@@ -319,6 +63,16 @@ func scanRecords[M pb.Message](v view, b bucket, s span, visit func(rest []byte,
 // recordOrEmpty returns the record of a key, or an empty record if there is none.
 func recordOrEmpty[M pb.Message](v view, b bucket, key []byte) (M, error) {
 	record := newMessage[M]()
-	_, err := v.record(b, key, record)
+	_, err := v.Record(b, key, record)
 	return record, err
+}
+
+// encode marshals a message so that equal messages give equal bytes on every node. Protobuf promises this only for one
+// version of its library, but records here have no unknown fields, and the order of known ones has never changed.
+func encode(m pb.Message) ([]byte, error) {
+	encoded, err := pb.MarshalOptions{Deterministic: true}.Marshal(m)
+	if err != nil {
+		return nil, fmt.Errorf("encode %T: %w", m, err)
+	}
+	return encoded, nil
 }

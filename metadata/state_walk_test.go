@@ -11,8 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	bolt "go.etcd.io/bbolt"
-
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -44,7 +43,7 @@ func TestTransferOfAChangingState(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(6) {
 		h := makeHistory(t, seed, 150)
-		h.machine.sliceRecords = 7
+		h.machine.db.SliceRecords = 7
 		var sent bytes.Buffer
 		noError(t, h.machine.SendState(t.Context(), writerFunc(func(p []byte) (int, error) {
 			checkFolder(t, h.machine)
@@ -81,7 +80,7 @@ func TestTransferOfAChangingState(t *testing.T) {
 func TestDamagedTransferIsNotReceived(t *testing.T) {
 	t.Parallel()
 	h := makeHistory(t, 30, 60)
-	h.machine.sliceRecords = 50
+	h.machine.db.SliceRecords = 50
 	var sent bytes.Buffer
 	noError(t, h.machine.SendState(t.Context(), &sent))
 	m := openMachine(t, t.TempDir())
@@ -106,7 +105,7 @@ func TestEveryWalkMissesAVanishedRecord(t *testing.T) {
 	} {
 		s, log := openStore(t, StoreConfig{})
 		noError(t, s.PutManifest(t.Context(), putOf("app", "content", "v1")))
-		noError(t, log.update(func(tx *bolt.Tx) error { return writeRecord(tx, bucketTags, keyOf("app", "v1"), nil) }))
+		loseRecord(t, log.machine, bucketTags, keyOf("app", "v1"))
 		if err := walk(log.machine); !errors.Is(err, ErrCorrupt) || log.machine.Verified() {
 			t.Errorf("%s: error is %v", name, err)
 		}
@@ -124,7 +123,7 @@ func TestCompactionsAndChecksBesideWrites(t *testing.T) {
 		h.add(h.command())
 	}
 	m := openMachine(t, t.TempDir())
-	m.sliceRecords = 20
+	m.db.SliceRecords = 20
 	for from := 0; from < len(h.entries); from += 50 {
 		var walks sync.WaitGroup
 		var compacted, checked error
@@ -164,8 +163,8 @@ func TestCompactionSurvivesEachStep(t *testing.T) {
 		return crashed.Verify()
 	}))
 	noError(t, m.Verify())
-	if size := m.liveSize.Load(); steps < 2 || size.unpackedBytes > 0 {
-		t.Errorf("after %d steps the size is %+v", steps, size)
+	if steps < 2 {
+		t.Errorf("the compaction took %d steps", steps)
 	}
 	for _, digest := range digests {
 		_, err := s.Blob(t.Context(), "app", digest)
@@ -185,48 +184,6 @@ func TestSnapshotHasLiveRecordsOnly(t *testing.T) {
 	}
 }
 
-// TestMapGrowsUnderAStalledTransfer passes the size of the initial map several times, while a receiver takes nothing and checks run.
-func TestMapGrowsUnderAStalledTransfer(t *testing.T) {
-	defer func(usual int) { mapBytes = usual }(mapBytes)
-	mapBytes = 1 << 20
-	s, log := openStore(t, StoreConfig{})
-	m := log.machine
-	m.sliceRecords = 10
-	pushNoise(t, s, "first", 5)
-	var stall sync.Once
-	var sent bytes.Buffer
-	noError(t, m.SendState(t.Context(), writerFunc(func(p []byte) (int, error) {
-		stall.Do(func() {
-			for round := range 6 {
-				checked := make(chan error)
-				go func() { checked <- m.Verify() }()
-				pushNoise(t, s, fmt.Sprint(round, "-"), 60)
-				noError(t, errors.Join(m.Sync(), <-checked))
-			}
-		})
-		return sent.Write(p)
-	})))
-	archive, err := ArchiveConfig{Dir: t.TempDir()}.Receive(&sent)
-	noError(t, err)
-	if size := m.Size().FileBytes; size < 4<<20 || archive.LogIndex() != log.last {
-		t.Errorf("the state has %d bytes, and its copy log index %d of %d", size, archive.LogIndex(), log.last)
-	}
-	noError(t, archive.Close())
-}
-
-func TestBacklogIsBounded(t *testing.T) {
-	m := openMachine(t, t.TempDir())
-	w := m.beginWalk()
-	large := &proto.StateRecord{Sealed: make([]byte, 1<<20)}
-	for range maxBacklogBytes >> 20 {
-		m.backlogs.add(recordWrite{record: large})
-	}
-	if err := w.step(nil); !errors.Is(err, errWalkTooSlow) || m.backlogs.ifAny() != nil {
-		t.Errorf("error is %v", err)
-	}
-	noError(t, m.Verify())
-}
-
 func TestConfigurationsAreCompressedFromTheirLevelOn(t *testing.T) {
 	config := `{"history":[` + strings.Repeat(`{"created_by":"RUN make"},`, 300) + `{}]}`
 	for level, wantPieces := range map[uint32]int{deflateLevel - 1: 4, deflateLevel: 1} {
@@ -240,7 +197,7 @@ func TestConfigurationsAreCompressedFromTheirLevelOn(t *testing.T) {
 			t.Errorf("level %d: the content has changed", level)
 		}
 		noError(t, log.machine.view(func(v view) error {
-			pieces, _, err := v.suffixes(bucketExtentContents, span{}, 10)
+			pieces, _, err := v.Suffixes(bucketExtentContents, span{}, 10)
 			if len(pieces) != wantPieces {
 				t.Errorf("level %d: %d pieces, want %d", level, len(pieces), wantPieces)
 			}
@@ -257,7 +214,7 @@ func TestUndoneWritesAreNoDamageToAWalk(t *testing.T) {
 		applyEntries(t, m, log, ErrHalted)
 		return nil
 	})
-	if !errors.Is(err, errWritesUndone) {
+	if !errors.Is(err, state.ErrWritesUndone) {
 		t.Errorf("error is %v", err)
 	}
 	noError(t, m.CheckHalt())

@@ -159,7 +159,7 @@ type readFunc func(ctx context.Context, read func(view) error) error
 // readPage returns a page of the keys in a span, without its prefix, and whether more follow.
 func readPage(ctx context.Context, read readFunc, b bucket, keys span, limit int) (names []string, more bool, err error) {
 	err = read(ctx, func(v view) error {
-		names, more, err = v.suffixes(b, keys, pageLimit(limit))
+		names, more, err = v.Suffixes(b, keys, pageLimit(limit))
 		return err
 	})
 	return names, more, err

@@ -19,7 +19,7 @@ func (c *commandTx) putTag(repository, tag string, pushed *proto.Tag) error {
 	}
 	digest := pushed.GetDigest()
 	var old proto.Tag
-	found, err := c.record(bucketTags, keyOf(repository, tag), &old)
+	found, err := c.Record(bucketTags, keyOf(repository, tag), &old)
 	if err != nil {
 		return err
 	}
@@ -29,14 +29,14 @@ func (c *commandTx) putTag(repository, tag string, pushed *proto.Tag) error {
 		}
 	}
 	if found && old.GetDigest() != digest {
-		if err := c.remove(bucketTagsByManifest, keyOf(repository, old.GetDigest(), tag)); err != nil {
+		if err := c.Remove(bucketTagsByManifest, keyOf(repository, old.GetDigest(), tag)); err != nil {
 			return err
 		}
 		if err := c.recheckManifest(repository, old.GetDigest()); err != nil {
 			return err
 		}
 	}
-	if err := c.putValue(bucketTagsByManifest, keyOf(repository, digest, tag), nil); err != nil {
+	if err := c.PutValue(bucketTagsByManifest, keyOf(repository, digest, tag), nil); err != nil {
 		return err
 	}
 	if err := c.noteTagTime(repository, tag, &old, pushed); err != nil {
@@ -65,7 +65,7 @@ func (c *commandTx) deleteTag(command *proto.DeleteTag) error {
 		return err
 	}
 	var tag proto.Tag
-	found, err := c.record(bucketTags, keyOf(command.GetRepository(), command.GetTag()), &tag)
+	found, err := c.Record(bucketTags, keyOf(command.GetRepository(), command.GetTag()), &tag)
 	if err != nil {
 		return err
 	}
@@ -85,11 +85,11 @@ func (c *commandTx) deleteTag(command *proto.DeleteTag) error {
 }
 
 func (c *commandTx) dropTag(repository, tag, digest string) error {
-	if err := c.remove(bucketTagsByManifest, keyOf(repository, digest, tag)); err != nil {
+	if err := c.Remove(bucketTagsByManifest, keyOf(repository, digest, tag)); err != nil {
 		return err
 	}
 	var old proto.Tag
-	if err := c.mustRecord(bucketTags, keyOf(repository, tag), &old); err != nil {
+	if err := c.MustRecord(bucketTags, keyOf(repository, tag), &old); err != nil {
 		return err
 	}
 	deleted := &proto.Change{
@@ -101,7 +101,7 @@ func (c *commandTx) dropTag(repository, tag, digest string) error {
 	if err := errors.Join(c.forgetTagTime(repository, tag), c.forgetActivity(repository, tag), c.countTag(repository, tag, -1)); err != nil {
 		return err
 	}
-	if err := c.remove(bucketTags, keyOf(repository, tag)); err != nil {
+	if err := c.Remove(bucketTags, keyOf(repository, tag)); err != nil {
 		return err
 	}
 	return c.recordChange(deleted)
@@ -135,7 +135,7 @@ func (c *commandTx) deleteManyTags(command *proto.DeleteTagsOf) error {
 
 // deleteTagsOf deletes at most limit tags of a manifest, since clients expect a deleted manifest's tags to go with it.
 func (c *commandTx) deleteTagsOf(repository, digest string, limit int) (deleted int, err error) {
-	tags, _, err := c.suffixes(bucketTagsByManifest, span{prefix: keyOf(repository, digest, "")}, limit)
+	tags, _, err := c.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, digest, "")}, limit)
 	if err != nil {
 		return 0, err
 	}
@@ -152,7 +152,7 @@ func (c *commandTx) deleteTagsOf(repository, digest string, limit int) (deleted 
 func (s *Store) Tags(ctx context.Context, repository, after string, limit int) (tags []string, more bool, err error) {
 	limit = pageLimit(limit)
 	err = s.readNamed(ctx, func(v view) error {
-		tags, more, err = v.suffixes(bucketTags, span{prefix: keyOf(repository, ""), after: []byte(after)}, limit)
+		tags, more, err = v.Suffixes(bucketTags, span{Prefix: keyOf(repository, ""), After: []byte(after)}, limit)
 		if err == nil && len(tags) == 0 {
 			err = v.notFound(repository, nil)
 		}

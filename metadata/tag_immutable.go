@@ -29,7 +29,7 @@ func (c *commandTx) checkTagMoves(repository string, tags []string, digest strin
 	}
 	for _, tag := range tags {
 		var current proto.Tag
-		found, err := c.record(bucketTags, keyOf(repository, tag), &current)
+		found, err := c.Record(bucketTags, keyOf(repository, tag), &current)
 		if err != nil {
 			return err
 		}
@@ -109,7 +109,7 @@ func (c *commandTx) checkOwners(queue []manifestIn, seen map[manifestIn]bool) er
 			continue
 		}
 		seen[m] = true
-		tags, _, err := c.suffixes(bucketTagsByManifest, span{prefix: keyOf(m.repository, m.digest, "")}, math.MaxInt)
+		tags, _, err := c.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(m.repository, m.digest, "")}, math.MaxInt)
 		if err != nil {
 			return err
 		}
@@ -134,7 +134,7 @@ func (c *commandTx) checkOwners(queue []manifestIn, seen map[manifestIn]bool) er
 
 // ownersOf returns the indexes that list a manifest with these tags and, from attachmentLevel on, the images that it is attached to.
 func (c *commandTx) ownersOf(m manifestIn, tags []string) (owners []manifestIn, err error) {
-	indexes, _, err := c.suffixes(bucketManifestParents, span{prefix: keyOf(m.repository, m.digest, "")}, math.MaxInt)
+	indexes, _, err := c.Suffixes(bucketManifestParents, span{Prefix: keyOf(m.repository, m.digest, "")}, math.MaxInt)
 	for _, index := range indexes {
 		owners = append(owners, manifestIn{repository: m.repository, digest: index})
 	}
@@ -142,7 +142,7 @@ func (c *commandTx) ownersOf(m manifestIn, tags []string) (owners []manifestIn, 
 		return owners, err
 	}
 	var manifest proto.Manifest
-	if _, err := c.record(bucketManifests, keyOf(m.repository, m.digest), &manifest); err != nil {
+	if _, err := c.Record(bucketManifests, keyOf(m.repository, m.digest), &manifest); err != nil {
 		return nil, err
 	}
 	images, err := c.imagesOf(m.repository, manifest.GetSubject(), bucketManifestAges, m.digest)
@@ -174,13 +174,13 @@ func (c *commandTx) imagesOf(repository, subject string, b bucket, name string) 
 	if subject == "" {
 		return nil, nil
 	}
-	here, _, err := c.suffixes(bucketManifestAges, span{prefix: keyOf(repository, subject)}, 1)
+	here, _, err := c.Suffixes(bucketManifestAges, span{Prefix: keyOf(repository, subject)}, 1)
 	if err != nil {
 		return nil, err
 	} else if len(here) > 0 {
 		return []manifestIn{{repository: repository, digest: subject + here[0]}}, nil
 	}
-	elsewhere, _, err := c.suffixes(bucketRepositoriesByManifest, span{prefix: []byte(subject)}, subjectLooks)
+	elsewhere, _, err := c.Suffixes(bucketRepositoriesByManifest, span{Prefix: []byte(subject)}, subjectLooks)
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +191,7 @@ func (c *commandTx) imagesOf(repository, subject string, b bucket, name string) 
 		if !c.rulesFor(image).AnyImmutable(other) {
 			continue
 		}
-		if copied, err := c.has(b, keyOf(other, name)); err != nil {
+		if copied, err := c.Has(b, keyOf(other, name)); err != nil {
 			return nil, err
 		} else if !copied {
 			images = append(images, image)
@@ -207,7 +207,7 @@ func (c *commandTx) checkUnlinkable(repository, digest string) error {
 		return nil
 	}
 	seen := map[manifestIn]bool{}
-	return c.scan(bucketBlobReferences, span{prefix: keyOf(repository, digest, "")}, func(manifest, _ []byte) error {
+	return c.Scan(bucketBlobReferences, span{Prefix: keyOf(repository, digest, "")}, func(manifest, _ []byte) error {
 		return c.checkOwners([]manifestIn{{repository: repository, digest: string(manifest)}}, seen)
 	})
 }

@@ -8,25 +8,21 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// lookupsOf returns how often a command searches the database. It leaves the state as it was.
-func lookupsOf(t *testing.T, log *localLog, command *proto.Command) int64 {
+// allocationsOf returns how often a command allocates, as it does for each key that it looks up. It leaves the state as it was.
+func allocationsOf(t *testing.T, log *localLog, command *proto.Command) int {
 	t.Helper()
-	m := log.machine
-	noError(t, m.Sync())
-	tx, err := m.db.Begin(true)
-	noError(t, err)
 	command.RequestId = requestID(log.last + 1)
-	c := &commandTx{view: view{tx: tx}, at: *m.at.Load(), level: m.Level(), policy: m.access.policy.Load()}
-	result, err := c.carryOut(command)
-	stats := tx.Stats()
-	noError(t, errors.Join(err, refusalError(result), tx.Rollback()))
-	return stats.GetCursorCount()
+	return int(testing.AllocsPerRun(1, func() {
+		noError(t, update(log.machine, func(c *commandTx) error {
+			result, err := c.carryOut(command)
+			return errors.Join(err, refusalError(result), c.RollBack())
+		}))
+	}))
 }
 
 // A blob that is part of many images, each of which is part of many others, is looked up
 // in each of them once: all other commands wait meanwhile.
 func TestDeletionOfAMuchUsedBlob(t *testing.T) {
-	t.Parallel()
 	s, log := openStore(t, StoreConfig{})
 	joinNodes(t, s, "a", "b")
 	blob := pushBlob(t, s, "app", "shared", "a", "b")
@@ -46,8 +42,8 @@ func TestDeletionOfAMuchUsedBlob(t *testing.T) {
 	}
 	unlink := &proto.Command{Body: &proto.Command_UnlinkBlob{UnlinkBlob: &proto.UnlinkBlob{Repository: "app", Digest: blob}}}
 	// To begin anew with each image would take half a million visits.
-	if lookups := lookupsOf(t, log, unlink); lookups < indexes || lookups > 10*indexes {
-		t.Errorf("the deletion took %d lookups for %d images", lookups, indexes)
+	if allocations := allocationsOf(t, log, unlink); allocations < indexes || allocations > 50*indexes {
+		t.Errorf("the deletion took %d allocations for %d images", allocations, indexes)
 	}
 	if err := s.DeleteBlob(t.Context(), "app", blob); err != nil {
 		t.Fatal(err)

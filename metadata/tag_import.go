@@ -18,7 +18,7 @@ func (c *commandTx) tagImport() *proto.TagImport { return c.command.GetPutManife
 // recordEarlier records what a new tag has pointed at elsewhere, as far as the repository has it, and returns the last of it.
 func (c *commandTx) recordEarlier(repository, tag, current string) (last string, err error) {
 	for _, digest := range c.tagImport().GetEarlier() {
-		here, err := c.has(bucketManifests, keyOf(repository, digest))
+		here, err := c.Has(bucketManifests, keyOf(repository, digest))
 		if err != nil {
 			return "", err
 		}
@@ -40,7 +40,7 @@ func (c *commandTx) recordEarlier(repository, tag, current string) (last string,
 func (s *Store) TagRecord(ctx context.Context, repository, tag string) (*proto.Tag, error) {
 	record := &proto.Tag{}
 	return record, s.readNamed(ctx, func(v view) error {
-		_, err := v.record(bucketTags, keyOf(repository, tag), record)
+		_, err := v.Record(bucketTags, keyOf(repository, tag), record)
 		return err
 	})
 }

@@ -54,7 +54,7 @@ func (c *commandTx) forHistory(old *proto.Tag) *proto.Tag {
 // earlierRecord returns a tag's record from when it last pointed at a digest, as far as its history tells; nil if it does not.
 func (s *Store) earlierRecord(v view, repository, tag, digest string) (earlier *proto.Tag, err error) {
 	current := &proto.Tag{}
-	if _, err := v.record(bucketTags, keyOf(repository, tag), current); err != nil || current.GetDigest() == digest {
+	if _, err := v.Record(bucketTags, keyOf(repository, tag), current); err != nil || current.GetDigest() == digest {
 		return &proto.Tag{Account: current.GetAccount()}, err
 	}
 	err = s.eachTagChange(v, repository, tag, func(c RecordedChange) bool {

@@ -40,7 +40,7 @@ func (c *commandTx) checkTagPreconditions(wanted *proto.Precondition, repository
 	}
 	for _, tag := range tags {
 		var current proto.Tag
-		if _, err := c.record(bucketTags, keyOf(repository, tag), &current); err != nil {
+		if _, err := c.Record(bucketTags, keyOf(repository, tag), &current); err != nil {
 			return err
 		}
 		if !meetsPrecondition(wanted, current.GetDigest()) {
@@ -55,7 +55,7 @@ func (c *commandTx) checkManifestPrecondition(wanted *proto.Precondition, reposi
 	if wanted == nil {
 		return nil
 	}
-	found, err := c.has(bucketManifests, keyOf(repository, digest))
+	found, err := c.Has(bucketManifests, keyOf(repository, digest))
 	if err != nil {
 		return err
 	}

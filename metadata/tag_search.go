@@ -43,7 +43,7 @@ func appendLower(to, text []byte) []byte {
 // carriesOnly reports whether a tag is attached to an image that its repository has.
 func (v view) carriesOnly(repository, name string) (bool, error) {
 	var tag proto.Tag
-	if err := v.mustRecord(bucketTags, keyOf(repository, name), &tag); err != nil {
+	if err := v.MustRecord(bucketTags, keyOf(repository, name), &tag); err != nil {
 		return false, err
 	}
 	image, err := v.signedImage(repository, name, tag.GetDigest())
@@ -97,17 +97,17 @@ func (v view) tagPlaces(repository string, page TagPage, limit int) (places []st
 	}
 	switch {
 	case page.Newest:
-		err = v.scanBack(bucketTagsByTime, prefix, behindTags(repository, page.After), visit)
+		err = v.ScanBack(bucketTagsByTime, prefix, behindTags(repository, page.After), visit)
 	case page.Highest:
-		err = v.scan(bucketTagsByVersion, span{prefix: prefix, after: []byte(page.After)}, visit)
+		err = v.Scan(bucketTagsByVersion, span{Prefix: prefix, After: []byte(page.After)}, visit)
 	default:
-		s, name := span{prefix: keyOf(repository, page.Prefix)}, []byte(page.Prefix)
+		s, name := span{Prefix: keyOf(repository, page.Prefix)}, []byte(page.Prefix)
 		if rest, follows := strings.CutPrefix(page.After, page.Prefix); follows && page.After != "" {
-			s.after = []byte(rest)
+			s.After = []byte(rest)
 		} else if page.After > page.Prefix {
 			return nil, "", nil
 		}
-		err = v.scan(bucketTags, s, func(rest, _ []byte) error {
+		err = v.Scan(bucketTags, s, func(rest, _ []byte) error {
 			name = append(name[:len(page.Prefix)], rest...)
 			return visit(name, nil)
 		})
@@ -134,7 +134,7 @@ func (s *Store) FindInTags(ctx context.Context, repositories []string, text stri
 		for i := 0; i < len(repositories) && len(matches) < limit && !cutShort && err == nil; i++ {
 			filter.repository, filter.looks = repositories[i], filter.looks-seekLooks
 			cutShort = filter.looks <= 0
-			err = v.scan(bucketTags, span{prefix: keyOf(filter.repository, "")}, func(name, _ []byte) error {
+			err = v.Scan(bucketTags, span{Prefix: keyOf(filter.repository, "")}, func(name, _ []byte) error {
 				if cutShort = filter.looks <= 0 && len(matches) < limit; cutShort || len(matches) == limit {
 					return errStop
 				}

@@ -26,15 +26,15 @@ func (c *commandTx) noteTagTime(repository, tag string, old, pushed *proto.Tag) 
 	}
 	switch {
 	case old.GetDigest() == "":
-		if err := errors.Join(c.putValue(bucketTagsByVersion, tagVersionKey(repository, tag), nil), c.putValue(bucketRepositoriesByTag, keyOf(tag, repository), nil)); err != nil {
+		if err := errors.Join(c.PutValue(bucketTagsByVersion, tagVersionKey(repository, tag), nil), c.PutValue(bucketRepositoriesByTag, keyOf(tag, repository), nil)); err != nil {
 			return err
 		}
 	case old.GetUpdatedUnixMs() != pushed.GetUpdatedUnixMs():
-		if err := c.remove(bucketTagsByTime, tagTimeKey(repository, tag, old)); err != nil {
+		if err := c.Remove(bucketTagsByTime, tagTimeKey(repository, tag, old)); err != nil {
 			return err
 		}
 	}
-	return errors.Join(c.putValue(bucketTagsByTime, tagTimeKey(repository, tag, pushed), nil), c.queueSummary(repository))
+	return errors.Join(c.PutValue(bucketTagsByTime, tagTimeKey(repository, tag, pushed), nil), c.queueSummary(repository))
 }
 
 func (c *commandTx) forgetTagTime(repository, tag string) error {
@@ -42,19 +42,19 @@ func (c *commandTx) forgetTagTime(repository, tag string) error {
 		return nil
 	}
 	var old proto.Tag
-	if err := c.mustRecord(bucketTags, keyOf(repository, tag), &old); err != nil {
+	if err := c.MustRecord(bucketTags, keyOf(repository, tag), &old); err != nil {
 		return err
 	}
-	if err := errors.Join(c.remove(bucketTagsByVersion, tagVersionKey(repository, tag)), c.remove(bucketRepositoriesByTag, keyOf(tag, repository))); err != nil {
+	if err := errors.Join(c.Remove(bucketTagsByVersion, tagVersionKey(repository, tag)), c.Remove(bucketRepositoriesByTag, keyOf(tag, repository))); err != nil {
 		return err
 	}
-	return errors.Join(c.remove(bucketTagsByTime, tagTimeKey(repository, tag, &old)), c.queueSummary(repository))
+	return errors.Join(c.Remove(bucketTagsByTime, tagTimeKey(repository, tag, &old)), c.queueSummary(repository))
 }
 
 // sortTag sorts in a tag from before the level.
 func (c *commandTx) sortTag(repository, name string) error {
 	var tag proto.Tag
-	if err := c.mustRecord(bucketTags, keyOf(repository, name), &tag); err != nil {
+	if err := c.MustRecord(bucketTags, keyOf(repository, name), &tag); err != nil {
 		return err
 	}
 	return c.noteTagTime(repository, name, nil, &tag)
@@ -62,14 +62,14 @@ func (c *commandTx) sortTag(repository, name string) error {
 
 // checkTagsSorted fails while not all tags are sorted by time and version. Errors: ErrLevel, ErrTagsUnsorted.
 func (v view) checkTagsSorted() error {
-	level, err := v.level()
+	level, err := v.Level()
 	if err != nil {
 		return err
 	}
 	if level < tagTimesLevel {
 		return ErrLevel
 	}
-	if _, unsorted, err := v.value(bucketCluster, []byte(keyTagTimes)); err != nil || unsorted {
+	if _, unsorted, err := v.Value(bucketCluster, []byte(keyTagTimes)); err != nil || unsorted {
 		return errors.Join(err, ErrTagsUnsorted)
 	}
 	return nil
@@ -80,7 +80,7 @@ func (v view) newestTags(repository string, limit int) (places []string, err err
 	if err := v.checkTagsSorted(); err != nil {
 		return nil, err
 	}
-	err = v.scanBack(bucketTagsByTime, keyOf(repository, ""), behindTags(repository, ""), func(place, _ []byte) error {
+	err = v.ScanBack(bucketTagsByTime, keyOf(repository, ""), behindTags(repository, ""), func(place, _ []byte) error {
 		if len(places) == limit {
 			return errStop
 		}

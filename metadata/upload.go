@@ -18,7 +18,7 @@ func init() {
 // it returns a new record, which is not stored.
 func (c *commandTx) uploadIn(repository, id string, begin *proto.UploadBegin) (record *proto.UploadRecord, stored bool, err error) {
 	record = &proto.UploadRecord{}
-	stored, err = c.record(bucketUploads, keyOf(id), record)
+	stored, err = c.Record(bucketUploads, keyOf(id), record)
 	switch {
 	case err != nil:
 		return nil, false, err
@@ -128,7 +128,7 @@ func (c *commandTx) finishUpload(id string, record *proto.UploadRecord, stored b
 func (c *commandTx) cancelUpload(command *proto.CancelUpload) error {
 	id, repository := command.GetId(), command.GetRepository()
 	begun := mayBegin(id, repository, command.GetOwner(), c.now, command.GetAgeLimitMs())
-	recorded, err := c.has(bucketUploads, keyOf(id))
+	recorded, err := c.Has(bucketUploads, keyOf(id))
 	if err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func (c *commandTx) dropUpload(id string, record *proto.UploadRecord) error {
 	if err := c.forgetUploadTime(id, record); err != nil {
 		return err
 	}
-	return c.remove(bucketUploads, keyOf(id))
+	return c.Remove(bucketUploads, keyOf(id))
 }
 
 // isOver reports whether an upload is finished or cancelled.
@@ -205,21 +205,21 @@ func uploadTimeKey(id string, record *proto.UploadRecord) []byte {
 // noteUploadTime lists an upload by the time of its last change.
 func (c *commandTx) noteUploadTime(id string, record *proto.UploadRecord) error {
 	if c.isOwnersUpload(record) {
-		if err := c.putValue(bucketOwnerUploads, ownerUploadKey(id, record), nil); err != nil {
+		if err := c.PutValue(bucketOwnerUploads, ownerUploadKey(id, record), nil); err != nil {
 			return err
 		}
 	}
-	return c.putValue(bucketUploadsByTime, uploadTimeKey(id, record), nil)
+	return c.PutValue(bucketUploadsByTime, uploadTimeKey(id, record), nil)
 }
 
 // forgetUploadTime undoes noteUploadTime.
 func (c *commandTx) forgetUploadTime(id string, record *proto.UploadRecord) error {
 	if c.isOwnersUpload(record) {
-		if err := c.remove(bucketOwnerUploads, ownerUploadKey(id, record)); err != nil {
+		if err := c.Remove(bucketOwnerUploads, ownerUploadKey(id, record)); err != nil {
 			return err
 		}
 	}
-	return c.remove(bucketUploadsByTime, uploadTimeKey(id, record))
+	return c.Remove(bucketUploadsByTime, uploadTimeKey(id, record))
 }
 
 // NewUpload begins an upload to the repository, which need not exist, and returns its id. The upload gets a record with
@@ -292,7 +292,7 @@ func (s *Store) ageLimit() uint64 { return uint64(s.cfg.FinishedTTL.Milliseconds
 func (s *Store) Upload(ctx context.Context, repository, id, owner string) (upload *proto.Upload, err error) {
 	err = s.read(ctx, func(v view) error {
 		var record proto.UploadRecord
-		found, err := v.record(bucketUploads, keyOf(id), &record)
+		found, err := v.Record(bucketUploads, keyOf(id), &record)
 		if err != nil {
 			return err
 		}

@@ -28,11 +28,11 @@ func (v view) uploadExtents(id string, record *proto.UploadRecord, from uint64) 
 	if record.GetExtentCount() == 0 {
 		return v.extentsFrom(record.GetExtentIds(), from)
 	}
-	s := span{prefix: keyOf(id, "")}
+	s := span{Prefix: keyOf(id, "")}
 	if from > 0 {
-		s.after = binary.BigEndian.AppendUint64(nil, from-1)
+		s.After = binary.BigEndian.AppendUint64(nil, from-1)
 	}
-	err = v.scan(bucketUploadExtents, s, func(_, extent []byte) error {
+	err = v.Scan(bucketUploadExtents, s, func(_, extent []byte) error {
 		ids = append(ids, bytes.Clone(extent))
 		return nil
 	})
@@ -43,7 +43,7 @@ func (v view) uploadExtents(id string, record *proto.UploadRecord, from uint64) 
 func (v view) extentsFrom(ids [][]byte, from uint64) ([][]byte, error) {
 	for offset := uint64(0); offset < from && len(ids) > 0; ids = ids[1:] {
 		var record proto.ExtentRecord
-		if err := v.mustRecord(bucketExtents, ids[0], &record); err != nil {
+		if err := v.MustRecord(bucketExtents, ids[0], &record); err != nil {
 			return nil, err
 		}
 		offset += record.GetExtent().GetSize()
@@ -66,7 +66,7 @@ func (c *commandTx) growUpload(id string, record *proto.UploadRecord, extents []
 		return invalid("upload %s would have %d extents, more than %d", id, record.GetExtentCount(), MaxExtents)
 	}
 	for _, e := range extents {
-		if err := c.putValue(bucketUploadExtents, uploadExtentKey(id, kept), e.GetId()); err != nil {
+		if err := c.PutValue(bucketUploadExtents, uploadExtentKey(id, kept), e.GetId()); err != nil {
 			return err
 		}
 		kept += e.GetSize()
@@ -76,7 +76,7 @@ func (c *commandTx) growUpload(id string, record *proto.UploadRecord, extents []
 
 // cutUpload drops the extents after the upload's first kept bytes. One of them must begin exactly there.
 func (c *commandTx) cutUpload(id string, record *proto.UploadRecord, kept uint64) error {
-	begins, err := c.has(bucketUploadExtents, uploadExtentKey(id, kept))
+	begins, err := c.Has(bucketUploadExtents, uploadExtentKey(id, kept))
 	if err != nil {
 		return err
 	}
@@ -99,10 +99,10 @@ func (c *commandTx) listUploadExtents(id string, record *proto.UploadRecord) err
 	offset := uint64(0)
 	for _, extent := range record.GetExtentIds() {
 		var stored proto.ExtentRecord
-		if err := c.mustRecord(bucketExtents, extent, &stored); err != nil {
+		if err := c.MustRecord(bucketExtents, extent, &stored); err != nil {
 			return err
 		}
-		if err := c.putValue(bucketUploadExtents, uploadExtentKey(id, offset), extent); err != nil {
+		if err := c.PutValue(bucketUploadExtents, uploadExtentKey(id, offset), extent); err != nil {
 			return err
 		}
 		offset += stored.GetExtent().GetSize()
@@ -117,13 +117,13 @@ func (c *commandTx) unlistUploadExtents(id string, from uint64) error {
 	if c.level < uploadExtentsLevel {
 		return nil
 	}
-	prefix, s := keyOf(id, ""), span{prefix: keyOf(id, "")}
+	prefix, s := keyOf(id, ""), span{Prefix: keyOf(id, "")}
 	if from > 0 {
-		s.after = binary.BigEndian.AppendUint64(nil, from-1)
+		s.After = binary.BigEndian.AppendUint64(nil, from-1)
 	}
-	offsets, _, err := c.suffixes(bucketUploadExtents, s, MaxExtents)
+	offsets, _, err := c.Suffixes(bucketUploadExtents, s, MaxExtents)
 	for _, offset := range offsets {
-		err = errors.Join(err, c.remove(bucketUploadExtents, append(prefix[:len(prefix):len(prefix)], offset...)))
+		err = errors.Join(err, c.Remove(bucketUploadExtents, append(prefix[:len(prefix):len(prefix)], offset...)))
 	}
 	return err
 }
@@ -131,7 +131,7 @@ func (c *commandTx) unlistUploadExtents(id string, from uint64) error {
 // replaceInUpload replaces an extent in its upload's list by others with the same bytes.
 func (c *commandTx) replaceInUpload(uploadID string, id []byte, next []*proto.Extent) error {
 	var upload proto.UploadRecord
-	if err := c.mustRecord(bucketUploads, keyOf(uploadID), &upload); err != nil {
+	if err := c.MustRecord(bucketUploads, keyOf(uploadID), &upload); err != nil {
 		return err
 	}
 	if upload.GetExtentCount() == 0 {
@@ -150,7 +150,7 @@ func (c *commandTx) replaceInUpload(uploadID string, id []byte, next []*proto.Ex
 		return err
 	}
 	for _, e := range next {
-		if err := c.putValue(bucketUploadExtents, uploadExtentKey(uploadID, offset), e.GetId()); err != nil {
+		if err := c.PutValue(bucketUploadExtents, uploadExtentKey(uploadID, offset), e.GetId()); err != nil {
 			return err
 		}
 		offset += e.GetSize()
@@ -162,7 +162,7 @@ func (c *commandTx) replaceInUpload(uploadID string, id []byte, next []*proto.Ex
 // uploadExtentOffset returns an extent's offset in its upload.
 func (v view) uploadExtentOffset(uploadID string, id []byte) (offset uint64, err error) {
 	found := false
-	err = v.scan(bucketUploadExtents, span{prefix: keyOf(uploadID, "")}, func(begins, extent []byte) error {
+	err = v.Scan(bucketUploadExtents, span{Prefix: keyOf(uploadID, "")}, func(begins, extent []byte) error {
 		if !bytes.Equal(extent, id) {
 			return nil
 		}
@@ -199,7 +199,7 @@ func (s *Store) checkExtentCount(id string, more int) error {
 	}
 	return s.machine.view(func(v view) error {
 		var record proto.UploadRecord
-		if _, err := v.record(bucketUploads, keyOf(id), &record); err != nil {
+		if _, err := v.Record(bucketUploads, keyOf(id), &record); err != nil {
 			return err
 		}
 		if int(record.GetExtentCount())+len(record.GetExtentIds())+more > MaxExtents {

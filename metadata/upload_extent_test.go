@@ -4,8 +4,6 @@ import (
 	"errors"
 	"testing"
 
-	bolt "go.etcd.io/bbolt"
-
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -27,12 +25,7 @@ func TestTooManyExtents(t *testing.T) {
 		if level < uploadExtentsLevel {
 			record.ExtentIds, record.ExtentCount = make([][]byte, MaxExtents-1), 0
 		}
-		err = log.update(func(tx *bolt.Tx) error {
-			c := &commandTx{view: view{tx: tx}, at: *log.machine.at.Load(), level: level}
-			err := c.put(bucketUploads, keyOf(upload.GetId()), record)
-			log.machine.at.Store(&c.at)
-			return errors.Join(err, c.savePosition())
-		})
+		err = update(log.machine, func(c *commandTx) error { return c.put(bucketUploads, keyOf(upload.GetId()), record) })
 		if err != nil {
 			t.Fatal(err)
 		}

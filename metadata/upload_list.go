@@ -26,7 +26,7 @@ func (s *Store) uploadsIdleSince(ctx context.Context, scope string, unixMS int64
 			return errStop
 		}
 		var record proto.UploadRecord
-		if err := v.mustRecord(bucketUploads, keyOf(id), &record); err != nil || seen[id] || !inScope(within, record.GetRepository()) {
+		if err := v.MustRecord(bucketUploads, keyOf(id), &record); err != nil || seen[id] || !inScope(within, record.GetRepository()) {
 			return err
 		}
 		seen[id] = true

@@ -32,7 +32,7 @@ func ownerUploadKey(id string, record *proto.UploadRecord) []byte {
 
 // restingUpload returns the owner's upload that has been idle longest, if it has been since before a time.
 func (v view) restingUpload(owner string, before int64) (id string, found bool, err error) {
-	err = v.scan(bucketOwnerUploads, span{prefix: keyOf(owner, "")}, func(key, _ []byte) error {
+	err = v.Scan(bucketOwnerUploads, span{Prefix: keyOf(owner, "")}, func(key, _ []byte) error {
 		var since int64
 		if since, id, err = splitTimeKey(key); err != nil {
 			return err
@@ -53,7 +53,7 @@ func (c *commandTx) giveWay(begin *proto.UploadBegin) (gave bool, err error) {
 		return false, err
 	}
 	var record proto.UploadRecord
-	if err := c.mustRecord(bucketUploads, keyOf(id), &record); err != nil {
+	if err := c.MustRecord(bucketUploads, keyOf(id), &record); err != nil {
 		return false, err
 	}
 	return true, c.cancelUpload(&proto.CancelUpload{Id: id, Repository: record.GetRepository(), Owner: begin.GetOwner(), AgeLimitMs: begin.GetAgeLimitMs()})
@@ -103,9 +103,9 @@ func (c *commandTx) uncountUpload(owner string) error {
 // putUploadCount stores an owner's count. There is no record for 0.
 func (c *commandTx) putUploadCount(owner string, count uint64) error {
 	if count == 0 {
-		return c.remove(bucketUploadsByOwner, keyOf(owner))
+		return c.Remove(bucketUploadsByOwner, keyOf(owner))
 	}
-	return c.putValue(bucketUploadsByOwner, keyOf(owner), binary.BigEndian.AppendUint64(nil, count))
+	return c.PutValue(bucketUploadsByOwner, keyOf(owner), binary.BigEndian.AppendUint64(nil, count))
 }
 
-func (v view) uploadCount(owner string) (uint64, error) { return v.number(bucketUploadsByOwner, owner) }
+func (v view) uploadCount(owner string) (uint64, error) { return v.Number(bucketUploadsByOwner, owner) }

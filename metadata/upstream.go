@@ -69,7 +69,7 @@ func (c *commandTx) putUpstream(command *proto.PutUpstream) error {
 			return err
 		}
 	}
-	next.Revision = c.at.logIndex
+	next.Revision = c.At.LogIndex
 	return errors.Join(upstreamTable.put(c, next), c.adoptUpstreams())
 }
 
@@ -115,7 +115,7 @@ func (c *commandTx) adoptUpstreams() error {
 
 // firstBelow returns a repository with an upstream's prefix; empty if there is none.
 func (v view) firstBelow(name string) (string, error) {
-	rest, _, err := v.suffixes(bucketRepositories, span{prefix: []byte(name + "/")}, 1)
+	rest, _, err := v.Suffixes(bucketRepositories, span{Prefix: []byte(name + "/")}, 1)
 	if len(rest) == 0 {
 		return "", err
 	}
@@ -123,10 +123,10 @@ func (v view) firstBelow(name string) (string, error) {
 }
 
 func (v view) upstreamNames() ([]string, error) {
-	if level, err := v.level(); err != nil || level < upstreamsLevel {
+	if level, err := v.Level(); err != nil || level < upstreamsLevel {
 		return nil, err
 	}
-	names, _, err := v.suffixes(upstreamTable.bucket, span{}, MaxUpstreams)
+	names, _, err := v.Suffixes(upstreamTable.bucket, span{}, MaxUpstreams)
 	return names, err
 }
 
@@ -156,7 +156,7 @@ func (s *Store) RemoveUpstream(ctx context.Context, upstream *proto.Upstream) (d
 		var next string
 		var current proto.Upstream
 		err := s.read(ctx, func(v view) (err error) {
-			if _, err = v.record(upstreamTable.bucket, keyOf(name), &current); err == nil && current.GetRemoving() {
+			if _, err = v.Record(upstreamTable.bucket, keyOf(name), &current); err == nil && current.GetRemoving() {
 				next, err = v.firstBelow(name)
 			}
 			return err

@@ -54,7 +54,7 @@ func (c *commandTx) checkCached(command *proto.Command) error {
 		return nil
 	}
 	var upstream proto.Upstream
-	_, err := c.record(upstreamTable.bucket, keyOf(name), &upstream)
+	_, err := c.Record(upstreamTable.bucket, keyOf(name), &upstream)
 	if err == nil && (upstream.GetRevision() != command.GetUpstreamRevision() || upstream.GetRemoving()) {
 		err = refuse(proto.Refusal_REFUSAL_CHANGED, "upstream %s", name)
 	}
@@ -64,7 +64,7 @@ func (c *commandTx) checkCached(command *proto.Command) error {
 // HasRepository reports whether a repository exists. Only a no asks other nodes, as CatchUpForContent does. Error: ErrUnavailable.
 func (s *Store) HasRepository(ctx context.Context, repository string) (found bool, err error) {
 	look := func(v view) (err error) {
-		found, err = v.has(bucketRepositories, keyOf(repository))
+		found, err = v.Has(bucketRepositories, keyOf(repository))
 		return err
 	}
 	if err = s.machine.view(look); err == nil && !found {
@@ -83,16 +83,16 @@ func (s *Store) SoundBlob(ctx context.Context, repository, digest string) (*prot
 // exactly one image there. Error: ErrUnavailable.
 func (s *Store) RestOfImage(ctx context.Context, repository, layer string) (missing []*proto.Descriptor, err error) {
 	err = s.read(ctx, func(v view) error {
-		images, several, err := v.suffixes(bucketBlobReferences, span{prefix: keyOf(repository, layer, "")}, 1)
+		images, several, err := v.Suffixes(bucketBlobReferences, span{Prefix: keyOf(repository, layer, "")}, 1)
 		if err != nil || several || len(images) == 0 {
 			return err
 		}
 		var image proto.Manifest
-		if err := v.mustRecord(bucketManifests, keyOf(repository, images[0]), &image); err != nil {
+		if err := v.MustRecord(bucketManifests, keyOf(repository, images[0]), &image); err != nil {
 			return err
 		}
 		for i, blob := range image.GetBlobs() {
-			linked, err := v.has(bucketLinks, keyOf(repository, blob.GetDigest()))
+			linked, err := v.Has(bucketLinks, keyOf(repository, blob.GetDigest()))
 			if err != nil || i == 0 && blob.GetDigest() == layer { // That is the config.
 				return err
 			}
@@ -136,7 +136,7 @@ func (s *Store) EarlierWhole(ctx context.Context, repository, tag, current strin
 // hasWholePlatform reports whether the repository has an image with all its blobs, or an index with such an image.
 func (v view) hasWholePlatform(repository, digest string, depth int) (bool, error) {
 	var manifest proto.Manifest
-	if found, err := v.record(bucketManifests, keyOf(repository, digest), &manifest); err != nil || !found || depth < 0 {
+	if found, err := v.Record(bucketManifests, keyOf(repository, digest), &manifest); err != nil || !found || depth < 0 {
 		return false, err
 	}
 	for _, part := range manifest.GetManifests() {
@@ -145,7 +145,7 @@ func (v view) hasWholePlatform(repository, digest string, depth int) (bool, erro
 		}
 	}
 	for _, blob := range manifest.GetBlobs() {
-		if linked, err := v.has(bucketLinks, keyOf(repository, blob.GetDigest())); err != nil || !linked {
+		if linked, err := v.Has(bucketLinks, keyOf(repository, blob.GetDigest())); err != nil || !linked {
 			return false, err
 		}
 	}

@@ -21,7 +21,7 @@ func (c *commandTx) putNameCheck(command *proto.PutNameCheck) error {
 		return err
 	}
 	var record proto.Repository
-	if err := c.mustRecord(bucketRepositories, keyOf(repository), &record); err != nil {
+	if err := c.MustRecord(bucketRepositories, keyOf(repository), &record); err != nil {
 		return err
 	}
 	record.NameCheck = &proto.NameCheck{UpstreamUrl: check.GetUpstreamUrl(), Taken: check.GetTaken(), CheckedUnixMs: c.now}
@@ -46,11 +46,11 @@ type NameUse struct {
 func (s *Store) LocalNameUse(repository string) (use NameUse, err error) {
 	err = s.machine.view(func(v view) error {
 		var record proto.Repository
-		if use.Exists, err = v.record(bucketRepositories, keyOf(repository), &record); err != nil || !use.Exists {
+		if use.Exists, err = v.Record(bucketRepositories, keyOf(repository), &record); err != nil || !use.Exists {
 			return err
 		}
 		use.Check = record.GetNameCheck()
-		use.HasImages, err = v.hasPrefix(bucketManifestAges, keyOf(repository, ""))
+		use.HasImages, err = v.HasPrefix(bucketManifestAges, keyOf(repository, ""))
 		return err
 	})
 	return use, err

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -92,7 +93,7 @@ func (c *commandTx) countManifest(repository string, manifest *proto.Manifest, s
 
 func (c *commandTx) countOldTag(repository, tag string) error {
 	var old proto.Tag
-	if err := c.mustRecord(bucketTags, keyOf(repository, tag), &old); err != nil {
+	if err := c.MustRecord(bucketTags, keyOf(repository, tag), &old); err != nil {
 		return err
 	}
 	c.grow(repository, growth{tags: 1})
@@ -111,7 +112,7 @@ func (c *commandTx) countOldTag(repository, tag string) error {
 
 func (c *commandTx) countOldManifest(repository, digest string) error {
 	var old proto.Manifest
-	err := c.mustRecord(bucketManifests, keyOf(repository, digest), &old)
+	err := c.MustRecord(bucketManifests, keyOf(repository, digest), &old)
 	c.grow(repository, growth{images: 1, bytes: int64(old.GetSize()), own: int64(old.GetSize())})
 	return err
 }
@@ -143,7 +144,7 @@ func (c *commandTx) saveGrowth() error {
 			curable = cmp.Or(curable, refuseQuota(excess))
 		}
 		if usage.GetBytes() == 0 && usage.GetImages() == 0 && usage.GetTags() == 0 {
-			err = c.remove(bucketUsage, usageKey(scope))
+			err = c.Remove(bucketUsage, usageKey(scope))
 		} else {
 			err = c.put(bucketUsage, usageKey(scope), usage)
 		}
@@ -238,10 +239,10 @@ func (v view) usageBelow(scope policy.Scope, after string, limit int) (rows []Sc
 	if !scope.Tree {
 		return nil, false, nil
 	}
-	err = v.scan(bucketUsage, span{prefix: usagePrefix(scope.Name), after: []byte(after)}, func(name, value []byte) error {
+	err = v.Scan(bucketUsage, span{Prefix: usagePrefix(scope.Name), After: []byte(after)}, func(name, value []byte) error {
 		row := ScopeUsage{string(name), &proto.Usage{}}
 		if below := scopeOf(row.Scope); below.Tree { // With nothing below, it would only repeat its repository.
-			if branches, err := v.hasPrefix(bucketUsage, usagePrefix(below.Name)); err != nil || !branches {
+			if branches, err := v.HasPrefix(bucketUsage, usagePrefix(below.Name)); err != nil || !branches {
 				return err
 			}
 		}
@@ -249,7 +250,7 @@ func (v view) usageBelow(scope policy.Scope, after string, limit int) (rows []Sc
 			return errStop
 		}
 		rows = append(rows, row)
-		return decode(bucketUsage, name, value, row.Usage)
+		return state.Decode(bucketUsage, name, value, row.Usage)
 	})
 	return rows, more, err
 }

@@ -31,7 +31,7 @@ func (c *commandTx) editActivity(repository, reference string, edit func(*proto.
 		return err
 	}
 	if pb.Size(activity) == 0 {
-		return c.remove(bucketActivity, keyOf(repository, reference))
+		return c.Remove(bucketActivity, keyOf(repository, reference))
 	}
 	return c.put(bucketActivity, keyOf(repository, reference), activity)
 }
@@ -62,15 +62,15 @@ func trulyUntagged(since int64, activity *proto.Activity) int64 {
 
 // beginCounting notes when a cluster that has content begins to count pulls.
 func (c *commandTx) beginCounting() error {
-	if old, err := c.hasPrefix(bucketRepositories, nil); err != nil || !old || c.level != historyLevel {
+	if old, err := c.HasPrefix(bucketRepositories, nil); err != nil || !old || c.level != historyLevel {
 		return err
 	}
-	return c.putValue(bucketCluster, []byte(keyCountingSince), binary.BigEndian.AppendUint64(nil, uint64(c.now)))
+	return c.PutValue(bucketCluster, []byte(keyCountingSince), binary.BigEndian.AppendUint64(nil, uint64(c.now)))
 }
 
 // countingSince returns that time, or 0 if all pulls were counted.
 func (v view) countingSince() (int64, error) {
-	since, err := v.number(bucketCluster, keyCountingSince)
+	since, err := v.Number(bucketCluster, keyCountingSince)
 	return int64(since), err
 }
 

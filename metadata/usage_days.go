@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -40,7 +41,7 @@ func (c *commandTx) noteDay(scope policy.Scope, grown *proto.Usage) error {
 		return nil
 	}
 	key, before := timeKey(dayOf(c.now), scope.String()), uint64(int64(grown.GetBytes())-g.bytes)
-	value, found, err := c.value(bucketUsageDays, key)
+	value, found, err := c.Value(bucketUsageDays, key)
 	goesOn := found && !beginsAnew(scope, before)
 	if err != nil || goesOn && g.pulls == 0 {
 		return err
@@ -48,7 +49,7 @@ func (c *commandTx) noteDay(scope policy.Scope, grown *proto.Usage) error {
 	day := &proto.UsageDay{BytesBefore: before}
 	if goesOn {
 		day.Reset()
-		err = decode(bucketUsageDays, key, value, day)
+		err = state.Decode(bucketUsageDays, key, value, day)
 	}
 	day.Pulls += uint64(g.pulls)
 	return errors.Join(err, c.put(bucketUsageDays, key, day))
@@ -59,33 +60,33 @@ func beginsAnew(scope policy.Scope, bytes uint64) bool { return bytes == 0 && sc
 
 // beginDays notes that the sizes of earlier days are not known, if the cluster has had content.
 func (c *commandTx) beginDays() error {
-	if old, err := c.hasPrefix(bucketRepositories, nil); err != nil || !old || c.level != daysLevel {
+	if old, err := c.HasPrefix(bucketRepositories, nil); err != nil || !old || c.level != daysLevel {
 		return err
 	}
 	return c.setDaysSince(c.now)
 }
 
 func (c *commandTx) setDaysSince(unixMS int64) error {
-	return c.putValue(bucketCluster, []byte(keyDaysSince), binary.BigEndian.AppendUint64(nil, uint64(dayOf(unixMS))))
+	return c.PutValue(bucketCluster, []byte(keyDaysSince), binary.BigEndian.AppendUint64(nil, uint64(dayOf(unixMS))))
 }
 
 // daysSince returns when the first day begins whose size is known, or 0 if all are.
 func (v view) daysSince() (int64, error) {
-	since, err := v.number(bucketCluster, keyDaysSince)
+	since, err := v.Number(bucketCluster, keyDaysSince)
 	return int64(since), err
 }
 
 // dueDays returns the keys of at most limit records from before a time, and of as many that are ahead of the state's clock.
 func (v view) dueDays(before, clock int64, limit int) (old, ahead []string, err error) {
 	end := string(timeKey(before, ""))
-	err = v.scan(bucketUsageDays, span{}, func(key, _ []byte) error {
+	err = v.Scan(bucketUsageDays, span{}, func(key, _ []byte) error {
 		if len(old) == limit || string(key) >= end {
 			return errStop
 		}
 		old = append(old, string(key))
 		return nil
 	})
-	ahead, _, aheadErr := v.suffixes(bucketUsageDays, span{after: timeKey(clock, "\xff")}, limit)
+	ahead, _, aheadErr := v.Suffixes(bucketUsageDays, span{After: timeKey(clock, "\xff")}, limit)
 	return old, ahead, errors.Join(err, aheadErr)
 }
 
@@ -110,7 +111,7 @@ func (c *commandTx) expireDays(before int64, limit int) error {
 		err = errors.Join(err, c.redateDay([]byte(key)))
 	}
 	for _, key := range old {
-		err = errors.Join(err, c.remove(bucketUsageDays, []byte(key)))
+		err = errors.Join(err, c.Remove(bucketUsageDays, []byte(key)))
 	}
 	c.result.Renewed += uint32(len(old) + len(ahead))
 	since, sinceErr := c.daysSince()
@@ -123,15 +124,15 @@ func (c *commandTx) expireDays(before int64, limit int) error {
 func (c *commandTx) redateDay(key []byte) error {
 	_, scope, err := splitTimeKey(key)
 	ahead, today, todayKey := &proto.UsageDay{}, &proto.UsageDay{}, timeKey(dayOf(c.now), scope)
-	found, todayErr := c.record(bucketUsageDays, todayKey, today)
-	if err := errors.Join(err, todayErr, c.mustRecord(bucketUsageDays, key, ahead)); err != nil {
+	found, todayErr := c.Record(bucketUsageDays, todayKey, today)
+	if err := errors.Join(err, todayErr, c.MustRecord(bucketUsageDays, key, ahead)); err != nil {
 		return err
 	}
 	if !found || ahead.GetBytesBefore() == 0 {
 		today.BytesBefore = ahead.GetBytesBefore()
 	}
 	today.Pulls += ahead.GetPulls()
-	return errors.Join(c.remove(bucketUsageDays, key), c.put(bucketUsageDays, todayKey, today))
+	return errors.Join(c.Remove(bucketUsageDays, key), c.put(bucketUsageDays, todayKey, today))
 }
 
 // Day is what a scope held at the end of a day, or holds now, and how often it was pulled from on that day.
@@ -161,7 +162,7 @@ func (v view) usageDays(scope policy.Scope, now int64) (days []Day, err error) {
 	for begins := today; begins >= max(firstDay(now), min(since, today)); begins -= dayMS {
 		record, found := &proto.UsageDay{}, false
 		if !beginsAnew(scope, bytes) {
-			if found, err = v.record(bucketUsageDays, timeKey(begins, scope.String()), record); err != nil {
+			if found, err = v.Record(bucketUsageDays, timeKey(begins, scope.String()), record); err != nil {
 				return nil, err
 			}
 		}

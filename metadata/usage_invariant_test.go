@@ -11,10 +11,10 @@ import (
 
 // history has manifests that the repository lacks, with all their blobs.
 func (i *invariants) history() error {
-	if level, err := i.level(); err != nil || level < historyLevel {
+	if level, err := i.Level(); err != nil || level < historyLevel {
 		return err
 	}
-	err := i.scan(bucketDeleted, span{}, func(key, _ []byte) error {
+	err := i.Scan(bucketDeleted, span{}, func(key, _ []byte) error {
 		repository, digest := splitRepositoryKey(string(key))
 		deleted, err := i.deleted(repository, digest)
 		manifest := deleted.GetManifest()
@@ -42,7 +42,7 @@ func (i *invariants) history() error {
 		}
 		return err
 	})
-	return errors.Join(err, i.scan(bucketActivity, span{}, func(key, _ []byte) error {
+	return errors.Join(err, i.Scan(bucketActivity, span{}, func(key, _ []byte) error {
 		if !i.exists(bucketTags, key) && !i.exists(bucketManifests, key) && !i.exists(bucketDeleted, key) {
 			i.t.Errorf("the activity of %q has outlived it", key)
 		}
@@ -56,13 +56,13 @@ func (i *invariants) history() error {
 }
 
 func (i *invariants) exists(b bucket, key []byte) bool {
-	found, err := i.has(b, key)
+	found, err := i.Has(b, key)
 	noError(i.t, err)
 	return found
 }
 
 func (i *invariants) keys(b bucket) []string {
-	keys, _, err := i.suffixes(b, span{}, math.MaxInt)
+	keys, _, err := i.Suffixes(b, span{}, math.MaxInt)
 	noError(i.t, err)
 	return keys
 }
@@ -117,7 +117,7 @@ func (r recount) add(repositories map[string]bool, size uint64, images, tags int
 
 // usage is what a scan finds.
 func (i *invariants) usage() error {
-	if level, err := i.level(); err != nil || level < historyLevel {
+	if level, err := i.Level(); err != nil || level < historyLevel {
 		return err
 	}
 	claimants, want, got := i.claimants(), recount{}, recount{}
@@ -148,7 +148,7 @@ func (i *invariants) usage() error {
 	}
 	for _, key := range i.keys(bucketUsage) {
 		var u proto.Usage
-		noError(i.t, i.mustRecord(bucketUsage, []byte(key), &u))
+		noError(i.t, i.MustRecord(bucketUsage, []byte(key), &u))
 		got[key] = growth{images: int64(u.Images), tags: int64(u.Tags), bytes: int64(u.Bytes), own: int64(u.OwnBytes), history: int64(u.HistoryBytes)}
 	}
 	if !maps.Equal(got, want) {

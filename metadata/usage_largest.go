@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -23,11 +24,11 @@ func (s *Store) LargestBelow(ctx context.Context, scope string, limit int, shows
 
 func (v view) largestBelow(prefix string, limit int, shows func(string) bool) (rows []ScopeUsage, complete bool, err error) {
 	looks, usage := 0, &proto.Usage{}
-	err = v.scan(bucketUsage, span{prefix: usagePrefix(prefix)}, func(name, value []byte) error {
+	err = v.Scan(bucketUsage, span{Prefix: usagePrefix(prefix)}, func(name, value []byte) error {
 		if looks++; looks > maxCompared {
 			return errStop
 		}
-		if err := decode(bucketUsage, name, value, usage); err != nil {
+		if err := state.Decode(bucketUsage, name, value, usage); err != nil {
 			return err
 		}
 		at := sort.Search(len(rows), func(i int) bool { return rows[i].GetBytes() < usage.GetBytes() })
@@ -35,7 +36,7 @@ func (v view) largestBelow(prefix string, limit int, shows func(string) bool) (r
 			return nil
 		}
 		if below := scopeOf(string(name)); below.Tree {
-			if branches, err := v.hasPrefix(bucketUsage, usagePrefix(below.Name)); err != nil || !branches {
+			if branches, err := v.HasPrefix(bucketUsage, usagePrefix(below.Name)); err != nil || !branches {
 				return err
 			}
 		}

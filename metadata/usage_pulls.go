@@ -165,7 +165,7 @@ func (c *commandTx) countPulls(command *proto.CountPulls) error {
 
 func (c *commandTx) countPull(pull *proto.PullCount) error {
 	repository, tag, count := pull.GetRepository(), pull.GetTag(), int64(pull.GetCount())
-	if live, err := c.has(bucketManifestAges, keyOf(repository, pull.GetDigest())); err != nil || !live {
+	if live, err := c.Has(bucketManifestAges, keyOf(repository, pull.GetDigest())); err != nil || !live {
 		return err
 	}
 	pulls, err := c.countRequests(repository, pull.GetDigest(), count, 0, tag == "")
@@ -181,7 +181,7 @@ func (c *commandTx) countPull(pull *proto.PullCount) error {
 		return err
 	}
 	c.grow(repository, growth{pulls: pulls})
-	if tagged, err := c.has(bucketTags, keyOf(repository, tag)); err != nil || !tagged {
+	if tagged, err := c.Has(bucketTags, keyOf(repository, tag)); err != nil || !tagged {
 		return err
 	}
 	return c.editActivity(repository, tag, func(a *proto.Activity) {
@@ -205,14 +205,14 @@ func (c *commandTx) countRequests(repository, digest string, own, ofParts int64,
 }
 
 func (c *commandTx) notePull(a *proto.Activity) {
-	a.PulledUnixMs, a.PulledLogIndex = c.now, c.at.logIndex
+	a.PulledUnixMs, a.PulledLogIndex = c.now, c.At.LogIndex
 }
 
 // indexesOf returns at most creditedIndexes image indexes that list a manifest, or an index that does.
 func (v view) indexesOf(repository, digest string) ([]string, error) {
 	found := []string{digest}
 	for i := 0; i < len(found); i++ {
-		parents, _, err := v.suffixes(bucketManifestParents, span{prefix: keyOf(repository, found[i], "")}, creditedIndexes+1-len(found))
+		parents, _, err := v.Suffixes(bucketManifestParents, span{Prefix: keyOf(repository, found[i], "")}, creditedIndexes+1-len(found))
 		if err != nil {
 			return nil, err
 		}

@@ -10,6 +10,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -201,7 +202,7 @@ func (s *Store) explain(ctx context.Context, e *QuotaError) error {
 // isAllImmutable reports whether immutable tags protect all tags of a scope, or else all its manifests. It says no if there are
 // more than it looks at.
 func (v view) isAllImmutable(rules *policy.Compiled, scope policy.Scope, tags bool) (all bool, err error) {
-	level, err := v.level()
+	level, err := v.Level()
 	judge, b, all, looks := &commandTx{view: v, policy: rules, level: level}, bucketManifestAges, true, 0
 	if tags {
 		b = bucketTags
@@ -214,7 +215,7 @@ func (v view) isAllImmutable(rules *policy.Compiled, scope policy.Scope, tags bo
 		var tag proto.Tag
 		if !tags {
 			err = judge.checkDeletable(repository, name)
-		} else if err = decode(b, rest, value, &tag); err == nil {
+		} else if err = state.Decode(b, rest, value, &tag); err == nil {
 			err = judge.checkTagDeletable(repository, name, tag.GetDigest())
 		}
 		if _, protected := errors.AsType[*refusal](err); protected && looks <= immutableLooks {
@@ -225,6 +226,6 @@ func (v view) isAllImmutable(rules *policy.Compiled, scope policy.Scope, tags bo
 		all = false
 		return errStop
 	}
-	err = errors.Join(err, v.scan(b, span{prefix: []byte(scope.Name)}, look))
+	err = errors.Join(err, v.Scan(b, span{Prefix: []byte(scope.Name)}, look))
 	return all && looks > 0, err
 }

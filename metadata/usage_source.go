@@ -24,7 +24,7 @@ func (c *commandTx) noteSourceUse(command *proto.PutManifest, known bool) error 
 			a.SourcePushedUnixMs = max(a.GetSourcePushedUnixMs(), min(use.GetPushedUnixMs(), c.now))
 		}
 		if pulled := min(use.GetPulledUnixMs(), c.now); pulled > a.GetPulledByDigestUnixMs() {
-			a.PulledUnixMs, a.PulledByDigestUnixMs, a.PulledLogIndex = max(a.GetPulledUnixMs(), pulled), pulled, c.at.logIndex
+			a.PulledUnixMs, a.PulledByDigestUnixMs, a.PulledLogIndex = max(a.GetPulledUnixMs(), pulled), pulled, c.At.LogIndex
 		}
 	})
 }

@@ -39,7 +39,7 @@ func TestUsageIsExact(t *testing.T) {
 					checkInvariants(t, k.machine)
 				}
 				err := k.anything(random)
-				if errors.Is(err, ErrInvalid) || k.machine.usable() != nil {
+				if errors.Is(err, ErrInvalid) || k.machine.db.Err() != nil {
 					t.Fatalf("step %d: %v", step, err)
 				}
 				if err == nil {
@@ -51,7 +51,7 @@ func TestUsageIsExact(t *testing.T) {
 			}
 			_, err := other.Apply(log.entries)
 			noError(t, err)
-			expect(t, "the other node's state", other.at.Load().hash, k.machine.at.Load().hash)
+			expect(t, "the other node's state", other.at.Load().Hash, k.machine.at.Load().Hash)
 		})
 	}
 }

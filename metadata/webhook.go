@@ -56,18 +56,18 @@ func (c *commandTx) putWebhook(command *proto.PutWebhook) error {
 	next.Id = old.GetId()
 	next.Account = old.GetAccount()
 	next.RetryIndex = old.GetRetryIndex()
-	next.Revision = c.at.logIndex
+	next.Revision = c.At.LogIndex
 	if next.GetUrl() != old.GetUrl() {
 		next.Account = c.account
 	}
 	switch {
 	case old.GetId() == 0:
-		next.Id = c.at.logIndex
+		next.Id = c.At.LogIndex
 		err = c.beginWebhook(name)
 	case command.GetDiscard():
 		err = c.trimRefused(name, 0)
 	case command.GetRetry():
-		next.RetryIndex = c.at.logIndex
+		next.RetryIndex = c.At.LogIndex
 	}
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func (c *commandTx) beginWebhook(name string) error {
 	if err != nil {
 		return err
 	}
-	return c.put(bucketWebhookProgress, keyOf(name), &proto.WebhookProgress{Name: name, Id: c.at.logIndex, LogIndex: c.at.logIndex, Serial: serial + 1})
+	return c.put(bucketWebhookProgress, keyOf(name), &proto.WebhookProgress{Name: name, Id: c.At.LogIndex, LogIndex: c.At.LogIndex, Serial: serial + 1})
 }
 
 func (c *commandTx) deleteWebhook(command *proto.DeleteWebhook) error {
@@ -105,7 +105,7 @@ func (c *commandTx) deleteWebhook(command *proto.DeleteWebhook) error {
 		return err
 	}
 	c.about = hook.GetProject()
-	return errors.Join(c.trimRefused(name, 0), c.remove(bucketWebhookProgress, keyOf(name)), webhookTable.remove(c, name))
+	return errors.Join(c.trimRefused(name, 0), c.Remove(bucketWebhookProgress, keyOf(name)), webhookTable.remove(c, name))
 }
 
 // LocalWebhook returns one of LocalWebhooks, or nil.

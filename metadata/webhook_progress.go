@@ -7,6 +7,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -70,9 +71,9 @@ func (c *commandTx) setEventAside(command *proto.SetEventAside) error {
 	event := pb.CloneOf(command.GetEvent())
 	key := append(keyOf(command.GetName(), ""), ChangePlace{event.GetLogIndex(), event.GetNumber()}.key()...)
 	if command.GetSettled() {
-		return c.remove(bucketRefusedEvents, key)
+		return c.Remove(bucketRefusedEvents, key)
 	}
-	event.RefusedIndex = c.at.logIndex
+	event.RefusedIndex = c.At.LogIndex
 	if err := c.put(bucketRefusedEvents, key, event); err != nil {
 		return err
 	}
@@ -81,12 +82,12 @@ func (c *commandTx) setEventAside(command *proto.SetEventAside) error {
 
 // trimRefused forgets all but the newest events that a webhook has set aside.
 func (c *commandTx) trimRefused(name string, keep int) error {
-	places, _, err := c.suffixes(bucketRefusedEvents, span{prefix: keyOf(name, "")}, math.MaxInt)
+	places, _, err := c.Suffixes(bucketRefusedEvents, span{Prefix: keyOf(name, "")}, math.MaxInt)
 	if err != nil {
 		return err
 	}
 	for _, place := range places[:max(0, len(places)-keep)] {
-		if err := c.remove(bucketRefusedEvents, keyOf(name, place)); err != nil {
+		if err := c.Remove(bucketRefusedEvents, keyOf(name, place)); err != nil {
 			return err
 		}
 	}
@@ -104,12 +105,12 @@ func (s *Store) RefusedEvents(hook *proto.Webhook, limit int) (events []*proto.R
 		if progress, err := v.webhookProgress(hook.GetName(), hook.GetId()); err != nil || progress == nil {
 			return err
 		}
-		return v.scan(bucketRefusedEvents, span{prefix: keyOf(hook.GetName(), "")}, func(key, value []byte) error {
+		return v.Scan(bucketRefusedEvents, span{Prefix: keyOf(hook.GetName(), "")}, func(key, value []byte) error {
 			if count++; count > limit {
 				return nil
 			}
 			events = append(events, &proto.RefusedEvent{})
-			return decode(bucketRefusedEvents, key, value, events[count-1])
+			return state.Decode(bucketRefusedEvents, key, value, events[count-1])
 		})
 	})
 	return events, count, err

@@ -58,7 +58,7 @@ func (c *commandTx) checkRoomForWebhook(name string) error {
 		}
 		return ProjectOfWebhook(name)
 	}
-	names, _, err := c.suffixes(webhookTable.bucket, span{}, math.MaxInt)
+	names, _, err := c.Suffixes(webhookTable.bucket, span{}, math.MaxInt)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (c *commandTx) checkRoomForWebhook(name string) error {
 
 // deleteWebhooksOf deletes a project's webhooks, so that none hears of a later project of that name.
 func (c *commandTx) deleteWebhooksOf(project string) error {
-	hooks, err := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{prefix: []byte(project + "+")})
+	hooks, err := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{Prefix: []byte(project + "+")})
 	for _, hook := range hooks {
 		err = cmp.Or(err, c.deleteWebhook(&proto.DeleteWebhook{Name: hook.GetName(), Revision: hook.GetRevision()}))
 	}

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	bolt "go.etcd.io/bbolt"
-
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/proto"
@@ -20,20 +18,13 @@ func workOf(t testing.TB, log *localLog, command *proto.Command) (dropped, work 
 	t.Helper()
 	log.last++
 	command.RequestId = requestID(log.last)
-	noError(t, log.machine.Sync())
-	c := &commandTx{at: *log.machine.at.Load(), level: log.machine.Level(), policy: log.machine.access.policy.Load()}
-	err := log.machine.db.Update(func(tx *bolt.Tx) error {
-		c.tx = tx
-		if _, err := c.apply(entryOf(t, log.last, command)); err != nil {
-			return err
-		}
-		return c.savePosition()
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	log.machine.at.Store(&c.at)
-	return int(c.result.GetExpired() + c.result.GetRenewed()), c.work
+	noError(t, update(log.machine, func(c *commandTx) error {
+		_, err := c.apply(entryOf(t, log.last, command))
+		dropped = int(c.result.GetExpired() + c.result.GetRenewed())
+		work = c.Work
+		return err
+	}))
+	return dropped, work
 }
 
 // manyChildren is a quarter of what a gateway takes.
@@ -213,13 +204,4 @@ func TestLargeBatchIsSplit(t *testing.T) {
 		t.Errorf("the batch took %d transactions", made)
 	}
 	checkInvariants(t, batched.machine)
-}
-
-// transactions counts write transactions since the database was made.
-func transactions(t *testing.T, m *Machine) (count int) {
-	t.Helper()
-	if err := m.view(func(v view) error { count = v.tx.ID(); return nil }); err != nil {
-		t.Fatal(err)
-	}
-	return count
 }

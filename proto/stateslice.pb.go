@@ -21,7 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// StateSlice is a part of a state that is copied while it changes (metadata/state_walk.go). Slices are sent, but never stored.
+// StateSlice is a part of a state that is copied while it changes (metadata/internal/state). Slices are sent, but never stored.
 type StateSlice struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The state's level, which may rise from one slice to the next.

@@ -25,7 +25,7 @@ func brokenWrites() []Mutant {
 		Name:   "metadata-no-fsync",
 		Breaks: "neither the log nor the state is on disk when a write is acknowledged",
 		Patches: append(logNoSync, Patch{
-			File: "metadata/state_schema.go", Old: "NoSync:          false,", New: "NoSync:          true,",
+			File: "metadata/internal/state/file.go", Old: "NoSync:          false,", New: "NoSync:          true,",
 		}),
 		Workloads: []string{"register", "images"},
 		Nemesis:   "power-all",

@@ -49,7 +49,7 @@ func brokenCommands() []Mutant {
 		Name:   "request-forgotten",
 		Breaks: "a command that is proposed again, since its outcome was not known, is carried out again",
 		Patches: []Patch{{File: "metadata/apply_request.go",
-			Old: "return c.value(bucketRequests, id)", New: "return c.value(bucketRequestOrder, id)"}},
+			Old: "return c.Value(bucketRequests, id)", New: "return c.Value(bucketRequestOrder, id)"}},
 		Workloads: []string{"register", "uploads"},
 		Nemesis:   "isolate-leader",
 		Causes:    ofKinds("not linearizable"),
@@ -66,10 +66,10 @@ func brokenCommands() []Mutant {
 		FinishedDigest: digest,
 		Owner:          record.GetOwner(),
 	})`,
-			New: `	if err := c.remove(bucketUploadsByTime, uploadTimeKey(id, record)); err != nil {
+			New: `	if err := c.Remove(bucketUploadsByTime, uploadTimeKey(id, record)); err != nil {
 		return err
 	}
-	return c.remove(bucketUploads, keyOf(id))`}},
+	return c.Remove(bucketUploads, keyOf(id))`}},
 		Workloads: []string{"uploads"},
 		Nemesis:   "kill",
 		Causes:    ofKinds("not linearizable", "torn"),
@@ -91,16 +91,16 @@ func brokenStates() []Mutant {
 	}, {
 		Name:   "restore-loses-tags",
 		Breaks: "a node that was brought up to date by a snapshot has no tags",
-		Patches: []Patch{{File: "metadata/state_transfer.go",
-			Old: `	return receivedState{received, m}, nil
+		Patches: []Patch{{File: "metadata/internal/state/transfer.go",
+			Old: `	return c, nil
 `,
-			New: `	tx, err := received.db.Begin(true)
+			New: `	tx, err := c.db.Begin(true)
 	if err != nil {
 		return nil, err
 	}
-	_ = tx.DeleteBucket([]byte(bucketTags))
-	_ = createBucket(tx, bucketTags)
-	return receivedState{received, m}, tx.Commit()
+	_ = tx.DeleteBucket([]byte("tags"))
+	_ = createBucket(tx, "tags")
+	return c, tx.Commit()
 `}},
 		Workloads: []string{"register", "listing"},
 		Nemesis:   "wipe",

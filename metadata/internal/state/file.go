@@ -1,7 +1,6 @@
-package metadata
+package state
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,10 +13,11 @@ import (
 	bolt "go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"github.com/atollregistry/atoll/consensus/anchor"
 	"github.com/atollregistry/atoll/consensus/durable"
 )
 
-// Files in the machine's folder.
+// Files in the state's folder.
 const (
 	stateFile = "state.db"
 	// incomingFile begins the name of each database that is being created or received. It counts for nothing until it is renamed.
@@ -35,60 +35,9 @@ const (
 	lockTimeout = time.Second
 )
 
-type bucket string
-
-const separator = 0
-
-// keyOf joins the parts of a key. With an empty last part it returns the prefix of all keys with the other parts.
-func keyOf(parts ...string) []byte {
-	size := len(parts) - 1
-	for _, part := range parts {
-		size += len(part)
-	}
-	key := make([]byte, 0, size)
-	for i, part := range parts {
-		if i > 0 {
-			key = append(key, separator)
-		}
-		key = append(key, part...)
-	}
-	return key
-}
-
-// timeKey returns a time followed by an id. Flipping the sign bit sorts times before 1970 correctly, should a clock be
-// that wrong.
-func timeKey(unixMS int64, id string) []byte {
-	return append(binary.BigEndian.AppendUint64(nil, uint64(unixMS)^1<<63), id...)
-}
-
-// splitTimeKey undoes timeKey.
-func splitTimeKey(key []byte) (unixMS int64, id string, err error) {
-	if len(key) < 8 {
-		return 0, "", fmt.Errorf("%w: key %x is too short for a time", ErrCorrupt, key)
-	}
-	return int64(binary.BigEndian.Uint64(key) ^ 1<<63), string(key[8:]), nil
-}
-
-// nameBytes bounds every name in a key.
-const nameBytes = 255
-
-// isName reports whether s can be part of a key, which must not run into the next part. The exact grammar of
-// repositories, tags and digests is up to the gateway.
-func isName(s string) bool {
-	if s == "" || len(s) > nameBytes {
-		return false
-	}
-	for i := range len(s) {
-		if s[i] <= ' ' || s[i] > '~' {
-			return false
-		}
-	}
-	return true
-}
-
 // openDatabase opens an existing database of this format. Other goroutines must not use path.
-func openDatabase(path string) (db *bolt.DB, err error) {
-	err = guard(func() error {
+func openDatabase(path string, schema Schema) (db *bolt.DB, err error) {
+	err = Guard(func() error {
 		db, err = bolt.Open(path, 0o600, &bolt.Options{
 			Timeout: lockTimeout,
 			// Keep the free list on the disk. Without it, bbolt reads the whole tree at start, which takes longer the
@@ -114,31 +63,34 @@ func openDatabase(path string) (db *bolt.DB, err error) {
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w: %w", path, ErrCorrupt, err)
 	}
-	if err := checkDatabase(db); err != nil {
+	if err := checkDatabase(db, schema); err != nil {
 		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), db.Close())
 	}
 	return db, nil
 }
 
 // checkDatabase checks that the file is as long as its root says, and that this version knows its format.
-func checkDatabase(db *bolt.DB) error {
+func checkDatabase(db *bolt.DB, schema Schema) error {
 	info, err := os.Stat(db.Path())
 	if err != nil {
 		return err
 	}
-	return viewDatabase(db, func(v view) error {
+	return viewDatabase(db, func(v View) error {
 		if info.Size() < v.tx.Size() {
 			return fmt.Errorf("%w: file has %d bytes, but its root says %d", ErrCorrupt, info.Size(), v.tx.Size())
 		}
-		if v.tx.Bucket([]byte(bucketMachine)) == nil {
-			return fmt.Errorf("%w: bucket %q is missing", ErrCorrupt, bucketMachine)
+		if v.tx.Bucket([]byte(LocalBucket)) == nil {
+			return fmt.Errorf("%w: bucket %q is missing", ErrCorrupt, LocalBucket)
 		}
 		// Check the format first: a state of another one has other buckets and is not damaged.
-		level, err := v.level()
+		level, err := v.Level()
 		if err != nil {
 			return err
 		}
-		for _, b := range stateBuckets(level) {
+		if err := schema.checkKnown(level); err != nil {
+			return err
+		}
+		for _, b := range schema.Buckets(level) {
 			if v.tx.Bucket([]byte(b)) == nil {
 				return fmt.Errorf("%w: bucket %q is missing", ErrCorrupt, b)
 			}
@@ -149,12 +101,12 @@ func checkDatabase(db *bolt.DB) error {
 
 // createDatabase creates an empty database of the oldest level; the log raises it. A power failure while bbolt
 // initialises a file can leave it broken (bbolt README, "Caveats"), so this happens under another name.
-func createDatabase(dir string) error {
+func createDatabase(dir string, schema Schema) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	incoming := filepath.Join(dir, incomingFile)
-	if err := initDatabase(incoming); err != nil {
+	if err := initDatabase(incoming, schema); err != nil {
 		return err
 	}
 	if err := os.Rename(incoming, filepath.Join(dir, stateFile)); err != nil {
@@ -164,16 +116,16 @@ func createDatabase(dir string) error {
 }
 
 // initDatabase writes an empty state to a file that is missing or empty.
-func initDatabase(path string) error {
+func initDatabase(path string, schema Schema) error {
 	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: lockTimeout, PageSize: pageBytes})
 	if err != nil {
 		return fmt.Errorf("create %s: %w", path, err)
 	}
 	err = db.Update(func(tx *bolt.Tx) error {
-		if err := createBucket(tx, bucketMachine); err != nil {
+		if err := createBucket(tx, LocalBucket); err != nil {
 			return err
 		}
-		return beginLevel(tx, OldestLevel)
+		return schema.beginLevel(tx, OldestLevel)
 	})
 	if err := errors.Join(err, db.Close()); err != nil {
 		return fmt.Errorf("create %s: %w", path, err)
@@ -195,15 +147,14 @@ func removeIncoming(dir string) error {
 	return err
 }
 
-// createBucket creates a bucket with an empty bucket inside. bbolt stores small buckets inside their parent's page
-// unless they contain buckets (Bucket.inlineable), and copies such a bucket to the heap to read it (Bucket.openBucket).
-// If the page is damaged, it then reads, and returns, memory beyond that copy, which can end the process without a
-// message. Beyond a page of the file there is only the rest of the map.
-func createBucket(tx *bolt.Tx, b bucket) error {
-	created, err := tx.CreateBucket([]byte(b))
-	if err != nil {
+// removeAnchor makes an ordinary database of one that a release up to 0.2.0 has left. Errors: ErrLocked, ErrCorrupt.
+func removeAnchor(path string) error {
+	switch err := anchor.Remove(path, lockTimeout); {
+	case errors.Is(err, anchor.ErrLocked):
+		return fmt.Errorf("%w: %w", ErrLocked, err)
+	case errors.Is(err, anchor.ErrCorrupt):
+		return fmt.Errorf("%w: %w", ErrCorrupt, err)
+	default:
 		return err
 	}
-	_, err = created.CreateBucket([]byte{separator})
-	return err
 }

@@ -1,7 +1,6 @@
-package metadata
+package state
 
 import (
-	"bytes"
 	"errors"
 	"sync"
 
@@ -17,30 +16,20 @@ const (
 
 var (
 	errStateReplaced = errors.New("the leader's state has replaced this node's meanwhile: try again")
-	errWritesUndone  = errors.New("a log entry has failed meanwhile: try again")
-	errWalkTooSlow   = errors.New("the state changes faster than its copy is written: check the link and the disk at the receiving end")
+	// ErrWritesUndone ends a walk that may have seen records which were taken back.
+	ErrWritesUndone = errors.New("a log entry has failed meanwhile: try again")
+	errWalkTooSlow  = errors.New("the state changes faster than its copy is written: check the link and the disk at the receiving end")
 )
 
 // recordWrite is one write of a command, and by how much it has changed the state hash.
 type recordWrite struct {
 	logIndex   uint64
 	record     *proto.StateRecord
-	difference stateHash
+	difference Hash
 }
 
 func (w recordWrite) bytes() int {
 	return writeOverheadBytes + len(w.record.GetKey()) + len(w.record.GetSealed())
-}
-
-// change writes a record of the state, or deletes it if sealed is nil. It maintains the state hash and the backlogs.
-func (c *commandTx) change(b bucket, key, sealed []byte, difference stateHash) error {
-	c.at.hash.merge(difference)
-	c.noteForStandbys(b, key, sealed == nil)
-	if c.backlogs != nil {
-		record := &proto.StateRecord{Bucket: string(b), Key: bytes.Clone(key), Sealed: sealed}
-		c.backlogs.add(recordWrite{c.at.logIndex, record, difference})
-	}
-	return c.write(b, key, sealed)
 }
 
 // backlog has the writes that a walk has yet to look at, in order. They get there before any reader can see them.

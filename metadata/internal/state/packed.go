@@ -1,4 +1,4 @@
-package metadata
+package state
 
 import (
 	"fmt"
@@ -19,8 +19,8 @@ const (
 func isPacked(in *bolt.Bucket) bool { return in.Sequence() == packedSequence }
 
 // packIfEmpty makes a bucket a packed one, unless it has records. Those wait for a compaction.
-func packIfEmpty(tx *bolt.Tx, b bucket) error {
-	hasRecords, err := view{tx: tx}.hasPrefix(b, nil)
+func packIfEmpty(tx *bolt.Tx, b Bucket) error {
+	hasRecords, err := View{tx: tx}.HasPrefix(b, nil)
 	if err != nil || hasRecords {
 		return err
 	}
@@ -50,7 +50,7 @@ func unpackKey(u *packed.Unpacker, in *bolt.Bucket, stored []byte) ([]byte, erro
 	}
 	key, err := u.Key(stored)
 	if err != nil {
-		return nil, fmt.Errorf("%w: a key: %w", errDamaged, err)
+		return nil, fmt.Errorf("%w: a key: %w", ErrDamaged, err)
 	}
 	return key, nil
 }
@@ -62,7 +62,7 @@ func unpackValue(u *packed.Unpacker, in *bolt.Bucket, stored []byte) ([]byte, er
 	}
 	sealed, err := u.Value(stored)
 	if err != nil {
-		return nil, fmt.Errorf("%w: a value: %w", errDamaged, err)
+		return nil, fmt.Errorf("%w: a value: %w", ErrDamaged, err)
 	}
 	return sealed, nil
 }

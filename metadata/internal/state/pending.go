@@ -1,8 +1,7 @@
-package metadata
+package state
 
 import (
 	"bytes"
-	"fmt"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -18,13 +17,13 @@ const maxPendingWork = 8192
 // A commit of bbolt takes two syncs, and rewrites a few pages of each bucket that it has touched, however little has changed. So
 // commands only add to the pending records, and many of them share a commit.
 //
-// Each transaction of Apply makes a new version, which never changes once it is published. Nil has no records.
+// Each Tx makes a new version, which never changes once it is published. Nil has no records.
 type pending struct {
-	buckets map[bucket]pendingBucket
+	buckets map[Bucket]pendingBucket
 	version int
 	// work is one for each write, and one for each KiB of it.
 	work int
-	// scans counts those that Apply is in. Their cursors would not survive writeThrough.
+	// scans counts those that the Tx is in. Their cursors would not survive WriteThrough.
 	scans int
 	// writtenBy is the id of the transaction that takes the last version into the database, set before it commits; 0 until
 	// then. All versions share it.
@@ -43,24 +42,24 @@ type pendingRecord struct{ key, sealed []byte }
 // next returns a version that can be changed.
 func (p *pending) next() *pending {
 	if p == nil {
-		return &pending{buckets: map[bucket]pendingBucket{}, writtenBy: new(atomic.Int64)}
+		return &pending{buckets: map[Bucket]pendingBucket{}, writtenBy: new(atomic.Int64)}
 	}
 	return &pending{buckets: maps.Clone(p.buckets), version: p.version + 1, work: p.work, writtenBy: p.writtenBy}
 }
 
 // over returns the view of a transaction that began after p was loaded. If the database has taken the records in between, it
 // may have newer ones too, which they must not hide.
-func (p *pending) over(tx *bolt.Tx) view {
+func (p *pending) over(tx *bolt.Tx) View {
 	if p != nil {
 		if by := p.writtenBy.Load(); by == 0 || by > int64(tx.ID()) {
-			return view{tx: tx, pending: p}
+			return View{tx: tx, pending: p}
 		}
 	}
-	return view{tx: tx}
+	return View{tx: tx}
 }
 
 // of returns the records of a bucket.
-func (p *pending) of(b bucket) []*pendingRecord {
+func (p *pending) of(b Bucket) []*pendingRecord {
 	if p == nil {
 		return nil
 	}
@@ -73,7 +72,7 @@ func findPending(records []*pendingRecord, key []byte) (at int, found bool) {
 }
 
 // set adds or replaces a record. It keeps sealed, and copies key, which may lie in the database's pages.
-func (p *pending) set(b bucket, key, sealed []byte) {
+func (p *pending) set(b Bucket, key, sealed []byte) {
 	const spare = 8 // for this version's other writes
 	in := p.buckets[b]
 	if in.version != p.version {
@@ -89,54 +88,14 @@ func (p *pending) set(b bucket, key, sealed []byte) {
 }
 
 // writeTo writes the records in a transaction. If that is not committed, the next commit must write them.
-func (p *pending) writeTo(tx *bolt.Tx) error {
+func (p *pending) writeTo(tx *bolt.Tx, schema Schema) error {
 	p.writtenBy.Store(int64(tx.ID()))
 	for b, in := range p.buckets {
 		for _, r := range in.records {
-			if err := writeRecord(tx, b, r.key, r.sealed); err != nil {
+			if err := schema.writeRecord(tx, b, r.key, r.sealed); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
-}
-
-// writeRecord puts a sealed value into the database, or deletes the key if that is nil.
-func writeRecord(tx *bolt.Tx, b bucket, key, sealed []byte) (err error) {
-	in := tx.Bucket([]byte(b))
-	if sealed == nil {
-		err = in.Delete(packKey(in, key))
-	} else {
-		if b == bucketRequests || b == bucketRequestOrder || b == bucketExtentContents || b == bucketChanges {
-			in.FillPercent = 1 // Keys only grow here, so a split page would stay half empty.
-		}
-		err = in.Put(packKey(in, key), packValue(in, sealed))
-	}
-	if err != nil {
-		return fmt.Errorf("write %q, key %q: %w", b, key, err)
-	}
-	return nil
-}
-
-// write is writeRecord, but leaves the record pending while the transaction allows that.
-func (c *commandTx) write(b bucket, key, sealed []byte) error {
-	if c.pending == nil {
-		return writeRecord(c.tx, b, key, sealed)
-	}
-	c.pending.set(b, key, sealed)
-	if c.pending.work > maxPendingWork && c.pending.scans == 0 {
-		return c.writeThrough()
-	}
-	return nil
-}
-
-// writeThrough moves the pending records into the transaction, which then has to be committed. Later ones go there at once.
-func (c *commandTx) writeThrough() error {
-	if c.pending == nil {
-		return nil
-	}
-	err := c.pending.writeTo(c.tx)
-	clear(c.pending.buckets) // for copies of the view
-	c.pending = nil
-	return err
 }

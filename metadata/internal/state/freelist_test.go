@@ -1,6 +1,6 @@
 //go:build !race
 
-package metadata
+package state
 
 import (
 	"encoding/binary"
@@ -15,7 +15,7 @@ import (
 func TestDeletingDoesNotGrowTheFile(t *testing.T) {
 	t.Parallel()
 	const records = 160_000
-	db := openMachine(t, t.TempDir()).db
+	db := open(t, t.TempDir()).file
 	db.NoSync = true
 	name := []byte("filler")
 	key := func(number int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(number)) }

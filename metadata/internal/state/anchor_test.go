@@ -1,4 +1,4 @@
-package metadata
+package state
 
 import (
 	"bytes"
@@ -14,33 +14,32 @@ import (
 // folder as it was at the anchor and at the end, and the records at the anchor.
 //
 //nolint:staticcheck // The deprecated part of package anchor is what 0.2.0 ran.
-func killedWithAnchor(t *testing.T, h *history) (anchored, killed stateFiles, records string) {
+func killedWithAnchor(t *testing.T) (anchored, killed stateFiles, records string) {
 	t.Helper()
-	m, half := openMachine(t, t.TempDir()), len(h.entries)/2
-	still(m)
-	mustApply(t, m, h.entries[:half])
-	path := m.db.Path()
-	noError(t, m.Close())
+	d := open(t, t.TempDir())
+	applyUpTo(t, d, 50)
+	path := d.file.Path()
+	noError(t, d.Close())
 	a, err := anchor.Open(path, lockTimeout)
 	noError(t, err)
 	defer a.Close()
 	a.Limit = math.MaxInt64
-	m.db, err = openDatabase(path)
+	d.file, err = openDatabase(path, testSchema)
 	noError(t, err)
-	noError(t, a.Move(m.db, func(f func() error) error { return f() }))
-	anchored, records = readState(t, m), dump(t, m)
-	for i := half; i < len(h.entries); i++ {
-		mustApply(t, m, h.entries[i:i+1])
-		noError(t, m.Sync())
+	noError(t, a.Move(d.file, func(f func() error) error { return f() }))
+	anchored, records = readState(t, d), dump(t, d)
+	for range 50 {
+		applyUpTo(t, d, d.at.LogIndex+1)
+		noError(t, d.Sync())
 	}
-	return anchored, readState(t, m), records
+	return anchored, readState(t, d), records
 }
 
 func TestStateWithAnAnchorOpens(t *testing.T) {
 	t.Parallel()
-	h, random := makeHistory(t, 50, 100), rand.New(rand.NewPCG(1, 2))
-	anchored, killed, want := killedWithAnchor(t, h)
-	halfRemoved := readState(t, openMachine(t, killed.write(t)))[stateFile]
+	random := rand.New(rand.NewPCG(1, 2))
+	anchored, killed, want := killedWithAnchor(t)
+	halfRemoved := readState(t, open(t, killed.write(t)))[stateFile]
 	for name, database := range map[string][]byte{
 		"killed":                               killed[stateFile],
 		"power failed":                         powerFailure(random, anchored[stateFile], killed[stateFile]),
@@ -48,14 +47,12 @@ func TestStateWithAnAnchorOpens(t *testing.T) {
 		"killed before the anchor was deleted": halfRemoved,
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := openMachine(t, stateFiles{stateFile: database, anchor.File: killed[anchor.File], anchor.TempFile: nil}.write(t))
-			if err := m.Verify(); err != nil || dump(t, m) != want {
-				t.Fatalf("the state is not that of the anchor (%v)", err)
+			d := open(t, stateFiles{stateFile: database, anchor.File: killed[anchor.File], anchor.TempFile: nil}.write(t))
+			if dump(t, d) != want {
+				t.Fatal("the state is not that of the anchor")
 			}
-			checkFolder(t, m)
-			mustApply(t, m, h.entries)
-			noError(t, m.Sync())
-			h.checkSame(t, openMachine(t, readState(t, m).write(t)))
+			checkFolder(t, d)
+			checkGoesOn(t, d, 100)
 		})
 	}
 }
@@ -63,7 +60,7 @@ func TestStateWithAnAnchorOpens(t *testing.T) {
 // Without its anchor, nobody knows which pages of such a state are on the disk.
 func TestStateWithADamagedAnchorIsRefused(t *testing.T) {
 	t.Parallel()
-	_, killed, _ := killedWithAnchor(t, makeHistory(t, 51, 40))
+	_, killed, _ := killedWithAnchor(t)
 	database, saved := killed[stateFile], killed[anchor.File]
 	flipped := bytes.Clone(saved)
 	flipped[40] ^= 1
@@ -72,14 +69,14 @@ func TestStateWithADamagedAnchorIsRefused(t *testing.T) {
 		"missing":          {stateFile: database},
 		"flipped bits":     {stateFile: database, anchor.File: flipped},
 		"cut off":          {stateFile: database, anchor.File: saved[:20]},
-		"of a later state": {stateFile: readState(t, openMachine(t, t.TempDir()))[stateFile], anchor.File: saved},
+		"of a later state": {stateFile: readState(t, open(t, t.TempDir()))[stateFile], anchor.File: saved},
 	} {
 		dir := files.write(t)
 		for range 2 { // A refusal must leave the evidence.
-			if _, err := OpenMachine(MachineConfig{Dir: dir}); !errors.Is(err, ErrCorrupt) {
+			if _, err := Open(Config{Dir: dir, Schema: testSchema}); !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("%s: error is %v", name, err)
 			}
 		}
 	}
-	checkFolder(t, openMachine(t, stateFiles{anchor.File: saved}.write(t))) // The anchor of a state that is gone means nothing.
+	checkFolder(t, open(t, stateFiles{anchor.File: saved}.write(t))) // The anchor of a state that is gone means nothing.
 }

@@ -1,4 +1,4 @@
-package metadata
+package state
 
 import (
 	"bytes"
@@ -64,31 +64,37 @@ func decodeSnapshotHeader(encoded []byte) (snapshotHeader, error) {
 	return h, nil
 }
 
-// Snapshot returns a snapshot of the whole current state, its size in bytes, and the log index that it covers. It first
-// copies the live records to a file, which closing the stream frees. SendState needs no such room.
-func (m *Machine) Snapshot() (state io.ReadCloser, size int64, logIndex uint64, err error) {
-	live, err := newStateCopy(m.cfg.Dir)
-	if err != nil {
-		return nil, 0, 0, fmt.Errorf("take snapshot: %w", err)
+// IsSnapshot reports whether something begins like a snapshot.
+func IsSnapshot(content io.Reader) bool {
+	head, _ := io.ReadAll(io.LimitReader(content, int64(len(snapshotMagic)))) // What can't be read is none.
+	return string(head) == snapshotMagic
+}
+
+// Snapshot returns the snapshot of a complete copy, and its size. It stays readable when the copy is discarded.
+func (c *Copy) Snapshot() (snapshot io.ReadCloser, size int64, err error) {
+	err = c.View(func(v View) error {
+		snapshot, size, err = openSnapshot(v, c.path)
+		return err
+	})
+	return snapshot, size, err
+}
+
+// Snapshot returns the snapshot of a state that no longer changes, and its size.
+func (d *DB) Snapshot() (snapshot io.ReadCloser, size int64, err error) {
+	if err := d.Sync(); err != nil {
+		d.reportFatal(err)
+		return nil, 0, err
 	}
-	defer live.Discard()
-	w := m.beginWalk()
-	defer w.end()
-	if err = w.run(context.Background(), live.add); err == nil {
-		err = viewDatabase(live.db, func(v view) error {
-			state, size, err = openSnapshot(v, live.path)
-			return err
-		})
-	}
-	if err != nil {
-		return nil, 0, 0, fmt.Errorf("take snapshot: %w", err)
-	}
-	return state, size, live.at.logIndex, nil
+	err = d.runRead(ErrCorrupt, func() error {
+		snapshot, size, err = (&Copy{path: d.path(), db: d.file}).Snapshot()
+		return err
+	})
+	return snapshot, size, err
 }
 
 // openSnapshot returns the snapshot of a database that no longer changes, and its size.
-func openSnapshot(v view, path string) (io.ReadCloser, int64, error) {
-	at, err := v.position()
+func openSnapshot(v View, path string) (io.ReadCloser, int64, error) {
+	at, err := v.Position()
 	if err != nil {
 		return nil, 0, err
 	}
@@ -96,7 +102,7 @@ func openSnapshot(v view, path string) (io.ReadCloser, int64, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	header := snapshotHeader{logIndex: at.logIndex, term: at.term, databaseBytes: v.tx.Size()}
+	header := snapshotHeader{logIndex: at.LogIndex, term: at.Term, databaseBytes: v.tx.Size()}
 	content := io.MultiReader(bytes.NewReader(header.encode()), io.LimitReader(file, header.databaseBytes))
 	digest := sha256.New()
 	snapshot := struct {
@@ -120,38 +126,39 @@ func (r *sumReader) Read(p []byte) (int, error) {
 	return r.sum.Read(p)
 }
 
-// Restore replaces the state by one from Snapshot. It checks every record before it replaces the old state with a
-// single rename; after an error before that, the old state is intact and in use. A snapshot older than the current
-// state is read to its end and dropped. Restore must not overlap with Apply.
-func (m *Machine) Restore(state io.Reader) error {
-	if err := m.restore(state); err != nil {
-		return fmt.Errorf("restore state: %w", err)
+// ReceiveSnapshot stores a snapshot as a copy beside d, and checks every record. The caller must discard it.
+func (d *DB) ReceiveSnapshot(snapshot io.Reader) (*Copy, error) {
+	file, err := os.CreateTemp(d.cfg.Dir, incomingFile)
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	received := &Copy{path: file.Name(), schema: d.cfg.Schema}
+	header, err := readSnapshot(snapshot, file)
+	if err = errors.Join(err, file.Sync(), file.Close()); err == nil {
+		received.db, err = openDatabase(received.path, received.schema)
+	}
+	if err != nil {
+		return nil, errors.Join(err, os.Remove(received.path))
+	}
+	err = received.verify()
+	if at := received.at; err == nil && (at.LogIndex != header.logIndex || at.Term != header.term) {
+		err = fmt.Errorf("%w: state has reached log index %d of term %d, but its header says %d of term %d",
+			ErrCorrupt, at.LogIndex, at.Term, header.logIndex, header.term)
+	}
+	if err != nil {
+		received.Discard()
+		return nil, err
+	}
+	return received, nil
 }
 
-func (m *Machine) restore(state io.Reader) error {
-	file, err := os.CreateTemp(m.cfg.Dir, incomingFile)
-	if err != nil {
-		return err
+// CheckSnapshot checks every byte of a snapshot, and that it has reached logIndex. Error: ErrCorrupt.
+func CheckSnapshot(snapshot io.Reader, logIndex uint64) error {
+	header, err := readSnapshot(snapshot, io.Discard)
+	if err == nil && header.logIndex != logIndex {
+		return fmt.Errorf("%w: it has log index %d instead of %d", ErrCorrupt, header.logIndex, logIndex)
 	}
-	received := &stateCopy{path: file.Name()}
-	header, err := readSnapshot(state, file)
-	if err = errors.Join(err, file.Sync(), file.Close()); err == nil {
-		received.db, err = openDatabase(received.path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(received.path))
-	}
-	defer received.Discard()
-	if err := received.verify(); err != nil {
-		return err
-	}
-	if at := received.at; at.logIndex != header.logIndex || at.term != header.term {
-		return fmt.Errorf("%w: state has reached log index %d of term %d, but its header says %d of term %d",
-			ErrCorrupt, at.logIndex, at.term, header.logIndex, header.term)
-	}
-	return receivedState{received, m}.Install()
+	return err
 }
 
 // readSnapshot writes the database in a snapshot to file, and checks that it is complete.
@@ -196,29 +203,29 @@ func receiveFile(file io.Writer, header snapshotHeader, state io.Reader) error {
 	return nil
 }
 
-// verifyUnused checks the state while it is being opened. Error: ErrCorrupt.
-func (m *Machine) verifyUnused() error {
-	whole := &stateCopy{path: m.db.Path(), db: m.db, size: liveSize{fileBytes: m.fileBytes()}}
+// VerifyUnused checks the state while it is being opened. Error: ErrCorrupt.
+func (d *DB) VerifyUnused() error {
+	whole := &Copy{path: d.path(), db: d.file, schema: d.cfg.Schema, size: liveSize{fileBytes: d.fileBytes()}}
 	if err := whole.verify(); err != nil {
 		return err
 	}
-	m.liveSize.Store(&whole.size)
+	d.liveSize.Store(&whole.size)
 	return nil
 }
 
 // verify checks a database that has not come in slices, and that nothing else uses yet. Error: ErrCorrupt.
-func (c *stateCopy) verify() error {
+func (c *Copy) verify() error {
 	readAhead(context.Background(), c.path, 0)
-	return viewDatabase(c.db, func(v view) (err error) {
-		if c.at, err = v.position(); err != nil {
+	return viewDatabase(c.db, func(v View) (err error) {
+		if c.at, err = v.Position(); err != nil {
 			return err
 		}
-		if c.level, err = v.level(); err != nil {
+		if c.level, err = v.Level(); err != nil {
 			return err
 		}
 		v.size = &c.size
-		for _, b := range stateBuckets(c.level) {
-			err := v.scan(b, span{}, func(key, value []byte) error {
+		for _, b := range c.schema.Buckets(c.level) {
+			err := v.Scan(b, Span{}, func(key, value []byte) error {
 				c.hash.add(b, key, value)
 				return nil
 			})

@@ -1,11 +1,9 @@
-package metadata
+package state
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
-	"path/filepath"
 
 	bolt "go.etcd.io/bbolt"
 
@@ -43,62 +41,50 @@ func (s *liveSize) count(in *bolt.Bucket, key, value []byte) {
 	}
 }
 
-// StateSize describes the state's file on one node.
-type StateSize struct {
-	FileBytes uint64
-	// LiveBytes is about the size of a compacted copy, as of the last check. It is 0 before the first.
-	LiveBytes uint64
-	// CompactionDue says that the last check found more than half of the file unused, or much that is not packed yet.
-	CompactionDue bool
+// Size is metadata.StateSize.
+type Size struct {
+	FileBytes, LiveBytes uint64
+	CompactionDue        bool
 }
 
 // Size returns the size of this node's state, without reading it.
-func (m *Machine) Size() StateSize {
-	size := StateSize{FileBytes: m.fileBytes()}
-	live := m.liveSize.Load()
+func (d *DB) Size(level uint32) Size {
+	size := Size{FileBytes: d.fileBytes()}
+	live := d.liveSize.Load()
 	if live == nil {
 		return size
 	}
 	size.LiveBytes = live.bytes * compactedPercent / 100
 	isSparse := live.fileBytes > 2*size.LiveBytes+minCompactionGain
-	canBePacked := m.Level() >= packedLevel && live.unpackedBytes > minCompactionGain
+	canBePacked := level >= packedLevel && live.unpackedBytes > minCompactionGain
 	size.CompactionDue = isSparse || canBePacked
 	return size
 }
 
 // fileBytes returns the size of the state's file, or 0 if the disk does not tell it.
-func (m *Machine) fileBytes() uint64 {
-	info, err := os.Stat(filepath.Join(m.cfg.Dir, stateFile))
+func (d *DB) fileBytes() uint64 {
+	info, err := os.Stat(d.path())
 	if err != nil {
 		return 0
 	}
 	return uint64(info.Size())
 }
 
-// Compact replaces the state's file by a copy that has only live records, while the state is in use. Reads and writes wait only for
-// the last commit and the rename. It calls checkRoom before it writes each few MiB, and gives up with its error.
-func (m *Machine) Compact(ctx context.Context, checkRoom func() error) error {
-	if err := m.compact(ctx, checkRoom); err != nil {
-		return fmt.Errorf("compact state: %w", err)
-	}
-	return nil
-}
-
-func (m *Machine) compact(ctx context.Context, checkRoom func() error) error {
-	compacted, err := newStateCopy(m.cfg.Dir)
+// Compact replaces the file by a copy that has only live records, while the state is in use.
+func (d *DB) Compact(ctx context.Context, checkRoom func() error) error {
+	compacted, err := d.newCopy(CopyOptions{CheckRoom: checkRoom})
 	if err != nil {
 		return err
 	}
 	defer compacted.Discard()
-	compacted.checkRoom = checkRoom
-	w := m.beginWalk()
+	w := d.beginWalk()
 	defer w.end()
-	w.restFactor = backgroundRest
+	w.restFactor = BackgroundRest
 	if err := w.run(ctx, compacted.add); err != nil {
 		return err
 	}
-	compacted.checkRoom = nil // It must not run under the lock.
-	return m.replaceDatabase(func() error {
+	compacted.options.CheckRoom = nil // It must not run under the lock.
+	return d.replaceDatabase(func() error {
 		last := &proto.StateSlice{}
 		if err := w.read(last); err != nil {
 			return err
@@ -106,38 +92,40 @@ func (m *Machine) compact(ctx context.Context, checkRoom func() error) error {
 		if err := compacted.add(last); err != nil {
 			return err
 		}
-		return m.adopt(compacted)
+		return d.adopt(compacted)
 	})
 }
 
 // replaceDatabase calls replace while nothing is read or applied. If that has adopted another database, it closes the old one
 // afterwards, since freeing a large file takes long.
-func (m *Machine) replaceDatabase(replace func() error) error {
-	m.lock.Lock()
-	old := m.db
-	err := m.usable()
+func (d *DB) replaceDatabase(replace func() error) error {
+	d.lock.Lock()
+	old := d.file
+	err := d.usable()
 	if err == nil {
 		err = replace()
 	}
-	replaced := m.db != old
+	replaced := d.file != old
 	if replaced && err != nil {
-		m.fail(err)
+		d.Fail(err)
 	}
-	m.lock.Unlock()
+	d.lock.Unlock()
 	if !replaced {
 		return err
 	}
-	m.reportFailedSync(err)
+	d.reportFatal(err)
 	return errors.Join(err, old.Close())
 }
 
-// adopt makes a complete copy the state. A crash leaves either of them. m.lock is held for writing.
-func (m *Machine) adopt(c *stateCopy) error {
-	if err := os.Rename(c.path, filepath.Join(m.cfg.Dir, stateFile)); err != nil {
+// adopt makes a complete copy the state. A crash leaves either of them. d.lock is held for writing.
+func (d *DB) adopt(c *Copy) error {
+	if err := os.Rename(c.path, d.path()); err != nil {
 		return err
 	}
-	m.db, c.db = c.db, nil // bbolt uses its file descriptor, so the rename does not matter to it.
-	m.setPending(nil)
-	m.liveSize.Store(&c.size)
-	return durable.SyncFolder(m.cfg.Dir)
+	d.file = c.db // bbolt uses its file descriptor, so the rename does not matter to it.
+	c.db = nil
+	d.at = c.at
+	d.setPending(nil)
+	d.liveSize.Store(&c.size)
+	return durable.SyncFolder(d.cfg.Dir)
 }

@@ -1,4 +1,4 @@
-package metadata
+package state
 
 import (
 	"bytes"
@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -29,7 +28,7 @@ const (
 // slice, the slices together have exactly those records up to the walk's place that the state has in this transaction. At the end
 // that is the state of one log index, and must have its hash.
 type walk struct {
-	machine *Machine
+	db      *DB
 	backlog *backlog
 	// checksOnly leaves the next records out of the slices.
 	checksOnly bool
@@ -37,25 +36,25 @@ type walk struct {
 	restFactor int
 
 	// bucket and key are those of the last record that was read. Once the walk is complete, it has passed all keys.
-	bucket   bucket
+	bucket   Bucket
 	key      []byte
 	complete bool
 	// hash is that of the records up to there.
-	hash stateHash
+	hash Hash
 	size liveSize
 }
 
-// backgroundRest is the restFactor of a walk that leaves most of a processor, and of the disk, to clients.
-const backgroundRest = 2
+// BackgroundRest is the restFactor of a walk that leaves most of a processor, and of the disk, to clients.
+const BackgroundRest = 2
 
 // beginWalk returns a walk, which the caller must end.
-func (m *Machine) beginWalk() *walk {
-	m.applying.Lock() // Each transaction is either visible by now, or will get into the backlog.
-	defer m.applying.Unlock()
-	return &walk{machine: m, backlog: m.backlogs.open()}
+func (d *DB) beginWalk() *walk {
+	d.writing.Lock() // Each transaction is either visible by now, or will get into the backlog.
+	defer d.writing.Unlock()
+	return &walk{db: d, backlog: d.backlogs.open()}
 }
 
-func (w *walk) end() { w.machine.backlogs.close(w.backlog) }
+func (w *walk) end() { w.db.backlogs.close(w.backlog) }
 
 // run passes slices to take until the walk is complete. No transaction is open while take runs.
 func (w *walk) run(ctx context.Context, take func(*proto.StateSlice) error) error {
@@ -63,7 +62,7 @@ func (w *walk) run(ctx context.Context, take func(*proto.StateSlice) error) erro
 	defer reading.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	reading.Go(func() { readAhead(ctx, filepath.Join(w.machine.cfg.Dir, stateFile), w.restFactor) })
+	reading.Go(func() { readAhead(ctx, w.db.path(), w.restFactor) })
 	pacer := loop.NewPacer(w.restFactor)
 	for !w.complete {
 		if err := pacer.Rest(ctx); err != nil {
@@ -79,44 +78,44 @@ func (w *walk) run(ctx context.Context, take func(*proto.StateSlice) error) erro
 // step passes one slice to take.
 func (w *walk) step(take func(*proto.StateSlice) error) error {
 	slice := &proto.StateSlice{}
-	if err := w.machine.runRead(func() error { return w.read(slice) }); err != nil {
+	if err := w.db.runRead(ErrCorrupt, func() error { return w.read(slice) }); err != nil {
 		return err
 	}
 	return take(slice)
 }
 
-// read fills a slice in one transaction. The machine's lock is held. Error: ErrCorrupt.
+// read fills a slice in one transaction. The database's lock is held. Error: ErrCorrupt.
 func (w *walk) read(slice *proto.StateSlice) error {
-	return viewPending(w.machine.db, w.machine.pending.Load(), func(v view) error { return w.fill(v, slice) })
+	return w.db.viewCurrent(func(v View) error { return w.fill(v, slice) })
 }
 
-func (w *walk) fill(v view, slice *proto.StateSlice) error {
-	at, err := v.position()
+func (w *walk) fill(v View, slice *proto.StateSlice) error {
+	at, err := v.Position()
 	if err != nil {
 		return err
 	}
-	if slice.Level, err = v.level(); err != nil {
+	if slice.Level, err = v.Level(); err != nil {
 		return err
 	}
-	if err := w.readChanged(at.logIndex, slice); err != nil {
+	if err := w.readChanged(at.LogIndex, slice); err != nil {
 		return err
 	}
 	if err := w.readNext(v, slice); err != nil || !w.complete {
 		return err
 	}
 	slice.Position = at.sealed()
-	outages, found, err := v.value(bucketMachine, []byte(keyOutages))
+	outages, found, err := v.Value(LocalBucket, []byte(KeyOutages))
 	if found {
-		slice.NotedOutages = seal(bucketMachine, []byte(keyOutages), outages)
+		slice.NotedOutages = Seal(LocalBucket, []byte(KeyOutages), outages)
 	}
 	return errors.Join(err, at.checkHash(w.hash))
 }
 
 // readChanged adds what was written behind the walk, up to a log index.
 func (w *walk) readChanged(logIndex uint64, slice *proto.StateSlice) error {
-	writes, err := w.machine.backlogs.take(w.backlog, logIndex)
+	writes, err := w.db.backlogs.take(w.backlog, logIndex)
 	for _, write := range writes {
-		if w.hasPassed(bucket(write.record.GetBucket()), write.record.GetKey()) {
+		if w.hasPassed(Bucket(write.record.GetBucket()), write.record.GetKey()) {
 			w.hash.merge(write.difference)
 			slice.Changed = append(slice.Changed, write.record)
 		}
@@ -124,33 +123,33 @@ func (w *walk) readChanged(logIndex uint64, slice *proto.StateSlice) error {
 	return err
 }
 
-func (w *walk) hasPassed(b bucket, key []byte) bool {
+func (w *walk) hasPassed(b Bucket, key []byte) bool {
 	return w.complete || b < w.bucket || b == w.bucket && bytes.Compare(key, w.key) <= 0
 }
 
 // readNext adds the next records, and moves the walk behind them.
-func (w *walk) readNext(v view, slice *proto.StateSlice) error {
+func (w *walk) readNext(v View, slice *proto.StateSlice) error {
 	began, records, size := time.Now(), 0, 0
 	full := false
 	v.size = &w.size
-	for _, b := range stateBuckets(slice.GetLevel()) {
+	for _, b := range w.db.cfg.Schema.Buckets(slice.GetLevel()) {
 		if w.complete || b < w.bucket {
 			continue
 		}
 		if b > w.bucket {
 			w.bucket, w.key = b, nil
 		}
-		err := v.scan(b, span{after: w.key}, func(key, value []byte) error {
+		err := v.Scan(b, Span{After: w.key}, func(key, value []byte) error {
 			w.key = bytes.Clone(key)
 			w.hash.add(b, key, value)
 			if !w.checksOnly {
-				slice.Next = append(slice.Next, &proto.StateRecord{Bucket: string(b), Key: w.key, Sealed: seal(b, key, value)})
+				slice.Next = append(slice.Next, &proto.StateRecord{Bucket: string(b), Key: w.key, Sealed: Seal(b, key, value)})
 			}
 			records++
 			size += len(key) + len(value)
-			full = records >= w.machine.sliceRecords || size >= sliceBytes || time.Since(began) >= sliceTime
+			full = records >= w.db.SliceRecords || size >= sliceBytes || time.Since(began) >= sliceTime
 			if full {
-				return errStop
+				return ErrStop
 			}
 			return nil
 		})
@@ -177,18 +176,12 @@ func readAhead(ctx context.Context, path string, restFactor int) {
 	}
 }
 
-// Verify reads the whole state and checks every record and the state hash, which takes time in proportion to its size.
-// Error: ErrCorrupt.
-func (m *Machine) Verify() error { return m.verify(context.Background(), 0) }
-
-// VerifyInBackground is like Verify, but leaves most of the time to other work.
-func (m *Machine) VerifyInBackground(ctx context.Context) error { return m.verify(ctx, backgroundRest) }
-
-func (m *Machine) verify(ctx context.Context, restFactor int) error {
-	w := m.beginWalk()
+// Verify checks every record and the state hash. It rests restFactor times as long as it works. Error: ErrCorrupt.
+func (d *DB) Verify(ctx context.Context, restFactor int) error {
+	w := d.beginWalk()
 	defer w.end()
 	w.checksOnly, w.restFactor = true, restFactor
-	before, fileBytes := m.liveSize.Load(), m.fileBytes()
+	before, fileBytes := d.liveSize.Load(), d.fileBytes()
 	err := w.run(ctx, func(*proto.StateSlice) error { return nil })
 	if errors.Is(err, errStateReplaced) {
 		return nil // The new one was checked when it arrived.
@@ -197,9 +190,9 @@ func (m *Machine) verify(ctx context.Context, restFactor int) error {
 		return fmt.Errorf("verify state: %w", err)
 	}
 	w.size.fileBytes = fileBytes
-	m.liveSize.CompareAndSwap(before, &w.size) // A compaction meanwhile knows better.
+	d.liveSize.CompareAndSwap(before, &w.size) // A compaction meanwhile knows better.
 	return nil
 }
 
-// Verified reports whether the whole state has passed a check since it was opened. Until then, records may be missing unnoticed.
-func (m *Machine) Verified() bool { return m.liveSize.Load() != nil }
+// Verified reports whether the whole state has passed a check since it was opened.
+func (d *DB) Verified() bool { return d.liveSize.Load() != nil }
