@@ -108,6 +108,7 @@ func TestLoginsEndWithTheirKey(t *testing.T) {
 	s.awaitOutput("status", "its last ones still count")
 	s.atoll("issuer change prod --require kubernetes.io.namespace=shop")
 	third := s.bearerOf("_oidc", shopPod(prod))
+	s.refused("issuer change prod --require=", "--require is empty")
 	s.atoll("issuer change prod --require none --json", "!require")
 	s.http(401, "GET", "/v2/", "", third...)
 

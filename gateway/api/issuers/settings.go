@@ -71,7 +71,8 @@ func (s IssuerSettings) Over(old IssuerSettings) IssuerSettings {
 	return s
 }
 
-// Record returns the issuer with these settings, to replace old, which may be nil. With a URL, the old keys count until it answers.
+// Record returns the issuer with these settings, to replace old, which may be nil. Until a URL answers, the old keys count
+// if they can be its own.
 func (s IssuerSettings) Record(name string, old *proto.Issuer) (next *proto.Issuer, err error) {
 	next = &proto.Issuer{
 		Name: name, Revision: old.GetRevision(), Kind: s.Kind, Audience: strings.TrimSpace(s.Audience),
@@ -100,7 +101,9 @@ func (s IssuerSettings) Record(name string, old *proto.Issuer) (next *proto.Issu
 	if service, exists := publicServices[s.Kind]; exists && s.URL+s.CA+s.Token == "" {
 		next.Url = "https://" + service.host
 	}
-	next.Keys = old.GetKeys()
+	if s.Kind == login.Kubernetes || old.GetUrl() == "" || old.GetUrl() == next.GetUrl() { // Other tokens must name the URL of their keys.
+		next.Keys = old.GetKeys()
+	}
 	return next, checkSource(next)
 }
 

@@ -54,9 +54,23 @@ func TestATokenStaysWithItsURL(t *testing.T) {
 	}
 }
 
+func TestKeysOfPipelinesStayWithTheirURL(t *testing.T) {
+	old := &proto.Issuer{Kind: "gitlab", Audience: "registry", Url: "https://git", Keys: []*proto.IssuerKey{{Id: "1"}}}
+	for address, keys := range map[string]int{"https://git/": 1, "https://gti": 0} {
+		next, err := IssuerSettings{URL: address}.Over(SettingsOf(old)).Record("ci", old)
+		if err != nil || len(next.GetKeys()) != keys {
+			t.Errorf("the URL %q gives %v, %v", address, next, err)
+		}
+	}
+}
+
 func FuzzKeysSurviveADump(f *testing.F) {
-	f.Add(keySet(publicKey, `{"kty": "new"}`))
-	f.Add(issuertest.NewCluster(f).Keys())
+	for _, seed := range []string{keySet(publicKey, `{"kty": "new"}`), issuertest.NewCluster(f).Keys()} {
+		if _, err := ParseKeys(seed); err != nil {
+			f.Fatal(err)
+		}
+		f.Add(seed)
+	}
 	f.Fuzz(func(t *testing.T, text string) {
 		keys, err := ParseKeys(text)
 		if err != nil {

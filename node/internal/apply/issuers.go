@@ -36,10 +36,12 @@ func (p *plan) planIssuers() {
 		}
 		details := configfile.Differences(issuerOf(e.old), issuerOf(next))
 		repeated := p.repeatsIssuer(e.name)
+		sameKeys := p.repeatsKeys(e.name)
 		if len(details) == 0 {
 			continue
 		}
-		if repeated {
+		keysWereReplaced := sameKeys && issuerOf(e.old).Keys.Text != issuerOf(next).Keys.Text
+		if repeated || keysWereReplaced {
 			p.warn("these issuers were changed or removed in the cluster, and stay so: %s; bring the files up to date", e.name)
 			continue
 		}

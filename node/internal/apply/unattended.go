@@ -1,10 +1,12 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -78,6 +80,12 @@ func (p *plan) repeatsIssuer(name string) bool {
 	return p.logins.repeat(issuerObject(name), fmt.Sprintf("%x", sha256.Sum256(written)))
 }
 
+// repeatsKeys reports whether the last unattended run has given an issuer the same fixed keys.
+func (p *plan) repeatsKeys(name string) bool {
+	keys := p.in.Issuers[name].Keys.Text
+	return keys != "" && p.logins.repeat(issuerObject(name), fmt.Sprintf("keys %x", sha256.Sum256([]byte(keys))))
+}
+
 // staysDisabled reports whether somebody has disabled an account that the files have had as enabled all along.
 func (p *plan) staysDisabled(e *accountEdit, given configfile.User) bool {
 	if given.Disabled && p.in.Has(e.at.To("disabled")) {
@@ -91,13 +99,22 @@ func (p *plan) staysDisabled(e *accountEdit, given configfile.User) bool {
 	return stays
 }
 
-// withholdsSecret reports whether somebody has revoked a robot's secret since the files gave it, or a rotation has set its end.
-func (p *plan) withholdsSecret(e *accountEdit, wanted *proto.AccountSecret, expires string) bool {
+// withholdsSecret reports whether somebody has revoked a robot's secret since the files gave it, or a rotation has set an earlier end.
+func (p *plan) withholdsSecret(e *accountEdit, wanted *proto.AccountSecret) bool {
 	sameSecret := p.repeats(e, secretPart+wanted.GetId())
-	sameExpiry := p.repeats(e, "expires "+expires)
+	p.repeats(e, expiryPart(wanted))
 	at := slices.IndexFunc(e.old.GetSecrets(), func(old *proto.AccountSecret) bool { return metadata.SameSecret(old, wanted) })
-	ended := at < 0 || sameExpiry && e.old.GetSecrets()[at].GetExpiresUnixMs() != wanted.GetExpiresUnixMs()
-	return p.withholds(e, sameSecret && ended)
+	if at < 0 {
+		return p.withholds(e, sameSecret)
+	}
+	stored := e.old.GetSecrets()[at]
+	endsSooner := cmp.Or(stored.GetExpiresUnixMs(), math.MaxInt64) < cmp.Or(wanted.GetExpiresUnixMs(), math.MaxInt64)
+	endsByFiles := p.logins.earlier[e.loginObject()][expiryPart(stored)]
+	return p.withholds(e, sameSecret && endsSooner && !endsByFiles)
+}
+
+func expiryPart(secret *proto.AccountSecret) string {
+	return fmt.Sprint("expires ", secret.GetExpiresUnixMs())
 }
 
 // withholdsPassword reports whether somebody has replaced a user's password since the files gave it. current says that the user has it.

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -118,4 +119,43 @@ func TestUnattendedRunsBringBackNoIssuer(t *testing.T) {
 	expect("when somebody has removed it", file, false)
 	prod.Rotate()
 	expect("with new keys", file, true)
+}
+
+func TestAnEditBringsBackNoReplacedKey(t *testing.T) {
+	const file = "issuers: {prod: {kind: kubernetes, audience: registry, keys: {env: KEYS}}}"
+	f := newFixture(t)
+	f.Issuers = &issuerkeys.Keeper{Store: f.Store}
+	prod := issuertest.NewCluster(t)
+	f.values["env:KEYS"] = prod.Keys()
+	f.applied(watching, file)
+	prod.Rotate()
+	f.values["env:NEW"] = prod.Keys()
+	f.applied(pruning, strings.Replace(file, "KEYS", "NEW", 1))
+	want := f.Store.LocalIssuer("prod").GetKeys()[0].GetId()
+	warnings := f.applied(watching, strings.Replace(file, "registry", "edited", 1)).Warnings
+	if got := f.Store.LocalIssuer("prod"); got.GetKeys()[0].GetId() != want || !strings.Contains(fmt.Sprint(warnings), "stay so") {
+		t.Errorf("the issuer is %v, and its key should be %s; the warnings are %q", got, want, warnings)
+	}
+}
+
+func TestFilesMoveOnlyTheirOwnExpiry(t *testing.T) {
+	f := newFixture(t)
+	expect := func(written, want int) {
+		t.Helper()
+		f.applied(watching, fmt.Sprintf("robots: {kim: {expires: %d-06-01, secret: {env: SECRET}}}", written))
+		account, err := f.Store.Account(t.Context(), "kim")
+		f.must(err)
+		if got := time.UnixMilli(account.GetSecrets()[0].GetExpiresUnixMs()).Year(); got != want {
+			t.Errorf("with %d in the files, the secret ends in %d instead of %d", written, got, want)
+		}
+	}
+	expect(2090, 2090)
+	expect(2091, 2091)
+	_, err := f.Store.ChangeAccount(t.Context(), "kim", func(a *proto.Account) error {
+		a.Secrets[0].ExpiresUnixMs = time.Date(2080, 6, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
+		return nil
+	})
+	f.must(err)
+	expect(2092, 2080)
+	expect(2070, 2070)
 }

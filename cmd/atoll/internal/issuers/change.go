@@ -82,6 +82,9 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 
 // complete reads the files.
 func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
+	if cmd.Flag("require").Changed && len(f.Require) == 0 {
+		return errors.New("--require is empty: give it CLAIM=VALUE, or none to require no claim")
+	}
 	if slices.Equal(f.Require, []string{"none"}) {
 		f.Require = []string{}
 	}
