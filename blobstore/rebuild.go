@@ -22,7 +22,7 @@ func (s *Store) rebuildShard(ctx context.Context, extent *proto.Extent, number i
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r := &rebuild{store: s, stalled: make(chan struct{}), disks: s.disks.Serving()}
-	r.watch = flow.NewWatchdog(func() uint64 { return 0 }, r.stall) // A disk shows no progress within a step.
+	r.watch = flow.NewWatchdog(nil, r.stall) // A disk shows no progress within a step.
 	done := make(chan error, 1)
 	s.goWork(func() { // ends with ctx, or when the disk answers
 		defer r.watch.Disarm()

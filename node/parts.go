@@ -144,6 +144,7 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 	p.closers = append(p.closers, p.tracing.Close)
 	p.cluster = transport.NewListener(p.listeners.cluster, own, n.dial, p.component("cluster"))
 	p.cluster.Pacer = flow.NewPacer()
+	p.cluster.Pacer.Off = n.cfg.Cluster.Unpaced
 	p.closers = append(p.closers, p.cluster.Close)
 	if err := p.openMetadata(n, own); err != nil {
 		return p, err

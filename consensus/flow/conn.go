@@ -99,6 +99,11 @@ func (c *Conn) send(size int, write func(offset, bytes int) (int, error)) (sent 
 	if c.lane == nil {
 		return write(0, size)
 	}
+	if c.lane.pacer.Off {
+		sent, err = write(0, size)
+		c.lane.pacer.noteSent(c, sent)
+		return sent, err
+	}
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	if c.heard.Swap(false) {
@@ -115,8 +120,7 @@ func (c *Conn) send(size int, write func(offset, bytes int) (int, error)) (sent 
 		bytes := min(int(c.credit.Load()), wanted)
 		n, err := write(sent, bytes)
 		c.credit.Add(-int64(n))
-		c.lane.pacer.sent.Add(uint64(n))
-		c.lane.pacer.noteLoad(c, n)
+		c.lane.pacer.noteSent(c, n)
 		sent += n
 		if err != nil || n < bytes {
 			return sent, err

@@ -27,6 +27,9 @@ const (
 
 // Pacer shares a node's network link. Clients have one lane together, and each other node has its own. Safe for concurrent use.
 type Pacer struct {
+	// Off leaves the link to TCP: bytes are counted, and nothing waits. It must be set before the first connection joins.
+	Off bool
+
 	clients *lane
 	// sent and received count the bytes of all paced connections.
 	sent, received atomic.Uint64
@@ -127,11 +130,16 @@ func (p *Pacer) wake() {
 	}
 }
 
+func (p *Pacer) noteSent(c *Conn, bytes int) {
+	p.sent.Add(uint64(bytes))
+	p.noteLoad(c, bytes)
+}
+
 // noteRead counts received bytes, and slows an upload down while the link has a long queue. TCP passes that on to the client.
 func (p *Pacer) noteRead(c *Conn, bytes int) {
 	p.received.Add(uint64(bytes))
 	p.noteLoad(c, bytes)
-	if c.lane != p.clients || c.unbraked.Add(int64(bytes)) < brakeBytes {
+	if p.Off || c.lane != p.clients || c.unbraked.Add(int64(bytes)) < brakeBytes {
 		return
 	}
 	for pauses := c.unbraked.Swap(0) / brakeBytes; pauses > 0; pauses-- {

@@ -78,8 +78,8 @@ func (s *testSocket) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// flood sends as much as it may, to a node or, without a name, to a client.
-func (l *testLink) flood(node string, s *testSocket) *testSocket {
+// connect returns a connection to a node or, without a name, to a client.
+func (l *testLink) connect(node string, s *testSocket) *Conn {
 	s.link = l
 	c := NewConn(s)
 	c.state = func() (socketState, bool) {
@@ -92,6 +92,12 @@ func (l *testLink) flood(node string, s *testSocket) *testSocket {
 	if node != "" {
 		l.pacer.JoinNode(c, node, "shards")
 	}
+	return c
+}
+
+// flood sends as much as it may.
+func (l *testLink) flood(node string, s *testSocket) *testSocket {
+	c := l.connect(node, s)
 	l.running.Go(func() {
 		for err := error(nil); err == nil; {
 			_, err = c.Write(content)
@@ -287,4 +293,18 @@ func TestFewSocketsHoldMoreThanTheirReceiversTake(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestPacerThatIsOffOnlyCounts(t *testing.T) {
+	for _, off := range []bool{false, true} {
+		onLink(t, 1e6, func(l *testLink) {
+			l.pacer.Off = off
+			began := time.Now()
+			_, err := l.connect("", &testSocket{}).Write(content)
+			waited := time.Since(began)
+			if sent, _ := l.pacer.Totals(); err != nil || sent != uint64(len(content)) || (waited == 0) != off {
+				t.Errorf("off is %t: %d bytes are counted after %s (%v)", off, sent, waited, err)
+			}
+		})
+	}
 }

@@ -3,6 +3,7 @@
 package flow
 
 import (
+	"io"
 	"sync"
 	"time"
 )
@@ -25,9 +26,12 @@ type Watchdog struct {
 	idleLooks int
 }
 
-// NewWatchdog returns a disarmed watchdog. Any change in the result of progress counts as progress. stalled is called at most once
-// for each Arm, in a goroutine of its own.
+// NewWatchdog returns a disarmed watchdog. Any change in the result of progress counts as progress; if it is nil, only the end of
+// a step does. stalled is called at most once for each Arm, in a goroutine of its own.
 func NewWatchdog(progress func() uint64, stalled func()) *Watchdog {
+	if progress == nil {
+		progress = func() uint64 { return 0 }
+	}
 	return &Watchdog{progress: progress, stalled: stalled}
 }
 
@@ -52,6 +56,23 @@ func (w *Watchdog) Disarm() {
 	if w.timer != nil {
 		w.timer.Stop()
 	}
+}
+
+// WatchReads returns a body of which each read is a step.
+func (w *Watchdog) WatchReads(body io.ReadCloser, limit time.Duration) io.ReadCloser {
+	return watchedBody{body, w, limit}
+}
+
+type watchedBody struct {
+	io.ReadCloser
+	watchdog *Watchdog
+	limit    time.Duration
+}
+
+func (b watchedBody) Read(p []byte) (int, error) {
+	b.watchdog.Arm(b.limit)
+	defer b.watchdog.Disarm()
+	return b.ReadCloser.Read(p)
 }
 
 func (w *Watchdog) look() {

@@ -15,6 +15,7 @@ import (
 
 	"oras.land/oras-go/v2/registry/remote/retry"
 
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/consensus/loop"
 )
 
@@ -45,18 +46,19 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
-	w := &watchdog{patience: t.stall}
+	patience := t.stall
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		w.patience *= writePatience
+		patience *= writePatience
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
-	w.timer = time.AfterFunc(w.patience, func() { cancel(fmt.Errorf("%w for %s", ErrStalled, w.patience)) })
+	watchdog := flow.NewWatchdog(nil, func() { cancel(fmt.Errorf("%w for %s", ErrStalled, patience)) })
+	watchdog.Arm(patience)
 	r = r.WithContext(ctx)
 	if r.Body != nil && r.Body != http.NoBody {
-		r.Body = sentBody{r.Body, w}
+		r.Body = sentBody{r.Body, watchdog, patience}
 	}
 	response, err := t.next.RoundTrip(r)
-	w.timer.Stop()
+	watchdog.Disarm()
 	if err != nil {
 		cancel(nil)
 		return nil, err
@@ -67,7 +69,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if t.onResponse != nil {
 		t.onResponse(response)
 	}
-	response.Body = receivedBody{response.Body, w, cancel}
+	response.Body = receivedBody{watchdog.WatchReads(response.Body, patience), cancel}
 	return response, nil
 }
 
@@ -103,33 +105,22 @@ func (t *transport) admit(r *http.Request) error {
 	return nil
 }
 
-// watchdog ends a request. It runs only while it is the registry's turn.
-type watchdog struct {
-	timer    *time.Timer
+// sentBody lets the watchdog run only while it is the registry's turn.
+type sentBody struct {
+	io.ReadCloser
+	watchdog *flow.Watchdog
 	patience time.Duration
 }
 
-type sentBody struct {
-	io.ReadCloser
-	*watchdog
-}
-
 func (b sentBody) Read(p []byte) (int, error) {
-	b.timer.Stop()
-	defer b.timer.Reset(b.patience)
+	b.watchdog.Disarm()
+	defer b.watchdog.Arm(b.patience)
 	return b.ReadCloser.Read(p)
 }
 
 type receivedBody struct {
 	io.ReadCloser
-	*watchdog
 	cancel context.CancelCauseFunc
-}
-
-func (b receivedBody) Read(p []byte) (int, error) {
-	b.timer.Reset(b.patience)
-	defer b.timer.Stop()
-	return b.ReadCloser.Read(p)
 }
 
 func (b receivedBody) Close() error {

@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/flow"
 )
 
 // How long each attempt waits for the cluster to begin its answer. Together that is less than the 30 s after which containerd gives up.
@@ -63,8 +65,9 @@ func (x *pull) askCluster(waits []time.Duration) (answer *http.Response, err err
 
 func (x *pull) askOnce(wait time.Duration) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(x.r.Context()) // It ends with the request at the latest.
-	body := &watchedBody{timer: time.AfterFunc(wait, func() { cancel(errSilent) })}
-	defer body.timer.Stop()
+	watchdog := flow.NewWatchdog(nil, func() { cancel(errSilent) })
+	watchdog.Arm(wait)
+	defer watchdog.Disarm()
 	target := url.URL{Path: x.r.URL.Path, RawQuery: x.r.URL.Query().Encode()}
 	request, err := x.client.NewRequest(ctx, x.r.Method, target.RequestURI(), nil)
 	if err != nil {
@@ -75,20 +78,8 @@ func (x *pull) askOnce(wait time.Duration) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	body.ReadCloser, answer.Body = answer.Body, body
+	answer.Body = watchdog.WatchReads(answer.Body, stallTimeout)
 	return answer, nil
-}
-
-// watchedBody gives up on a node that stalls.
-type watchedBody struct {
-	io.ReadCloser
-	timer *time.Timer
-}
-
-func (b *watchedBody) Read(p []byte) (int, error) {
-	b.timer.Reset(stallTimeout)
-	defer b.timer.Stop()
-	return b.ReadCloser.Read(p)
 }
 
 // relay passes the cluster's answer on.

@@ -141,6 +141,8 @@ type ClusterConfig struct {
 	// ElectionTimeout is how long a node waits for its leader before it starts an election; 0 for
 	// DefaultElectionTimeout. Slow links and disks need more. It should be the same on all nodes.
 	ElectionTimeout time.Duration `koanf:"election-timeout"`
+	// Unpaced leaves it to TCP how clients and other nodes share the node's network link.
+	Unpaced bool `koanf:"unpaced"`
 }
 
 // DefaultElectionTimeout is the default of ClusterConfig.ElectionTimeout.

@@ -65,6 +65,7 @@ func Settings() []Setting {
 		{"cluster.cert", input.File, "certificate file of the node"},
 		{"cluster.key", input.File, "private key file of that certificate"},
 		{"cluster.election-timeout", input.Duration, "time without a leader after which a node starts an election, 500ms to 1m; raise it on all nodes for slow links or disks"},
+		{"cluster.unpaced", input.Bool, "turn off the pacing of this node's traffic, and leave its link to TCP; a full link can then cause elections"},
 		{"operations.listen", input.Text, "listen address for probes and metrics"},
 		{"limits.connections", input.Number, "client connections open at once; further ones are closed (default: half of the files that the process may open, at most 16384)"},
 		{"limits.uploads", input.Number, "requests that send blob data at once"},

@@ -23,6 +23,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/atollregistry/atoll/consensus/dial"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
@@ -155,22 +156,25 @@ func newTransport(caFile string) (*http.Transport, error) {
 			if err != nil {
 				return nil, err
 			}
-			return watchedConn{conn}, nil
+			meter := flow.NewMeter(conn)
+			meter.Arm(stallTimeout)
+			return watchedConn{conn, meter}, nil
 		},
 	}, nil
 }
 
 // watchedConn fails once neither direction has moved for stallTimeout.
-type watchedConn struct{ net.Conn }
-
-func (c watchedConn) Read(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(stallTimeout)) // On a closed connection, the read fails too.
-	return c.Conn.Read(p)
+type watchedConn struct {
+	net.Conn
+	meter *flow.Meter
 }
 
-func (c watchedConn) Write(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(stallTimeout))
-	return c.Conn.Write(p)
+func (c watchedConn) Read(p []byte) (int, error)  { return c.meter.Read(p) }
+func (c watchedConn) Write(p []byte) (int, error) { return c.meter.Write(p) }
+
+func (c watchedConn) Close() error {
+	c.meter.Disarm()
+	return c.Conn.Close()
 }
 
 // retry repeats a request while the server is throttling or out of reach, and explains its last error.
