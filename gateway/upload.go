@@ -117,7 +117,7 @@ func (g *gateway) findUpload(ctx context.Context, x *exchange) (*proto.Upload, e
 	if x.login.Outlived {
 		begunBy = "" // no owner: an id without a record is no upload
 	}
-	upload, err := g.metadata.Upload(metadata.WithExtentsFrom(ctx, math.MaxUint64), x.repository, x.reference, begunBy)
+	upload, err := g.pushes.Upload(ctx, x.repository, x.reference, begunBy, math.MaxUint64)
 	if err != nil {
 		return nil, fmt.Errorf("look up upload %s: %w", x.reference, err)
 	}

@@ -98,7 +98,7 @@ func (s *Store) RestoreAccount(ctx context.Context, account *proto.Account) erro
 	account = pb.CloneOf(account)
 	account.Invitation = nil
 	if s.Level() >= AccountOriginLevel {
-		return s.PutAccount(FromBackup(ctx), account, nil)
+		return s.AsRestore().PutAccount(ctx, account, nil)
 	}
 	account.CreatedBy = ""
 	for _, secret := range account.GetSecrets() {

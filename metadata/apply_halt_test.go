@@ -138,9 +138,10 @@ func TestHaltOnADamagedStateIsCorruption(t *testing.T) {
 
 func TestPanicInAReaderEndsOnlyADamagedNode(t *testing.T) {
 	for _, damaged := range []bool{false, true} {
-		m := openMachine(t, t.TempDir())
 		var fatal error
-		m.cfg.Fatal = func(err error) { fatal = err }
+		m, err := OpenMachine(MachineConfig{Dir: t.TempDir(), Fatal: func(err error) { fatal = err }})
+		noError(t, err)
+		defer m.Close()
 		applyEntries(t, m, logWithBadEntry(t, 4), nil)
 		if damaged {
 			loseRecord(t, m, bucketNodes, []byte("before"))

@@ -14,20 +14,9 @@ import (
 
 // A backup is restored by pushes, which check every byte. Import adds what they can't carry: times, counts, history and trail.
 
-type fromBackupKey struct{}
-
 func init() {
 	declareCommand((*commandTx).importPart, commandKind{level: historyLevel, addsContent: true, deletesManifests: true})
 }
-
-// FromBackup marks the writes made with the returned context as part of the restore of a backup. They are no events, and no
-// quota refuses them.
-func FromBackup(ctx context.Context) context.Context {
-	return context.WithValue(ctx, fromBackupKey{}, true)
-}
-
-// IsFromBackup reports whether FromBackup has marked a context.
-func IsFromBackup(ctx context.Context) bool { return ctx.Value(fromBackupKey{}) != nil }
 
 // Import adds a part that an Archive has exported. Errors: ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) Import(ctx context.Context, part *proto.Import) error {
@@ -57,7 +46,7 @@ func (s *Store) Import(ctx context.Context, part *proto.Import) error {
 		part.Days, part.DaysSinceUnixMs = nil, 0
 	}
 	for {
-		result, err := s.propose(FromBackup(ctx), &proto.Command{Body: &proto.Command_Import{Import: part}})
+		result, err := s.AsRestore().propose(ctx, &proto.Command{Body: &proto.Command_Import{Import: part}})
 		if name := settingOfLevel3(part.GetSettings()); errors.Is(err, ErrLevel) && name != "" {
 			// After ErrLevel the restore would go on, without this setting and without any history.
 			return fmt.Errorf("%w: the backup has the setting %s, which requires level 3: "+

@@ -63,7 +63,7 @@ func (s *Store) renew(ctx context.Context, needed bool, command *proto.Command) 
 		}
 		return nil
 	}
-	if stale, watched := ctx.Value(staleKey{}).(*Stale); watched && stale.Happened() {
+	if stale := requestOf(ctx).stale; stale != nil && stale.Happened() {
 		return nil
 	}
 	short, cancel := context.WithTimeout(ctx, s.cfg.LocalReadAfter)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -249,13 +250,13 @@ func (p *pruning) sift(ctx context.Context, targets []*proto.Target) (ready, oth
 }
 
 func (p *pruning) propose(ctx context.Context, targets []*proto.Target) error {
+	pacer := loop.NewPacer(backgroundRest)
 	for len(targets) > 0 {
 		command := p.command
 		command.Targets = targets
 		if !p.Now {
 			command.Targets = targets[:min(len(targets), pacedTargets)]
 		}
-		began := time.Now()
 		result, err := p.store.propose(ctx, &proto.Command{Forever: p.Forever, KeepHistory: command.GetBasis() == nil, Body: &proto.Command_Prune{Prune: command}})
 		if err != nil {
 			return err
@@ -263,7 +264,7 @@ func (p *pruning) propose(ctx context.Context, targets []*proto.Target) error {
 		tags, images := int(result.GetTags()), int(result.GetManifests())
 		p.done = Retired{p.done.Tags + tags, p.done.Images + images, p.done.Spared - tags - images}
 		if targets = targets[result.GetHandled():]; !p.Now {
-			restAfter(ctx, began)
+			_ = pacer.Rest(ctx) // The next command notices the end.
 		}
 	}
 	return nil

@@ -1,8 +1,6 @@
 package metadata
 
 import (
-	"context"
-
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -19,17 +17,4 @@ func (c *commandTx) addDetails(what *proto.Change) error {
 	_, err := c.Record(bucketManifests, keyOf(what.GetRepository(), what.GetNewDigest()), &manifest)
 	what.MediaType, what.Size = manifest.GetMediaType(), manifest.GetSize()
 	return err
-}
-
-type clientRequestKey struct{}
-
-// WithClientRequest names the request behind the changes made with the returned context.
-func WithClientRequest(ctx context.Context, request *proto.ClientRequest) context.Context {
-	return context.WithValue(ctx, clientRequestKey{}, request)
-}
-
-// ClientRequestOf returns what WithClientRequest has set, or nil.
-func ClientRequestOf(ctx context.Context) *proto.ClientRequest {
-	request, _ := ctx.Value(clientRequestKey{}).(*proto.ClientRequest)
-	return request
 }

@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"cmp"
-	"context"
 	"encoding/binary"
 	"errors"
 
@@ -169,17 +168,4 @@ func (v view) lastSerial() (uint64, error) {
 		return last.GetSerial(), err
 	}
 	return v.Number(bucketCluster, keySerialDropped)
-}
-
-type accountKey struct{}
-
-// WithAccount names who is behind the changes made with the returned context: "user:NAME", "robot:NAME" or the like.
-func WithAccount(ctx context.Context, account string) context.Context {
-	return context.WithValue(ctx, accountKey{}, account)
-}
-
-// AccountOf returns the account set by WithAccount, or an empty string.
-func AccountOf(ctx context.Context) string {
-	account, _ := ctx.Value(accountKey{}).(string)
-	return account
 }

@@ -72,6 +72,18 @@ type Inventory struct {
 
 // Inventory reads a repository, a page in each transaction. An unknown one is empty. Errors: ErrLevel, ErrUnavailable.
 func (s *Store) Inventory(ctx context.Context, repository string) (*Inventory, error) {
+	if deprecatedOptionsOf(ctx).paced {
+		return s.InventoryInBackground(ctx, repository)
+	}
+	return s.inventory(ctx, repository, 0)
+}
+
+// InventoryInBackground is like Inventory, but spreads its reads out.
+func (s *Store) InventoryInBackground(ctx context.Context, repository string) (*Inventory, error) {
+	return s.inventory(ctx, repository, backgroundRest)
+}
+
+func (s *Store) inventory(ctx context.Context, repository string, restFactor int) (*Inventory, error) {
 	now, known := s.cfg.Passed()
 	if !known {
 		return nil, fmt.Errorf("%w: too few nodes have told their time to know how old images are", ErrUnavailable)
@@ -95,7 +107,7 @@ func (s *Store) Inventory(ctx context.Context, repository string) (*Inventory, e
 	if err != nil {
 		return nil, err
 	}
-	err = s.eachRecord(ctx, bucketTags, keyOf(repository, ""), func(v view, name string, value []byte) error {
+	err = s.eachRecordPaced(ctx, restFactor, bucketTags, keyOf(repository, ""), func(v view, name string, value []byte) error {
 		var tag proto.Tag
 		if err := state.Decode(bucketTags, []byte(name), value, &tag); err != nil || slices.Contains(feeds, tag.GetDigest()) {
 			return err
@@ -107,7 +119,7 @@ func (s *Store) Inventory(ctx context.Context, repository string) (*Inventory, e
 	if err != nil {
 		return nil, err
 	}
-	return in, s.eachRecord(ctx, bucketManifests, keyOf(repository, ""), func(v view, digest string, value []byte) error {
+	return in, s.eachRecordPaced(ctx, restFactor, bucketManifests, keyOf(repository, ""), func(v view, digest string, value []byte) error {
 		var manifest proto.Manifest
 		if err := state.Decode(bucketManifests, []byte(digest), value, &manifest); err != nil || slices.Contains(feeds, digest) {
 			return err
@@ -129,29 +141,6 @@ func (in *Inventory) begin(v view) error {
 	in.Policy, in.Tags, in.Images = current, make([]TagFacts, 0, usage.GetTags()), make([]ImageFacts, 0, usage.GetImages())
 	in.basis = proto.RetentionBasis{PolicyRevision: current.GetRevision(), LogIndex: at.LogIndex, ClockUnixMs: clock, ProjectRevision: project.GetRevision()}
 	return errors.Join(policyErr, positionErr, clockErr, usageErr, projectErr)
-}
-
-// eachRecord visits this node's records with a prefix, a page in each transaction.
-func (s *Store) eachRecord(ctx context.Context, b bucket, prefix []byte, visit func(v view, rest string, value []byte) error) error {
-	for after, more := "", true; more; {
-		seen, began := 0, time.Now()
-		err := s.machine.view(func(v view) error {
-			return v.Scan(b, span{Prefix: prefix, After: []byte(after)}, func(rest, value []byte) error {
-				if seen++; seen > garbagePage {
-					return errStop
-				}
-				after = string(rest)
-				return visit(v, after, value)
-			})
-		})
-		if err := cmp.Or(err, ctx.Err()); err != nil {
-			return err
-		}
-		if more = seen > garbagePage; more && ctx.Value(pacedKey{}) != nil {
-			restAfter(ctx, began)
-		}
-	}
-	return nil
 }
 
 // partsOf returns the digests that an image index lists.

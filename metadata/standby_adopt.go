@@ -18,13 +18,6 @@ var keyStandbyProgress = declareKey("standby-progress", StandbyLevel, &proto.Sta
 
 func init() { declareCommand((*commandTx).adoptRecords, commandKind{level: StandbyLevel}) }
 
-type fromPrimaryKey struct{}
-
-// FromPrimary marks the writes made with the returned context as a standby's copies. A blob is then stored without a link.
-func FromPrimary(ctx context.Context) context.Context {
-	return context.WithValue(FromBackup(ctx), fromPrimaryKey{}, true)
-}
-
 func (v view) standbyProgress() (*proto.StandbyProgress, error) {
 	return recordOrEmpty[*proto.StandbyProgress](v, bucketCluster, []byte(keyStandbyProgress))
 }
@@ -108,7 +101,7 @@ func (s *Store) Adopt(ctx context.Context, all *proto.AdoptRecords) error {
 		part.Records = firstToAdopt(left)
 		left = left[len(part.Records):]
 		command := &proto.Command{KeepHistory: true, Body: &proto.Command_AdoptRecords{AdoptRecords: part}}
-		if _, err := s.propose(FromPrimary(ctx), command); err != nil {
+		if _, err := s.AsStandby().propose(ctx, command); err != nil {
 			return err
 		}
 		all.Progress.Sequence++

@@ -81,6 +81,12 @@ type StoreConfig struct {
 // Store reads and changes the replicated state. It is safe for concurrent use. After ErrUnavailable a write was not
 // carried out; after ErrOutcomeUnknown it may have been. All other errors are answers of the state machine.
 type Store struct {
+	*storeCore
+	origin writeOrigin
+}
+
+// storeCore is what the Stores of all origins share.
+type storeCore struct {
 	machine *Machine
 	log     Log
 	cfg     StoreConfig
@@ -117,7 +123,7 @@ func NewStore(m *Machine, log Log, cfg StoreConfig) *Store {
 	} {
 		*d.field = cmp.Or(*d.field, d.preset)
 	}
-	return &Store{machine: m, log: log, cfg: cfg, opened: time.Now()}
+	return &Store{storeCore: &storeCore{machine: m, log: log, cfg: cfg, opened: time.Now()}}
 }
 
 // read calls read with a state that has everything acknowledged on any node before the call.
@@ -296,14 +302,10 @@ func (s *Store) proposeOnce(ctx context.Context, command *proto.Command) (*proto
 func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, error) {
 	level := s.Level()
 	kind := kindOf(command)
-	if level >= changesLevel {
-		command.Account, command.ClientRequest = AccountOf(ctx), ClientRequestOf(ctx)
-	}
+	s.stampOrigin(ctx, command, level)
 	if level >= historyLevel {
-		command.FromBackup, command.UpstreamRevision = IsFromBackup(ctx), upstreamRevisionOf(ctx)
 		command.KeepHistory = command.GetKeepHistory() || kind.deletesManifests && !command.GetForever() && s.Ages().History > 0
 	}
-	command.FromPrimary = ctx.Value(fromPrimaryKey{}) != nil
 	if level >= deflateLevel {
 		deflateExtents(command)
 	}

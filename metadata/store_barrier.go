@@ -19,7 +19,7 @@ import (
 // state which this node has not reached yet.
 type barrier struct {
 	// passed is the store that has had a read index; nil before.
-	passed atomic.Pointer[Store]
+	passed atomic.Pointer[storeCore]
 	// begun is when the first read began to wait; nil before. All reads share one time-out: otherwise,
 	// without a quorum, a request with two reads would take twice as long.
 	begun atomic.Pointer[time.Time]
@@ -27,23 +27,18 @@ type barrier struct {
 	ended atomic.Bool
 }
 
-type barrierKey struct{}
-
 // WithBarrier returns a context in which the first linearizable read also covers all later ones, until a command
 // is answered. Use it for a single request.
 func WithBarrier(ctx context.Context) context.Context {
-	return context.WithValue(ctx, barrierKey{}, &barrier{})
+	request := requestOf(ctx)
+	request.barrier = &barrier{}
+	return context.WithValue(ctx, requestKey{}, request)
 }
-
-// WithGuess returns ctx.
-//
-// Deprecated: it has no effect, since every read waits for a read index.
-func WithGuess(ctx context.Context) context.Context { return ctx }
 
 // barrierOf returns the barrier that is in force in ctx.
 func barrierOf(ctx context.Context) (b *barrier, has bool) {
-	b, has = ctx.Value(barrierKey{}).(*barrier)
-	return b, has && !b.ended.Load()
+	b = requestOf(ctx).barrier
+	return b, b != nil && !b.ended.Load()
 }
 
 // endBarrier has all further reads in ctx ask for a read index of their own.
@@ -70,14 +65,14 @@ func boundedWait(ctx context.Context, timeout time.Duration) (context.Context, c
 // request whose barrier is in ctx began.
 func (s *Store) readIndex(ctx context.Context) error {
 	b, has := barrierOf(ctx)
-	if has && b.passed.Load() == s {
+	if has && b.passed.Load() == s.storeCore {
 		return nil
 	}
 	if err := s.log.ReadIndex(ctx); err != nil {
 		return err
 	}
 	if has {
-		b.passed.Store(s)
+		b.passed.Store(s.storeCore)
 	}
 	return nil
 }

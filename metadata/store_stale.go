@@ -10,13 +10,12 @@ import (
 // with StoreConfig.AvailableReads, may have changed.
 type Stale struct{ happened, behind atomic.Bool }
 
-type staleKey struct{}
-
 // WatchStale returns a context whose reads report whether they were stale. If it is called twice, only the later Stale
 // reports.
 func WatchStale(ctx context.Context) (context.Context, *Stale) {
-	s := &Stale{}
-	return context.WithValue(ctx, staleKey{}, s), s
+	request := requestOf(ctx)
+	request.stale = &Stale{}
+	return context.WithValue(ctx, requestKey{}, request), request.stale
 }
 
 // Happened reports whether any read with the context was stale so far.
@@ -32,7 +31,7 @@ func (s *Store) AvailableReads() bool { return s.cfg.AvailableReads }
 func NoteStale(ctx context.Context) { noteStale(ctx, false) }
 
 func noteStale(ctx context.Context, behind bool) {
-	if s, watched := ctx.Value(staleKey{}).(*Stale); watched {
+	if s := requestOf(ctx).stale; s != nil {
 		s.behind.Store(behind)
 		s.happened.Store(true)
 	}

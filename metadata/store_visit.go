@@ -1,12 +1,47 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata/internal/state"
 )
+
+// backgroundRest is how many times as long as it works retention rests, so that clients don't notice it.
+const backgroundRest = 19
+
+// visitFunc gets a record with the rest of its key after a prefix.
+type visitFunc func(v view, rest string, value []byte) error
+
+// eachRecord visits this node's records with a prefix, a page in each transaction.
+func (s *Store) eachRecord(ctx context.Context, b bucket, prefix []byte, visit visitFunc) error {
+	return s.eachRecordPaced(ctx, 0, b, prefix, visit)
+}
+
+// eachRecordPaced is eachRecord, and rests between pages restFactor times as long as it works.
+func (s *Store) eachRecordPaced(ctx context.Context, restFactor int, b bucket, prefix []byte, visit visitFunc) error {
+	pacer := loop.NewPacer(restFactor)
+	after := ""
+	for {
+		seen := 0
+		err := s.machine.view(func(v view) error {
+			return v.Scan(b, span{Prefix: prefix, After: []byte(after)}, func(rest, value []byte) error {
+				if seen++; seen > garbagePage {
+					return errStop
+				}
+				after = string(rest)
+				return visit(v, after, value)
+			})
+		})
+		if err := cmp.Or(err, ctx.Err()); err != nil || seen <= garbagePage {
+			return err
+		}
+		_ = pacer.Rest(ctx) // The next page notices the end.
+	}
+}
 
 // visitRecords decodes all of this node's records in a bucket, a page in each transaction.
 func visitRecords[M pb.Message](s *Store, b bucket, visit func(key string, record M)) error {

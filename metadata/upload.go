@@ -287,9 +287,13 @@ func (s *Store) limitAge(begin *proto.UploadBegin) {
 func (s *Store) ageLimit() uint64 { return uint64(s.cfg.FinishedTTL.Milliseconds()) }
 
 // Upload returns an upload to the repository. A finished one has its digest, but neither extents nor hash states.
-// WithExtentsFrom leaves out extents. An upload without a record exists only for its owner. Errors: ErrUploadUnknown,
-// ErrUnavailable.
-func (s *Store) Upload(ctx context.Context, repository, id, owner string) (upload *proto.Upload, err error) {
+// An upload without a record exists only for its owner. Errors: ErrUploadUnknown, ErrUnavailable.
+func (s *Store) Upload(ctx context.Context, repository, id, owner string) (*proto.Upload, error) {
+	return s.UploadFrom(ctx, repository, id, owner, deprecatedOptionsOf(ctx).extentsFrom)
+}
+
+// UploadFrom is Upload with only the extents at an offset or later. An upload can have very many, and appending needs none of them.
+func (s *Store) UploadFrom(ctx context.Context, repository, id, owner string, offset uint64) (upload *proto.Upload, err error) {
 	err = s.read(ctx, func(v view) error {
 		var record proto.UploadRecord
 		found, err := v.Record(bucketUploads, keyOf(id), &record)
@@ -303,7 +307,7 @@ func (s *Store) Upload(ctx context.Context, repository, id, owner string) (uploa
 		if record.GetRepository() != repository || record.GetCancelled() {
 			return ErrUploadUnknown
 		}
-		wanted, err := v.wantedExtents(ctx, id, &record)
+		wanted, err := v.wantedExtents(id, &record, offset)
 		if err != nil {
 			return err
 		}

@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -175,17 +174,8 @@ func (v view) uploadExtentOffset(uploadID string, id []byte) (offset uint64, err
 	return offset, err
 }
 
-type extentsFromKey struct{}
-
-// WithExtentsFrom returns a context with which Upload returns only the extents at an offset or later. An upload can
-// have very many, and appending to it needs none of them.
-func WithExtentsFrom(ctx context.Context, offset uint64) context.Context {
-	return context.WithValue(ctx, extentsFromKey{}, offset)
-}
-
-// wantedExtents returns the ids of the extents that the caller of Upload wants.
-func (v view) wantedExtents(ctx context.Context, id string, record *proto.UploadRecord) ([][]byte, error) {
-	from, _ := ctx.Value(extentsFromKey{}).(uint64)
+// wantedExtents returns the ids of the extents that the caller of UploadFrom wants.
+func (v view) wantedExtents(id string, record *proto.UploadRecord, from uint64) ([][]byte, error) {
 	if from >= record.GetSize() {
 		return nil, nil
 	}

@@ -13,18 +13,6 @@ import (
 // blobs, which may never follow. References are indexed whether or not their blobs are there (gc_reference.go), so counts and usage
 // are right in either order.
 
-type fromUpstreamKey struct{}
-
-// FromUpstream marks the writes made with the returned context as fetched from this revision of an upstream.
-func FromUpstream(ctx context.Context, upstream *proto.Upstream) context.Context {
-	return context.WithValue(WithAccount(ctx, "upstream:"+upstream.GetName()), fromUpstreamKey{}, upstream.GetRevision())
-}
-
-func upstreamRevisionOf(ctx context.Context) uint64 {
-	revision, _ := ctx.Value(fromUpstreamKey{}).(uint64)
-	return revision
-}
-
 // cachedRestoreLevel is the level from which Apply refuses to restore history into a cached repository.
 const cachedRestoreLevel = 3
 

@@ -58,11 +58,11 @@ type storeWithSigners struct {
 func (s storeWithSigners) LocalSigners() []*atoll.Signer { return s.signers }
 
 func restoreRuling(ctx context.Context, store *metadata.Store, ruling *atoll.Ruling) error {
-	return store.PutRuling(metadata.FromBackup(ctx), ruling)
+	return store.AsRestore().PutRuling(ctx, ruling)
 }
 
 func restoreAdmissions(ctx context.Context, store *metadata.Store, batch *atoll.Admit) error {
-	if err := store.Admit(metadata.FromBackup(ctx), batch.GetAdmissions()); !errors.Is(err, metadata.ErrLevel) {
+	if err := store.AsRestore().Admit(ctx, batch.GetAdmissions()); !errors.Is(err, metadata.ErrLevel) {
 		return err
 	}
 	return nil // At this level there are no gates.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/loop"
@@ -89,7 +90,9 @@ func (c *core) while(holds func() bool, duty func(context.Context)) func(context
 // siteBlobs stores another site's blobs by the path of pushes. It implements standby.Blobs.
 type siteBlobs struct {
 	*blobstore.Store
-	pushes *push.Receiver
+	turns   *limit.Limiter
+	buffers *sync.Pool
+	log     zerolog.Logger
 }
 
 func newSiteBlobs(c *core) siteBlobs {
@@ -99,7 +102,7 @@ func newSiteBlobs(c *core) siteBlobs {
 	}
 	turns := limit.New(standby.MaxDownloads, time.Minute, errors.New("too many blobs are being stored"), unexported)
 	buffers := &sync.Pool{New: func() any { return new(make([]byte, 256<<10)) }}
-	return siteBlobs{c.blobs, push.NewReceiver(c.store, c.blobs, turns, buffers, c.component("standby"))}
+	return siteBlobs{c.blobs, turns, buffers, c.component("standby")}
 }
 
 func (b siteBlobs) WriteManifest(ctx context.Context, content []byte) ([]*atoll.Extent, error) {
@@ -107,18 +110,6 @@ func (b siteBlobs) WriteManifest(ctx context.Context, content []byte) ([]*atoll.
 	return extents, err
 }
 
-func (b siteBlobs) Write(ctx context.Context, repository, digest string, content io.Reader) error {
-	p := &push.Push{Repository: repository, Progress: blobstore.Progress{UploadID: uuid.NewString()}}
-	defer p.End()
-	if err := p.PrepareHash(digest); err != nil {
-		return err
-	}
-	err := b.pushes.Receive(ctx, p, content)
-	if err == nil {
-		err = b.pushes.Commit(ctx, p, digest)
-	}
-	if err != nil {
-		b.pushes.Abandon(ctx, p.Repository, p.UploadID, p.Owner)
-	}
-	return err
+func (b siteBlobs) Write(ctx context.Context, records *metadata.Store, repository, digest string, content io.Reader) error {
+	return push.NewReceiver(records, b.Store, b.turns, b.buffers, b.log).StoreBlob(ctx, repository, digest, content)
 }

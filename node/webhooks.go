@@ -39,6 +39,5 @@ func openWebhooks(c *core, feed *events.Events, public *url.URL) (*webhook.Webho
 func restoreWebhook(ctx context.Context, store *metadata.Store, hook *atoll.Webhook) error {
 	hook.Revision = 0
 	metadata.PauseOutdated(hook)
-	ctx = metadata.FromBackup(ctx)
-	return store.PutWebhook(metadata.WithAccount(ctx, hook.GetAccount()), &atoll.PutWebhook{Webhook: hook})
+	return store.AsRestore().PutWebhook(metadata.WithAccount(ctx, hook.GetAccount()), &atoll.PutWebhook{Webhook: hook})
 }

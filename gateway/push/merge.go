@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -50,7 +49,7 @@ func (r *Receiver) Merge(ctx context.Context, p *Push, before *proto.Upload) {
 
 // mergeFrom replaces the extents from a byte on by one.
 func (r *Receiver) mergeFrom(ctx context.Context, p *Push, from uint64) error {
-	upload, err := r.records.Upload(metadata.WithExtentsFrom(ctx, from), p.Repository, p.UploadID, p.Owner)
+	upload, err := r.Upload(ctx, p.Repository, p.UploadID, p.Owner, from)
 	if err != nil {
 		return fmt.Errorf("look up upload %s: %w", p.UploadID, err)
 	}

@@ -79,7 +79,7 @@ func (r *Receiver) SentTwice(ctx context.Context, p *Push, refused error) bool {
 	if !errors.As(refused, &conflict) || conflict.Size != p.Progress.Size {
 		return false
 	}
-	upload, err := r.records.Upload(metadata.WithExtentsFrom(ctx, math.MaxUint64), p.Repository, p.UploadID, p.Owner)
+	upload, err := r.Upload(ctx, p.Repository, p.UploadID, p.Owner, math.MaxUint64)
 	if err != nil || upload.GetSize() != p.Progress.Size {
 		return false
 	}

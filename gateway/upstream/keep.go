@@ -6,9 +6,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/google/uuid"
-
-	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway/push"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -23,12 +20,12 @@ const (
 
 // keepBlob stores a blob while it arrives.
 func (u *Upstreams) keepBlob(ctx context.Context, s *source, t *transfer) {
-	if err := u.storeBlob(metadata.FromUpstream(ctx, s.Upstream), t); t.now().err == nil {
+	if err := u.storeBlob(ctx, s, t); t.now().err == nil {
 		u.noteKept(t.blobName, err)
 	}
 }
 
-func (u *Upstreams) storeBlob(ctx context.Context, t *transfer) error {
+func (u *Upstreams) storeBlob(ctx context.Context, s *source, t *transfer) error {
 	if !u.Store.IsPrimary() {
 		return metadata.ErrStandby
 	}
@@ -41,18 +38,8 @@ func (u *Upstreams) storeBlob(ctx context.Context, t *transfer) error {
 	}
 	defer func() { _ = body.Close() }() // only read
 	body.held = 0                       // The others wait for this reader.
-	p := &push.Push{Repository: t.repository, Progress: blobstore.Progress{UploadID: uuid.NewString()}}
-	defer p.End()
-	if err := p.PrepareHash(t.digest); err != nil {
-		return err
-	}
-	if err = u.pushes.Receive(ctx, p, body); err == nil {
-		err = u.pushes.Commit(ctx, p, t.digest)
-	}
-	if err != nil {
-		u.pushes.Abandon(ctx, p.Repository, p.UploadID, p.Owner)
-	}
-	return err
+	pushes := push.NewReceiver(u.Store.AsCacheOf(s.Upstream), u.Blobs, u.storing, &u.buffers, u.Log)
+	return pushes.StoreBlob(ctx, t.repository, t.digest, body)
 }
 
 // exceedsQuota saves writing shards in vain. The state machine has the last word.

@@ -193,7 +193,7 @@ func (u *Upstreams) keepManifest(ctx context.Context, q question, manifest *prot
 		_, put.Extents, _, err = u.Blobs.Append(ctx, blobstore.Progress{UploadID: uuid.NewString()}, bytes.NewReader(content), nil)
 	}
 	if err == nil {
-		err = u.Store.PutManifest(metadata.FromUpstream(ctx, q.Upstream), put)
+		err = u.Store.AsCacheOf(q.Upstream).PutManifest(ctx, put)
 	}
 	if err != nil {
 		u.notKept(q.repository, manifest.GetDigest(), err)

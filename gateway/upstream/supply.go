@@ -66,6 +66,6 @@ func (u *Upstreams) openShared(ctx context.Context, s *source, t *transfer) (sup
 	if err != nil {
 		return supply{}, err
 	}
-	u.noteKept(t.blobName, u.Store.MountBlob(metadata.FromUpstream(ctx, s.Upstream), t.repository, holders[0], t.digest))
+	u.noteKept(t.blobName, u.Store.AsCacheOf(s.Upstream).MountBlob(ctx, t.repository, holders[0], t.digest))
 	return u.openStored(ctx, blob)
 }

@@ -52,7 +52,9 @@ type Upstreams struct {
 	Config
 	metrics *metrics
 	memory  *memory
-	pushes  *push.Receiver
+	// storing bounds the blobs that are being stored, and buffers are theirs.
+	storing *limit.Limiter
+	buffers sync.Pool
 	// layers were fetched, and their images are to be completed.
 	layers chan blobName
 
@@ -78,9 +80,9 @@ func Open(cfg Config) (*Upstreams, error) {
 		places: share.NewPool("transfers from upstreams", maxTransfers), rangePlaces: share.NewPool("ranges from upstreams", maxRanges),
 	}
 	u.nameChecks = &loop.Flights[question, bool]{Background: u.background, Timeout: 2 * checkTimeout, Name: "checks of names", Max: maxNameChecks, Busy: u.refuseBusy}
-	turns := limit.New(maxStoring, transferTimeout, errBusy, limit.Metrics{InUse: u.metrics.storing, Refused: u.metrics.refused})
-	turns.MaxWaiting = maxTransfers
-	u.pushes = push.NewReceiver(cfg.Store, cfg.Blobs, turns, &sync.Pool{New: func() any { return new(make([]byte, pieceBytes)) }}, cfg.Log)
+	u.storing = limit.New(maxStoring, transferTimeout, errBusy, limit.Metrics{InUse: u.metrics.storing, Refused: u.metrics.refused})
+	u.storing.MaxWaiting = maxTransfers
+	u.buffers.New = func() any { return new(make([]byte, pieceBytes)) }
 	return u, u.background.Go(u.completeImages)
 }
 

@@ -30,7 +30,7 @@ func TestTheLastAdmittedImageStays(t *testing.T) {
 	}
 	expect := func(when string, spared v1.Descriptor, going ...string) *verdict {
 		t.Helper()
-		v, err := New(r.Store, zerolog.Nop()).judge(t.Context(), "app", true)
+		v, err := New(r.Store, zerolog.Nop()).judge(t.Context(), r.Store.Inventory, "app", true)
 		r.Must(err)
 		var tags []string
 		for _, d := range v.decisions {

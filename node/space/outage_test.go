@@ -26,7 +26,7 @@ func TestOutageCountsForNoRuleOrNotice(t *testing.T) {
 			now = now.Add(time.Minute)
 			r.Must(r.Store.Checkpoint(t.Context(), 1, nil))
 		}
-		v, err := New(r.Store, zerolog.Nop()).judge(t.Context(), "app", false)
+		v, err := New(r.Store, zerolog.Nop()).judge(t.Context(), r.Store.Inventory, "app", false)
 		r.Must(err)
 		if shown, due := len(v.references(true)) > 0, len(v.references(false)) > 0; shown != step.shown || due != step.due {
 			t.Errorf("%+v: shown %v, due %v", step, shown, due)

@@ -94,7 +94,7 @@ func (k *Keeper) plan(ctx context.Context, names []string, in *PlanRetentionInpu
 		if name <= in.After {
 			continue
 		}
-		v, err := k.judge(ctx, name, true)
+		v, err := k.judge(ctx, k.store.Inventory, name, true)
 		if err != nil {
 			return nil, err
 		}

@@ -78,7 +78,7 @@ func (k *Keeper) Round(ctx context.Context) (first error) {
 			_ = loop.Sleep(ctx, time.Duration(read-quickRecords)*pausePerRecord) // The look notices the end.
 			read = quickRecords
 		}
-		v, err := k.judge(metadata.Paced(ctx), name, false)
+		v, err := k.judge(ctx, k.store.InventoryInBackground, name, false)
 		if err == nil {
 			_, err = k.retire(ctx, v, metadata.RetireOptions{})
 		}

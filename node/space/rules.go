@@ -41,10 +41,13 @@ func (k *Keeper) ruled(ctx context.Context, among policy.Repositories) ([]string
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !has(name) || !rules.Retention(name).Any() }), err
 }
 
+// inventoryReader is Store.Inventory or Store.InventoryInBackground.
+type inventoryReader func(ctx context.Context, repository string) (*metadata.Inventory, error)
+
 // judge applies the rules to a repository, and changes nothing. With doubts it reads all tagged images if tags go, to compare
 // when they were built.
-func (k *Keeper) judge(ctx context.Context, repository string, doubts bool) (*verdict, error) {
-	found, err := k.store.Inventory(ctx, repository)
+func (k *Keeper) judge(ctx context.Context, read inventoryReader, repository string, doubts bool) (*verdict, error) {
+	found, err := read(ctx, repository)
 	if err != nil {
 		return nil, fmt.Errorf("read repository %s: %w", repository, err)
 	}
@@ -194,7 +197,7 @@ func (k *Keeper) Apply(ctx context.Context, among policy.Repositories, forever b
 	var taken Taken
 	var left []string
 	for _, name := range names {
-		v, err := k.judge(ctx, name, false)
+		v, err := k.judge(ctx, k.store.Inventory, name, false)
 		if err != nil {
 			return err
 		}

@@ -17,7 +17,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/metadata"
 )
 
 // sizeClasses keep small blobs from waiting behind large ones. Each origin has so many downloads at a time.
@@ -153,7 +152,7 @@ func (d *downloads) fetch(ctx context.Context, blob *download, endTurn func()) e
 	content := &blobReader{ctx: ctx, primary: d.primary, pace: d.pace, blob: blob, endTurn: endTurn}
 	defer content.disconnect()
 	// No client can name this repository, and the blob gets no link there.
-	if err := d.Blobs.Write(metadata.FromPrimary(ctx), "_primary", blob.digest, content); err != nil {
+	if err := d.Blobs.Write(ctx, d.Store.AsStandby(), "_primary", blob.digest, content); err != nil {
 		return err
 	}
 	return d.Store.CatchUp(ctx)

@@ -112,13 +112,13 @@ func (c *cluster) WriteManifest(_ context.Context, content []byte) ([]*proto.Ext
 	return c.Extents(content), nil
 }
 
-func (c *cluster) Write(ctx context.Context, repository, name string, content io.Reader) error {
+func (c *cluster) Write(ctx context.Context, records *metadata.Store, repository, name string, content io.Reader) error {
 	all, err := io.ReadAll(content)
 	d := v1.Descriptor{Digest: digest.FromBytes(all)}
 	if err != nil || d.Digest.String() != name {
 		return cmp.Or(err, errors.New("wrong content"))
 	}
-	return c.Store.CommitBlob(ctx, &proto.CommitBlob{Repository: repository, Digest: name, Size: uint64(len(all)), Extents: c.Extents(all)})
+	return records.CommitBlob(ctx, &proto.CommitBlob{Repository: repository, Digest: name, Size: uint64(len(all)), Extents: c.Extents(all)})
 }
 
 func (w *world) follow(c *cluster, host string, force bool) error {

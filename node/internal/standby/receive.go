@@ -75,7 +75,7 @@ func asRefusal(err error) error {
 
 func (r ownReceiver) push(ctx context.Context, repository, digest string, content io.ReadCloser) error {
 	defer content.Close()
-	return asRefusal(r.Blobs.Write(ctx, repository, digest, content))
+	return asRefusal(r.Blobs.Write(ctx, r.Store, repository, digest, content))
 }
 
 func (r ownReceiver) takeBan(ctx context.Context, ban *proto.Ruling) error {

@@ -24,8 +24,8 @@ import (
 // Blobs reads and writes the bytes of this cluster.
 type Blobs interface {
 	Read(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error)
-	// Write stores and commits a blob, if the content has that digest.
-	Write(ctx context.Context, repository, digest string, content io.Reader) error
+	// Write stores a blob and commits it to records, if the content has that digest.
+	Write(ctx context.Context, records *metadata.Store, repository, digest string, content io.Reader) error
 	// WriteManifest stores the bytes of a manifest that is too large for the log.
 	WriteManifest(ctx context.Context, content []byte) ([]*proto.Extent, error)
 }

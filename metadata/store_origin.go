@@ -1,0 +1,46 @@
+package metadata
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// writeOrigin says where the writes of a Store come from. It is zero for those of clients and operators.
+type writeOrigin struct {
+	backup, primary bool
+	upstream        *proto.Upstream
+}
+
+// AsRestore returns a Store whose writes restore a backup. They are no events, and no quota refuses them.
+func (s *Store) AsRestore() *Store { return &Store{s.storeCore, writeOrigin{backup: true}} }
+
+// AsStandby is like AsRestore, for a standby's copies of what its primary has. A blob is then stored without a link.
+func (s *Store) AsStandby() *Store {
+	return &Store{s.storeCore, writeOrigin{backup: true, primary: true}}
+}
+
+// AsCacheOf returns a Store whose writes were fetched from this revision of an upstream, which is also their account.
+func (s *Store) AsCacheOf(upstream *proto.Upstream) *Store {
+	return &Store{s.storeCore, writeOrigin{upstream: upstream}}
+}
+
+// stampOrigin says in a command who is behind it, as far as the level allows.
+func (s *Store) stampOrigin(ctx context.Context, command *proto.Command, level uint32) {
+	deprecated := deprecatedOptionsOf(ctx)
+	command.FromPrimary = s.origin.primary || deprecated.fromPrimary
+	if level >= changesLevel {
+		command.ClientRequest = ClientRequestOf(ctx)
+		command.Account = AccountOf(ctx)
+		if s.origin.upstream != nil {
+			command.Account = upstreamAccount(s.origin.upstream)
+		}
+	}
+	if level >= historyLevel {
+		command.FromBackup = s.origin.backup || IsFromBackup(ctx)
+		command.UpstreamRevision = cmp.Or(s.origin.upstream, deprecated.upstream).GetRevision()
+	}
+}
+
+func upstreamAccount(upstream *proto.Upstream) string { return "upstream:" + upstream.GetName() }
