@@ -103,7 +103,7 @@ func (g *guard) checkEntries(term uint64, entries []*raft.Log) error {
 		if entry.Index > last {
 			break
 		}
-		if g.replica.storage.cache.GetLog(entry.Index, &own) != nil {
+		if g.replica.storage.Cache.GetLog(entry.Index, &own) != nil {
 			continue
 		}
 		if own.Term != entry.Term && entry.Index <= g.committed().Index {
@@ -218,5 +218,5 @@ func (g *guard) checkLaterTerm(follower raft.Server, answer *proto.CompareHistor
 func (g *guard) lacks(position *proto.LogPosition) bool {
 	var entry raft.Log
 	return position.GetIndex() > g.replica.raft.LastIndex() ||
-		g.replica.storage.cache.GetLog(position.GetIndex(), &entry) == nil && entry.Term != position.GetTerm()
+		g.replica.storage.Cache.GetLog(position.GetIndex(), &entry) == nil && entry.Term != position.GetTerm()
 }

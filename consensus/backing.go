@@ -81,6 +81,6 @@ func (b *backing) check(term uint64, timeout time.Duration) error {
 
 // hasJustEntered is that of backing.
 func (r *Replica) hasJustEntered(term uint64) bool {
-	stored := r.storage.stable.storedAt.Load()
+	stored := r.storage.Stable.StoredAt.Load()
 	return term == r.raft.CurrentTerm() && stored != nil && time.Since(*stored) < r.raft.ReloadableConfig().ElectionTimeout
 }

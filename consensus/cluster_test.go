@@ -188,7 +188,7 @@ func (n *testNode) kill() {
 	n.streams.Close()
 	n.server.Stop()
 	n.stop()
-	n.life.end()
+	n.life.End()
 	n.running.Wait()
 	time.Sleep(queueDrainTime)
 	_ = n.raft.Shutdown().Error()
@@ -198,7 +198,7 @@ func (n *testNode) kill() {
 	n.stopServing()
 	n.guard.history.close()
 	n.guard.commits.close()
-	n.storage.disk.Close()
+	n.storage.Close()
 	n.machine.Close()
 	n.stop = nil
 }

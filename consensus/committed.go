@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -22,7 +23,7 @@ const committedFile = "committed"
 func readCommitted(dir string) *proto.LogPosition {
 	content, err := os.ReadFile(filepath.Join(dir, committedFile))
 	if err == nil {
-		content, err = unseal([]byte(committedFile), content)
+		content, err = logstore.Unseal([]byte(committedFile), content)
 	}
 	if err != nil || len(content) != 3*8 {
 		return nil
@@ -61,7 +62,7 @@ func (w *commitWriter) note(entries []*raft.Log) {
 	for _, n := range [...]uint64{w.term, entries[len(entries)-1].Index, uint64(w.began)} {
 		content = binary.BigEndian.AppendUint64(content, n)
 	}
-	_, _ = w.file.WriteAt(seal([]byte(committedFile), content), 0) // After an error the state alone counts.
+	_, _ = w.file.WriteAt(logstore.Seal([]byte(committedFile), content), 0) // After an error the state alone counts.
 }
 
 // enter takes the first entry of a term that this process sees. Each leader begins with a no-op, which does not reach the state
@@ -72,7 +73,7 @@ func (w *commitWriter) enter(entry *raft.Log) {
 		previous = term
 	}
 	var first raft.Log
-	if err := g.replica.storage.cache.GetLog(entry.Index-1, &first); err == nil &&
+	if err := g.replica.storage.Cache.GetLog(entry.Index-1, &first); err == nil &&
 		first.Type == raft.LogNoop && first.Term == entry.Term && !first.AppendedAt.IsZero() {
 		g.learnTerms(&proto.TermStart{Term: first.Term, Index: first.Index, BeganUnixNs: first.AppendedAt.UnixNano(), PreviousTerm: previous})
 	}

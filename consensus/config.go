@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 )
 
 // Config has a replica's identity, the place of its log, and its timeouts.
@@ -109,7 +111,7 @@ type Config struct {
 	Impaired func(nodeID string) bool
 
 	// wrapLog lets tests put a failing disk below the log.
-	wrapLog func(diskLog) diskLog
+	wrapLog func(logstore.Disk) logstore.Disk
 }
 
 // DefaultConfig returns the defaults. NodeID, Address, Dir and Fatal have none.

@@ -28,6 +28,9 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
 
+	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/consensus/internal/life"
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 	"github.com/atollregistry/atoll/consensus/loop"
 )
 
@@ -92,8 +95,8 @@ type Replica struct {
 	// check is StateMachine.Check.
 	check func(command []byte) error
 
-	life        *life
-	storage     *storage
+	life        *life.Life
+	storage     *logstore.Store
 	streams     *streams
 	raft        *raft.Raft
 	applied     *progress
@@ -151,18 +154,18 @@ func Open(cfg Config, sm StateMachine, network Network) (r *Replica, err error) 
 		cfg.CaughtUp = func() {}
 	}
 	r = &Replica{
-		cfg: cfg, log: cfg.Logger, network: network, life: newLife(cfg.Fatal), streams: newStreams(network, &cfg),
+		cfg: cfg, log: cfg.Logger, network: network, life: life.New(cfg.Fatal), streams: newStreams(network, &cfg),
 		lead: newLeadership(), leaderCalls: leaderCalls{to: map[*context.CancelFunc]string{}}, check: sm.Check,
 		proposals: make(chan struct{}, maxProposals), membership: make(chan struct{}, 1),
 	}
 	if r.storage, err = openStorage(&r.cfg, sm, r.life); err != nil {
 		return nil, err
 	}
-	if cfg.MustHaveState && !r.storage.hasState {
-		return nil, errors.Join(fmt.Errorf("%w: this node was a member of a cluster and must not vote without its log. %s", ErrLogLost, startAnew), r.storage.disk.Close())
+	if cfg.MustHaveState && !r.storage.HasState {
+		return nil, errors.Join(fmt.Errorf("%w: this node was a member of a cluster and must not vote without its log. %s", ErrLogLost, logstore.StartAnew), r.storage.Close())
 	}
 	if r.guard, err = openGuard(r, sm); err != nil {
-		return nil, errors.Join(err, r.storage.disk.Close())
+		return nil, errors.Join(err, r.storage.Close())
 	}
 	index, _ := sm.Applied()
 	r.applied = newProgress(index)
@@ -173,18 +176,27 @@ func Open(cfg Config, sm StateMachine, network Network) (r *Replica, err error) 
 		if r.raft != nil {
 			r.raft.Shutdown() // it was started and then met damaged data
 		}
-		r.life.end() // and the goroutines that hand messages to Raft
+		r.life.End() // and the goroutines that hand messages to Raft
 		_ = r.streams.Close()
-		return nil, errors.Join(err, r.storage.disk.Close())
+		return nil, errors.Join(err, r.storage.Close())
 	}
 	return r, nil
+}
+
+// openStorage opens the log that belongs to a state.
+func openStorage(cfg *Config, sm StateMachine, life *life.Life) (*logstore.Store, error) {
+	applied, _ := sm.Applied()
+	return logstore.Open(logstore.Config{
+		Dir: cfg.Dir, WriteTimeout: cfg.LogWriteTimeout, WholeBlocks: cfg.WholeBlocks, Wrap: cfg.wrapLog,
+		Leftovers: []string{incomingFile, historyFile + durable.NewSuffix},
+	}, applied, life)
 }
 
 // start starts the Raft library on the open storage.
 func (r *Replica) start(sm StateMachine) error {
 	s := r.storage
 	snapshots := &snapshotStore{
-		dir: r.cfg.Dir, sm: sm, logs: s.logs, outgoing: make(map[*outgoing]struct{}),
+		dir: r.cfg.Dir, sm: sm, logs: s, life: r.life, outgoing: make(map[*outgoing]struct{}),
 		stall: stallTimeouts * r.cfg.NetworkTimeout, onStall: r.streams.breakIncoming, awaited: r.awaitLagging,
 		receiving: make(chan struct{}, 1),
 	}
@@ -192,15 +204,15 @@ func (r *Replica) start(sm StateMachine) error {
 		r.streams.receiveState = func(conn net.Conn) error { return snapshots.receiveState(conn, r.cfg.Streamer) }
 	}
 	snapshots.installing.Store(true) // until the first entry is applied
-	machine := &fsm{sm: sm, applied: r.applied, snapshots: snapshots, logs: s.cache, life: r.life, commits: &r.guard.commits}
+	machine := &fsm{sm: sm, applied: r.applied, snapshots: snapshots, logs: s, life: r.life, commits: &r.guard.commits}
 	r.backing = &backing{hasJustEntered: r.hasJustEntered}
 	transport := newTransport(&r.cfg, r.streams, r.guard, r.backing)
-	r.commitNotices = newCommitNotices(s.logs, transport.inbox, r.life.over)
-	s.logs.stored = r.commitNotices.stored
+	r.commitNotices = newCommitNotices(s, transport.inbox, r.life.Over)
+	s.Stored = r.commitNotices.stored
 	// The library panics if it can't read an entry here.
-	err := unlessFailed(r.life, func() (err error) {
-		s.stable.forgetCandidate()
-		r.raft, err = raft.NewRaft(r.cfg.raft(), machine, s.cache, s.stable, snapshots, transport)
+	err := r.life.Try(func() (err error) {
+		s.Stable.ForgetCandidate()
+		r.raft, err = raft.NewRaft(r.cfg.raft(), machine, s.Cache, s.Stable, snapshots, transport)
 		return err
 	})
 	if err != nil {
@@ -208,11 +220,11 @@ func (r *Replica) start(sm StateMachine) error {
 		return fmt.Errorf("start Raft: %w", err)
 	}
 	r.streams.raft.Store(r.raft)
-	go transport.forward(r.life.over)
+	go transport.forward(r.life.Over)
 	r.groupCommit = newGroupCommit(r.raft)
 	go r.commitNotices.run(r.raft) // ends with the replica
 	r.watchElections()
-	return r.life.arm(func() {
+	return r.life.Arm(func() {
 		r.raft.Shutdown()
 		_ = transport.Close() // It closes the streams too.
 	})
@@ -220,7 +232,7 @@ func (r *Replica) start(sm StateMachine) error {
 
 // HasState reports whether this node has been part of a cluster, according to the log that Open found. If so, it must neither
 // bootstrap nor join as a new node.
-func (r *Replica) HasState() bool { return r.storage.hasState }
+func (r *Replica) HasState() bool { return r.storage.HasState }
 
 // Bootstrap forms a cluster with this node as its only voter. It fails if the node has state.
 func (r *Replica) Bootstrap() error {
@@ -260,8 +272,8 @@ func (r *Replica) Run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-r.life.over:
-		return r.life.failure()
+	case <-r.life.Over:
+		return r.life.Failure()
 	}
 }
 
@@ -277,7 +289,7 @@ func (r *Replica) Close(ctx context.Context) error {
 			r.log.Info().Err(err).Msg("leadership not handed over; the others will elect a leader")
 		}
 	}
-	if !r.life.end() && r.life.failure() == nil {
+	if !r.life.End() && r.life.Failure() == nil {
 		return nil
 	}
 	var closed error
@@ -291,7 +303,7 @@ func (r *Replica) Close(ctx context.Context) error {
 		r.localReads.close()
 		r.leaderReads.close()
 		r.guard.close()
-		closed = r.storage.disk.Close()
+		closed = r.storage.Close()
 	}()
 	select {
 	case <-stopped:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
@@ -185,15 +186,6 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-func TestOpenRefusesALockedLog(t *testing.T) { nettest.Run(t, testOpenRefusesALockedLog) }
-
-func testOpenRefusesALockedLog(t *testing.T) {
-	c := form(t, 1, nil)
-	if _, err := openLog(c.nodes["n1"].cfg.Dir); err == nil || !strings.Contains(err.Error(), "another process") {
-		t.Fatalf("err %v", err)
-	}
-}
-
 // A log that was put back from a copy gives out log indexes a second time. The
 // state machine would skip those commands; the node stops instead.
 func TestRolledBackLogIsFound(t *testing.T) {
@@ -224,7 +216,7 @@ func TestRolledBackLogIsFound(t *testing.T) {
 		t.Fatalf("error is %v", err)
 	}
 	// While a snapshot is installed the state may be ahead; entries tell then.
-	if err := beginInstall(dir); err != nil {
+	if err := logstore.BeginInstall(dir); err != nil {
 		t.Fatal(err)
 	}
 	node = c.start("n1")
@@ -263,34 +255,6 @@ func testLostRootIsFound(t *testing.T) {
 	}
 	if _, err := c.open("n1"); !errors.Is(err, ErrLogLost) {
 		t.Fatalf("error is %v", err)
-	}
-}
-
-func TestLifeFailsOnce(t *testing.T) {
-	var fatal []error
-	l := newLife(func(err error) { fatal = append(fatal, err) })
-	stopped := make(chan struct{})
-	if err := l.arm(func() { close(stopped) }); err != nil {
-		t.Fatal(err)
-	}
-	first := errors.New("first")
-	for _, err := range []error{first, errors.New("second")} {
-		isolated(func() { l.fail(err); t.Error("fail returned") })
-	}
-	<-stopped
-	if len(fatal) != 1 || fatal[0] != first || l.failure() != first || !isClosed(l.over) || l.end() {
-		t.Fatalf("fatal %v, failure %v", fatal, l.failure())
-	}
-	// A store closed under a late reader is no failure of the process.
-	l = newLife(func(err error) { t.Errorf("fatal after the end: %v", err) })
-	_ = l.arm(func() {})
-	l.end()
-	isolated(func() { l.fail(first) })
-	// Before the start is done, the failure is Open's error.
-	l = newLife(func(err error) { t.Errorf("fatal before the start: %v", err) })
-	isolated(func() { l.fail(first) })
-	if err := l.arm(func() {}); err != first {
-		t.Fatal(err)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 )
 
 var (
@@ -31,10 +33,10 @@ var (
 
 	// ErrLogLost means that there is a state or a snapshot record, but not the
 	// log that belongs to it. The node must not vote under its id again.
-	ErrLogLost = errors.New("the Raft log is lost")
+	ErrLogLost = logstore.ErrLogLost
 	// ErrStateBehind means that entries which the state has not applied are no
 	// longer in the log: the state was rolled back or lost.
-	ErrStateBehind = errors.New("the state is behind the Raft log")
+	ErrStateBehind = logstore.ErrStateBehind
 	// ErrStateAhead means that the log gave a new entry a log index that the
 	// state has applied already: the log was rolled back.
 	ErrStateAhead = errors.New("the state is ahead of the Raft log")
@@ -42,18 +44,15 @@ var (
 	// unnoticed. Its log and state are unchanged, and it must not follow the cluster with them.
 	ErrWritesLost = errors.New("this node has acknowledged writes that its cluster has lost")
 	// ErrChecksum means that what was read from disk is not what was written.
-	ErrChecksum = errors.New("checksum mismatch")
+	ErrChecksum = logstore.ErrChecksum
 	// ErrLogDiverged means that a snapshot replaced entries which this node had
 	// in its log but the cluster never committed. The node's data is right, but
 	// the process has to start again with it.
 	ErrLogDiverged = errors.New("the Raft log was replaced; restart the node")
 	// ErrLogWriteTimeout means that the disk did not take a write to the log
 	// within Config.LogWriteTimeout.
-	ErrLogWriteTimeout = errors.New("write to the Raft log timed out")
+	ErrLogWriteTimeout = logstore.ErrLogWriteTimeout
 )
-
-// errTermFalls ends a node whose term would fall, which a heartbeat that races with an election can cause.
-var errTermFalls = errors.New("the Raft library was about to lower this node's term")
 
 // toStatus maps errors of this package to gRPC codes, so that the caller can tell what certainly did not happen from what
 // may have happened.

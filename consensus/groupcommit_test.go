@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 	"github.com/atollregistry/atoll/consensus/nettest"
 )
 
@@ -240,14 +241,14 @@ func (g *groupCommit) busy() bool {
 
 // slowAppends counts the appends to a log, and lets each take a millisecond.
 type slowAppends struct {
-	diskLog
+	logstore.Disk
 	count atomic.Int32
 }
 
 func (s *slowAppends) StoreLogs(logs []*raft.Log) error {
 	s.count.Add(1)
 	<-time.After(time.Millisecond)
-	return s.diskLog.StoreLogs(logs)
+	return s.Disk.StoreLogs(logs)
 }
 
 // This fails if the library no longer appends together what it is handed one by one.
@@ -255,7 +256,7 @@ func TestGroupsShareWrites(t *testing.T) { nettest.Run(t, testGroupsShareWrites)
 
 func testGroupsShareWrites(t *testing.T) {
 	log := &slowAppends{}
-	c := form(t, 1, func(cfg *Config) { cfg.wrapLog = func(d diskLog) diskLog { log.diskLog = d; return log } })
+	c := form(t, 1, func(cfg *Config) { cfg.wrapLog = func(d logstore.Disk) logstore.Disk { log.Disk = d; return log } })
 	leader := c.leader()
 	group, before := &entryGroup{released: true}, log.count.Load()
 	for range maxAppendEntries {

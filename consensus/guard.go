@@ -69,9 +69,9 @@ func openGuard(r *Replica, sm StateMachine) (*guard, error) {
 	if now.LostWrites {
 		return nil, ErrWritesLost
 	}
-	err = unlessFailed(r.life, func() error {
+	err = r.life.Try(func() error {
 		var entry raft.Log
-		if last := readCommitted(r.cfg.Dir); last != nil && r.storage.logs.GetLog(last.Index, &entry) == nil && entry.Term == last.Term {
+		if last := readCommitted(r.cfg.Dir); last != nil && r.storage.GetLog(last.Index, &entry) == nil && entry.Term == last.Term {
 			g.committedBefore = last
 		}
 		return g.dropFork(now.DropAfter)
@@ -84,9 +84,9 @@ func (g *guard) dropFork(after uint64) error {
 	if after == 0 {
 		return nil
 	}
-	last, err := g.replica.storage.disk.LastIndex()
+	last, err := g.replica.storage.LastStored()
 	if err == nil {
-		err = g.replica.storage.cache.DeleteRange(max(after, g.committed().Index)+1, last)
+		err = g.replica.storage.Cache.DeleteRange(max(after, g.committed().Index)+1, last)
 	}
 	if err != nil {
 		return fmt.Errorf("drop the entries that were appended after a rollback: %w", err)
@@ -232,7 +232,7 @@ func (g *guard) restart() {
 	g.history.change(func(now *proto.RaftHistory) { now.DropAfter = max(committed, 1) })
 	go func() { // ends the replica
 		g.save()
-		g.replica.life.fail(errProcessRolledBack)
+		g.replica.life.Fail(errProcessRolledBack)
 	}()
 }
 
@@ -305,8 +305,8 @@ func (g *guard) stopWithLostWrites() {
 		g.save()
 		select {
 		case <-time.After(lingerTimeouts * r.cfg.HeartbeatTimeout):
-			r.life.fail(ErrWritesLost)
-		case <-r.life.over:
+			r.life.Fail(ErrWritesLost)
+		case <-r.life.Over:
 		}
 	}()
 }

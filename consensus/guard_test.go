@@ -204,7 +204,7 @@ func testBestLogWinsFromALowerTerm(t *testing.T) {
 	n1.guard.history.change(func(now *proto.RaftHistory) {
 		now.Watermarks = []*proto.Watermark{{NodeId: "n2", Start: 9}, {NodeId: "n3", Start: 9}}
 	})
-	if err := errors.Join(n1.guard.history.save(), n1.storage.stable.SetUint64([]byte(termKey), n1.raft.CurrentTerm()+9)); err != nil {
+	if err := errors.Join(n1.guard.history.save(), n1.storage.Stable.SetTerm(n1.raft.CurrentTerm()+9)); err != nil {
 		t.Fatal(err)
 	}
 	n1.kill()
@@ -268,8 +268,7 @@ func (c *cluster) mustKeepLostWrites(id, command string) {
 	if err := node.failure(); !errors.Is(err, ErrWritesLost) {
 		c.t.Fatalf("%s has stopped with %v", id, err)
 	}
-	var entry raft.Log
-	if err := node.storage.disk.GetLog(node.guard.committed().Index, &entry); err != nil || !strings.HasSuffix(node.machine.dump(), " "+command+"\n") {
+	if _, err := node.storage.StoredBytes(node.guard.committed().Index); err != nil || !strings.HasSuffix(node.machine.dump(), " "+command+"\n") {
 		c.t.Errorf("%s has lost its last entry (%v), or its state has changed:\n%s", id, err, node.machine.dump())
 	}
 	node.kill()
@@ -404,7 +403,7 @@ func testFollowerRefusesAFork(t *testing.T) {
 	c.write("first")
 	node := c.followers()[0]
 	var entry raft.Log
-	if err := node.storage.cache.GetLog(node.guard.committed().Index, &entry); err != nil {
+	if err := node.storage.Cache.GetLog(node.guard.committed().Index, &entry); err != nil {
 		t.Fatal(err)
 	}
 	if err := node.guard.checkEntries(node.raft.CurrentTerm(), []*raft.Log{&entry}); err != nil {

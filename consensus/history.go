@@ -15,6 +15,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -70,7 +71,7 @@ func openHistory(cfg *Config) (h *history, found bool, err error) {
 }
 
 func decodeHistory(content []byte) (*proto.RaftHistory, error) {
-	body, err := unseal([]byte(historyFile), content)
+	body, err := logstore.Unseal([]byte(historyFile), content)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +124,7 @@ func (h *history) save() error {
 	content.GroupId = h.group()
 	body, err := pb.Marshal(content)
 	if err == nil {
-		err = durable.WriteFile(h.path, seal([]byte(historyFile), body))
+		err = durable.WriteFile(h.path, logstore.Seal([]byte(historyFile), body))
 	}
 	if err != nil {
 		return fmt.Errorf("save the history of the Raft log: %w", err)

@@ -29,7 +29,7 @@ func (r *Replica) awaitLagging() {
 		}
 		select {
 		case <-ticker.C:
-		case <-r.life.over:
+		case <-r.life.Over:
 			return
 		}
 	}
@@ -38,14 +38,14 @@ func (r *Replica) awaitLagging() {
 // holdLogFor keeps the log's front while a node catches up after a snapshot. The log may have grown far beyond its bound during the
 // transfer, and cutting it now would call for the next one. The hold ends if the node stops gaining on this one.
 func (r *Replica) holdLogFor(server raft.Server, term uint64) {
-	r.storage.logs.held.Add(1)
+	r.storage.Held.Add(1)
 	go func() { // ends with the term or the replica at the latest
-		defer r.storage.logs.held.Add(-1)
+		defer r.storage.Held.Add(-1)
 		least, gained := uint64(math.MaxUint64), time.Now()
 		for least > r.cfg.TrailingLogs && r.leads(term) && time.Since(gained) < stallTimeouts*r.cfg.NetworkTimeout {
 			select {
 			case <-time.After(laggingInterval):
-			case <-r.life.over:
+			case <-r.life.Over:
 				return
 			}
 			if lag := r.lagOf(server); lag < least {
@@ -65,7 +65,7 @@ func (r *Replica) lagOf(server raft.Server) uint64 {
 }
 
 func (r *Replica) hasLagging() bool {
-	first, err := r.storage.logs.FirstIndex()
+	first, err := r.storage.FirstIndex()
 	if err != nil {
 		return true
 	}
@@ -78,8 +78,8 @@ func (r *Replica) hasLagging() bool {
 		}
 	}
 	recorded := uint64(0)
-	if record := r.storage.logs.record.Load(); record != nil {
-		recorded = record.index
+	if record := r.storage.Record(); record != nil {
+		recorded = record.Index
 	}
 	stats := r.askStats(ctx, others)
 	for id, s := range stats {

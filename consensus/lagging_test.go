@@ -51,7 +51,7 @@ func testNodeJustBehindTheLogGetsTheState(t *testing.T) {
 	if err := leader.raft.Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
-	if err := leader.storage.cache.DeleteRange(1, last); err != nil {
+	if err := leader.storage.Cache.DeleteRange(1, last); err != nil {
 		t.Fatal(err)
 	}
 	node := c.start("n2")
@@ -70,7 +70,7 @@ func testSnapshotIsRepeatedAfterALateInstall(t *testing.T) {
 	leader := c.leader()
 	waittest.For(t, testTimeout, "the log is truncated", func() bool {
 		c.insist(leader, "add x")
-		first, _ := leader.storage.logs.FirstIndex()
+		first, _ := leader.storage.FirstIndex()
 		return first > 1
 	})
 	var stoodStill atomic.Bool

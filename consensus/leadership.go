@@ -56,7 +56,7 @@ func (r *Replica) watchLeadership(ctx context.Context) {
 		case <-retry:
 		case <-ctx.Done():
 			return
-		case <-r.life.over:
+		case <-r.life.Over:
 			return
 		}
 	}
@@ -118,7 +118,7 @@ func (r *Replica) WhileLeader(ctx context.Context, f func(ctx context.Context)) 
 		case <-changed:
 		case <-ctx.Done():
 			return nil
-		case <-r.life.over:
+		case <-r.life.Over:
 			return ErrClosed
 		}
 	}
@@ -131,7 +131,7 @@ func (r *Replica) leadWith(ctx context.Context, lost <-chan struct{}, f func(ctx
 	go func() { // ends with leadWith
 		select {
 		case <-lost:
-		case <-r.life.over:
+		case <-r.life.Over:
 		case <-ctx.Done():
 		}
 		cancel()
@@ -153,7 +153,7 @@ func (r *Replica) watchElections() {
 				r.noteLeader()
 				r.election.Raise()
 				r.endLeaderCalls()
-			case <-r.life.over:
+			case <-r.life.Over:
 				r.endLeaderCalls()
 				return
 			}
@@ -212,7 +212,7 @@ func (r *Replica) pause(ctx context.Context, changed <-chan struct{}) error {
 		return nil
 	case <-changed:
 		return nil
-	case <-r.life.over:
+	case <-r.life.Over:
 		return ErrClosed
 	case <-ctx.Done():
 		return context.Cause(ctx)

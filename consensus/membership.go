@@ -87,7 +87,7 @@ func (r *Replica) lockMembership(ctx context.Context) (unlock func(), err error)
 		return func() { <-r.membership }, nil
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: another membership change is under way: %w", ErrNotLeader, context.Cause(ctx))
-	case <-r.life.over:
+	case <-r.life.Over:
 		return nil, fmt.Errorf("%w: %w", ErrNotLeader, ErrClosed)
 	}
 }
@@ -101,7 +101,7 @@ func (r *Replica) await(ctx context.Context, future raft.Future) error {
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-r.life.over:
+	case <-r.life.Over:
 		return ErrClosed
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/internal/life"
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 )
 
 // Recovery of one stopped node after the majority of the voters was lost for good. It does what the library's
@@ -27,8 +30,8 @@ import (
 type Offline struct {
 	cfg     Config
 	sm      StateMachine
-	life    *life
-	storage *storage
+	life    *life.Life
+	storage *logstore.Store
 }
 
 // OpenOffline opens the log of a node that does not run. It ignores Raft's timeouts in cfg. Errors are those of Open.
@@ -36,7 +39,7 @@ func OpenOffline(cfg Config, sm StateMachine) (*Offline, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	o := &Offline{cfg: cfg, sm: sm, life: newLife(cfg.Fatal)}
+	o := &Offline{cfg: cfg, sm: sm, life: life.New(cfg.Fatal)}
 	var err error
 	if o.storage, err = openStorage(&o.cfg, sm, o.life); err != nil {
 		return nil, err
@@ -61,7 +64,7 @@ type OfflineStatus struct {
 
 // Status tells how much of the log the node has. Errors: ErrChecksum, and those of the disk.
 func (o *Offline) Status() (status OfflineStatus, err error) {
-	err = unlessFailed(o.life, func() error {
+	err = o.life.Try(func() error {
 		status, _, err = o.status()
 		return err
 	})
@@ -71,20 +74,18 @@ func (o *Offline) Status() (status OfflineStatus, err error) {
 // status also returns the last log index of the log itself, 0 if it is empty.
 func (o *Offline) status() (status OfflineStatus, lastOfLog uint64, err error) {
 	s := o.storage
-	term, err := s.stable.GetUint64([]byte(termKey))
-	if err != nil && err.Error() != notFound {
-		return status, 0, fmt.Errorf("read term: %w", err)
+	if status.Term, err = s.Stable.Term(); err != nil {
+		return status, 0, err
 	}
-	status.Term = term
-	if r := s.logs.record.Load(); r != nil {
-		status.LastIndex, status.LastTerm = r.index, r.term
+	if r := s.Record(); r != nil {
+		status.LastIndex, status.LastTerm = r.Index, r.Term
 	}
-	if lastOfLog, err = s.disk.LastIndex(); err != nil {
+	if lastOfLog, err = s.LastStored(); err != nil {
 		return status, 0, fmt.Errorf("read Raft log: %w", err)
 	}
 	if lastOfLog > 0 {
 		var entry raft.Log
-		if err := s.logs.GetLog(lastOfLog, &entry); err != nil {
+		if err := s.GetLog(lastOfLog, &entry); err != nil {
 			return status, 0, fmt.Errorf("read last entry: %w", err)
 		}
 		status.Appended = entry.AppendedAt
@@ -106,12 +107,12 @@ func (o *Offline) status() (status OfflineStatus, lastOfLog uint64, err error) {
 func (o *Offline) members(lastOfLog uint64) ([]Member, error) {
 	var servers []raft.Server
 	var after uint64
-	if r := o.storage.logs.record.Load(); r != nil {
-		servers, after = r.servers.Servers, r.index
+	if r := o.storage.Record(); r != nil {
+		servers, after = r.Servers.Servers, r.Index
 	}
 	for index := lastOfLog; index > after; index-- {
 		var entry raft.Log
-		if err := o.storage.logs.GetLog(index, &entry); err != nil {
+		if err := o.storage.GetLog(index, &entry); err != nil {
 			return nil, fmt.Errorf("read entry at log index %d: %w", index, err)
 		}
 		if entry.Type == raft.LogConfiguration {
@@ -134,7 +135,7 @@ func (o *Offline) members(lastOfLog uint64) ([]Member, error) {
 // that nodes of the old group are refused, and must be safe to apply twice. done is called after each step. After an error or a
 // crash the caller must call Recover again; the node must not be opened before it has returned nil.
 func (o *Offline) Recover(last func() ([]byte, error), done func(step string)) error {
-	return unlessFailed(o.life, func() error { return o.recover(last, done) })
+	return o.life.Try(func() error { return o.recover(last, done) })
 }
 
 func (o *Offline) recover(last func() ([]byte, error), done func(step string)) error {
@@ -142,7 +143,7 @@ func (o *Offline) recover(last func() ([]byte, error), done func(step string)) e
 	if err != nil {
 		return err
 	}
-	if err := beginInstall(o.cfg.Dir); err != nil {
+	if err := logstore.BeginInstall(o.cfg.Dir); err != nil {
 		return err
 	}
 	done("recovery begun")
@@ -155,7 +156,7 @@ func (o *Offline) recover(last func() ([]byte, error), done func(step string)) e
 		return err
 	}
 	entry := Entry{Index: status.LastIndex + 1, Term: status.Term + 1, Data: data}
-	if err := o.storage.stable.SetUint64([]byte(termKey), entry.Term); err != nil {
+	if err := o.storage.Stable.SetTerm(entry.Term); err != nil {
 		return err
 	}
 	done(fmt.Sprintf("term raised to %d", entry.Term))
@@ -170,10 +171,10 @@ func (o *Offline) recover(last func() ([]byte, error), done func(step string)) e
 		return err
 	}
 	done("this node made the only voter")
-	if err := o.storage.cache.DeleteRange(0, lastOfLog); err != nil {
+	if err := o.storage.Cache.DeleteRange(0, lastOfLog); err != nil {
 		return fmt.Errorf("drop the log: %w", err)
 	}
-	if err := endInstall(o.cfg.Dir); err != nil {
+	if err := logstore.EndInstall(o.cfg.Dir); err != nil {
 		return err
 	}
 	done("old log dropped")
@@ -187,7 +188,7 @@ func (o *Offline) replay(lastOfLog uint64) error {
 		var entries []Entry
 		for index := first; index <= min(lastOfLog, first+maxAppendEntries-1); index++ {
 			var log raft.Log
-			if err := o.storage.logs.GetLog(index, &log); err != nil {
+			if err := o.storage.GetLog(index, &log); err != nil {
 				return fmt.Errorf("read entry at log index %d: %w", index, err)
 			}
 			entry := Entry{Index: log.Index, Term: log.Term}
@@ -206,22 +207,18 @@ func (o *Offline) replay(lastOfLog uint64) error {
 // reconfigure replaces the snapshot record by one with this node as the only voter.
 func (o *Offline) reconfigure(index, term uint64) error {
 	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(o.cfg.NodeID), Address: raft.ServerAddress(o.cfg.Address)}
-	r := &record{
-		index: index, term: term, serversIndex: index, installed: true,
-		servers: raft.Configuration{Servers: []raft.Server{self}},
+	r := &logstore.Record{
+		Index: index, Term: term, ServersIndex: index, Installed: true,
+		Servers: raft.Configuration{Servers: []raft.Server{self}},
 	}
-	if err := r.save(o.cfg.Dir); err != nil {
-		return err
-	}
-	o.storage.logs.record.Store(r)
-	return nil
+	return o.storage.SaveRecord(r)
 }
 
 // Close closes the log.
 func (o *Offline) Close() error {
-	o.life.end()
-	if err := o.storage.disk.Close(); err != nil {
-		return errors.Join(fmt.Errorf("close Raft log: %w", err), o.life.failure())
+	o.life.End()
+	if err := o.storage.Close(); err != nil {
+		return errors.Join(fmt.Errorf("close Raft log: %w", err), o.life.Failure())
 	}
 	return nil
 }

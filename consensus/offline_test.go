@@ -75,14 +75,14 @@ func (c *cluster) loseQuorum() (survivor *testNode, lost []*testNode) {
 		node.streams.Close()
 		defer node.kill() // It waits for the disk, which may outlast the leader's lease.
 	}
-	before, _ := survivor.storage.logs.LastIndex()
+	before, _ := survivor.storage.LastIndex()
 	running := make(chan error, 1)
 	go func() {
 		_, _, err := survivor.Propose(c.ctx(), []byte("add tail"))
 		running <- err
 	}()
 	waittest.For(c.t, testTimeout, "the entry is in the survivor's log", func() bool {
-		last, _ := survivor.storage.logs.LastIndex()
+		last, _ := survivor.storage.LastIndex()
 		return last > before
 	})
 	survivor.kill()

@@ -95,7 +95,7 @@ func (r *Replica) appendEntry(ctx context.Context, data []byte) (outcome, error)
 	case r.proposals <- struct{}{}:
 	case <-ctx.Done():
 		return outcome{}, fmt.Errorf("%w: %d commands are queued ahead of this one: %w", ErrNotLeader, maxProposals, context.Cause(ctx))
-	case <-r.life.over:
+	case <-r.life.Over:
 		return outcome{}, fmt.Errorf("%w: %w", ErrNotLeader, ErrClosed)
 	}
 	type answer struct {
@@ -114,19 +114,19 @@ func (r *Replica) appendEntry(ctx context.Context, data []byte) (outcome, error)
 	select {
 	case a := <-answered:
 		if r.handover.isStuck(a.err, 2*(r.cfg.ElectionTimeout+r.cfg.NetworkTimeout)) {
-			go r.life.fail(errHandoverStuck)
+			go r.life.Fail(errHandoverStuck)
 		}
 		if a.outcome.abandoned {
 			return outcome{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, ErrClosed)
 		}
 		if a.outcome.skipped {
-			go r.life.fail(fmt.Errorf("propose command: %w: log index %d was already applied when it was assigned", ErrStateAhead, a.outcome.index))
+			go r.life.Fail(fmt.Errorf("propose command: %w: log index %d was already applied when it was assigned", ErrStateAhead, a.outcome.index))
 			return outcome{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, ErrStateAhead)
 		}
 		return a.outcome, a.err
 	case <-ctx.Done():
 		return outcome{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, context.Cause(ctx))
-	case <-r.life.over:
+	case <-r.life.Over:
 		return outcome{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, ErrClosed)
 	}
 }

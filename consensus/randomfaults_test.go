@@ -103,7 +103,7 @@ func testRandomFaults(t *testing.T, seed uint64, drawn *sync.Map) {
 	n.await("a read is checked", func() bool { return n.load.checkedReads.Load() > 0 })
 	if snapshots {
 		n.await("a node takes a snapshot", func() bool {
-			return slices.ContainsFunc(c.ids(), func(id string) bool { return c.nodes[id].storage.logs.record.Load() != nil })
+			return slices.ContainsFunc(c.ids(), func(id string) bool { return c.nodes[id].storage.Record() != nil })
 		})
 	}
 	n.load.stop()

@@ -15,7 +15,7 @@ func HasLostWrites(cfg Config) (bool, error) {
 // ApplyAll applies the whole log to the state, committed or not: a follower may not have heard that its last entries were
 // acknowledged. The node must never run on this state again. Errors: ErrChecksum, and those of the disk and the state.
 func (o *Offline) ApplyAll() error {
-	return unlessFailed(o.life, func() error {
+	return o.life.Try(func() error {
 		_, lastOfLog, err := o.status()
 		if err != nil {
 			return err

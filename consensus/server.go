@@ -89,7 +89,7 @@ func (r *Replica) stats() *proto.RaftStatsResponse {
 
 func (r *Replica) isOver() bool {
 	select {
-	case <-r.life.over:
+	case <-r.life.Over:
 		return true
 	default:
 		return false

@@ -99,7 +99,7 @@ func (r *Replica) sleep(ctx context.Context, wait time.Duration) bool {
 	case <-time.After(wait):
 		return true
 	case <-ctx.Done():
-	case <-r.life.over:
+	case <-r.life.Over:
 	}
 	return false
 }

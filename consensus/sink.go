@@ -46,12 +46,12 @@ func (s *snapshotSink) begin() error {
 	if err != nil {
 		return fmt.Errorf("receive snapshot: %w", err)
 	}
-	r := logs.record.Load()
-	recorded := r != nil && r.index == s.meta.Index
+	r := logs.Record()
+	recorded := r != nil && r.Index == s.meta.Index
 	var entry raft.Log
 	has := recorded || logs.GetLog(s.meta.Index, &entry) == nil && entry.Term == s.meta.Term
 	switch {
-	case r != nil && r.index > s.meta.Index, has && last > s.meta.Index:
+	case r != nil && r.Index > s.meta.Index, has && last > s.meta.Index:
 		// Otherwise the library would read the rest of the stream, however long that takes.
 		s.store.onStall()
 		return fmt.Errorf("receive snapshot at log index %d: %w", s.meta.Index, errNotNeeded)

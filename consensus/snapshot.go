@@ -12,10 +12,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/internal/life"
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 )
 
 // The cost of a snapshot does not depend on the size of the state, because the state machine is on disk. Taking one only
-// writes a record (record.go) of a log index that the state has reached; the log before it may then be truncated. The state
+// writes a record (logstore.Record) of a log index that the state has reached; the log before it may then be truncated. The state
 // itself is streamed only to a node that is behind the log, as it is by then, which is beyond the record. That node gets the
 // entries in between through the log as well, and its state machine skips them.
 //
@@ -26,7 +29,7 @@ import (
 //  2. StateMachine.Restore replaces the state, which is then ahead of log and record. All that it has is committed, so nothing
 //     is lost or wrong. The leader sends the snapshot again, or the entries, which are skipped.
 //  3. The record is replaced. The log may still have entries before the record that were never committed; Open drops them
-//     (storage.go).
+//     (logstore.Open).
 //  4. The log is deleted, from its end to its beginning.
 
 // incomingFile holds a state that is being received.
@@ -42,7 +45,8 @@ var errNotNeeded = errors.New("this node is ahead of the snapshot")
 type snapshotStore struct {
 	dir  string
 	sm   StateMachine
-	logs *logStore
+	logs *logstore.Store
+	life *life.Life
 	// stall is how long an incoming stream may pause. Raft's main loop waits for the stream, without a limit of its own.
 	stall time.Duration
 	// onStall closes all incoming connections, the stream's among them.
@@ -52,14 +56,14 @@ type snapshotStore struct {
 	// receiving has a token while a state arrives ahead of its snapshot.
 	receiving chan struct{}
 
-	mu       sync.Mutex // guards what follows, and writes of logs.record
+	mu       sync.Mutex // guards what follows, and calls of logs.SaveRecord
 	incoming *raft.SnapshotMeta
 	known    bool // this node has the incoming snapshot already, so its file was not kept
 	ahead    ReceivedState
 	outgoing map[*outgoing]struct{}
 	swapping bool // the state is being replaced
 
-	// installing is set while the mark of beginInstall may exist.
+	// installing is set while the mark of logstore.BeginInstall may exist.
 	installing atomic.Bool
 }
 
@@ -69,7 +73,7 @@ func (s *snapshotStore) caughtUp() error {
 	if !s.installing.Load() {
 		return nil
 	}
-	if err := endInstall(s.dir); err != nil {
+	if err := logstore.EndInstall(s.dir); err != nil {
 		return err
 	}
 	s.installing.Store(false)
@@ -89,18 +93,11 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 
 // List implements raft.SnapshotStore: there is one snapshot at most.
 func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
-	r := s.logs.record.Load()
+	r := s.logs.Record()
 	if r == nil {
 		return nil, nil
 	}
-	return []*raft.SnapshotMeta{r.meta()}, nil
-}
-
-func (r *record) meta() *raft.SnapshotMeta {
-	return &raft.SnapshotMeta{
-		Version: raft.SnapshotVersionMax, ID: fmt.Sprintf("%d-%d", r.term, r.index), Index: r.index, Term: r.term,
-		Configuration: r.servers, ConfigurationIndex: r.serversIndex,
-	}
+	return []*raft.SnapshotMeta{r.Meta()}, nil
 }
 
 // Open implements raft.SnapshotStore. Raft opens the incoming snapshot to restore it, and any other to send the state.
@@ -117,14 +114,14 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 func (s *snapshotStore) send(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := s.logs.record.Load()
+	r := s.logs.Record()
 	if r == nil || s.swapping {
 		return nil, nil, fmt.Errorf("open snapshot %s: not found", id)
 	}
 	out := &outgoing{store: s, state: io.NopCloser(strings.NewReader(""))}
 	s.outgoing[out] = struct{}{}
-	s.logs.held.Add(1)
-	return r.meta(), out, nil
+	s.logs.Held.Add(1)
+	return r.Meta(), out, nil
 }
 
 // received opens the incoming snapshot.
@@ -147,27 +144,18 @@ func (s *snapshotStore) received() (*raft.SnapshotMeta, io.ReadCloser, error) {
 // keep records a snapshot that Raft took on this node. The state is synced first, since Raft truncates the log afterwards.
 func (s *snapshotStore) keep(meta *raft.SnapshotMeta) error {
 	if err := s.sm.Sync(); err != nil {
-		s.logs.disk.life.fail(err)
+		s.life.Fail(err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r := s.logs.record.Load(); r != nil && r.index >= meta.Index {
-		return nil // nothing new, and r.installed must be kept
+	if r := s.logs.Record(); r != nil && r.Index >= meta.Index {
+		return nil // nothing new, and r.Installed must be kept
 	}
-	return s.replace(&record{index: meta.Index, term: meta.Term, servers: meta.Configuration, serversIndex: meta.ConfigurationIndex})
-}
-
-// replace makes r the record. s.mu is held.
-func (s *snapshotStore) replace(r *record) error {
-	if err := r.save(s.dir); err != nil {
-		return err
-	}
-	s.logs.record.Store(r)
-	return nil
+	return s.logs.SaveRecord(&logstore.Record{Index: meta.Index, Term: meta.Term, Servers: meta.Configuration, ServersIndex: meta.ConfigurationIndex})
 }
 
 // install replaces the state by the incoming one and then records it. It returns nil and no error if there was nothing to do.
-func (s *snapshotStore) install(state io.Reader) (*record, error) {
+func (s *snapshotStore) install(state io.Reader) (*logstore.Record, error) {
 	s.closeOutgoing()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,19 +168,19 @@ func (s *snapshotStore) install(state io.Reader) (*record, error) {
 	if s.known {
 		// Raft deletes the log as after any other install, so the record has to say that this was one. A log that ends before a
 		// snapshot taken on this node would count as lost, and the node would not start.
-		r := *s.logs.record.Load()
-		r.installed = true
+		r := *s.logs.Record()
+		r.Installed = true
 		err := s.sm.Sync()
 		if err == nil {
-			err = s.replace(&r)
+			err = s.logs.SaveRecord(&r)
 		}
 		if err != nil {
-			s.logs.disk.life.fail(err)
+			s.life.Fail(err)
 		}
 		return nil, nil
 	}
 	defer os.Remove(filepath.Join(s.dir, incomingFile)) // Open deletes it if this fails
-	if err := beginInstall(s.dir); err != nil {
+	if err := logstore.BeginInstall(s.dir); err != nil {
 		return nil, err
 	}
 	s.installing.Store(true)
@@ -203,11 +191,11 @@ func (s *snapshotStore) install(state io.Reader) (*record, error) {
 		return nil, fmt.Errorf("install snapshot: %w: its state is at log index %d, not at %d", ErrStateBehind, index, meta.Index)
 	}
 	if err := s.sm.Sync(); err != nil { // Restore keeps the old state if that is newer
-		s.logs.disk.life.fail(err)
+		s.life.Fail(err)
 	}
-	r := &record{index: meta.Index, term: meta.Term, servers: meta.Configuration, serversIndex: meta.ConfigurationIndex, installed: true}
-	if err := s.replace(r); err != nil {
-		s.logs.disk.life.fail(err) // state and record differ until a restart
+	r := &logstore.Record{Index: meta.Index, Term: meta.Term, Servers: meta.Configuration, ServersIndex: meta.ConfigurationIndex, Installed: true}
+	if err := s.logs.SaveRecord(r); err != nil {
+		s.life.Fail(err) // state and record differ until a restart
 	}
 	return r, nil
 }
@@ -275,6 +263,6 @@ func (o *outgoing) Close() error {
 	o.store.mu.Lock()
 	delete(o.store.outgoing, o)
 	o.store.mu.Unlock()
-	o.store.logs.held.Add(-1)
+	o.store.logs.Held.Add(-1)
 	return o.state.Close()
 }

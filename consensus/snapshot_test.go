@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/internal/life"
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
@@ -26,7 +28,7 @@ func eager(cfg *Config) {
 func (n *testNode) cut(t testing.TB, index uint64) {
 	t.Helper()
 	waittest.For(t, testTimeout, "the log of "+n.id+" is cut", func() bool {
-		first, _ := n.storage.logs.FirstIndex()
+		first, _ := n.storage.FirstIndex()
 		return first > index
 	})
 }
@@ -83,7 +85,7 @@ func testLaggingFollowerGetsTheState(t *testing.T) {
 	c.leaveBehind(lagging)
 	node := c.start(lagging)
 	c.agree()
-	waittest.For(t, testTimeout, "the snapshot is recorded", func() bool { return node.storage.logs.record.Load() != nil })
+	waittest.For(t, testTimeout, "the snapshot is recorded", func() bool { return node.storage.Record() != nil })
 	for range 5 {
 		c.insist(node, "add y")
 	}
@@ -127,9 +129,9 @@ func testLaggingFollowerUnderLoad(t *testing.T) {
 func TestCrashWhileInstalling(t *testing.T) {
 	t.Parallel()
 	// restore swaps the leader's state in, and returns the leader's record.
-	restore := func(t *testing.T, c *cluster, id string) *record {
+	restore := func(t *testing.T, c *cluster, id string) *logstore.Record {
 		leader := c.leader()
-		r := leader.storage.logs.record.Load()
+		r := leader.storage.Record()
 		state, _, _, err := leader.machine.Snapshot()
 		if err != nil {
 			t.Fatal(err)
@@ -138,15 +140,21 @@ func TestCrashWhileInstalling(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(beginInstall(filepath.Join(c.dir, id, "raft")), j.Restore(state), j.Close()); err != nil {
+		if err := errors.Join(logstore.BeginInstall(filepath.Join(c.dir, id, "raft")), j.Restore(state), j.Close()); err != nil {
 			t.Fatal(err)
 		}
 		return r
 	}
-	commit := func(t *testing.T, c *cluster, id string) {
+	// commit also records the snapshot, and drops so many entries from the end of the log.
+	commit := func(t *testing.T, c *cluster, id string, dropped uint64) {
+		s, err := logstore.Open(logstore.Config{Dir: c.nodes[id].cfg.Dir, WriteTimeout: testTimeout}, c.nodes[id].applied.index(), life.New(nil))
+		if err != nil {
+			t.Fatal(err)
+		}
 		installed := *restore(t, c, id)
-		installed.installed = true
-		if err := installed.save(filepath.Join(c.dir, id, "raft")); err != nil {
+		installed.Installed = true
+		last, err := s.LastStored()
+		if err := errors.Join(err, s.SaveRecord(&installed), s.DeleteRange(last+1-dropped, last), s.Close()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -161,23 +169,13 @@ func TestCrashWhileInstalling(t *testing.T) {
 		}},
 		{"after the state was swapped", func(t *testing.T, c *cluster, id string) { restore(t, c, id) }},
 		{"while the record is written", func(t *testing.T, c *cluster, id string) {
-			r := restore(t, c, id)
-			if err := os.WriteFile(filepath.Join(c.dir, id, "raft", recordTemp), r.encode()[:20], 0o600); err != nil {
+			restore(t, c, id)
+			if err := os.WriteFile(filepath.Join(c.dir, id, "raft", recordTemp), []byte("half a rec"), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}},
-		{"after the record was written", commit},
-		{"while the log is dropped", func(t *testing.T, c *cluster, id string) {
-			commit(t, c, id)
-			db, err := openJournaledLog(filepath.Join(c.dir, id, "raft"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			last, err := db.LastIndex()
-			if err := errors.Join(err, db.DeleteRange(last-2, last), db.Close()); err != nil {
-				t.Fatal(err)
-			}
-		}},
+		{"after the record was written", func(t *testing.T, c *cluster, id string) { commit(t, c, id, 0) }},
+		{"while the log is dropped", func(t *testing.T, c *cluster, id string) { commit(t, c, id, 3) }},
 	}
 	for _, step := range steps {
 		nettest.Subtest(t, step.name, func(t *testing.T) {
@@ -287,8 +285,8 @@ func TestReplacedLogIsDropped(t *testing.T) {
 		ends  bool
 	}{{5, 10, false}, {10, 10, true}, {20, 10, true}} {
 		dir, sm := t.TempDir(), testMachine(t)
-		s, life := testStorage(t, dir, sm, nil)
-		_ = s.cache.StoreLogs(entries(1, test.last, 3))
+		s, life := testStorage(t, dir, sm)
+		_ = s.Cache.StoreLogs(entries(1, test.last, 3))
 		if _, err := sm.Apply([]Entry{{test.index, 4, []byte("add x")}}); err != nil {
 			t.Fatal(err)
 		}
@@ -308,20 +306,20 @@ func TestReplacedLogIsDropped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		machine := &fsm{sm: sm, applied: newProgress(0), snapshots: store, logs: s.cache, life: life, commits: &commitWriter{}}
+		machine := &fsm{sm: sm, applied: newProgress(0), snapshots: store, logs: s, life: life, commits: &commitWriter{}}
 		isolated(func() {
 			if err := machine.Restore(incoming); err != nil || test.ends {
 				t.Errorf("last %d: err %v", test.last, err)
 			}
 		})
-		if errors.Is(life.failure(), ErrLogDiverged) != test.ends {
-			t.Errorf("last %d: failure %v", test.last, life.failure())
+		if errors.Is(life.Failure(), ErrLogDiverged) != test.ends {
+			t.Errorf("last %d: failure %v", test.last, life.Failure())
 		}
-		if last, err := s.disk.LastIndex(); last != 0 || err != nil {
+		if last, err := s.LastStored(); last != 0 || err != nil {
 			t.Errorf("the log still ends at %d, err %v", last, err)
 		}
 		for i := uint64(1); i < test.index; i++ {
-			if err := s.cache.GetLog(i, new(raft.Log)); err != raft.ErrLogNotFound {
+			if err := s.Cache.GetLog(i, new(raft.Log)); err != raft.ErrLogNotFound {
 				t.Errorf("log index %d: err %v", i, err)
 			}
 		}
@@ -331,8 +329,8 @@ func TestReplacedLogIsDropped(t *testing.T) {
 	}
 }
 
-func testSnapshots(s *storage, dir string, sm StateMachine) *snapshotStore {
-	return &snapshotStore{dir: dir, sm: sm, logs: s.logs, outgoing: make(map[*outgoing]struct{}), stall: testTimeout, onStall: func() {}, awaited: func() {}}
+func testSnapshots(s *logstore.Store, dir string, sm StateMachine) *snapshotStore {
+	return &snapshotStore{dir: dir, sm: sm, logs: s, outgoing: make(map[*outgoing]struct{}), stall: testTimeout, onStall: func() {}, awaited: func() {}}
 }
 
 // A snapshot that arrives late must not drop what this node acknowledged, and one
@@ -357,15 +355,15 @@ func TestNeedlessSnapshot(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			dir, sm := t.TempDir(), testMachine(t)
-			s, _ := testStorage(t, dir, sm, nil)
+			s, _ := testStorage(t, dir, sm)
 			store := testSnapshots(s, dir, sm)
-			_ = s.logs.StoreLogs(entries(1, max(test.last, 1), 3))
+			_ = s.StoreLogs(entries(1, max(test.last, 1), 3))
 			if test.record > 0 {
-				if err := store.keep((&record{index: test.record, term: 3}).meta()); err != nil {
+				if err := store.keep((&logstore.Record{Index: test.record, Term: 3}).Meta()); err != nil {
 					t.Fatal(err)
 				}
 			}
-			_ = s.logs.DeleteRange(1, max(test.record, 1))
+			_ = s.DeleteRange(1, max(test.record, 1))
 			made, err := store.Create(1, test.index, test.term, raft.Configuration{}, 1, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -443,7 +441,7 @@ func testLateSnapshotTakesNothingBack(t *testing.T) {
 		if install(index) {
 			t.Errorf("the snapshot at %d was taken", index)
 		}
-		if last, err := node.storage.disk.LastIndex(); last != 20 || err != nil || node.raft.LastIndex() != 20 {
+		if last, err := node.storage.LastStored(); last != 20 || err != nil || node.raft.LastIndex() != 20 {
 			t.Fatalf("after the snapshot at %d the log ends at %d, Raft's at %d, err %v", index, last, node.raft.LastIndex(), err)
 		}
 	}
@@ -459,32 +457,10 @@ func testLateSnapshotTakesNothingBack(t *testing.T) {
 	}
 }
 
-// The entry of the record is known even if it was cut off the log.
-func TestRecordStandsInForItsEntry(t *testing.T) {
-	dir, sm := t.TempDir(), testMachine(t)
-	s, _ := testStorage(t, dir, sm, nil)
-	_ = s.logs.StoreLogs(entries(1, 20, 3))
-	if err := testSnapshots(s, dir, sm).keep((&record{index: 10, term: 3}).meta()); err != nil {
-		t.Fatal(err)
-	}
-	_ = s.logs.DeleteRange(1, 10)
-	var last raft.Log
-	if err := s.logs.GetLog(10, &last); err != nil || last.Index != 10 || last.Term != 3 {
-		t.Fatalf("%+v, err %v", last, err)
-	}
-	if err := s.logs.GetLog(9, &last); err != raft.ErrLogNotFound {
-		t.Fatalf("err %v", err)
-	}
-	_ = s.logs.DeleteRange(11, 20)
-	if index, err := s.logs.LastIndex(); index != 10 || err != nil {
-		t.Fatalf("an empty log ends at %d, err %v", index, err)
-	}
-}
-
 func TestOutgoingStreamEndsBeforeTheStateIsSwapped(t *testing.T) {
 	dir, sm := t.TempDir(), testMachine(t)
-	s, _ := testStorage(t, dir, sm, nil)
-	_ = s.logs.StoreLogs(entries(1, 5, 1))
+	s, _ := testStorage(t, dir, sm)
+	_ = s.StoreLogs(entries(1, 5, 1))
 	if _, err := sm.Apply([]Entry{{5, 1, []byte("add x")}}); err != nil {
 		t.Fatal(err)
 	}
@@ -492,12 +468,12 @@ func TestOutgoingStreamEndsBeforeTheStateIsSwapped(t *testing.T) {
 	if _, _, err := store.Open("1-5"); err == nil {
 		t.Fatal("opened what is not there")
 	}
-	if err := store.keep((&record{index: 5, term: 1}).meta()); err != nil {
+	if err := store.keep((&logstore.Record{Index: 5, Term: 1}).Meta()); err != nil {
 		t.Fatal(err)
 	}
 	meta, stream, err := store.Open("1-5")
-	if err != nil || meta.Index != 5 || s.logs.held.Load() != 1 {
-		t.Fatalf("%+v, held %d, err %v", meta, s.logs.held.Load(), err)
+	if err != nil || meta.Index != 5 || s.Held.Load() != 1 {
+		t.Fatalf("%+v, held %d, err %v", meta, s.Held.Load(), err)
 	}
 	if size, err := stream.(*outgoing).copyState(5); err != nil || size == 0 {
 		t.Fatalf("%d bytes, err %v", size, err)
@@ -511,15 +487,15 @@ func TestOutgoingStreamEndsBeforeTheStateIsSwapped(t *testing.T) {
 	if _, err := io.ReadAll(stream); err == nil {
 		t.Fatal("the stream goes on")
 	}
-	if err := stream.Close(); err != nil || s.logs.held.Load() != 0 {
-		t.Fatalf("held %d, err %v", s.logs.held.Load(), err)
+	if err := stream.Close(); err != nil || s.Held.Load() != 0 {
+		t.Fatalf("held %d, err %v", s.Held.Load(), err)
 	}
 }
 
 // A snapshot that stops coming must not hold Raft's main loop for ever.
 func TestStalledSnapshotIsGivenUp(t *testing.T) {
 	dir, sm := t.TempDir(), testMachine(t)
-	s, _ := testStorage(t, dir, sm, nil)
+	s, _ := testStorage(t, dir, sm)
 	store := testSnapshots(s, dir, sm)
 	stalled := make(chan struct{})
 	store.stall, store.onStall = 10*time.Millisecond, func() { close(stalled) }
@@ -531,40 +507,4 @@ func TestStalledSnapshotIsGivenUp(t *testing.T) {
 	if err := sink.Cancel(); err != nil {
 		t.Fatal(err)
 	}
-}
-
-func TestRecordSurvivesAsItWas(t *testing.T) {
-	dir := t.TempDir()
-	if r, err := loadRecord(dir); r != nil || err != nil {
-		t.Fatal(r, err)
-	}
-	want := &record{index: 7, term: 3, serversIndex: 2, installed: true, servers: raft.Configuration{Servers: []raft.Server{
-		{Suffrage: raft.Voter, ID: "a", Address: "a:1"}, {Suffrage: raft.Nonvoter, ID: "b", Address: "b:1"},
-	}}}
-	if err := want.save(dir); err != nil {
-		t.Fatal(err)
-	}
-	got, err := loadRecord(dir)
-	if err != nil || !bytes.Equal(got.encode(), want.encode()) || len(got.servers.Servers) != 2 || !got.installed {
-		t.Fatalf("%+v, err %v", got, err)
-	}
-	file := want.encode()
-	for i := range file {
-		damaged := bytes.Clone(file)
-		damaged[i] ^= 0x10
-		if _, err := decodeRecord(damaged); err == nil {
-			t.Errorf("byte %d may change", i)
-		}
-	}
-}
-
-func FuzzDecodeRecord(f *testing.F) {
-	f.Add((&record{index: 7, term: 3}).encode())
-	f.Add(seal(nil, []byte(recordMagic+"0123456789012345678901234")))
-	f.Fuzz(func(t *testing.T, file []byte) {
-		r, err := decodeRecord(seal(nil, file))
-		if (r == nil) == (err == nil) {
-			t.Fatalf("%v, %v", r, err)
-		}
-	})
 }

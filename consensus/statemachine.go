@@ -7,6 +7,9 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/internal/life"
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 )
 
 // fsm adapts the StateMachine to Raft, which calls it on one goroutine.
@@ -14,10 +17,9 @@ type fsm struct {
 	sm        StateMachine
 	applied   *progress
 	snapshots *snapshotStore
-	// logs is the log with its cache on top: what is deleted must leave the cache, too.
-	logs    raft.LogStore
-	life    *life
-	commits *commitWriter
+	logs      *logstore.Store
+	life      *life.Life
+	commits   *commitWriter
 	// closing is set once the state machine has returned ErrClosed.
 	closing bool
 }
@@ -51,7 +53,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		// Terms never decrease along a log. So an entry to be skipped whose term is later than that of the last applied entry
 		// was never applied.
 		if log.Index <= index && log.Term > term {
-			f.life.fail(fmt.Errorf("apply log index %d of term %d: %w: the state is at log index %d of term %d", log.Index, log.Term, ErrStateAhead, index, term))
+			f.life.Fail(fmt.Errorf("apply log index %d of term %d: %w: the state is at log index %d of term %d", log.Index, log.Term, ErrStateAhead, index, term))
 		}
 	}
 	first, last := entries[0], entries[len(entries)-1]
@@ -63,7 +65,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		err = fmt.Errorf("%d results for %d entries", len(results), len(entries))
 	}
 	if err != nil {
-		f.life.fail(fmt.Errorf("apply log indexes %d to %d, term %d: %w", first.Index, last.Index, last.Term, err))
+		f.life.Fail(fmt.Errorf("apply log indexes %d to %d, term %d: %w", first.Index, last.Index, last.Term, err))
 	}
 	responses := make([]any, len(logs))
 	for i, entry := range entries {
@@ -72,7 +74,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.applied.advance(last.Index)
 	if last.Index > index {
 		if err := f.snapshots.caughtUp(); err != nil {
-			f.life.fail(err)
+			f.life.Fail(err)
 		}
 	}
 	return responses
@@ -112,20 +114,20 @@ func (f *fsm) Restore(state io.ReadCloser) error {
 // Raft deletes it as well, but keeps the last log index in memory. If that entry was never committed and is not before the
 // snapshot, the node would refuse all entries that the leader sends, and fetch the snapshot again and again
 // (hashicorp/raft issue 697). Only a restart helps.
-func (f *fsm) dropLog(r *record) error {
-	last, err := f.snapshots.logs.disk.LastIndex()
+func (f *fsm) dropLog(r *logstore.Record) error {
+	last, err := f.logs.LastStored()
 	if err != nil {
 		return fmt.Errorf("delete replaced log: %w", err)
 	}
 	var entry raft.Log
-	if err := f.logs.GetLog(r.index, &entry); err != nil {
+	if err := f.logs.Cache.GetLog(r.Index, &entry); err != nil {
 		return fmt.Errorf("delete replaced log: %w", err)
 	}
-	if err := f.logs.DeleteRange(0, last); err != nil {
+	if err := f.logs.Cache.DeleteRange(0, last); err != nil {
 		return err
 	}
-	if last >= r.index && entry.Term != r.term {
-		f.life.fail(fmt.Errorf("%w: uncommitted entries up to log index %d gave way to a snapshot at %d", ErrLogDiverged, last, r.index))
+	if last >= r.Index && entry.Term != r.Term {
+		f.life.Fail(fmt.Errorf("%w: uncommitted entries up to log index %d gave way to a snapshot at %d", ErrLogDiverged, last, r.Index))
 	}
 	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 )
 
 // Status is what a replica knows of itself and its group. Only the leader knows the log indexes of other nodes.
@@ -87,3 +89,15 @@ func (g *guard) tellOf(member *Member) {
 }
 
 func byID(a, b Member) int { return cmp.Compare(a.ID, b.ID) }
+
+// SyncTime returns how long a sync of this node's log has lately taken, without ProcessorWait.
+func (r *Replica) SyncTime() time.Duration {
+	median, _ := r.storage.Syncs.Estimates(logstore.SyncTime.ForDisk)
+	return median
+}
+
+// ProcessorWait returns how long this process has lately waited for a processor during a sync of its log.
+func (r *Replica) ProcessorWait() time.Duration {
+	median, _ := r.storage.Syncs.Estimates(logstore.SyncTime.ForProcessor)
+	return median
+}

@@ -32,7 +32,7 @@ func (g *guard) run(ctx context.Context) {
 	for skips := 0; ; skips-- {
 		if g.isOn() {
 			// Nobody waits for this goroutine, whose disk may hang. It ends with the replica.
-			g.saving.Do(func() { go g.history.keepSaving(r.life.over, r.log) })
+			g.saving.Do(func() { go g.history.keepSaving(r.life.Over, r.log) })
 			g.settle()
 			wasLed := led
 			if led = r.IsLed(); wasLed && !led {

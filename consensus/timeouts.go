@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 )
 
 const (
 	// electionSyncs is how many syncs an election may take. The candidate and then the voter each store a term and a vote, one after
 	// the other, and half as much again is left for everything else.
-	electionSyncs = 6 * setSyncs
+	electionSyncs = 6 * logstore.SetSyncs
 	// longestElection bounds the timeouts of an election, in Config.ElectionTimeouts.
 	longestElection = 16
 	// maxDoublings bounds how often failed elections double the timeouts.
@@ -51,15 +53,15 @@ func (c *Config) timeouts(role raft.RaftState, sync time.Duration, elections uin
 
 // adaptTimeouts keeps Raft's timeouts in line with the disk and with failed elections, until ctx ends.
 func (r *Replica) adaptTimeouts(ctx context.Context) {
-	stable, syncs := r.storage.stable, r.storage.disk.syncs
-	for ledAt := uint64(0); ; { // stable.newTerms when this node last had a leader
-		elected, newTerm, slow := r.election.Next(), stable.changed.Next(), syncs.slow.Next()
-		terms := stable.newTerms.Load()
+	stable, syncs := r.storage.Stable, r.storage.Syncs
+	for ledAt := uint64(0); ; { // stable.NewTerms when this node last had a leader
+		elected, newTerm, slow := r.election.Next(), stable.Changed.Next(), syncs.Slow.Next()
+		terms := stable.NewTerms.Load()
 		if r.IsLed() {
 			ledAt = terms
 			r.slowestPreVote.Store(0)
 		}
-		_, sync := syncs.estimates(syncTime.whole)
+		_, sync := syncs.Estimates(logstore.SyncTime.Whole)
 		sync = max(sync, 2*time.Duration(r.slowestPreVote.Load())/electionSyncs) // An election outlasts two such answers.
 		heartbeat, election := r.cfg.timeouts(r.raft.State(), sync, terms-ledAt)
 		r.reloading.Lock()

@@ -44,18 +44,6 @@ func TestScaleTimeouts(t *testing.T) {
 	}
 }
 
-func TestSyncTimesIgnoreOneStall(t *testing.T) {
-	syncs := newSyncTimes()
-	for i, step := range []struct{ took, median, cautious time.Duration }{
-		{1, 0, 0}, {1, 1, 1}, {1, 1, 1}, {900, 1, 1}, {1, 1, 1}, {200, 1, 200}, {200, 200, 200}, {1, 200, 200}, {1, 1, 200},
-	} {
-		syncs.add(syncTime{took: step.took})
-		if median, cautious := syncs.estimates(syncTime.whole); median != step.median || cautious != step.cautious {
-			t.Errorf("after sync %d: median %d, cautious %d", i, median, cautious)
-		}
-	}
-}
-
 // Each vote takes longer than the longest election timeout that is configured, and the disks turn slow without a warning.
 func TestElectionOnSlowDisks(t *testing.T) { nettest.Run(t, testElectionOnSlowDisks) }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"math"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/atollregistry/atoll/consensus/loop"
 )
 
@@ -46,16 +44,15 @@ func (r *Replica) adaptTrailingLogs(ctx context.Context) {
 	var next uint64
 	for range loop.Ticks(ctx, r.cfg.SnapshotInterval) {
 		applied := r.applied.index()
-		first, err := r.storage.disk.FirstIndex()
+		first, err := r.storage.FirstIndex()
 		if err != nil || first == 0 || next > applied {
 			continue
 		}
 		budget := r.cfg.TrailingBytes()
 		pacer := loop.NewPacer(measureRest)
 		for next = max(next, first); next <= applied && pacer.Rest(ctx) == nil; next++ {
-			var entry raft.Log
-			if r.storage.disk.GetLog(next, &entry) == nil { // It may have been deleted meanwhile.
-				tail.add(uint32(len(entry.Data))+entryOverheadBytes, budget)
+			if size, err := r.storage.StoredBytes(next); err == nil { // It may have been deleted meanwhile.
+				tail.add(uint32(size)+entryOverheadBytes, budget)
 			}
 		}
 		r.setTrailingLogs(max(r.cfg.TrailingLogs, tail.entriesIn(budget)))

@@ -24,10 +24,10 @@ func testLogIsKeptByBytes(t *testing.T) {
 		filled := node.applied.index()
 		waittest.For(t, testTimeout, "a snapshot covers the entries", func() bool {
 			c.insist(node, command)
-			record := node.storage.logs.record.Load()
-			return record != nil && record.index > filled+10
+			record := node.storage.Record()
+			return record != nil && record.Index > filled+10
 		})
-		first, _ = node.storage.logs.FirstIndex()
+		first, _ = node.storage.FirstIndex()
 		return first, node.applied.index()
 	}
 	fill("add x", 30)

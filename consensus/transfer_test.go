@@ -100,7 +100,7 @@ func testLogIsHeldOnlyWhileANodeGains(t *testing.T) {
 	waittest.For(t, time.Minute, "the log is cut", func() bool {
 		c.insist(leader, "add y")
 		time.Sleep(100 * time.Millisecond)
-		first, _ := leader.storage.logs.FirstIndex()
+		first, _ := leader.storage.FirstIndex()
 		return first > needed
 	})
 	if held := time.Since(began); held < stallTimeouts*leader.cfg.NetworkTimeout {

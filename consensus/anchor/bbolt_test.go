@@ -15,7 +15,7 @@ const provedVersion = "v1.5.0"
 
 const howToProve = `This package writes to bbolt's files behind its back, which was proved safe for bbolt ` + provedVersion + ` only.
 Before another version is used, compare its source with that of ` + provedVersion + `:
-  1. internal/common/meta.go, page.go: roots are laid out as root.go says. consensus/pages.go has the rest of the format.
+  1. internal/common/meta.go, page.go: roots are laid out as root.go says. consensus/internal/logstore/pages.go has the rest of the format.
   2. internal/freelist, ReleasePendingPages: no page of an open read transaction is reused, whatever was written since.
   3. tx.go, Commit: all pages are written before the root; NoSync and NoFreelistSync may change between transactions.
   4. db.go, mmap and grow: the file is mapped anew only beyond InitialMmapSize.

@@ -8,9 +8,9 @@ func brokenConsensus() []Mutant {
 
 func brokenWrites() []Mutant {
 	logNoSync := []Patch{{
-		File: "consensus/storage.go", Old: "\t\tPath: path,\n\t\tBoltOptions", New: "\t\tPath:   path,\n\t\tNoSync: true,\n\t\tBoltOptions",
+		File: "consensus/internal/logstore/storage.go", Old: "\t\tPath: path,\n\t\tBoltOptions", New: "\t\tPath:   path,\n\t\tNoSync: true,\n\t\tBoltOptions",
 	}, {
-		File: "consensus/journal.go", Old: "\tif err := datasync(j.file); err != nil {\n\t\treturn err\n\t}\n", New: "",
+		File: "consensus/internal/logstore/journal.go", Old: "\tif err := datasync(j.file); err != nil {\n\t\treturn err\n\t}\n", New: "",
 	}}
 	return []Mutant{{
 		Name:      "log-no-fsync",

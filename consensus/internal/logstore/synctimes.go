@@ -1,4 +1,4 @@
-package consensus
+package logstore
 
 import (
 	"runtime"
@@ -18,43 +18,41 @@ const (
 	stallTick = 20 * time.Millisecond
 )
 
-// syncTime is how long a sync took, and for how much of that time the process waited for a processor.
-type syncTime struct{ took, stalled time.Duration }
+// SyncTime is how long a sync took, and for how much of that time the process waited for a processor.
+type SyncTime struct{ took, stalled time.Duration }
 
-// syncTimes remembers how long the latest syncs of the log took. Safe for concurrent use.
-type syncTimes struct {
-	// slow is raised after each sync of notableSync or more.
-	slow loop.Signal
+// SyncTimes remembers how long the latest syncs of the log took. Safe for concurrent use.
+type SyncTimes struct {
+	// Slow is raised after each sync of notableSync or more.
+	Slow loop.Signal
 
 	mu     sync.Mutex // guards both
-	latest [syncSamples]syncTime
+	latest [syncSamples]SyncTime
 	count  int
 }
 
-func newSyncTimes() *syncTimes { return &syncTimes{} }
-
 // measure times a write with so many syncs, until end is called.
-func (s *syncTimes) measure(syncs time.Duration) (end func()) {
+func (s *SyncTimes) measure(syncs time.Duration) (end func()) {
 	began, watch := time.Now(), watchStalls()
 	return func() {
 		stalled := watch.stop()
-		s.add(syncTime{took: time.Since(began) / syncs, stalled: stalled / syncs})
+		s.add(SyncTime{took: time.Since(began) / syncs, stalled: stalled / syncs})
 	}
 }
 
-func (s *syncTimes) add(one syncTime) {
+func (s *SyncTimes) add(one SyncTime) {
 	s.mu.Lock()
 	s.latest[s.count%syncSamples] = one
 	s.count++
 	s.mu.Unlock()
 	if one.took >= notableSync {
-		s.slow.Raise()
+		s.Slow.Raise()
 	}
 }
 
-// estimates returns the median of a part of the latest syncs, and the second longest, which follows a disk that turns slow sooner. A
+// Estimates returns the median of a part of the latest syncs, and the second longest, which follows a disk that turns slow sooner. A
 // single slow sync shows in neither.
-func (s *syncTimes) estimates(part func(syncTime) time.Duration) (median, cautious time.Duration) {
+func (s *SyncTimes) Estimates(part func(SyncTime) time.Duration) (median, cautious time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.count < 2 {
@@ -68,21 +66,14 @@ func (s *syncTimes) estimates(part func(syncTime) time.Duration) (median, cautio
 	return parts[(len(parts)-1)/2], parts[len(parts)-2]
 }
 
-func (t syncTime) whole() time.Duration        { return t.took }
-func (t syncTime) forDisk() time.Duration      { return t.took - t.stalled }
-func (t syncTime) forProcessor() time.Duration { return t.stalled }
+// Whole is all the time that the sync took.
+func (t SyncTime) Whole() time.Duration { return t.took }
 
-// SyncTime returns how long a sync of this node's log has lately taken, without ProcessorWait.
-func (r *Replica) SyncTime() time.Duration {
-	median, _ := r.storage.disk.syncs.estimates(syncTime.forDisk)
-	return median
-}
+// ForDisk is the part that it waited for the disk.
+func (t SyncTime) ForDisk() time.Duration { return t.took - t.stalled }
 
-// ProcessorWait returns how long this process has lately waited for a processor during a sync of its log.
-func (r *Replica) ProcessorWait() time.Duration {
-	median, _ := r.storage.disk.syncs.estimates(syncTime.forProcessor)
-	return median
-}
+// ForProcessor is the part that it waited for a processor.
+func (t SyncTime) ForProcessor() time.Duration { return t.stalled }
 
 // stallWatch sums up by how much a repeated timer is late. A slow disk delays no timer. A limit on processor time, a busy machine and a
 // paused one all do.

@@ -1,4 +1,5 @@
-package consensus
+// Package logstore keeps Raft's log, term, vote and snapshot record on disk. DESIGN.md has its invariants.
+package logstore
 
 import (
 	"encoding/binary"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/internal/life"
 )
 
 // deleteChunk is how many entries are deleted in one transaction. Tens of thousands would block appends for a third of a
@@ -18,8 +21,8 @@ const deleteChunk = 1024
 // checksumBytes is the length of the CRC32C after each stored value.
 const checksumBytes = 4
 
-// diskLog is raft-boltdb behind its journal.
-type diskLog interface {
+// Disk is raft-boltdb behind its journal.
+type Disk interface {
 	raft.LogStore
 	raft.StableStore
 	Close() error
@@ -27,18 +30,18 @@ type diskLog interface {
 
 // disk runs all writes with a deadline, and ends the replica if one fails.
 type disk struct {
-	diskLog
+	Disk
 	timeout time.Duration
-	life    *life
+	life    *life.Life
 	// syncs are the times of its latest syncs.
-	syncs *syncTimes
+	syncs *SyncTimes
 }
 
 // write runs a write. It does not return after an error or past the deadline: a page that the kernel failed to write is lost, even
 // if the next fsync succeeds (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
 func (d *disk) write(what string, f func() error) {
 	late := func() {
-		d.life.fail(fmt.Errorf("%s: %w: no answer in %s", what, ErrLogWriteTimeout, d.timeout))
+		d.life.Fail(fmt.Errorf("%s: %w: no answer in %s", what, ErrLogWriteTimeout, d.timeout))
 	}
 	w := startWatch(d.timeout, late)
 	err := f()
@@ -46,57 +49,85 @@ func (d *disk) write(what string, f func() error) {
 		late()
 	}
 	if err != nil {
-		d.life.fail(fmt.Errorf("%s: %w", what, err))
+		d.life.Fail(fmt.Errorf("%s: %w", what, err))
 	}
 }
 
-// logStore adds a checksum to every entry of the log. Neither raft-boltdb nor bbolt has one for data, and a flipped bit would be
+// Store adds a checksum to every entry of the log. Neither raft-boltdb nor bbolt has one for data, and a flipped bit would be
 // replicated.
-type logStore struct {
-	disk *disk
-	// held counts the snapshots being sent to other nodes, and the nodes that catch up after one.
+type Store struct {
+	// Cache is this log with its newest entries in memory. Raft uses it, so every deletion must pass through it.
+	Cache  *raft.LogCache
+	Stable *StableStore
+	Syncs  *SyncTimes
+	// HasState is set if the node had been part of a cluster before Open.
+	HasState bool
+	// Held counts the snapshots being sent to other nodes, and the nodes that catch up after one.
 	// Meanwhile the log is not truncated: a node that has just installed a
 	// snapshot needs the entries after it.
-	held atomic.Int32
-	// record is the snapshot record, nil if there is none.
-	record atomic.Pointer[record]
-	// stored, if not nil, is called when entries were appended.
-	stored func()
+	Held atomic.Int32
+	// Stored, if not nil, is called when entries were appended.
+	Stored func()
+
+	dir    string
+	disk   *disk
+	record atomic.Pointer[Record]
+}
+
+// Close closes the log's files.
+func (s *Store) Close() error { return s.disk.Close() }
+
+// LastStored returns the log index of the last entry. Unlike LastIndex, it returns 0 if the log is empty.
+func (s *Store) LastStored() (uint64, error) { return s.disk.LastIndex() }
+
+// StoredBytes returns the size of an entry's data on disk, without checking the entry.
+func (s *Store) StoredBytes(logIndex uint64) (int, error) {
+	var entry raft.Log
+	err := s.disk.GetLog(logIndex, &entry)
+	return len(entry.Data), err
+}
+
+// bounds returns the log indexes of the first and the last entry, 0 if the log is empty.
+func (s *Store) bounds() (first, last uint64, err error) {
+	if first, err = s.disk.FirstIndex(); err == nil {
+		last, err = s.disk.LastIndex()
+	}
+	return first, last, err
 }
 
 // IsMonotonic tells Raft that this log can't have gaps, so that it deletes the old log after it has installed a snapshot.
-func (s *logStore) IsMonotonic() bool { return true }
+func (s *Store) IsMonotonic() bool { return true }
 
 // FirstIndex implements raft.LogStore.
-func (s *logStore) FirstIndex() (uint64, error) { return s.disk.FirstIndex() }
+func (s *Store) FirstIndex() (uint64, error) { return s.disk.FirstIndex() }
 
 // LastIndex implements raft.LogStore. An empty log ends where the snapshot does: the library subtracts the two to get the number
 // of new entries.
-func (s *logStore) LastIndex() (uint64, error) {
+func (s *Store) LastIndex() (uint64, error) {
 	last, err := s.disk.LastIndex()
 	if r := s.record.Load(); err == nil && last == 0 && r != nil {
-		return r.index, nil
+		return r.Index, nil
 	}
 	return last, err
 }
 
 // StoreLog implements raft.LogStore.
-func (s *logStore) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
+func (s *Store) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs appends entries in one transaction, durably. It returns nil or not at all.
-func (s *logStore) StoreLogs(logs []*raft.Log) error {
+func (s *Store) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
 	sealed := make([]*raft.Log, len(logs))
 	for i, log := range logs {
 		entry := *log // Raft keeps using the original
-		entry.Data = seal(entryHeader(log), log.Data)
+		entry.Data = Seal(entryHeader(log), log.Data)
 		sealed[i] = &entry
 	}
 	s.disk.write("append to the Raft log", func() error { return s.disk.StoreLogs(sealed) })
-	if s.stored != nil {
-		s.stored()
+	if s.Stored != nil {
+		s.Stored()
 	}
 	return nil
 }
@@ -107,14 +138,14 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 // For the entry of the snapshot record it makes up one without data if the log no longer has it. A follower needs its term to find
 // where its log and the leader's diverge. Otherwise it would refuse all of the leader's entries and be sent a snapshot older than its
 // own. A leader never sends the made-up entry: for that it also needs the one before, which is not there.
-func (s *logStore) GetLog(logIndex uint64, log *raft.Log) error {
+func (s *Store) GetLog(logIndex uint64, log *raft.Log) error {
 	err := s.disk.GetLog(logIndex, log)
 	if errors.Is(err, raft.ErrLogNotFound) {
 		if err := s.checkMissing(logIndex); err != nil {
-			s.disk.life.fail(err)
+			s.disk.life.Fail(err)
 		}
-		if r := s.record.Load(); r != nil && r.index == logIndex && logIndex > 1 {
-			*log = raft.Log{Index: r.index, Term: r.term, Type: raft.LogNoop}
+		if r := s.record.Load(); r != nil && r.Index == logIndex && logIndex > 1 {
+			*log = raft.Log{Index: r.Index, Term: r.Term, Type: raft.LogNoop}
 			return nil
 		}
 		return raft.ErrLogNotFound
@@ -123,23 +154,19 @@ func (s *logStore) GetLog(logIndex uint64, log *raft.Log) error {
 		err = fmt.Errorf("%w: the entry stored there is numbered %d", ErrChecksum, log.Index)
 	}
 	if err == nil {
-		log.Data, err = unseal(entryHeader(log), log.Data)
+		log.Data, err = Unseal(entryHeader(log), log.Data)
 	}
 	if err != nil {
-		s.disk.life.fail(fmt.Errorf("read entry at log index %d: %w", logIndex, err))
+		s.disk.life.Fail(fmt.Errorf("read entry at log index %d: %w", logIndex, err))
 	}
 	return nil
 }
 
 // checkMissing returns an error if a missing entry lies within the log. The log may be truncated at either end meanwhile, so
 // it looks again.
-func (s *logStore) checkMissing(logIndex uint64) error {
+func (s *Store) checkMissing(logIndex uint64) error {
 	inside := func() bool {
-		first, err := s.disk.FirstIndex()
-		if err != nil {
-			return false
-		}
-		last, err := s.disk.LastIndex()
+		first, last, err := s.bounds()
 		return err == nil && first <= logIndex && logIndex <= last
 	}
 	if !inside() || !errors.Is(s.disk.GetLog(logIndex, new(raft.Log)), raft.ErrLogNotFound) || !inside() {
@@ -150,18 +177,14 @@ func (s *logStore) checkMissing(logIndex uint64) error {
 
 // DeleteRange deletes entries, both ends included, in chunks: from the front if the log keeps its end, and otherwise from the
 // end, so that a crash never leaves a gap.
-func (s *logStore) DeleteRange(from, to uint64) error {
+func (s *Store) DeleteRange(from, to uint64) error {
 	for {
-		first, err := s.FirstIndex()
-		if err != nil {
-			return fmt.Errorf("delete from the Raft log: %w", err)
-		}
-		last, err := s.disk.LastIndex()
+		first, last, err := s.bounds()
 		if err != nil {
 			return fmt.Errorf("delete from the Raft log: %w", err)
 		}
 		chunk, ok := nextDelete(first, last, from, to)
-		if !ok || (chunk.front && s.held.Load() > 0) {
+		if !ok || (chunk.front && s.Held.Load() > 0) {
 			return nil
 		}
 		s.disk.write("delete from the Raft log", func() error { return s.disk.DeleteRange(chunk.from, chunk.to) })
@@ -199,14 +222,14 @@ func entryHeader(log *raft.Log) []byte {
 	return append(header, log.Extensions...)
 }
 
-// seal returns data followed by the checksum of context and data.
-func seal(context, data []byte) []byte {
+// Seal returns data followed by the checksum of context and data.
+func Seal(context, data []byte) []byte {
 	sealed := make([]byte, 0, len(data)+checksumBytes)
 	return binary.BigEndian.AppendUint32(append(sealed, data...), checksum(context, data))
 }
 
-// unseal is the reverse of seal. Error: ErrChecksum.
-func unseal(context, sealed []byte) ([]byte, error) {
+// Unseal is the reverse of Seal. Error: ErrChecksum.
+func Unseal(context, sealed []byte) ([]byte, error) {
 	if len(sealed) < checksumBytes {
 		return nil, fmt.Errorf("%w: %d bytes are too few to hold a checksum", ErrChecksum, len(sealed))
 	}

@@ -1,4 +1,4 @@
-package consensus
+package logstore
 
 import (
 	"bufio"
@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/internal/life"
 )
 
 // stoppedEnv makes the test's own program the process that is stopped.
@@ -64,7 +66,7 @@ func TestWriteWhileStopped(t *testing.T) {
 
 // writeWhileStopped writes for as long as nothing comes from standard input.
 func writeWhileStopped(limit time.Duration) {
-	d := &disk{timeout: limit, life: newLife(func(error) {})}
+	d := &disk{timeout: limit, life: life.New(func(error) {})}
 	var wait sync.WaitGroup
 	wait.Go(func() {
 		d.write("test", func() error {
@@ -74,7 +76,7 @@ func writeWhileStopped(limit time.Duration) {
 		})
 	})
 	wait.Wait()
-	if err := d.life.failure(); err != nil {
+	if err := d.life.Failure(); err != nil {
 		fmt.Println("failed:", err)
 		return
 	}

@@ -1,4 +1,4 @@
-package consensus
+package logstore
 
 import (
 	"bytes"
@@ -71,19 +71,19 @@ type journal struct {
 	offset int64
 	epoch  uint64
 	base   uint64
-	// wholeBlocks is Config.WholeBlocks.
+	// wholeBlocks is Config.WholeBlocks, and may be nil.
 	wholeBlocks func() bool
 	// first is the log index of each area's first entry, 0 if it has none.
 	first  [journalAreas]uint64
 	buffer []byte
 	// syncs is told how long each sync takes.
-	syncs *syncTimes
+	syncs SyncTimes
 }
 
 // createJournal creates an empty journal in dir.
 func createJournal(dir string, salt []byte) error {
 	content := make([]byte, journalHeaderBytes+journalAreas*journalAreaBytes)
-	copy(content, seal(nil, append([]byte(journalMagic), salt...)))
+	copy(content, Seal(nil, append([]byte(journalMagic), salt...)))
 	return durable.WriteFile(filepath.Join(dir, journalFile), content)
 }
 
@@ -94,7 +94,7 @@ func openJournal(dir string, salt []byte) (*journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &journal{file: file, salt: salt, wholeBlocks: func() bool { return false }, syncs: newSyncTimes()}
+	j := &journal{file: file, salt: salt}
 	if err := j.checkHeader(); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", file.Name(), err), file.Close())
 	}
@@ -113,7 +113,7 @@ func (j *journal) checkHeader() error {
 	if _, err := j.file.ReadAt(header, 0); err != nil {
 		return err
 	}
-	body, err := unseal(nil, header)
+	body, err := Unseal(nil, header)
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (j *journal) fits(entries []*raft.Log) bool {
 
 // align moves the offset to where the next record may begin.
 func (j *journal) align() {
-	if j.wholeBlocks() {
+	if j.wholeBlocks != nil && j.wholeBlocks() {
 		j.offset = roundUp(j.offset, journalBlockBytes)
 	}
 }
@@ -202,8 +202,6 @@ func (j *journal) reset(base uint64) error {
 	}
 	return nil
 }
-
-func (j *journal) close() error { return j.file.Close() }
 
 // roundUp rounds up to a multiple of a power of two.
 func roundUp(n, unit int64) int64 { return (n + unit - 1) &^ (unit - 1) }

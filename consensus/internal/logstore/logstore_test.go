@@ -1,12 +1,12 @@
-package consensus
+package logstore
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,38 +14,30 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/internal/life"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
 
+const testTimeout = time.Minute
+
 // testStorage opens storage without Raft, on an armed life.
-func testStorage(t *testing.T, dir string, sm StateMachine, wrap func(diskLog) diskLog) (*storage, *life) {
+func testStorage(t *testing.T, dir string, wrap func(Disk) Disk) (*Store, *life.Life) {
 	t.Helper()
-	cfg := DefaultConfig()
-	cfg.Dir, cfg.wrapLog = dir, wrap
+	cfg := Config{Dir: dir, WriteTimeout: testTimeout, Wrap: wrap}
 	if wrap != nil { // A test has the disk hang. Others need patience on a busy machine.
-		cfg.LogWriteTimeout = 200 * time.Millisecond
+		cfg.WriteTimeout = 200 * time.Millisecond
 	}
-	l := newLife(func(error) {})
-	s, err := openStorage(&cfg, sm, l)
+	l := life.New(func(error) {})
+	s, err := Open(cfg, 0, l)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := l.arm(func() {}); err != nil {
+	if err := l.Arm(func() {}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.disk.Close() })
 	return s, l
-}
-
-func testMachine(t *testing.T) *diary {
-	t.Helper()
-	j, err := openDiary(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { j.Close() })
-	return j
 }
 
 // isolated runs f, which may end its goroutine.
@@ -63,10 +55,10 @@ func entries(from, to, term uint64) (logs []*raft.Log) {
 }
 
 func TestLogKeepsWhatItIsGiven(t *testing.T) {
-	s, _ := testStorage(t, t.TempDir(), testMachine(t), nil)
+	s, _ := testStorage(t, t.TempDir(), nil)
 	logs := entries(1, 3, 7)
 	logs[1].Data, logs[2].Type, logs[2].Extensions = nil, raft.LogConfiguration, []byte("more")
-	if err := s.logs.StoreLogs(logs); err != nil {
+	if err := s.StoreLogs(logs); err != nil {
 		t.Fatal(err)
 	}
 	if string(logs[0].Data) != "command 1" {
@@ -74,7 +66,7 @@ func TestLogKeepsWhatItIsGiven(t *testing.T) {
 	}
 	for _, want := range logs {
 		var got raft.Log
-		if err := s.logs.GetLog(want.Index, &got); err != nil {
+		if err := s.GetLog(want.Index, &got); err != nil {
 			t.Fatal(err)
 		}
 		if got.Term != want.Term || got.Type != want.Type || !bytes.Equal(got.Data, want.Data) || !bytes.Equal(got.Extensions, want.Extensions) || !got.AppendedAt.Equal(want.AppendedAt) {
@@ -82,18 +74,18 @@ func TestLogKeepsWhatItIsGiven(t *testing.T) {
 		}
 	}
 	for _, index := range []uint64{0, 4} {
-		if err := s.logs.GetLog(index, new(raft.Log)); err != raft.ErrLogNotFound {
+		if err := s.GetLog(index, new(raft.Log)); err != raft.ErrLogNotFound {
 			t.Errorf("log index %d: err %v", index, err)
 		}
 	}
-	if !s.cache.IsMonotonic() {
+	if !s.Cache.IsMonotonic() {
 		t.Error("Raft would not drop the log after a snapshot")
 	}
 }
 
 // emptied returns the log once its journal is empty.
-func emptied(t *testing.T, s *storage) *journaledLog {
-	log := s.disk.diskLog.(*journaledLog)
+func emptied(t *testing.T, s *Store) *journaledLog {
+	log := s.disk.Disk.(*journaledLog)
 	if err := log.empty(nil); err != nil {
 		t.Fatal(err)
 	}
@@ -112,8 +104,8 @@ func TestDamagedEntryIsFatal(t *testing.T) {
 	}
 	for name, damage := range damages {
 		t.Run(name, func(t *testing.T) {
-			s, life := testStorage(t, t.TempDir(), testMachine(t), nil)
-			if err := s.logs.StoreLogs(entries(1, 3, 1)); err != nil {
+			s, life := testStorage(t, t.TempDir(), nil)
+			if err := s.StoreLogs(entries(1, 3, 1)); err != nil {
 				t.Fatal(err)
 			}
 			var raw raft.Log
@@ -126,10 +118,10 @@ func TestDamagedEntryIsFatal(t *testing.T) {
 				t.Fatal(err)
 			}
 			isolated(func() {
-				_ = s.logs.GetLog(raw.Index, new(raft.Log))
+				_ = s.GetLog(raw.Index, new(raft.Log))
 				t.Error("a damaged entry was returned")
 			})
-			if err := life.failure(); !errors.Is(err, ErrChecksum) {
+			if err := life.Failure(); !errors.Is(err, ErrChecksum) {
 				t.Errorf("err %v", err)
 			}
 		})
@@ -137,46 +129,46 @@ func TestDamagedEntryIsFatal(t *testing.T) {
 }
 
 func TestHoleInTheLogIsFatal(t *testing.T) {
-	s, life := testStorage(t, t.TempDir(), testMachine(t), nil)
-	if err := s.logs.StoreLogs(entries(1, 3, 1)); err != nil {
+	s, life := testStorage(t, t.TempDir(), nil)
+	if err := s.StoreLogs(entries(1, 3, 1)); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.disk.DeleteRange(2, 2); err != nil {
 		t.Fatal(err)
 	}
 	isolated(func() {
-		_ = s.logs.GetLog(2, new(raft.Log))
+		_ = s.GetLog(2, new(raft.Log))
 		t.Error("a missing entry passed for one that was cut off")
 	})
-	if err := life.failure(); !errors.Is(err, ErrChecksum) {
+	if err := life.Failure(); !errors.Is(err, ErrChecksum) {
 		t.Errorf("err %v", err)
 	}
 }
 
 // Cutting the log at either end while it is read is no hole.
 func TestReadingWhileTheLogIsCut(t *testing.T) {
-	s, life := testStorage(t, t.TempDir(), testMachine(t), nil)
-	if err := s.logs.StoreLogs(entries(1, 500, 1)); err != nil {
+	s, life := testStorage(t, t.TempDir(), nil)
+	if err := s.StoreLogs(entries(1, 500, 1)); err != nil {
 		t.Fatal(err)
 	}
 	var running sync.WaitGroup
 	running.Go(func() {
 		for i := uint64(1); i <= 200; i += 10 {
-			_ = s.logs.DeleteRange(i, i+9)
+			_ = s.DeleteRange(i, i+9)
 		}
 	})
 	running.Go(func() {
 		for i := uint64(500); i > 300; i -= 10 {
-			_ = s.logs.DeleteRange(i-9, i)
+			_ = s.DeleteRange(i-9, i)
 		}
 	})
 	for range 20 {
 		for i := uint64(1); i <= 500; i += 7 {
-			isolated(func() { _ = s.logs.GetLog(i, new(raft.Log)) })
+			isolated(func() { _ = s.GetLog(i, new(raft.Log)) })
 		}
 	}
 	running.Wait()
-	if err := life.failure(); err != nil {
+	if err := life.Failure(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -228,41 +220,41 @@ func TestDeletionNeverLeavesAGap(t *testing.T) {
 }
 
 func TestFrontStaysWhileASnapshotIsSent(t *testing.T) {
-	s, _ := testStorage(t, t.TempDir(), testMachine(t), nil)
-	if err := s.logs.StoreLogs(entries(1, 100, 1)); err != nil {
+	s, _ := testStorage(t, t.TempDir(), nil)
+	if err := s.StoreLogs(entries(1, 100, 1)); err != nil {
 		t.Fatal(err)
 	}
 	check := func(wantFirst, wantLast uint64) {
 		t.Helper()
-		first, _ := s.logs.FirstIndex()
-		last, _ := s.logs.LastIndex()
+		first, _ := s.FirstIndex()
+		last, _ := s.LastIndex()
 		if first != wantFirst || last != wantLast {
 			t.Fatalf("[%d, %d], want [%d, %d]", first, last, wantFirst, wantLast)
 		}
 	}
-	s.logs.held.Add(1)
-	_ = s.logs.DeleteRange(1, 50)
+	s.Held.Add(1)
+	_ = s.DeleteRange(1, 50)
 	check(1, 100)
-	_ = s.logs.DeleteRange(91, 100) // entries that the new leader does not have must go
+	_ = s.DeleteRange(91, 100) // entries that the new leader does not have must go
 	check(1, 90)
-	s.logs.held.Add(-1)
-	_ = s.logs.DeleteRange(1, 50)
+	s.Held.Add(-1)
+	_ = s.DeleteRange(1, 50)
 	check(51, 90)
-	_ = s.logs.DeleteRange(0, 90)
+	_ = s.DeleteRange(0, 90)
 	check(0, 0)
 }
 
 func TestStableStore(t *testing.T) {
-	s, life := testStorage(t, t.TempDir(), testMachine(t), nil)
-	if _, err := s.stable.GetUint64([]byte("n")); err == nil || err.Error() != "not found" {
+	s, life := testStorage(t, t.TempDir(), nil)
+	if _, err := s.Stable.GetUint64([]byte("n")); err == nil || err.Error() != "not found" {
 		t.Fatalf("err %v: Raft compares the text", err)
 	}
-	_ = s.stable.SetUint64([]byte("n"), 42)
-	_ = s.stable.Set([]byte("k"), nil)
-	if n, err := s.stable.GetUint64([]byte("n")); n != 42 || err != nil {
+	_ = s.Stable.SetUint64([]byte("n"), 42)
+	_ = s.Stable.Set([]byte("k"), nil)
+	if n, err := s.Stable.GetUint64([]byte("n")); n != 42 || err != nil {
 		t.Fatal(n, err)
 	}
-	if v, err := s.stable.Get([]byte("k")); len(v) != 0 || err != nil {
+	if v, err := s.Stable.Get([]byte("k")); len(v) != 0 || err != nil {
 		t.Fatal(v, err)
 	}
 	raw, _ := s.disk.Get([]byte("n"))
@@ -270,26 +262,23 @@ func TestStableStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	isolated(func() {
-		_, _ = s.stable.GetUint64([]byte("m"))
+		_, _ = s.Stable.GetUint64([]byte("m"))
 		t.Error("a damaged value was returned")
 	})
-	if err := life.failure(); !errors.Is(err, ErrChecksum) {
+	if err := life.Failure(); !errors.Is(err, ErrChecksum) {
 		t.Errorf("err %v", err)
 	}
 }
 
 // faultyLog hangs or fails on demand, from the given moment on.
 type faultyLog struct {
-	diskLog
+	Disk
 	err  atomic.Pointer[error]
 	hang atomic.Pointer[chan struct{}]
-	// hanging counts the writes that have met hang.
-	hanging atomic.Int32
 }
 
 func (f *faultyLog) fault() error {
 	if hang := f.hang.Load(); hang != nil {
-		f.hanging.Add(1)
 		<-*hang
 	}
 	if err := f.err.Load(); err != nil {
@@ -299,30 +288,30 @@ func (f *faultyLog) fault() error {
 }
 
 func (f *faultyLog) StoreLogs(logs []*raft.Log) error {
-	return errors.Join(f.fault(), f.diskLog.StoreLogs(logs))
+	return errors.Join(f.fault(), f.Disk.StoreLogs(logs))
 }
 
 func (f *faultyLog) DeleteRange(from, to uint64) error {
-	return errors.Join(f.fault(), f.diskLog.DeleteRange(from, to))
+	return errors.Join(f.fault(), f.Disk.DeleteRange(from, to))
 }
 
 func (f *faultyLog) Set(key, value []byte) error {
-	return errors.Join(f.fault(), f.diskLog.Set(key, value))
+	return errors.Join(f.fault(), f.Disk.Set(key, value))
 }
 
 func TestFailedWriteNeverReturns(t *testing.T) {
-	writes := map[string]func(s *storage){
-		"append": func(s *storage) { _ = s.logs.StoreLog(entries(2, 2, 1)[0]) },
-		"delete": func(s *storage) { _ = s.logs.DeleteRange(1, 1) },
-		"set":    func(s *storage) { _ = s.stable.SetUint64([]byte("n"), 1) },
+	writes := map[string]func(s *Store){
+		"append": func(s *Store) { _ = s.StoreLog(entries(2, 2, 1)[0]) },
+		"delete": func(s *Store) { _ = s.DeleteRange(1, 1) },
+		"set":    func(s *Store) { _ = s.Stable.SetUint64([]byte("n"), 1) },
 	}
 	eio := errors.New("input/output error")
 	for name, write := range writes {
 		for _, hangs := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s hangs=%v", name, hangs), func(t *testing.T) {
 				faulty := &faultyLog{}
-				s, life := testStorage(t, t.TempDir(), testMachine(t), func(d diskLog) diskLog { faulty.diskLog = d; return faulty })
-				_ = s.logs.StoreLogs(entries(1, 1, 1))
+				s, life := testStorage(t, t.TempDir(), func(d Disk) Disk { faulty.Disk = d; return faulty })
+				_ = s.StoreLogs(entries(1, 1, 1))
 				want, release := eio, make(chan struct{})
 				if hangs {
 					want = ErrLogWriteTimeout
@@ -336,10 +325,10 @@ func TestFailedWriteNeverReturns(t *testing.T) {
 					write(s)
 					t.Error("the write returned")
 				}()
-				waittest.For(t, testTimeout, "the failure", func() bool { return life.failure() != nil })
+				waittest.For(t, testTimeout, "the failure", func() bool { return life.Failure() != nil })
 				close(release)
 				<-ended
-				if err := life.failure(); !errors.Is(err, want) {
+				if err := life.Failure(); !errors.Is(err, want) {
 					t.Errorf("err %v, want %v", err, want)
 				}
 			})
@@ -347,88 +336,12 @@ func TestFailedWriteNeverReturns(t *testing.T) {
 	}
 }
 
-// faulty gives one node of a cluster a log that can be made to fail.
-func faulty(id string, f *faultyLog) func(cfg *Config) {
-	return func(cfg *Config) {
-		if cfg.NodeID == id {
-			cfg.LogWriteTimeout = 3 * time.Second
-			cfg.wrapLog = func(d diskLog) diskLog { f.diskLog = d; return f }
-		}
-	}
-}
+func TestOpenRefusesALockedLog(t *testing.T) { nettest.Run(t, testOpenRefusesALockedLog) }
 
-// Heartbeats alone would keep a leader with a hung disk in office for ever.
-// Raft never answers a command that is in its queue when it shuts down, so a goroutine may remain, which virtual time does not allow.
-func TestHungDiskUnderTheLeader(t *testing.T) {
-	log := &faultyLog{}
-	c := form(t, 3, faulty("n1", log))
-	leader, follower := c.leader(), c.nodes["n2"]
-	if leader.id != "n1" {
-		t.Fatalf("%s leads", leader.id)
-	}
-	release := make(chan struct{})
-	log.hang.Store(&release)
-	c.insist(follower, "add x")
-	leader.mustFail(t, ErrLogWriteTimeout)
-	close(release)
-	log.hang.Store(nil)
-	leader.kill()
-	c.configure = nil
-	c.start("n1")
-	c.agree()
-}
-
-func TestFailedDiskUnderAFollower(t *testing.T) { nettest.Run(t, testFailedDiskUnderAFollower) }
-
-func testFailedDiskUnderAFollower(t *testing.T) {
-	log := &faultyLog{}
-	c := form(t, 3, faulty("n3", log))
-	eio := errors.New("input/output error")
-	log.err.Store(&eio)
-	c.insist(c.nodes["n2"], "add x")
-	c.nodes["n3"].mustFail(t, eio)
-	c.nodes["n3"].kill()
-	c.configure = nil
-	c.start("n3")
-	c.insist(c.nodes["n3"], "add x")
-	c.agree()
-}
-
-// An error of the state machine is never an answer to a command.
-// Raft never answers the command's future, so a goroutine remains, which virtual time does not allow.
-func TestFailedApply(t *testing.T) {
-	c := form(t, 1, nil)
-	node := c.nodes["n1"]
-	if _, _, err := node.Propose(c.ctx(), []byte("fail")); !errors.Is(err, ErrOutcomeUnknown) {
-		t.Fatalf("err %v", err)
-	}
-	node.mustFail(t, nil)
-	if err := node.ReadIndex(c.ctx()); !errors.Is(err, ErrNoQuorum) {
-		t.Fatalf("err %v", err)
-	}
-}
-
-func TestDamagedLogIsFoundAtStart(t *testing.T) { nettest.Run(t, testDamagedLogIsFoundAtStart) }
-
-func testDamagedLogIsFoundAtStart(t *testing.T) {
-	c := form(t, 1, nil)
-	for range 5 {
-		c.propose(c.nodes["n1"], "add x")
-	}
-	c.nodes["n1"].kill()
-	db, err := openLog(filepath.Join(c.dir, "n1", "raft"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var raw raft.Log
-	if err := db.GetLog(4, &raw); err != nil {
-		t.Fatal(err)
-	}
-	raw.Data[0] ^= 1
-	if err := errors.Join(db.StoreLog(&raw), db.Close()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.open("n1"); !errors.Is(err, ErrChecksum) {
+func testOpenRefusesALockedLog(t *testing.T) {
+	dir := t.TempDir()
+	testStorage(t, dir, nil)
+	if _, err := openLog(dir); err == nil || !strings.Contains(err.Error(), "another process") {
 		t.Fatalf("err %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package consensus
+package logstore
 
 import (
 	"bytes"
@@ -24,63 +24,54 @@ const (
 // caught up with it. The new state may be beyond the snapshot's position. At no other time may the state be ahead of log and record.
 const installingFile = "installing"
 
-// beginInstall creates the mark, durably.
-func beginInstall(dir string) error {
+// BeginInstall creates the mark of an install, durably.
+func BeginInstall(dir string) error {
 	if err := durable.WriteFile(filepath.Join(dir, installingFile), nil); err != nil {
 		return fmt.Errorf("start installing snapshot: %w", err)
 	}
 	return nil
 }
 
-// endInstall deletes the mark. If a crash brings it back, it does no harm and is deleted again once log and state agree.
-func endInstall(dir string) error {
+// EndInstall deletes the mark. If a crash brings it back, it does no harm and is deleted again once log and state agree.
+func EndInstall(dir string) error {
 	if err := os.Remove(filepath.Join(dir, installingFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("finish installing snapshot: %w", err)
 	}
 	return nil
 }
 
-// isInstalling reports whether the mark is there.
-func isInstalling(dir string) (bool, error) {
-	_, err := os.Stat(filepath.Join(dir, installingFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
 // recordMagic begins a snapshot record; its last byte is the format's version.
 const recordMagic = "atollsn\x01"
 
-// record is what a snapshot consists of on disk: a position in the log that the state has reached, and the Raft configuration
+// Record is what a snapshot consists of on disk: a position in the log that the state has reached, and the Raft configuration
 // there. The state itself belongs to the state machine, and is at this position or beyond.
-type record struct {
-	index, term  uint64
-	servers      raft.Configuration
-	serversIndex uint64
-	// installed is set if the leader sent the snapshot. This node's log before it may have had other entries.
-	installed bool
+type Record struct {
+	Index, Term  uint64
+	Servers      raft.Configuration
+	ServersIndex uint64
+	// Installed is set if the leader sent the snapshot. This node's log before it may have had other entries.
+	Installed bool
 }
 
 // encode returns the file's content: magic, the numbers as 8 bytes each, flag,
 // configuration, and the checksum of all of it.
-func (r *record) encode() []byte {
+func (r *Record) encode() []byte {
 	body := []byte(recordMagic)
-	for _, n := range []uint64{r.index, r.term, r.serversIndex} {
+	for _, n := range []uint64{r.Index, r.Term, r.ServersIndex} {
 		body = binary.BigEndian.AppendUint64(body, n)
 	}
 	flag := byte(0)
-	if r.installed {
+	if r.Installed {
 		flag = 1
 	}
 	body = append(body, flag)
-	body = append(body, raft.EncodeConfiguration(r.servers)...)
-	return seal(nil, body)
+	body = append(body, raft.EncodeConfiguration(r.Servers)...)
+	return Seal(nil, body)
 }
 
 // decodeRecord is the reverse of encode.
-func decodeRecord(file []byte) (r *record, err error) {
-	body, err := unseal(nil, file)
+func decodeRecord(file []byte) (r *Record, err error) {
+	body, err := Unseal(nil, file)
 	if err != nil {
 		return nil, err
 	}
@@ -88,9 +79,9 @@ func decodeRecord(file []byte) (r *record, err error) {
 	if !ok || len(rest) < 3*8+1 || rest[24] > 1 {
 		return nil, errors.New("file has a format that this release does not know")
 	}
-	r = &record{
-		index: binary.BigEndian.Uint64(rest), term: binary.BigEndian.Uint64(rest[8:]),
-		serversIndex: binary.BigEndian.Uint64(rest[16:]), installed: rest[24] == 1,
+	r = &Record{
+		Index: binary.BigEndian.Uint64(rest), Term: binary.BigEndian.Uint64(rest[8:]),
+		ServersIndex: binary.BigEndian.Uint64(rest[16:]), Installed: rest[24] == 1,
 	}
 	// The decoder panics on what it can't read. A file from elsewhere may be like that in spite of a correct checksum.
 	defer func() {
@@ -98,12 +89,12 @@ func decodeRecord(file []byte) (r *record, err error) {
 			r, err = nil, fmt.Errorf("decode configuration: %v", p)
 		}
 	}()
-	r.servers = raft.DecodeConfiguration(rest[25:])
+	r.Servers = raft.DecodeConfiguration(rest[25:])
 	return r, nil
 }
 
 // loadRecord reads the record; nil if there is none.
-func loadRecord(dir string) (*record, error) {
+func loadRecord(dir string) (*Record, error) {
 	path := filepath.Join(dir, recordFile)
 	file, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -119,10 +110,22 @@ func loadRecord(dir string) (*record, error) {
 	return r, nil
 }
 
-// save replaces the record on disk, durably and atomically.
-func (r *record) save(dir string) error {
-	if err := durable.WriteFile(filepath.Join(dir, recordFile), r.encode()); err != nil {
+// Meta returns the record in the library's form.
+func (r *Record) Meta() *raft.SnapshotMeta {
+	return &raft.SnapshotMeta{
+		Version: raft.SnapshotVersionMax, ID: fmt.Sprintf("%d-%d", r.Term, r.Index), Index: r.Index, Term: r.Term,
+		Configuration: r.Servers, ConfigurationIndex: r.ServersIndex,
+	}
+}
+
+// Record returns the snapshot record; nil if there is none. The caller must not change it.
+func (s *Store) Record() *Record { return s.record.Load() }
+
+// SaveRecord replaces the snapshot record, durably and atomically. Calls must not overlap.
+func (s *Store) SaveRecord(r *Record) error {
+	if err := durable.WriteFile(filepath.Join(s.dir, recordFile), r.encode()); err != nil {
 		return fmt.Errorf("save snapshot record: %w", err)
 	}
+	s.record.Store(r)
 	return nil
 }

@@ -1,4 +1,4 @@
-package consensus
+package logstore
 
 import (
 	"runtime"
@@ -11,14 +11,14 @@ import (
 
 // measureSyncs returns what some calls of a function are taken to have waited for.
 func measureSyncs(write func()) (disk, processor time.Duration) {
-	syncs := newSyncTimes()
+	syncs := &SyncTimes{}
 	for range syncSamples {
 		end := syncs.measure(1)
 		write()
 		end()
 	}
-	disk, _ = syncs.estimates(syncTime.forDisk)
-	processor, _ = syncs.estimates(syncTime.forProcessor)
+	disk, _ = syncs.Estimates(SyncTime.ForDisk)
+	processor, _ = syncs.Estimates(SyncTime.ForProcessor)
 	return disk, processor
 }
 
@@ -45,5 +45,17 @@ func TestLackOfProcessorTimeIsNoSlowDisk(t *testing.T) {
 	}
 	if disk, processor := measureSyncs(runtime.Gosched); disk >= notableSync || processor < notableSync {
 		t.Errorf("a sync waits %s for the disk and %s for a processor", disk, processor)
+	}
+}
+
+func TestSyncTimesIgnoreOneStall(t *testing.T) {
+	syncs := &SyncTimes{}
+	for i, step := range []struct{ took, median, cautious time.Duration }{
+		{1, 0, 0}, {1, 1, 1}, {1, 1, 1}, {900, 1, 1}, {1, 1, 1}, {200, 1, 200}, {200, 200, 200}, {1, 200, 200}, {1, 1, 200},
+	} {
+		syncs.add(SyncTime{took: step.took})
+		if median, cautious := syncs.Estimates(SyncTime.Whole); median != step.median || cautious != step.cautious {
+			t.Errorf("after sync %d: median %d, cautious %d", i, median, cautious)
+		}
 	}
 }

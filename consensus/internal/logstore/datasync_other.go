@@ -1,6 +1,6 @@
 //go:build !linux
 
-package consensus
+package logstore
 
 import "os"
 

@@ -1,4 +1,4 @@
-package consensus
+package logstore
 
 import (
 	"errors"
@@ -15,6 +15,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/consensus/internal/life"
 )
 
 // logFile holds the log, the term and the vote. logTemp is its name while it is created.
@@ -33,26 +34,34 @@ const (
 	logCacheEntries = 256
 )
 
-// storage is all that a replica has on disk.
-type storage struct {
-	disk   *disk
-	logs   *logStore
-	cache  *raft.LogCache // on top of logs
-	stable *stableStore
-	// hasState is set if the node has been part of a cluster.
-	hasState bool
+// Package consensus exports these errors, and says what they mean.
+var (
+	ErrLogLost         = errors.New("the Raft log is lost")
+	ErrStateBehind     = errors.New("the state is behind the Raft log")
+	ErrChecksum        = errors.New("checksum mismatch")
+	ErrLogWriteTimeout = errors.New("write to the Raft log timed out")
+)
+
+// Config has the settings of consensus.Config that concern the log.
+type Config struct {
+	Dir          string
+	WriteTimeout time.Duration
+	WholeBlocks  func() bool
+	// Leftovers are the caller's temporary files in Dir, which Open deletes with its own.
+	Leftovers []string
+	// Wrap, if not nil, lets tests put a failing disk below the log.
+	Wrap func(Disk) Disk
 }
 
-// openStorage opens the log in dir and brings it in line with the snapshot record
-// and the state.
-func openStorage(cfg *Config, sm StateMachine, life *life) (s *storage, err error) {
+// Open opens the log, and brings it in line with the snapshot record and with a state that has reached the log index applied.
+func Open(cfg Config, applied uint64, life *life.Life) (s *Store, err error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create folder of the Raft log: %w", err)
 	}
 	if err := durable.SyncFolder(filepath.Dir(cfg.Dir)); err != nil {
 		return nil, fmt.Errorf("create folder of the Raft log: %w", err)
 	}
-	for _, leftover := range []string{incomingFile, recordTemp, logTemp, journalTemp, historyFile + durable.NewSuffix, installingFile + durable.NewSuffix} {
+	for _, leftover := range append([]string{recordTemp, logTemp, journalTemp, installingFile + durable.NewSuffix}, cfg.Leftovers...) {
 		if err := os.Remove(filepath.Join(cfg.Dir, leftover)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("delete a leftover of the last run: %w", err)
 		}
@@ -61,49 +70,33 @@ func openStorage(cfg *Config, sm StateMachine, life *life) (s *storage, err erro
 	if err != nil {
 		return nil, err
 	}
-	if cfg.WholeBlocks != nil {
-		db.journal.wholeBlocks = cfg.WholeBlocks
-	}
-	var lowest diskLog = db
-	if cfg.wrapLog != nil {
-		lowest = cfg.wrapLog(db)
-	}
+	db.journal.wholeBlocks = cfg.WholeBlocks
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, db.Close())
 		}
 	}()
-	d := &disk{diskLog: lowest, timeout: cfg.LogWriteTimeout, life: life, syncs: db.journal.syncs}
-	s = &storage{disk: d, logs: &logStore{disk: d}, stable: newStableStore(d)}
-	if s.cache, err = raft.NewLogCache(logCacheEntries, s.logs); err != nil {
+	d := &disk{Disk: db, timeout: cfg.WriteTimeout, life: life, syncs: &db.journal.syncs}
+	if cfg.Wrap != nil {
+		d.Disk = cfg.Wrap(db)
+	}
+	s = &Store{dir: cfg.Dir, disk: d, Stable: &StableStore{disk: d}, Syncs: d.syncs}
+	if s.Cache, err = raft.NewLogCache(logCacheEntries, s); err != nil {
 		return nil, fmt.Errorf("make log cache: %w", err)
 	}
 	r, err := loadRecord(cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
-	s.logs.record.Store(r)
-	// Reading damaged data ends the goroutine (life.fail), so this runs on one of its own.
-	if err := unlessFailed(life, func() error { return s.check(sm) }); err != nil {
+	s.record.Store(r)
+	// Reading damaged data ends the goroutine (life.Fail), so this runs on one of its own.
+	if err := life.Try(func() error { return s.check(applied) }); err != nil {
 		return nil, err
 	}
-	if err := unlessFailed(life, func() error { return s.checkEnd(cfg.Dir, sm) }); err != nil {
+	if err := life.Try(func() error { return s.checkEnd(applied) }); err != nil {
 		return nil, err
 	}
 	return s, nil
-}
-
-// openJournaledLog opens the log with its journal.
-func openJournaledLog(dir string) (*journaledLog, error) {
-	db, err := openLog(dir)
-	if err != nil {
-		return nil, err
-	}
-	log, err := openJournaled(dir, db)
-	if err != nil {
-		return nil, errors.Join(err, db.Close())
-	}
-	return log, nil
 }
 
 // openLog opens the log's file. A new one is created under another name first: bbolt does not survive a power failure while it
@@ -190,115 +183,76 @@ func openBolt(path string) (db *raftboltdb.BoltStore, err error) {
 }
 
 // check compares log, snapshot record and state, and refuses combinations that no crash can leave behind.
-func (s *storage) check(sm StateMachine) error {
-	first, err := s.disk.FirstIndex()
+func (s *Store) check(applied uint64) error {
+	first, last, err := s.bounds()
 	if err != nil {
 		return fmt.Errorf("read Raft log: %w", err)
 	}
-	last, err := s.disk.LastIndex()
+	term, err := s.Stable.Term()
 	if err != nil {
-		return fmt.Errorf("read Raft log: %w", err)
+		return err
 	}
-	term, err := s.stable.GetUint64([]byte(termKey))
-	if err != nil && err.Error() != notFound {
-		return fmt.Errorf("read term: %w", err)
-	}
-	applied, _ := sm.Applied()
-	s.hasState = last > 0 || term > 0
-	switch r := s.logs.record.Load(); {
-	case !s.hasState && r != nil:
-		return fmt.Errorf("%w: it had reached log index %d according to the snapshot record", ErrLogLost, r.index)
-	case !s.hasState && applied > 0:
+	s.HasState = last > 0 || term > 0
+	switch r := s.record.Load(); {
+	case !s.HasState && r != nil:
+		return fmt.Errorf("%w: it had reached log index %d according to the snapshot record", ErrLogLost, r.Index)
+	case !s.HasState && applied > 0:
 		return fmt.Errorf("%w: the state had reached log index %d", ErrLogLost, applied)
 	case r == nil && first > 1:
 		return fmt.Errorf("%w: it begins at log index %d, and there is no snapshot record for what came before", ErrLogLost, first)
 	case r == nil:
 		return nil
-	case applied < r.index:
-		return fmt.Errorf("%w: it is at log index %d, and the log no longer has the entries up to %d", ErrStateBehind, applied, r.index)
-	case first > r.index+1:
-		return fmt.Errorf("%w: it begins at log index %d, and the snapshot record ends at %d", ErrLogLost, first, r.index)
-	case r.installed:
-		return s.finishInstall(r, first, last)
-	case last < r.index:
-		return fmt.Errorf("%w: it ends at log index %d, before its own snapshot at %d", ErrLogLost, last, r.index)
+	case applied < r.Index:
+		return fmt.Errorf("%w: it is at log index %d, and the log no longer has the entries up to %d", ErrStateBehind, applied, r.Index)
+	case first > r.Index+1:
+		return fmt.Errorf("%w: it begins at log index %d, and the snapshot record ends at %d", ErrLogLost, first, r.Index)
+	case last < r.Index && r.Installed:
+		return s.Cache.DeleteRange(first, last) // The process ended before it had deleted the log that the snapshot replaced.
+	case last < r.Index:
+		return fmt.Errorf("%w: it ends at log index %d, before its own snapshot at %d", ErrLogLost, last, r.Index)
+	case first > r.Index:
+		return nil
 	default:
-		return s.checkRecordTerm(r, first)
+		return s.checkRecordTerm(r, first, last)
 	}
 }
 
 // checkEnd refuses a log that ends before the state. If the newest root page is damaged, bbolt uses the one before, which undoes one
 // write: entries that this node has acknowledged, or a vote.
-func (s *storage) checkEnd(dir string, sm StateMachine) error {
+func (s *Store) checkEnd(applied uint64) error {
 	last, err := s.disk.LastIndex()
 	if err != nil {
 		return fmt.Errorf("read Raft log: %w", err)
 	}
-	if r := s.logs.record.Load(); r != nil {
-		last = max(last, r.index)
+	if r := s.record.Load(); r != nil {
+		last = max(last, r.Index)
 	}
-	if applied, _ := sm.Applied(); applied <= last {
-		return endInstall(dir)
+	if applied <= last {
+		return EndInstall(s.dir)
 	}
-	installing, err := isInstalling(dir)
-	if err == nil && !installing {
-		applied, _ := sm.Applied()
-		err = fmt.Errorf("%w: it ends at log index %d, before the state at %d. %s", ErrLogLost, last, applied, startAnew)
+	_, err = os.Stat(filepath.Join(s.dir, installingFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: it ends at log index %d, before the state at %d. %s", ErrLogLost, last, applied, StartAnew)
 	}
 	return err
 }
 
-// startAnew tells operators what to do about a log that can't be trusted.
-const startAnew = "Start this node with an empty data folder: it will join as a new node under its old name"
+// StartAnew tells operators what to do about a log that can't be trusted.
+const StartAnew = "Start this node with an empty data folder: it will join as a new node under its old name"
 
-// finishInstall deletes a log that an installed snapshot replaced, if the process ended before it did that. Such a log does not have
-// the snapshot's last entry.
-func (s *storage) finishInstall(r *record, first, last uint64) error {
-	if last == 0 || first > r.index {
-		return nil // empty, or it begins after the snapshot
-	}
+// checkRecordTerm compares the record with its entry in the log. A log with another term there is deleted if an installed snapshot
+// has replaced it, and refused otherwise.
+func (s *Store) checkRecordTerm(r *Record, first, last uint64) error {
 	var entry raft.Log
-	if last >= r.index {
-		if err := s.logs.GetLog(r.index, &entry); err != nil {
-			return fmt.Errorf("read entry of the snapshot record: %w", err)
-		}
-		if entry.Term == r.term {
-			return nil
-		}
-	}
-	return s.cache.DeleteRange(first, last)
-}
-
-func (s *storage) checkRecordTerm(r *record, first uint64) error {
-	if first > r.index {
-		return nil
-	}
-	var entry raft.Log
-	if err := s.logs.GetLog(r.index, &entry); err != nil {
+	if err := s.GetLog(r.Index, &entry); err != nil {
 		return fmt.Errorf("read entry of the snapshot record: %w", err)
 	}
-	if entry.Term != r.term {
+	if entry.Term != r.Term && r.Installed {
+		return s.Cache.DeleteRange(first, last)
+	}
+	if entry.Term != r.Term {
 		return fmt.Errorf("%w: its entry at log index %d has term %d, and its own snapshot says %d",
-			ErrLogLost, entry.Index, entry.Term, r.term)
+			ErrLogLost, entry.Index, entry.Term, r.Term)
 	}
 	return nil
-}
-
-// unlessFailed runs f on a goroutine of its own, which life.fail may end. It returns that failure, the error of f, or its panic.
-func unlessFailed(life *life, f func() error) (err error) {
-	done := make(chan struct{})
-	go func() { // waited for below
-		defer close(done)
-		defer func() {
-			if p := recover(); p != nil {
-				err = fmt.Errorf("panic: %v", p)
-			}
-		}()
-		err = f()
-	}()
-	<-done
-	if failure := life.failure(); failure != nil {
-		return failure
-	}
-	return err
 }

@@ -1,4 +1,4 @@
-package consensus
+package logstore
 
 import (
 	"crypto/rand"
@@ -44,33 +44,43 @@ type journaledLog struct {
 	turn, before []*raft.Log
 }
 
-// openJournaled opens db's journal in dir, or creates one, and moves its entries to db.
+// openJournaledLog opens raft-boltdb and its journal in dir, or creates them, and moves the journal's entries to raft-boltdb.
 // Errors: ErrLogLost, ErrChecksum.
-func openJournaled(dir string, db *raftboltdb.BoltStore) (*journaledLog, error) {
-	salt, err := journalSalt(dir, db)
+func openJournaledLog(dir string) (*journaledLog, error) {
+	db, err := openLog(dir)
 	if err != nil {
-		return nil, fmt.Errorf("open journal of the Raft log: %w", advised(err))
+		return nil, err
 	}
-	j, err := openJournal(dir, salt)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w: its journal is missing: %w", ErrLogLost, err)
-	}
+	j, err := journalOf(dir, db)
 	if err != nil {
-		return nil, fmt.Errorf("open journal of the Raft log: %w", advised(err))
+		return nil, errors.Join(fmt.Errorf("open journal of the Raft log: %w", advised(err)), db.Close())
 	}
 	moved := make(chan struct{})
 	close(moved)
 	l := &journaledLog{BoltStore: db, journal: j, moved: moved}
 	if err := l.recover(); err != nil {
-		return nil, errors.Join(fmt.Errorf("recover journal %s: %w", j.file.Name(), advised(err)), j.close())
+		return nil, errors.Join(fmt.Errorf("recover journal %s: %w", j.file.Name(), advised(err)), j.file.Close(), db.Close())
 	}
 	return l, nil
+}
+
+// journalOf opens db's journal, or creates one.
+func journalOf(dir string, db *raftboltdb.BoltStore) (*journal, error) {
+	salt, err := journalSalt(dir, db)
+	if err != nil {
+		return nil, err
+	}
+	j, err := openJournal(dir, salt)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: its journal is missing: %w", ErrLogLost, err)
+	}
+	return j, err
 }
 
 // advised adds what to do about a log that can't be trusted any more.
 func advised(err error) error {
 	if errors.Is(err, ErrChecksum) || errors.Is(err, ErrLogLost) {
-		return fmt.Errorf("%w. %s", err, startAnew)
+		return fmt.Errorf("%w. %s", err, StartAnew)
 	}
 	return err
 }
@@ -79,7 +89,7 @@ func advised(err error) error {
 func journalSalt(dir string, db *raftboltdb.BoltStore) ([]byte, error) {
 	sealed, err := db.Get([]byte(saltKey))
 	if err == nil {
-		return unseal([]byte(saltKey), sealed)
+		return Unseal([]byte(saltKey), sealed)
 	}
 	if err.Error() != notFound {
 		return nil, err
@@ -92,7 +102,7 @@ func journalSalt(dir string, db *raftboltdb.BoltStore) ([]byte, error) {
 	if err := createJournal(dir, salt); err != nil {
 		return nil, err
 	}
-	return salt, db.Set([]byte(saltKey), seal([]byte(saltKey), salt))
+	return salt, db.Set([]byte(saltKey), Seal([]byte(saltKey), salt))
 }
 
 // checkUnused refuses a journal whose log is gone. One that was never used is left from a process that ended just after
@@ -109,7 +119,7 @@ func checkUnused(dir string) error {
 	if err == nil && j.epoch > 0 {
 		err = fmt.Errorf("%w: only its journal is left", ErrLogLost)
 	}
-	return errors.Join(err, j.close())
+	return errors.Join(err, j.file.Close())
 }
 
 // recover moves the journal's entries to raft-boltdb, which may have some of them already.
@@ -371,5 +381,5 @@ func (l *journaledLog) Close() error {
 		err = l.empty(nil)
 	}
 	<-l.moved
-	return errors.Join(err, l.journal.close(), l.BoltStore.Close())
+	return errors.Join(err, l.journal.file.Close(), l.BoltStore.Close())
 }
