@@ -196,8 +196,7 @@ func (n *testNode) kill() {
 	n.localReads.close()
 	n.leaderReads.close()
 	n.stopServing()
-	n.guard.history.close()
-	n.guard.commits.close()
+	n.guard.Abandon()
 	n.storage.Close()
 	n.machine.Close()
 	n.stop = nil

@@ -36,7 +36,7 @@ type Config struct {
 	// first release can't read such a journal, so it must return false as long as a downgrade to that is possible. It is called for each
 	// append. Nil for never.
 	WholeBlocks func() bool
-	// GuardRollbacks reports whether all members know the guard against rollbacks (DESIGN.md), which adds files to Dir. Once it has
+	// GuardRollbacks reports whether all members know the guard against rollbacks (internal/guard), which adds files to Dir. Once it has
 	// returned true, the guard stays on. It is called for each message until then. Nil for never.
 	GuardRollbacks func() bool
 	// CaughtUp is called when this node has caught up after a rollback. It must not block. It may be nil.

@@ -29,6 +29,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/consensus/internal/guard"
 	"github.com/atollregistry/atoll/consensus/internal/life"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
 	"github.com/atollregistry/atoll/consensus/loop"
@@ -122,7 +123,7 @@ type Replica struct {
 	handover   handover
 	impairment impairment
 	autopilot  *pilot
-	guard      *guard
+	guard      *guard.Guard
 	// slowestPreVote is the longest time, in nanoseconds, that a voter has taken to answer since this node last had a leader.
 	slowestPreVote atomic.Int64
 	// lastReadIndex is the log index that a read has last had to wait for.
@@ -164,7 +165,13 @@ func Open(cfg Config, sm StateMachine, network Network) (r *Replica, err error) 
 	if cfg.MustHaveState && !r.storage.HasState {
 		return nil, errors.Join(fmt.Errorf("%w: this node was a member of a cluster and must not vote without its log. %s", ErrLogLost, logstore.StartAnew), r.storage.Close())
 	}
-	if r.guard, err = openGuard(r, sm); err != nil {
+	r.guard, err = guard.Open(guard.Config{
+		NodeID: cfg.NodeID, Dir: cfg.Dir, HeartbeatTimeout: cfg.HeartbeatTimeout, ConfirmTimeout: cfg.ConfirmTimeout, Logger: cfg.Logger,
+		GroupID: cfg.GroupID, GuardRollbacks: cfg.GuardRollbacks, CaughtUp: cfg.CaughtUp, Whereabouts: cfg.Whereabouts,
+		Life: r.life, Log: r.storage, Conn: network.Conn, Applied: sm.Applied, LastEntry: r.lastEntry,
+		Servers: r.servers, IsLed: r.IsLed, Leads: r.leads, Confirm: r.confirm,
+	})
+	if err != nil {
 		return nil, errors.Join(err, r.storage.Close())
 	}
 	index, _ := sm.Applied()
@@ -188,7 +195,7 @@ func openStorage(cfg *Config, sm StateMachine, life *life.Life) (*logstore.Store
 	applied, _ := sm.Applied()
 	return logstore.Open(logstore.Config{
 		Dir: cfg.Dir, WriteTimeout: cfg.LogWriteTimeout, WholeBlocks: cfg.WholeBlocks, Wrap: cfg.wrapLog,
-		Leftovers: []string{incomingFile, historyFile + durable.NewSuffix},
+		Leftovers: []string{incomingFile, guard.HistoryFile + durable.NewSuffix},
 	}, applied, life)
 }
 
@@ -204,15 +211,16 @@ func (r *Replica) start(sm StateMachine) error {
 		r.streams.receiveState = func(conn net.Conn) error { return snapshots.receiveState(conn, r.cfg.Streamer) }
 	}
 	snapshots.installing.Store(true) // until the first entry is applied
-	machine := &fsm{sm: sm, applied: r.applied, snapshots: snapshots, logs: s, life: r.life, commits: &r.guard.commits}
+	machine := &fsm{sm: sm, applied: r.applied, snapshots: snapshots, logs: s, life: r.life, guard: r.guard}
 	r.backing = &backing{hasJustEntered: r.hasJustEntered}
-	transport := newTransport(&r.cfg, r.streams, r.guard, r.backing)
+	transport := newTransport(r)
 	r.commitNotices = newCommitNotices(s, transport.inbox, r.life.Over)
 	s.Stored = r.commitNotices.stored
 	// The library panics if it can't read an entry here.
 	err := r.life.Try(func() (err error) {
 		s.Stable.ForgetCandidate()
 		r.raft, err = raft.NewRaft(r.cfg.raft(), machine, s.Cache, s.Stable, snapshots, transport)
+		r.guard.Raft = r.raft
 		return err
 	})
 	if err != nil {
@@ -265,7 +273,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	running.Go(func() { r.watchSilence(ctx) })
 	running.Go(func() { r.watchCandidacy(ctx) })
 	running.Go(func() { r.watchImpairment(ctx) })
-	running.Go(func() { r.guard.run(ctx) })
+	running.Go(func() { r.guard.Run(ctx, r.applied.index) })
 	running.Go(func() { r.adaptTimeouts(ctx) })
 	running.Go(func() { r.adaptTrailingLogs(ctx) })
 	running.Go(func() { r.autopilot.run(ctx) })
@@ -302,7 +310,7 @@ func (r *Replica) Close(ctx context.Context) error {
 		_ = ended.Error()     // it has none
 		r.localReads.close()
 		r.leaderReads.close()
-		r.guard.close()
+		r.guard.Close()
 		closed = r.storage.Close()
 	}()
 	select {

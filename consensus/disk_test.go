@@ -18,10 +18,11 @@ import (
 
 // The files in Config.Dir that tests read or damage.
 const (
-	logFile     = "raft.db"
-	journalFile = "journal"
-	recordFile  = "snapshot"
-	recordTemp  = "snapshot.new"
+	committedFile = "committed"
+	logFile       = "raft.db"
+	journalFile   = "journal"
+	recordFile    = "snapshot"
+	recordTemp    = "snapshot.new"
 )
 
 // testStorage opens the log without Raft.

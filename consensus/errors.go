@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/atollregistry/atoll/consensus/internal/guard"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
 )
 
@@ -42,7 +43,7 @@ var (
 	ErrStateAhead = errors.New("the state is ahead of the Raft log")
 	// ErrWritesLost means that this node has committed entries which its cluster lacks, because other nodes were rolled back
 	// unnoticed. Its log and state are unchanged, and it must not follow the cluster with them.
-	ErrWritesLost = errors.New("this node has acknowledged writes that its cluster has lost")
+	ErrWritesLost = guard.ErrWritesLost
 	// ErrChecksum means that what was read from disk is not what was written.
 	ErrChecksum = logstore.ErrChecksum
 	// ErrLogDiverged means that a snapshot replaced entries which this node had

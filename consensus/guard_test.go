@@ -7,14 +7,16 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/internal/guard"
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/proto"
@@ -45,13 +47,16 @@ func (c *cluster) write(command string) {
 	c.agree()
 	waittest.For(c.t, testTimeout, "all nodes have saved what the others have", func() bool {
 		for _, node := range c.nodes {
-			_, saved := node.guard.history.get()
+			_, saved := node.guard.History()
 			for _, other := range c.nodes {
 				if other == node || node.stop == nil || other.stop == nil {
 					continue
 				}
-				now, _ := other.guard.history.get()
-				if mark := watermarkOf(saved.Watermarks, other.id); mark.GetStart() != now.Start || mark.Committed.GetIndex() != other.guard.committed().Index {
+				now, _ := other.guard.History()
+				isCurrent := func(mark *proto.Watermark) bool {
+					return mark.NodeId == other.id && mark.Start == now.Start && mark.Committed.GetIndex() == other.guard.Committed().Index
+				}
+				if !slices.ContainsFunc(saved.Watermarks, isCurrent) {
 					return false
 				}
 			}
@@ -201,20 +206,25 @@ func testBestLogWinsFromALowerTerm(t *testing.T) {
 	c.nodes["n2"].kill()
 	c.nodes["n3"].kill()
 	n1 := c.nodes["n1"]
-	n1.guard.history.change(func(now *proto.RaftHistory) {
-		now.Watermarks = []*proto.Watermark{{NodeId: "n2", Start: 9}, {NodeId: "n3", Start: 9}}
-	})
-	if err := errors.Join(n1.guard.history.save(), n1.storage.Stable.SetTerm(n1.raft.CurrentTerm()+9)); err != nil {
+	if err := n1.storage.Stable.SetTerm(n1.raft.CurrentTerm() + 9); err != nil {
 		t.Fatal(err)
 	}
 	n1.kill()
+	history, _ := n1.guard.History()
+	history = pb.CloneOf(history)
+	history.Watermarks = []*proto.Watermark{{NodeId: "n2", Start: 9}, {NodeId: "n3", Start: 9}}
+	body, err := pb.Marshal(history)
+	content := logstore.Seal([]byte(guard.HistoryFile), body)
+	if err := errors.Join(err, os.WriteFile(filepath.Join(n1.cfg.Dir, guard.HistoryFile), content, 0o600)); err != nil {
+		t.Fatal(err)
+	}
 	c.start("n2")
 	c.start("n3")
 	c.insist(c.leader(), "acknowledged")
 	c.start("n1")
 	waittest.For(t, testTimeout, "n2 and n3 have been through a rollback", func() bool {
-		n2, _ := c.nodes["n2"].guard.history.get()
-		n3, _ := c.nodes["n3"].guard.history.get()
+		n2, _ := c.nodes["n2"].guard.History()
+		n3, _ := c.nodes["n3"].guard.History()
 		return n2.Generation > 0 && n3.Generation > 0
 	})
 	c.awaitSound("acknowledged")
@@ -246,7 +256,7 @@ func testCrashesAreNoRollbacks(t *testing.T) {
 	}
 	c.write("last")
 	for _, node := range c.nodes {
-		if now, _ := node.guard.history.get(); now.Generation != 0 || node.guard.checkSound() != nil || node.failure() != nil {
+		if now, _ := node.guard.History(); now.Generation != 0 || node.guard.CheckSound() != nil || node.failure() != nil {
 			t.Errorf("%s has failed with %v, or was taken for rolled back: %v", node.id, node.failure(), now)
 		}
 	}
@@ -268,7 +278,7 @@ func (c *cluster) mustKeepLostWrites(id, command string) {
 	if err := node.failure(); !errors.Is(err, ErrWritesLost) {
 		c.t.Fatalf("%s has stopped with %v", id, err)
 	}
-	if _, err := node.storage.StoredBytes(node.guard.committed().Index); err != nil || !strings.HasSuffix(node.machine.dump(), " "+command+"\n") {
+	if _, err := node.storage.StoredBytes(node.guard.Committed().Index); err != nil || !strings.HasSuffix(node.machine.dump(), " "+command+"\n") {
 		c.t.Errorf("%s has lost its last entry (%v), or its state has changed:\n%s", id, err, node.machine.dump())
 	}
 	node.kill()
@@ -361,7 +371,7 @@ func TestNodeWithLostWritesLeavesTheOthersTheirLeader(t *testing.T) {
 					t.Errorf("%s led term %d, and now %s leads term %d", leader.id, term, c.leader().id, leader.raft.CurrentTerm())
 				}
 				for _, id := range []string{"n2", "n3"} {
-					if now, _ := c.nodes[id].guard.history.get(); now.Generation != 0 || now.NextGeneration != 0 {
+					if now, _ := c.nodes[id].guard.History(); now.Generation != 0 || now.NextGeneration != 0 {
 						t.Errorf("%s has stopped counting for a quorum", id)
 					}
 				}
@@ -379,46 +389,23 @@ func testProcessThatHasForgottenRestarts(t *testing.T) {
 	c := form(t, 3, nil)
 	c.write("acknowledged")
 	node := c.followers()[0]
-	mark := pb.CloneOf(node.guard.describe("").Own)
+	answer := node.guard.Answer(&proto.CompareHistoryRequest{})
+	mark := pb.CloneOf(answer.Own)
 	mark.Committed.Index += 100
-	node.guard.hear(&proto.CompareHistoryRequest{CallerId: c.leader().id, Watermarks: []*proto.Watermark{mark}})
-	node.guard.takeClearance(&proto.Clearance{MayVote: true})
-	if err := node.guard.checkTerm(node.raft.CurrentTerm()); err == nil {
+	node.guard.Answer(&proto.CompareHistoryRequest{CallerId: c.leader().id, Watermarks: []*proto.Watermark{mark}})
+	node.guard.Answer(&proto.CompareHistoryRequest{Process: answer.Process, Clearance: &proto.Clearance{MayVote: true}})
+	if err := node.guard.CheckTerm(node.raft.CurrentTerm()); err == nil {
 		t.Error("the process may lead or follow while it saves its history")
 	}
-	node.mustFail(t, errProcessRolledBack)
+	node.mustFail(t, nil)
+	if err := node.failure(); !strings.Contains(err.Error(), "rolled back while it ran") {
+		t.Errorf("the node has stopped with %v", err)
+	}
 	node.kill()
 	c.start(node.id)
 	c.awaitSound("acknowledged")
-	if now, _ := c.nodes[node.id].guard.history.get(); now.Generation != 1 {
+	if now, _ := c.nodes[node.id].guard.History(); now.Generation != 1 {
 		t.Errorf("the node has not gone through a rollback: %v", now)
-	}
-}
-
-// Only a leader that was reset within its term sends another entry with the same term and log index.
-func TestFollowerRefusesAFork(t *testing.T) { nettest.Run(t, testFollowerRefusesAFork) }
-
-func testFollowerRefusesAFork(t *testing.T) {
-	c := form(t, 3, nil)
-	c.write("first")
-	node := c.followers()[0]
-	var entry raft.Log
-	if err := node.storage.Cache.GetLog(node.guard.committed().Index, &entry); err != nil {
-		t.Fatal(err)
-	}
-	if err := node.guard.checkEntries(node.raft.CurrentTerm(), []*raft.Log{&entry}); err != nil {
-		t.Errorf("the same entry again: %v", err)
-	}
-	entry.Data = []byte("second")
-	if err := node.guard.checkEntries(node.raft.CurrentTerm(), []*raft.Log{&entry}); !errors.Is(err, errFork) {
-		t.Errorf("another entry: %v", err)
-	}
-	entry.Term++
-	if err := node.guard.checkEntries(node.raft.CurrentTerm(), []*raft.Log{&entry}); !errors.Is(err, errUnchecked) {
-		t.Errorf("an entry of another term in the place of a committed one: %v", err)
-	}
-	if err := node.guard.checkEntries(node.raft.CurrentTerm()-1, []*raft.Log{&entry}); err != nil {
-		t.Errorf("the same from a deposed leader: %v", err)
 	}
 }
 
@@ -428,7 +415,7 @@ func testDamagedHistoryIsReplaced(t *testing.T) {
 	c := form(t, 3, nil)
 	c.write("acknowledged")
 	c.nodes["n2"].kill()
-	if err := os.WriteFile(filepath.Join(c.dir, "n2", "raft", historyFile), []byte("damaged"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(c.dir, "n2", "raft", guard.HistoryFile), []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	c.start("n2")
@@ -443,12 +430,7 @@ func testGuardWaitsForAllMembers(t *testing.T) {
 	c := form(t, 3, func(cfg *Config) { cfg.GuardRollbacks = on.Load })
 	c.insist(c.leader(), "before")
 	c.agree()
-	// A refusal would make the sender compare histories, which turns the guard on.
-	node := c.followers()[0]
-	if err := node.guard.checkEntries(node.raft.CurrentTerm(), []*raft.Log{{Index: node.guard.committed().Index, Term: 1}}); err != nil {
-		t.Errorf("the guard refuses entries: %v", err)
-	}
-	for _, file := range []string{historyFile, committedFile} {
+	for _, file := range []string{guard.HistoryFile, committedFile} {
 		if found, _ := filepath.Glob(filepath.Join(c.dir, "*", "raft", file)); len(found) > 0 {
 			t.Errorf("there are %s", found)
 		}

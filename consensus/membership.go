@@ -142,3 +142,22 @@ func (r *Replica) askStats(ctx context.Context, servers []raft.Server) map[raft.
 	}
 	return all
 }
+
+// ContinueWithout lets nodes that were rolled back vote although the voters with those ids don't answer. Whatever only those
+// had is given up. It returns when this node has a leader. Error: ErrNoQuorum, if other voters are silent too, or too few are left.
+func (r *Replica) ContinueWithout(ctx context.Context, gone []string) error {
+	_, _, needed := r.electorate()
+	offerClearance, err := r.guard.ClearWithout(ctx, gone, needed)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrNoQuorum, err)
+	}
+	r.log.Warn().Strs("without", gone).Msg("an operator lets the nodes that were rolled back vote")
+	for !r.IsLed() {
+		elected := r.election.Next()
+		offerClearance()
+		if err := r.pause(ctx, elected); err != nil {
+			return fmt.Errorf("%w: no leader was elected: %w", ErrNoQuorum, err)
+		}
+	}
+	return nil
+}

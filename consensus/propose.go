@@ -88,7 +88,7 @@ func (r *Replica) proposeHere(ctx context.Context, command []byte) ([]byte, uint
 // appendEntry hands an entry to Raft and waits until it is applied here. ErrNotLeader means that the entry was definitely not
 // appended, ErrOutcomeUnknown that it may have been.
 func (r *Replica) appendEntry(ctx context.Context, data []byte) (outcome, error) {
-	if err := r.guard.checkTerm(r.raft.CurrentTerm()); err != nil {
+	if err := r.guard.CheckTerm(r.raft.CurrentTerm()); err != nil {
 		return outcome{}, fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
 	select {

@@ -79,7 +79,7 @@ func (r *Replica) fetchIndex(ctx context.Context) (uint64, error) {
 	defer cancel()
 	// The term is read after all waiting readers have called ReadIndex.
 	request := &proto.ReadIndexRequest{Term: r.raft.CurrentTerm(), NodeId: r.cfg.NodeID}
-	if r.guard.checkSound() != nil {
+	if r.guard.CheckSound() != nil {
 		request.Term = 0 // This node confirms no leader.
 	}
 	response, err := proto.NewConsensusClient(conn).ReadIndex(ctx, request)
@@ -96,7 +96,7 @@ func (r *Replica) provenIndex(ctx context.Context) (uint64, error) {
 	if !r.leads(term) {
 		return 0, fmt.Errorf("%w of a term whose first entry is applied", ErrNotLeader)
 	}
-	if err := r.guard.checkSound(); err != nil {
+	if err := r.guard.CheckSound(); err != nil {
 		return 0, err
 	}
 	index := r.raft.CommitIndex()
@@ -113,7 +113,7 @@ func (r *Replica) provenIndex(ctx context.Context) (uint64, error) {
 // in a group of three, no others are asked. Otherwise it returns 0.
 func (r *Replica) witnessedIndex(node string, term uint64) uint64 {
 	open, _ := r.lead.get()
-	if node == r.cfg.NodeID || open != term || !r.leads(term) || r.guard.checkSound() != nil {
+	if node == r.cfg.NodeID || open != term || !r.leads(term) || r.guard.CheckSound() != nil {
 		return 0
 	}
 	index := r.raft.CommitIndex()

@@ -9,8 +9,10 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/internal/guard"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // failedAppends counts the lines in which the library says that it could not send entries. It pauses longer after each.
@@ -26,9 +28,11 @@ func (f *failedAppends) Write(line []byte) (int, error) {
 // A follower that the guard keeps waiting takes no entries meanwhile, and does not have to sit out the library's pause afterwards.
 func TestRefusalsDoNotLengthenTheLibrarysPause(t *testing.T) {
 	t.Parallel()
-	for name, refuse := range map[string]func(*guard){
-		"rolled back": func(g *guard) { g.markRolledBack(0) },
-		"unchecked":   (*guard).forgetCheck,
+	for name, refuse := range map[string]func(*guard.Guard){
+		"rolled back": func(g *guard.Guard) {
+			g.Answer(&proto.CompareHistoryRequest{Watermarks: []*proto.Watermark{{NodeId: "n2", Start: 9}}})
+		},
+		"unchecked": (*guard.Guard).ForgetCheck,
 	} {
 		nettest.Subtest(t, name, func(t *testing.T) {
 			var failed failedAppends

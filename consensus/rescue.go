@@ -1,15 +1,12 @@
 package consensus
 
+import "github.com/atollregistry/atoll/consensus/internal/guard"
+
 // What a rescue needs of a node that has stopped with ErrWritesLost.
 
 // HasLostWrites reports whether Open would fail with ErrWritesLost. It changes nothing, and needs only Dir and GroupID in cfg.
 func HasLostWrites(cfg Config) (bool, error) {
-	history, _, err := openHistory(&cfg)
-	if err != nil {
-		return false, err
-	}
-	now, _ := history.get()
-	return now.LostWrites, nil
+	return guard.HasLostWrites(guard.Config{Dir: cfg.Dir, GroupID: cfg.GroupID, Logger: cfg.Logger})
 }
 
 // ApplyAll applies the whole log to the state, committed or not: a follower may not have heard that its last entries were

@@ -14,13 +14,14 @@ import (
 // service answers the other replicas. It never forwards a call to a third node; the caller decides whether to try another one.
 type service struct {
 	proto.UnimplementedConsensusServer
+	proto.UnimplementedHistoryServer
 	replica *Replica
 }
 
 // Register adds the Consensus and History services to a gRPC server. They work before Run, and refuse all calls after Close.
 func (r *Replica) Register(s grpc.ServiceRegistrar) {
 	proto.RegisterConsensusServer(s, &service{replica: r})
-	proto.RegisterHistoryServer(s, &historyService{replica: r})
+	proto.RegisterHistoryServer(s, &service{replica: r})
 }
 
 // Propose appends a command if this node leads.
@@ -60,10 +61,21 @@ func (s *service) ConfirmTerm(_ context.Context, _ *proto.ConfirmTermRequest) (*
 	if s.replica.isOver() {
 		return nil, toStatus(ErrClosed)
 	}
-	if err := s.replica.guard.checkSound(); err != nil {
+	if err := s.replica.guard.CheckSound(); err != nil {
 		return nil, toStatus(err)
 	}
 	return &proto.ConfirmTermResponse{Term: s.replica.raft.CurrentTerm(), NodeId: s.replica.cfg.NodeID}, nil
+}
+
+// CompareHistory answers the guard of another node.
+func (s *service) CompareHistory(_ context.Context, request *proto.CompareHistoryRequest) (*proto.CompareHistoryResponse, error) {
+	if s.replica.isOver() {
+		return nil, toStatus(ErrClosed)
+	}
+	if request.NodeId != s.replica.cfg.NodeID {
+		return nil, toStatus(errOtherNode)
+	}
+	return s.replica.guard.Answer(request), nil
 }
 
 // RaftStats returns how far this node's log and state are.

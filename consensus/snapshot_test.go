@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/internal/guard"
 	"github.com/atollregistry/atoll/consensus/internal/life"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
 	"github.com/atollregistry/atoll/consensus/nettest"
@@ -306,7 +307,7 @@ func TestReplacedLogIsDropped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		machine := &fsm{sm: sm, applied: newProgress(0), snapshots: store, logs: s, life: life, commits: &commitWriter{}}
+		machine := &fsm{sm: sm, applied: newProgress(0), snapshots: store, logs: s, life: life, guard: &guard.Guard{}}
 		isolated(func() {
 			if err := machine.Restore(incoming); err != nil || test.ends {
 				t.Errorf("last %d: err %v", test.last, err)

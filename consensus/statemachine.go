@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/internal/guard"
 	"github.com/atollregistry/atoll/consensus/internal/life"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
 )
@@ -19,7 +20,7 @@ type fsm struct {
 	snapshots *snapshotStore
 	logs      *logstore.Store
 	life      *life.Life
-	commits   *commitWriter
+	guard     *guard.Guard
 	// closing is set once the state machine has returned ErrClosed.
 	closing bool
 }
@@ -42,7 +43,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	if f.closing {
 		return f.abandon(logs)
 	}
-	f.commits.note(logs)
+	f.guard.NoteCommitted(logs)
 	index, term := f.sm.Applied()
 	entries := make([]Entry, len(logs))
 	for i, log := range logs {
@@ -105,7 +106,7 @@ func (f *fsm) Restore(state io.ReadCloser) error {
 	}
 	index, _ := f.sm.Applied()
 	f.applied.advance(index)
-	f.commits.restored()
+	f.guard.NoteRestored()
 	return f.dropLog(r)
 }
 

@@ -65,7 +65,7 @@ func (r *Replica) Status() Status {
 			seen := view.Servers[server.ID]
 			member.Healthy, member.LastContact, member.LastLogIndex = seen.Health.Healthy, seen.Stats.LastContact, seen.Stats.LastIndex
 		}
-		r.guard.tellOf(&member)
+		member.RolledBack, member.LostWrites, member.Silent = r.guard.Standing(server.ID)
 		status.Members = append(status.Members, member)
 	}
 	slices.SortFunc(status.Members, byID)
@@ -73,20 +73,7 @@ func (r *Replica) Status() Status {
 }
 
 // RolledBack reports whether this node was rolled back and has not caught up.
-func (r *Replica) RolledBack() bool { return r.guard.isRolledBack() }
-
-// tellOf adds what the guard knows of a member.
-func (g *guard) tellOf(member *Member) {
-	if member.ID == g.replica.cfg.NodeID {
-		now, _ := g.history.get()
-		member.RolledBack, member.LostWrites = now.NextGeneration != 0, now.LostWrites
-		return
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	answer, asked := g.answers[raft.ServerID(member.ID)]
-	member.RolledBack, member.LostWrites, member.Silent = answer.GetRolledBack(), time.Since(g.lostAt[raft.ServerID(member.ID)]) < lostMemory, asked && answer == nil
-}
+func (r *Replica) RolledBack() bool { return r.guard.IsRolledBack() }
 
 func byID(a, b Member) int { return cmp.Compare(a.ID, b.ID) }
 

@@ -48,7 +48,7 @@ type ReceivedState interface {
 
 // sendSnapshot brings a node up to a snapshot's position.
 func (t transport) sendSnapshot(to raft.Server, args raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, out *outgoing) (err error) {
-	r := t.guard.replica
+	r := t.replica
 	address := nodeAt(to.ID, to.Address)
 	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.NetworkTimeout)
 	defer cancel()

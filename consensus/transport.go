@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/internal/guard"
 )
 
 const (
@@ -31,8 +33,7 @@ type transport struct {
 	streams  *streams
 	// inbox has the messages for Raft: those of other nodes, and those that this one makes itself.
 	inbox   chan raft.RPC
-	guard   *guard
-	backing *backing
+	replica *Replica
 }
 
 var _ raft.WithPreVote = transport{}
@@ -62,9 +63,13 @@ func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, ar
 // appendPatiently sends entries again while the guard has them wait, for as long as an unreachable node is dialled and for the same
 // reason: the library's pause after many failures would keep a follower waiting when it is admitted. It has no such pause for heartbeats.
 func (t transport) appendPatiently(to raft.Server, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	send := func() error { return t.NetworkTransport.AppendEntries(to.ID, nodeAt(to.ID, to.Address), args, resp) }
 	for deadline := time.Now().Add(dialPatience); ; {
-		held, err := t.appendChecked(to, args, resp)
-		if !held || isHeartbeat(args) || time.Until(deadline) < dialInterval {
+		if args.Term == t.replica.impairment.resignedTerm.Load() {
+			return errImpaired
+		}
+		held, err := t.replica.guard.SendEntries(to, args.Term, resp, send)
+		if !held || guard.IsHeartbeat(args) || time.Until(deadline) < dialInterval {
 			return err
 		}
 		select {
@@ -72,40 +77,10 @@ func (t transport) appendPatiently(to raft.Server, args *raft.AppendEntriesReque
 		case <-t.streams.closing:
 			return err
 		}
-		if !t.guard.replica.leads(args.Term) || t.streams.configured(string(to.ID), "") != string(to.Address) {
+		if !t.replica.leads(args.Term) || t.streams.configured(string(to.ID), "") != string(to.Address) {
 			return err
 		}
 	}
-}
-
-// appendChecked sends entries, and first has the guard check the follower if that asks for it. held says that the error is the
-// guard's, and may pass with a clearance or a check.
-func (t transport) appendChecked(to raft.Server, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (held bool, err error) {
-	if args.Term == t.guard.replica.impairment.resignedTerm.Load() {
-		return false, errImpaired
-	}
-	if err := t.guard.checkTerm(args.Term); err != nil {
-		return errors.Is(err, errRolledBack), err
-	}
-	err = t.NetworkTransport.AppendEntries(to.ID, nodeAt(to.ID, to.Address), args, resp)
-	if isAnswer(err, errUnchecked) {
-		if err := t.guard.checkFollower(to, args.Term); err != nil {
-			return !errors.Is(err, ErrWritesLost), err
-		}
-		err = t.NetworkTransport.AppendEntries(to.ID, nodeAt(to.ID, to.Address), args, resp)
-	}
-	if err == nil && resp.Term > args.Term && t.guard.isOn() { // This answer would depose the leader.
-		return false, t.guard.checkFollower(to, args.Term)
-	}
-	if isAnswer(err, errFork) {
-		t.guard.restart()
-	}
-	return isAnswer(err, errUnchecked) || isAnswer(err, errRolledBack), err
-}
-
-// isHeartbeat reports whether a message says nothing about the log.
-func isHeartbeat(request *raft.AppendEntriesRequest) bool {
-	return request.PrevLogEntry == 0 && len(request.Entries) == 0
 }
 
 // SetHeartbeatHandler implements raft.Transport. The library handles heartbeats beside its main loop, so that a slow disk does
@@ -113,7 +88,7 @@ func isHeartbeat(request *raft.AppendEntriesRequest) bool {
 // successor's term, or an older term be written last. So these wait in line like any other message.
 func (t transport) SetHeartbeatHandler(atOnce func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(heartbeat raft.RPC) {
-		if !t.guard.admits(heartbeat) {
+		if !t.replica.guard.Admits(heartbeat) {
 			return
 		}
 		r := t.streams.raft.Load()
@@ -138,19 +113,19 @@ func (t transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args
 
 // RequestPreVote implements raft.WithPreVote.
 func (t transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if t.guard.replica.impairment.abstains.Load() {
+	if t.replica.impairment.abstains.Load() {
 		return errImpaired
 	}
 	began := time.Now()
-	if err := t.beforeVote(id, target, anyTerm, args.LastLogTerm, args.LastLogIndex); err != nil {
+	if err := t.beforeVote(id, target, guard.AnyTerm, args.LastLogTerm, args.LastLogIndex); err != nil {
 		return err
 	}
-	if err := t.backing.check(args.Term, t.streams.raft.Load().ReloadableConfig().ElectionTimeout); err != nil {
+	if err := t.replica.backing.check(args.Term, t.streams.raft.Load().ReloadableConfig().ElectionTimeout); err != nil {
 		return err
 	}
 	err := t.votes.RequestPreVote(id, nodeAt(id, target), args, resp)
 	if err == nil {
-		t.guard.replica.notePreVote(time.Since(began))
+		t.replica.notePreVote(time.Since(began))
 	}
 	return err
 }
@@ -160,22 +135,20 @@ func (t transport) beforeVote(id raft.ServerID, target raft.ServerAddress, term,
 	if t.streams.raft.Load() == nil {
 		return errors.New("this node is still starting")
 	}
-	return t.guard.beforeVote(raft.Server{ID: id, Address: target}, term, lastTerm, lastIndex)
+	return t.replica.guard.BeforeVote(raft.Server{ID: id, Address: target}, term, lastTerm, lastIndex)
 }
 
 // InstallSnapshot implements raft.Transport. data is from snapshotStore.Open.
 func (t transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	if t.guard.isOn() { // at once, since data can't be sent twice
-		if err := t.guard.checkFollower(raft.Server{ID: id, Address: target}, args.Term); err != nil {
-			return err
-		}
+	if err := t.replica.guard.BeforeSnapshot(raft.Server{ID: id, Address: target}, args.Term); err != nil {
+		return err
 	}
 	err := t.sendSnapshot(raft.Server{ID: id, Address: target}, *args, resp, data.(*outgoing))
 	if err != nil {
-		t.guard.replica.failedInstalls.Store(id, nil)
+		t.replica.failedInstalls.Store(id, nil)
 	} else {
-		t.guard.replica.failedInstalls.Delete(id)
-		t.guard.replica.holdLogFor(raft.Server{ID: id, Address: target}, args.Term)
+		t.replica.failedInstalls.Delete(id)
+		t.replica.holdLogFor(raft.Server{ID: id, Address: target}, args.Term)
 	}
 	return err
 }
@@ -186,7 +159,8 @@ func (t transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args 
 }
 
 // newTransport starts the library's transports on the network.
-func newTransport(cfg *Config, streams *streams, guard *guard, backing *backing) transport {
+func newTransport(r *Replica) transport {
+	cfg, streams := &r.cfg, r.streams
 	library := func(stream raft.StreamLayer, pool int, timeout time.Duration) *raft.NetworkTransport {
 		return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:                  stream,
@@ -204,7 +178,7 @@ func newTransport(cfg *Config, streams *streams, guard *guard, backing *backing)
 	votes := library(promptStreams{streams, 2 * cfg.ElectionTimeout}, 0, 2*longestElection*cfg.ElectionTimeout)
 	installs := library(promptStreams{streams, dialPatience}, 0, installPatience)
 	return transport{
-		NetworkTransport: patient, prompt: prompt, votes: votes, installs: installs, streams: streams, guard: guard, backing: backing,
+		NetworkTransport: patient, prompt: prompt, votes: votes, installs: installs, streams: streams, replica: r,
 		inbox: make(chan raft.RPC),
 	}
 }
@@ -223,11 +197,11 @@ func (t transport) forward(over <-chan struct{}) {
 	for {
 		select {
 		case message := <-from:
-			if !t.guard.admits(message) {
+			if !t.replica.guard.Admits(message) {
 				continue
 			}
 			select {
-			case t.inbox <- t.backing.watch(message, over):
+			case t.inbox <- t.replica.backing.watch(message, over):
 			case <-over:
 				return
 			}

@@ -11,7 +11,7 @@ func brokenCopies() []Mutant {
 	return []Mutant{{
 		Name:   "rolled-back-votes",
 		Breaks: "a node that knows of its rollback votes, and counts for a quorum",
-		Patches: []Patch{{File: "consensus/admission.go",
+		Patches: []Patch{{File: "consensus/internal/guard/admission.go",
 			Old: "\tif g.clearance != nil && allows(g.clearance) {\n", New: "\tif g.clearance == nil || allows(g.clearance) {\n"}},
 		Workloads: []string{"register"},
 		Nemesis:   "rollback",
@@ -20,7 +20,7 @@ func brokenCopies() []Mutant {
 	}, {
 		Name:   "rolled-back-never-votes",
 		Breaks: "nodes that were rolled back don't vote even when every voter answers",
-		Patches: []Patch{{File: "consensus/watermark.go",
+		Patches: []Patch{{File: "consensus/internal/guard/watermark.go",
 			Old: "&proto.Clearance{MayVote: true}, 0", New: "&proto.Clearance{}, 0"}},
 		Workloads: []string{"register"},
 		Nemesis:   "rollback-most",
@@ -30,8 +30,8 @@ func brokenCopies() []Mutant {
 		Name:   "lost-writes-overwritten",
 		Breaks: "a node lets the leader replace entries that it knows to be committed",
 		Patches: []Patch{
-			{File: "consensus/admission.go", Old: ", LostWrites: contradicts(now.Terms, command) || g.lacks(command)}", New: "}"},
-			{File: "consensus/survey.go", Old: "\treturn 2*against > len(voters)\n", New: "\treturn false\n"},
+			{File: "consensus/internal/guard/admission.go", Old: ", LostWrites: contradicts(now.Terms, command) || g.lacks(command)}", New: "}"},
+			{File: "consensus/internal/guard/survey.go", Old: "\treturn 2*against > len(voters)\n", New: "\treturn false\n"},
 		},
 		Workloads: []string{"register"},
 		Nemesis:   "rollback-unseen",

@@ -1,4 +1,4 @@
-package consensus
+package guard
 
 import (
 	"bytes"
@@ -30,8 +30,13 @@ var errProcessRolledBack = errors.New("this node was rolled back while it ran, a
 // isAnswer reports whether another node has answered with that error.
 func isAnswer(err, answer error) bool { return err != nil && err.Error() == answer.Error() }
 
-// checkSound returns an error unless this node counts for a quorum.
-func (g *guard) checkSound() error {
+// IsHeartbeat reports whether a message says nothing about the log.
+func IsHeartbeat(request *raft.AppendEntriesRequest) bool {
+	return request.PrevLogEntry == 0 && len(request.Entries) == 0
+}
+
+// CheckSound returns an error unless this node counts for a quorum.
+func (g *Guard) CheckSound() error {
 	switch now, _ := g.history.get(); {
 	case g.ending.Load():
 		return errProcessRolledBack
@@ -45,8 +50,8 @@ func (g *guard) checkSound() error {
 }
 
 // checkCleared returns an error unless this node is sound, or has a clearance for which allows returns true.
-func (g *guard) checkCleared(allows func(*proto.Clearance) bool) error {
-	err := g.checkSound()
+func (g *Guard) checkCleared(allows func(*proto.Clearance) bool) error {
+	err := g.CheckSound()
 	if !errors.Is(err, errRolledBack) {
 		return err
 	}
@@ -58,32 +63,32 @@ func (g *guard) checkCleared(allows func(*proto.Clearance) bool) error {
 	return err
 }
 
-// checkTerm returns an error unless this node may follow, or be, the leader of a term.
-func (g *guard) checkTerm(term uint64) error {
+// CheckTerm returns an error unless this node may follow, or be, the leader of a term.
+func (g *Guard) CheckTerm(term uint64) error {
 	return g.checkCleared(func(c *proto.Clearance) bool { return term >= c.Term })
 }
 
-// anyTerm stands for the term of a pre-vote, which binds nobody. If it had to be later than a clearance's, the term of the best
+// AnyTerm stands for the term of a pre-vote, which binds nobody. If it had to be later than a clearance's, the term of the best
 // candidate might never rise that far.
-const anyTerm = math.MaxUint64
+const AnyTerm = math.MaxUint64
 
 // checkVote returns an error unless this node may vote for a candidate, which may be itself. It may have forgotten a vote in
 // any term that the others knew.
-func (g *guard) checkVote(term, lastTerm, lastIndex uint64) error {
+func (g *Guard) checkVote(term, lastTerm, lastIndex uint64) error {
 	return g.checkCleared(func(c *proto.Clearance) bool {
 		return c.MayVote && term > c.Term && comparePositions(&proto.LogPosition{Term: lastTerm, Index: lastIndex}, c.Last) >= 0
 	})
 }
 
 // checkLeader returns an error unless the leader of a term may change this node's log.
-func (g *guard) checkLeader(term uint64) error {
-	if err := g.checkTerm(term); err != nil || !g.isOn() {
+func (g *Guard) checkLeader(term uint64) error {
+	if err := g.CheckTerm(term); err != nil || !g.isOn() {
 		return err
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	// A leader of an earlier term passes, so that Raft tells it of the present one.
-	if g.checkedIn != term && term >= g.replica.raft.CurrentTerm() {
+	if g.checkedIn != term && term >= g.Raft.CurrentTerm() {
 		return errUnchecked
 	}
 	return nil
@@ -92,21 +97,21 @@ func (g *guard) checkLeader(term uint64) error {
 // checkEntries returns an error if the log has another entry in the place of one of these, which must stay. After a rollback a second
 // leader may use a term that this node has checked, and gets errUnchecked. errFork is for a leader that was rolled back within its
 // term: Raft would acknowledge its entries without a look.
-func (g *guard) checkEntries(term uint64, entries []*raft.Log) error {
+func (g *Guard) checkEntries(term uint64, entries []*raft.Log) error {
 	// A deposed leader has other entries without any rollback, and Raft refuses them.
-	if !g.isOn() || term < g.replica.raft.CurrentTerm() {
+	if !g.isOn() || term < g.Raft.CurrentTerm() {
 		return nil
 	}
-	last := g.replica.raft.LastIndex()
+	last := g.Raft.LastIndex()
 	for _, entry := range entries {
 		var own raft.Log
 		if entry.Index > last {
 			break
 		}
-		if g.replica.storage.Cache.GetLog(entry.Index, &own) != nil {
+		if g.cfg.Log.Cache.GetLog(entry.Index, &own) != nil {
 			continue
 		}
-		if own.Term != entry.Term && entry.Index <= g.committed().Index {
+		if own.Term != entry.Term && entry.Index <= g.Committed().Index {
 			return errUnchecked
 		}
 		if own.Term == entry.Term && !own.AppendedAt.IsZero() && !bytes.Equal(own.Data, entry.Data) {
@@ -116,24 +121,24 @@ func (g *guard) checkEntries(term uint64, entries []*raft.Log) error {
 	return nil
 }
 
-// admits reports whether Raft may see another node's message. If not, it answers the message.
-func (g *guard) admits(message raft.RPC) bool {
+// Admits reports whether Raft may see another node's message. If not, it answers the message.
+func (g *Guard) Admits(message raft.RPC) bool {
 	var err error
 	switch request := message.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		if isHeartbeat(request) {
-			err = g.checkTerm(request.Term)
+		if IsHeartbeat(request) {
+			err = g.CheckTerm(request.Term)
 		} else if err = g.checkLeader(request.Term); err == nil {
 			err = g.checkEntries(request.Term, request.Entries)
 		}
 	case *raft.InstallSnapshotRequest:
 		err = g.checkLeader(request.Term)
 	case *raft.RequestPreVoteRequest:
-		err = g.checkVote(anyTerm, request.LastLogTerm, request.LastLogIndex)
+		err = g.checkVote(AnyTerm, request.LastLogTerm, request.LastLogIndex)
 	case *raft.RequestVoteRequest:
 		err = g.checkVote(request.Term, request.LastLogTerm, request.LastLogIndex)
 	case *raft.TimeoutNowRequest:
-		err = g.checkSound()
+		err = g.CheckSound()
 	}
 	if err == nil {
 		return true
@@ -147,9 +152,9 @@ func (g *guard) admits(message raft.RPC) bool {
 	return false
 }
 
-// beforeVote is called before this node asks a voter for its vote or pre-vote, and returns an error if it must not. The two tell each
+// BeforeVote is called before this node asks a voter for its vote or pre-vote, and returns an error if it must not. The two tell each
 // other what they remember first, so that neither takes part in ignorance of a rollback that the other knows of.
-func (g *guard) beforeVote(voter raft.Server, term, lastTerm, lastIndex uint64) error {
+func (g *Guard) BeforeVote(voter raft.Server, term, lastTerm, lastIndex uint64) error {
 	if !g.isOn() {
 		return nil
 	}
@@ -163,9 +168,39 @@ func (g *guard) beforeVote(voter raft.Server, term, lastTerm, lastIndex uint64) 
 	return g.checkVote(term, lastTerm, lastIndex)
 }
 
+// SendEntries has the leader of a term call send, which fills resp, and first checks the follower if that asks for it. held says
+// that the error is the guard's, and may pass with a clearance or a check.
+func (g *Guard) SendEntries(to raft.Server, term uint64, resp *raft.AppendEntriesResponse, send func() error) (held bool, err error) {
+	if err := g.CheckTerm(term); err != nil {
+		return errors.Is(err, errRolledBack), err
+	}
+	err = send()
+	if isAnswer(err, errUnchecked) {
+		if err := g.checkFollower(to, term); err != nil {
+			return !errors.Is(err, ErrWritesLost), err
+		}
+		err = send()
+	}
+	if err == nil && resp.Term > term && g.isOn() { // This answer would depose the leader.
+		return false, g.checkFollower(to, term)
+	}
+	if isAnswer(err, errFork) {
+		g.restart()
+	}
+	return isAnswer(err, errUnchecked) || isAnswer(err, errRolledBack), err
+}
+
+// BeforeSnapshot returns an error unless the leader of a term may send a snapshot. That can't be sent twice, so the check comes first.
+func (g *Guard) BeforeSnapshot(to raft.Server, term uint64) error {
+	if !g.isOn() {
+		return nil
+	}
+	return g.checkFollower(to, term)
+}
+
 // checkFollower has the leader of a term look for a node's last committed command in its own log, and tell the node what it found.
 // The node takes no entries before that.
-func (g *guard) checkFollower(follower raft.Server, term uint64) error {
+func (g *Guard) checkFollower(follower raft.Server, term uint64) error {
 	ctx := context.Background()
 	answer, err := g.compare(ctx, follower, &proto.CompareHistoryRequest{}, grpc.WaitForReady(true))
 	if err != nil {
@@ -174,15 +209,15 @@ func (g *guard) checkFollower(follower raft.Server, term uint64) error {
 	if answer.Own.Term > term {
 		return g.checkLaterTerm(follower, answer, term)
 	}
-	if err := g.checkTerm(term); err != nil {
+	if err := g.CheckTerm(term); err != nil {
 		return err // The answer has shown that this node is the one that lacks something.
 	}
 	now, _ := g.history.get()
 	command := answer.Own.Committed
 	verdict := &proto.LogVerdict{Term: term, Terms: now.Terms, LostWrites: contradicts(now.Terms, command) || g.lacks(command)}
 	switch {
-	case !g.replica.leads(term):
-		return ErrNotLeader
+	case !g.cfg.Leads(term):
+		return errors.New("not the leader")
 	case !verdict.LostWrites && command.GetTerm() == term && beganAt(now.Terms, term) == 0:
 		// The node has a command of this term, and this node has applied none yet. Another leader may have used the same term.
 		return errUnchecked
@@ -198,13 +233,13 @@ func (g *guard) checkFollower(follower raft.Server, term uint64) error {
 
 // checkLaterTerm returns nil if Raft may learn of a follower's later term, which deposes this node. A term of a history that the
 // cluster has lost deposes nobody. The leader tells that follower to stop, once a majority has confirmed that the cluster is on its side.
-func (g *guard) checkLaterTerm(follower raft.Server, answer *proto.CompareHistoryResponse, term uint64) error {
+func (g *Guard) checkLaterTerm(follower raft.Server, answer *proto.CompareHistoryResponse, term uint64) error {
 	if !answer.LostWrites && !g.divergesFrom(answer.Own.Committed, answer.Terms) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), g.replica.cfg.ConfirmTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.ConfirmTimeout)
 	defer cancel()
-	if err := g.replica.confirm(ctx, term); err != nil {
+	if err := g.cfg.Confirm(ctx, term); err != nil {
 		return err
 	}
 	verdict := &proto.LogVerdict{Term: answer.Own.Term, LostWrites: true} // A node ignores verdicts of earlier terms.
@@ -215,8 +250,8 @@ func (g *guard) checkLaterTerm(follower raft.Server, answer *proto.CompareHistor
 }
 
 // lacks reports whether the log ends before a position, or has an entry of another term there.
-func (g *guard) lacks(position *proto.LogPosition) bool {
+func (g *Guard) lacks(position *proto.LogPosition) bool {
 	var entry raft.Log
-	return position.GetIndex() > g.replica.raft.LastIndex() ||
-		g.replica.storage.Cache.GetLog(position.GetIndex(), &entry) == nil && entry.Term != position.GetTerm()
+	return position.GetIndex() > g.Raft.LastIndex() ||
+		g.cfg.Log.Cache.GetLog(position.GetIndex(), &entry) == nil && entry.Term != position.GetTerm()
 }

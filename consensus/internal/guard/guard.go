@@ -1,7 +1,9 @@
-package consensus
+// Package guard keeps a node that was rolled back from voting, and one with lost writes from losing them (DESIGN.md).
+package guard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -9,8 +11,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/rs/zerolog"
+	"google.golang.org/grpc"
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/internal/life"
+	"github.com/atollregistry/atoll/consensus/internal/logstore"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -21,11 +27,42 @@ const lingerTimeouts = 4
 // lostMemory is how long the others report such a node after its last answer: long enough to elect a leader that records it.
 const lostMemory = 2 * time.Minute
 
-// guard keeps a node that was rolled back from voting, and one with lost writes from losing them (DESIGN.md). This file is about the
-// node's own standing. survey.go asks the others, and admission.go decides which of Raft's messages pass.
-type guard struct {
-	replica *Replica
-	sm      StateMachine
+// ErrWritesLost is consensus.ErrWritesLost.
+var ErrWritesLost = errors.New("this node has acknowledged writes that its cluster has lost")
+
+// Config is what a guard needs of its replica. The first group of fields are those of consensus.Config.
+type Config struct {
+	NodeID, Dir                      string
+	HeartbeatTimeout, ConfirmTimeout time.Duration
+	Logger                           zerolog.Logger
+	GroupID                          func() string
+	GuardRollbacks                   func() bool
+	CaughtUp                         func()
+	Whereabouts                      func(id, address string) []string
+
+	Life *life.Life
+	Log  *logstore.Store
+	Conn func(address string) (grpc.ClientConnInterface, error)
+	// Applied returns the position of the state, and LastEntry that of the log's end.
+	Applied, LastEntry func() (index, term uint64)
+	Servers            func() []raft.Server
+	IsLed              func() bool
+	Leads              func(term uint64) bool
+	// Confirm returns nil when a majority of the voters has answered that it is in that term.
+	Confirm func(ctx context.Context, term uint64) error
+}
+
+// Guard is the guard of one node. This file is about the node's own standing. survey.go asks the others, and admission.go decides
+// which of Raft's messages pass.
+type Guard struct {
+	// Raft must be set as soon as the library has started.
+	Raft interface {
+		CurrentTerm() uint64
+		CommitIndex() uint64
+		LastIndex() uint64
+	}
+
+	cfg     Config
 	history *history
 	commits commitWriter
 	// process tells this process from others of the same node.
@@ -53,25 +90,24 @@ type guard struct {
 	lostAt map[raft.ServerID]time.Time
 }
 
-// openGuard reads the history of an open log, before Raft starts. Error: ErrWritesLost.
-func openGuard(r *Replica, sm StateMachine) (*guard, error) {
-	history, found, err := openHistory(&r.cfg)
+// Open reads the history of an open log, before Raft starts. Error: ErrWritesLost.
+func Open(cfg Config) (*Guard, error) {
+	history, found, err := openHistory(&cfg)
 	if err != nil {
 		return nil, err
 	}
-	g := &guard{
-		replica: r, sm: sm, history: history, process: randomToken(),
+	g := &Guard{
+		cfg: cfg, history: history, process: randomToken(),
 		answers: map[raft.ServerID]*proto.CompareHistoryResponse{}, lostAt: map[raft.ServerID]time.Time{},
 	}
-	g.commits.guard = g
 	g.on.Store(found)
 	now, _ := history.get()
 	if now.LostWrites {
 		return nil, ErrWritesLost
 	}
-	err = r.life.Try(func() error {
+	err = g.cfg.Life.Try(func() error {
 		var entry raft.Log
-		if last := readCommitted(r.cfg.Dir); last != nil && r.storage.GetLog(last.Index, &entry) == nil && entry.Term == last.Term {
+		if last := readCommitted(g.cfg.Dir); last != nil && g.cfg.Log.GetLog(last.Index, &entry) == nil && entry.Term == last.Term {
 			g.committedBefore = last
 		}
 		return g.dropFork(now.DropAfter)
@@ -80,13 +116,13 @@ func openGuard(r *Replica, sm StateMachine) (*guard, error) {
 }
 
 // dropFork deletes the entries after a log index, if that is not 0: see processRolledBack.
-func (g *guard) dropFork(after uint64) error {
+func (g *Guard) dropFork(after uint64) error {
 	if after == 0 {
 		return nil
 	}
-	last, err := g.replica.storage.LastStored()
+	last, err := g.cfg.Log.LastStored()
 	if err == nil {
-		err = g.replica.storage.Cache.DeleteRange(max(after, g.committed().Index)+1, last)
+		err = g.cfg.Log.Cache.DeleteRange(max(after, g.Committed().Index)+1, last)
 	}
 	if err != nil {
 		return fmt.Errorf("drop the entries that were appended after a rollback: %w", err)
@@ -96,32 +132,42 @@ func (g *guard) dropFork(after uint64) error {
 }
 
 // isOn reports whether the guard is in use.
-func (g *guard) isOn() bool {
-	if !g.on.Load() && g.replica.cfg.GuardRollbacks() {
+func (g *Guard) isOn() bool {
+	if !g.on.Load() && g.cfg.GuardRollbacks() {
 		g.on.Store(true)
 	}
 	return g.on.Load()
 }
 
-// close saves the history. It is called when Raft has ended.
-func (g *guard) close() {
+// Close saves the history. It is called when Raft has ended.
+func (g *Guard) Close() {
 	if g.on.Load() {
 		g.save()
 	}
-	g.history.close()
-	g.commits.close()
+	g.Abandon()
 }
 
-// save saves the history now. If that fails, the other nodes still remember what led to the change.
-func (g *guard) save() {
-	if err := g.history.save(); err != nil {
-		g.replica.log.Warn().Err(err).Msg("could not save what this node knows of itself and the others")
+// Abandon closes the files without saving, as a crash does.
+func (g *Guard) Abandon() {
+	g.history.close()
+	if g.commits.file != nil {
+		g.commits.file.Close()
 	}
 }
 
-// committed returns the last command that this node knows to be committed. It never falls while the process runs.
-func (g *guard) committed() *proto.LogPosition {
-	index, term := g.sm.Applied()
+// History returns the latest history and that of the file. The caller must not change them.
+func (g *Guard) History() (now, saved *proto.RaftHistory) { return g.history.get() }
+
+// save saves the history now. If that fails, the other nodes still remember what led to the change.
+func (g *Guard) save() {
+	if err := g.history.save(); err != nil {
+		g.cfg.Logger.Warn().Err(err).Msg("could not save what this node knows of itself and the others")
+	}
+}
+
+// Committed returns the last command that this node knows to be committed. It never falls while the process runs.
+func (g *Guard) Committed() *proto.LogPosition {
+	index, term := g.cfg.Applied()
 	if g.committedBefore.GetIndex() >= max(index, 1) {
 		return g.committedBefore
 	}
@@ -130,22 +176,21 @@ func (g *guard) committed() *proto.LogPosition {
 }
 
 // logEnd returns the position of the last entry in the log.
-func (g *guard) logEnd() *proto.LogPosition {
-	index, term := g.replica.lastEntry()
+func (g *Guard) logEnd() *proto.LogPosition {
+	index, term := g.cfg.LastEntry()
 	return &proto.LogPosition{Term: term, Index: index}
 }
 
 // describe returns this node's answer to a caller.
-func (g *guard) describe(caller string) *proto.CompareHistoryResponse {
-	r := g.replica
-	committed := g.committed() // before the term, which is then at least that in which it was committed
+func (g *Guard) describe(caller string) *proto.CompareHistoryResponse {
+	committed := g.Committed() // before the term, which is then at least that in which it was committed
 	now, saved := g.history.get()
-	own := &proto.Watermark{NodeId: r.cfg.NodeID, Generation: saved.Generation, Start: saved.Start, Term: r.raft.CurrentTerm(), Committed: committed}
+	own := &proto.Watermark{NodeId: g.cfg.NodeID, Generation: saved.Generation, Start: saved.Start, Term: g.Raft.CurrentTerm(), Committed: committed}
 	if n := len(saved.Tokens); n > 0 {
 		own.Token = saved.Tokens[n-1]
 	}
 	answer := &proto.CompareHistoryResponse{Own: own, RolledBack: now.NextGeneration != 0, LostWrites: now.LostWrites, Process: g.process, Last: g.logEnd()}
-	for _, server := range r.servers() {
+	for _, server := range g.cfg.Servers() {
 		if mark := watermarkOf(now.Watermarks, string(server.ID)); mark != nil && (server.Suffrage == raft.Voter || mark.NodeId == caller) {
 			answer.Watermarks = append(answer.Watermarks, mark)
 		}
@@ -155,13 +200,13 @@ func (g *guard) describe(caller string) *proto.CompareHistoryResponse {
 
 // divergesFrom reports whether this node and another one have each committed something that the other lacks. Only the node with the
 // later term may have the terms that show it, so those of both are consulted.
-func (g *guard) divergesFrom(committed *proto.LogPosition, terms []*proto.TermStart) bool {
+func (g *Guard) divergesFrom(committed *proto.LogPosition, terms []*proto.TermStart) bool {
 	now, _ := g.history.get()
-	return contradicts(now.Terms, committed) || contradicts(terms, g.committed())
+	return contradicts(now.Terms, committed) || contradicts(terms, g.Committed())
 }
 
 // hear takes a call of another node.
-func (g *guard) hear(request *proto.CompareHistoryRequest) {
+func (g *Guard) hear(request *proto.CompareHistoryRequest) {
 	g.on.Store(true)
 	if now, _ := g.history.get(); watermarkOf(now.Watermarks, request.CallerId).GetToken() != request.CallerToken {
 		g.news.Store(true)
@@ -186,23 +231,22 @@ func (g *guard) hear(request *proto.CompareHistoryRequest) {
 }
 
 // examine compares this node with those of the watermarks that are its own. from is the node that has sent them.
-func (g *guard) examine(from string, marks []*proto.Watermark) {
-	r := g.replica
+func (g *Guard) examine(from string, marks []*proto.Watermark) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	has := holdings{term: r.raft.CurrentTerm(), last: g.logEnd(), committed: g.committed()}
+	has := holdings{term: g.Raft.CurrentTerm(), last: g.logEnd(), committed: g.Committed()}
 	has.history, _ = g.history.get()
 	has.last = slices.MaxFunc([]*proto.LogPosition{has.last, has.committed}, comparePositions) // A received state is ahead of the log.
 	for _, mark := range marks {
-		if mark.NodeId != r.cfg.NodeID {
+		if mark.NodeId != g.cfg.NodeID {
 			continue
 		}
 		found := has.judge(mark)
 		if found == noRollback {
 			continue
 		}
-		if !g.isRolledBack() {
-			r.log.Warn().Str("noticed_by", from).Uint64("has_term", has.term).Uint64("has_index", has.last.Index).
+		if !g.IsRolledBack() {
+			g.cfg.Logger.Warn().Str("noticed_by", from).Uint64("has_term", has.term).Uint64("has_index", has.last.Index).
 				Uint64("had_term", mark.Term).Uint64("had_index", mark.Committed.GetIndex()).
 				Msg("this node's data was rolled back to an earlier copy or snapshot: it gives no vote until it has caught up")
 		}
@@ -215,7 +259,7 @@ func (g *guard) examine(from string, marks []*proto.Watermark) {
 }
 
 // markRolledBack records a rollback that a watermark of that generation shows.
-func (g *guard) markRolledBack(generation uint64) {
+func (g *Guard) markRolledBack(generation uint64) {
 	g.history.change(func(now *proto.RaftHistory) {
 		now.NextGeneration = max(now.NextGeneration, now.Generation+1, generation+1)
 	})
@@ -223,55 +267,55 @@ func (g *guard) markRolledBack(generation uint64) {
 
 // restart ends a process that was rolled back while it ran. If it led, it may since have appended entries whose term and log index
 // other entries already have, and Raft would take them for the same. So the next process drops all that is not committed.
-func (g *guard) restart() {
+func (g *Guard) restart() {
 	if g.ending.Swap(true) {
 		return
 	}
 	g.markRolledBack(0)
-	committed := g.committed().Index
+	committed := g.Committed().Index
 	g.history.change(func(now *proto.RaftHistory) { now.DropAfter = max(committed, 1) })
 	go func() { // ends the replica
 		g.save()
-		g.replica.life.Fail(errProcessRolledBack)
+		g.cfg.Life.Fail(errProcessRolledBack)
 	}()
 }
 
-func (g *guard) isRolledBack() bool {
+// IsRolledBack reports whether this node was rolled back and has not caught up.
+func (g *Guard) IsRolledBack() bool {
 	now, _ := g.history.get()
 	return now.NextGeneration != 0
 }
 
 // takeClearance takes a clearance for a node that is rolled back.
-func (g *guard) takeClearance(offered *proto.Clearance) {
+func (g *Guard) takeClearance(offered *proto.Clearance) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.isRolledBack() && supersedes(offered, g.clearance) {
+	if g.IsRolledBack() && supersedes(offered, g.clearance) {
 		g.clearance = &proto.Clearance{Term: max(offered.Term, g.clearance.GetTerm()), Last: offered.Last, MayVote: offered.MayVote}
 	}
 }
 
 // settle ends a rollback if the node has caught up: a leader has committed here all that the voters had when they were asked.
-func (g *guard) settle() {
-	r := g.replica
+func (g *Guard) settle() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.clearance == nil || !r.IsLed() || r.raft.CurrentTerm() < g.clearance.Term {
+	if g.clearance == nil || !g.cfg.IsLed() || g.Raft.CurrentTerm() < g.clearance.Term {
 		return
 	}
 	// An entry of a later term also ends the wait: what its leader's log lacks was never committed.
-	if r.raft.CommitIndex() < g.clearance.Last.GetIndex() && g.committed().Term <= g.clearance.Term {
+	if g.Raft.CommitIndex() < g.clearance.Last.GetIndex() && g.Committed().Term <= g.clearance.Term {
 		return
 	}
 	g.clearance, g.noticedBy = nil, ""
 	g.history.change(func(now *proto.RaftHistory) { now.Generation, now.NextGeneration = now.NextGeneration, 0 })
-	r.log.Info().Uint64("index", r.raft.CommitIndex()).Msg("this node has caught up after its rollback, and counts again")
-	r.cfg.CaughtUp()
+	g.cfg.Logger.Info().Uint64("index", g.Raft.CommitIndex()).Msg("this node has caught up after its rollback, and counts again")
+	g.cfg.CaughtUp()
 }
 
 // takeVerdict takes a leader's finding. That of a former leader means nothing, since its log may end before this node's.
-func (g *guard) takeVerdict(verdict *proto.LogVerdict) {
+func (g *Guard) takeVerdict(verdict *proto.LogVerdict) {
 	switch {
-	case verdict.Term < g.replica.raft.CurrentTerm():
+	case verdict.Term < g.Raft.CurrentTerm():
 	case verdict.LostWrites:
 		g.stopWithLostWrites()
 	default:
@@ -282,37 +326,36 @@ func (g *guard) takeVerdict(verdict *proto.LogVerdict) {
 	}
 }
 
-// forgetCheck has the next leader check this node, even if it uses the last one's term.
-func (g *guard) forgetCheck() {
+// ForgetCheck has the next leader check this node, even if it uses the last one's term.
+func (g *Guard) ForgetCheck() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.checkedIn = 0
 }
 
 // learnTerms remembers where terms of the committed log start.
-func (g *guard) learnTerms(starts ...*proto.TermStart) {
+func (g *Guard) learnTerms(starts ...*proto.TermStart) {
 	g.history.change(func(now *proto.RaftHistory) { now.Terms = withTerms(now.Terms, starts...) })
 }
 
 // stopWithLostWrites takes this node out of Raft at once, and ends it soon. Its watermarks are of a history that has ended.
-func (g *guard) stopWithLostWrites() {
+func (g *Guard) stopWithLostWrites() {
 	if !g.history.change(func(now *proto.RaftHistory) { now.LostWrites, now.Watermarks = true, nil }) {
 		return
 	}
-	r := g.replica
-	r.log.Error().Err(ErrWritesLost).Uint64("index", g.committed().Index).Msg("stopping before anything is overwritten")
+	g.cfg.Logger.Error().Err(ErrWritesLost).Uint64("index", g.Committed().Index).Msg("stopping before anything is overwritten")
 	go func() { // ends the replica, or with it
 		g.save()
 		select {
-		case <-time.After(lingerTimeouts * r.cfg.HeartbeatTimeout):
-			r.life.Fail(ErrWritesLost)
-		case <-r.life.Over:
+		case <-time.After(lingerTimeouts * g.cfg.HeartbeatTimeout):
+			g.cfg.Life.Fail(ErrWritesLost)
+		case <-g.cfg.Life.Over:
 		}
 	}()
 }
 
 // remember takes another node's answer, or nil if there was none.
-func (g *guard) remember(id raft.ServerID, answer *proto.CompareHistoryResponse) {
+func (g *Guard) remember(id raft.ServerID, answer *proto.CompareHistoryResponse) {
 	diverges := answer != nil && g.divergesFrom(answer.Own.Committed, answer.Terms)
 	if diverges {
 		answer.Watermarks = nil // They are of another history, and must not be passed on.
@@ -335,7 +378,7 @@ func (g *guard) remember(id raft.ServerID, answer *proto.CompareHistoryResponse)
 	if answer.RolledBack || now.LostWrites || pb.Equal(mark, known) {
 		return
 	}
-	members := g.replica.servers()
+	members := g.cfg.Servers()
 	g.history.change(func(now *proto.RaftHistory) {
 		mark := raised(watermarkOf(now.Watermarks, string(id)), mark) // Another answer may have come in between.
 		now.Watermarks = append(slices.DeleteFunc(now.Watermarks, func(m *proto.Watermark) bool {
@@ -348,26 +391,25 @@ func hasServer(servers []raft.Server, id string) bool {
 	return slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == id })
 }
 
-// historyService answers the guards of other nodes.
-type historyService struct {
-	proto.UnimplementedHistoryServer
-	replica *Replica
-}
-
-// CompareHistory implements proto.HistoryServer.
-func (s *historyService) CompareHistory(_ context.Context, request *proto.CompareHistoryRequest) (*proto.CompareHistoryResponse, error) {
-	r := s.replica
-	if r.isOver() {
-		return nil, toStatus(ErrClosed)
-	}
-	if request.NodeId != r.cfg.NodeID {
-		return nil, toStatus(errOtherNode)
-	}
-	r.guard.hear(request)
-	answer := r.guard.describe(request.CallerId)
+// Answer takes another guard's call of CompareHistory.
+func (g *Guard) Answer(request *proto.CompareHistoryRequest) *proto.CompareHistoryResponse {
+	g.hear(request)
+	answer := g.describe(request.CallerId)
 	if request.CallerCommitted != nil {
-		now, _ := r.guard.history.get()
+		now, _ := g.history.get()
 		answer.Terms = termsFrom(now.Terms, request.CallerCommitted.Term)
 	}
-	return answer, nil
+	return answer
+}
+
+// Standing returns what the guard knows of a member, as in consensus.Member.
+func (g *Guard) Standing(id raft.ServerID) (rolledBack, lostWrites, silent bool) {
+	if string(id) == g.cfg.NodeID {
+		now, _ := g.history.get()
+		return now.NextGeneration != 0, now.LostWrites, false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	answer, asked := g.answers[id]
+	return answer.GetRolledBack(), time.Since(g.lostAt[id]) < lostMemory, asked && answer == nil
 }

@@ -1,4 +1,4 @@
-package consensus
+package guard
 
 import (
 	"context"
@@ -22,24 +22,23 @@ const (
 	idleSurveys = 12
 )
 
-// run keeps the guard working until ctx ends.
-func (g *guard) run(ctx context.Context) {
-	r := g.replica
-	ticker := time.NewTicker(r.cfg.HeartbeatTimeout / surveysPerTimeout)
+// Run keeps the guard working until ctx ends. appliedIndex rises with each applied entry.
+func (g *Guard) Run(ctx context.Context, appliedIndex func() uint64) {
+	ticker := time.NewTicker(g.cfg.HeartbeatTimeout / surveysPerTimeout)
 	defer ticker.Stop()
 	var applied uint64
 	var led bool
 	for skips := 0; ; skips-- {
 		if g.isOn() {
 			// Nobody waits for this goroutine, whose disk may hang. It ends with the replica.
-			g.saving.Do(func() { go g.history.keepSaving(r.life.Over, r.log) })
+			g.saving.Do(func() { go g.history.keepSaving(g.cfg.Life.Over, g.cfg.Logger) })
 			g.settle()
 			wasLed := led
-			if led = r.IsLed(); wasLed && !led {
-				g.forgetCheck()
+			if led = g.cfg.IsLed(); wasLed && !led {
+				g.ForgetCheck()
 			}
-			if g.news.Swap(false) || skips <= 0 || applied != r.applied.index() || wasLed != led || g.isRolledBack() {
-				applied, skips = r.applied.index(), 0
+			if g.news.Swap(false) || skips <= 0 || applied != appliedIndex() || wasLed != led || g.IsRolledBack() {
+				applied, skips = appliedIndex(), 0
 				switch quiet := g.survey(ctx); {
 				case quiet && led:
 					skips = idleSurveys
@@ -58,13 +57,13 @@ func (g *guard) run(ctx context.Context) {
 
 // survey has a voter compare histories with all members, and act on their answers. It reports whether there is nothing more to
 // learn for now.
-func (g *guard) survey(ctx context.Context) (quiet bool) {
-	members := g.replica.servers()
-	if own, _, _ := g.replica.electorate(); own == 0 {
+func (g *Guard) survey(ctx context.Context) (quiet bool) {
+	members := g.cfg.Servers()
+	if !slices.ContainsFunc(members, func(s raft.Server) bool { return string(s.ID) == g.cfg.NodeID && s.Suffrage == raft.Voter }) {
 		return true
 	}
 	answers := g.compareAll(ctx, members)
-	own, voters := answers[raft.ServerID(g.replica.cfg.NodeID)], votersAnswers(members, answers)
+	own, voters := answers[raft.ServerID(g.cfg.NodeID)], votersAnswers(members, answers)
 	if g.isOutvoted(voters) {
 		g.stopWithLostWrites()
 		g.compareAll(ctx, members) // This tells the others, who may be unable to call this node.
@@ -76,7 +75,7 @@ func (g *guard) survey(ctx context.Context) (quiet bool) {
 		g.clear(ctx, members, answers, clearance)
 	}
 	for _, answer := range answers {
-		if answer.RolledBack || answer.Own.Committed.GetIndex() != own.Own.Committed.GetIndex() && g.replica.IsLed() {
+		if answer.RolledBack || answer.Own.Committed.GetIndex() != own.Own.Committed.GetIndex() && g.cfg.IsLed() {
 			return false
 		}
 	}
@@ -85,7 +84,7 @@ func (g *guard) survey(ctx context.Context) (quiet bool) {
 
 // knowsItsAccuser reports false if this node was rolled back to a time before it knew the node that noticed. Its list of voters is
 // then outdated.
-func (g *guard) knowsItsAccuser(members []raft.Server) bool {
+func (g *Guard) knowsItsAccuser(members []raft.Server) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.noticedBy == "" || hasServer(members, g.noticedBy)
@@ -93,7 +92,7 @@ func (g *guard) knowsItsAccuser(members []raft.Server) bool {
 
 // isOutvoted reports whether most voters have committed commands that contradict this node's log. A leader would tell it so, but
 // they may have none, or none that can call this node.
-func (g *guard) isOutvoted(voters []*proto.CompareHistoryResponse) bool {
+func (g *Guard) isOutvoted(voters []*proto.CompareHistoryResponse) bool {
 	against := 0
 	for _, answer := range voters {
 		if !answer.GetLostWrites() && g.divergesFrom(answer.GetOwn().GetCommitted(), answer.GetTerms()) {
@@ -114,8 +113,8 @@ func votersAnswers(members []raft.Server, answers map[raft.ServerID]*proto.Compa
 }
 
 // compareAll compares histories with all members at once. It returns the answers that come in time, and this node's own.
-func (g *guard) compareAll(ctx context.Context, members []raft.Server) map[raft.ServerID]*proto.CompareHistoryResponse {
-	self := raft.ServerID(g.replica.cfg.NodeID)
+func (g *Guard) compareAll(ctx context.Context, members []raft.Server) map[raft.ServerID]*proto.CompareHistoryResponse {
+	self := raft.ServerID(g.cfg.NodeID)
 	answers := make(map[raft.ServerID]*proto.CompareHistoryResponse, len(members))
 	var mu sync.Mutex
 	var calls sync.WaitGroup
@@ -137,7 +136,7 @@ func (g *guard) compareAll(ctx context.Context, members []raft.Server) map[raft.
 }
 
 // clear gives a clearance to all members that have answered that they are rolled back. The next survey repeats a failed call.
-func (g *guard) clear(ctx context.Context, members []raft.Server, answers map[raft.ServerID]*proto.CompareHistoryResponse, clearance *proto.Clearance) {
+func (g *Guard) clear(ctx context.Context, members []raft.Server, answers map[raft.ServerID]*proto.CompareHistoryResponse, clearance *proto.Clearance) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for _, member := range members {
@@ -155,21 +154,20 @@ func (g *guard) clear(ctx context.Context, members []raft.Server, answers map[ra
 
 // compare sends a request to another node, together with all that is known of it, and remembers the answer. It tries all addresses at
 // which the node may be, as Raft's own connections do.
-func (g *guard) compare(ctx context.Context, server raft.Server, request *proto.CompareHistoryRequest, options ...grpc.CallOption) (*proto.CompareHistoryResponse, error) {
-	r := g.replica
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.ConfirmTimeout)
+func (g *Guard) compare(ctx context.Context, server raft.Server, request *proto.CompareHistoryRequest, options ...grpc.CallOption) (*proto.CompareHistoryResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, g.cfg.ConfirmTimeout)
 	defer cancel()
 	g.introduce(request, server.ID)
 	type result struct {
 		answer *proto.CompareHistoryResponse
 		err    error
 	}
-	addresses := r.cfg.Whereabouts(string(server.ID), string(server.Address))
+	addresses := g.cfg.Whereabouts(string(server.ID), string(server.Address))
 	results := make(chan result, len(addresses))
 	for _, address := range addresses {
 		go func() { // ends with ctx
 			var answer *proto.CompareHistoryResponse
-			conn, err := r.network.Conn(address)
+			conn, err := g.cfg.Conn(address)
 			if err == nil {
 				answer, err = proto.NewHistoryClient(conn).CompareHistory(ctx, request, options...)
 			}
@@ -190,13 +188,13 @@ func (g *guard) compare(ctx context.Context, server raft.Server, request *proto.
 }
 
 // introduce adds to a request what this node knows of itself, and of the node that is meant.
-func (g *guard) introduce(request *proto.CompareHistoryRequest, to raft.ServerID) {
-	request.NodeId, request.CallerId, request.Watermarks = string(to), g.replica.cfg.NodeID, g.watermarksOf(string(to))
+func (g *Guard) introduce(request *proto.CompareHistoryRequest, to raft.ServerID) {
+	request.NodeId, request.CallerId, request.Watermarks = string(to), g.cfg.NodeID, g.watermarksOf(string(to))
 	now, saved := g.history.get()
 	if len(saved.Tokens) > 0 {
 		request.CallerToken = saved.Tokens[len(saved.Tokens)-1]
 	}
-	request.CallerCommitted, request.CallerLostWrites = g.committed(), now.LostWrites
+	request.CallerCommitted, request.CallerLostWrites = g.Committed(), now.LostWrites
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	request.CallerTerms = termsFrom(now.Terms, g.answers[to].GetOwn().GetCommitted().GetTerm())
@@ -204,7 +202,7 @@ func (g *guard) introduce(request *proto.CompareHistoryRequest, to raft.ServerID
 
 // watermarksOf returns what this node and those that it reaches remember of a node. So the node hears of it even if it does not
 // reach them itself.
-func (g *guard) watermarksOf(id string) []*proto.Watermark {
+func (g *Guard) watermarksOf(id string) []*proto.Watermark {
 	now, _ := g.history.get()
 	if now.LostWrites {
 		return nil
@@ -218,24 +216,15 @@ func (g *guard) watermarksOf(id string) []*proto.Watermark {
 	return slices.DeleteFunc(marks, func(m *proto.Watermark) bool { return m == nil })
 }
 
-// ContinueWithout lets nodes that were rolled back vote although the voters with those ids don't answer. Whatever only those
-// had is given up. It returns when this node has a leader. Error: ErrNoQuorum, if other voters are silent too, or too few are left.
-func (r *Replica) ContinueWithout(ctx context.Context, gone []string) error {
-	members := r.servers()
-	_, _, needed := r.electorate()
-	answers := r.guard.compareAll(ctx, members)
+// ClearWithout takes the silent voters among gone out of "all voters". Each call of offer gives the resulting clearance to the nodes
+// that were rolled back. It fails if other voters are silent too, or fewer than needed are left.
+func (g *Guard) ClearWithout(ctx context.Context, gone []string, needed int) (offer func(), err error) {
+	members := g.cfg.Servers()
+	answers := g.compareAll(ctx, members)
 	left := slices.DeleteFunc(slices.Clone(members), func(s raft.Server) bool { return slices.Contains(gone, string(s.ID)) && answers[s.ID] == nil })
 	voters := votersAnswers(left, answers)
 	if len(voters) < needed || slices.Contains(voters, nil) {
-		return fmt.Errorf("%w: %d voters are left, %d are needed, and all of them must answer", ErrNoQuorum, len(voters), needed)
+		return nil, fmt.Errorf("%d voters are left, %d are needed, and all of them must answer", len(voters), needed)
 	}
-	r.log.Warn().Strs("without", gone).Msg("an operator lets the nodes that were rolled back vote")
-	for clearance := clearanceFrom(voters); !r.IsLed(); {
-		elected := r.election.Next()
-		r.guard.clear(ctx, left, answers, clearance)
-		if err := r.pause(ctx, elected); err != nil {
-			return fmt.Errorf("%w: no leader was elected: %w", ErrNoQuorum, err)
-		}
-	}
-	return nil
+	return func() { g.clear(ctx, left, answers, clearanceFrom(voters)) }, nil
 }

@@ -1,4 +1,4 @@
-package consensus
+package guard
 
 import (
 	"encoding/binary"
@@ -32,61 +32,53 @@ func readCommitted(dir string) *proto.LogPosition {
 	return &proto.LogPosition{Term: number(0), Index: number(1), TermBeganUnixNs: int64(number(2))}
 }
 
-// commitWriter follows the entries that Raft hands to the state machine, and writes down the last one and where terms start. Only
+// commitWriter is the open file, and the term of the entries that Raft has last handed to the state machine. Only
 // the state machine's goroutine uses it.
 type commitWriter struct {
-	guard *guard
-	file  *os.File // nil until the first write
+	file *os.File // nil until the first write
 	// term is that of the last entry, and began when it began.
 	term  uint64
 	began int64
 }
 
-// note is called with committed entries before they are applied.
-func (w *commitWriter) note(entries []*raft.Log) {
+// NoteCommitted is called with committed entries before they are applied. It writes down the last one and where terms start.
+func (g *Guard) NoteCommitted(entries []*raft.Log) {
 	for _, entry := range entries {
-		if entry.Term != w.term {
-			w.enter(entry)
+		if entry.Term != g.commits.term {
+			g.enter(entry)
 		}
 	}
-	if !w.guard.isOn() {
+	if !g.isOn() {
 		return
 	}
-	if w.file == nil {
+	if g.commits.file == nil {
 		var err error
-		if w.file, err = os.OpenFile(filepath.Join(w.guard.replica.cfg.Dir, committedFile), os.O_CREATE|os.O_WRONLY, 0o600); err != nil {
+		if g.commits.file, err = os.OpenFile(filepath.Join(g.cfg.Dir, committedFile), os.O_CREATE|os.O_WRONLY, 0o600); err != nil {
 			return // The next entries try again.
 		}
 	}
 	content := make([]byte, 0, 3*8)
-	for _, n := range [...]uint64{w.term, entries[len(entries)-1].Index, uint64(w.began)} {
+	for _, n := range [...]uint64{g.commits.term, entries[len(entries)-1].Index, uint64(g.commits.began)} {
 		content = binary.BigEndian.AppendUint64(content, n)
 	}
-	_, _ = w.file.WriteAt(logstore.Seal([]byte(committedFile), content), 0) // After an error the state alone counts.
+	_, _ = g.commits.file.WriteAt(logstore.Seal([]byte(committedFile), content), 0) // After an error the state alone counts.
 }
 
 // enter takes the first entry of a term that this process sees. Each leader begins with a no-op, which does not reach the state
 // machine. If the entry follows that, it is the term's first command.
-func (w *commitWriter) enter(entry *raft.Log) {
-	g, previous := w.guard, w.term
-	if index, term := g.sm.Applied(); previous == 0 && index < entry.Index {
+func (g *Guard) enter(entry *raft.Log) {
+	previous := g.commits.term
+	if index, term := g.cfg.Applied(); previous == 0 && index < entry.Index {
 		previous = term
 	}
 	var first raft.Log
-	if err := g.replica.storage.Cache.GetLog(entry.Index-1, &first); err == nil &&
+	if err := g.cfg.Log.Cache.GetLog(entry.Index-1, &first); err == nil &&
 		first.Type == raft.LogNoop && first.Term == entry.Term && !first.AppendedAt.IsZero() {
 		g.learnTerms(&proto.TermStart{Term: first.Term, Index: first.Index, BeganUnixNs: first.AppendedAt.UnixNano(), PreviousTerm: previous})
 	}
 	now, _ := g.history.get()
-	w.term, w.began = entry.Term, beganAt(now.Terms, entry.Term)
+	g.commits.term, g.commits.began = entry.Term, beganAt(now.Terms, entry.Term)
 }
 
-// restored is called when a snapshot has replaced the state. It may have terms that this process has not seen.
-func (w *commitWriter) restored() { w.term = 0 }
-
-// close is called when Raft has ended.
-func (w *commitWriter) close() {
-	if w.file != nil {
-		w.file.Close()
-	}
-}
+// NoteRestored is called when a snapshot has replaced the state. It may have terms that this process has not seen.
+func (g *Guard) NoteRestored() { g.commits.term = 0 }

@@ -1,4 +1,4 @@
-package consensus
+package guard
 
 import (
 	"crypto/rand"
@@ -19,8 +19,8 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// historyFile holds a proto.RaftHistory and its checksum. Releases before 0.3.0 ignore it.
-const historyFile = "history"
+// HistoryFile holds a proto.RaftHistory and its checksum. Releases before 0.3.0 ignore it.
+const HistoryFile = "history"
 
 const (
 	// maxTokens bounds the starts whose tokens a node remembers.
@@ -48,7 +48,7 @@ type history struct {
 
 // openHistory reads the file, and adds a token for this start. found is false if there is no file for this group.
 func openHistory(cfg *Config) (h *history, found bool, err error) {
-	h = &history{path: filepath.Join(cfg.Dir, historyFile), group: cfg.GroupID, changed: make(chan struct{}, 1), saved: &proto.RaftHistory{}}
+	h = &history{path: filepath.Join(cfg.Dir, HistoryFile), group: cfg.GroupID, changed: make(chan struct{}, 1), saved: &proto.RaftHistory{}}
 	content, err := os.ReadFile(h.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, false, fmt.Errorf("read the history of the Raft log: %w", err)
@@ -70,8 +70,14 @@ func openHistory(cfg *Config) (h *history, found bool, err error) {
 	return h, found, nil
 }
 
+// HasLostWrites reports whether Open would fail with ErrWritesLost. It changes nothing, and needs only Dir and GroupID in cfg.
+func HasLostWrites(cfg Config) (bool, error) {
+	history, _, err := openHistory(&cfg)
+	return err == nil && history.now.LostWrites, err
+}
+
 func decodeHistory(content []byte) (*proto.RaftHistory, error) {
-	body, err := logstore.Unseal([]byte(historyFile), content)
+	body, err := logstore.Unseal([]byte(HistoryFile), content)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +130,7 @@ func (h *history) save() error {
 	content.GroupId = h.group()
 	body, err := pb.Marshal(content)
 	if err == nil {
-		err = durable.WriteFile(h.path, logstore.Seal([]byte(historyFile), body))
+		err = durable.WriteFile(h.path, logstore.Seal([]byte(HistoryFile), body))
 	}
 	if err != nil {
 		return fmt.Errorf("save the history of the Raft log: %w", err)
