@@ -209,13 +209,8 @@ type guardedRaft struct{ replica *Replica }
 // AddVoter implements autopilot.Raft. It promotes members only, and allows one extra voter while a vote moves.
 func (g guardedRaft) AddVoter(id raft.ServerID, address raft.ServerAddress, _ uint64, _ time.Duration) raft.IndexFuture {
 	return g.change("give node "+string(id)+" a vote", func(servers []raft.Server, timeout time.Duration) raft.IndexFuture {
-		voters := 0
-		for _, server := range servers {
-			if server.Suffrage == raft.Voter {
-				voters++
-			}
-		}
-		if voters > g.replica.cfg.MaxVoters || !slices.Contains(servers, raft.Server{Suffrage: raft.Nonvoter, ID: id, Address: address}) {
+		own, others, _ := g.replica.electorate()
+		if own+len(others) > g.replica.cfg.MaxVoters || !slices.Contains(servers, raft.Server{Suffrage: raft.Nonvoter, ID: id, Address: address}) {
 			return nil
 		}
 		return g.replica.raft.AddVoter(id, address, 0, timeout)

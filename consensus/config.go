@@ -194,3 +194,9 @@ func (c *Config) raft() *raft.Config {
 		NoLegacyTelemetry:        true,
 	}
 }
+
+// soleVoter returns a configuration with this node as its only member.
+func (c *Config) soleVoter() raft.Configuration {
+	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(c.NodeID), Address: raft.ServerAddress(c.Address)}
+	return raft.Configuration{Servers: []raft.Server{self}}
+}

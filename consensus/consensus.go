@@ -244,8 +244,7 @@ func (r *Replica) HasState() bool { return r.storage.HasState }
 
 // Bootstrap forms a cluster with this node as its only voter. It fails if the node has state.
 func (r *Replica) Bootstrap() error {
-	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(r.cfg.NodeID), Address: raft.ServerAddress(r.cfg.Address)}
-	future := r.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{self}})
+	future := r.raft.BootstrapCluster(r.cfg.soleVoter())
 	if err := future.Error(); err != nil {
 		return fmt.Errorf("bootstrap cluster: %w", err)
 	}
@@ -292,7 +291,7 @@ const queueDrainTime = time.Millisecond
 // Close hands over leadership if this node leads, ends Raft and closes the log. If ctx ends first, because the disk hangs, the log
 // stays open and the process should end. Close may be called more than once. The network must stay open until it returns.
 func (r *Replica) Close(ctx context.Context) error {
-	if r.IsLeader() && r.otherVoters() > 0 {
+	if _, others, _ := r.electorate(); r.IsLeader() && len(others) > 0 {
 		if err := r.TransferLeadership(ctx); err != nil {
 			r.log.Info().Err(err).Msg("leadership not handed over; the others will elect a leader")
 		}

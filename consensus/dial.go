@@ -29,11 +29,11 @@ const (
 
 // Dial implements raft.StreamLayer. to comes from nodeAt.
 func (s *streams) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn, error) {
-	conn, err := s.dial(to, min(dialTimeout, s.stallTimeout), dialPatience)
+	conn, err := s.dial(to, min(dialTimeout, s.cfg.NetworkTimeout), dialPatience)
 	if err != nil {
 		return nil, err
 	}
-	return &watchedConn{Conn: conn, meter: flow.NewMeter(conn), stallTimeout: s.stallTimeout}, nil
+	return &watchedConn{Conn: conn, meter: flow.NewMeter(conn), stallTimeout: s.cfg.NetworkTimeout}, nil
 }
 
 // promptStreams are streams for calls that can't wait for dialPatience. They only open connections.
@@ -82,7 +82,7 @@ func (s *streams) dial(to raft.ServerAddress, timeout, patience time.Duration) (
 
 // addresses returns where a node may be. asked is the address that the library knew when it began to dial.
 func (s *streams) addresses(id, asked string) []string {
-	return s.whereabouts(id, s.configured(id, asked))
+	return s.cfg.Whereabouts(id, s.configured(id, asked))
 }
 
 // configured returns a node's address in the latest configuration, or otherwise if it is not in there.

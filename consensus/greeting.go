@@ -39,10 +39,10 @@ func (s *streams) dialNode(id, address string, timeout time.Duration) (conn net.
 	if err != nil {
 		return nil, err
 	}
-	if err = s.holds(conn, id); err != nil {
+	if err = s.cfg.Holds(conn, id); err != nil {
 		err = fmt.Errorf("%w: %w", errOtherNode, err)
 	} else {
-		err = askFor(conn, []string{id, s.group(), s.id}, timeout)
+		err = askFor(conn, []string{id, s.cfg.GroupID(), s.cfg.NodeID}, timeout)
 	}
 	if err != nil {
 		_ = conn.Close() // err says why
@@ -85,24 +85,24 @@ func askFor(conn net.Conn, texts []string, timeout time.Duration) error {
 func (s *streams) greet(conn net.Conn) error {
 	texts, err := s.readGreeting(conn)
 	meant, group, caller := texts[0], texts[1], texts[2]
-	own := s.group()
+	own := s.cfg.GroupID()
 	switch {
 	case err != nil:
-		s.log.Debug().Err(err).Stringer("remote", conn.RemoteAddr()).Msg("closed a Raft connection that sent no greeting")
+		s.cfg.Logger.Debug().Err(err).Stringer("remote", conn.RemoteAddr()).Msg("closed a Raft connection that sent no greeting")
 		return io.EOF // the library takes it for a connection that was not used
 	case own != "" && group != own:
-		s.log.Warn().Str("group", group).Str("own", own).Stringer("remote", conn.RemoteAddr()).
+		s.cfg.Logger.Warn().Str("group", group).Str("own", own).Stringer("remote", conn.RemoteAddr()).
 			Msg("refused a node of another Raft group: one of the two groups was recovered after a loss of quorum, or an address is wrong")
 		_, _ = conn.Write([]byte{greetingOtherGroup}) // a courtesy
 		return io.EOF
-	case meant != s.id:
-		s.log.Warn().Str("meant", meant).Stringer("remote", conn.RemoteAddr()).
+	case meant != s.cfg.NodeID:
+		s.cfg.Logger.Warn().Str("meant", meant).Stringer("remote", conn.RemoteAddr()).
 			Msg("refused a connection meant for another node: this node has replaced it, or an address is wrong")
 		_, _ = conn.Write([]byte{greetingOtherNode}) // a courtesy
 		return io.EOF
 	}
-	if err := s.holds(conn, caller); err != nil {
-		s.log.Warn().Err(err).Str("caller", caller).Stringer("remote", conn.RemoteAddr()).Msg("refused a node that is not who it claims to be")
+	if err := s.cfg.Holds(conn, caller); err != nil {
+		s.cfg.Logger.Warn().Err(err).Str("caller", caller).Stringer("remote", conn.RemoteAddr()).Msg("refused a node that is not who it claims to be")
 		_, _ = conn.Write([]byte{greetingImpostor}) // a courtesy
 		return io.EOF
 	}

@@ -140,7 +140,7 @@ func testImpostorsAreRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := askFor(conn, []string{n.id, n.streams.group(), caller}, testTimeout); !errors.Is(err, want) {
+		if err := askFor(conn, []string{n.id, n.streams.cfg.GroupID(), caller}, testTimeout); !errors.Is(err, want) {
 			t.Errorf("%s: %v, want %v", caller, err, want)
 		}
 		conn.Close()

@@ -45,9 +45,7 @@ func (r *Replica) yieldLeadership(ctx context.Context, mustLoseVote func() bool)
 		if (r.isWitness(r.cfg.NodeID) || mustLoseVote()) && !r.tryToYield(ctx, time.Since(began) < homeWait) {
 			rest = min(rest, catchUpPoll)
 		}
-		select {
-		case <-time.After(rest):
-		case <-ctx.Done():
+		if !r.sleep(ctx, rest) {
 			return
 		}
 	}
@@ -89,18 +87,15 @@ func (r *Replica) home() (home []raft.ServerID, majority int) {
 	if !r.isWitness(r.cfg.NodeID) {
 		return nil, 0
 	}
-	places, voters := r.cfg.Places(), 0
+	_, others, majority := r.electorate()
+	places := r.cfg.Places()
 	zone := places[r.handover.lastPredecessor()].Zone
-	for _, server := range r.servers() {
-		if server.Suffrage != raft.Voter {
-			continue
-		}
-		voters++
+	for _, server := range others {
 		if place := places[string(server.ID)]; zone != "" && place.Zone == zone && !place.Witness {
 			home = append(home, server.ID)
 		}
 	}
-	return home, voters/2 + 1
+	return home, majority
 }
 
 // preferHome narrows a witness's heirs to those at home, in the zone that led before it: if the link between two rooms is
@@ -156,12 +151,7 @@ func (r *Replica) transferTo(ctx context.Context, heirs []raft.Server) error {
 func (r *Replica) heirs(ctx context.Context) ([]raft.Server, map[raft.ServerID]*proto.RaftStatsResponse) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	var others []raft.Server
-	for _, server := range r.servers() {
-		if server.Suffrage == raft.Voter && server.ID != raft.ServerID(r.cfg.NodeID) {
-			others = append(others, server)
-		}
-	}
+	_, others, _ := r.electorate()
 	stats := r.askStats(ctx, others)
 	others = slices.DeleteFunc(others, func(s raft.Server) bool { return stats[s.ID] == nil })
 	slices.SortStableFunc(others, func(a, b raft.Server) int {

@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -43,9 +44,7 @@ func (r *Replica) holdLogFor(server raft.Server, term uint64) {
 		defer r.storage.Held.Add(-1)
 		least, gained := uint64(math.MaxUint64), time.Now()
 		for least > r.cfg.TrailingLogs && r.leads(term) && time.Since(gained) < stallTimeouts*r.cfg.NetworkTimeout {
-			select {
-			case <-time.After(laggingInterval):
-			case <-r.life.Over:
+			if !r.sleep(context.Background(), laggingInterval) {
 				return
 			}
 			if lag := r.lagOf(server); lag < least {
@@ -71,12 +70,8 @@ func (r *Replica) hasLagging() bool {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
-	var others []raft.Server
-	for _, server := range r.servers() {
-		if server.ID != raft.ServerID(r.cfg.NodeID) {
-			others = append(others, server)
-		}
-	}
+	isSelf := func(s raft.Server) bool { return string(s.ID) == r.cfg.NodeID }
+	others := slices.DeleteFunc(slices.Clone(r.servers()), isSelf)
 	recorded := uint64(0)
 	if record := r.storage.Record(); record != nil {
 		recorded = record.Index

@@ -205,10 +205,8 @@ func (r *Replica) isLedBy(id string) bool {
 
 // pause waits a moment, or until changed is closed. It returns an error when there is no point in trying again.
 func (r *Replica) pause(ctx context.Context, changed <-chan struct{}) error {
-	timer := time.NewTimer(retryInterval)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(retryInterval):
 		return nil
 	case <-changed:
 		return nil

@@ -16,21 +16,8 @@ import (
 // servers returns the members in the latest configuration of the log, committed or not, which is the one that Raft uses.
 func (r *Replica) servers() []raft.Server {
 	future := r.raft.GetConfiguration()
-	if err := future.Error(); err != nil { // in this version of the library it never is
-		return nil
-	}
+	_ = future.Error() // In this version of the library there is none.
 	return future.Configuration().Servers
-}
-
-// otherVoters counts the voters other than this node.
-func (r *Replica) otherVoters() int {
-	n := 0
-	for _, server := range r.servers() {
-		if server.Suffrage == raft.Voter && server.ID != raft.ServerID(r.cfg.NodeID) {
-			n++
-		}
-	}
-	return n
 }
 
 // AddNode adds a node to the group without a vote, or changes a member's address. The node gets a vote once it has kept up
@@ -114,30 +101,25 @@ func (r *Replica) connTo(server raft.Server) (grpc.ClientConnInterface, error) {
 // askStats asks all nodes at once for their stats. Those that don't answer before ctx ends, or answer with another id, are missing from
 // the result.
 func (r *Replica) askStats(ctx context.Context, servers []raft.Server) map[raft.ServerID]*proto.RaftStatsResponse {
-	type answer struct {
-		id    raft.ServerID
-		stats *proto.RaftStatsResponse
-	}
-	answers := make(chan answer, len(servers))
+	answers := make(chan *proto.RaftStatsResponse, len(servers))
 	for _, server := range servers {
 		go func() { // ends with ctx; received from below
 			conn, err := r.connTo(server)
 			if err != nil {
-				answers <- answer{}
+				answers <- nil
 				return
 			}
 			stats, err := proto.NewConsensusClient(conn).RaftStats(ctx, &proto.RaftStatsRequest{})
 			if err != nil || stats.NodeId != string(server.ID) {
-				answers <- answer{}
-				return
+				stats = nil
 			}
-			answers <- answer{server.ID, stats}
+			answers <- stats
 		}()
 	}
 	all := make(map[raft.ServerID]*proto.RaftStatsResponse, len(servers))
 	for range servers {
-		if a := <-answers; a.stats != nil {
-			all[a.id] = a.stats
+		if stats := <-answers; stats != nil {
+			all[raft.ServerID(stats.NodeId)] = stats
 		}
 	}
 	return all

@@ -122,9 +122,7 @@ func (o *Offline) members(lastOfLog uint64) ([]Member, error) {
 	}
 	members := make([]Member, 0, len(servers))
 	for _, server := range servers {
-		members = append(members, Member{
-			ID: string(server.ID), Address: string(server.Address), Voter: server.Suffrage == raft.Voter, LastContact: -1,
-		})
+		members = append(members, memberOf(server))
 	}
 	slices.SortFunc(members, byID)
 	return members, nil
@@ -167,7 +165,8 @@ func (o *Offline) recover(last func() ([]byte, error), done func(step string)) e
 		return err
 	}
 	done(fmt.Sprintf("recovery recorded in the state at log index %d", entry.Index))
-	if err := o.reconfigure(entry.Index, entry.Term); err != nil {
+	record := &logstore.Record{Index: entry.Index, Term: entry.Term, Servers: o.cfg.soleVoter(), ServersIndex: entry.Index, Installed: true}
+	if err := o.storage.SaveRecord(record); err != nil {
 		return err
 	}
 	done("this node made the only voter")
@@ -202,16 +201,6 @@ func (o *Offline) replay(lastOfLog uint64) error {
 		}
 	}
 	return nil
-}
-
-// reconfigure replaces the snapshot record by one with this node as the only voter.
-func (o *Offline) reconfigure(index, term uint64) error {
-	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(o.cfg.NodeID), Address: raft.ServerAddress(o.cfg.Address)}
-	r := &logstore.Record{
-		Index: index, Term: term, ServersIndex: index, Installed: true,
-		Servers: raft.Configuration{Servers: []raft.Server{self}},
-	}
-	return o.storage.SaveRecord(r)
 }
 
 // Close closes the log.

@@ -118,10 +118,8 @@ func (r *Replica) witnessedIndex(node string, term uint64) uint64 {
 	}
 	index := r.raft.CommitIndex()
 	agree, others, needed := r.electorate()
-	for _, server := range others {
-		if string(server.ID) == node {
-			agree++
-		}
+	if slices.ContainsFunc(others, func(s raft.Server) bool { return string(s.ID) == node }) {
+		agree++
 	}
 	if agree < needed || !r.leads(term) {
 		return 0

@@ -126,10 +126,7 @@ func (r *Replica) lastContact() time.Duration {
 func (r *Replica) lastEntry() (index, term uint64) {
 	stats := r.raft.Stats()
 	number := func(key string) uint64 {
-		n, err := strconv.ParseUint(stats[key], 10, 64)
-		if err != nil {
-			return 0
-		}
+		n, _ := strconv.ParseUint(stats[key], 10, 64) // It is 0 for a missing key.
 		return n
 	}
 	index, term = number("last_log_index"), number("last_log_term")

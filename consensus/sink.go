@@ -29,6 +29,7 @@ func (s *snapshotSink) Write(p []byte) (int, error) {
 		if err := s.begin(); err != nil {
 			return 0, err
 		}
+		s.timer = time.AfterFunc(s.store.stall, s.store.onStall)
 	}
 	s.timer.Reset(s.store.stall)
 	if s.known {
@@ -57,13 +58,11 @@ func (s *snapshotSink) begin() error {
 		return fmt.Errorf("receive snapshot at log index %d: %w", s.meta.Index, errNotNeeded)
 	case recorded:
 		s.known = true
-		s.timer = time.AfterFunc(s.store.stall, s.store.onStall)
 		return nil
 	}
 	if s.file, err = os.Create(filepath.Join(s.store.dir, incomingFile)); err != nil {
 		return fmt.Errorf("receive snapshot: %w", err)
 	}
-	s.timer = time.AfterFunc(s.store.stall, s.store.onStall)
 	return nil
 }
 
@@ -75,27 +74,20 @@ func (s *snapshotSink) Close() error {
 	if s.timer != nil {
 		s.timer.Stop()
 	}
-	if s.known {
-		s.receive(true)
-		return nil
+	if !s.known {
+		if s.file == nil {
+			return errors.New("receive snapshot: the stream is empty")
+		}
+		info, err := s.file.Stat()
+		if err := errors.Join(err, s.file.Sync(), s.file.Close()); err != nil {
+			return fmt.Errorf("receive snapshot: %w", err)
+		}
+		s.meta.Size = info.Size()
 	}
-	if s.file == nil {
-		return errors.New("receive snapshot: the stream is empty")
-	}
-	info, err := s.file.Stat()
-	if err := errors.Join(err, s.file.Sync(), s.file.Close()); err != nil {
-		return fmt.Errorf("receive snapshot: %w", err)
-	}
-	s.meta.Size = info.Size()
-	s.receive(false)
-	return nil
-}
-
-// receive makes the snapshot the one to be restored.
-func (s *snapshotSink) receive(known bool) {
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
-	s.store.incoming, s.store.known = &s.meta, known
+	s.store.incoming, s.store.known = &s.meta, s.known
+	return nil
 }
 
 // Cancel deletes the snapshot.

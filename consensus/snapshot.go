@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -68,16 +70,12 @@ type snapshotStore struct {
 }
 
 // caughtUp is called when the state has applied an entry of the log, which is then no longer behind the state, as it may be
-// after an install.
+// after an install. An error is final.
 func (s *snapshotStore) caughtUp() error {
-	if !s.installing.Load() {
+	if !s.installing.Swap(false) {
 		return nil
 	}
-	if err := logstore.EndInstall(s.dir); err != nil {
-		return err
-	}
-	s.installing.Store(false)
-	return nil
+	return logstore.EndInstall(s.dir)
 }
 
 // Create implements raft.SnapshotStore, for snapshots taken here and those from the leader. The use of the sink shows which one
@@ -205,10 +203,7 @@ func (s *snapshotStore) install(state io.Reader) (*logstore.Record, error) {
 func (s *snapshotStore) closeOutgoing() {
 	s.mu.Lock()
 	s.swapping = true
-	var open []*outgoing
-	for out := range s.outgoing {
-		open = append(open, out)
-	}
+	open := slices.Collect(maps.Keys(s.outgoing))
 	s.mu.Unlock()
 	for _, out := range open {
 		_ = out.Close() // it was only read from

@@ -58,9 +58,7 @@ func (r *Replica) Status() Status {
 	}
 	view := r.autopilot.state.Load()
 	for _, server := range r.servers() {
-		member := Member{
-			ID: string(server.ID), Address: string(server.Address), Voter: server.Suffrage == raft.Voter, LastContact: -1,
-		}
+		member := memberOf(server)
 		if view != nil && view.Servers[server.ID] != nil {
 			seen := view.Servers[server.ID]
 			member.Healthy, member.LastContact, member.LastLogIndex = seen.Health.Healthy, seen.Stats.LastContact, seen.Stats.LastIndex
@@ -74,6 +72,10 @@ func (r *Replica) Status() Status {
 
 // RolledBack reports whether this node was rolled back and has not caught up.
 func (r *Replica) RolledBack() bool { return r.guard.IsRolledBack() }
+
+func memberOf(server raft.Server) Member {
+	return Member{ID: string(server.ID), Address: string(server.Address), Voter: server.Suffrage == raft.Voter, LastContact: -1}
+}
 
 func byID(a, b Member) int { return cmp.Compare(a.ID, b.ID) }
 

@@ -5,25 +5,15 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
-	"github.com/rs/zerolog"
 )
 
 // streams carries Raft's messages over a Network. It tracks all connections to be able to close them: on an accepted connection the
 // library waits for the next byte without a limit, even in the middle of a snapshot.
 type streams struct {
 	network Network
-	id      string
-	group   func() string                // Config.GroupID
-	holds   func(net.Conn, string) error // Config.Holds
-	address address                      // of this node in the configuration
-	log     zerolog.Logger
-	// stallTimeout is Config.NetworkTimeout.
-	stallTimeout time.Duration
-	// whereabouts is Config.Whereabouts.
-	whereabouts func(nodeID, address string) []string
+	cfg     *Config
 	// raft is nil until it runs.
 	raft atomic.Pointer[raft.Raft]
 	// receiveState serves a connection that brings a state. It is nil without Config.Streamer.
@@ -47,10 +37,7 @@ func (a address) Network() string { return "tcp" }
 func (a address) String() string  { return string(a) }
 
 func newStreams(network Network, cfg *Config) *streams {
-	return &streams{
-		network: network, id: cfg.NodeID, group: cfg.GroupID, holds: cfg.Holds, address: address(cfg.Address), log: cfg.Logger, whereabouts: cfg.Whereabouts,
-		stallTimeout: cfg.NetworkTimeout, attempts: newAttempts(), closing: make(chan struct{}), conns: make(map[*streamConn]struct{}),
-	}
+	return &streams{network: network, cfg: cfg, attempts: newAttempts(), closing: make(chan struct{}), conns: make(map[*streamConn]struct{})}
 }
 
 // Accept implements net.Listener.
@@ -66,7 +53,7 @@ func (s *streams) Accept() (net.Conn, error) {
 }
 
 // Addr implements net.Listener.
-func (s *streams) Addr() net.Addr { return s.address }
+func (s *streams) Addr() net.Addr { return address(s.cfg.Address) }
 
 // Close closes all connections and allows no new ones. The network stays open.
 func (s *streams) Close() error {
@@ -154,9 +141,9 @@ func (c *streamConn) readFirstByte(first []byte) (int, error) {
 	if n, err := io.ReadFull(c.Conn, first); err != nil || first[0] != transferMark || c.owner.receiveState == nil {
 		return n, err
 	}
-	c.owner.log.Info().Msg("receiving the state from the leader")
+	c.owner.cfg.Logger.Info().Msg("receiving the state from the leader")
 	if err := c.owner.receiveState(c.Conn); err != nil {
-		c.owner.log.Warn().Err(err).Msg("the state has not arrived; the leader will send it again")
+		c.owner.cfg.Logger.Warn().Err(err).Msg("the state has not arrived; the leader will send it again")
 	}
 	return 0, io.EOF
 }

@@ -45,11 +45,6 @@ func nodeAt(id raft.ServerID, address raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + idSeparator + address
 }
 
-// AppendEntriesPipeline implements raft.Transport.
-func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
-	return t.NetworkTransport.AppendEntriesPipeline(id, nodeAt(id, target))
-}
-
 // AppendEntries implements raft.Transport. After a success the library reads the node's address without a lock, which is a race while
 // that address changes. So meanwhile the answer counts as lost, and the library sends the entries again.
 func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {

@@ -37,7 +37,7 @@ func IsHeartbeat(request *raft.AppendEntriesRequest) bool {
 
 // CheckSound returns an error unless this node counts for a quorum.
 func (g *Guard) CheckSound() error {
-	switch now, _ := g.history.get(); {
+	switch now, _ := g.History(); {
 	case g.ending.Load():
 		return errProcessRolledBack
 	case now.LostWrites:
@@ -212,7 +212,7 @@ func (g *Guard) checkFollower(follower raft.Server, term uint64) error {
 	if err := g.CheckTerm(term); err != nil {
 		return err // The answer has shown that this node is the one that lacks something.
 	}
-	now, _ := g.history.get()
+	now, _ := g.History()
 	command := answer.Own.Committed
 	verdict := &proto.LogVerdict{Term: term, Terms: now.Terms, LostWrites: contradicts(now.Terms, command) || g.lacks(command)}
 	switch {

@@ -76,7 +76,7 @@ func (g *Guard) enter(entry *raft.Log) {
 		first.Type == raft.LogNoop && first.Term == entry.Term && !first.AppendedAt.IsZero() {
 		g.learnTerms(&proto.TermStart{Term: first.Term, Index: first.Index, BeganUnixNs: first.AppendedAt.UnixNano(), PreviousTerm: previous})
 	}
-	now, _ := g.history.get()
+	now, _ := g.History()
 	g.commits.term, g.commits.began = entry.Term, beganAt(now.Terms, entry.Term)
 }
 

@@ -62,8 +62,8 @@ type Guard struct {
 		LastIndex() uint64
 	}
 
-	cfg     Config
-	history *history
+	cfg Config
+	*history
 	commits commitWriter
 	// process tells this process from others of the same node.
 	process uint64
@@ -101,7 +101,7 @@ func Open(cfg Config) (*Guard, error) {
 		answers: map[raft.ServerID]*proto.CompareHistoryResponse{}, lostAt: map[raft.ServerID]time.Time{},
 	}
 	g.on.Store(found)
-	now, _ := history.get()
+	now, _ := g.History()
 	if now.LostWrites {
 		return nil, ErrWritesLost
 	}
@@ -155,9 +155,6 @@ func (g *Guard) Abandon() {
 	}
 }
 
-// History returns the latest history and that of the file. The caller must not change them.
-func (g *Guard) History() (now, saved *proto.RaftHistory) { return g.history.get() }
-
 // save saves the history now. If that fails, the other nodes still remember what led to the change.
 func (g *Guard) save() {
 	if err := g.history.save(); err != nil {
@@ -171,7 +168,7 @@ func (g *Guard) Committed() *proto.LogPosition {
 	if g.committedBefore.GetIndex() >= max(index, 1) {
 		return g.committedBefore
 	}
-	now, _ := g.history.get()
+	now, _ := g.History()
 	return &proto.LogPosition{Term: term, Index: index, TermBeganUnixNs: beganAt(now.Terms, term)}
 }
 
@@ -184,7 +181,7 @@ func (g *Guard) logEnd() *proto.LogPosition {
 // describe returns this node's answer to a caller.
 func (g *Guard) describe(caller string) *proto.CompareHistoryResponse {
 	committed := g.Committed() // before the term, which is then at least that in which it was committed
-	now, saved := g.history.get()
+	now, saved := g.History()
 	own := &proto.Watermark{NodeId: g.cfg.NodeID, Generation: saved.Generation, Start: saved.Start, Term: g.Raft.CurrentTerm(), Committed: committed}
 	if n := len(saved.Tokens); n > 0 {
 		own.Token = saved.Tokens[n-1]
@@ -201,14 +198,14 @@ func (g *Guard) describe(caller string) *proto.CompareHistoryResponse {
 // divergesFrom reports whether this node and another one have each committed something that the other lacks. Only the node with the
 // later term may have the terms that show it, so those of both are consulted.
 func (g *Guard) divergesFrom(committed *proto.LogPosition, terms []*proto.TermStart) bool {
-	now, _ := g.history.get()
+	now, _ := g.History()
 	return contradicts(now.Terms, committed) || contradicts(terms, g.Committed())
 }
 
 // hear takes a call of another node.
 func (g *Guard) hear(request *proto.CompareHistoryRequest) {
 	g.on.Store(true)
-	if now, _ := g.history.get(); watermarkOf(now.Watermarks, request.CallerId).GetToken() != request.CallerToken {
+	if now, _ := g.History(); watermarkOf(now.Watermarks, request.CallerId).GetToken() != request.CallerToken {
 		g.news.Store(true)
 	}
 	if request.CallerLostWrites {
@@ -235,7 +232,7 @@ func (g *Guard) examine(from string, marks []*proto.Watermark) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	has := holdings{term: g.Raft.CurrentTerm(), last: g.logEnd(), committed: g.Committed()}
-	has.history, _ = g.history.get()
+	has.history, _ = g.History()
 	has.last = slices.MaxFunc([]*proto.LogPosition{has.last, has.committed}, comparePositions) // A received state is ahead of the log.
 	for _, mark := range marks {
 		if mark.NodeId != g.cfg.NodeID {
@@ -282,7 +279,7 @@ func (g *Guard) restart() {
 
 // IsRolledBack reports whether this node was rolled back and has not caught up.
 func (g *Guard) IsRolledBack() bool {
-	now, _ := g.history.get()
+	now, _ := g.History()
 	return now.NextGeneration != 0
 }
 
@@ -372,7 +369,7 @@ func (g *Guard) remember(id raft.ServerID, answer *proto.CompareHistoryResponse)
 		return
 	}
 	g.examine(string(id), answer.Watermarks)
-	now, _ := g.history.get()
+	now, _ := g.History()
 	known := watermarkOf(now.Watermarks, string(id))
 	mark := raised(known, answer.Own)
 	if answer.RolledBack || now.LostWrites || pb.Equal(mark, known) {
@@ -396,7 +393,7 @@ func (g *Guard) Answer(request *proto.CompareHistoryRequest) *proto.CompareHisto
 	g.hear(request)
 	answer := g.describe(request.CallerId)
 	if request.CallerCommitted != nil {
-		now, _ := g.history.get()
+		now, _ := g.History()
 		answer.Terms = termsFrom(now.Terms, request.CallerCommitted.Term)
 	}
 	return answer
@@ -405,7 +402,7 @@ func (g *Guard) Answer(request *proto.CompareHistoryRequest) *proto.CompareHisto
 // Standing returns what the guard knows of a member, as in consensus.Member.
 func (g *Guard) Standing(id raft.ServerID) (rolledBack, lostWrites, silent bool) {
 	if string(id) == g.cfg.NodeID {
-		now, _ := g.history.get()
+		now, _ := g.History()
 		return now.NextGeneration != 0, now.LostWrites, false
 	}
 	g.mu.Lock()

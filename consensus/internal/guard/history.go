@@ -91,8 +91,8 @@ func randomToken() uint64 {
 	return binary.BigEndian.Uint64(token[:])
 }
 
-// get returns the latest content and that of the file. The caller must not change them.
-func (h *history) get() (now, saved *proto.RaftHistory) {
+// History returns the latest content and that of the file. The caller must not change them.
+func (h *history) History() (now, saved *proto.RaftHistory) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.now, h.saved
@@ -122,7 +122,7 @@ func (h *history) saveSoon() {
 func (h *history) save() error {
 	h.saving.Lock()
 	defer h.saving.Unlock()
-	now, saved := h.get()
+	now, saved := h.History()
 	if now == saved || h.closed {
 		return nil
 	}

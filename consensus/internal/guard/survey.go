@@ -190,7 +190,7 @@ func (g *Guard) compare(ctx context.Context, server raft.Server, request *proto.
 // introduce adds to a request what this node knows of itself, and of the node that is meant.
 func (g *Guard) introduce(request *proto.CompareHistoryRequest, to raft.ServerID) {
 	request.NodeId, request.CallerId, request.Watermarks = string(to), g.cfg.NodeID, g.watermarksOf(string(to))
-	now, saved := g.history.get()
+	now, saved := g.History()
 	if len(saved.Tokens) > 0 {
 		request.CallerToken = saved.Tokens[len(saved.Tokens)-1]
 	}
@@ -203,7 +203,7 @@ func (g *Guard) introduce(request *proto.CompareHistoryRequest, to raft.ServerID
 // watermarksOf returns what this node and those that it reaches remember of a node. So the node hears of it even if it does not
 // reach them itself.
 func (g *Guard) watermarksOf(id string) []*proto.Watermark {
-	now, _ := g.history.get()
+	now, _ := g.History()
 	if now.LostWrites {
 		return nil
 	}

@@ -169,7 +169,7 @@ func (l *journaledLog) checkRecovered(entry *raft.Log, last uint64) error {
 // StoreLog implements raft.LogStore.
 func (l *journaledLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs appends entries durably: all of them or, after a crash or an error, maybe none. The caller must not change them afterwards.
+// StoreLogs appends one or more entries durably: all of them or, after a crash or an error, maybe none. The caller must not change them afterwards.
 func (l *journaledLog) StoreLogs(entries []*raft.Log) error {
 	return l.write(func() error { return l.store(entries) })
 }
@@ -194,8 +194,6 @@ func (l *journaledLog) write(f func() error) error {
 func (l *journaledLog) store(entries []*raft.Log) error {
 	l.journal.align()
 	switch {
-	case len(entries) == 0:
-		return nil
 	case !follows(l.turn, entries):
 		return fmt.Errorf("append at log index %d after %d", entries[0].Index, l.turn[len(l.turn)-1].Index)
 	case recordBytes(entries) > journalAreaBytes-journalBlockBytes: // a turn may begin with an empty record

@@ -141,8 +141,8 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 func (s *Store) GetLog(logIndex uint64, log *raft.Log) error {
 	err := s.disk.GetLog(logIndex, log)
 	if errors.Is(err, raft.ErrLogNotFound) {
-		if err := s.checkMissing(logIndex); err != nil {
-			s.disk.life.Fail(err)
+		if s.isHole(logIndex) {
+			s.disk.life.Fail(fmt.Errorf("read entry at log index %d: %w: it is missing, but later entries are there", logIndex, ErrChecksum))
 		}
 		if r := s.record.Load(); r != nil && r.Index == logIndex && logIndex > 1 {
 			*log = raft.Log{Index: r.Index, Term: r.Term, Type: raft.LogNoop}
@@ -162,17 +162,14 @@ func (s *Store) GetLog(logIndex uint64, log *raft.Log) error {
 	return nil
 }
 
-// checkMissing returns an error if a missing entry lies within the log. The log may be truncated at either end meanwhile, so
+// isHole reports whether a missing entry lies within the log. The log may be truncated at either end meanwhile, so
 // it looks again.
-func (s *Store) checkMissing(logIndex uint64) error {
+func (s *Store) isHole(logIndex uint64) bool {
 	inside := func() bool {
 		first, last, err := s.bounds()
 		return err == nil && first <= logIndex && logIndex <= last
 	}
-	if !inside() || !errors.Is(s.disk.GetLog(logIndex, new(raft.Log)), raft.ErrLogNotFound) || !inside() {
-		return nil
-	}
-	return fmt.Errorf("read entry at log index %d: %w: it is missing, but later entries are there", logIndex, ErrChecksum)
+	return inside() && errors.Is(s.disk.GetLog(logIndex, new(raft.Log)), raft.ErrLogNotFound) && inside()
 }
 
 // DeleteRange deletes entries, both ends included, in chunks: from the front if the log keeps its end, and otherwise from the

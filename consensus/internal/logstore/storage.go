@@ -220,12 +220,9 @@ func (s *Store) check(applied uint64) error {
 // checkEnd refuses a log that ends before the state. If the newest root page is damaged, bbolt uses the one before, which undoes one
 // write: entries that this node has acknowledged, or a vote.
 func (s *Store) checkEnd(applied uint64) error {
-	last, err := s.disk.LastIndex()
+	last, err := s.LastIndex() // After check, the log is empty or reaches the record.
 	if err != nil {
 		return fmt.Errorf("read Raft log: %w", err)
-	}
-	if r := s.record.Load(); r != nil {
-		last = max(last, r.Index)
 	}
 	if applied <= last {
 		return EndInstall(s.dir)
