@@ -40,9 +40,9 @@ linters:
             - {pkg: github.com/klauspost/reedsolomon, desc: "only blobstore/layout/erasure.go knows the code"}
         bbolt:
           list-mode: lax
-          files: ["!**/metadata/*.go", "!**/consensus/internal/logstore/*.go", "!**/consensus/machine_test.go", "!**/consensus/anchor/*.go", "!**/cmd/performance/scalebytes.go"] # The last only counts pages.
+          files: ["!**/metadata/internal/state/*.go", "!**/metadata/*_test.go", "!**/consensus/internal/logstore/*.go", "!**/consensus/machine_test.go", "!**/consensus/anchor/*.go", "!**/cmd/performance/scalebytes.go"] # The last only counts pages.
           deny:
-            - {pkg: go.etcd.io/bbolt, desc: "only metadata, the log store of consensus and consensus/anchor know bbolt"}
+            - {pkg: go.etcd.io/bbolt, desc: "only metadata/internal/state, the log store of consensus and consensus/anchor know bbolt"}
         configuration:
           list-mode: lax
           files: ["!**/cmd/atoll/config/*.go"]

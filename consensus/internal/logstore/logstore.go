@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/consensus/internal/life"
 )
 
@@ -40,13 +41,14 @@ type disk struct {
 // write runs a write. It does not return after an error or past the deadline: a page that the kernel failed to write is lost, even
 // if the next fsync succeeds (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
 func (d *disk) write(what string, f func() error) {
-	late := func() {
+	watchdog := flow.NewWatchdog(nil, func() {
 		d.life.Fail(fmt.Errorf("%s: %w: no answer in %s", what, ErrLogWriteTimeout, d.timeout))
-	}
-	w := startWatch(d.timeout, late)
+	})
+	watchdog.Arm(d.timeout)
 	err := f()
-	if !w.stop() {
-		late()
+	watchdog.Disarm()
+	if failure := d.life.Failure(); errors.Is(failure, ErrLogWriteTimeout) { // A write that ends after all is not acknowledged.
+		d.life.Fail(failure)
 	}
 	if err != nil {
 		d.life.Fail(fmt.Errorf("%s: %w", what, err))

@@ -82,23 +82,3 @@ func writeWhileStopped(limit time.Duration) {
 	}
 	fmt.Println("written")
 }
-
-// What is late is told once, also if it ends then.
-func TestWatch(t *testing.T) {
-	late := make(chan struct{}, 2)
-	w := startWatch(20*time.Millisecond, func() { late <- struct{}{} })
-	select {
-	case <-late:
-	case <-time.After(10 * time.Second):
-		t.Fatal("nobody is told")
-	}
-	if w.stop() {
-		t.Error("it was in time")
-	}
-	if in := startWatch(time.Hour, func() { late <- struct{}{} }); !in.stop() {
-		t.Error("it was late")
-	}
-	if len(late) > 0 {
-		t.Error("told twice")
-	}
-}
