@@ -54,26 +54,20 @@ func (a *assembly) acceptWhole() bool {
 
 // acceptPart verifies the bytes in nextPart, and keeps them if they are right. Hashing them from their state must give
 // the checksum that the signature or the part after them has proven. That proves the state too, and so the next checksum.
-func (a *assembly) acceptPart(state []byte) bool {
-	running, isState := sha256.New(), true
-	if a.missing > 1 {
-		running, isState = resumeHash(state)
-	}
+func (a *assembly) acceptPart(packed []byte) bool {
+	state, isState := unpackState(packed, (a.missing-1)*partBytes)
 	if !isState {
 		return false
 	}
-	before := checksum(running.Sum(nil))
-	state = saveState(running) // Only what is in the hash is proven, and may be passed on.
-	running.Write(a.nextPart().content)
-	after := checksum(running.Sum(nil))
+	after := state.sum(a.nextPart().content)
 	isRight := after == a.proven
 	if a.held() == 0 {
 		_, signature := splitFrame(a.frame)
 		isRight = a.isSigned(a.blob.statement(a.index, after), signature)
 	}
 	if isRight {
-		a.proven = before
-		a.publish(state)
+		a.proven = state.sum(nil)
+		a.publish(state.pack())
 	}
 	return isRight
 }
@@ -82,9 +76,7 @@ func (a *assembly) publish(state []byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.missing--
-	if a.missing > 0 {
-		a.states[a.missing] = state
-	}
+	a.states[a.missing] = state
 	close(a.grown)
 	a.grown = make(chan struct{})
 }

@@ -2,11 +2,7 @@ package swarm
 
 import (
 	"crypto/sha256"
-	"encoding"
-	"hash"
 	"slices"
-
-	"github.com/klauspost/compress/s2"
 
 	"github.com/atollregistry/atoll/node/edge/chain"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
@@ -15,8 +11,6 @@ import (
 const (
 	partBytes = chain.PartBytes
 	maxParts  = frameBytes / partBytes
-	// maxStateBytes bounds a state before and after its compression. Its length is sent as one byte.
-	maxStateBytes = 255
 )
 
 // checksum is the SHA-256 of a frame's content, or of its first parts.
@@ -48,30 +42,15 @@ func partOf(frame []byte, number int) part {
 // cutFrame returns the first count parts of a frame, and the checksum of their content.
 func cutFrame(frame []byte, count int) ([]part, checksum) {
 	parts := make([]part, count)
-	running := sha256.New()
+	state := initialState
 	for number := range parts {
-		parts[number] = partOf(frame, number)
 		if number > 0 {
-			parts[number].state = saveState(running)
+			state = state.after(parts[number-1].content)
 		}
-		running.Write(parts[number].content)
+		parts[number] = partOf(frame, number)
+		parts[number].state = state.pack()
 	}
-	return parts, checksum(running.Sum(nil))
-}
-
-func saveState(running hash.Hash) []byte {
-	state, _ := running.(encoding.BinaryMarshaler).MarshalBinary() // That of SHA-256 never fails.
-	return s2.Encode(nil, state)
-}
-
-// resumeHash returns a hash that goes on from a part's state, and reports whether that is a state at all.
-func resumeHash(packed []byte) (hash.Hash, bool) {
-	if size, err := s2.DecodedLen(packed); err != nil || size > maxStateBytes {
-		return nil, false
-	}
-	state, err := s2.Decode(nil, packed)
-	running := sha256.New()
-	return running, err == nil && running.(encoding.BinaryUnmarshaler).UnmarshalBinary(state) == nil
+	return parts, state.sum(parts[count-1].content)
 }
 
 // encodeParts returns what a stream has for some parts: for each, from the last to the first, its mark, state and bytes.
