@@ -32,6 +32,8 @@ type hostLink struct {
 	up, down lane
 	// connectionRate limits each connection that the host accepts, unless it is 0.
 	connectionRate int
+	// sent counts the bytes of its answers that have arrived.
+	sent int
 }
 
 // lane is one direction of a link. Its rate is in bytes a second, and 0 for no limit.
@@ -92,8 +94,15 @@ func (l *links) limitPair(sender, receiver string, rate int) {
 func (l *links) queue(sender, receiver string, bytes int) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.hosts[sender].sent += bytes
 	connection := lane{rate: cmp.Or(l.pairRates[[2]string{sender, receiver}], l.hosts[sender].connectionRate)}
 	return max(connection.queue(bytes), l.hosts[sender].up.queue(bytes), l.hosts[receiver].down.queue(bytes))
+}
+
+func (l *links) sentBy(host string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.hosts[host].sent
 }
 
 func (l *links) dialer(client string) dial.Func {

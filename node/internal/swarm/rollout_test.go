@@ -212,7 +212,8 @@ func TestRollOuts(t *testing.T) {
 				took := r.run().Seconds()
 				share := min(hostRate, clusterRate/(len(r.edges)-len(r.impaired)))
 				direct := float64(r.bytes) / float64(share)
-				t.Logf("%s: %.1f s, %+.1f s against the cluster, %.1f copies", t.Name(), took, took-direct, r.copies())
+				sent := float64(r.links.sentBy(r.cluster)) / float64(r.bytes)
+				t.Logf("%s: %.1f s, %+.1f s against the cluster, %.1f copies, %.1f with discarded bytes", t.Name(), took, took-direct, r.copies(), sent)
 				if took <= midway.Seconds() {
 					t.Errorf("the pulls end after %.1f s, before some faults begin: give more -roll-out-layers", took)
 				}
