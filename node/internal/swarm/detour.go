@@ -104,6 +104,7 @@ func (d *detours) step(account *delayAccount) bool {
 	for _, g := range d.guides {
 		d.watchPace(g, account)
 		if s := g.awaited.Load(); s != nil {
+			s.quiet.Add(1)
 			g.cutIfOutdated(s)
 		}
 	}

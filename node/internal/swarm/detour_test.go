@@ -173,7 +173,7 @@ func TestAParentThatOnlyWinsProbesIsLeft(t *testing.T) {
 			}
 			for part := range slices.Chunk(answer[want.From*(1+frameBytes):], readBytes) {
 				w.Write(part)
-				if want.Probe == 0 && loop.Sleep(request.Context(), watchInterval) != nil {
+				if want.Probe == 0 && loop.Sleep(request.Context(), time.Second/4) != nil {
 					return
 				}
 			}

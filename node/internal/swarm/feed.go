@@ -143,7 +143,7 @@ func (f *feed) open(ctx context.Context) {
 	if f.stream.isFromNeighbour() {
 		patience = neighbourPatience
 	}
-	go f.stream.watch(patience.After(f.silences + 1)) // It ends when the stream is cut.
+	f.stream.patience = patience.After(f.silences + 1)
 }
 
 func (f *feed) closeStream() {

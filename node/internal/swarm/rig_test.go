@@ -218,5 +218,6 @@ func unsigned(g edgewire.Grant) edgewire.Grant {
 func (s *stream) readFrame() error {
 	a := newAssembly(blobOf(s.grant), s.store.isSigned)
 	a.begin(s.next)
+	s.patience = neighbourPatience.First
 	return s.read(a)
 }

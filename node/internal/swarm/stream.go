@@ -12,13 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
-
-// watchInterval is how often a stream is checked for silence.
-const watchInterval = 250 * time.Millisecond
 
 // suspectAfter is how long a parent may be silent before the cluster stands in for it.
 const suspectAfter = 1250 * time.Millisecond
@@ -51,10 +48,11 @@ type stream struct {
 	body      io.ReadCloser
 	// toCluster is the request, unless that went to a neighbour.
 	toCluster *http.Request
-	// reading is set while the edge waits for a frame. quiet counts the checks since the last byte, and starved those
-	// since the last frame.
-	reading        atomic.Bool
-	quiet, starved atomic.Int64
+	// patience is how long the sender may be silent, and heard counts its signs of life.
+	patience time.Duration
+	heard    atomic.Uint64
+	// quiet counts the samples since the last sign of life.
+	quiet atomic.Int64
 	// promised is set while the sender's last word is that it waits for the bytes itself.
 	promised atomic.Bool
 	// arrived counts the bytes since the last sample.
@@ -67,34 +65,31 @@ type stream struct {
 
 // isHeldUp reports whether the sender is alive, and waits for the bytes itself.
 func (s *stream) isHeldUp() bool {
-	return s.promised.Load() && s.quiet.Load() <= int64(waitingInterval/watchInterval)+1
+	return s.promised.Load() && s.quiet.Load() < int64(2*waitingInterval/sampleInterval)
 }
 
 func (s *stream) isParentSilent() bool {
-	return s.isFromNeighbour() && s.quiet.Load() >= int64(suspectAfter/watchInterval)
+	return s.isFromNeighbour() && s.quiet.Load() >= int64(suspectAfter/sampleInterval)
 }
 
 func (s *stream) isFromNeighbour() bool { return s.from.Parent.ID != "" }
 
-// watch cuts the stream if the sender is silent for too long. Any byte counts, so a slow link is not silent. It counts
-// its own checks and not the time, so that a sender is not blamed for a while in which this process did not run.
-func (s *stream) watch(patience time.Duration) {
-	for loop.Sleep(s.ctx, watchInterval) == nil {
-		switch {
-		case !s.reading.Load():
-		case s.quiet.Add(1) > int64(patience/watchInterval):
-			s.cut(errSilent)
-		case s.starved.Add(1) > int64(starveTime/watchInterval) && s.isFromNeighbour():
-			s.cut(errStarved)
-		}
-	}
+// hear records a sign of life. Any byte is one, so a slow link is not silent.
+func (s *stream) hear() {
+	s.heard.Add(1)
+	s.quiet.Store(0)
 }
 
-// read completes the frame of an assembly.
+// read completes the frame of an assembly. It cuts the stream if the sender is silent, or a neighbour takes too long.
 func (s *stream) read(a *assembly) error {
-	s.starved.Store(0)
-	s.reading.Store(true)
-	defer s.reading.Store(false)
+	silence := flow.NewWatchdog(s.heard.Load, func() { s.cut(errSilent) })
+	silence.Arm(s.patience)
+	defer silence.Disarm()
+	if s.isFromNeighbour() {
+		starvation := flow.NewWatchdog(func() uint64 { return 0 }, func() { s.cut(errStarved) })
+		starvation.Arm(starveTime)
+		defer starvation.Disarm()
+	}
 	if err := s.receive(a); err != nil {
 		s.store.detours.discarded.Add(int64(s.unverified))
 		if errors.Is(err, errWrong) {
@@ -178,7 +173,7 @@ func (s *stream) fill(bytes []byte) error {
 	for s.unverified < len(bytes) {
 		n, err := s.body.Read(bytes[s.unverified:min(len(bytes), s.unverified+readBytes)])
 		s.unverified += n
-		s.quiet.Store(0)
+		s.hear()
 		s.arrived.Add(int64(n))
 		s.store.received.Add(uint64(n))
 		s.store.detours.arrived.Add(int64(n))
@@ -205,7 +200,7 @@ func (s *stream) awaitBytes() (mark byte, err error) {
 		}
 		if s.isFromNeighbour() {
 			s.promised.Store(true)
-			s.quiet.Store(0)
+			s.hear()
 		}
 	}
 }
@@ -227,7 +222,7 @@ func (s *stream) connect() error {
 	}
 	if answer.StatusCode == http.StatusOK {
 		s.accepted = true
-		s.quiet.Store(0)
+		s.hear()
 		return nil
 	}
 	said, _ := io.ReadAll(io.LimitReader(s.body, maxMessageBytes)) // The status is enough.

@@ -158,7 +158,6 @@ func TestASlowLinkIsNotSilent(t *testing.T) {
 		r.must(s.cfg.Client.Call(t.Context(), PathTrack, Progress{g.Signed, chain.Report{Address: s.cfg.Address}}, &slow.from))
 		slow.ctx, slow.cut = context.WithCancelCause(t.Context())
 		defer slow.close()
-		go slow.watch(neighbourPatience.First)
 		r.must(slow.readFrame())
 	})
 }
