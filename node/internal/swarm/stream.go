@@ -86,7 +86,7 @@ func (s *stream) read(a *assembly) error {
 	silence.Arm(s.patience)
 	defer silence.Disarm()
 	if s.isFromNeighbour() {
-		starvation := flow.NewWatchdog(func() uint64 { return 0 }, func() { s.cut(errStarved) })
+		starvation := flow.NewWatchdog(nil, func() { s.cut(errStarved) })
 		starvation.Arm(starveTime)
 		defer starvation.Disarm()
 	}
