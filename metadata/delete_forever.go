@@ -132,7 +132,7 @@ func (s *Store) pruneForever(ctx context.Context, repository, named string, targ
 func (s *Store) families(ctx context.Context, repository string, digests []string, seen map[string]bool) (targets []*proto.Target, err error) {
 	for len(digests) > 0 && err == nil {
 		err = s.read(ctx, atLevel(historyLevel, func(v view) error {
-			for left := garbagePage; left > 0 && len(digests) > 0; left, digests = left-1, digests[1:] {
+			for left := pageRecords; left > 0 && len(digests) > 0; left, digests = left-1, digests[1:] {
 				if seen[digests[0]] {
 					continue
 				}

@@ -22,35 +22,24 @@ const (
 // Error: ErrUnavailable.
 func (s *Store) Freed(ctx context.Context) (now, later uint64, err error) {
 	command := s.expireNow()
-	var after []byte
-	for more := true; more && ctx.Err() == nil; {
-		seen := 0
-		err := s.read(ctx, func(v view) error {
-			return v.Scan(bucketBlobs, span{After: after}, func(key, value []byte) error {
-				if seen++; seen > garbagePage {
-					return errStop
-				}
-				after = append([]byte(nil), key...)
-				var record proto.BlobRecord
-				if err := state.Decode(bucketBlobs, key, value, &record); err != nil {
-					return err
-				}
-				fate, err := v.blobFate(string(key), &record, command)
-				switch fate {
-				case goesNow:
-					now += record.GetSize()
-				case goesLater:
-					later += record.GetSize()
-				}
-				return err
-			})
-		})
-		if err != nil {
-			return 0, 0, fmt.Errorf("find blobs that collection frees: %w", err)
+	err = s.eachCurrentRecord(ctx, bucketBlobs, nil, func(v view, digest string, value []byte) error {
+		var record proto.BlobRecord
+		if err := state.Decode(bucketBlobs, []byte(digest), value, &record); err != nil {
+			return err
 		}
-		more = seen > garbagePage
+		fate, err := v.blobFate(digest, &record, command)
+		switch fate {
+		case goesNow:
+			now += record.GetSize()
+		case goesLater:
+			later += record.GetSize()
+		}
+		return err
+	})
+	if err != nil {
+		return 0, 0, fmt.Errorf("find blobs that collection frees: %w", err)
 	}
-	return now, later, ctx.Err()
+	return now, later, nil
 }
 
 func fateSince(unixMS, before int64) fate {

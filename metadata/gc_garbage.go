@@ -40,9 +40,6 @@ type Garbage struct {
 // maxGarbageNames bounds the names of each kind in a report.
 const maxGarbageNames = 100
 
-// garbagePage is how many records one read transaction covers, since open ones keep the database from reusing pages.
-const garbagePage = 1000
-
 // Garbage reports what collection would drop, without dropping it. It includes untagged manifests only if collection
 // does. The state may change during the call; each record is reported as it was at some moment of it. Error:
 // ErrUnavailable.
@@ -90,28 +87,13 @@ func (s *Store) Garbage(ctx context.Context) (*Garbage, error) {
 
 // eachByTime visits the records of a bucket in order of time, a page in each transaction.
 func (s *Store) eachByTime(ctx context.Context, b bucket, prefix string, visit func(v view, unixMS int64, key string) error) error {
-	var after []byte
-	for more := true; more; {
-		seen := 0
-		err := s.read(ctx, func(v view) error {
-			return v.Scan(b, span{Prefix: []byte(prefix), After: after}, func(rest, _ []byte) error {
-				if seen++; seen > garbagePage {
-					return errStop
-				}
-				unixMS, key, err := splitTimeKey(rest)
-				if err != nil {
-					return err
-				}
-				after = append([]byte(nil), rest...)
-				return visit(v, unixMS, key)
-			})
-		})
+	return s.eachCurrentRecord(ctx, b, []byte(prefix), func(v view, rest string, _ []byte) error {
+		unixMS, key, err := splitTimeKey([]byte(rest))
 		if err != nil {
 			return err
 		}
-		more = seen > garbagePage
-	}
-	return nil
+		return visit(v, unixMS, key)
+	})
 }
 
 func (v view) garbageUpload(id string) (name string, bytes uint64, err error) {

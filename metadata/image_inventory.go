@@ -230,7 +230,7 @@ func (s *Store) FreesAtMost(ctx context.Context, inventory *Inventory, reference
 
 func (s *Store) frees(ctx context.Context, inventory *Inventory, references []string, sizeOf func(view, string, string, map[string]bool) (uint64, error)) (freed uint64, err error) {
 	going, seen := setOf(references), map[string]bool{}
-	for some := range slices.Chunk(slices.Sorted(maps.Keys(going)), garbagePage) {
+	for some := range slices.Chunk(slices.Sorted(maps.Keys(going)), pageRecords) {
 		err := s.read(ctx, atLevel(historyLevel, func(v view) error {
 			for _, digest := range some {
 				var manifest proto.Manifest

@@ -9,10 +9,6 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// censusPage is how many shards one read transaction of a census covers. Reads must be short, since open ones
-// keep the database from reusing pages.
-const censusPage = 1000
-
 // BlobCensus counts blobs by the condition of their shards.
 type BlobCensus struct {
 	// Whole blobs have all their shards on healthy nodes, and Degraded ones fewer, but enough to be read.
@@ -40,18 +36,11 @@ func (s *Store) CountBlobs(ctx context.Context, unhealthy func(nodeID string) bo
 		}
 	}
 	for _, source := range sources {
-		keys := span{Prefix: source.prefix}
-		for more := true; more; {
-			if err := ctx.Err(); err != nil {
-				return BlobCensus{}, err
-			}
-			err := s.machine.view(func(v view) error {
-				keys.After, more, err = census.page(v, source, keys)
-				return err
-			})
-			if err != nil {
-				return BlobCensus{}, fmt.Errorf("count blobs: %w", err)
-			}
+		err := s.eachRecord(ctx, source.bucket, source.prefix, func(v view, id string, _ []byte) error {
+			return census.extent(v, source, []byte(id))
+		})
+		if err != nil {
+			return BlobCensus{}, fmt.Errorf("count blobs: %w", err)
 		}
 	}
 	var total uint64
@@ -78,23 +67,6 @@ type census struct {
 	// bad are the holders whose shards count as missing, including the empty one. Those that are gone won't come back.
 	bad, gone map[string]bool
 	counts    BlobCensus
-}
-
-// page counts the blobs of one page of a source's extents.
-func (n *census) page(v view, source censusSource, s span) (last []byte, more bool, err error) {
-	ids, more, err := v.Suffixes(source.bucket, s, censusPage)
-	if err != nil {
-		return nil, false, err
-	}
-	for _, id := range ids {
-		if err := n.extent(v, source, []byte(id)); err != nil {
-			return nil, false, err
-		}
-	}
-	if len(ids) > 0 {
-		last = []byte(ids[len(ids)-1])
-	}
-	return last, more, nil
 }
 
 // extent counts the blob that an extent belongs to, unless the blob is counted elsewhere. Each blob is counted at its

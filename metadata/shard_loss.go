@@ -42,17 +42,11 @@ func (s *Store) Losses(ctx context.Context, nodeID string, gone func(nodeID stri
 			count.bad[node.GetId()] = true
 		}
 	}
-	keys := span{Prefix: keyOf(nodeID, "")}
-	for more := true; more; {
-		if err := ctx.Err(); err != nil {
-			return nil, fmt.Errorf("find what would be lost: %w", err)
-		}
-		if err := s.machine.view(func(v view) (err error) {
-			keys.After, more, err = count.page(v, keys)
-			return err
-		}); err != nil {
-			return nil, fmt.Errorf("find what would be lost: %w", err)
-		}
+	err := s.eachRecord(ctx, bucketShardsByNode, keyOf(nodeID, ""), func(v view, id string, _ []byte) error {
+		return count.extent(v, []byte(id))
+	})
+	if err != nil {
+		return nil, fmt.Errorf("find what would be lost: %w", err)
 	}
 	return count.losses, nil
 }
@@ -64,21 +58,6 @@ type lossCount struct {
 	losses *Losses
 	// uploads have been counted.
 	uploads map[string]bool
-}
-
-// page counts the losses in one page of the node's extents.
-func (n *lossCount) page(v view, s span) (last []byte, more bool, err error) {
-	ids, more, err := v.Suffixes(bucketShardsByNode, s, censusPage)
-	if err != nil {
-		return nil, false, err
-	}
-	for _, id := range ids {
-		last = []byte(id)
-		if err := n.extent(v, last); err != nil {
-			return nil, false, err
-		}
-	}
-	return last, more, nil
 }
 
 // extent counts the owner of an extent that would be lost. A blob is counted at the first of its extents that would be.

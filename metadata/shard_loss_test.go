@@ -68,7 +68,7 @@ func TestLosses(t *testing.T) {
 func TestLossesOfManyPages(t *testing.T) {
 	s, _ := openStore(t, StoreConfig{})
 	joinNodes(t, s, "n1")
-	const blobs = censusPage + 50
+	const blobs = pageRecords + 50
 	for i := range blobs {
 		pushBlob(t, s, "app", fmt.Sprint("blob", i), "n1")
 	}

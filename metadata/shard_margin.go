@@ -35,7 +35,7 @@ func (s *Store) Margin(ctx context.Context, zones map[string]string) (*Margin, e
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		extents, err := s.Extents(after, censusPage)
+		extents, err := s.Extents(after, pageRecords)
 		if err != nil {
 			return nil, fmt.Errorf("find which failures the extents survive: %w", err)
 		}
@@ -45,7 +45,7 @@ func (s *Store) Margin(ctx context.Context, zones map[string]string) (*Margin, e
 				margin.add(extent, zones)
 			}
 		}
-		if len(extents) < censusPage {
+		if len(extents) < pageRecords {
 			return margin, nil
 		}
 		if !s.machine.Verified() {

@@ -211,17 +211,10 @@ func (s *Store) DegradedExtents(after []byte, limit int) ([]*proto.Extent, error
 
 // CountDegraded counts the extents with missing or damaged shards in this node's state. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) CountDegraded() (extents uint64, err error) {
-	for after, more := []byte(nil), true; more && err == nil; {
-		err = s.machine.view(func(v view) error {
-			var ids []string
-			ids, more, err = v.Suffixes(bucketDegraded, span{After: after}, censusPage)
-			if len(ids) > 0 {
-				after = []byte(ids[len(ids)-1])
-			}
-			extents += uint64(len(ids))
-			return err
-		})
-	}
+	err = s.eachRecord(context.Background(), bucketDegraded, nil, func(view, string, []byte) error {
+		extents++
+		return nil
+	})
 	return extents, err
 }
 

@@ -90,7 +90,7 @@ func (s *Store) readPasts(ctx context.Context, names []recordName) (pasts, error
 		repositories = map[string]bool{"": true}
 	}
 	for repository := range repositories {
-		for query, more := (TrailQuery{Repository: repository, Limit: garbagePage}), true; more; {
+		for query, more := (TrailQuery{Repository: repository, Limit: pageRecords}), true; more; {
 			changes, err := s.Trail(ctx, query)
 			if err != nil {
 				return nil, err

@@ -10,6 +10,9 @@ import (
 	"github.com/atollregistry/atoll/metadata/internal/state"
 )
 
+// pageRecords is how many records a long read covers in one transaction. An open one keeps the database from reusing pages.
+const pageRecords = 1000
+
 // backgroundRest is how many times as long as it works retention rests, so that clients don't notice it.
 const backgroundRest = 19
 
@@ -21,6 +24,14 @@ func (s *Store) eachRecord(ctx context.Context, b bucket, prefix []byte, visit v
 	return s.eachRecordPaced(ctx, 0, b, prefix, visit)
 }
 
+// eachCurrentRecord is eachRecord once this node has everything that was acknowledged before the call.
+func (s *Store) eachCurrentRecord(ctx context.Context, b bucket, prefix []byte, visit visitFunc) error {
+	if err := s.CatchUp(ctx); err != nil {
+		return err
+	}
+	return s.eachRecord(ctx, b, prefix, visit)
+}
+
 // eachRecordPaced is eachRecord, and rests between pages restFactor times as long as it works.
 func (s *Store) eachRecordPaced(ctx context.Context, restFactor int, b bucket, prefix []byte, visit visitFunc) error {
 	pacer := loop.NewPacer(restFactor)
@@ -29,14 +40,14 @@ func (s *Store) eachRecordPaced(ctx context.Context, restFactor int, b bucket, p
 		seen := 0
 		err := s.machine.view(func(v view) error {
 			return v.Scan(b, span{Prefix: prefix, After: []byte(after)}, func(rest, value []byte) error {
-				if seen++; seen > garbagePage {
+				if seen++; seen > pageRecords {
 					return errStop
 				}
 				after = string(rest)
 				return visit(v, after, value)
 			})
 		})
-		if err := cmp.Or(err, ctx.Err()); err != nil || seen <= garbagePage {
+		if err := cmp.Or(err, ctx.Err()); err != nil || seen <= pageRecords {
 			return err
 		}
 		_ = pacer.Rest(ctx) // The next page notices the end.
