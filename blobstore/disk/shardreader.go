@@ -1,15 +1,17 @@
 package disk
 
 import (
-	"container/list"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/proto"
@@ -182,27 +184,29 @@ func readFull(file io.ReaderAt, buf []byte, offset int64) error {
 type openShards struct {
 	limit int
 
-	mu    sync.Mutex
-	byID  map[layout.ShardID]*list.Element
-	order *list.List // of *OpenShard, the one used last in front
+	mu   sync.Mutex
+	kept *simplelru.LRU[layout.ShardID, *OpenShard] // calls leave for each shard that it removes
 	// generation counts the calls of forget. A file opened before such a call is not kept: the shard may have been replaced since.
 	generation uint64
 }
 
 func newOpenShards(limit int) *openShards {
-	return &openShards{limit: limit, byID: make(map[layout.ShardID]*list.Element), order: list.New()}
+	// keep enforces the limit, since it may be 0, which NewLRU refuses.
+	kept, err := simplelru.NewLRU(math.MaxInt, func(_ layout.ShardID, shard *OpenShard) { shard.leave() })
+	if err != nil {
+		panic(err) // Unreachable: the size is positive.
+	}
+	return &openShards{limit: limit, kept: kept}
 }
 
 // lookup returns the open shard, which the caller must release, or nil and the generation to pass to keep.
 func (o *openShards) lookup(id layout.ShardID) (*OpenShard, uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	element, ok := o.byID[id]
+	shard, ok := o.kept.Get(id)
 	if !ok {
 		return nil, o.generation
 	}
-	o.order.MoveToFront(element)
-	shard := element.Value.(*OpenShard)
 	shard.users++
 	return shard, o.generation
 }
@@ -211,20 +215,19 @@ func (o *openShards) lookup(id layout.ShardID) (*OpenShard, uint64) {
 func (o *openShards) keep(shard *OpenShard, generation uint64) *OpenShard {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if element, ok := o.byID[shard.id]; ok {
+	if earlier, ok := o.kept.Peek(shard.id); ok {
 		shard.close()
-		shard = element.Value.(*OpenShard)
-		shard.users++
-		return shard
+		earlier.users++
+		return earlier
 	}
 	shard.users = 1
 	if generation != o.generation {
 		return shard
 	}
 	shard.users++
-	o.byID[shard.id] = o.order.PushFront(shard)
-	for o.order.Len() > o.limit {
-		o.drop(o.order.Back())
+	o.kept.Add(shard.id, shard)
+	if o.kept.Len() > o.limit {
+		o.kept.RemoveOldest()
 	}
 	return shard
 }
@@ -233,15 +236,14 @@ func (o *openShards) keep(shard *OpenShard, generation uint64) *OpenShard {
 func (o *openShards) has(id layout.ShardID) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	_, ok := o.byID[id]
-	return ok
+	return o.kept.Contains(id)
 }
 
 // release ends a use of the shard.
 func (o *openShards) release(shard *OpenShard) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.leave(shard)
+	shard.leave()
 }
 
 // forget closes a shard's file after the reads in progress.
@@ -249,9 +251,7 @@ func (o *openShards) forget(id layout.ShardID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.generation++
-	if element, ok := o.byID[id]; ok {
-		o.drop(element)
-	}
+	o.kept.Remove(id)
 }
 
 // forgetAll closes the files of all shards after the reads in progress.
@@ -259,21 +259,12 @@ func (o *openShards) forgetAll() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.generation++
-	for o.order.Len() > 0 {
-		o.drop(o.order.Back())
-	}
+	o.kept.Purge()
 }
 
-// drop removes a shard from openShards. o.mu is held.
-func (o *openShards) drop(element *list.Element) {
-	shard := o.order.Remove(element).(*OpenShard)
-	delete(o.byID, shard.id)
-	o.leave(shard)
-}
-
-// leave counts one user less. o.mu is held.
-func (o *openShards) leave(shard *OpenShard) {
-	if shard.users--; shard.users == 0 {
-		shard.close()
+// leave counts one user less. openShards.mu is held.
+func (s *OpenShard) leave() {
+	if s.users--; s.users == 0 {
+		s.close()
 	}
 }
