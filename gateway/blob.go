@@ -49,9 +49,7 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 		header.Set("Cache-Control", "private, max-age=31536000, no-transform")
 	}
 	header.Set("Docker-Content-Digest", x.reference)
-	if stale.Happened() {
-		x.warnStale(stale.Behind())
-	}
+	x.warnIfStale(stale)
 	if match := x.r.Header.Get("If-None-Match"); match != "" && headers.MatchesETag(match, etag) {
 		return x.reply(http.StatusNotModified)
 	}

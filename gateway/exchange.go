@@ -190,10 +190,13 @@ func requestID(r *http.Request) string {
 	return id
 }
 
-// warnStale marks a response that was read without a quorum, or on a node that is behind. No cache may keep it.
-func (x *exchange) warnStale(behind bool) {
+// warnIfStale marks a response that was read without a quorum, or on a node that is behind. No cache may keep it.
+func (x *exchange) warnIfStale(stale *metadata.Stale) {
+	if !stale.Happened() {
+		return
+	}
 	cause := "the cluster has no quorum"
-	if behind {
+	if stale.Behind() {
 		cause = "this node is behind the cluster"
 	}
 	headers.Warn(x.w.Header(), cause+": this may be out of date")

@@ -77,9 +77,7 @@ func (g *gateway) listTags(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return fmt.Errorf("list tags: %w", err)
 	}
-	if stale.Happened() {
-		x.warnStale(stale.Behind())
-	}
+	x.warnIfStale(stale)
 	if tags, more = p.cut(tags, more); more {
 		next := url.Values{"n": {strconv.Itoa(p.entries)}, "last": {tags[len(tags)-1]}}
 		x.linkNext("/v2/"+x.repository+"/tags/list", next)
@@ -101,9 +99,7 @@ func (g *gateway) listRepositories(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return fmt.Errorf("list repositories: %w", err)
 	}
-	if stale.Happened() {
-		x.warnStale(stale.Behind())
-	}
+	x.warnIfStale(stale)
 	if repositories, more = p.cut(repositories, more); more {
 		next := url.Values{"n": {strconv.Itoa(p.entries)}, "last": {repositories[len(repositories)-1]}}
 		x.linkNext("/v2/_catalog", next)

@@ -50,9 +50,7 @@ func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 	if x.byDigest() && !gated {
 		header.Set("Cache-Control", "max-age=31536000, no-transform")
 	}
-	if stale.Happened() {
-		x.warnStale(stale.Behind())
-	}
+	x.warnIfStale(stale)
 	if match := x.r.Header.Get("If-None-Match"); match != "" && headers.MatchesETag(match, etag) {
 		return x.reply(http.StatusNotModified)
 	}

@@ -63,9 +63,7 @@ func (g *gateway) listReferrers(ctx context.Context, x *exchange) error {
 			return err
 		}
 	}
-	if stale.Happened() {
-		x.warnStale(stale.Behind())
-	}
+	x.warnIfStale(stale)
 	if list.full {
 		next := url.Values{"last": {list.last}}
 		if wanted != "" {
