@@ -10,6 +10,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/directory"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/refusal"
@@ -145,10 +146,5 @@ func (a *Logins) concealSource(ctx context.Context, since time.Time) {
 	if a.people == nil {
 		return
 	}
-	timer := time.NewTimer(time.Until(since.Add(refusalTime)))
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
+	_ = loop.Sleep(ctx, time.Until(since.Add(refusalTime))) // The login is refused either way.
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 const (
@@ -112,12 +114,7 @@ func Copy(ctx context.Context, source Source, target Target, selections []Select
 }
 
 func (c *copier) tellProgress(ctx context.Context) {
-	for tick := time.Tick(progressInterval); ; {
-		select {
-		case <-tick:
-			c.Progress(c.counts())
-		case <-ctx.Done():
-			return
-		}
+	for range loop.Ticks(ctx, progressInterval) {
+		c.Progress(c.counts())
 	}
 }
