@@ -23,20 +23,16 @@ type Group struct {
 }
 
 func (r *routes) groups(ctx context.Context, in *api.Page) (api.List[Group], error) {
-	page := api.List[Group]{Items: []Group{}}
 	if err := r.Store.CatchUpForNames(ctx); err != nil {
-		return page, err
+		return api.List[Group]{}, err
 	}
 	groups, err := r.Groups()
 	if err != nil {
-		return page, err
+		return api.List[Group]{}, err
 	}
 	groups.AddUses(r.Store.LocalPolicy())
-	listed := slices.DeleteFunc(groups.Sorted(), func(g *policy.Group) bool { return g.Name <= in.After })
-	if len(listed) > in.Limit {
-		listed, page.Next = listed[:in.Limit], listed[in.Limit-1].Name
-	}
-	for _, g := range listed {
+	name := func(g *policy.Group) string { return g.Name }
+	return api.PageOf(*in, groups.Sorted(), name, func(g *policy.Group) (Group, error) {
 		shown := Group{Name: g.Name, External: policy.GroupPrefix(g.Name) != "", Members: g.Members, Rules: append([]int{}, g.Rules...), Projects: append([]string{}, g.Projects...)}
 		switch {
 		case r.Store.LocalIssuerOf(g.Name) != nil: // The logins of workloads are not recorded.
@@ -47,9 +43,8 @@ func (r *routes) groups(ctx context.Context, in *api.Page) (api.List[Group], err
 			shown.Nearest = groups.Nearest(g.Name, (*policy.Group).IsUsed)
 			shown.Warning = UnusedGroup(g.Name, shown.Nearest)
 		}
-		page.Items = append(page.Items, shown)
-	}
-	return page, nil
+		return shown, nil
+	})
 }
 
 // recordDays is how long a login is on record.

@@ -116,24 +116,17 @@ func (r *routes) list(ctx context.Context, in *ListWebhooksInput) (*api.List[Web
 	if err := r.store.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	list := &api.List[Webhook]{Items: []Webhook{}}
 	hooks, manages := r.store.LocalWebhooks(), r.manages(ctx, r.store.LocalPolicy())
 	if in.Project != "" {
 		hooks = r.store.LocalWebhooksOf(in.Project)
 	}
-	for _, hook := range hooks {
-		if hook.GetName() <= in.After || !manages(hook) {
-			continue
-		}
-		if len(list.Items) == in.Limit {
-			list.Next = list.Items[in.Limit-1].Name
-			break
-		}
+	managed := slices.DeleteFunc(slices.Clone(hooks), func(hook *proto.Webhook) bool { return !manages(hook) })
+	list, err := api.PageOf(in.Page, managed, (*proto.Webhook).GetName, func(hook *proto.Webhook) (Webhook, error) {
 		w, err := r.describe(hook, 0)
 		if err != nil {
-			return nil, err
+			return Webhook{}, err
 		}
-		list.Items = append(list.Items, *w)
-	}
-	return list, nil
+		return *w, nil
+	})
+	return &list, err
 }
