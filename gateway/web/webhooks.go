@@ -16,16 +16,17 @@ func (p *Pages) showWebhooks(w http.ResponseWriter, r *http.Request, fault error
 
 // webhookSettings reads the fields of the template of that name.
 func webhookSettings(r *http.Request) (s webhooks.WebhookSettings, err error) {
-	text := func(field string) string { return strings.TrimSpace(r.PostFormValue(field)) }
-	words := func(field string) []string { return strings.Fields(strings.ReplaceAll(text(field), ",", " ")) }
-	s = webhooks.WebhookSettings{URL: text("url"), Repositories: words("repositories"), Actions: words("actions"), Format: text("format"), Secret: text("secret"), CA: text("ca")}
-	s.NoCA = text("no-ca") != ""
-	s.Headers, err = webhooks.ParseHeaders(strings.Split(text("headers"), "\n"))
+	s = webhooks.WebhookSettings{
+		URL: formText(r, "url"), Repositories: formWords(r, "repositories"), Actions: formWords(r, "actions"),
+		Format: formText(r, "format"), Secret: formText(r, "secret"), CA: formText(r, "ca"),
+	}
+	s.NoCA = formText(r, "no-ca") != ""
+	s.Headers, err = webhooks.ParseHeaders(strings.Split(formText(r, "headers"), "\n"))
 	return s, err
 }
 
 func (p *Pages) createWebhook(w http.ResponseWriter, r *http.Request) error {
-	hook := webhooks.NewWebhook{Name: strings.TrimSpace(r.PostFormValue("name"))}
+	hook := webhooks.NewWebhook{Name: formText(r, "name")}
 	var err error
 	if hook.WebhookSettings, err = webhookSettings(r); err == nil {
 		err = call(p, r, webhooks.AddWebhook, api.WithBody(hook), nil)
