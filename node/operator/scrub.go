@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/atollregistry/atoll/node/internal/await"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -55,26 +55,19 @@ func (o *Operations) scrub(ctx context.Context, now bool) []Scrub {
 	ctx, cancel := context.WithTimeout(ctx, scrubAskTimeout)
 	defer cancel()
 	members := slices.DeleteFunc(o.Peers.Members(), (*atoll.Node).GetWitness)
-	scrubs := make([]Scrub, len(members))
-	var asking sync.WaitGroup
-	for i, member := range members {
+	scrubs := await.All(members, func(member *atoll.Node) Scrub {
 		if member.Id != o.Self.Id && !o.Peers.Reachable(member.Id) { // Who asks need not wait for the time-out.
-			scrubs[i] = Scrub{Node: member.Name, Error: "the node does not answer"}
-			continue
+			return Scrub{Node: member.Name, Error: "the node does not answer"}
 		}
-		asking.Go(func() {
-			answer, err := o.Blobs.ScrubOn(ctx, member.Id, now)
-			if err != nil {
-				scrubs[i] = Scrub{Node: member.Name, Error: err.Error()}
-				return
-			}
-			scrubs[i] = Scrub{
-				Node: member.Name, Running: answer.Running, DonePercent: float64(answer.DonePermille) / 10,
-				Current: scrubPass(answer.Current), Last: scrubPass(answer.Last),
-			}
-		})
-	}
-	asking.Wait()
+		answer, err := o.Blobs.ScrubOn(ctx, member.Id, now)
+		if err != nil {
+			return Scrub{Node: member.Name, Error: err.Error()}
+		}
+		return Scrub{
+			Node: member.Name, Running: answer.Running, DonePercent: float64(answer.DonePermille) / 10,
+			Current: scrubPass(answer.Current), Last: scrubPass(answer.Last),
+		}
+	})
 	slices.SortFunc(scrubs, func(x, y Scrub) int { return strings.Compare(x.Node, y.Node) })
 	return scrubs
 }

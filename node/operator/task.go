@@ -8,13 +8,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/task"
 	"github.com/atollregistry/atoll/node/verify"
@@ -117,23 +117,17 @@ func (o *Operations) StartTask(ctx context.Context, kind, about string, work tas
 func (o *Operations) ListTasks(ctx context.Context, page api.Page) api.List[Task] {
 	ctx, cancel := context.WithTimeout(ctx, taskAskTimeout)
 	defer cancel()
-	var mu sync.Mutex // guards tasks
+	answers := await.All(o.Peers.Members(), func(member *atoll.Node) []*atoll.Task {
+		records, err := o.tasksOn(ctx, member)
+		if err != nil {
+			return nil // Its tasks may have ended with it. Who looks for one of them is told so.
+		}
+		return records
+	})
 	tasks := []Task{}
-	var asking sync.WaitGroup
-	for _, member := range o.Peers.Members() {
-		asking.Go(func() {
-			records, err := o.tasksOn(ctx, member)
-			if err != nil {
-				return // Its tasks may have ended with it. Who looks for one of them is told so.
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			for _, record := range records {
-				tasks = append(tasks, taskOf(record))
-			}
-		})
+	for _, record := range slices.Concat(answers...) {
+		tasks = append(tasks, taskOf(record))
 	}
-	asking.Wait()
 	slices.SortFunc(tasks, func(x, y Task) int { return strings.Compare(y.place(), x.place()) })
 	if page.After != "" {
 		tasks = slices.DeleteFunc(tasks, func(t Task) bool { return t.place() >= page.After })

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/await"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -48,20 +49,15 @@ func (a *Applier) Refuse(ctx context.Context, entry *atoll.EntryName, without []
 
 // survey asks all members at once.
 func (a *Applier) survey(ctx context.Context) []member {
-	group := a.replica.Status().Members
-	members := make([]member, len(group))
-	var asking sync.WaitGroup
-	for i, node := range group {
-		asked := &members[i]
-		asked.name, asked.voter = a.nameOf(node.ID), node.Voter
+	return await.All(a.replica.Status().Members, func(node consensus.Member) member {
+		asked := member{name: a.nameOf(node.ID), voter: node.Voter}
 		if node.ID == a.self {
 			asked.report, asked.answers = a.machine.ApplyReport(), true
-			continue
+		} else {
+			asked.report, asked.answers = a.ask(ctx, node.ID, node.Address)
 		}
-		asking.Go(func() { asked.report, asked.answers = a.ask(ctx, node.ID, node.Address) })
-	}
-	asking.Wait()
-	return members
+		return asked
+	})
 }
 
 // judge returns what speaks against refusing an entry.

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/peers"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -48,17 +48,10 @@ func (s *Service) Report(_ context.Context, request *atoll.StateFileRequest) (*a
 func (s *Service) AskAll(ctx context.Context, request *atoll.StateFileRequest) []Answer {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	members := s.Peers.Members()
-	answers := make([]Answer, len(members))
-	var asking sync.WaitGroup
-	for i, member := range members {
-		asking.Go(func() {
-			report, err := s.ask(ctx, member.Id, request)
-			answers[i] = Answer{member, report, err}
-		})
-	}
-	asking.Wait()
-	return answers
+	return await.All(s.Peers.Members(), func(member *atoll.Node) Answer {
+		report, err := s.ask(ctx, member.Id, request)
+		return Answer{member, report, err}
+	})
 }
 
 // Others is Compactor.Others.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -18,6 +17,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -89,21 +89,13 @@ type question[R any] func(proto.TimelineClient, context.Context, *proto.Timeline
 func askAll[R any](ctx context.Context, watcher *peers.Watcher, call question[R], own func() R) []answer[R] {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	members := watcher.Members()
-	answers := make([]answer[R], len(members))
-	var asking sync.WaitGroup
-	for i, member := range members {
+	return await.All(watcher.Members(), func(member *proto.Node) answer[R] {
 		if member.Id == watcher.Self() {
-			answers[i] = answer[R]{member, own(), time.Now(), nil}
-			continue
+			return answer[R]{member, own(), time.Now(), nil}
 		}
-		asking.Go(func() {
-			report, err := ask(ctx, watcher, member.Id, call)
-			answers[i] = answer[R]{member, report, time.Now(), err}
-		})
-	}
-	asking.Wait()
-	return answers
+		report, err := ask(ctx, watcher, member.Id, call)
+		return answer[R]{member, report, time.Now(), err}
+	})
 }
 
 func ask[R any](ctx context.Context, watcher *peers.Watcher, nodeID string, call question[R]) (report R, _ error) {
