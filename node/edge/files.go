@@ -4,12 +4,12 @@ import (
 	"context"
 	"crypto/x509"
 	"fmt"
-	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway/follow"
 	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/node/internal/await"
 )
 
 // roots returns nil for the system's.
@@ -44,13 +44,7 @@ func (p *process) caFile(trusted *x509.CertPool) *follow.Files {
 
 // followFiles takes replaced files into use until ctx ends.
 func (p *process) followFiles(ctx context.Context) {
-	for {
-		select {
-		case <-time.After(follow.Interval):
-		case <-p.cfg.Reload:
-		case <-ctx.Done():
-			return
-		}
+	for await.Signal(ctx, p.cfg.Reload, follow.Interval) {
 		for _, files := range p.followed {
 			files.Reload()
 		}

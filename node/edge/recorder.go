@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/node/internal/await"
 )
 
 const (
@@ -160,11 +161,7 @@ func (r *recorder) run(ctx context.Context, current func() record, adopt func(re
 			failures = 0
 			r.log.Info().Msg("the edge's files are up to date again")
 		}
-		select {
-		case <-r.due:
-		case <-time.After(rest):
-		case <-ctx.Done():
-		}
+		await.Signal(ctx, r.due, rest)
 	}
 }
 

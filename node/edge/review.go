@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
@@ -28,13 +29,8 @@ func wake(due chan<- struct{}) {
 
 // keepReviewed runs a whole review after each wish for one.
 func (s *session) keepReviewed(ctx context.Context) {
-	for failures := 0; ; {
-		select {
-		case <-s.reviewDue:
-		case <-time.After(reviewEvery):
-		case <-ctx.Done():
-			return
-		}
+	failures := 0
+	for await.Signal(ctx, s.reviewDue, reviewEvery) {
 		if err := s.review(ctx); err == nil {
 			failures = 0
 		} else if ctx.Err() == nil && s.connected.Load() { // Otherwise its return brings the next one.

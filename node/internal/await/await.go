@@ -2,7 +2,9 @@
 package await
 
 import (
+	"context"
 	"sync"
+	"time"
 )
 
 // All calls ask for all items at once, and returns the answers in the order of the items.
@@ -14,4 +16,15 @@ func All[T, A any](items []T, ask func(T) A) []A {
 	}
 	asking.Wait()
 	return answers
+}
+
+// Signal waits until a channel is ready, or the time is over. It returns false if ctx ends first.
+func Signal[T any](ctx context.Context, signal <-chan T, timeout time.Duration) bool {
+	select {
+	case <-signal:
+	case <-time.After(timeout):
+	case <-ctx.Done():
+		return false
+	}
+	return true
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api/edges"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -100,11 +101,7 @@ func (h *Hub) Lead(ctx context.Context) {
 	for loop.Sleep(ctx, planRest) == nil {
 		changed := h.cfg.Store.EdgesChanged()
 		h.tallies.Store(new(h.tally(ctx)))
-		select {
-		case <-changed:
-		case <-time.After(tallyEvery):
-		case <-ctx.Done():
-		}
+		await.Signal(ctx, changed, tallyEvery)
 	}
 }
 

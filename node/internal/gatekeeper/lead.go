@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -59,11 +60,7 @@ func (k *Keeper) followPushes(ctx context.Context, place metadata.ChangePlace) {
 
 // awaitChanges waits for a channel of Store.MoreChanges, or until it is time for a retry, and returns the next channel.
 func (k *Keeper) awaitChanges(ctx context.Context, changed <-chan struct{}) <-chan struct{} {
-	select {
-	case <-ctx.Done():
-	case <-changed:
-	case <-time.After(retryInterval):
-	}
+	await.Signal(ctx, changed, retryInterval)
 	_ = loop.Sleep(ctx, gatherPause) // The caller notices the end.
 	return k.Store.MoreChanges()
 }

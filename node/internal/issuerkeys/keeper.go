@@ -23,6 +23,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -98,11 +99,7 @@ func (k *Keeper) follow(ctx context.Context, from source) {
 			k.Log.Warn().Err(err).Str("issuer", from.name).Msg("the issuer's keys can't be updated")
 			pause = min(fetchEvery, fetchPause+time.Since(failing.since))
 		}
-		select {
-		case <-ctx.Done():
-		case <-w.wanted:
-		case <-time.After(pause):
-		}
+		await.Signal(ctx, w.wanted, pause)
 	}
 }
 
