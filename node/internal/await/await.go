@@ -5,6 +5,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 // All calls ask for all items at once, and returns the answers in the order of the items.
@@ -25,6 +27,18 @@ func Signal[T any](ctx context.Context, signal <-chan T, timeout time.Duration) 
 	case <-time.After(timeout):
 	case <-ctx.Done():
 		return false
+	}
+	return true
+}
+
+// Condition polls at each interval until a condition holds. It returns false if the time is over or ctx ends first.
+func Condition(ctx context.Context, timeout, interval time.Duration, holds func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for !holds() {
+		if loop.Sleep(ctx, interval) != nil {
+			return false
+		}
 	}
 	return true
 }

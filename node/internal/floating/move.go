@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/connection"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -80,7 +81,7 @@ func (s *Service) Run(ctx context.Context, clients *connection.Farewell) error {
 func (s *Service) pause(ctx context.Context, address string, paused bool) bool {
 	s.mark(&s.paused, address, paused)
 	done := func() bool { return slices.Contains(s.Report().GetMachine().GetPaused(), address) == paused }
-	await(ctx, silentAfter, done)
+	await.Condition(ctx, silentAfter, interval, done)
 	return done()
 }
 
@@ -113,5 +114,5 @@ func (s *Service) leaving() map[string]netip.Addr {
 
 // HandOver waits until a node that stops holds no address that another could take.
 func (s *Service) HandOver(ctx context.Context, timeout time.Duration) {
-	await(ctx, timeout, func() bool { return len(s.leaving()) == 0 })
+	await.Condition(ctx, timeout, interval, func() bool { return len(s.leaving()) == 0 })
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -80,7 +81,7 @@ func (s *Service) add(ctx context.Context, in *api.Body[addresses.NewAddresses])
 	if err := s.Store.CatchUp(ctx); err != nil {
 		return added, err
 	}
-	await(ctx, MoveTimeout, func() bool {
+	await.Condition(ctx, MoveTimeout, interval, func() bool {
 		added.Items, err = s.Local()
 		added.Items = slices.DeleteFunc(added.Items, func(a addresses.FloatingAddress) bool { return !slices.Contains(wanted, a.Address) })
 		return !slices.ContainsFunc(added.Items, func(a addresses.FloatingAddress) bool { return a.Problem != "" })
@@ -142,7 +143,7 @@ func canonical(text string) (string, error) {
 // checkNew returns why an address can't be added.
 func (s *Service) checkNew(ctx context.Context, address string) error {
 	var nodes, able members
-	await(ctx, silentAfter, func() bool { // A helper may have started a moment ago.
+	await.Condition(ctx, silentAfter, interval, func() bool { // A helper may have started a moment ago.
 		nodes = s.members()
 		able = nodes.eligible(address, "")
 		return len(able) > 0

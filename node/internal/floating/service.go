@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -164,7 +165,7 @@ func (s *Service) Probe(ctx context.Context, request *proto.AddressProbe) (resul
 	}
 	s.probes[id] = request.Address
 	s.mu.Unlock()
-	await(ctx, probeTimeout, func() bool {
+	await.Condition(ctx, probeTimeout, interval, func() bool {
 		result = s.Report().GetMachine().GetProbed()[id]
 		return result != nil
 	})
@@ -175,15 +176,4 @@ func (s *Service) Probe(ctx context.Context, request *proto.AddressProbe) (resul
 		result = &proto.AddressProbeResult{Error: "its helper does not answer"}
 	}
 	return result, nil
-}
-
-// await polls a condition until it holds, or the time is over.
-func await(ctx context.Context, timeout time.Duration, holds func() bool) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for !holds() {
-		if loop.Sleep(ctx, interval) != nil {
-			return
-		}
-	}
 }

@@ -8,9 +8,9 @@ import (
 	"maps"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -75,7 +75,7 @@ func (s *Site) promote(ctx context.Context, force bool) error {
 	switch {
 	case isRefused(err):
 		return err
-	case await(ctx, s.Store.IsPrimary):
+	case await.Condition(ctx, switchTimeout, switchPoll, s.Store.IsPrimary):
 		return nil
 	case err != nil:
 		return refused("it is not known whether the primary has handed over: %v; if it has, this cluster takes over once it reaches it, so see 'atoll standby status'", err)
@@ -91,7 +91,7 @@ func (s *Site) catchUp(ctx context.Context) error {
 		return err
 	}
 	var progress *proto.StandbyProgress
-	ended := await(ctx, func() bool {
+	ended := await.Condition(ctx, switchTimeout, switchPoll, func() bool {
 		progress, err = s.Store.LocalStandbyProgress()
 		return err != nil || progress.GetCompleteIndex() >= mark.LogIndex
 	})
@@ -99,17 +99,6 @@ func (s *Site) catchUp(ctx context.Context) error {
 		return errors.New(cmp.Or(progress.GetProblem(), "it is still copying"))
 	}
 	return err
-}
-
-func await(ctx context.Context, done func() bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, switchTimeout)
-	defer cancel()
-	for !done() {
-		if loop.Sleep(ctx, switchPoll) != nil {
-			return false
-		}
-	}
-	return true
 }
 
 // yield makes the primary a standby of the caller. The caller takes over when it sees that, and has every write.

@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -97,7 +98,7 @@ func (s *Site) comparedSite(ctx context.Context) (*proto.Site, error) {
 			return nil, refused("this site can't compare itself with the primary: %v; "+
 				"for another URL or token, first run 'atoll standby follow URL --force', which keeps its images", err)
 		}
-	case !await(ctx, func() bool { return !s.Store.LocalSite().GetUncompared() }):
+	case !await.Condition(ctx, switchTimeout, switchPoll, func() bool { return !s.Store.LocalSite().GetUncompared() }):
 		return nil, refused("this site is still comparing itself with the primary: try again after 'atoll standby status --wait 1h'")
 	}
 	return s.currentSite(ctx)
