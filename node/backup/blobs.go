@@ -10,8 +10,6 @@ import (
 	"net/http"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/verify"
@@ -19,12 +17,7 @@ import (
 
 // blobs copies the blobs that the place lacks.
 func (b *backup) blobs(ctx context.Context) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(backupConcurrency)
-	listErr := eachBlob(ctx, b.archive, func(digest string, size uint64) {
-		group.Go(func() error { return b.blob(ctx, digest, size) })
-	})
-	if err := cmp.Or(group.Wait(), listErr); err != nil || b.summary.Blobs == 0 {
+	if err := eachBlobInParallel(ctx, b.archive, b.blob); err != nil || b.summary.Blobs == 0 {
 		return err
 	}
 	return b.place.Sync()

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/place"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -51,7 +49,7 @@ func (l Location) Check(ctx context.Context) (*CheckSummary, error) {
 		c.fault(o.name, errors.New(incompleteFault))
 	}
 	c.summary.Projects = uint64(o.archive.LocalPolicy().Projects().Len())
-	if err = c.blobs(ctx); err == nil {
+	if err = eachBlobInParallel(ctx, c.archive, c.blob); err == nil {
 		err = eachRepository(ctx, o.archive.Store, func(repository string) error { return c.repository(ctx, repository) })
 	}
 	if err != nil {
@@ -67,15 +65,6 @@ type check struct {
 	mu        sync.Mutex // guards the rest while blobs are read
 	lostBlobs map[string]bool
 	summary   CheckSummary
-}
-
-func (c *check) blobs(ctx context.Context) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(backupConcurrency)
-	listErr := eachBlob(ctx, c.archive, func(digest string, size uint64) {
-		group.Go(func() error { return c.blob(ctx, digest, size) })
-	})
-	return cmp.Or(group.Wait(), listErr)
 }
 
 func (c *check) blob(ctx context.Context, digest string, size uint64) error {

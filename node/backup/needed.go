@@ -1,8 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/verify"
@@ -18,6 +21,16 @@ func eachBlob(ctx context.Context, archive *metadata.Archive, visit func(digest 
 		err = historyBlobs(ctx, archive, visit)
 	}
 	return err
+}
+
+// eachBlobInParallel is eachBlob with several visits at a time. The first error ends the context of the others.
+func eachBlobInParallel(ctx context.Context, archive *metadata.Archive, visit func(ctx context.Context, digest string, size uint64) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(backupConcurrency)
+	listErr := eachBlob(ctx, archive, func(digest string, size uint64) {
+		group.Go(func() error { return visit(ctx, digest, size) })
+	})
+	return cmp.Or(group.Wait(), listErr)
 }
 
 // linked calls visit for each blob that a repository has.
