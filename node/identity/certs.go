@@ -3,7 +3,6 @@ package identity
 import (
 	"bytes"
 	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -294,9 +293,9 @@ func ensureKey(path string) (*ecdsa.PrivateKey, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return key, err
 	}
-	key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, err = newKey()
 	if err != nil {
-		return nil, fmt.Errorf("make key: %w", err)
+		return nil, err
 	}
 	content, err := keyPEM(key)
 	if err != nil {
