@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/big"
 	"os"
 	"path/filepath"
 	"slices"
@@ -244,10 +243,7 @@ func (a *certificateAuthority) sign(name string, files NodeCertificate) error {
 
 // signNode signs a node's certificate, which expires no later than its authority's.
 func signNode(node Certified, lifetime time.Duration, key any, authority *x509.Certificate, authorityKey *ecdsa.PrivateKey) ([]byte, error) {
-	template, err := certificateTemplate(node.Name, lifetime)
-	if err != nil {
-		return nil, err
-	}
+	template := certificateTemplate(node.Name, lifetime)
 	if template.NotAfter.After(authority.NotAfter) {
 		template.NotAfter = authority.NotAfter
 	}
@@ -260,10 +256,7 @@ func signNode(node Certified, lifetime time.Duration, key any, authority *x509.C
 
 // signAuthority signs an authority's own certificate.
 func signAuthority(cluster string, key *ecdsa.PrivateKey, validFrom time.Time) ([]byte, error) {
-	template, err := certificateTemplate(cluster, authorityLifetime)
-	if err != nil {
-		return nil, err
-	}
+	template := certificateTemplate(cluster, authorityLifetime)
 	template.NotBefore = validFrom
 	template.IsCA = true
 	template.BasicConstraintsValid = true
@@ -272,19 +265,14 @@ func signAuthority(cluster string, key *ecdsa.PrivateKey, validFrom time.Time) (
 	return x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 }
 
-func certificateTemplate(name string, lifetime time.Duration) (*x509.Certificate, error) {
-	// RFC 5280 4.1.2.2: positive, at most 20 octets.
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, fmt.Errorf("choose serial number: %w", err)
-	}
+// certificateTemplate leaves out the serial number, so that x509.CreateCertificate draws one.
+func certificateTemplate(name string, lifetime time.Duration) *x509.Certificate {
 	now := time.Now()
 	return &x509.Certificate{
-		SerialNumber: serial.Add(serial, big.NewInt(1)),
-		Subject:      pkix.Name{Organization: []string{"atoll"}, CommonName: name},
-		NotBefore:    now.Add(-certificateBackdate),
-		NotAfter:     now.Add(lifetime),
-	}, nil
+		Subject:   pkix.Name{Organization: []string{"atoll"}, CommonName: name},
+		NotBefore: now.Add(-certificateBackdate),
+		NotAfter:  now.Add(lifetime),
+	}
 }
 
 // ensureKey reads the private key in a file, or creates one there.

@@ -88,10 +88,7 @@ func (a *certificateAuthority) signRegistry(files RegistryCertificate, hosts []s
 	if err != nil {
 		return fmt.Errorf("%w: delete that file to get a new key", err)
 	}
-	template, err := certificateTemplate(registryCertificateName, registryLifetime)
-	if err != nil {
-		return err
-	}
+	template := certificateTemplate(registryCertificateName, registryLifetime)
 	if template.NotAfter.After(a.cert.NotAfter) {
 		template.NotAfter = a.cert.NotAfter
 	}

@@ -91,10 +91,7 @@ func (k *Keyring) issueLater(record *atoll.ClusterAuthority, after time.Duration
 	if err != nil {
 		return err
 	}
-	template, err := certificateTemplate("n1", IssuedLifetime)
-	if err != nil {
-		return err
-	}
+	template := certificateTemplate("n1", IssuedLifetime)
 	template.NotBefore, template.NotAfter = template.NotBefore.Add(after), template.NotAfter.Add(after)
 	template.URIs = nodeURIs(Certified{Cluster: DefaultClusterName, Name: "n1", ID: k.folder.Identity.ID})
 	der, err := x509.CreateCertificate(rand.Reader, template, by.Signer(), key.Public(), by.key)
