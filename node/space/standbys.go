@@ -7,9 +7,9 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -129,10 +129,7 @@ func explainLeft(repositories []string) error {
 	if len(repositories) == 0 {
 		return nil
 	}
-	names := strings.Join(repositories[:min(len(repositories), maxNamed)], ", ")
-	if more := len(repositories) - maxNamed; more > 0 {
-		names += fmt.Sprintf(" and %d more", more)
-	}
+	names := brief.Join(repositories, maxNamed, ", ")
 	return fmt.Errorf("retention has left %s alone, since a standby may lack the last pushes there and would lose the images that it has: "+
 		"see 'atoll standby status', let that standby catch up or remove it, then repeat 'atoll retention run' or wait for the next scan", names)
 }
