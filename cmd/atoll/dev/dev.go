@@ -17,11 +17,11 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev/balancer"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/serve"
+	"github.com/atollregistry/atoll/consensus/linux"
 )
 
 const (
@@ -218,8 +218,8 @@ func Lock(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock data folder: %w", err)
 	}
-	err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	if errors.Is(err, unix.EWOULDBLOCK) {
+	err = linux.Lock(lock)
+	if errors.Is(err, linux.ErrLocked) {
 		err = errors.New("another 'atoll dev' is using it: stop that one, or choose another --data")
 	}
 	if err != nil {
