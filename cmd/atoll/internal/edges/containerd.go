@@ -135,7 +135,7 @@ func (f *containerdFlags) write(dir string, inherited []string) error {
 	}
 	for _, file := range []struct{ name, content string }{{registryCAFile, registryCA}, {edgeCAFile, edgeCA}} {
 		if path := filepath.Join(dir, file.name); file.content != "" {
-			if err := cmp.Or(durable.WriteFile(path, []byte(file.content)), os.Chmod(path, 0o644)); err != nil {
+			if err := hostsfile.WritePublic(path, file.content); err != nil {
 				return err
 			}
 		}

@@ -37,7 +37,7 @@ func (f File) Write(dir string) error {
 	text += caLine("", f.RegistryCAs)
 	text += fmt.Sprintf("\n[host.%q]\n  capabilities = [\"pull\", \"resolve\"]\n  dial_timeout = \"1s\"\n", f.Edge)
 	text += caLine("  ", slices.Concat(f.RegistryCAs, f.EdgeCAs)) // containerd asks the registry for tokens with the edge's settings.
-	return write(dir, text)
+	return WritePublic(filepath.Join(dir, Name), text)
 }
 
 func caLine(indent string, paths []string) string {
@@ -51,8 +51,8 @@ func caLine(indent string, paths []string) string {
 	return indent + "ca = [" + strings.Join(quoted, ", ") + "]\n"
 }
 
-func write(dir, text string) error {
-	path := filepath.Join(dir, Name)
+// WritePublic writes a file of a registry's folder, such as a CA, so that every user can read it.
+func WritePublic(path, text string) error {
 	if err := durable.WriteFile(path, []byte(text)); err != nil {
 		return err
 	}
@@ -89,5 +89,5 @@ func AddCA(path string) error {
 			sections[i] += caLine("", []string{name})
 		}
 	}
-	return write(dir, strings.Join(sections, edgeHeading))
+	return WritePublic(filepath.Join(dir, Name), strings.Join(sections, edgeHeading))
 }

@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/hostsfile"
-	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -103,10 +102,7 @@ func writePublic(path, content string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	if err := durable.WriteFile(path, []byte(content)); err != nil {
-		return err
-	}
-	return os.Chmod(path, 0o644)
+	return hostsfile.WritePublic(path, content)
 }
 
 // warnOfHostsFile says so if containerd will ignore a CA, which it does when the folder has a hosts.toml that does not name it.
