@@ -40,14 +40,13 @@ func pollTask(ctx context.Context, data, id string, tell func(*operator.Task, []
 	polls := loop.Backoff{First: firstPoll, Max: taskPoll}
 	for told, failed, pause := 0, 0, firstPoll; ; pause = polls.Next(pause) {
 		task, found, err := lookAtTask(ctx, data, id, told)
-		var refused *api.Error
 		switch {
 		case err == nil:
 			failed, told = 0, told+len(found)
 			if err := tell(task, found); err != nil || task.State != operator.TaskRunning {
 				return err
 			}
-		case errors.As(err, &refused) && refused.Status < http.StatusInternalServerError, failed == taskPatience:
+		case api.StatusOf(err) < http.StatusInternalServerError, failed == taskPatience:
 			return err
 		default:
 			failed, pause = failed+1, taskPoll

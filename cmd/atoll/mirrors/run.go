@@ -1,7 +1,6 @@
 package mirrors
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -58,7 +57,7 @@ func awaitRun(cmd *cobra.Command, asked *mirrors.Mirror) (*mirrors.Mirror, error
 		}
 		m, err := cli.Run(cmd, mirrors.GetMirror, mirrors.Named{Name: asked.Name})
 		if err != nil {
-			if refused, ok := errors.AsType[*api.Error](err); ok && refused.Status < http.StatusInternalServerError || failed == patience {
+			if api.StatusOf(err) < http.StatusInternalServerError || failed == patience {
 				return nil, err
 			}
 			failed++

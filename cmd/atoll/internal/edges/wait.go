@@ -63,7 +63,7 @@ func follow(cmd *cobra.Command, t target, image *edges.WarmImage, deadline time.
 	most, whole := 0, time.Now()
 	for poll := 1; ; poll++ {
 		p, err := ask(cmd, t, edges.GetWarmProgress, query)
-		if refused, ok := errors.AsType[*api.Error](err); ok && refused.Status < http.StatusInternalServerError {
+		if api.StatusOf(err) < http.StatusInternalServerError {
 			return nil, false, err
 		}
 		patient := time.Since(whole) < outagePatience

@@ -109,8 +109,7 @@ func (c Cluster) remove(ctx context.Context, registry *live.Registry, repository
 }
 
 func isNotFound(err error) bool {
-	refusal, ok := errors.AsType[*api.Error](err)
-	return ok && refusal.Status == http.StatusNotFound
+	return api.StatusOf(err) == http.StatusNotFound
 }
 
 // settings returns the values that are in force.
