@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
@@ -65,11 +66,11 @@ func printLeftRobots(w io.Writer, d access.Departure, done *access.Departed) {
 
 func printUnknown(w io.Writer, left *access.Leftovers) {
 	if names := left.Unknown; len(names) > 0 {
-		more := ""
+		hint := ""
 		if len(names) > maxUnknownNamed {
-			names, more = names[:maxUnknownNamed], fmt.Sprintf(" and %d more (--json lists all)", len(names)-maxUnknownNamed)
+			hint = " (--json lists all)"
 		}
-		fmt.Fprintf(w, "\nit is unknown who has seen the secrets of these robots, and --disable-robots leaves them alone: %s%s\n", strings.Join(names, ", "), more)
+		fmt.Fprintf(w, "\nit is unknown who has seen the secrets of these robots, and --disable-robots leaves them alone: %s%s\n", brief.Join(names, maxUnknownNamed, ", "), hint)
 	}
 }
 

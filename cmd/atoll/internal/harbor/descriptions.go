@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/transfer"
 )
@@ -22,7 +23,7 @@ const (
 
 // describedAs returns the description and the README for Harbor's text.
 func describedAs(text string) (summary, readme string) {
-	text = strings.TrimSpace(cutTo(text, maxReadmeBytes))
+	text = strings.TrimSpace(brief.Cut(text, maxReadmeBytes))
 	if text == "" {
 		return "", ""
 	}
@@ -30,12 +31,8 @@ func describedAs(text string) (summary, readme string) {
 	if strings.HasPrefix(first, "#") && rest != "" { // A title mostly repeats the name.
 		first, _, _ = strings.Cut(strings.TrimSpace(rest), "\n")
 	}
-	summary = oneLine(cutTo(oneLine(strings.TrimLeft(first, "# ")), maxSummaryBytes))
+	summary = oneLine(brief.Cut(oneLine(strings.TrimLeft(first, "# ")), maxSummaryBytes))
 	return summary, fmt.Sprintf("%s%s%.4x\n", text, checksumLine, sha256.Sum256([]byte(text)))
-}
-
-func cutTo(text string, limit int) string {
-	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
 }
 
 // isUnedited reports whether a description and a README are empty, or as an import has left them.

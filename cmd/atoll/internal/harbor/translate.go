@@ -218,7 +218,7 @@ const maxDescription = 1024
 func (t *translation) description(about, text string) string {
 	if text = oneLine(text); len(text) > maxDescription {
 		t.note(about, "its description is cut to %d bytes", maxDescription)
-		return oneLine(cutTo(text, maxDescription))
+		return oneLine(brief.Cut(text, maxDescription))
 	}
 	return text
 }
