@@ -52,12 +52,14 @@ What a group opens can be pulled without a login by everybody who reaches one of
 A pattern reaches into a private project only if it begins with the project's name.`,
 		Example: "  atoll edge group set ship --open 'apps/**' --offline 7d --warmer robot:ci",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			subjects := policy.RejoinDNs(warmers)
+			cli.TrimEntries(open, subjects)
 			var settings edges.EdgeGroupSettings
 			if cmd.Flags().Changed("open") {
-				settings.Open = new(trimmed(open))
+				settings.Open = &open
 			}
 			if cmd.Flags().Changed("warmer") {
-				settings.Warmers = new(trimmed(policy.RejoinDNs(warmers)))
+				settings.Warmers = &subjects
 			}
 			if cmd.Flags().Changed("offline") {
 				settings.OfflineSeconds = new(int64(offline.Seconds()))
@@ -79,14 +81,6 @@ A pattern reaches into a private project only if it begins with the project's na
 	cmd.Flags().Var(input.NewDurationFlag(&offline, 0), "offline", "for how long an edge that is cut off goes on serving those; 0 for not at all")
 	cmd.Flags().StringSliceVar(&warmers, "warmer", nil, "the `subjects` that may warm images besides operators, like robot:ci")
 	return t.addTo(cmd)
-}
-
-func trimmed(list []string) []string {
-	words := make([]string, len(list))
-	for i, word := range list {
-		words[i] = strings.TrimSpace(word)
-	}
-	return words
 }
 
 func newGroupRotateCommand() *cobra.Command {

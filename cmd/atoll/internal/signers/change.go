@@ -72,9 +72,7 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 
 // complete reads the files.
 func (f *settingFlags) complete(cmd *cobra.Command, _ []string) error {
-	for i := range f.Repositories {
-		f.Repositories[i] = strings.TrimSpace(f.Repositories[i])
-	}
+	cli.TrimEntries(f.Repositories)
 	if cmd.Flags().Changed("repositories") && (len(f.Repositories) == 0 || slices.Contains(f.Repositories, "")) { // as from a variable that is not set
 		return errors.New("--repositories is empty: give it a value, or leave it out")
 	}
