@@ -25,19 +25,13 @@ of edges with it.`,
 		newServeCommand(), newContainerdCommand(), newListCommand(), newRemoveCommand(), newTokenCommand(), newTokensCommand(), newRevokeCommand(), newGroupCommand())
 }
 
-// target is whom a command asks, and about which group.
-type target struct{ data, group string }
+// target is the group that a command asks about.
+type target struct{ group string }
 
-// addTo gives a command --json and the flags that say whom to ask.
-func (t *target) addTo(cmd *cobra.Command) *cobra.Command {
-	cli.AddDataFlag(cmd.Flags(), &t.data)
-	return cli.WithJSON(cmd)
-}
-
-// withGroup is addTo for a command that requires --group.
+// withGroup is cli.ForCluster for a command that requires --group.
 func (t *target) withGroup(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&t.group, "group", "", "the `name` of the group of edges")
-	return t.addTo(cmd)
+	return cli.ForCluster(cmd)
 }
 
 // ask sends a request for a path below that of the group.
@@ -99,7 +93,7 @@ func newListCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&t.group, "group", "", "list only the group of this `name`")
-	return t.addTo(cmd)
+	return cli.ForCluster(cmd)
 }
 
 func newRemoveCommand() *cobra.Command {

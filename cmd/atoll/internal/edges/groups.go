@@ -32,8 +32,7 @@ func groupRow(g edges.EdgeGroup) []string {
 }
 
 func newGroupListCommand() *cobra.Command {
-	var t target
-	return t.addTo(&cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "list", Short: "List the groups of edges", Example: "  atoll edge group list", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.PrintList(cmd, edges.ListEdgeGroups, api.Page{}, groupColumns, groupRow)
@@ -42,7 +41,6 @@ func newGroupListCommand() *cobra.Command {
 }
 
 func newGroupSetCommand() *cobra.Command {
-	var t target
 	var open, warmers []string
 	var offline time.Duration
 	cmd := &cobra.Command{
@@ -64,7 +62,7 @@ A pattern reaches into a private project only if it begins with the project's na
 			if cmd.Flags().Changed("offline") {
 				settings.OfflineSeconds = new(int64(offline.Seconds()))
 			}
-			group, err := ask(cmd, target{t.data, args[0]}, edges.SetEdgeGroup, edges.SetEdgeGroupInput{Group: args[0], Body: settings})
+			group, err := ask(cmd, target{args[0]}, edges.SetEdgeGroup, edges.SetEdgeGroupInput{Group: args[0], Body: settings})
 			if err != nil {
 				return err
 			}
@@ -80,11 +78,10 @@ A pattern reaches into a private project only if it begins with the project's na
 	cmd.Flags().StringSliceVar(&open, "open", nil, "`patterns` of the repositories that need no login at its edges")
 	cmd.Flags().Var(input.NewDurationFlag(&offline, 0), "offline", "for how long an edge that is cut off goes on serving those; 0 for not at all")
 	cmd.Flags().StringSliceVar(&warmers, "warmer", nil, "the `subjects` that may warm images besides operators, like robot:ci")
-	return t.addTo(cmd)
+	return cli.ForCluster(cmd)
 }
 
 func newGroupRotateCommand() *cobra.Command {
-	var t target
 	var revoke bool
 	cmd := &cobra.Command{
 		Use: "rotate GROUP", Short: "Replace the key of a group", Args: cobra.ExactArgs(1),
@@ -95,7 +92,7 @@ After a node's folder was stolen, add --revoke. Every edge then needs a new toke
 and fills its cache anew. Until then, clients that use it as a mirror pull from the cluster.`,
 		Example: "  atoll edge group rotate gpu",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			group, err := ask(cmd, target{t.data, args[0]}, edges.RotateEdgeGroup, edges.RotateEdgeGroupInput{Group: args[0], Revoke: revoke})
+			group, err := ask(cmd, target{args[0]}, edges.RotateEdgeGroup, edges.RotateEdgeGroupInput{Group: args[0], Revoke: revoke})
 			if err != nil {
 				return err
 			}
@@ -108,15 +105,14 @@ and fills its cache anew. Until then, clients that use it as a mirror pull from 
 		},
 	}
 	cmd.Flags().BoolVar(&revoke, "revoke", false, "end all earlier keys and all tokens of the group at once")
-	return t.addTo(cmd)
+	return cli.ForCluster(cmd)
 }
 
 func newGroupRemoveCommand() *cobra.Command {
-	var t target
-	return t.addTo(&cobra.Command{
+	return cli.ForCluster(&cobra.Command{
 		Use: "remove GROUP", Short: "Remove a group, whose edges and tokens stop working at once", Example: "  atoll edge group remove gpu", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			group, err := ask(cmd, target{t.data, args[0]}, edges.RemoveEdgeGroup, edges.NamedGroup{Group: args[0]})
+			group, err := ask(cmd, target{args[0]}, edges.RemoveEdgeGroup, edges.NamedGroup{Group: args[0]})
 			if err != nil {
 				return err
 			}
