@@ -39,7 +39,7 @@ cluster would no longer survive the loss of a zone.`,
 				return err
 			}
 			if cancel {
-				return cancelDrain(cmd, cli.Data(cmd), args[0])
+				return cancelDrain(cmd, args[0])
 			}
 			d, err := cli.AskWith(cmd, node.StartDrain, args[0])
 			if err != nil {
@@ -102,8 +102,8 @@ func drainLeft(d *node.Drain) string {
 	return fmt.Sprintf("%s, %s left", cli.Count(d.Shards, "shard"), input.FormatBytes(d.Bytes))
 }
 
-func cancelDrain(cmd *cobra.Command, data, name string) error {
-	d, err := cli.Ask(data, func(folder string) (*node.Drain, error) { return node.CancelDrain(cmd.Context(), folder, name) })
+func cancelDrain(cmd *cobra.Command, name string) error {
+	d, err := cli.AskWith(cmd, node.CancelDrain, name)
 	if err != nil {
 		return err
 	}
