@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
@@ -116,17 +117,9 @@ func ask(cmd *cobra.Command, question string) (string, error) {
 	return answer, nil
 }
 
-// terminalOf returns a command's input if that is a terminal, or nil.
-func terminalOf(cmd *cobra.Command) *os.File {
-	if input, isFile := cmd.InOrStdin().(*os.File); isFile && term.IsTerminal(int(input.Fd())) {
-		return input
-	}
-	return nil
-}
-
 // loginPassword reads a password or code, which a terminal does not show.
 func loginPassword(cmd *cobra.Command, question string, fromStdin bool) (node.Secret, error) {
-	input := terminalOf(cmd)
+	input := tty.File(cmd.InOrStdin())
 	if fromStdin || input == nil {
 		return readPassword(cmd.InOrStdin(), true)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/operator/remote"
@@ -30,7 +31,7 @@ password and the new one.`,
 				return err
 			}
 			read := pipedPasswords
-			if terminalOf(cmd) != nil {
+			if tty.File(cmd.InOrStdin()) != nil {
 				read = typedPasswords
 			}
 			current, next, err := read(cmd)

@@ -4,12 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/consensus/loop"
 )
@@ -36,7 +35,7 @@ func Watched(cmd *cobra.Command) bool {
 
 func terminalOf(cmd *cobra.Command) io.Writer {
 	for _, w := range []io.Writer{cmd.ErrOrStderr(), cmd.OutOrStdout()} {
-		if file, ok := w.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+		if tty.Is(w) {
 			return w
 		}
 	}

@@ -2,13 +2,12 @@ package contents
 
 import (
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 )
@@ -39,6 +38,5 @@ func printTags(cmd *cobra.Command, in contents.ListTagsInput, columns []string, 
 
 // isForPeople reports whether a command prints text on a terminal.
 func isForPeople(cmd *cobra.Command) bool {
-	out, isFile := cmd.OutOrStdout().(*os.File)
-	return isFile && term.IsTerminal(int(out.Fd())) && !cli.WantsJSON(cmd)
+	return tty.Is(cmd.OutOrStdout()) && !cli.WantsJSON(cmd)
 }

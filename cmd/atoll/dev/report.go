@@ -6,16 +6,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 	"unicode"
 
 	"github.com/rs/zerolog"
-	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 )
 
 // maxReportQueue is how many lines wait for a paused terminal (Ctrl-S). Further ones are dropped, so that the nodes don't
@@ -46,12 +45,7 @@ type reporter struct {
 }
 
 func newReporter(out io.Writer, asJSON bool) *reporter {
-	r := &reporter{json: asJSON, out: out, queue: make(chan []byte, maxReportQueue), recent: map[string]time.Time{}}
-	if file, ok := out.(*os.File); ok {
-		_, err := unix.IoctlGetTermios(int(file.Fd()), unix.TCGETS)
-		r.terminal = err == nil
-	}
-	return r
+	return &reporter{json: asJSON, out: out, terminal: tty.Is(out), queue: make(chan []byte, maxReportQueue), recent: map[string]time.Time{}}
 }
 
 // Run writes until ctx ends, and then the rest of the queue.

@@ -3,14 +3,13 @@ package moving
 import (
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/gateway/transfer"
 )
 
@@ -20,8 +19,7 @@ const logInterval = 10 * time.Second
 // copyWithProgress is transfer.Copy that tells on standard error how far it is.
 func copyWithProgress(cmd *cobra.Command, source transfer.Source, target transfer.Target, selections []transfer.Selection, options transfer.Options) (*transfer.Report, error) {
 	w := cmd.ErrOrStderr()
-	file, ok := w.(*os.File)
-	terminal := ok && term.IsTerminal(int(file.Fd()))
+	terminal := tty.Is(w)
 	began, logged, width := time.Now(), time.Now(), 0
 	options.Progress = func(n transfer.Counts) {
 		line := fmt.Sprintf("%d of %d repositories, %s, %s, %s", n.RepositoriesDone, n.Repositories,

@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/edges"
@@ -90,8 +89,7 @@ type bar struct {
 }
 
 func newBar(w io.Writer) *bar {
-	file, ok := w.(*os.File)
-	return &bar{w, ok && term.IsTerminal(int(file.Fd())), time.Now()}
+	return &bar{w, tty.Is(w), time.Now()}
 }
 
 func (b *bar) show(p *edges.WarmProgress) {

@@ -4,15 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/term"
-
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/consensus/loop"
 )
 
@@ -30,8 +28,7 @@ type progress struct {
 }
 
 func newProgress(out io.Writer) *progress {
-	f, isFile := out.(*os.File)
-	return &progress{out: out, terminal: isFile && term.IsTerminal(int(f.Fd()))}
+	return &progress{out: out, terminal: tty.Is(out)}
 }
 
 // print replaces a terminal's unfinished line.

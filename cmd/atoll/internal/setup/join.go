@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/settings"
@@ -95,7 +95,7 @@ func readToken(cmd *cobra.Command) (string, error) {
 	if path == "" {
 		return "", errors.New("no join token was given: add '--token-file -', and paste the token from 'atoll init' or 'atoll token create'")
 	}
-	if stdin, isFile := cmd.InOrStdin().(*os.File); isFile && path == "-" && term.IsTerminal(int(stdin.Fd())) {
+	if stdin := tty.File(cmd.InOrStdin()); stdin != nil && path == "-" {
 		fmt.Fprint(cmd.ErrOrStderr(), "Join token: ")
 		defer fmt.Fprintln(cmd.ErrOrStderr())
 		typed, err := term.ReadPassword(int(stdin.Fd()))
