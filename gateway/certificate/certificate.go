@@ -59,7 +59,7 @@ func (c *Certificate) load() (changed bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("read certificate's key: %w", err)
 	}
-	if bytes.Equal(cert, c.cert) && bytes.Equal(key, c.key) {
+	if c.cert != nil && bytes.Equal(cert, c.cert) && bytes.Equal(key, c.key) {
 		return false, nil
 	}
 	pair, err := textfile.KeyPair(cert, key)

@@ -46,7 +46,7 @@ func (a *ClientAuthority) load() (changed bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("read client CA: %w", err)
 	}
-	if bytes.Equal(content, a.content) {
+	if a.content != nil && bytes.Equal(content, a.content) {
 		return false, nil
 	}
 	pool, err := parseAuthorities(content)

@@ -255,3 +255,16 @@ func TestClientSessionsAreNotResumed(t *testing.T) {
 		}
 	}
 }
+
+// Without a pool, TLS would verify clients by the system's CAs.
+func TestEmptyFilesAreRefused(t *testing.T) {
+	files := &certificateFiles{t: t}
+	file := filepath.Join(t.TempDir(), "clients.pem")
+	files.replace(file, nil)
+	if _, err := OpenClientAuthority(file, zerolog.Nop()); err == nil {
+		t.Error("an empty CA is accepted")
+	}
+	if _, err := OpenCertificate(file, file, zerolog.Nop()); err == nil {
+		t.Error("an empty certificate is accepted")
+	}
+}
