@@ -185,7 +185,9 @@ func (s *Store) noteFailure(source *extentSource, number int, err error) {
 	case errors.Is(err, ErrChecksum), errors.Is(err, ErrShardUnknown), errors.Is(err, ErrDisk):
 		// A disk error is taken to be about this one file. The node itself is well, and watches its own disks.
 		s.damaged.Add(1)
-		s.distrustMirror(node, source.id, number)
+		if id, err := layout.NewShardID(source.id, uint32(number)); err == nil && node == s.cluster.Self() {
+			s.disks.Forget(id) // The next read opens the file anew.
+		}
 		s.reports.Add(source.id, number, node)
 		s.log.Warn().Err(err).Hex("extent", source.id).Int("shard", number).Str("peer", node).Msg("shard is damaged")
 	case link.IsNodeFault(err):

@@ -47,9 +47,6 @@ func (s *Store) Pull(ctx context.Context, digest string, extents []*proto.Extent
 	}
 	size := blobSize(extents)
 	blob := s.follow(digest, extents)
-	if size > uint64(s.cfg.SmallBlobBytes) && s.isMirroredHere(extents) {
-		return s.readMirror(ctx, blob, offset, length)
-	}
 	if s.cache == nil || size <= uint64(s.cfg.SmallBlobBytes) {
 		return s.readFrom(ctx, nil, blob, offset, length)
 	}

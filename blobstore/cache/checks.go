@@ -3,11 +3,15 @@ package cache
 import "time"
 
 // TrustInterval is how long a synced file may be sent without Checks after all of it was checked.
+//
+// Deprecated: shards are verified at each read.
 const TrustInterval = time.Hour
 
 // Checks verify a file while it is sent: each unit of it, such as a block, just before its first byte goes out. The
 // kernel sends files without looking at their content, so nobody else compares checksums. Nil Checks trust the file. They
 // are for one goroutine.
+//
+// Deprecated: shards are verified at each read.
 type Checks struct {
 	size   uint64
 	verify func(offset uint64) (bytes uint64, err error)

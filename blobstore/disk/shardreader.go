@@ -86,7 +86,7 @@ type OpenShard struct {
 	file      *os.File
 	Layout    layout.Layout
 	checksums []uint32
-	// Checked is when all of it was last read and found intact, nil if never since it was opened.
+	// Deprecated: nothing sets Checked, since shards are verified at each read.
 	Checked atomic.Pointer[time.Time]
 	// users counts the reads in progress, and one more while openShards keeps the shard. At 0 the file is closed. It is guarded by
 	// openShards.mu.
@@ -109,6 +109,8 @@ func (s *OpenShard) ReadCell(cell int, buf []byte) error {
 }
 
 // Reopen opens the same file again, at a position. It fails with ErrShardUnknown if the shard has a new file by now.
+//
+// Deprecated: use ReadCell, which verifies the bytes.
 func (s *OpenShard) Reopen(position int64) (*os.File, error) {
 	file, err := os.Open(s.Disk.path(s.id))
 	if err != nil {
