@@ -4,6 +4,7 @@ package durable
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -48,4 +49,22 @@ func SyncFolder(path string) error {
 		return err
 	}
 	return errors.Join(folder.Sync(), folder.Close())
+}
+
+// Publish is like WriteFile, for a file with a mode that other processes may write at the same time. place gives the complete file
+// its name: os.Rename replaces an existing one, and os.Link fails with fs.ErrExist.
+func Publish(path string, content []byte, mode fs.FileMode, place func(staged, path string) error) error {
+	staged, err := os.CreateTemp(filepath.Dir(path), ".atoll-*"+NewSuffix)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(staged.Name())
+	_, err = staged.Write(content)
+	if err := errors.Join(err, staged.Chmod(mode), staged.Sync(), staged.Close()); err != nil {
+		return err
+	}
+	if err := place(staged.Name(), path); err != nil {
+		return err
+	}
+	return SyncFolder(filepath.Dir(path))
 }

@@ -373,24 +373,9 @@ func parseCertificate(content []byte) (*x509.Certificate, error) {
 
 // createFile creates a file that must not exist yet. It appears complete or not at all, since
 // link(2), unlike rename(2), never replaces a file.
-func createFile(path string, content []byte, mode fs.FileMode) (err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("create %s: %w", path, err)
-		}
-	}()
-	temporary, err := os.CreateTemp(filepath.Dir(path), ".new-*")
-	if err != nil {
-		return err
+func createFile(path string, content []byte, mode fs.FileMode) error {
+	if err := durable.Publish(path, content, mode, os.Link); err != nil {
+		return fmt.Errorf("create %s: %w", path, err)
 	}
-	defer os.Remove(temporary.Name())
-	_, err = temporary.Write(content)
-	err = errors.Join(err, temporary.Chmod(mode), temporary.Sync(), temporary.Close())
-	if err != nil {
-		return err
-	}
-	if err := os.Link(temporary.Name(), path); err != nil {
-		return err
-	}
-	return durable.SyncFolder(filepath.Dir(path))
+	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/atollregistry/atoll/consensus/durable"
 )
 
 // FileName is the file in the cluster's folder that describes its nodes.
@@ -62,25 +64,14 @@ func ReadFile(dir string) (File, error) {
 }
 
 // write replaces the file atomically.
-func (f File) write(dir string) (err error) {
+func (f File) write(dir string) error {
 	path := filepath.Join(dir, FileName)
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("write %s: %w", path, err)
-		}
-	}()
 	content, err := json.MarshalIndent(f, "", "  ")
+	if err == nil {
+		err = durable.Publish(path, append(content, '\n'), 0o644, os.Rename)
+	}
 	if err != nil {
-		return err
+		return fmt.Errorf("write %s: %w", path, err)
 	}
-	temporary, err := os.CreateTemp(dir, FileName+".*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(temporary.Name())
-	_, err = temporary.Write(append(content, '\n'))
-	if err := errors.Join(err, temporary.Chmod(0o644), temporary.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temporary.Name(), path)
+	return nil
 }

@@ -1,7 +1,6 @@
 package kubelet
 
 import (
-	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,23 +10,10 @@ import (
 
 // replaceFile gives a file its content and its mode in one step, since the kubelet may run the program at any time.
 func replaceFile(path string, content []byte, mode fs.FileMode) error {
-	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	staged, err := os.CreateTemp(dir, ".atoll-*"+durable.NewSuffix)
-	if err != nil {
-		return err
-	}
-	defer os.Remove(staged.Name())
-	_, err = staged.Write(content)
-	if err := errors.Join(err, staged.Chmod(mode), staged.Sync(), staged.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(staged.Name(), path); err != nil {
-		return err
-	}
-	return durable.SyncFolder(dir)
+	return durable.Publish(path, content, mode, os.Rename)
 }
 
 // replaceConfig keeps a link to the file, and the file's mode: other providers may have secrets in it.
