@@ -34,14 +34,19 @@ func (p *plan) planIssuers() {
 		if next.GetToken() == configfile.Hidden {
 			p.warn(lacksSecrets, "issuer "+e.name)
 		}
-		details := configfile.Differences(issuerOf(e.old), issuerOf(next))
 		repeated := p.repeatsIssuer(e.name)
-		sameKeys := p.repeatsKeys(e.name)
+		if p.repeatsKeys(e.name) && issuerOf(e.old).Keys.Text != issuerOf(next).Keys.Text {
+			p.warn("the keys of these issuers were replaced or removed in the cluster, and stay so: %s; bring the files up to date", e.name)
+			if e.old == nil {
+				continue
+			}
+			next.Keys, next.Url, next.Ca, next.Token = e.old.GetKeys(), e.old.GetUrl(), e.old.GetCa(), e.old.GetToken()
+		}
+		details := configfile.Differences(issuerOf(e.old), issuerOf(next))
 		if len(details) == 0 {
 			continue
 		}
-		keysWereReplaced := sameKeys && issuerOf(e.old).Keys.Text != issuerOf(next).Keys.Text
-		if repeated || keysWereReplaced {
+		if repeated {
 			p.warn("these issuers were changed or removed in the cluster, and stay so: %s; bring the files up to date", e.name)
 			continue
 		}

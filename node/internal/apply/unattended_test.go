@@ -133,7 +133,7 @@ func TestAnEditBringsBackNoReplacedKey(t *testing.T) {
 	f.applied(pruning, strings.Replace(file, "KEYS", "NEW", 1))
 	want := f.Store.LocalIssuer("prod").GetKeys()[0].GetId()
 	warnings := f.applied(watching, strings.Replace(file, "registry", "edited", 1)).Warnings
-	if got := f.Store.LocalIssuer("prod"); got.GetKeys()[0].GetId() != want || !strings.Contains(fmt.Sprint(warnings), "stay so") {
+	if got := f.Store.LocalIssuer("prod"); got.GetKeys()[0].GetId() != want || got.GetAudience() != "edited" || !strings.Contains(fmt.Sprint(warnings), "stay so") {
 		t.Errorf("the issuer is %v, and its key should be %s; the warnings are %q", got, want, warnings)
 	}
 }
