@@ -208,10 +208,12 @@ type pruning struct {
 	// command is proposed with changing targets.
 	command *proto.Prune
 	done    Retired
+	pacer   *loop.Pacer
 }
 
 // run goes through the targets until no more can go: each round frees what those of the round before have needed.
 func (p *pruning) run(ctx context.Context, targets []*proto.Target) error {
+	p.pacer = loop.NewPacer(backgroundRest)
 	p.done.Spared = len(targets)
 	for before := -1; before != len(targets); {
 		var waiting []*proto.Target
@@ -250,7 +252,6 @@ func (p *pruning) sift(ctx context.Context, targets []*proto.Target) (ready, oth
 }
 
 func (p *pruning) propose(ctx context.Context, targets []*proto.Target) error {
-	pacer := loop.NewPacer(backgroundRest)
 	for len(targets) > 0 {
 		command := p.command
 		command.Targets = targets
@@ -264,7 +265,7 @@ func (p *pruning) propose(ctx context.Context, targets []*proto.Target) error {
 		tags, images := int(result.GetTags()), int(result.GetManifests())
 		p.done = Retired{p.done.Tags + tags, p.done.Images + images, p.done.Spared - tags - images}
 		if targets = targets[result.GetHandled():]; !p.Now {
-			_ = pacer.Rest(ctx) // The next command notices the end.
+			_ = p.pacer.Rest(ctx) // The next command notices the end.
 		}
 	}
 	return nil
