@@ -83,10 +83,7 @@ func TestDamagedMirrorIsNotSent(t *testing.T) {
 }
 
 func TestPopularMirrorIsCachedFromTheOwnDisk(t *testing.T) {
-	c := startCluster(t, 2, func(cfg *Config) {
-		cfg.CacheDir = t.TempDir()
-		cfg.CacheBytes = 1 << 30
-	})
+	c := startCluster(t, 2, mirrorCache(t))
 	n := c.nodes[0]
 	b := n.push(250_000, 1)
 	sentBefore := c.nodes[1].sent.Load()
@@ -95,5 +92,22 @@ func TestPopularMirrorIsCachedFromTheOwnDisk(t *testing.T) {
 	n.pullTo(b, second, 0, len(b.content))
 	if fetched := c.nodes[1].sent.Load() - sentBefore; second.sent != int64(len(b.content)) || fetched >= int64(n.cfg.CellBytes) {
 		t.Errorf("%d bytes were sent as files, and %d fetched from the other node", second.sent, fetched)
+	}
+}
+
+func TestRangesOfAMirror(t *testing.T) {
+	for _, nodes := range []int{1, 2} {
+		n := startCluster(t, nodes, mirrorCache(t)).nodes[0]
+		b := n.push(250_000, 1)
+		for _, r := range []struct{ offset, length int }{{99_999, 2}, {5, 249_990}, {0, 250_000}, {0, 1}, {98_304, 98_304}, {249_999, 1}} {
+			n.pullTo(b, &connection{}, r.offset, r.length)
+		}
+	}
+}
+
+func mirrorCache(t *testing.T) func(*Config) {
+	return func(cfg *Config) {
+		cfg.CacheDir = t.TempDir()
+		cfg.CacheBytes = 1 << 30
 	}
 }

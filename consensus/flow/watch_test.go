@@ -34,3 +34,21 @@ func TestSlowIsNotStalled(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyReadsOfABodyCanStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reader, writer := io.Pipe()
+		body := NewWatchdog(nil, func() { writer.CloseWithError(errStalled) }).WatchReads(reader, time.Minute)
+		go func() { _, _ = writer.Write([]byte("ab")) }()
+		for range 2 {
+			if _, err := body.Read(make([]byte, 1)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Hour)
+		}
+		began := time.Now()
+		if _, err := body.Read(make([]byte, 1)); !errors.Is(err, errStalled) || time.Since(began) != time.Minute {
+			t.Errorf("after %s the error is %v", time.Since(began), err)
+		}
+	})
+}
