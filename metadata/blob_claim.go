@@ -79,11 +79,7 @@ func (c *commandTx) setClaim(blob, repository, manifest string, claimed bool) (c
 	if err := c.countBlob(blob, repository, -int64(record.GetSize())); err != nil {
 		return false, err
 	}
-	if claimed {
-		err = c.PutValue(bucketBlobClaims, key, nil)
-	} else {
-		err = c.Remove(bucketBlobClaims, key)
-	}
+	err = c.setMark(bucketBlobClaims, key, claimed)
 	return true, errors.Join(err, c.countBlob(blob, repository, int64(record.GetSize())))
 }
 

@@ -12,22 +12,24 @@ import (
 // in an image index by bucketManifestParents. Both have entries even for content that is missing, so that the order of
 // pushes and deletions does not matter.
 
-// indexReferences records a manifest's references.
-func (c *commandTx) indexReferences(repository string, manifest *proto.Manifest) error {
+// markReferences records a manifest's references and queues its layers, or removes the references.
+func (c *commandTx) markReferences(repository string, manifest *proto.Manifest, present bool) error {
 	digest := manifest.GetDigest()
 	for _, blob := range blobsOf(manifest) {
-		if err := c.PutValue(bucketBlobReferences, keyOf(repository, blob, digest), nil); err != nil {
+		if err := c.setMark(bucketBlobReferences, keyOf(repository, blob, digest), present); err != nil {
 			return err
 		}
 		if err := c.recheckLink(repository, blob); err != nil {
 			return err
 		}
 	}
-	if err := c.queueLayers(manifest, false); err != nil {
-		return err
+	if present {
+		if err := c.queueLayers(manifest, false); err != nil {
+			return err
+		}
 	}
 	for _, child := range manifest.GetManifests() {
-		if err := c.PutValue(bucketManifestParents, keyOf(repository, child.GetDigest(), digest), nil); err != nil {
+		if err := c.setMark(bucketManifestParents, keyOf(repository, child.GetDigest(), digest), present); err != nil {
 			return err
 		}
 		if err := c.recheckManifest(repository, child.GetDigest()); err != nil {
@@ -37,32 +39,7 @@ func (c *commandTx) indexReferences(repository string, manifest *proto.Manifest)
 	if manifest.GetSubject() == "" {
 		return nil
 	}
-	return c.PutValue(bucketReferrers, keyOf(repository, manifest.GetSubject(), digest), nil)
-}
-
-// unindexReferences undoes indexReferences.
-func (c *commandTx) unindexReferences(repository string, manifest *proto.Manifest) error {
-	digest := manifest.GetDigest()
-	for _, blob := range blobsOf(manifest) {
-		if err := c.Remove(bucketBlobReferences, keyOf(repository, blob, digest)); err != nil {
-			return err
-		}
-		if err := c.recheckLink(repository, blob); err != nil {
-			return err
-		}
-	}
-	for _, child := range manifest.GetManifests() {
-		if err := c.Remove(bucketManifestParents, keyOf(repository, child.GetDigest(), digest)); err != nil {
-			return err
-		}
-		if err := c.recheckManifest(repository, child.GetDigest()); err != nil {
-			return err
-		}
-	}
-	if manifest.GetSubject() == "" {
-		return nil
-	}
-	return c.Remove(bucketReferrers, keyOf(repository, manifest.GetSubject(), digest))
+	return c.setMark(bucketReferrers, keyOf(repository, manifest.GetSubject(), digest), present)
 }
 
 // blobsOf returns the digests of the blobs that a manifest keeps.

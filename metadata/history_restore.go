@@ -120,7 +120,7 @@ func (r restorer) undelete(deleted *proto.DeletedManifest) error {
 		r.put(bucketManifests, keyOf(r.repository, digest), manifest),
 		r.recordChange(&proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_MANIFEST_PUSHED, Repository: r.repository, NewDigest: digest}),
 		r.enterManifest(r.repository, manifest),
-		r.indexReferences(r.repository, manifest),
+		r.markReferences(r.repository, manifest, true),
 		r.recheckManifest(r.repository, digest),
 	)
 }

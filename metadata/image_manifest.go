@@ -76,7 +76,7 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 		}
 	}
 	if known && !sameReferences(&old, header) {
-		if err := c.unindexReferences(repository, &old); err != nil {
+		if err := c.markReferences(repository, &old, false); err != nil {
 			return err
 		}
 	}
@@ -86,7 +86,7 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 		}
 	}
 	if !known || !sameReferences(&old, header) {
-		if err := c.indexReferences(repository, header); err != nil {
+		if err := c.markReferences(repository, header, true); err != nil {
 			return err
 		}
 	}
@@ -286,7 +286,7 @@ func (c *commandTx) dropManifest(repository string, deleted *proto.DeletedManife
 	if err := c.recordChange(&proto.Change{Action: why, Repository: repository, OldDigest: digest}); err != nil {
 		return err
 	}
-	if err := c.unindexReferences(repository, manifest); err != nil {
+	if err := c.markReferences(repository, manifest, false); err != nil {
 		return err
 	}
 	kept, err := c.keepDeleted(repository, deleted)

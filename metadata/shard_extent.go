@@ -161,11 +161,8 @@ func (c *commandTx) recordExtents(extents []*proto.Extent, owner *proto.ExtentRe
 // putExtent stores an extent, and lists it if it is degraded.
 func (c *commandTx) putExtent(record *proto.ExtentRecord) error {
 	e := record.GetExtent()
-	if slices.Contains(e.GetHolders(), "") || len(e.GetDamagedShards()) > 0 {
-		if err := c.PutValue(bucketDegraded, e.GetId(), nil); err != nil {
-			return err
-		}
-	} else if err := c.Remove(bucketDegraded, e.GetId()); err != nil {
+	degraded := slices.Contains(e.GetHolders(), "") || len(e.GetDamagedShards()) > 0
+	if err := c.setMark(bucketDegraded, e.GetId(), degraded); err != nil {
 		return err
 	}
 	return c.put(bucketExtents, e.GetId(), record)

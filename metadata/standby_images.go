@@ -206,7 +206,7 @@ func (c *commandTx) adoptManifest(manifest *proto.Manifest, from *proto.Followed
 	case old == nil:
 		err = errors.Join(c.ensureRepository(repository), c.forgetDeleted(repository, digest))
 	default:
-		err = errors.Join(c.countManifest(repository, old, -1), c.unindexReferences(repository, old), c.dropManifestBytes(repository, old))
+		err = errors.Join(c.countManifest(repository, old, -1), c.markReferences(repository, old, false), c.dropManifestBytes(repository, old))
 	}
 	if err := cmp.Or(err, c.adoptBytes(manifest, from)); err != nil {
 		return err
@@ -214,7 +214,7 @@ func (c *commandTx) adoptManifest(manifest *proto.Manifest, from *proto.Followed
 	return errors.Join(
 		c.copyRecord(from),
 		c.enterManifest(repository, manifest),
-		c.indexReferences(repository, manifest),
+		c.markReferences(repository, manifest, true),
 		c.recheckManifest(repository, digest),
 	)
 }

@@ -7,11 +7,8 @@ func brokenGarbage() []Mutant {
 		Breaks: "it is known whether a manifest refers to a blob, and not which ones do",
 		Patches: []Patch{
 			{File: "metadata/gc_reference.go",
-				Old: "c.PutValue(bucketBlobReferences, keyOf(repository, blob, digest), nil)",
-				New: "c.PutValue(bucketBlobReferences, keyOf(repository, blob, blob), nil)"},
-			{File: "metadata/gc_reference.go",
-				Old: "c.Remove(bucketBlobReferences, keyOf(repository, blob, digest))",
-				New: "c.Remove(bucketBlobReferences, keyOf(repository, blob, blob))"},
+				Old: "c.setMark(bucketBlobReferences, keyOf(repository, blob, digest), present)",
+				New: "c.setMark(bucketBlobReferences, keyOf(repository, blob, blob), present)"},
 		},
 		Workloads: []string{"collect"},
 		Nemesis:   "none",
