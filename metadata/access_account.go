@@ -94,14 +94,9 @@ func (c *commandTx) putAccount(command *proto.PutAccount) error {
 		return err
 	}
 	key := keyOf(command.GetAccount().GetName())
-	var current *proto.Account
-	stored := &proto.Account{}
-	found, err := c.Record(bucketAccounts, key, stored)
+	current, err := findRecord[*proto.Account](c.view, bucketAccounts, key)
 	if err != nil {
 		return err
-	}
-	if found {
-		current = stored
 	}
 	if err := c.checkPolicy(command.PolicyRevision); err != nil {
 		return err
@@ -115,7 +110,7 @@ func (c *commandTx) putAccount(command *proto.PutAccount) error {
 	next := pb.Clone(command.GetAccount()).(*proto.Account)
 	next.UpdatedUnixMs = c.now
 	switch {
-	case !found:
+	case current == nil:
 		next.Generation, next.CreatedUnixMs = c.At.LogIndex, c.now
 	case next.GetKind() != current.GetKind():
 		return invalid("account %q can't change between user and robot; create another account", next.GetName())

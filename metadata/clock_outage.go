@@ -158,15 +158,11 @@ func (c *commandTx) importOutages(outages Outages) error {
 
 // ExportOutages sends the archive's outages. The last one begins with the backup, and ends when it is imported.
 func (a *Archive) ExportOutages(send func(*proto.Import) error) error {
-	var part proto.Import
-	err := a.machine.view(func(v view) (err error) {
-		part.Outages, err = v.outages(math.MaxInt64)
-		return err
-	})
+	outages, err := readLocal(a.Store, func(v view) (Outages, error) { return v.outages(math.MaxInt64) })
 	if err != nil {
 		return err
 	}
-	return send(&part)
+	return send(&proto.Import{Outages: outages})
 }
 
 // LocalOutages returns the outages up to now, without asking other nodes. If the state can't be read, all time is an outage, so

@@ -196,13 +196,10 @@ func (s *Store) JoinTokens(ctx context.Context) ([]*proto.JoinToken, error) {
 // KnowsJoinToken reports whether a token has this id and this hash of its secret, by the newest records, whether or not
 // it is still valid. It saves the cluster a log entry for each wrong secret. Error: ErrUnavailable.
 func (s *Store) KnowsJoinToken(ctx context.Context, id string, sum []byte) (known bool, err error) {
-	err = s.read(ctx, func(v view) error {
-		var token proto.JoinToken
-		found, err := v.Record(bucketJoinTokens, keyOf(id), &token)
-		known = found && isSecretOf(&token, sum)
-		return err
+	return readCurrent(ctx, s, func(v view) (bool, error) {
+		token, err := findRecord[*proto.JoinToken](v, bucketJoinTokens, keyOf(id))
+		return token != nil && isSecretOf(token, sum), err
 	})
-	return known, err
 }
 
 // PutJoinToken adds a join token. It takes the token's id, hash, expiry, uses, description and member. Errors:

@@ -105,14 +105,13 @@ func (v view) lastUse(repository, digest string) (ImagePlace, error) {
 // ErrRepositoryUnknown.
 func (s *Store) LocalLayeredImage(repository, digest string) (image LayeredImage, err error) {
 	states := s.newLayerStates()
-	err = s.machine.view(func(v view) error {
+	return readLocal(s, func(v view) (LayeredImage, error) {
 		manifest, err := v.manifest(repository, digest)
-		if err == nil {
-			image, err = states.image(v, repository, manifest)
+		if err != nil {
+			return LayeredImage{}, err
 		}
-		return err
+		return states.image(v, repository, manifest)
 	})
-	return image, err
 }
 
 // EachLayeredImage visits the images of some repositories in this node's state, without their bytes. It leaves out all manifests

@@ -101,12 +101,8 @@ func (s *Store) Follow(digest string, id []byte) func(context.Context) ([]*proto
 
 // lookup waits for the newest records, since those of a node that lags name the shards that have just been missed.
 func (s *Store) lookup(owned *proto.ExtentRecord, offset uint64) func(context.Context) ([]*proto.Extent, error) {
-	return func(ctx context.Context) (extents []*proto.Extent, err error) {
-		err = s.read(ctx, func(v view) error {
-			extents, err = v.ownersExtentsFrom(owned, offset)
-			return err
-		})
-		return extents, err
+	return func(ctx context.Context) ([]*proto.Extent, error) {
+		return readCurrent(ctx, s, func(v view) ([]*proto.Extent, error) { return v.ownersExtentsFrom(owned, offset) })
 	}
 }
 

@@ -187,14 +187,13 @@ func (s *Store) checkExtentCount(id string, more int) error {
 	if id == "" || more == 0 {
 		return nil
 	}
-	return s.machine.view(func(v view) error {
-		var record proto.UploadRecord
-		if _, err := v.Record(bucketUploads, keyOf(id), &record); err != nil {
-			return err
-		}
-		if int(record.GetExtentCount())+len(record.GetExtentIds())+more > MaxExtents {
-			return fmt.Errorf("%w: upload %s has %d of at most %d", ErrTooManyExtents, id, int(record.GetExtentCount())+len(record.GetExtentIds()), MaxExtents)
-		}
-		return nil
-	})
+	record, err := localRecord[*proto.UploadRecord](s, bucketUploads, keyOf(id))
+	if err != nil {
+		return err
+	}
+	count := int(record.GetExtentCount()) + len(record.GetExtentIds())
+	if count+more > MaxExtents {
+		return fmt.Errorf("%w: upload %s has %d of at most %d", ErrTooManyExtents, id, count, MaxExtents)
+	}
+	return nil
 }
