@@ -61,7 +61,7 @@ func (s *Store) EditAccount(ctx context.Context, name string, decide func(rules 
 			err = s.putAccount(ctx, next, &proto.PutAccount{Previous: current, PolicyRevision: revision, ProjectRevision: projectRevision(rules, next.GetProject())})
 		} else {
 			deletion := &proto.DeleteAccount{Name: current.GetName(), Previous: current, PolicyRevision: revision, ProjectRevision: projectRevision(rules, current.GetProject())}
-			_, err = s.propose(ctx, &proto.Command{Body: &proto.Command_DeleteAccount{DeleteAccount: deletion}})
+			err = s.submit(ctx, deletion)
 		}
 		return err
 	})

@@ -101,7 +101,7 @@ func (s *Store) addSigningKey(ctx context.Context) error {
 	}
 	next := &proto.SigningKey{Id: newestKeyID(keys) + 1, Secret: make([]byte, signingKeyBytes)}
 	_, _ = rand.Read(next.Secret) // never fails, by its documentation
-	_, err = s.propose(ctx, &proto.Command{Body: &proto.Command_PutSigningKey{PutSigningKey: &proto.PutSigningKey{Key: next}}})
+	err = s.submit(ctx, &proto.PutSigningKey{Key: next})
 	if err != nil && !errors.Is(err, errKeyKnown) {
 		return fmt.Errorf("make signing key %d: %w", next.GetId(), err)
 	}

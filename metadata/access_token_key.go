@@ -69,7 +69,7 @@ func (s *Store) renewTokenKey(ctx context.Context) error {
 func (s *Store) addTokenKey(ctx context.Context) error {
 	next := &proto.TokenKey{Id: newestKeyID(s.TokenKeys()) + 1, Seed: make([]byte, ed25519.SeedSize)}
 	_, _ = rand.Read(next.Seed) // never fails, by its documentation
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutTokenKey{PutTokenKey: &proto.PutTokenKey{Key: next}}})
+	err := s.submit(ctx, &proto.PutTokenKey{Key: next})
 	if err != nil && !errors.Is(err, errKeyKnown) {
 		return fmt.Errorf("make token key %d: %w", next.GetId(), err)
 	}

@@ -59,7 +59,7 @@ func (s *Store) Checkpoint(ctx context.Context, members int, reports []Checkpoin
 		checkpoint.Outages, err = readLocal(s, func(v view) (Outages, error) { return v.outagesIn(state.LocalBucket) })
 	}
 	if err == nil {
-		_, err = s.propose(ctx, &proto.Command{Body: &proto.Command_Checkpoint{Checkpoint: checkpoint}})
+		err = s.submit(ctx, checkpoint)
 	}
 	if err != nil {
 		return fmt.Errorf("checkpoint state: %w", err)

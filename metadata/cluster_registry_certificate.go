@@ -59,9 +59,9 @@ func (s *Store) RegistryCertificate() (*proto.RegistryCertificate, error) {
 // PutRegistryCertificate replaces the record whose revision the certificate has (0 for none), and increments its
 // revision. Errors: ErrChanged, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutRegistryCertificate(ctx context.Context, certificate *proto.RegistryCertificate) error {
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutRegistryCertificate{PutRegistryCertificate: &proto.PutRegistryCertificate{
+	err := s.submit(ctx, &proto.PutRegistryCertificate{
 		Certificate: certificate, PreviousRevision: certificate.GetRevision(),
-	}}})
+	})
 	if err == nil {
 		certificate.Revision++
 	}

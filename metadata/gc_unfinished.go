@@ -73,7 +73,7 @@ func (s *Store) dropAbandoned(ctx context.Context, scope string) error {
 		for some := range slices.Chunk(blobs, collectNowLooks) {
 			if err == nil {
 				drop := &proto.DropUnfinished{Repository: repository, Digests: some, SpareFromUnixMs: from}
-				_, err = s.propose(ctx, &proto.Command{Body: &proto.Command_DropUnfinished{DropUnfinished: drop}})
+				err = s.submit(ctx, drop)
 			}
 		}
 	}

@@ -93,7 +93,7 @@ func (s *Store) Summarize(ctx context.Context) error {
 		if len(command.GetSummaries()) == 0 {
 			continue
 		}
-		if _, err := s.propose(ctx, &proto.Command{Body: &proto.Command_PutSummaries{PutSummaries: command}}); err != nil {
+		if err := s.submit(ctx, command); err != nil {
 			return err
 		}
 	}

@@ -86,7 +86,7 @@ func (s *Store) editProject(ctx context.Context, name string, decide func(*polic
 func (s *Store) RestoreProject(ctx context.Context, p *proto.Project) error {
 	p = pb.CloneOf(p)
 	p.Revision = 0
-	_, err := s.AsRestore().propose(ctx, &proto.Command{Body: &proto.Command_PutProject{PutProject: &proto.PutProject{Project: p}}})
+	err := s.AsRestore().submit(ctx, &proto.PutProject{Project: p})
 	if here := s.LocalPolicy().Project(p.GetName()); errors.Is(err, ErrChanged) && here != nil && here.SelfService && here.CreatedUnixMs != p.GetCreatedUnixMs() {
 		return fmt.Errorf("%w: a user has created a project %s, and would get the images of the restored one: remove it", ErrInvalid, p.GetName())
 	}

@@ -60,7 +60,7 @@ func (s *Store) AdvanceEra(ctx context.Context, length time.Duration) error {
 	if time.Since(seen.since) < length {
 		return nil
 	}
-	_, err := s.propose(ctx, &proto.Command{Body: &proto.Command_AdvanceEra{AdvanceEra: &proto.AdvanceEra{From: seen.era}}})
+	err := s.submit(ctx, &proto.AdvanceEra{From: seen.era})
 	if err != nil {
 		return fmt.Errorf("begin the next era: %w", err)
 	}

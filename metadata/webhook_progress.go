@@ -119,7 +119,7 @@ func (s *Store) RefusedEvents(hook *proto.Webhook, limit int) (events []*proto.R
 // AdvanceWebhooks records how far webhooks have come. Errors: ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) AdvanceWebhooks(ctx context.Context, progress []*proto.WebhookProgress) error {
 	for some := range slices.Chunk(progress, progressAtOnce) {
-		if _, err := s.propose(ctx, &proto.Command{Body: &proto.Command_AdvanceWebhooks{AdvanceWebhooks: &proto.AdvanceWebhooks{Progress: some}}}); err != nil {
+		if err := s.submit(ctx, &proto.AdvanceWebhooks{Progress: some}); err != nil {
 			return err
 		}
 	}
