@@ -74,7 +74,7 @@ func NewPassword() string { return rand.Text() }
 func NewRobotSecret(now time.Time, ttl time.Duration) (secret string, record *proto.AccountSecret) {
 	content := make([]byte, secretBytes, secretBytes+crc32.Size)
 	_, _ = rand.Read(content) // never fails, by its documentation
-	content = binary.BigEndian.AppendUint32(content, secretChecksum(content))
+	content = binary.BigEndian.AppendUint32(content, checksumOf(content))
 	secret = secretPrefix + secretEncoding.EncodeToString(content)
 	sum := sha256.Sum256([]byte(secret))
 	record = &proto.AccountSecret{Id: SecretID(secret), Sha256: sum[:], CreatedUnixMs: now.UnixMilli()}
@@ -82,10 +82,6 @@ func NewRobotSecret(now time.Time, ttl time.Duration) (secret string, record *pr
 		record.ExpiresUnixMs = now.Add(ttl).UnixMilli()
 	}
 	return secret, record
-}
-
-func secretChecksum(content []byte) uint32 {
-	return crc32.Checksum(content, crc32.MakeTable(crc32.Castagnoli))
 }
 
 // IsRobotSecret reports whether a text has the form of a robot's secret: prefix, length and checksum. Truncated and
@@ -96,7 +92,7 @@ func IsRobotSecret(text string) bool {
 		return false
 	}
 	content, err := secretEncoding.DecodeString(encoded)
-	return err == nil && binary.BigEndian.Uint32(content[secretBytes:]) == secretChecksum(content[:secretBytes])
+	return err == nil && binary.BigEndian.Uint32(content[secretBytes:]) == checksumOf(content[:secretBytes])
 }
 
 // CheckLogin reports whether a password or a robot's secret is valid for an account at a time, and the secret's id,
