@@ -166,11 +166,11 @@ func (c *commandTx) redateUpload(id string) error {
 	if err := c.MustRecord(bucketUploads, keyOf(id), &record); err != nil {
 		return err
 	}
-	if err := c.forgetUploadTime(id, &record); err != nil {
+	if err := c.markUploadTime(id, &record, false); err != nil {
 		return err
 	}
 	record.UpdatedUnixMs = c.now
-	if err := c.noteUploadTime(id, &record); err != nil {
+	if err := c.markUploadTime(id, &record, true); err != nil {
 		return err
 	}
 	return c.put(bucketUploads, keyOf(id), &record)

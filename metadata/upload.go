@@ -153,11 +153,11 @@ func (c *commandTx) putUpload(id string, old, record *proto.UploadRecord) error 
 	if old != nil {
 		// A proposer whose clock is behind must not make an upload look older.
 		record.UpdatedUnixMs = max(c.now, old.GetUpdatedUnixMs())
-		if err := c.forgetUploadTime(id, old); err != nil {
+		if err := c.markUploadTime(id, old, false); err != nil {
 			return err
 		}
 	}
-	if err := c.noteUploadTime(id, record); err != nil {
+	if err := c.markUploadTime(id, record, true); err != nil {
 		return err
 	}
 	return c.put(bucketUploads, keyOf(id), record)
@@ -177,7 +177,7 @@ func (c *commandTx) dropUpload(id string, record *proto.UploadRecord) error {
 	if err := errors.Join(c.unlistUploadExtents(id, 0), c.discardExtents(extents)); err != nil {
 		return err
 	}
-	if err := c.forgetUploadTime(id, record); err != nil {
+	if err := c.markUploadTime(id, record, false); err != nil {
 		return err
 	}
 	return c.Remove(bucketUploads, keyOf(id))
@@ -202,24 +202,14 @@ func uploadTimeKey(id string, record *proto.UploadRecord) []byte {
 	return append([]byte(part), timeKey(record.GetUpdatedUnixMs(), id)...)
 }
 
-// noteUploadTime lists an upload by the time of its last change.
-func (c *commandTx) noteUploadTime(id string, record *proto.UploadRecord) error {
+// markUploadTime lists an upload by the time of its last change, or takes it off those lists.
+func (c *commandTx) markUploadTime(id string, record *proto.UploadRecord, present bool) error {
 	if c.isOwnersUpload(record) {
-		if err := c.PutValue(bucketOwnerUploads, ownerUploadKey(id, record), nil); err != nil {
+		if err := c.setMark(bucketOwnerUploads, ownerUploadKey(id, record), present); err != nil {
 			return err
 		}
 	}
-	return c.PutValue(bucketUploadsByTime, uploadTimeKey(id, record), nil)
-}
-
-// forgetUploadTime undoes noteUploadTime.
-func (c *commandTx) forgetUploadTime(id string, record *proto.UploadRecord) error {
-	if c.isOwnersUpload(record) {
-		if err := c.Remove(bucketOwnerUploads, ownerUploadKey(id, record)); err != nil {
-			return err
-		}
-	}
-	return c.Remove(bucketUploadsByTime, uploadTimeKey(id, record))
+	return c.setMark(bucketUploadsByTime, uploadTimeKey(id, record), present)
 }
 
 // NewUpload begins an upload to the repository, which need not exist, and returns its id. The upload gets a record with
