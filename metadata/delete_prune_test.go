@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -72,7 +73,7 @@ func TestPruneChecksInTheLog(t *testing.T) {
 	t.Parallel()
 	k := openKeeper(t, historyLevel)
 	all := k.signed("app", "v1")
-	p := pruning{store: k.Store, command: &proto.Prune{Repository: "app", Basis: &k.inventory("app").basis}}
+	p := pruning{store: k.Store, command: &proto.Prune{Repository: "app", Basis: &k.inventory("app").basis}, pacer: loop.NewPacer(0)}
 	noError(t, p.propose(t.Context(), []*proto.Target{{Digest: digestOf("index")}, {Digest: digestOf("amd64")}, {Digest: digestOf("sbom")}}))
 	expect(t, "pullable", k.pullable("app", all...), len(all))
 }

@@ -32,7 +32,7 @@ type childStream struct {
 
 // run sends frames for as long as the ticket holds.
 func (c *childStream) run() {
-	if c.want.Parts {
+	if c.want.getsParts() {
 		var stop func()
 		c.pauses, stop = c.store.followPauses(c.ticket.Digest)
 		defer stop()
@@ -65,7 +65,7 @@ func (c *childStream) sendFrame(index uint64) error {
 		}
 		var parts []part
 		var grown <-chan struct{}
-		if c.want.Parts {
+		if c.want.getsParts() {
 			parts, grown = arriving.copyVerified(index, missing, frame)
 		}
 		if len(parts) > 0 {
@@ -106,7 +106,7 @@ func (c *childStream) sendHeld(index uint64, frame []byte, missing int) error {
 	if n < length || err != nil {
 		return cmp.Or(err, errNotHeld)
 	}
-	if !c.want.Parts {
+	if !c.want.getsParts() {
 		return c.sendContent(len(frame)-edgewire.SignatureBytes, []byte{markFrame}, frame)
 	}
 	parts, _ := cutFrame(frame, missing)

@@ -6,11 +6,6 @@ import (
 	"encoding"
 	"encoding/binary"
 	"hash"
-	"math"
-	"math/big"
-	"math/bits"
-	"slices"
-	"sync"
 
 	"github.com/klauspost/compress/s2"
 )
@@ -74,65 +69,19 @@ func unpackState(packed []byte, hashed int) (hashState, bool) {
 	return decodeState(encoded, hashed)
 }
 
-// resume returns a hash that goes on from the state.
-func (s hashState) resume() hash.Hash {
-	running := sha256.New()
-	_ = running.(encoding.BinaryUnmarshaler).UnmarshalBinary(s.encode()) // Go 1.26 writes this layout, so every later Go reads it.
-	return running
-}
-
 // sum returns the checksum of the hashed bytes and some more.
 func (s hashState) sum(more []byte) checksum {
-	running := s.resume()
+	running := sha256.New()
+	_ = running.(encoding.BinaryUnmarshaler).UnmarshalBinary(s.encode()) // Go 1.26 writes this layout, so every later Go reads it.
 	running.Write(more)
 	return checksum(running.Sum(nil))
 }
 
-// after returns the state after further blocks. It uses Go's fast code, unless that saves its state in an unknown layout.
-func (s hashState) after(blocks []byte) hashState {
-	running := s.resume()
-	running.Write(blocks)
+// stateOf returns the state of a hash after so many bytes, and reports whether this Go saves it in the known layout.
+func stateOf(running hash.Hash, hashed int) (hashState, bool) {
 	saved, _ := running.(encoding.BinaryMarshaler).MarshalBinary() // A failure leaves nothing that decodes.
-	if next, isKnown := decodeState(saved, s.hashed+len(blocks)); isKnown {
-		return next
-	}
-	return s.compress(blocks)
+	return decodeState(saved, hashed)
 }
 
-// roundConstants has the first 32 bits of the fractions of the cube roots of the first primes.
-var roundConstants = sync.OnceValue(func() (constants []uint32) {
-	for number := int64(2); len(constants) < 64; number++ {
-		if big.NewInt(number).ProbablyPrime(0) {
-			_, fraction := math.Modf(math.Cbrt(float64(number)))
-			constants = append(constants, uint32(fraction*(1<<32)))
-		}
-	}
-	return constants
-})
-
-// compress applies the compression function of SHA-256 to each block. The letters are those of its standard.
-func (s hashState) compress(blocks []byte) hashState {
-	rotate := func(word uint32, right int) uint32 { return bits.RotateLeft32(word, -right) }
-	for block := range slices.Chunk(blocks, sha256.BlockSize) {
-		var w [64]uint32
-		v := s.words
-		for t, k := range roundConstants() {
-			if t < 16 {
-				w[t] = binary.BigEndian.Uint32(block[4*t:])
-			} else {
-				sigma0 := rotate(w[t-15], 7) ^ rotate(w[t-15], 18) ^ w[t-15]>>3
-				sigma1 := rotate(w[t-2], 17) ^ rotate(w[t-2], 19) ^ w[t-2]>>10
-				w[t] = sigma1 + w[t-7] + sigma0 + w[t-16]
-			}
-			a, b, c, d, e, f, g, h := v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7]
-			t1 := h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + (e&f ^ g&^e) + k + w[t]
-			t2 := (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + (a&b ^ a&c ^ b&c)
-			v = [8]uint32{t1 + t2, a, b, c, d + t1, e, f, g}
-		}
-		for i, word := range v {
-			s.words[i] += word
-		}
-	}
-	s.hashed += len(blocks)
-	return s
-}
+// canSendParts is false in a program whose Go saves hashes in another layout. It then sends whole frames, which every edge takes.
+var _, canSendParts = stateOf(sha256.New(), 0)

@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/hex"
 	"testing"
 
@@ -14,7 +15,7 @@ func TestStatesAreThoseOfRelease040(t *testing.T) {
 	if hex.EncodeToString(sum[:]) != "ba0bdbf35df76970b2d98caeab90fd51b2701307313893a002b9929124b3c2c3" {
 		t.Errorf("the checksum is %x", sum)
 	}
-	computed := initialState
+	var hashed []byte
 	for before, text := range []string{
 		"6c90736861030e4b2fe4293c67799f247e35f499771fb276e5da5c4f8f685ed5321c57a2dfa8001101150035048000",
 		"6c9073686103b1413b9c24f10d9d78e58fdd25c93123eaf79a76cf4d5cba4b552f741e2e53cb00110115003408010000",
@@ -25,15 +26,15 @@ func TestStatesAreThoseOfRelease040(t *testing.T) {
 		if got, err := s2.Decode(nil, parts[before+1].state); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("the state after part %d is written as %x, want %x: %v", before, got, want, err)
 		}
-		computed = computed.compress(parts[before].content)
-		if got, ok := unpackState(released, computed.hashed); !ok || got != computed {
-			t.Errorf("the state after part %d is read as %x, and computed as %x", before, got, computed)
+		hashed = append(hashed, parts[before].content...)
+		if got, ok := unpackState(released, len(hashed)); !ok || got.sum(nil) != sha256.Sum256(hashed) {
+			t.Errorf("the state after part %d is read as %x", before, got)
 		}
 	}
 }
 
 func TestMalformedStatesAreRefused(t *testing.T) {
-	state := initialState.after(make([]byte, partBytes))
+	state := hashState{words: initialState.words, hashed: partBytes}
 	changedAt := func(at int) []byte {
 		encoded := state.encode()
 		encoded[at]++
@@ -53,5 +54,16 @@ func TestMalformedStatesAreRefused(t *testing.T) {
 	}
 	if _, ok := unpackState(state.pack(), 0); ok {
 		t.Error("a state is accepted for the first part")
+	}
+}
+
+func TestAGoWithAnotherLayoutSendsWholeFrames(t *testing.T) {
+	if !canSendParts {
+		t.Fatal("this Go saves hashes in a new layout: let stateOf read it")
+	}
+	defer func() { canSendParts = true }()
+	canSendParts = false
+	if want := (Want{Parts: true, HeldParts: 3}); want.getsParts() || want.missingParts(0, frameBytes) != maxParts {
+		t.Error("an edge would get parts")
 	}
 }

@@ -42,15 +42,14 @@ func partOf(frame []byte, number int) part {
 // cutFrame returns the first count parts of a frame, and the checksum of their content.
 func cutFrame(frame []byte, count int) ([]part, checksum) {
 	parts := make([]part, count)
-	state := initialState
+	running := sha256.New()
 	for number := range parts {
-		if number > 0 {
-			state = state.after(parts[number-1].content)
-		}
+		state, _ := stateOf(running, number*partBytes) // Without canSendParts, only the checksum is used.
 		parts[number] = partOf(frame, number)
 		parts[number].state = state.pack()
+		running.Write(parts[number].content)
 	}
-	return parts, state.sum(parts[count-1].content)
+	return parts, checksum(running.Sum(nil))
 }
 
 // encodeParts returns what a stream has for some parts: for each, from the last to the first, its mark, state and bytes.

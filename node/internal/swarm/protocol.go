@@ -58,9 +58,11 @@ type Want struct {
 	Probe uint64 `json:"probe,omitempty"`
 }
 
+func (w Want) getsParts() bool { return w.Parts && canSendParts }
+
 // missingParts returns how many parts of a frame the edge needs. That is at least one.
 func (w Want) missingParts(index uint64, frameSize int) int {
-	if index != w.From || !w.Parts {
+	if index != w.From || !w.getsParts() {
 		return countParts(frameSize)
 	}
 	return max(1, countParts(frameSize)-int(w.HeldParts))

@@ -31,7 +31,7 @@ func Seed(
 	open func(offset, length uint64) (io.ReadCloser, error), admitted func() bool,
 ) error {
 	w.Header().Set("Content-Type", "application/octet-stream")
-	answer := &seeding{w: w, reportsPauses: want.Parts}
+	answer := &seeding{w: w, reportsPauses: want.getsParts()}
 	if want.Probe > 0 {
 		answer.sendFiller(min(want.Probe, maxProbeFrames))
 		return nil
@@ -62,7 +62,7 @@ func Seed(
 		parts, sum := cutFrame(frame, countParts(len(frame)))
 		copy(signature, signer.SignDetached(purposeFrame, b.statement(index, sum)))
 		message := [][]byte{{markFrame}, frame}
-		if want.Parts {
+		if want.getsParts() {
 			message = encodeParts(parts[:want.missingParts(index, len(frame))])
 		}
 		if !admitted() || answer.send(message...) != nil {
