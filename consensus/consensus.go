@@ -175,7 +175,8 @@ func Open(cfg Config, sm StateMachine, network Network) (r *Replica, err error) 
 		return nil, errors.Join(err, r.storage.Close())
 	}
 	index, _ := sm.Applied()
-	r.applied = newProgress(index)
+	r.applied = &progress{}
+	r.applied.advance(index)
 	r.leaderReads = newRounds(cfg.ConfirmTimeout, r.provenIndex)
 	r.localReads = newRounds(cfg.ConfirmTimeout, r.fetchIndex)
 	r.autopilot = newPilot(r)

@@ -3,44 +3,33 @@ package consensus
 import (
 	"context"
 	"fmt"
-	"sync"
+	"sync/atomic"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 // progress is the log index up to which the local state machine has applied the log. The library's AppliedIndex counts
 // entries when they are handed over, not when they are applied.
 type progress struct {
-	mu      sync.Mutex // guards both
-	applied uint64
-	changed chan struct{} // closed and replaced when applied grows
+	applied atomic.Uint64
+	changed loop.Signal
 }
 
-func newProgress(applied uint64) *progress {
-	return &progress{applied: applied, changed: make(chan struct{})}
-}
-
-// advance publishes that the state is applied up to a log index.
+// advance publishes that the state is applied up to a log index. Calls must not overlap.
 func (p *progress) advance(logIndex uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if logIndex > p.applied {
-		p.applied = logIndex
-		close(p.changed)
-		p.changed = make(chan struct{})
+	if logIndex > p.index() {
+		p.applied.Store(logIndex)
+		p.changed.Raise()
 	}
 }
 
-func (p *progress) index() uint64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.applied
-}
+func (p *progress) index() uint64 { return p.applied.Load() }
 
 // wait returns once the state is applied up to a log index.
 func (p *progress) wait(ctx context.Context, logIndex uint64) error {
 	for {
-		p.mu.Lock()
-		applied, changed := p.applied, p.changed
-		p.mu.Unlock()
+		changed := p.changed.Next()
+		applied := p.index()
 		if applied >= logIndex {
 			return nil
 		}

@@ -220,7 +220,8 @@ func TestRoundsAreSharedAndNeverStale(t *testing.T) {
 }
 
 func TestProgress(t *testing.T) {
-	p := newProgress(3)
+	p := &progress{}
+	p.advance(3)
 	if err := p.wait(context.Background(), 3); err != nil {
 		t.Fatal(err)
 	}

@@ -307,7 +307,7 @@ func TestReplacedLogIsDropped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		machine := &fsm{sm: sm, applied: newProgress(0), snapshots: store, logs: s, life: life, guard: &guard.Guard{}}
+		machine := &fsm{sm: sm, applied: &progress{}, snapshots: store, logs: s, life: life, guard: &guard.Guard{}}
 		isolated(func() {
 			if err := machine.Restore(incoming); err != nil || test.ends {
 				t.Errorf("last %d: err %v", test.last, err)
