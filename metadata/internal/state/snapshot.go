@@ -10,6 +10,8 @@ import (
 	"hash"
 	"io"
 	"os"
+
+	"github.com/atollregistry/atoll/proto"
 )
 
 // A snapshot is a state as backups store it, and as releases up to 0.3.0 send it: a header, a database file, and the SHA-256 of both.
@@ -71,12 +73,27 @@ func IsSnapshot(content io.Reader) bool {
 }
 
 // Snapshot returns the snapshot of a complete copy, and its size. It stays readable when the copy is discarded.
-func (c *Copy) Snapshot() (snapshot io.ReadCloser, size int64, err error) {
-	err = c.View(func(v View) error {
-		snapshot, size, err = openSnapshot(v, c.path)
+func (c *Copy) Snapshot() (io.ReadCloser, int64, error) {
+	var header snapshotHeader
+	err := c.View(func(v View) error {
+		at, err := v.Position()
+		header = snapshotHeader{logIndex: at.LogIndex, term: at.Term, databaseBytes: v.tx.Size()}
 		return err
 	})
-	return snapshot, size, err
+	if err != nil {
+		return nil, 0, err
+	}
+	file, err := os.Open(c.path)
+	if err != nil {
+		return nil, 0, err
+	}
+	content := io.MultiReader(bytes.NewReader(header.encode()), io.LimitReader(file, header.databaseBytes))
+	digest := sha256.New()
+	snapshot := struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(io.TeeReader(content, digest), &sumReader{digest: digest}), file}
+	return snapshot, snapshotHeaderBytes + header.databaseBytes + sha256.Size, nil
 }
 
 // Snapshot returns the snapshot of a state that no longer changes, and its size.
@@ -90,26 +107,6 @@ func (d *DB) Snapshot() (snapshot io.ReadCloser, size int64, err error) {
 		return err
 	})
 	return snapshot, size, err
-}
-
-// openSnapshot returns the snapshot of a database that no longer changes, and its size.
-func openSnapshot(v View, path string) (io.ReadCloser, int64, error) {
-	at, err := v.Position()
-	if err != nil {
-		return nil, 0, err
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, 0, err
-	}
-	header := snapshotHeader{logIndex: at.LogIndex, term: at.Term, databaseBytes: v.tx.Size()}
-	content := io.MultiReader(bytes.NewReader(header.encode()), io.LimitReader(file, header.databaseBytes))
-	digest := sha256.New()
-	snapshot := struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(io.TeeReader(content, digest), &sumReader{digest: digest}), file}
-	return snapshot, snapshotHeaderBytes + header.databaseBytes + sha256.Size, nil
 }
 
 // sumReader returns the sum that a digest has at the first read.
@@ -140,7 +137,7 @@ func (d *DB) ReceiveSnapshot(snapshot io.Reader) (*Copy, error) {
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(received.path))
 	}
-	err = received.verify()
+	err = d.verifyCopy(received)
 	if at := received.at; err == nil && (at.LogIndex != header.logIndex || at.Term != header.term) {
 		err = fmt.Errorf("%w: state has reached log index %d of term %d, but its header says %d of term %d",
 			ErrCorrupt, at.LogIndex, at.Term, header.logIndex, header.term)
@@ -174,6 +171,31 @@ func readSnapshot(state io.Reader, file io.Writer) (snapshotHeader, error) {
 	return header, receiveFile(file, header, state)
 }
 
+// VerifyUnused checks the state while it is being opened. Error: ErrCorrupt.
+func (d *DB) VerifyUnused() error {
+	whole := &Copy{path: d.path(), db: d.file, size: liveSize{fileBytes: d.fileBytes()}}
+	if err := d.verifyCopy(whole); err != nil {
+		return err
+	}
+	d.liveSize.Store(&whole.size)
+	return nil
+}
+
+// verifyCopy checks a database that has not come in slices, and that nothing else uses yet. Error: ErrCorrupt.
+func (d *DB) verifyCopy(c *Copy) error {
+	readAhead(context.Background(), c.path, 0)
+	w := &walk{db: d, backlog: &backlog{}, checksOnly: true, size: c.size}
+	slice := &proto.StateSlice{}
+	return c.View(func(v View) (err error) {
+		c.at, err = v.Position()
+		for err == nil && !w.complete {
+			err = w.fill(v, slice)
+		}
+		c.level = slice.GetLevel()
+		c.size = w.size
+		return err
+	})
+}
 func receiveFile(file io.Writer, header snapshotHeader, state io.Reader) error {
 	digest := sha256.New()
 	digest.Write(header.encode())
@@ -201,38 +223,4 @@ func receiveFile(file io.Writer, header snapshotHeader, state io.Reader) error {
 		return fmt.Errorf("read end: %w", err)
 	}
 	return nil
-}
-
-// VerifyUnused checks the state while it is being opened. Error: ErrCorrupt.
-func (d *DB) VerifyUnused() error {
-	whole := &Copy{path: d.path(), db: d.file, schema: d.cfg.Schema, size: liveSize{fileBytes: d.fileBytes()}}
-	if err := whole.verify(); err != nil {
-		return err
-	}
-	d.liveSize.Store(&whole.size)
-	return nil
-}
-
-// verify checks a database that has not come in slices, and that nothing else uses yet. Error: ErrCorrupt.
-func (c *Copy) verify() error {
-	readAhead(context.Background(), c.path, 0)
-	return viewDatabase(c.db, func(v View) (err error) {
-		if c.at, err = v.Position(); err != nil {
-			return err
-		}
-		if c.level, err = v.Level(); err != nil {
-			return err
-		}
-		v.size = &c.size
-		for _, b := range c.schema.Buckets(c.level) {
-			err := v.Scan(b, Span{}, func(key, value []byte) error {
-				c.hash.add(b, key, value)
-				return nil
-			})
-			if err != nil {
-				return err
-			}
-		}
-		return c.at.checkHash(c.hash)
-	})
 }
