@@ -122,8 +122,14 @@ func (p *projectRestore) restoreRules(ctx context.Context) error {
 	if err := p.restoreWebhooks(ctx); err != nil {
 		return err
 	}
-	if err := eachAccount(ctx, p.archive.Store, func(account *atoll.Account) error { return p.restoreAccount(ctx, account) }); err != nil {
+	var accounts []*atoll.Account
+	if err := p.archive.VisitLocalAccounts(func(account *atoll.Account) { accounts = append(accounts, account) }); err != nil {
 		return err
+	}
+	for _, account := range accounts {
+		if err := p.restoreAccount(ctx, account); err != nil {
+			return err
+		}
 	}
 	for _, ruling := range p.archive.LocalRulings().All() {
 		if err := p.restoreRuling(ctx, ruling); err != nil {

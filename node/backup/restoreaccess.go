@@ -147,10 +147,7 @@ func (r *restore) compareRights(ctx context.Context) error {
 		}
 	}
 	compare(policy.Subject{})
-	err = eachAccount(ctx, r.archive.Store, func(account *atoll.Account) error {
-		compare(metadata.SubjectOf(account))
-		return nil
-	})
+	err = r.archive.VisitLocalAccounts(func(account *atoll.Account) { compare(metadata.SubjectOf(account)) })
 	if err != nil {
 		return err
 	}
@@ -170,22 +167,4 @@ func (r *restore) compareRights(ctx context.Context) error {
 	}
 	r.summary.Warnings = gains
 	return nil
-}
-
-func eachAccount(ctx context.Context, store *metadata.Store, visit func(*atoll.Account) error) error {
-	for after := ""; ; {
-		accounts, more, err := store.Accounts(ctx, after, listPage)
-		if err != nil {
-			return err
-		}
-		for _, account := range accounts {
-			after = account.GetName()
-			if err := visit(account); err != nil {
-				return err
-			}
-		}
-		if !more {
-			return nil
-		}
-	}
 }
