@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
-	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
 // settingFlags are the flags of 'atoll mirror add' and 'change'.
@@ -104,15 +104,6 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	f.Strip = given(cmd, "strip", f.Strip)
 	f.Delete, f.OnChange = given(cmd, "delete", f.Delete), given(cmd, "on-change", f.OnChange)
 	cli.TrimEntries(f.Repositories, f.Tags)
-	if f.passwordFile != "" {
-		if f.Password, err = textfile.ReadSecret(f.passwordFile); err != nil {
-			return fmt.Errorf("--password-file: %w", err)
-		}
-	}
-	if f.caFile != "" {
-		if f.CA, err = textfile.ReadCA(f.caFile); err != nil {
-			return fmt.Errorf("--ca: %w", err)
-		}
-	}
-	return nil
+	f.Password, f.CA, err = direct.ReadLoginFiles(f.passwordFile, f.caFile)
+	return err
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/gateway/outbound"
-	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/distribution"
 	"github.com/atollregistry/atoll/gateway/transfer/layout"
@@ -33,17 +33,8 @@ func (f loginFlags) config(address string) (cfg outbound.Config, err error) {
 	if (f.user == "") != (f.passwordFile == "") {
 		return cfg, errors.New("a login requires both --user and --password-file")
 	}
-	if f.passwordFile != "" {
-		if cfg.Password, err = textfile.ReadSecret(f.passwordFile); err != nil {
-			return cfg, fmt.Errorf("--password-file: %w", err)
-		}
-	}
-	if f.caFile != "" {
-		if cfg.CA, err = textfile.ReadCA(f.caFile); err != nil {
-			return cfg, fmt.Errorf("--ca: %w", err)
-		}
-	}
-	return cfg, nil
+	cfg.Password, cfg.CA, err = direct.ReadLoginFiles(f.passwordFile, f.caFile)
+	return cfg, err
 }
 
 // advise adds to an error the flags that may help.

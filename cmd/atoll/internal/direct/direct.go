@@ -3,6 +3,7 @@ package direct
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/redirect"
+	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -17,6 +19,21 @@ import (
 
 // Login takes the place of what 'atoll login' has kept, as far as it is set. CA has certificates in PEM.
 type Login struct{ User, Password, CA string }
+
+// ReadLoginFiles reads the files of the flags --password-file and --ca, each of which may be missing.
+func ReadLoginFiles(passwordFile, caFile string) (password, ca string, err error) {
+	if passwordFile != "" {
+		if password, err = textfile.ReadSecret(passwordFile); err != nil {
+			return "", "", fmt.Errorf("--password-file: %w", err)
+		}
+	}
+	if caFile != "" {
+		if ca, err = textfile.ReadCA(caFile); err != nil {
+			return "", "", fmt.Errorf("--ca: %w", err)
+		}
+	}
+	return password, ca, nil
+}
 
 // Cluster returns the cluster that the flags of cli.AddDataFlag name, once it has answered. release closes its connections.
 func Cluster(ctx context.Context, data string) (registry *live.Registry, release func(), err error) {

@@ -19,7 +19,6 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
@@ -131,15 +130,8 @@ func (o *options) check() error {
 // connect gives a source its registries.
 func (o *options) connect(s *source) (release func(), err error) {
 	login := direct.Login{User: o.user}
-	if o.passwordFile != "" {
-		if login.Password, err = textfile.ReadSecret(o.passwordFile); err != nil {
-			return nil, fmt.Errorf("--password-file: %w", err)
-		}
-	}
-	if o.caFile != "" {
-		if login.CA, err = textfile.ReadCA(o.caFile); err != nil {
-			return nil, fmt.Errorf("--ca: %w", err)
-		}
+	if login.Password, login.CA, err = direct.ReadLoginFiles(o.passwordFile, o.caFile); err != nil {
+		return nil, err
 	}
 	cluster, releaseCluster, err := direct.Open(o.data, login)
 	if s.cluster = cluster; err != nil || o.edge == "" {
