@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -134,13 +133,9 @@ func (s *Store) checkNoImmutable(ctx context.Context, repository string) error {
 	if err != nil || !protects {
 		return err
 	}
-	err = s.eachRecord(ctx, bucketTags, keyOf(repository, ""), func(v view, name string, value []byte) error {
-		var tag proto.Tag
-		if err := state.Decode(bucketTags, []byte(name), value, &tag); err != nil {
-			return err
-		}
+	err = s.eachRecord(ctx, bucketTags, keyOf(repository, ""), decoding(bucketTags, func(v view, name string, tag *proto.Tag) error {
 		return judge(v).checkTagDeletable(repository, name, tag.GetDigest())
-	})
+	}))
 	if err == nil {
 		err = s.eachRecord(ctx, bucketReferrers, keyOf(repository, ""), func(v view, rest string, _ []byte) error {
 			_, referrer := splitRepositoryKey(rest)

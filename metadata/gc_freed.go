@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -22,12 +21,8 @@ const (
 // Error: ErrUnavailable.
 func (s *Store) Freed(ctx context.Context) (now, later uint64, err error) {
 	command := s.expireNow()
-	err = s.eachCurrentRecord(ctx, bucketBlobs, nil, func(v view, digest string, value []byte) error {
-		var record proto.BlobRecord
-		if err := state.Decode(bucketBlobs, []byte(digest), value, &record); err != nil {
-			return err
-		}
-		fate, err := v.blobFate(digest, &record, command)
+	err = s.eachCurrentRecord(ctx, bucketBlobs, nil, decoding(bucketBlobs, func(v view, digest string, record *proto.BlobRecord) error {
+		fate, err := v.blobFate(digest, record, command)
 		switch fate {
 		case goesNow:
 			now += record.GetSize()
@@ -35,7 +30,7 @@ func (s *Store) Freed(ctx context.Context) (now, later uint64, err error) {
 			later += record.GetSize()
 		}
 		return err
-	})
+	}))
 	if err != nil {
 		return 0, 0, fmt.Errorf("find blobs that collection frees: %w", err)
 	}

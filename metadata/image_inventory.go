@@ -12,7 +12,6 @@ import (
 
 	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/attachment"
-	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -107,27 +106,25 @@ func (s *Store) inventory(ctx context.Context, repository string, restFactor int
 	if err != nil {
 		return nil, err
 	}
-	err = s.eachRecordPaced(ctx, restFactor, bucketTags, keyOf(repository, ""), func(v view, name string, value []byte) error {
-		var tag proto.Tag
-		if err := state.Decode(bucketTags, []byte(name), value, &tag); err != nil || slices.Contains(feeds, tag.GetDigest()) {
-			return err
+	err = s.eachRecordPaced(ctx, restFactor, bucketTags, keyOf(repository, ""), decoding(bucketTags, func(v view, name string, tag *proto.Tag) error {
+		if slices.Contains(feeds, tag.GetDigest()) {
+			return nil
 		}
-		facts, err := v.tagFacts(repository, name, &tag, counting)
+		facts, err := v.tagFacts(repository, name, tag, counting)
 		in.Tags = append(in.Tags, facts)
 		return err
-	})
+	}))
 	if err != nil {
 		return nil, err
 	}
-	return in, s.eachRecordPaced(ctx, restFactor, bucketManifests, keyOf(repository, ""), func(v view, digest string, value []byte) error {
-		var manifest proto.Manifest
-		if err := state.Decode(bucketManifests, []byte(digest), value, &manifest); err != nil || slices.Contains(feeds, digest) {
-			return err
+	return in, s.eachRecordPaced(ctx, restFactor, bucketManifests, keyOf(repository, ""), decoding(bucketManifests, func(v view, digest string, manifest *proto.Manifest) error {
+		if slices.Contains(feeds, digest) {
+			return nil
 		}
-		facts, err := v.imageFacts(repository, &manifest, counting)
+		facts, err := v.imageFacts(repository, manifest, counting)
 		in.Images = append(in.Images, facts)
 		return err
-	})
+	}))
 }
 
 // begin notes the state from which the inventory is read.

@@ -49,7 +49,7 @@ func recordsIn[M pb.Message](v view, b bucket, s span) (records []M, err error) 
 	return records, err
 }
 
-// scanRecords is like scan, but decodes each record for visit.
+// scanRecords is like Scan, but decodes each record for visit.
 func scanRecords[M pb.Message](v view, b bucket, s span, visit func(rest []byte, record M) error) error {
 	return v.Scan(b, s, func(rest, value []byte) error {
 		record := newMessage[M]()

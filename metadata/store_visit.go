@@ -56,12 +56,19 @@ func (s *Store) eachRecordPaced(ctx context.Context, restFactor int, b bucket, p
 
 // visitRecords decodes all of this node's records in a bucket, a page in each transaction.
 func visitRecords[M pb.Message](s *Store, b bucket, visit func(key string, record M)) error {
-	return s.eachRecord(context.Background(), b, nil, func(_ view, key string, value []byte) error {
+	return s.eachRecord(context.Background(), b, nil, decoding(b, func(_ view, key string, record M) error {
+		visit(key, record)
+		return nil
+	}))
+}
+
+// decoding returns a visitFunc that decodes each record of a bucket for visit.
+func decoding[M pb.Message](b bucket, visit func(v view, rest string, record M) error) visitFunc {
+	return func(v view, rest string, value []byte) error {
 		record := newMessage[M]()
-		err := state.Decode(b, []byte(key), value, record)
-		if err == nil {
-			visit(key, record)
+		if err := state.Decode(b, []byte(rest), value, record); err != nil {
+			return err
 		}
-		return err
-	})
+		return visit(v, rest, record)
+	}
 }
