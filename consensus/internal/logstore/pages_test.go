@@ -144,3 +144,13 @@ func TestPagesThatLeadAstray(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyLogIsLost(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, logFile), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := openLog(dir); !errors.Is(err, ErrLogLost) {
+		t.Errorf("error is %v", err)
+	}
+}

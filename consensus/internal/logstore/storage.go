@@ -103,7 +103,7 @@ func Open(cfg Config, applied uint64, life *life.Life) (s *Store, err error) {
 // writes the first pages.
 func openLog(dir string) (*raftboltdb.BoltStore, error) {
 	path, temp := filepath.Join(dir, logFile), filepath.Join(dir, logTemp)
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		db, err := openBolt(temp)
 		if err != nil {
 			return nil, err
@@ -119,6 +119,8 @@ func openLog(dir string) (*raftboltdb.BoltStore, error) {
 		}
 	} else if err != nil {
 		return nil, fmt.Errorf("open Raft log: %w", err)
+	} else if info.Size() == 0 {
+		return nil, advised(fmt.Errorf("%w: %s is empty", ErrLogLost, path))
 	} else if err := checkLog(path); err != nil {
 		return nil, err
 	}
@@ -235,7 +237,7 @@ func (s *Store) checkEnd(applied uint64) error {
 }
 
 // StartAnew tells operators what to do about a log that can't be trusted.
-const StartAnew = "Start this node with an empty data folder: it will join as a new node under its old name"
+const StartAnew = "Keep its data folder. If the cluster works without this node, start it with an empty data folder: it will join under its old name"
 
 // checkRecordTerm compares the record with its entry in the log. A log with another term there is deleted if an installed snapshot
 // has replaced it, and refused otherwise.
