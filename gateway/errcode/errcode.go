@@ -163,7 +163,7 @@ var replies = []Reply{
 
 	{Err: blobstore.ErrNoSpace, Status: http.StatusInsufficientStorage, Code: Unavailable, Message: "the cluster is out of space: an operator must add capacity or delete images", RetryAfter: retryOperator},
 	{Err: blobstore.ErrInsufficientNodes, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "too few healthy nodes to store a blob safely: try again, or tell an operator", RetryAfter: retryElection},
-	{Err: blobstore.ErrTooFewShards, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "too many nodes are down: part of the blob cannot be read or stored", RetryAfter: retryElection},
+	{Err: blobstore.ErrTooFewShards, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "too many nodes are down or shards damaged: part of the blob cannot be read or stored", RetryAfter: retryElection},
 	{Err: blobstore.ErrBusy, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "the cluster is busy: try again", RetryAfter: retrySoon},
 	{Err: blobstore.ErrShardUnknown, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "part of the blob is missing: try again, or tell an operator", RetryAfter: retryElection},
 	{Err: blobstore.ErrChecksum, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "part of the blob is damaged: try again, or tell an operator", RetryAfter: retryElection},
