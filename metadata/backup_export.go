@@ -68,15 +68,11 @@ func (a *Archive) ExportTimes(ctx context.Context, send func(*proto.Import) erro
 	if a.Level() < historyLevel {
 		return a.exportDays(ctx, &e)
 	}
-	err := a.eachRecord(ctx, bucketUsage, nil, func(_ view, key string, value []byte) error {
+	err := a.eachRecord(ctx, bucketUsage, nil, decoding(bucketUsage, func(_ view, key string, usage *proto.Usage) error {
 		_, scope := splitRepositoryKey(key)
-		usage := &proto.ImportedUsage{Scope: cmp.Or(scope, everything.String()), Usage: &proto.Usage{}}
-		if err := state.Decode(bucketUsage, []byte(key), value, usage.GetUsage()); err != nil {
-			return err
-		}
-		e.part.Usage = append(e.part.Usage, usage)
+		e.part.Usage = append(e.part.Usage, &proto.ImportedUsage{Scope: cmp.Or(scope, everything.String()), Usage: usage})
 		return e.flush(exportPage)
-	})
+	}))
 	if err == nil {
 		err = a.exportDays(ctx, &e)
 	}
