@@ -20,7 +20,7 @@ var limitEntries = flag.Int("limits", 200_000, "how many tags, and as many blobs
 
 // BenchmarkLimits measures what a state of many tags and blobs costs, and what of that
 // grows with it: it fills a state up to a hundredth, a tenth, and all of -limits, stops
-// at each, and prints the table "A million tags" of docs/performance.md as far as it has come.
+// at each, and prints a table as far as it has come.
 //
 //	go test -run '^$' -bench Limits -benchtime 1x -timeout 3h ./metadata -limits 1000000
 //

@@ -149,7 +149,7 @@ func (h *edgeHost) readFrom(parent *edgeHost) {
 	}
 }
 
-// measuredFleet is the one of docs/performance.md. Headers take 66 of each 9,014 bytes on its links.
+// measuredFleet is that of the row edges in cmd/performance. Headers take 66 of each 9,014 bytes on its links.
 var measuredFleet = fleet{hosts: 50, rack: 10, bytes: 512 << 20, atOnce: rolloutParallel, link: 20e6 / 8 * 8948 / 9014}
 
 const edgesHead = `| hosts | blob, GB | faults | one pull, s | without edges, s | with edges, s | ratio to one pull | copies from the cluster | copies into a rack |
