@@ -164,7 +164,7 @@ func TestStrandedImageOutlastsHistory(t *testing.T) {
 		_, err = w.main.Store.GiveWay(w.Context(), "**", math.MaxUint64)
 		w.main.Must(err)
 		w.main.SetPolicy("quotas: [{repositories: [app], bytes: 1KiB}]")
-		w.says(w.main.Write(w.Context(), "app", digest.FromBytes(make([]byte, 1000)).String(), strings.NewReader(strings.Repeat("\x00", 1000))), "quota")
+		w.says(w.main.Write(w.Context(), w.main.Store, "app", digest.FromBytes(make([]byte, 1000)).String(), strings.NewReader(strings.Repeat("\x00", 1000))), "quota")
 		w.main.Must(w.main.Store.DeleteForever(w.Context(), "leak", "", nil))
 		_, err = w.main.Store.GiveWay(w.Context(), "past", math.MaxUint64)
 		w.main.Must(err)
