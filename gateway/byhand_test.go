@@ -20,7 +20,7 @@ func TestPushByHand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, found := strings.Cut(string(page), "\n## By hand\n")
+	_, rest, found := strings.Cut(string(page), "\n## Push and pull with curl\n")
 	_, rest, fenced := strings.Cut(rest, "\n```sh\n")
 	script, _, _ := strings.Cut(rest, "\n```")
 	if !found || !fenced || strings.Count(script, "\n") != 2 {

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// rules is how many rules docs/protocol.md has.
+// rules is how many rules docs/contributing/protocol-rules.md has.
 const rules = 85
 
 var (
@@ -26,7 +26,7 @@ var (
 
 // TestProtocolPage: all rules are there, and the tests they name exist.
 func TestProtocolPage(t *testing.T) {
-	page, err := os.ReadFile("../docs/protocol.md")
+	page, err := os.ReadFile("../docs/contributing/protocol-rules.md")
 	if err != nil {
 		t.Fatal(err)
 	}

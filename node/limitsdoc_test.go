@@ -30,7 +30,7 @@ func TestLimitsOfNodes(t *testing.T) {
 		fmt.Sprintf("| requests that download blobs from a node | %d | `limits.pulls` | wait for 10 s, then 429 |", limits.Pulls),
 		fmt.Sprintf("| unfinished uploads of an account | %d | `limits.uploads-per-account` | the longest-idle upload is evicted if it has been idle for %.0f minutes, else 429 |",
 			limits.UploadsPerAccount, metadata.UploadRest.Minutes()),
-		fmt.Sprintf("| requests that read or follow [events](events.md) of a node | %d | | 503 |", events.MaxReaders),
+		fmt.Sprintf("| requests that read or follow [events](webhooks.md#follow-the-event-feed) of a node | %d | | 503 |", events.MaxReaders),
 	}, "\n")
 	if got != want {
 		t.Errorf("the table in docs/limits.md should be:\n%s", want)

@@ -28,7 +28,7 @@ func (r received) field(path string) string {
 	return text
 }
 
-// TestReceivers reads from a push what the receivers in docs/events.md read.
+// TestReceivers reads from a push what the receivers in docs/webhooks.md read.
 func TestReceivers(t *testing.T) {
 	f := open(t)
 	docker := f.add(&proto.Webhook{Name: "docker", Secret: "s3cret"})

@@ -85,11 +85,11 @@ func TestWebhookLikeDockerRegistry(t *testing.T) {
 	}
 }
 
-// TestReceiverOfTheManual runs the receiver in docs/events.md.
+// TestReceiverOfTheManual runs the receiver in docs/webhooks.md.
 func TestReceiverOfTheManual(t *testing.T) {
 	besideOthers(t)
 	needtest.Programs(t, "python3")
-	page, err := os.ReadFile("../../../docs/events.md")
+	page, err := os.ReadFile("../../../docs/webhooks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
