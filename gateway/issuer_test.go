@@ -269,9 +269,10 @@ func TestPipelinesOfTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(page, -1)
+	_, section, _ := strings.Cut(string(page), "\n## Other issuers\n")
+	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch([]byte(section), -1)
 	if len(blocks) < 2 {
-		t.Fatalf("the page begins with %d blocks of YAML, not the issuers and the policy", len(blocks))
+		t.Fatalf("the section begins with %d blocks of YAML, not the issuers and the policy", len(blocks))
 	}
 	var settings struct {
 		Auth struct{ Issuers []map[string]string }

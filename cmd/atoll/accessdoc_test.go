@@ -14,7 +14,9 @@ func TestAccessDocumentationShowsCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown := regexp.MustCompile("(?:^\\$ |`)atoll ([^`\n|>]+)").FindAllStringSubmatch(strings.ReplaceAll(string(page), "\n$ ", "\n`"), -1)
+	shown := regexp.MustCompile("`atoll ([^`\n|>]+)").FindAllStringSubmatch(string(page), -1)
+	blocks := strings.Join(fenced(string(page), "sh"), "\n")
+	shown = append(shown, regexp.MustCompile(`(?m)^atoll ([^\n|>#]+)`).FindAllStringSubmatch(blocks, -1)...)
 	checked := 0
 	for _, match := range shown {
 		line := strings.NewReplacer("[", "", "]", "", "...", "").Replace(match[1])

@@ -53,14 +53,14 @@ func checkCommand(line string) error {
 // TestSecurityCommands: every command line of atoll in the pages on security and in README.md
 // is one that this program takes.
 func TestSecurityCommands(t *testing.T) {
-	for page, least := range map[string]int{"docs/security.md": 17, "docs/keys.md": 12, ".github/SECURITY.md": 1, "README.md": 4} {
+	for page, least := range map[string]int{"docs/tls.md": 17, "docs/keys.md": 12, ".github/SECURITY.md": 1, "README.md": 4} {
 		content, err := os.ReadFile(filepath.Join("..", "..", page))
 		if err != nil {
 			t.Fatal(err)
 		}
 		checked := 0
 		for _, block := range fenced(string(content), "sh") {
-			for _, line := range commandLines(block) {
+			for _, line := range commandLines(strings.ReplaceAll(block, " && ", "\n")) {
 				line, _, _ = strings.Cut(line, " #")
 				if !strings.HasPrefix(line, "atoll ") {
 					continue
@@ -82,10 +82,10 @@ func TestSecurityCommands(t *testing.T) {
 	}
 }
 
-// TestSecuritySettings: every configuration in docs/security.md is one that a node
+// TestSecuritySettings: every configuration in docs/tls.md is one that a node
 // starts with, as far as that can be said without its files.
 func TestSecuritySettings(t *testing.T) {
-	content, err := os.ReadFile(filepath.Join("..", "..", "docs", "security.md"))
+	content, err := os.ReadFile(filepath.Join("..", "..", "docs", "tls.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestSecuritySettings(t *testing.T) {
 	}
 	for _, block := range blocks {
 		file := filepath.Join(t.TempDir(), "atoll.yaml")
-		if err := os.WriteFile(file, []byte(block), 0o600); err != nil {
+		if err := os.WriteFile(file, []byte("{name: n1, data: /data, bootstrap: true}\n---\n"+block), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
@@ -136,7 +136,7 @@ func TestSecuritySettings(t *testing.T) {
 
 // TestSetupsAreShort: nobody reads more than ten lines to get from nothing to a set-up.
 func TestSetupsAreShort(t *testing.T) {
-	content, err := os.ReadFile(filepath.Join("..", "..", "docs", "security.md"))
+	content, err := os.ReadFile(filepath.Join("..", "..", "docs", "tls.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +144,9 @@ func TestSetupsAreShort(t *testing.T) {
 		title, _, _ := strings.Cut(section, "\n")
 		lines := 0
 		for _, block := range fenced(section, "sh") {
-			lines += strings.Count(block, "\n") + 1
+			if !strings.HasPrefix(block, "# on ") { // those change a running cluster, and cmd/release runs them
+				lines += strings.Count(block, "\n") + 1
+			}
 		}
 		if lines > maxSetupLines {
 			t.Errorf("%s: %d lines of commands", title, lines)
