@@ -4,7 +4,6 @@ package deploytest
 
 import (
 	"encoding/json"
-	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -129,8 +128,21 @@ func alertsTestedOnNodes(t *testing.T) map[string]bool {
 	return tested
 }
 
+// alertSection matches the heading of an alert in the manual, and the severity with which its text begins.
+var alertSection = regexp.MustCompile(`(?m)^### (Atoll\w+)\n\n\*\*(\w+)\*\*`)
+
+// severitiesInManual returns the severity of each alert that has a section in the manual.
+func severitiesInManual(t *testing.T) map[string]string {
+	t.Helper()
+	severities := map[string]string{}
+	for _, match := range alertSection.FindAllStringSubmatch(read(t, "../../docs/alerts.md"), -1) {
+		severities[match[1]] = strings.ToLower(match[2])
+	}
+	return severities
+}
+
 func TestEachAlertIsTestedAndExplained(t *testing.T) {
-	all, byPromtool, onNodes, manual := rules(t), alertsTestedByPromtool(t), alertsTestedOnNodes(t), read(t, "../../docs/monitoring.md")
+	all, byPromtool, onNodes, severities := rules(t), alertsTestedByPromtool(t), alertsTestedOnNodes(t), severitiesInManual(t)
 	if len(all) == 0 {
 		t.Fatalf("%s has no rules", rulesFile)
 	}
@@ -141,9 +153,15 @@ func TestEachAlertIsTestedAndExplained(t *testing.T) {
 		if !onNodes[r.Alert] {
 			t.Errorf("no test in alerts_test.go waits for %s to fire on real nodes", r.Alert)
 		}
-		_, page, _ := strings.Cut(r.Annotations["runbook_url"], "/docs/")
-		if row := fmt.Sprintf("| [%s](%s) | %s |", r.Alert, strings.TrimPrefix(page, "monitoring.md"), r.Labels["severity"]); !strings.Contains(manual, row) {
-			t.Errorf("docs/monitoring.md lacks the row %s", row)
+		if url, want := r.Annotations["runbook_url"], "/docs/alerts.md#"+strings.ToLower(r.Alert); !strings.HasSuffix(url, want) {
+			t.Errorf("the runbook_url of %s is %q, which should end in %s", r.Alert, url, want)
 		}
+		if got, found := severities[r.Alert]; !found || got != r.Labels["severity"] {
+			t.Errorf("docs/alerts.md lacks a section \"### %s\" that begins with the severity %q in bold", r.Alert, r.Labels["severity"])
+		}
+		delete(severities, r.Alert)
+	}
+	for alert := range severities {
+		t.Errorf("docs/alerts.md explains %s, which is not in %s", alert, rulesFile)
 	}
 }

@@ -1,4 +1,4 @@
-# Alerts for atoll: docs/monitoring.md. The labels namespace and job tell clusters apart.
+# Alerts for atoll: docs/alerts.md. The labels namespace and job tell clusters apart.
 # Every node reports the whole cluster, but to one that is cut off all seems lost. So only ready nodes are believed.
 groups:
   - name: atoll
@@ -10,7 +10,7 @@ groups:
         annotations:
           summary: No node of {{ $labels.job }} answers Prometheus.
           description: Start the nodes. If they run, check operations.listen and the network.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#most-voters-are-gone
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolldown
 
       - alert: AtollNotScraped
         expr: absent(up{job=~"atoll|.*atoll.*-nodes"})
@@ -19,7 +19,7 @@ groups:
         annotations:
           summary: Prometheus knows no node of atoll.
           description: Start the pods, or add a job named atoll.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/monitoring.md#set-it-up
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollnotscraped
 
       - alert: AtollNoQuorum
         expr: max by (namespace, job) (atoll_ready) == 0
@@ -28,7 +28,7 @@ groups:
         annotations:
           summary: No node of {{ $labels.job }} can serve tags or pushes.
           description: Check that most voters run and reach each other.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#most-voters-are-gone
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollnoquorum
 
       - alert: AtollClientsCannotConnect
         expr: |-
@@ -39,7 +39,7 @@ groups:
         annotations:
           summary: "Clients can't connect to {{ $labels.name }}{{ $labels.address }}, although its node runs."
           description: "'atoll status' names the firewall or the certificate that keeps them out."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/clients.md#failures
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollclientscannotconnect
 
       - alert: AtollRedirectsFail
         expr: max by (namespace, job, name) (atoll_redirects_served unless atoll_clients_served == 0) == 0
@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: Node {{ $labels.name }} gets no redirects, since its registry.url does not work.
           description: "'atoll status' says why."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/clients.md#failures
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollredirectsfail
 
       # Nodes before 0.3.0 lack atoll_blobs_out_of_reach, so all blobs that they can't read count as lost.
       - alert: AtollBlobsLost
@@ -62,7 +62,7 @@ groups:
         annotations:
           summary: "{{ $value }} blobs can't be read."
           description: Start missing nodes with their data. If none is missing, 'atoll verify' lists what to push again.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/backup.md#verify
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollblobslost
 
       - alert: AtollBlobsOutOfReach
         expr: max by (namespace, job) (atoll_blobs_out_of_reach and on (namespace, job, instance) atoll_ready == 1) > 0
@@ -71,7 +71,7 @@ groups:
         annotations:
           summary: "{{ $value }} blobs can't be read until their nodes are back."
           description: Start the missing nodes with their data. Don't wipe or remove them.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#during-an-outage
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollblobsoutofreach
 
       # This is a record in the metadata, so nodes that are not ready are believed too.
       - alert: AtollLostWrites
@@ -80,7 +80,7 @@ groups:
         annotations:
           summary: Node {{ $labels.name }} has stopped with acknowledged writes that the cluster has lost.
           description: Keep its data folder as it is, and run 'atoll rescue' on its machine.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/rescue.md
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolllostwrites
 
       - alert: AtollHalted
         expr: max by (namespace, job) (atoll_halted) == 1
@@ -88,7 +88,7 @@ groups:
         annotations:
           summary: Nodes have halted at a log entry that they can't apply.
           description: Keep all data folders, and run 'atoll status' on the machine of a node.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/halt.md
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollhalted
 
       # 502 is the failure of an upstream or an issuer. The reports of idle edges would hide what clients get.
       - alert: AtollRequestsFailing
@@ -101,7 +101,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests fail."
           description: Run 'atoll status'. The nodes' logs have each error.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollrequestsfailing
 
       - alert: AtollAuditFailing
         expr: increase(atoll_gateway_audit_failures_total[10m]) > 0
@@ -109,7 +109,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can't write its audit log, and refuses pushes and logins."
           description: Make room for audit.file, or repair its disk.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/audit.md
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollauditfailing
 
       # The metric ends with the nodes that make backups.
       - alert: AtollBackupOverdue
@@ -122,7 +122,7 @@ groups:
         annotations:
           summary: The last good backup of {{ $labels.job }} is too old.
           description: "'atoll status' says why. Check that a node with backup.to runs, and that the folder is mounted and has room."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/backup.md#on-a-schedule
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollbackupoverdue
 
       - alert: AtollNodeDown
         expr: |-
@@ -133,7 +133,7 @@ groups:
         annotations:
           summary: Node {{ $labels.name }} does not answer other nodes.
           description: Start it again, replace it, or remove it.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#a-node-does-not-answer
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollnodedown
 
       - alert: AtollNodeNotReady
         expr: atoll_ready == 0 and on (namespace, job) atoll_ready == 1
@@ -142,7 +142,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} runs, but can't serve tags or pushes."
           description: The node is cut off or can't join. Its log says why.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#addresses-change
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollnodenotready
 
       - alert: AtollScrapeFailing
         expr: |-
@@ -153,7 +153,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer Prometheus."
           description: If the node runs, check its operations.listen and the network.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/monitoring.md#set-it-up
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollscrapefailing
 
       - alert: AtollNodeProblem
         expr: atoll_own_problems > 0
@@ -162,7 +162,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can't use a setting, a file, or a source of logins, or is out of space, inodes or file descriptors."
           description: "'atoll status' says which. Fix the problem before the node restarts."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#changing-settings
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollnodeproblem
 
       - alert: AtollBlobsDegraded
         expr: |-
@@ -173,7 +173,7 @@ groups:
         annotations:
           summary: "{{ $value }} blobs lack shards."
           description: "'atoll repair' shows the progress, and what it waits for."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#a-node-does-not-answer
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollblobsdegraded
 
       - alert: AtollFewerFailuresSurvived
         expr: |-
@@ -184,7 +184,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} survives the loss of fewer nodes than it should."
           description: "'atoll status' says what it survives, and why. Bring missing nodes back, or add the space that old blobs lack for more parity."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#what-the-cluster-survives
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollfewerfailuressurvived
 
       - alert: AtollZoneLossNotSurvived
         expr: |-
@@ -195,7 +195,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} would not survive the loss of a zone."
           description: "'atoll status' names the zone, and says why. If you accept that, run 'atoll settings set redundancy node'."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#what-the-cluster-survives
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollzonelossnotsurvived
 
       # A rollback or a slow disk may be why no node is ready, so these two believe all nodes.
       - alert: AtollNodeRolledBack
@@ -205,7 +205,7 @@ groups:
         annotations:
           summary: Node {{ $labels.name }} was rolled back, and has not caught up.
           description: The node does not count toward a quorum until it has caught up. 'atoll status' says what it waits for.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/rollback.md
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollnoderolledback
 
       - alert: AtollSlowSyncs
         expr: max by (namespace, job, name) (atoll_node_sync_seconds) >= 0.1
@@ -214,7 +214,7 @@ groups:
         annotations:
           summary: A sync on node {{ $labels.name }} takes {{ $value | humanizeDuration }}.
           description: Give its first data folder a faster or less busy disk.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/requirements.md
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollslowsyncs
 
       - alert: AtollNodeSetAside
         expr: max by (namespace, job, name, fault, direction) (atoll_network_set_aside) == 1
@@ -223,7 +223,7 @@ groups:
         annotations:
           summary: "Node {{ $labels.name }} only half works: {{ $labels.fault }}, {{ $labels.direction }}."
           description: The other nodes avoid it. 'atoll status' says what to check.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/network.md
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollnodesetaside
 
       - alert: AtollDiskFailed
         expr: max by (namespace, job, name, folder) ((1 - atoll_disk_in_service) and on (namespace, job, instance) atoll_ready == 1) == 1
@@ -232,7 +232,7 @@ groups:
         annotations:
           summary: Disk {{ $labels.folder }} of node {{ $labels.name }} is out of service.
           description: Replace the disk and restart the node.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#one-of-several-disks-is-lost
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolldiskfailed
 
       - alert: AtollShardsDamaged
         expr: atoll_scrub_pass_damaged_shards + atoll_scrub_pass_missing_shards > 0
@@ -240,7 +240,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has found {{ $value }} damaged or missing shards."
           description: Check its disk. A clean 'atoll scrub --now' ends this alert.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#rot
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollshardsdamaged
 
       - alert: AtollSpaceLow
         expr: max by (namespace, job, name) ((1 - atoll_node_free_bytes / atoll_node_capacity_bytes) and on (namespace, job, instance) atoll_ready == 1) > 0.8
@@ -249,7 +249,7 @@ groups:
         annotations:
           summary: Node {{ $labels.name }} is {{ $value | humanizePercentage }} full.
           description: Add a node or disk space. 'atoll usage' shows which repositories use the space.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/operations.md#full-disks
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollspacelow
 
       - alert: AtollNoRoomToHeal
         expr: |-
@@ -261,7 +261,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} lacks the room to heal after losing its largest node, or will once it has grown by a tenth."
           description: Add a node or disk space. 'atoll status' says how much is left or missing.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/space.md#room-to-heal
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollnoroomtoheal
 
       - alert: AtollNodeFull
         expr: max by (namespace, job, name) (atoll_node_full and on (namespace, job, instance) atoll_ready == 1) == 1
@@ -270,7 +270,7 @@ groups:
         annotations:
           summary: Node {{ $labels.name }} takes no new shards.
           description: Add a node or disk space, or delete images forever.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/space.md#space-now
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollnodefull
 
       - alert: AtollStateLacksRoom
         # A new node needs room for the largest state, while its own is empty.
@@ -282,7 +282,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} may have no room to compact or receive the state."
           description: Free space in its first data folder, and raise reserve-bytes if it is set.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/state.md#room
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollstatelacksroom
 
       # Limits on a single client are that client's problem.
       - alert: AtollClientsRefused
@@ -294,7 +294,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has reached a limit on connections or requests."
           description: Add nodes, or raise the limit that the dashboard names.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/limits.md
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollclientsrefused
 
       # These two fire in the last sixth of a lifetime. Nodes before 0.5.0 don't report that, and get 14 days.
       - alert: AtollCertificateExpiring
@@ -306,7 +306,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no TLS certificate for clients, or it expires soon."
           description: Replace the files of registry.tls. With ACME, 'atoll status' says what fails.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/security.md#certificates-from-files
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollcertificateexpiring
 
       - alert: AtollNodeCertificateExpiring
         expr: |-
@@ -319,7 +319,7 @@ groups:
         annotations:
           summary: The certificate of node {{ $labels.name }} for the cluster port expires soon.
           description: Replace cluster.cert if it is a file. Otherwise see the node's log and 'atoll ca status'.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/security.md#when-something-is-wrong
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollnodecertificateexpiring
 
       - alert: AtollRobotSecretExpiring
         expr: max by (namespace, job) (atoll_secrets_expiring{kind="robot"} and on (namespace, job, instance) atoll_ready == 1) > 0
@@ -328,7 +328,7 @@ groups:
         annotations:
           summary: "The secrets of {{ $value }} robots expire within 14 days, or have expired."
           description: "'atoll status' names them. Run 'atoll robot rotate' for each, and give the new secret to its pipeline."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/access.md#secrets-that-expire
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollrobotsecretexpiring
 
       - alert: AtollWebhookBehind
         expr: max by (namespace, job, webhook) (atoll_webhook_oldest_age_seconds and on (namespace, job, instance) atoll_ready == 1) > 15 * 60
@@ -336,7 +336,7 @@ groups:
         annotations:
           summary: Events have waited for webhook {{ $labels.webhook }} for {{ $value | humanizeDuration }}.
           description: "'atoll webhook show' says why. Fix the endpoint, or resume the webhook."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/webhooks.md#when-the-endpoint-fails
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollwebhookbehind
 
       - alert: AtollWebhookRefused
         expr: max by (namespace, job, webhook) (atoll_webhook_set_aside_events and on (namespace, job, instance) atoll_ready == 1) > 0
@@ -345,7 +345,7 @@ groups:
         annotations:
           summary: The endpoint of webhook {{ $labels.webhook }} has refused {{ $value }} events.
           description: Fix the endpoint, then run 'atoll webhook retry'.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/webhooks.md#when-the-endpoint-fails
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollwebhookrefused
 
       - alert: AtollMirrorFailing
         expr: max by (namespace, job, mirror) ((atoll_mirror_failed_runs and atoll_mirror_paused == 0) and on (namespace, job, instance) atoll_ready == 1) > 0
@@ -354,7 +354,7 @@ groups:
         annotations:
           summary: The last {{ $value }} runs of mirror {{ $labels.mirror }} have failed.
           description: "'atoll mirror show' says why."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/mirrors.md#when-something-fails
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollmirrorfailing
 
       - alert: AtollMirrorHeld
         expr: max by (namespace, job, mirror) ((atoll_mirror_held and atoll_mirror_paused == 0) and on (namespace, job, instance) atoll_ready == 1) == 1
@@ -363,7 +363,7 @@ groups:
         annotations:
           summary: Mirror {{ $labels.mirror }} waits for a confirmation.
           description: "'atoll mirror show' says what needs confirming. Check the mirror's source before you confirm."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/mirrors.md#deleting
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollmirrorheld
 
       - alert: AtollAdvisoriesOld
         expr: max by (namespace, job) (atoll_advisories_old and on (namespace, job, instance) atoll_ready == 1) == 1
@@ -372,7 +372,7 @@ groups:
         annotations:
           summary: The feed of advisories or one of its ecosystems is outdated, so new vulnerabilities go unnoticed.
           description: "'atoll advisories status' names what is outdated, and shows the schedule."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/vulnerabilities.md#when-the-feed-is-old
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolladvisoriesold
 
       - alert: AtollAdvisoriesFailing
         expr: max by (namespace, job) (atoll_advisories_failed_refreshes and on (namespace, job, instance) atoll_ready == 1) > 0
@@ -381,7 +381,7 @@ groups:
         annotations:
           summary: The last {{ $value }} refreshes of the advisories have failed.
           description: "'atoll advisories status' says why."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/vulnerabilities.md#when-the-feed-is-old
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolladvisoriesfailing
 
       # It waits longer than it looks back, so that one failure in a quiet hour is not enough.
       - alert: AtollUpstreamFailing
@@ -393,7 +393,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to upstream {{ $labels.upstream }} fail."
           description: "'atoll upstream list' says why. What is cached can still be pulled."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/upstreams.md#when-something-fails
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollupstreamfailing
 
       - alert: AtollBackupFailing
         expr: atoll_backup_failing == 1
@@ -402,7 +402,7 @@ groups:
         annotations:
           summary: The last backup of {{ $labels.instance }} has failed.
           description: "'atoll status' says why."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/backup.md#on-a-schedule
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollbackupfailing
 
       - alert: AtollRestoreUnfinished
         expr: max by (namespace, job) (atoll_restore_unfinished and on (namespace, job, instance) atoll_ready == 1) == 1
@@ -411,7 +411,7 @@ groups:
         annotations:
           summary: The restore of a backup into {{ $labels.job }} is unfinished.
           description: "Unless it is still running, continue it with 'atoll restore --resume', or end it with 'atoll restore abandon'."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/restore.md#while-a-restore-is-unfinished
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollrestoreunfinished
 
       - alert: AtollEdgesAway
         expr: |
@@ -422,7 +422,7 @@ groups:
         annotations:
           summary: "{{ $value }} edges of group {{ $labels.group }} have ceased to report."
           description: "'atoll edge list' names them. Their hosts pull from the cluster meanwhile."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/edge-hosts.md#alerts
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolledgesaway
 
       - alert: AtollWarmingFailing
         expr: max by (namespace, job, group) (atoll_edges_warm_failed) > 0
@@ -431,7 +431,7 @@ groups:
         annotations:
           summary: "{{ $value }} edges of group {{ $labels.group }} can't get an image that they should keep warm."
           description: "'atoll edge list' says why."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/edge-hosts.md#alerts
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollwarmingfailing
 
       - alert: AtollEdgeTokenExpiring
         expr: |
@@ -442,7 +442,7 @@ groups:
         annotations:
           summary: The last token of group {{ $labels.group }} has less than 7 days left.
           description: "Running edges go on, but new hosts will get none. Make a token with 'atoll edge token'."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/edge-hosts.md#alerts
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolledgetokenexpiring
 
       - alert: AtollEdgesCutOff
         expr: count by (namespace, job) (max_over_time(atoll_edge_connected[5m]) == 0)
@@ -451,7 +451,7 @@ groups:
         annotations:
           summary: "{{ $value }} edges run, but don't reach their cluster."
           description: The query atoll_edge_connected == 0 names them, and their logs say why.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/edge-hosts.md#alerts
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolledgescutoff
 
       - alert: AtollEdgeRequestsFailing
         expr: |
@@ -463,7 +463,7 @@ groups:
         annotations:
           summary: "{{ $value }} edges fail more than a quarter of their requests."
           description: Their logs say why. Their hosts pull from the cluster meanwhile.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/edge-hosts.md#alerts
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolledgerequestsfailing
 
       - alert: AtollAddressUnheld
         expr: max by (namespace, job, address) (atoll_address_holders) == 0
@@ -472,7 +472,7 @@ groups:
         annotations:
           summary: Floating address {{ $labels.address }} has no holder.
           description: "'atoll address list' says why no node takes it."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/addresses.md#failures
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolladdressunheld
 
       - alert: AtollAddressContested
         expr: max by (namespace, job, address) (atoll_address_holders) > 1
@@ -481,7 +481,7 @@ groups:
         annotations:
           summary: Floating address {{ $labels.address }} has several holders.
           description: "'atoll address list' names them. Take it off the machine that is not a node."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/addresses.md#failures
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolladdresscontested
 
       - alert: AtollStandbyBehind
         expr: max by (namespace, job, standby) (atoll_standby_lag_seconds and on (namespace, job, instance) atoll_ready == 1) > 300
@@ -490,7 +490,7 @@ groups:
         annotations:
           summary: Standby {{ $labels.standby }} is {{ $value | humanizeDuration }} behind.
           description: A failover would lose the writes of that time. Check the link and its limit.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/standby.md#when-something-fails
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollstandbybehind
 
       - alert: AtollStandbyFailing
         expr: max by (namespace, job, standby) (atoll_standby_state{state=~"failing|stopped|away"} and on (namespace, job, instance) atoll_ready == 1) == 1
@@ -499,7 +499,7 @@ groups:
         annotations:
           summary: Standby {{ $labels.standby }} does not follow its primary.
           description: "'atoll standby status' at the standby says why."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/standby.md#when-something-fails
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollstandbyfailing
 
       - alert: AtollStandbyDiffered
         expr: max by (namespace, job, standby) (atoll_standby_differences and on (namespace, job, instance) atoll_ready == 1) > 0
@@ -508,7 +508,7 @@ groups:
         annotations:
           summary: A comparison has mended {{ $value }} records at standby {{ $labels.standby }}.
           description: The log of the standby's leader names them.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/standby.md#when-something-fails
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollstandbydiffered
 
       - alert: AtollSiteFenced
         expr: max by (namespace, job) (atoll_standby_role{role="fenced"} and on (namespace, job, instance) atoll_ready == 1) == 1
@@ -517,7 +517,7 @@ groups:
         annotations:
           summary: Another site was promoted, and this one does not follow it.
           description: It serves old tags under old rules. Run 'atoll standby rescue' and 'atoll standby follow' here.
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/standby.md#when-something-fails
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollsitefenced
 
       - alert: AtollQuotaNearlyUsed
         expr: max by (namespace, job) (atoll_quota_warnings and on (namespace, job, instance) atoll_ready == 1) > 0
@@ -526,4 +526,4 @@ groups:
         annotations:
           summary: "{{ $value }} quotas are nearly used up."
           description: "'atoll status' names them. Delete images, or raise the quota."
-          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/quotas.md
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollquotanearlyused
