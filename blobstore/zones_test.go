@@ -133,7 +133,7 @@ func TestReadsPreferTheirZone(t *testing.T) {
 
 // The manual's table of clusters is what the code does.
 func TestManualOfZones(t *testing.T) {
-	page, err := os.ReadFile("../docs/zones.md")
+	page, err := os.ReadFile("../docs/requirements.md")
 	if err != nil {
 		t.Fatal(err)
 	}

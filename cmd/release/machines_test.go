@@ -121,13 +121,40 @@ type step struct {
 
 var (
 	stepBlock    = regexp.MustCompile("(?s)```sh\n# on ([^\n]+)\n(.*?)```")
+	notInAnchor  = regexp.MustCompile(`[^\w -]`)
 	atollCommand = regexp.MustCompile(`(?m)(?:^ *|; |\.net )(atoll [^\n\\<>|&#)]+)`)
 )
 
+// These guides are sections of longer pages.
+const (
+	haproxyGuide     = "proxies.md#three-machines-with-haproxy"
+	renumberGuide    = "addresses.md#change-a-machines-address"
+	renameGuide      = "addresses.md#rename-the-registry"
+	disasterGuide    = "restore.md#all-machines-are-gone"
+	certificateGuide = "tls.md#use-your-companys-certificate"
+	edgeGuide        = "edges.md#run-an-edge-on-each-host"
+)
+
+// pageSection returns the ## section that has an anchor, with its subsections. Without an anchor, it returns the whole text.
+func pageSection(text, anchor string) string {
+	if anchor == "" {
+		return text
+	}
+	for _, section := range strings.Split(text, "\n## ")[1:] {
+		heading, body, _ := strings.Cut(section, "\n")
+		if strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(heading), ""), " ", "-") == anchor {
+			return body
+		}
+	}
+	return ""
+}
+
+// steps returns the steps of "page.md", or of the section "page.md#anchor".
 func steps(t *testing.T, page string) (all []step) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(top, "docs", page))
-	for _, block := range stepBlock.FindAllStringSubmatch(string(text), -1) {
+	file, anchor, _ := strings.Cut(page, "#")
+	text, err := os.ReadFile(filepath.Join(top, "docs", file))
+	for _, block := range stepBlock.FindAllStringSubmatch(pageSection(string(text), anchor), -1) {
 		all = append(all, step{strings.Split(block[1], ", "), block[2]})
 	}
 	if len(all) == 0 {

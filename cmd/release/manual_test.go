@@ -102,7 +102,7 @@ func TestProduction(t *testing.T) {
 func TestProductionWithHAProxy(t *testing.T) {
 	s := newSite(t, productionDisks, "n1", "n2", "n3", "admin")
 	shared := steps(t, "production.md")
-	followGuide(t, s, "alice", append(steps(t, "production-haproxy.md"), shared[len(shared)-2:]...)) // Those are monitoring and the upgrade.
+	followGuide(t, s, "alice", append(steps(t, haproxyGuide), shared[len(shared)-2:]...)) // Those are monitoring and the upgrade.
 
 	t.Log("HAProxy prefers its own node, and does without it")
 	const ask = `for i in {1..6}; do curl --silent --insecure https://n2/v2/own/tags/list; done`
@@ -133,7 +133,7 @@ func followGuide(t *testing.T, s *site, user string, guide []step) {
 	admin.run(`skopeo copy --all docker://registry.example.net/atoll oci:pulled; skopeo copy --all oci:pulled docker://registry.example.net/again`)
 }
 
-// docs/edge-hosts.md starts an edge, and its unit does what the page says.
+// docs/edges.md starts an edge, and its unit does what the page says.
 func TestEdgeUnit(t *testing.T) {
 	const pull = `skopeo copy --all --src-tls-verify=false --src-creds ann:$(cat password) docker://127.0.0.1:5000/atoll:` + testVersion + ` oci:$(mktemp -d)`
 	s := newSite(t, "", "n1", "admin")
@@ -144,7 +144,7 @@ func TestEdgeUnit(t *testing.T) {
 		atoll import /dist/*_oci.tar; atoll user add ann --group admins > password; atoll edge token --group hosts > edge.token
 		scp password edge.token tls/ca.crt admin:`)
 	host.run(`apt install /dist/*.deb; install -D -m 644 ca.crt /etc/ssl/certs/registry.pem`)
-	s.follow(steps(t, "edge-hosts.md")...)
+	s.follow(steps(t, edgeGuide)...)
 	n1.await(`atoll edge list | grep 'admin .* online'`)
 	host.run(pull+`; cat /etc/containerd/certs.d/registry.example.net/hosts.toml`, "http://127.0.0.1:5000")
 

@@ -189,9 +189,9 @@ func TestFiles(t *testing.T) {
 	}
 
 	// The short form of TestInstall and TestProduction: the pages' files, commands and flags exist.
-	sh.run(`for file in $(grep -oh '/usr/share/[a-z/.-]*' $TOP/docs/{install,production*}.md); do ls deb$file; done`, "haproxy-tcp.cfg")
-	for _, step := range slices.Concat(steps(t, "install.md"), steps(t, "production.md"), steps(t, "production-haproxy.md"),
-		steps(t, "disaster.md"), steps(t, "rename.md"), steps(t, "company-certificate.md"), steps(t, "renumber.md")) {
+	sh.run(`for file in $(grep -oh '/usr/share/[a-z/.-]*' $TOP/docs/{install,production,proxies}.md); do ls deb$file; done`, "haproxy-tcp.cfg")
+	for _, step := range slices.Concat(steps(t, "install.md"), steps(t, "production.md"), steps(t, haproxyGuide),
+		steps(t, disasterGuide), steps(t, renameGuide), steps(t, certificateGuide), steps(t, renumberGuide)) {
 		for _, command := range atollCommand.FindAllStringSubmatch(step.script, -1) {
 			sh.run("deb/usr/bin/"+command[1]+" --help", "Usage:\n  atoll "+strings.Fields(command[1])[1])
 		}

@@ -56,7 +56,7 @@ func loseAllMachines(s *site) {
 	}
 	n1 := s.machines["n1"]
 	files := n1.run(listFiles)
-	page := steps(s.host.t, "disaster.md")
+	page := steps(s.host.t, disasterGuide)
 	s.follow(page[:2]...)
 	n1.run(`atoll init --dry-run --host registry.example.org --backup-to /mnt/backup/atoll --backup-key-file /etc/atoll/backup.key`,
 		"CA covers only example.net", "had the floating addresses "+s.subnet+".11,")
@@ -72,7 +72,7 @@ func loseAllMachines(s *site) {
 }
 
 func renumber(s *site) {
-	page := steps(s.host.t, "renumber.md")
+	page := steps(s.host.t, renumberGuide)
 	s.follow(page[0])
 	n3 := s.network + " " + s.container("n3")
 	s.host.run(`docker network disconnect ` + n3)
@@ -87,7 +87,7 @@ func renumber(s *site) {
 
 func rename(s *site) {
 	admin := s.machines["admin"]
-	page := steps(s.host.t, "rename.md")
+	page := steps(s.host.t, renameGuide)
 	s.follow(page[0])
 	admin.run(pullAsRobot)
 	s.follow(page[1:3]...)
@@ -100,7 +100,7 @@ func rename(s *site) {
 func moveToCompanyCertificate(s *site) {
 	admin := s.machines["admin"]
 	admin.run(`atoll certs --registry --dir company images.example.org {n1,n2,n3.rack2}.example.net; cp company/registry.* .; cp company/ca.crt company-ca.crt`)
-	page := steps(s.host.t, "company-certificate.md")
+	page := steps(s.host.t, certificateGuide)
 	s.follow(page[:2]...)
 	for _, name := range page[2].machines {
 		s.follow(step{[]string{name}, page[2].script})
