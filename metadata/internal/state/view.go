@@ -20,7 +20,7 @@ type View struct {
 	tx *bolt.Tx
 	// pending hide the transaction's records with the same keys.
 	pending *pending
-	// finders has a cursor for each bucket that value has looked into, if it is not nil: a new one allocates its path.
+	// finders has a cursor for each bucket that Value has looked into, if it is not nil: a new one allocates its path.
 	finders map[Bucket]*bolt.Cursor
 	// size counts the records that are read from the database, if it is not nil.
 	size *liveSize
@@ -101,7 +101,7 @@ func (v View) Record(b Bucket, key []byte, into pb.Message) (found bool, err err
 	return true, Decode(b, key, value, into)
 }
 
-// MustRecord is record for a record that must exist, since another one refers to it.
+// MustRecord is Record for a record that must exist, since another one refers to it.
 func (v View) MustRecord(b Bucket, key []byte, into pb.Message) error {
 	found, err := v.Record(b, key, into)
 	if err == nil && !found {
@@ -165,7 +165,7 @@ func (v View) Scan(b Bucket, s Span, visit func(rest, value []byte) error) error
 	return v.visitAll(&c, b, s.Prefix, visit)
 }
 
-// ScanBack is scan from the last key to the first, of those with the prefix that come before end.
+// ScanBack is Scan from the last key to the first, of those with the prefix that come before end.
 func (v View) ScanBack(b Bucket, prefix, end []byte, visit func(rest, value []byte) error) error {
 	records := v.pending.of(b)
 	at, _ := findPending(records, end)
