@@ -118,7 +118,7 @@ func ParseProjectRules(project string, text []byte) (*proto.Policy, error) {
 	if err != nil {
 		return nil, yamltext.Explain(string(text), err)
 	}
-	return rules, checkProjectRules(project, rules)
+	return rules, yamltext.Explain(string(text), checkProjectRules(project, rules))
 }
 
 // FormatProjectRules writes a project's rules as YAML for ParseProjectRules, without the comments of their own text.

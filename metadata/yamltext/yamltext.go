@@ -19,6 +19,9 @@ var bareStar = regexp.MustCompile(`(^|[ ,\[])\*([^A-Za-z0-9_]|$)`)
 // fence matches a line that begins or ends a block of code in Markdown.
 var fence = regexp.MustCompile("^ *(```|~~~)")
 
+// curlyQuote matches the quote of a word processor at the start of a key or a value. To YAML it is a letter.
+var curlyQuote = regexp.MustCompile(`(^|[-:,\[{]) *[“”„‘’‚«»]`)
+
 // maxLookalikes bounds the errors for one text.
 const maxLookalikes = 5
 
@@ -47,6 +50,8 @@ func Lookalikes(text string) (faults []error) {
 			faults = append(faults, fmt.Errorf("line %d has a tab: use spaces", number))
 		case odd >= 0:
 			faults = append(faults, fmt.Errorf("line %d has an invisible character or a special space (%U): use a plain space", number, []rune(line[odd:])[0]))
+		case curlyQuote.MatchString(line):
+			faults = append(faults, fmt.Errorf(`line %d has curly quotes: use straight ones, " or '`, number))
 		case bareStar.MatchString(strings.TrimSpace(line)):
 			faults = append(faults, fmt.Errorf("line %d: a text that begins with * needs quotes: \"*\"", number))
 		case bracketed.MatchString(line):
