@@ -73,14 +73,14 @@ func (s *Store) LimitNotes() []string {
 	var commands string
 	for _, limit := range ProjectLimits() {
 		if *limit.In(settings) == nil {
-			commands += fmt.Sprintf(" 'atoll settings set %s %d',", limit.Name, limit.preset)
+			commands += fmt.Sprintf(" 'atoll cluster settings set %s %d',", limit.Name, limit.preset)
 		}
 	}
 	if commands == "" {
 		return nil
 	}
 	return []string{"one project can flood the metadata, since this cluster is older than the limits on that: run" + commands +
-		" or set 0 for no limit. Nothing that is stored is affected (docs/shares.md)"}
+		" or set 0 for no limit. Nothing that is stored is affected (docs/limits.md#how-teams-share-a-node)"}
 }
 
 // leaveOutShares makes a part of a backup fit a cluster below sharesLevel. The status asks for limits after its upgrade.

@@ -9,7 +9,7 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// A file for 'atoll apply' can name its source, such as a Harbor. The cluster remembers what such files have given, so that a later
+// A file for 'atoll cluster apply' can name its source, such as a Harbor. The cluster remembers what such files have given, so that a later
 // one can take that away again, and nothing else.
 
 const (

@@ -42,7 +42,7 @@ const (
 	RestoredValues  // The keys are log indexes of the new cluster.
 )
 
-// DumpFate names the sections of 'atoll dump' that have the records, separated by spaces.
+// DumpFate names the sections of 'atoll cluster dump' that have the records, separated by spaces.
 type DumpFate string
 
 // NotDumped is the DumpFate of records that are not configuration.

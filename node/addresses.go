@@ -64,6 +64,7 @@ func addressCapability(c *core, service *floating.Service) capability {
 		routes:   func(a *api.API) { service.Register(api.Group{API: a, Trail: &c.trail}) },
 		rpc:      func(server *grpc.Server) { atoll.RegisterAddressesServer(server, service) },
 		metrics:  []prometheus.Collector{scrape.Func(service.Export)},
+		manual:   "docs/addresses.md#failures",
 		problems: service.Problems,
 		lead:     []func(context.Context){service.Lead},
 	}

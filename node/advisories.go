@@ -29,6 +29,7 @@ func openAdvisories(c *core, layers *inventory.Inventory, verifier *trust.Verifi
 	return finder, capability{
 		routes:    func(a *api.API) { finder.Register(a, operations) },
 		metrics:   []prometheus.Collector{scrape.Func(finder.Export)},
+		manual:    "docs/vulnerabilities.md#when-the-feed-is-old",
 		problems:  finder.Problems,
 		work:      finder.Survey,
 		lead:      []func(context.Context){c.whilePrimary(finder.Refresh), c.whilePrimary(finder.Announce), c.whilePrimary(finder.Tidy)},

@@ -20,6 +20,7 @@ func backupCapability(schedule *backup.Schedule, operations *operator.Operations
 	operations.BackupFacts = schedule.ServeFacts
 	return capability{
 		metrics: schedule.Metrics(),
+		manual:  "docs/backup.md#when-something-fails",
 		problems: func(context.Context) (problems, notes []string, err error) {
 			problems, notes = operations.BackupProblems()
 			return problems, notes, nil

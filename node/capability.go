@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/cite"
 )
 
 // capability is what a feature adds to a node. It sets only the fields that it needs.
@@ -29,6 +30,8 @@ type capability struct {
 	metrics []prometheus.Collector
 	// problems returns its lines for the status: problems make the cluster degraded, and notes don't. It must work without a quorum.
 	problems func(context.Context) (problems, notes []string, err error)
+	// manual is the section that explains its problems, like docs/backup.md#verify.
+	manual string
 
 	// serve runs on every node from its start, and work on every node but a witness once it is a member. They return nil when
 	// their context ends. An error ends the node.
@@ -71,7 +74,9 @@ func (all capabilities) problems(ctx context.Context) (problems, notes []string,
 	for _, c := range all {
 		if c.problems != nil {
 			moreProblems, moreNotes, moreErr := c.problems(ctx)
-			problems = append(problems, moreProblems...)
+			for _, problem := range moreProblems {
+				problems = append(problems, cite.Manual(problem, c.manual))
+			}
 			notes = append(notes, moreNotes...)
 			err = errors.Join(err, moreErr)
 		}

@@ -14,10 +14,10 @@ func TestOneFailingCapabilityHidesNoOther(t *testing.T) {
 	all := capabilities{
 		{problems: func(context.Context) ([]string, []string, error) { return nil, nil, broken }},
 		{},
-		{problems: func(context.Context) ([]string, []string, error) { return []string{"problem"}, []string{"note"}, nil }},
+		{manual: "docs/backup.md", problems: func(context.Context) ([]string, []string, error) { return []string{"problem"}, []string{"note"}, nil }},
 	}
 	problems, notes, err := all.problems(t.Context())
-	if !slices.Equal(problems, []string{"problem"}) || !slices.Equal(notes, []string{"note"}) || !errors.Is(err, broken) {
+	if !slices.Equal(problems, []string{"problem (docs/backup.md)"}) || !slices.Equal(notes, []string{"note"}) || !errors.Is(err, broken) {
 		t.Errorf("problems %q, notes %q, error %v", problems, notes, err)
 	}
 }

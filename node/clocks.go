@@ -19,6 +19,7 @@ const outageShows = 7 * 24 * time.Hour
 func clockCapability(c *core) capability {
 	return capability{
 		metrics: []prometheus.Collector{scrape.Func(c.collectClock)},
+		manual:  "docs/troubleshooting.md#a-clock-is-wrong",
 		problems: func(context.Context) (problems, notes []string, err error) {
 			if ahead := c.recordsAhead(); ahead > 0 {
 				problems = append(problems, fmt.Sprintf("the cluster's records are dated %s ahead of the nodes' clocks, so deletion by age waits "+

@@ -20,6 +20,7 @@ func haltCapability(c *core, halts *halt.Applier) capability {
 	return capability{
 		routes:   func(a *api.API) { entries.Register(a, &c.trail, halts.Refuse) },
 		metrics:  []prometheus.Collector{scrape.Func(export)},
+		manual:   "docs/recover.md#nodes-have-halted",
 		problems: func(context.Context) (problems, notes []string, err error) { return halts.Problems(), nil, nil },
 		serve:    halts.Run,
 	}

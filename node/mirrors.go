@@ -21,6 +21,7 @@ func mirrorCapability(c *core) capability {
 	return capability{
 		routes:  func(a *api.API) { mirrors.Register(a, all, &c.trail) },
 		metrics: []prometheus.Collector{all},
+		manual:  "docs/mirrors.md#when-something-fails",
 		problems: func(context.Context) (problems, notes []string, err error) {
 			return mirror.Problems(c.store, time.Now())
 		},

@@ -27,7 +27,12 @@ func (p *parts) isImpaired(id string) bool { return p.health != nil && p.health.
 
 func networkCapability(monitor *health.Monitor, blobs *blobstore.Store) capability {
 	serve := func(ctx context.Context) error { return monitor.Run(ctx, blobs.ServingDisks()) }
-	return capability{serve: serve, problems: monitor.Problems, metrics: []prometheus.Collector{scrape.Func(monitor.Export)}}
+	return capability{
+		serve:    serve,
+		manual:   "docs/troubleshooting.md#a-node-is-set-aside",
+		problems: monitor.Problems,
+		metrics:  []prometheus.Collector{scrape.Func(monitor.Export)},
+	}
 }
 
 // networkService implements atoll.NetworkServer.

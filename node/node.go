@@ -52,7 +52,7 @@ type Node struct {
 	shown debug.Settings
 	// layerReader is the program that reads layers; nil for none.
 	layerReader []string
-	// rescuing is set while the node runs inside 'atoll rescue'.
+	// rescuing is set while the node runs inside 'atoll node rescue'.
 	rescuing bool
 }
 

@@ -65,6 +65,7 @@ func registryCACapability(c *core, issuer *registryca.Issuer) capability {
 		routes:    routes,
 		restorers: restorers,
 		metrics:   []prometheus.Collector{expiry},
+		manual:    "docs/tls.md#a-certificate-from-the-cluster",
 		problems:  func(context.Context) (problems, notes []string, err error) { return issuer.Problems(), nil, nil },
 	}
 }

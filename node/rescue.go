@@ -33,7 +33,7 @@ func (n *Node) Rescue(ctx context.Context, discard bool, out io.Writer) error {
 	}
 	failure := <-rescued
 	if errors.Is(failure, context.Canceled) {
-		failure = errors.New("the rescue was interrupted: run 'atoll rescue' again")
+		failure = errors.New("the rescue was interrupted: run 'atoll node rescue' again")
 	}
 	return errors.Join(err, failure)
 }

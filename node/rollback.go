@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/node/operator"
 )
 
-// What a node does around the guard against rollbacks, which is in consensus (docs/rollback.md).
+// What a node does around the guard against rollbacks, which is in consensus (docs/recover.md#a-node-was-reset-to-a-snapshot).
 
 var (
 	// ErrCopy ends a process that runs on a copy of the data folder of a node that is running.
@@ -56,18 +56,18 @@ func (p *parts) logStalemates(ctx context.Context) error {
 			logged = time.Now()
 			p.log.Warn().Strs("waiting", rolledBack).Strs("silent", silent).Msgf(
 				"there is no leader: nodes that run on older data wait for voters that may have newer writes. Start the silent nodes. "+
-					"If they are gone for good, run 'atoll continue --without %s', which gives up what only they had", strings.Join(silent, ","))
+					"If they are gone for good, run 'atoll cluster continue --without %s', which gives up what only they had", strings.Join(silent, ","))
 		case found >= deadlockChecks && !p.replica.RolledBack():
 			logged = time.Now()
 			p.log.Warn().Strs("waiting", rolledBack).Msg("there is no leader, although all voters answer: the nodes that run on older data may not know " +
-				"this node as a voter. If so, 'atoll recover' on this node keeps all writes (docs/rollback.md)")
+				"this node as a voter. If so, 'atoll cluster recover' on this node keeps all writes (docs/recover.md#a-node-was-reset-to-a-snapshot)")
 		}
 	}
 	return nil
 }
 
 // recordLostWrites has the leader mark the nodes that stop because they have writes which the cluster lacks. The mark outlives them:
-// the status shows it, and no shards are swept until 'atoll rescue' takes it off.
+// the status shows it, and no shards are swept until 'atoll node rescue' takes it off.
 func (l *leadership) recordLostWrites(ctx context.Context) error {
 	lost := make(map[string]bool)
 	for _, member := range l.replica.Status().Members {
@@ -77,7 +77,7 @@ func (l *leadership) recordLostWrites(ctx context.Context) error {
 		if !lost[node.Id] || node.LostWritesUnixMs != 0 {
 			continue
 		}
-		l.log.Error().Str("peer", node.Name).Msg("a node has acknowledged writes that the cluster has lost, and has stopped: run 'atoll rescue' on its machine")
+		l.log.Error().Str("peer", node.Name).Msg("a node has acknowledged writes that the cluster has lost, and has stopped: run 'atoll node rescue' on its machine")
 		if err := l.store.SetLostWrites(ctx, node.Id, true); err != nil {
 			return fmt.Errorf("node %s: %w", node.Name, err)
 		}
@@ -91,5 +91,5 @@ func explainLostWrites(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w: other nodes were reset to older data while this one was away. Nothing here was overwritten. "+
-		"Keep this data folder, and run 'atoll rescue' with this node's settings to bring the missing tags and images back", err)
+		"Keep this data folder, and run 'atoll node rescue' with this node's settings to bring the missing tags and images back", err)
 }

@@ -44,6 +44,7 @@ func openShortages(c *core) shortages {
 
 func shortageCapability(s shortages) capability {
 	return capability{
+		manual:   "docs/operations.md#full-disks",
 		problems: func(context.Context) (problems, notes []string, err error) { return s.problems(), nil, nil },
 		serve: func(ctx context.Context) error {
 			for _, check := range []func(){s.logSpace.Check, s.files.Check} {

@@ -17,6 +17,7 @@ func signerCapability(c *core, verifier *trust.Verifier, previewer gates.Preview
 	return capability{
 		routes:    signers.Config{Store: c.store, Describe: trust.Describe, Trail: &c.trail, Previewer: previewer}.Register,
 		metrics:   []prometheus.Collector{verifier},
+		manual:    "docs/signatures.md#when-a-signature-is-not-verified",
 		problems:  func(context.Context) (problems, notes []string, err error) { return verifier.Problems(), nil, nil },
 		restorers: map[string]restorer{metadata.DefinesSigner: restoreWith(c.store, restoreSigner)},
 	}

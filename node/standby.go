@@ -54,6 +54,7 @@ func standbyCapability(c *core, issuer *registryca.Issuer) capability {
 		gateway:    func(cfg *gateway.Config) { cfg.RequirePrimary = c.store.RequirePrimary },
 		middleware: site.Serve,
 		metrics:    []prometheus.Collector{scrape.Func(site.Export)},
+		manual:     "docs/standby.md#when-something-fails",
 		problems:   site.Problems,
 		lead:       []func(context.Context){site.Lead},
 		restorers:  map[string]restorer{metadata.DefinesStranded: restoreWith(c.store, restoreStranded)},

@@ -33,6 +33,7 @@ func openUpstreams(c *core, metrics prometheus.Registerer) (*upstream.Upstreams,
 		close:   cache.Close,
 		routes:  func(a *api.API) { upstreams.Register(a, cache, &c.trail) },
 		metrics: []prometheus.Collector{cache},
+		manual:  "docs/upstreams.md#when-something-fails",
 		problems: func(ctx context.Context) (problems, notes []string, err error) {
 			problems, notes = cache.Problems(ctx)
 			return problems, notes, nil

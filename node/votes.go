@@ -28,10 +28,10 @@ func (p *parts) checkOwnRole() error {
 		case node.Id != p.self.Id || node.Witness == p.self.Witness || node.State == atoll.NodeState_NODE_STATE_REMOVED:
 		case node.Witness:
 			return fmt.Errorf("witness: node %s joined as a witness: start it with --witness; "+
-				"to store shards on it, run 'atoll remove %[1]s' and let it join again with an empty data folder", node.Name)
+				"to store shards on it, run 'atoll node remove %[1]s' and let it join again with an empty data folder", node.Name)
 		default:
 			return fmt.Errorf("witness: node %s joined as a node that holds shards: start it without witness; to make it a witness, "+
-				"run 'atoll drain %[1]s' and 'atoll remove %[1]s', and let it join again with an empty data folder", node.Name)
+				"run 'atoll node drain %[1]s' and 'atoll node remove %[1]s', and let it join again with an empty data folder", node.Name)
 		}
 	}
 	return nil

@@ -27,6 +27,7 @@ func openWebhooks(c *core, feed *events.Events, public *url.URL) (*webhook.Webho
 		gateway: func(cfg *gateway.Config) { cfg.PullEvents = hooks },
 		routes:  func(a *api.API) { webhooks.Register(a, hooks, &c.trail) },
 		metrics: []prometheus.Collector{hooks},
+		manual:  "docs/webhooks.md#when-the-endpoint-fails",
 		problems: func(context.Context) (problems, notes []string, err error) {
 			return webhook.Problems(c.store, time.Now())
 		},

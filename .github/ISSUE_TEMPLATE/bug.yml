@@ -23,10 +23,10 @@ body:
   - type: textarea
     id: debug
     attributes:
-      label: Archives of atoll debug
+      label: Archives of atoll cluster debug
       description: |
-        Run `atoll debug --config /etc/atoll.yaml` on each machine that is involved, and attach the files `atoll-debug-TIME.tar.gz`.
-        [The manual](https://github.com/atollregistry/atoll/blob/main/docs/debugging.md#bug-reports) has the command for Kubernetes.
+        Run `atoll cluster debug --config /etc/atoll.yaml` on each machine that is involved, and attach the files `atoll-debug-TIME.tar.gz`.
+        [The manual](https://github.com/atollregistry/atoll/blob/main/docs/troubleshooting.md#report-a-bug) has the command for Kubernetes.
 
         An archive has the status, settings, metrics, profiles and logs, and none of the cluster's secrets.
         It does name hosts, repositories, accounts and client addresses. **This issue is public, so review it first.**

@@ -72,7 +72,7 @@ func Rendezvous(n NodeInfo, key string) float64 {
 }
 
 // nodesPerHome is how many nodes share a home. A single home in a large cluster would get more clients than it can
-// serve; with more homes, caches have more of the same blobs (docs/scale.md).
+// serve; with more homes, caches have more of the same blobs (docs/contributing/scale.md).
 const nodesPerHome = 10
 
 // Home returns the id of the blob's home for clients that ask the node asked, or an empty string if no holder is

@@ -18,7 +18,7 @@ func manualPage(t *testing.T, name string) string {
 }
 
 func TestOverviewsStayShort(t *testing.T) {
-	for name, budget := range map[string]int{"architecture.md": 2500, "performance.md": 2000} {
+	for name, budget := range map[string]int{"contributing/architecture.md": 2500, "performance.md": 2000} {
 		if words := len(strings.Fields(manualPage(t, name))); words > budget {
 			t.Errorf("docs/%s has %d words, and may have %d", name, words, budget)
 		}
@@ -27,7 +27,7 @@ func TestOverviewsStayShort(t *testing.T) {
 
 // featureEntries returns the paths in the table of features.
 func featureEntries(t *testing.T) map[string]bool {
-	_, table, _ := strings.Cut(manualPage(t, "architecture.md"), "\n| feature ")
+	_, table, _ := strings.Cut(manualPage(t, "contributing/architecture.md"), "\n| feature ")
 	table, _, _ = strings.Cut(table, "\n\n")
 	rows := strings.Split(table, "\n|")
 	layers := strings.Split(rows[0], "|")
@@ -50,14 +50,14 @@ func TestEveryPackageBelongsToAFeature(t *testing.T) {
 	entries := featureEntries(t)
 	for entry := range entries {
 		if found, err := fs.Glob(os.DirFS("../.."), entry); err != nil || len(found) == 0 {
-			t.Errorf("docs/architecture.md names %s, which does not exist", entry)
+			t.Errorf("docs/contributing/architecture.md names %s, which does not exist", entry)
 		}
 	}
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module+"/")
 		inProduct := matches(`cmd/atoll|node|gateway|metadata|blobstore|consensus`, name) && !matches(harnesses, name)
 		if inProduct && !entries[name] {
-			t.Errorf("add %s to the table of features in docs/architecture.md", name)
+			t.Errorf("add %s to the table of features in docs/contributing/architecture.md", name)
 		}
 	}
 }

@@ -131,14 +131,14 @@ func TestUnfinishedRestore(t *testing.T) {
 
 	unfinished := func() *site {
 		s := old.emptySite(func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
-		s.refused("restore --from "+dir, "atoll restore abandon")
+		s.refused("restore --from "+dir, "atoll cluster restore abandon")
 		s.has("the page", s.http(http.StatusOK, http.MethodGet, "/ui/cluster", ""), "Abandon the restore")
 		s.has("a pull", s.http(http.StatusServiceUnavailable, http.MethodGet, "/v2/team/app/manifests/latest?ns=docker.io", ""), "being restored", "Retry-After")
 		s.http(http.StatusServiceUnavailable, http.MethodGet, "/v2/team/app/manifests/latest", "")
 		s.http(http.StatusOK, http.MethodGet, "/v2/docker.io/library/base/manifests/latest", "")
 		s.http(http.StatusNotFound, http.MethodHead, "/v2/team/new/blobs/"+sum("{}"), "")
 		s.build("team/new", "v1", "{}", "")
-		s.atoll("status", "degraded", "is unfinished", "atoll restore --resume")
+		s.atoll("status", "degraded", "is unfinished", "atoll cluster restore --resume")
 		s.has("metrics", s.http(http.StatusOK, http.MethodGet, "http://"+s.Members[0].Config.Operations.Listen+"/metrics", ""), "atoll_restore_unfinished 1")
 		return s
 	}

@@ -25,7 +25,9 @@ const commandsIntroduction = `# Command reference
 <!-- Made from the commands' help by "go generate ./cmd/atoll". Edit the help, not this page. -->
 
 This page has the same text as ` + "`atoll COMMAND --help`. A command that asks a cluster takes `--data DIR` on a node, or `--server URL` " +
-	"[from another machine](remote.md). The flags that stand for a node's settings are in [configuration.md](configuration.md).\n"
+	"[from another machine](remote.md). The flags that stand for a node's settings are in [configuration.md](configuration.md).\n\n" +
+	"The usual words work too: `ls`, `rm`, `inspect`, `repo`, and both `delete` and `remove` within a group. Many commands also work without " +
+	"their group, like `atoll drain`, `atoll gc` and `atoll whoami`.\n"
 
 // TestCommandsPage compares docs/commands.md with the commands' help.
 func TestCommandsPage(t *testing.T) {

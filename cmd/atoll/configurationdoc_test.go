@@ -62,7 +62,7 @@ func settingRows() map[string][]string {
 		if given := defaults[s.Key]; given != nil {
 			value = "`" + s.Kind.Format(given) + "`"
 		}
-		rows[group] = append(rows[group], fmt.Sprintf("| `%s` | `--%s`<br>`%s` | %s | %s |\n", s.Key, s.Flag(), s.Environment(), value, usage))
+		rows[group] = append(rows[group], fmt.Sprintf("| `%s` | `--%s`, `%s` | %s | %s |\n", s.Key, s.Flag(), s.Environment(), value, usage))
 	}
 	return rows
 }

@@ -17,7 +17,7 @@ import (
 	"testing"
 )
 
-// debugArchive runs 'atoll debug', and returns its files, unpacked, by name.
+// debugArchive runs 'atoll cluster debug', and returns its files, unpacked, by name.
 func debugArchive(t *testing.T, args ...string) map[string]string {
 	t.Helper()
 	unpack := func(packed io.Reader) io.Reader {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"unicode"
+
+	"github.com/atollregistry/atoll/gateway/help"
 )
 
 var (
@@ -35,7 +37,7 @@ func TestDocumentLinks(t *testing.T) {
 			if base := entry.Name(); base == "testdata" || base == "atoll-data" || strings.HasPrefix(base, ".") && base != "." && base != ".github" {
 				return fs.SkipDir
 			}
-		case name == "cmd/simulate/page.md": // the template of docs/scale.md, which is checked
+		case name == "cmd/simulate/page.md": // the template of docs/contributing/scale.md, which is checked
 		case strings.HasSuffix(name, ".md"):
 			content, err := fs.ReadFile(root, name)
 			pages[name] = codeBlock.ReplaceAllString(string(content), "")
@@ -120,5 +122,33 @@ func TestAnchors(t *testing.T) {
 	}
 	if len(found) != 3 {
 		t.Errorf("%d anchors, want 3: %v", len(found), found)
+	}
+}
+
+// TestMessagesNameSectionsThatExist reads the product's messages, comments and alerts.
+func TestMessagesNameSectionsThatExist(t *testing.T) {
+	topic := regexp.MustCompile(`docs/[a-z-]+\.md(#[a-z0-9-]+)?`)
+	root := os.DirFS(filepath.Join("..", ".."))
+	named := 0
+	for _, layer := range []string{"cmd", "node", "gateway", "metadata", "blobstore", "consensus", "deploy"} {
+		err := fs.WalkDir(root, layer, func(name string, _ fs.DirEntry, err error) error {
+			if err != nil || path.Ext(name) != ".go" && path.Ext(name) != ".yaml" || strings.HasSuffix(name, "_test.go") {
+				return err
+			}
+			content, err := fs.ReadFile(root, name)
+			for _, link := range topic.FindAllString(string(content), -1) {
+				named++
+				if _, found := help.Find(link); !found {
+					t.Errorf("%s names %s, which the manual lacks", name, link)
+				}
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if named == 0 {
+		t.Error("no message names a section")
 	}
 }

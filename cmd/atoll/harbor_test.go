@@ -142,7 +142,7 @@ func TestPlainImportPointsToHarborFlag(t *testing.T) {
 		return q.URL.Path == "/service/token"
 	})
 	err := run(t.Context(), strings.Fields(strings.Replace(harborLogin(t, h, t.TempDir()), "--harbor", "import", 1)), &bytes.Buffer{}, errs)
-	if !strings.Contains(errs.String(), "'atoll import --harbor "+h.URL+" --images' also brings") {
+	if !strings.Contains(errs.String(), "'atoll image import --harbor "+h.URL+" --images' also brings") {
 		t.Errorf("%v: %s", err, errs)
 	}
 }

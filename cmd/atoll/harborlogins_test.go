@@ -126,7 +126,7 @@ func TestCallsOfHarborsAPI(t *testing.T) {
 	for path, advice := range map[string]string{
 		"":                                  "atoll manual harbor",
 		"/ping":                             "/api/v1/status",
-		"/system/gc/schedule":               "'atoll gc'",
+		"/system/gc/schedule":               "'atoll cluster gc'",
 		"/projects/users":                   "'atoll project'",
 		"/projects/a/repositories/b%2Ftags": "'atoll repository'",
 		"/projects/a/repositories/b/artifacts/v1/tags": "'atoll tag'",

@@ -242,7 +242,7 @@ func (s namedSite) checkRoutesAreKnown() {
 
 func TestEveryCommandWithANameIsTried(t *testing.T) {
 	takesName := regexp.MustCompile(`IMAGE|REPOSITOR|PREFIX|PATTERN`)
-	for commands := []*cobra.Command{newRootCommand()}; len(commands) > 0; commands = append(commands[1:], commands[0].Commands()...) {
+	for commands := []*cobra.Command{distinctCommands()}; len(commands) > 0; commands = append(commands[1:], commands[0].Commands()...) {
 		name := strings.TrimPrefix(commands[0].CommandPath(), "atoll ")
 		if takesName.MatchString(commands[0].Use) && !hasUse(namingCommands, name) && otherNamingCommands[name] == "" {
 			t.Errorf("namingCommands lacks 'atoll %s'", name)

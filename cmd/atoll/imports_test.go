@@ -61,7 +61,7 @@ func TestImportsFollowTheRules(t *testing.T) {
 	}
 	for _, p := range packages {
 		from := strings.TrimPrefix(p.ImportPath, module+"/")
-		if !matches(`cmd|node|consensus|blobstore|metadata|gateway|proto|jepsen|deploy`, from) {
+		if !matches(`cmd|node|consensus|blobstore|metadata|gateway|proto|jepsen|deploy|docs`, from) {
 			t.Errorf("package %s is in no layer", from)
 		}
 		for i, imported := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {

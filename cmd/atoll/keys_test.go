@@ -28,7 +28,7 @@ func TestKeysAreListed(t *testing.T) {
 	s.atoll("edge token --group gpu")
 	s.atoll("edge group rotate gpu")
 	s.atoll("keys list", "edge-group gpu", "edge-group-retired gpu all unknown atoll edge group rotate gpu --revoke")
-	s.has("the page", s.http(200, "GET", "/ui/keys", ""), file, "3 days ago", "atoll keys rotate")
+	s.has("the page", s.http(200, "GET", "/ui/keys", ""), file, "3 days ago", "atoll cluster keys rotate")
 	s.has("the first key", s.http(200, "GET", "/api/v1/keys?limit=1", ""), `"next":"backup.key-file`, "!cluster.key")
 }
 

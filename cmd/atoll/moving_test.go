@@ -233,7 +233,7 @@ func importAgain(s *site) {
 		s.serves("live", tag, push())
 	}
 
-	s.atoll(line+" --wait=false --prefix task/", "atoll task show")
+	s.atoll(line+" --wait=false --prefix task/", "atoll cluster task show")
 	s.Eventually(time.Minute, "the node has imported", func() error {
 		_, err := s.try("image show task/live:follows")
 		return err

@@ -4,8 +4,6 @@ import (
 	"context"
 	"os"
 
-	"github.com/spf13/cobra"
-
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/setup"
 	"github.com/atollregistry/atoll/cmd/atoll/serve"
@@ -20,10 +18,14 @@ func runProcess(ctx context.Context, args []string) error {
 	return run(serve.WithOwnProgram(ctx), args, os.Stdout, os.Stderr)
 }
 
-// nodeCommands returns the commands that run nodes, or work on their machines.
-func nodeCommands() []*cobra.Command {
-	return []*cobra.Command{
-		setup.NewInitCommand(), setup.NewJoinCommand(),
-		serve.NewCommand(), serve.NewConfigCommand(), serve.NewHealthCommand(), serve.NewRecoverCommand(), serve.NewRescueCommand(), dev.NewCommand(),
-	}
-}
+// These commands run nodes, or work on their machines.
+var (
+	newInitCommand    = setup.NewInitCommand
+	newJoinCommand    = setup.NewJoinCommand
+	newServeCommand   = serve.NewCommand
+	newConfigCommand  = serve.NewConfigCommand
+	newHealthCommand  = serve.NewHealthCommand
+	newRecoverCommand = serve.NewRecoverCommand
+	newRescueCommand  = serve.NewRescueCommand
+	newDevCommand     = dev.NewCommand
+)

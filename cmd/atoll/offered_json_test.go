@@ -238,7 +238,7 @@ func offeredJSON(t *testing.T, today offers) {
 			t.Errorf("%s has --json: add what it prints to printedJSONs", cmd.CommandPath())
 		}
 	}
-	walk(newRootCommand())
+	walk(distinctCommands())
 	today.add(t, "file dev.json", jsonType(t, today, reflect.TypeFor[dev.File]()))
 	today.add(t, "file audit log", jsonType(t, today, reflect.TypeFor[audit.AuditRecord]()))
 	today.add(t, "file backup.json", jsonType(t, today, reflect.TypeFor[node.BackupSummary]()))

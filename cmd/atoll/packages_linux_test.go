@@ -99,7 +99,7 @@ func TestPackages(t *testing.T) {
 	s.Members[0].User = url.UserPassword("ci", string(printed[node.AccountAnswer](s, "robot add ci --push=**").Secret))
 	base, upgrade, app := debianLayer("3.0.1-1", 100), debianLayer("3.0.11-1", 100), layerWith("app/package.json", `{"name":"<web>","version":"1.0.0"}`)
 	old := s.pushLayers("team/app", "old", base, app)
-	s.atoll("image packages team/app:old", "0 packages, not examined", "atoll settings set inventory true")
+	s.atoll("image packages team/app:old", "0 packages, not examined", "atoll cluster settings set inventory true")
 	s.refused("image packages team/app:old --sbom spdx", "not examined")
 	s.atoll("settings set inventory true")
 	s.atoll("image packages team/app:old --wait 2m", "libssl3", "3.0.1-1", "102 packages, examined")

@@ -18,7 +18,6 @@ func TestPlainCommandWords(t *testing.T) {
 		want string
 	}{
 		{[]string{"start"}, `unknown command "start": did you mean "serve"?`},
-		{[]string{"policy", "get"}, `unknown policy command "get": did you mean "show"?`},
 		{[]string{"serve", "a.yaml"}, "pass the configuration file with --config: atoll serve --config a.yaml"},
 		{[]string{"status", "--data=" + dir + "/none"}, "set --data to the data folder of a node or of 'atoll dev'"},
 		{[]string{"repair", "--concurrency=-1"}, `--concurrency: "-1" is not a whole number, 0 or more`},

@@ -39,12 +39,12 @@ func remoteCommands() []remoteCommand {
 		{command: "health", local: ownData}, {command: "manual", local: asksNobody},
 		{command: "login", local: "takes the registry's address itself"}, {command: "logout", local: "takes the registry's address itself"},
 		{command: "backup", local: "are never sent over the registry port: run 'atoll backup' on a node's machine, with --data"},
-		{command: "restore", local: "run 'atoll restore' on a node's machine, with --data"},
+		{command: "restore", local: "run 'atoll cluster restore' on a node's machine, with --data"},
 		{command: "config example", local: asksNobody}, {command: "config show", local: ownData}, {command: "backup list", local: asksNobody},
 		{command: "backup check", local: asksNobody}, {command: "backup keygen", local: asksNobody}, {command: "restore abandon", refused: "no restore is unfinished"},
 
 		{command: "debug", args: "--to -"}, {command: "status"}, {command: "scrub"}, {command: "gc", args: "--dry-run"}, {command: "repair", args: "--concurrency 3"}, {command: "rebalance"},
-		{command: "verify"}, {command: "verify", args: "--wait=false --json", keeps: "task"},
+		{command: "node list"}, {command: "verify"}, {command: "verify", args: "--wait=false --json", keeps: "task"},
 		{command: "task list"}, {command: "task show", args: "{task}"}, {command: "task end", args: "{task}"},
 		{command: "upgrade"}, {command: "upgrade hold"}, {command: "upgrade resume"}, {command: "upgrade finish"},
 		{command: "upgrade check", args: "n1", refused: "node n1 should not be stopped now"}, {command: "upgrade check", refused: "name the node"},
@@ -107,7 +107,7 @@ func TestEveryCommandIsListed(t *testing.T) {
 		}
 		delete(listed, name)
 	}
-	walk(newRootCommand())
+	walk(distinctCommands())
 	for name := range listed {
 		t.Errorf("remoteCommands has 'atoll %s', which there is not", name)
 	}

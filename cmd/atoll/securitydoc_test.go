@@ -75,7 +75,7 @@ func TestSecurityCommands(t *testing.T) {
 			t.Errorf("%s: %d command lines were found, there should be %d: is the form another one?", page, checked, least)
 		}
 	}
-	for _, line := range []string{"atoll sevre", "atoll serve --no-such-flag", "atoll user", "atoll user add", "atoll token revoke", "atoll robot create a b"} {
+	for _, line := range []string{"atoll sevre", "atoll serve --no-such-flag", "atoll user", "atoll user add", "atoll node token revoke", "atoll robot create a b"} {
 		if checkCommand(line) == nil {
 			t.Errorf("%q is taken for a command", line)
 		}

@@ -166,7 +166,7 @@ func (x *theft) followManual(gone bool) {
 	secret := folderOf(x.t, "secret", newSecret) + "/secret"
 	for _, line := range commandLines(strings.Join(fenced(steps, "sh"), "\n")) {
 		line, _, _ = strings.Cut(strings.TrimPrefix(line, "atoll "), " #")
-		if gone || !strings.HasPrefix(line, "remove ") {
+		if gone || !strings.HasPrefix(line, "node remove ") {
 			x.atoll(strings.ReplaceAll(line, "new.secret", secret), "!"+newSecret)
 		}
 	}

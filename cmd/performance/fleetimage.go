@@ -148,7 +148,7 @@ func (l *arrivingLayer) Write(p []byte) (int, error) {
 	return l.Verifier.Write(p)
 }
 
-// push makes an image of random bytes, with layers in the proportions of docs/scale.md.
+// push makes an image of random bytes, with layers in the proportions of docs/contributing/scale.md.
 func (i *fleetImage) push(ctx context.Context, size int64, layers int) error {
 	registry := i.cluster.nodes[0].url
 	manifest := ocispec.Manifest{MediaType: ocispec.MediaTypeImageManifest, ArtifactType: "application/x.fleet", Config: ocispec.DescriptorEmptyJSON}

@@ -59,7 +59,7 @@ const (
 const usage = `usage: go run ./cmd/performance [flags]
 
 Compare atoll with distribution, which is built from source, and with zot if that is on the PATH.
-See docs/benchmarks.md. The rows are:
+See docs/contributing/benchmarks.md. The rows are:
 
 `
 

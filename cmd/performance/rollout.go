@@ -11,7 +11,7 @@ import (
 // layerPercents are the shares of an image's layers.
 var layerPercents = []int64{50, 20, 15, 10, 4, 1}
 
-// rollingOut is the roll-out of docs/scale.md as a trial. least is the share of the nodes' links that clients must get.
+// rollingOut is the roll-out of docs/contributing/scale.md as a trial. least is the share of the nodes' links that clients must get.
 func rollingOut(least float64) trial {
 	return func(ctx context.Context, l *lab, c *cluster) ([]finding, error) {
 		o := l.options

@@ -13,7 +13,7 @@ import (
 
 const scaleUsage = `usage: go run ./cmd/performance scale --program ATOLL [flags]
 
-Fill three nodes with images, and measure them at each size. See docs/testing.md. The steps are:
+Fill three nodes with images, and measure them at each size. See docs/contributing/testing.md. The steps are:
 
 `
 

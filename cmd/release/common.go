@@ -25,6 +25,7 @@ func (r *release) commonFiles(ctx context.Context) (tree, error) {
 	if err != nil {
 		return nil, err
 	}
+	delete(files, "docs/embed.go")
 	for name, args := range map[string][]string{
 		"completion/atoll.bash": {"completion", "bash"},
 		"completion/atoll.zsh":  {"completion", "zsh"},

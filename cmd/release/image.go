@@ -94,7 +94,7 @@ func (r *release) addImages(images []image) {
 	all := layout.addBlob(oci.MediaTypeImageIndex, index(r.labels(), manifests...))
 	all.Annotations = map[string]string{
 		oci.AnnotationRefName: tag, "io.containerd.image.name": "docker.io/library/atoll:" + tag,
-		"io.github.atollregistry.repository": "atoll", // or 'atoll import' would call it library/atoll
+		"io.github.atollregistry.repository": "atoll", // or 'atoll image import' would call it library/atoll
 	}
 	// Without the folders, skopeo can unpack it only as root.
 	r.made[r.name("oci.tar")] = r.tar(layout.with(oci.ImageIndexFile, index(nil, all)), tar.Header{Name: "blobs/", Mode: 0o755}, tar.Header{Name: "blobs/sha256/", Mode: 0o755})

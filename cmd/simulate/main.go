@@ -25,7 +25,7 @@ func main() {
 func run(args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("simulate", flag.ContinueOnError)
 	seed := flags.Uint64("seed", 1, "seed of all that is random")
-	write := flags.String("write", "", "file for the page, such as docs/scale.md; without it the page is printed")
+	write := flags.String("write", "", "file for the page, such as docs/contributing/scale.md; without it the page is printed")
 	edges := flags.Bool("edges", false, "print only the table of roll-outs with edges")
 	if err := flags.Parse(args); err != nil {
 		return err

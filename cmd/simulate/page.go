@@ -22,7 +22,7 @@ var policies = []policy{
 // sizes are the clusters of the page, by number of nodes.
 var sizes = []int{3, 5, 10, 30, 100}
 
-// page returns docs/scale.md.
+// page returns docs/contributing/scale.md.
 func page(seed uint64) (string, error) {
 	functions := template.FuncMap{
 		"days":     func() (string, error) { return table(seed, steadyHead, sizes, steadyRow) },

@@ -75,5 +75,5 @@ func (p *Pool) describe() string {
 	for _, label := range heaviest[:min(len(heaviest), maxNamed)] {
 		sentence = append(sentence, fmt.Sprintf("%s had %d", label, amounts[label]))
 	}
-	return strings.Join(sentence, "; ") + " (docs/shares.md)"
+	return strings.Join(sentence, "; ") + " (docs/limits.md#how-teams-share-a-node)"
 }

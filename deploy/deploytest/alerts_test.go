@@ -69,7 +69,7 @@ func scrub(t *testing.T, m *nodetest.Member) {
 	check(t, err)
 }
 
-// authority returns a folder for 'atoll certs' whose certificates end soon or late. Its key has the form that Helm writes.
+// authority returns a folder for 'atoll cluster certs' whose certificates end soon or late. Its key has the form that Helm writes.
 func authority(t *testing.T, name string, lifetime time.Duration) (dir string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -230,7 +230,7 @@ func TestAlertsOfRollbacks(t *testing.T) {
 	restore(n2)
 	n2.Start()
 	p.expect("one node is restored while another is away", "AtollNodeRolledBack", "AtollNoQuorum", "AtollScrapeFailing")
-	wantRemedy("atoll continue --without n1")
+	wantRemedy("atoll cluster continue --without n1")
 
 	restore(n2)
 	restore(n3)
@@ -242,7 +242,7 @@ func TestAlertsOfRollbacks(t *testing.T) {
 		t.Fatal("the node with the lost writes has ended without an error")
 	}
 	p.expect("two are, and the third returns", "AtollLostWrites", "AtollNodeDown", "AtollScrapeFailing", "AtollFewerFailuresSurvived")
-	wantRemedy("'atoll rescue' on the machine of n1")
+	wantRemedy("'atoll node rescue' on the machine of n1")
 }
 
 func TestAlertOfASlowDisk(t *testing.T) {

@@ -61,7 +61,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} blobs can't be read."
-          description: Start missing nodes with their data. If none is missing, 'atoll verify' lists what to push again.
+          description: Start missing nodes with their data. If none is missing, 'atoll cluster verify' lists what to push again.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollblobslost
 
       - alert: AtollBlobsOutOfReach
@@ -79,7 +79,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Node {{ $labels.name }} has stopped with acknowledged writes that the cluster has lost.
-          description: Keep its data folder as it is, and run 'atoll rescue' on its machine.
+          description: Keep its data folder as it is, and run 'atoll node rescue' on its machine.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolllostwrites
 
       - alert: AtollHalted
@@ -172,7 +172,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} blobs lack shards."
-          description: "'atoll repair' shows the progress, and what it waits for."
+          description: "'atoll cluster repair' shows the progress, and what it waits for."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollblobsdegraded
 
       - alert: AtollFewerFailuresSurvived
@@ -194,7 +194,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} would not survive the loss of a zone."
-          description: "'atoll status' names the zone, and says why. If you accept that, run 'atoll settings set redundancy node'."
+          description: "'atoll status' names the zone, and says why. If you accept that, run 'atoll cluster settings set redundancy node'."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollzonelossnotsurvived
 
       # A rollback or a slow disk may be why no node is ready, so these two believe all nodes.
@@ -239,7 +239,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has found {{ $value }} damaged or missing shards."
-          description: Check its disk. A clean 'atoll scrub --now' ends this alert.
+          description: Check its disk. A clean 'atoll cluster scrub --now' ends this alert.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollshardsdamaged
 
       - alert: AtollSpaceLow
@@ -248,7 +248,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.name }} is {{ $value | humanizePercentage }} full.
-          description: Add a node or disk space. 'atoll usage' shows which repositories use the space.
+          description: Add a node or disk space. 'atoll repository usage' shows which repositories use the space.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollspacelow
 
       - alert: AtollNoRoomToHeal
@@ -318,7 +318,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The certificate of node {{ $labels.name }} for the cluster port expires soon.
-          description: Replace cluster.cert if it is a file. Otherwise see the node's log and 'atoll ca status'.
+          description: Replace cluster.cert if it is a file. Otherwise see the node's log and 'atoll cluster ca status'.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollnodecertificateexpiring
 
       - alert: AtollRobotSecretExpiring
@@ -371,7 +371,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The feed of advisories or one of its ecosystems is outdated, so new vulnerabilities go unnoticed.
-          description: "'atoll advisories status' names what is outdated, and shows the schedule."
+          description: "'atoll security advisories status' names what is outdated, and shows the schedule."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolladvisoriesold
 
       - alert: AtollAdvisoriesFailing
@@ -380,7 +380,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The last {{ $value }} refreshes of the advisories have failed.
-          description: "'atoll advisories status' says why."
+          description: "'atoll security advisories status' says why."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolladvisoriesfailing
 
       # It waits longer than it looks back, so that one failure in a quiet hour is not enough.
@@ -410,7 +410,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The restore of a backup into {{ $labels.job }} is unfinished.
-          description: "Unless it is still running, continue it with 'atoll restore --resume', or end it with 'atoll restore abandon'."
+          description: "Unless it is still running, continue it with 'atoll cluster restore --resume', or end it with 'atoll cluster restore abandon'."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollrestoreunfinished
 
       - alert: AtollEdgesAway
@@ -471,7 +471,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Floating address {{ $labels.address }} has no holder.
-          description: "'atoll address list' says why no node takes it."
+          description: "'atoll cluster address list' says why no node takes it."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolladdressunheld
 
       - alert: AtollAddressContested
@@ -480,7 +480,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Floating address {{ $labels.address }} has several holders.
-          description: "'atoll address list' names them. Take it off the machine that is not a node."
+          description: "'atoll cluster address list' names them. Take it off the machine that is not a node."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolladdresscontested
 
       - alert: AtollStandbyBehind

@@ -128,7 +128,7 @@ var replies = []Reply{
 	{Err: metadata.ErrReferenceUnknown, Status: http.StatusNotFound, Code: ManifestBlobUnknown, Message: "the repository has no content with this digest"},
 	{Err: metadata.ErrPrecondition, Status: http.StatusPreconditionFailed, Code: Denied, Message: "precondition failed"},
 	// Not 409, which some clients take for a push in progress.
-	{Err: metadata.ErrFeedInUse, Status: http.StatusForbidden, Code: Denied, Message: "this is part of the feed of advisories that is in use: load another one first, or run 'atoll advisories unload'"},
+	{Err: metadata.ErrFeedInUse, Status: http.StatusForbidden, Code: Denied, Message: "this is part of the feed of advisories that is in use: load another one first, or run 'atoll security advisories unload'"},
 	{Err: metadata.ErrTagImmutable, Status: http.StatusForbidden, Code: Denied, Message: "the tag is immutable"},
 	{Err: metadata.ErrStandby, Status: http.StatusForbidden, Code: Denied, Message: "this cluster is not the primary: push there"},
 	{Err: metadata.ErrCached, Status: http.StatusForbidden, Code: Denied, Message: "the repository is filled from an upstream and takes no pushes"},

@@ -12,7 +12,7 @@ const (
 	// A node redirects the first requests for a blob within hotWindow to its home. Later ones are served here, and the blob is
 	// kept, so that all nodes share the load of a popular image. That copy costs as much processor time as several pulls, so
 	// a home is left the first homeBytes of pulls: from each node between one and mostAsks of them, or hotAsks if sizes are
-	// unknown. More would make the home the bottleneck of a roll-out (docs/scale.md).
+	// unknown. More would make the home the bottleneck of a roll-out (docs/contributing/scale.md).
 	hotAsks, mostAsks = 2, 8
 	homeBytes         = 1 << 30
 	hotWindow         = 10 * time.Minute

@@ -2,7 +2,7 @@ package web
 
 import "net/http"
 
-// addPages lists all pages. A new page is added here, to menuSections if it has a tab, and to done if it has forms.
+// addPages lists all pages. A new page is added here, to helpTopics, to menuSections if it has a tab, and to done if it has forms.
 func (p *Pages) addPages() {
 	p.withForms("repository", p.showRepository, p.changeRepository)
 	p.withForms("image", p.showImage, p.deleteImage)
@@ -43,7 +43,7 @@ func (p *Pages) addPages() {
 		"activity.csv": p.sendActivity, "history.csv": p.sendActivity, // Scripts may not follow a redirect.
 		"policy": p.showPolicy, "check": p.showCheck, "access-to": p.showAccess, "groups": p.showGroups, "departure": p.serveDeparture,
 		"login": p.offerLogin, "sso": p.goToIssuer, Callback: p.comeBack, "code": p.offerCode,
-		"apply": p.showApply, "dump": p.sendDump, "keys": p.showKeys,
+		"apply": p.showApply, "dump": p.sendDump, "keys": p.showKeys, "help": p.showHelp,
 	} {
 		p.handle(http.MethodGet, name, show)
 	}
@@ -78,6 +78,67 @@ var menuSections = []menuSection{
 		{"issuers", "Issuers", toOperators}, {"check", "Check access", toOperators},
 	}},
 	{"registries", "Registries", []tab{{"upstreams", "Upstreams", toOperators}, {"mirrors", "Mirrors", toOperators}, {"import", "Import", toOperators}}},
+}
+
+// helpTopics has the section of the manual for each template, and for some of their tabs.
+var helpTopics = map[string]string{
+	"access-to":          "access#who-has-access",
+	"accounts":           "access#users",
+	"activity":           "undo",
+	"advisories":         "vulnerabilities#load-a-feed",
+	"apply":              "apply",
+	"check":              "access#who-has-access",
+	"cluster":            "operations",
+	"code":               "push#log-in-with-single-sign-on",
+	"compare":            "vulnerabilities#list-packages-or-export-an-sbom",
+	"departure":          "access#when-somebody-leaves",
+	"diagnosis":          "upstreams#when-something-fails",
+	"edges":              "edges",
+	"fault":              "troubleshooting",
+	"find":               "vulnerabilities#find-images-by-cve-or-package",
+	"garbage":            "space#garbage-collection",
+	"gates":              "gates",
+	"groups":             "access#groups",
+	"help":               "readme",
+	"home":               "readme#use",
+	"image":              "web-ui#browse-tags-and-images",
+	"import":             "moving",
+	"inventory":          "vulnerabilities#when-a-layer-is-not-examined",
+	"invitation":         "access#users",
+	"issuers":            "workloads",
+	"keys":               "keys",
+	"login":              "refused#the-login-fails",
+	"me":                 "push#use-an-access-token-instead-of-your-password",
+	"mirror":             "mirrors",
+	"mirrors":            "mirrors",
+	"packages":           "vulnerabilities#list-packages-or-export-an-sbom",
+	"policy":             "access#the-policy",
+	"project":            "projects",
+	"project Members":    "projects#members",
+	"project Robots":     "projects#robots",
+	"project Rules":      "projects#immutable-tags-and-retention",
+	"project Settings":   "projects#visibility",
+	"project Usage":      "quotas",
+	"project Webhooks":   "webhooks",
+	"projects":           "projects",
+	"repositories":       "web-ui#search",
+	"repository":         "push",
+	"repository-deleted": "undo#restore-a-deleted-repository",
+	"restore":            "undo#restore-a-deleted-image",
+	"retention":          "retention",
+	"robots":             "access#robots",
+	"settings":           "operations#settings-of-the-whole-cluster",
+	"signers":            "signatures",
+	"standbys":           "standby",
+	"tasks":              "backup#verify",
+	"tokens":             "operations#add-a-node",
+	"upgrade":            "upgrade",
+	"uploads":            "limits#unfinished-uploads",
+	"upstreams":          "upstreams",
+	"usage":              "space#usage",
+	"vulnerabilities":    "vulnerabilities#show-an-images-vulnerabilities",
+	"webhook":            "webhooks",
+	"webhooks":           "webhooks",
 }
 
 // done are the sentences after a form, by what the address says: no text from there gets into a page.

@@ -66,10 +66,17 @@ func (p *Pages) logIn(w http.ResponseWriter, r *http.Request) {
 // ServeNoQuorum answers a form, such as that of the login, whose sender can't be looked up without a quorum.
 func (p *Pages) ServeNoQuorum(w http.ResponseWriter, r *http.Request) {
 	const fault = "This node can't reach a quorum of its cluster, or is behind it. Until that ends, nobody can log in here, and nothing can be changed. " +
-		"On a node's machine, 'atoll status' works and says what to do."
+		"On a node's machine, 'atoll status' works and says what to do (docs/operations.md#during-an-outage)."
 	protect(w.Header())
 	w.Header().Set("Cache-Control", "no-store")
-	p.show(w, r, http.StatusServiceUnavailable, "fault", view{Title: "No quorum", Fault: fault, Me: me{Method: string(login.MethodNone)}})
+	switch {
+	case r.URL.Path == Prefix+"help":
+		p.showHelpTo(w, r, nobody)
+	case strings.HasPrefix(r.URL.Path, Prefix+"static/"):
+		serveStatic(w, r)
+	default:
+		p.show(w, r, http.StatusServiceUnavailable, "fault", view{Title: "No quorum", Fault: fault, Me: nobody})
+	}
 }
 
 func (p *Pages) logOut(w http.ResponseWriter, r *http.Request) {

@@ -7,7 +7,10 @@ import (
 	"encoding/hex"
 	"io/fs"
 	"net/http"
+	"strings"
 	"time"
+
+	"github.com/atollregistry/atoll/docs"
 )
 
 //go:embed static styles
@@ -42,6 +45,10 @@ func contentOf(folder string) (all []byte) {
 func fileAddress(name string) string { return "static/" + name + "?version=" + staticVersion }
 
 func serveStatic(w http.ResponseWriter, r *http.Request) {
+	if picture, inManual := strings.CutPrefix(r.URL.Path, Prefix+"static/manual/"); inManual {
+		http.ServeFileFS(w, r, docs.Files, picture)
+		return
+	}
 	w.Header().Set("Cache-Control", "max-age=31536000, immutable")
 	if r.URL.Query().Get("version") != staticVersion { // a page of a node that runs another release
 		w.Header().Set("Cache-Control", "no-cache")

@@ -150,7 +150,7 @@ func (n *Node) configured(ctx context.Context, command string) *exec.Cmd {
 	return cmd
 }
 
-// Rescue runs 'atoll rescue' in the place of a node that has stopped with lost writes. Its output goes to a file in the run's folder.
+// Rescue runs 'atoll node rescue' in the place of a node that has stopped with lost writes. Its output goes to a file in the run's folder.
 func (n *Node) Rescue(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
@@ -165,7 +165,7 @@ func (n *Node) Rescue(ctx context.Context) error {
 	err := cmd.Wait()
 	path := filepath.Join(n.cluster.cfg.Dir, "rescue-of-"+n.Name+".log")
 	if err != nil {
-		err = fmt.Errorf("%w: atoll rescue on %s: %w: see %s", ErrCommand, n.Name, err, path)
+		err = fmt.Errorf("%w: atoll node rescue on %s: %w: see %s", ErrCommand, n.Name, err, path)
 	}
 	return errors.Join(err, os.WriteFile(path, out.Bytes(), 0o600))
 }

@@ -21,7 +21,7 @@ type Found struct {
 	Shards, Damaged, Missing int
 }
 
-// scrubbed is a node in 'atoll scrub --json'.
+// scrubbed is a node in 'atoll cluster scrub --json'.
 type scrubbed struct {
 	Node    string `json:"node"`
 	Error   string `json:"error"`

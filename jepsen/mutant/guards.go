@@ -35,7 +35,7 @@ func brokenCopies() []Mutant {
 		},
 		Workloads: []string{"register"},
 		Nemesis:   "rollback-unseen",
-		Causes:    notRecovered("it has writes that the cluster has lost", "atoll rescue"),
+		Causes:    notRecovered("it has writes that the cluster has lost", " rescue'"),
 		Catches:   "not recovered: the node does not stop, or too late to name the rescue",
 	}, {
 		Name:   "clone-admitted",

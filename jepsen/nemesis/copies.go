@@ -23,7 +23,7 @@ const (
 	saysRolledBack = "this node's data was rolled back"
 	saysCaughtUp   = "has caught up after its rollback"
 	saysCopy       = "is a copy of"
-	saysRescue     = "atoll rescue"
+	saysRescue     = " rescue'"
 )
 
 // copies are faults with snapshots of a node's data folders. They are noticed only if nodes reach each other, so they come alone.

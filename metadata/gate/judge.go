@@ -157,9 +157,9 @@ func (c *Case) explainMissing(g *policy.Gate, predicateType, unread string) stri
 	}
 	switch known := func(name string) bool { return c.Signer(name) != nil }; {
 	case len(g.GetSignedBy()) > 0 && !slices.ContainsFunc(g.GetSignedBy(), known):
-		return lack + ", and there is no such signer: an operator can add one with 'atoll signer add'"
+		return lack + ", and there is no such signer: an operator can add one with 'atoll security signer add'"
 	case len(g.GetSignedBy()) > 0 && !slices.ContainsFunc(g.GetSignedBy(), c.countsHere):
-		return fmt.Sprintf("%s, and no such signer counts in %s: an operator can change that with 'atoll signer change --repositories'", lack, c.Repository)
+		return fmt.Sprintf("%s, and no such signer counts in %s: an operator can change that with 'atoll security signer change --repositories'", lack, c.Repository)
 	case unread != "":
 		return fmt.Sprintf("%s, as far as could be read (%s): %s", lack, unread, remedy)
 	}

@@ -59,7 +59,7 @@ func (r *restore) unknownProject() error {
 		names = append(names, project.Name)
 	}
 	known := cmp.Or(strings.Join(brief.List(names, maxProjectsNamed, "%d more"), ", "), "none")
-	return fmt.Errorf("the backup has no such project (it has %s): name an older metadata file, or use 'atoll import' for images without a project", known)
+	return fmt.Errorf("the backup has no such project (it has %s): name an older metadata file, or use 'atoll image import' for images without a project", known)
 }
 
 func (p *projectRestore) has(repository string) bool {

@@ -66,7 +66,7 @@ func (p *projectRestore) checkOwnProject(ctx context.Context) error {
 	}
 	if own.GetVisibility() > p.project.GetVisibility() {
 		return fmt.Errorf("the project is %s now, and the backup's images were %s: run 'atoll project change %s --visibility %[2]s' first, "+
-			"or choose single images with 'atoll import'", policy.VisibilityName(own.GetVisibility()), policy.VisibilityName(p.project.GetVisibility()), name)
+			"or choose single images with 'atoll image import'", policy.VisibilityName(own.GetVisibility()), policy.VisibilityName(p.project.GetVisibility()), name)
 	}
 	if changes := policy.DiffProjects(p.project, own); len(changes) > 0 {
 		changes = brief.List(changes, maxProjectsNamed, "%d more")
@@ -105,7 +105,7 @@ func (p *projectRestore) checkRepository(repository string) error {
 	for _, g := range gates {
 		for _, signer := range g.GetSignedBy() {
 			if p.cluster.LocalSigner(signer) == nil {
-				p.warnf("%s requires the signer %s, which the cluster lacks: add it with 'atoll signer add'", g, signer)
+				p.warnf("%s requires the signer %s, which the cluster lacks: add it with 'atoll security signer add'", g, signer)
 			}
 		}
 	}

@@ -46,7 +46,7 @@ func (b *backup) claimPlace(ctx context.Context) error {
 	case owner == "" || slices.Contains(clusterIDs(b.archive), owner):
 	case !b.takesOver:
 		return fmt.Errorf("%w: it has backups of cluster %s, and this is cluster %s: use another folder or prefix; "+
-			"if that cluster is gone and has been restored here, see 'atoll backup --take-over' in docs/disaster.md",
+			"if that cluster is gone and has been restored here, see 'atoll backup --take-over' in docs/restore.md#all-machines-are-gone",
 			ErrOtherCluster, owner, b.archive.ClusterID())
 	default:
 		if err := b.checkSuccession(ctx); err != nil {

@@ -91,7 +91,7 @@ func (r *round) run(ctx context.Context) error {
 	case s.Incomplete:
 		err = errors.New(incompleteFault)
 	case s.FaultCount > 0:
-		err = fmt.Errorf("%d blobs could not be read, so %w: 'atoll verify' lists them: %s", s.FaultCount, errPartial, s.Faults[0])
+		err = fmt.Errorf("%d blobs could not be read, so %w: 'atoll cluster verify' lists them: %s", s.FaultCount, errPartial, s.Faults[0])
 	}
 	if pruneErr := r.prune(ctx); pruneErr != nil {
 		err = errors.Join(err, fmt.Errorf("a backup was written, but old ones are not removed: %w", pruneErr))

@@ -85,7 +85,7 @@ func (b *backup) checkSuccession(ctx context.Context) error {
 		return nil
 	}
 	return fmt.Errorf("%w: the last backup of cluster %s has not been restored whole into this one: "+
-		"finish 'atoll restore' first, or use another folder or prefix", ErrOtherCluster, last.Cluster)
+		"finish 'atoll cluster restore' first, or use another folder or prefix", ErrOtherCluster, last.Cluster)
 }
 
 // avoidPredecessorsName adds the cluster's id to the name of its state if the place's former owner has left one with the same log index.

@@ -178,9 +178,9 @@ func (f *Folder) CheckRecovered() error {
 // command returns the command that completes an interrupted recovery.
 func (r *Recovering) command() string {
 	if r.Rejoin {
-		return "atoll recover --rejoin --yes"
+		return "atoll cluster recover --rejoin --yes"
 	}
-	return "atoll recover --yes"
+	return "atoll cluster recover --yes"
 }
 
 // WriteIdentity replaces node.json.

@@ -25,7 +25,7 @@ func (f *Folder) CheckRescued() error {
 	case err != nil:
 		return fmt.Errorf("look for an unfinished rescue: %w", err)
 	}
-	return fmt.Errorf("data folder %s: %w: run 'atoll rescue' again, with this node's configuration", f.Path, ErrRescuing)
+	return fmt.Errorf("data folder %s: %w: run 'atoll node rescue' again, with this node's configuration", f.Path, ErrRescuing)
 }
 
 // MoveAside renames a folder durably, unless that was already done.

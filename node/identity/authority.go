@@ -32,7 +32,7 @@ const IssuedLifetime = 90 * 24 * time.Hour
 const enrolledLifetime = time.Hour
 
 // ErrNoAuthority says that the cluster uses certificates from files.
-var ErrNoAuthority = errors.New("this cluster uses certificates from files (cluster.ca, cluster.cert, cluster.key) and has no CA of its own: use 'atoll certs' with the folder that they come from")
+var ErrNoAuthority = errors.New("this cluster uses certificates from files (cluster.ca, cluster.cert, cluster.key) and has no CA of its own: use 'atoll cluster certs' with the folder that they come from")
 
 // Authority is the cluster's certificate authority, ready to sign. Secret.
 type Authority struct {

@@ -50,7 +50,7 @@ const (
 // errStranger says that a server is not in the token's cluster. It has not received the
 // secret.
 var errStranger = errors.New("the node there does not belong to the join token's CA: the address is wrong, or somebody intercepts the connection, " +
-	"or the CA was replaced since the token was created, and you need a new token ('atoll token create'). The token's secret was not sent")
+	"or the CA was replaced since the token was created, and you need a new token ('atoll node token create'). The token's secret was not sent")
 
 // dialer opens a TCP connection.
 type dialer = func(ctx context.Context, network, address string) (net.Conn, error)

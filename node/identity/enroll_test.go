@@ -259,7 +259,7 @@ func TestBadQuestions(t *testing.T) {
 	}
 	back := m.enrolling("n5", token)
 	back.node.ID, back.clusterID = member.Id, "the-cluster"
-	m.wantRefusal(back, "atoll token create --member n5")
+	m.wantRefusal(back, "atoll node token create --member n5")
 	back.token = m.tokenFor("n5", 1, time.Hour)
 	if _, err := m.ask(back); err != nil {
 		t.Errorf("a member that comes back with its data: %v", err)

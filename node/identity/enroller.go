@@ -114,7 +114,7 @@ func (e *Enroller) enroll(ctx context.Context, host netip.Addr, request *atoll.E
 	}
 	if !known {
 		e.wasWrong(host)
-		return nil, finalRefusal("the cluster does not know this join token: it was revoked, expired long ago, or belongs to another cluster: create a new one with 'atoll token create'")
+		return nil, finalRefusal("the cluster does not know this join token: it was revoked, expired long ago, or belongs to another cluster: create a new one with 'atoll node token create'")
 	}
 	if request.GetPreflight() {
 		preflight, err := e.preflight(ctx, request)
@@ -156,9 +156,9 @@ func (e *Enroller) enroll(ctx context.Context, host netip.Addr, request *atoll.E
 // remedy returns the command that creates a suitable token for a node.
 func (e *Enroller) remedy(node Certified) string {
 	if slices.ContainsFunc(e.store.LocalNodes(), func(n *atoll.Node) bool { return n.Id == node.ID }) {
-		return "'atoll token create --member " + node.Name + "'"
+		return "'atoll node token create --member " + node.Name + "'"
 	}
-	return "'atoll token create'"
+	return "'atoll node token create'"
 }
 
 // checkFolder refuses a node with another cluster's data, and one with this cluster's data that

@@ -67,12 +67,12 @@ func tokenCheck(text string) string {
 func ParseToken(text string) (Token, error) {
 	text = strings.TrimSpace(text)
 	if !strings.HasPrefix(text, joinTokenPrefix) {
-		return Token{}, fmt.Errorf("not a join token: those begin with %s and come from 'atoll token create'", joinTokenPrefix)
+		return Token{}, fmt.Errorf("not a join token: those begin with %s and come from 'atoll node token create'", joinTokenPrefix)
 	}
 	end := strings.LastIndexByte(text, '.')
 	parts := strings.Split(text, ".")
 	if len(parts) != 5 || tokenCheck(text[:end]) != parts[4] {
-		return Token{}, errors.New("the join token is incomplete or mistyped: copy the whole line that 'atoll token create' printed")
+		return Token{}, errors.New("the join token is incomplete or mistyped: copy the whole line that 'atoll node token create' printed")
 	}
 	t := Token{ID: parts[1]}
 	secret, err := base64.RawURLEncoding.DecodeString(parts[2])

@@ -52,8 +52,8 @@ func (o *KeyringOpener) Open(ctx context.Context) (*Keyring, error) {
 }
 
 // ErrNoCredentials says that a node has no certificate and no way to get one.
-var ErrNoCredentials = errors.New("this node has no certificate yet, and no way to get one: set token to a join token (from 'atoll token create' on a node of the cluster) and join to a node's address; " +
-	"or set bootstrap to form a new cluster of one node; or set cluster.ca, cluster.cert and cluster.key, if the certificates come from 'atoll certs'")
+var ErrNoCredentials = errors.New("this node has no certificate yet, and no way to get one: set token to a join token (from 'atoll node token create' on a node of the cluster) and join to a node's address; " +
+	"or set bootstrap to form a new cluster of one node; or set cluster.ca, cluster.cert and cluster.key, if the certificates come from 'atoll cluster certs'")
 
 // first gets a certificate for a node that has none.
 func (o *KeyringOpener) first(ctx context.Context, saved savedIdentity) (savedIdentity, error) {
@@ -77,7 +77,7 @@ func (o *KeyringOpener) first(ctx context.Context, saved savedIdentity) (savedId
 	for _, address := range o.Join {
 		if address != o.Self && Enrolls(ctx, o.Dial, address) {
 			return saved, fmt.Errorf("bootstrap forms a new cluster, but a node of an existing one answers at %s, which join lists, and this node's data folder is empty: "+
-				"to join that cluster set a join token ('atoll token create' there); to form another one, remove that address from join", address)
+				"to join that cluster set a join token ('atoll node token create' there); to form another one, remove that address from join", address)
 		}
 	}
 	o.Log.Info().Msg("creating the certificate authority of a new cluster")

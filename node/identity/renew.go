@@ -219,7 +219,7 @@ func (k *Keyring) RenewExpired(self *atoll.Node, record *atoll.ClusterAuthority,
 	issued, err := signOwn(self, record, lifetime, key.Public())
 	if err != nil {
 		return fmt.Errorf("this node's certificate is no longer valid, and it can't issue a new one itself: "+
-			"start it with a new join token ('atoll token create --member NAME' on another node); it keeps its data: %w", fault)
+			"start it with a new join token ('atoll node token create --member NAME' on another node); it keeps its data: %w", fault)
 	}
 	log.Warn().Err(fault).Msg("this node's certificate is no longer valid: it signs a new one with the authority in its state")
 	return k.renew(issued, key)

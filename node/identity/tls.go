@@ -188,7 +188,7 @@ func untrusted(certificate *x509.Certificate, err error) error {
 		return fmt.Errorf("certificate %q of %s: %w", certificate.Subject.CommonName, certificate.Issuer.CommonName, err)
 	}
 	return fmt.Errorf("%w: either the node there is in another cluster, or the CA was replaced while one of the two was away, "+
-		"and that one needs a new join token ('atoll token create --member NAME' on another node): %w", errUntrusted, err)
+		"and that one needs a new join token ('atoll node token create --member NAME' on another node): %w", errUntrusted, err)
 }
 
 // Issuer returns the trusted authority that signed a certificate; the zero hash if there is none.

@@ -36,7 +36,7 @@ func (l Lineage) Superseded(answer *atoll.IdentifyResponse) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: node %s says that cluster %s has replaced this node's, %s: run 'atoll recover --rejoin' with this node's configuration, "+
+	return fmt.Errorf("%w: node %s says that cluster %s has replaced this node's, %s: run 'atoll cluster recover --rejoin' with this node's configuration, "+
 		"which keeps its shards; or move its data folder away to start it as a new node", ErrSuperseded, answer.Name, other.ID, l.ID)
 }
 

@@ -149,7 +149,7 @@ func (m *Service) Join(ctx context.Context, request *atoll.JoinRequest) (*atoll.
 	if request.ClusterId != "" && request.ClusterId != own {
 		advice := ""
 		if (lineage.Lineage{ID: own, Recoveries: m.Store.Recoveries()}).RecoveryFrom(request.ClusterId) != nil {
-			advice = ", which was recovered from that one: run 'atoll recover --rejoin' with the joining node's configuration"
+			advice = ", which was recovered from that one: run 'atoll cluster recover --rejoin' with the joining node's configuration"
 		}
 		return nil, status.Errorf(codes.PermissionDenied, "the joining node's data belongs to cluster %s, this is cluster %s%s", request.ClusterId, own, advice)
 	}
@@ -326,7 +326,7 @@ func (m *Service) checkReplaceable(ctx context.Context, name, id string) error {
 	if losses.Blobs > 0 {
 		return fmt.Errorf("admit node %s: the former node of that name has data without which %d blobs can't be read: "+
 			"check that its disk is mounted and start it with its data; or wait until the other nodes are back and 'atoll status' shows no degraded blobs; "+
-			"or give the data up with 'atoll remove %s --force'", name, losses.Blobs, name)
+			"or give the data up with 'atoll node remove %s --force'", name, losses.Blobs, name)
 	}
 	return nil
 }

@@ -170,7 +170,7 @@ func testContinueWithoutALostVoter(t *testing.T) {
 	n2.Start()
 	n3.Start()
 	c.Eventually(FormTimeout, "the log names the command", func() error {
-		if !log.has("atoll continue --without n1") {
+		if !log.has("atoll cluster continue --without n1") {
 			return errors.New("it does not")
 		}
 		return nil

@@ -67,7 +67,7 @@ func (m *Member) waitHalted() (entry string) {
 		if err != nil {
 			return err
 		}
-		found := regexp.MustCompile(`'atoll refuse (\S+)'`).FindStringSubmatch(status.Remedy)
+		found := regexp.MustCompile(`'atoll cluster refuse (\S+)'`).FindStringSubmatch(status.Remedy)
 		if found == nil {
 			return fmt.Errorf("its remedy is %q", status.Remedy)
 		}
@@ -77,7 +77,7 @@ func (m *Member) waitHalted() (entry string) {
 	return entry
 }
 
-// refuseEntry is 'atoll refuse', whose answer must contain want.
+// refuseEntry is 'atoll cluster refuse', whose answer must contain want.
 func (m *Member) refuseEntry(want, entry string, without ...string) {
 	t := m.cluster.t
 	t.Helper()

@@ -406,7 +406,7 @@ func testAwayDuringRotation(t *testing.T) {
 		t.Errorf("it waits for %v", waiting.Waiting)
 	}
 	_, err := node.CreateJoinToken(t.Context(), c.Members[0].Config.Home(), node.JoinTokenRequest{TTL: time.Hour, Uses: 1})
-	wantError(t, err, "wait until 'atoll ca status' shows that the new CA signs")
+	wantError(t, err, "wait until 'atoll cluster ca status' shows that the new CA signs")
 	c.Members[0].rotated("settled") // once n3 is down
 
 	away.Log = log
@@ -419,7 +419,7 @@ func testAwayDuringRotation(t *testing.T) {
 	// A token for new nodes, which may be anybody's, makes nobody a member that there is.
 	away.Config.Token = c.Token(1)
 	away.Start()
-	c.Eventually(FormTimeout, "the node says which token it needs", func() error { return log.has("atoll token create --member n3") })
+	c.Eventually(FormTimeout, "the node says which token it needs", func() error { return log.has("atoll node token create --member n3") })
 	away.cancelRun()
 	_ = away.wait()
 	away.Config.Token = c.token(1, "n3")

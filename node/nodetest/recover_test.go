@@ -50,7 +50,7 @@ func (m *Member) survey(rejoin bool) *node.Survey {
 	return survey
 }
 
-// recoverCluster is atoll recover --yes, and returns the id that the cluster got.
+// recoverCluster is atoll cluster recover --yes, and returns the id that the cluster got.
 func (m *Member) recoverCluster(done func(step string)) string {
 	m.cluster.t.Helper()
 	if refusal := m.survey(false).Refusal(); refusal != nil {
@@ -65,7 +65,7 @@ func (m *Member) recoverCluster(done func(step string)) string {
 	return id
 }
 
-// rejoin is atoll recover --rejoin --yes.
+// rejoin is atoll cluster recover --rejoin --yes.
 func (m *Member) rejoin(done func(step string)) {
 	m.cluster.t.Helper()
 	survey := m.survey(true)
@@ -85,7 +85,7 @@ func anyStep(string) {}
 func (m *Member) wantSuperseded() {
 	m.cluster.t.Helper()
 	err := m.WaitEnd()
-	if !errors.Is(err, node.ErrSuperseded) || !strings.Contains(err.Error(), "atoll recover --rejoin") {
+	if !errors.Is(err, node.ErrSuperseded) || !strings.Contains(err.Error(), "atoll cluster recover --rejoin") {
 		m.cluster.t.Errorf("node %s of the cluster as it was ended with %v", m.Config.Name, err)
 	}
 }
@@ -143,7 +143,7 @@ func testRecoverFromLossOfQuorum(t *testing.T) {
 		second.Start()
 		second.wantSuperseded()
 	})
-	wantError(t, second.survey(false).Refusal(), "run 'atoll recover --rejoin' here")
+	wantError(t, second.survey(false).Refusal(), "run 'atoll cluster recover --rejoin' here")
 	second.rejoin(anyStep)
 	wantError(t, second.survey(true).Refusal(), "already belongs to the recovered cluster")
 	second.Start()
@@ -360,10 +360,10 @@ func testCrashWhileRecovering(t *testing.T) {
 			t.Errorf("completed, the cluster is called %s, not %s", again, id)
 		}
 		id = again
-	}, "atoll recover --yes")
+	}, "atoll cluster recover --yes")
 	chosen.Start()
 	chosen.WaitReady()
-	c.atEachStep(second, func(done func(string)) { second.rejoin(done) }, "atoll recover --rejoin --yes")
+	c.atEachStep(second, func(done func(string)) { second.rejoin(done) }, "atoll cluster recover --rejoin --yes")
 	second.Start()
 	second.WaitReady()
 	c.Check()

@@ -30,7 +30,7 @@ func placed(letters string) func(*node.Config) {
 	}
 }
 
-// protectZones is 'atoll settings set redundancy zone'.
+// protectZones is 'atoll cluster settings set redundancy zone'.
 func (m *Member) protectZones() {
 	t := m.cluster.t
 	t.Helper()
@@ -132,7 +132,7 @@ func testRolesAreFixed(t *testing.T) {
 	}
 	holder.Stop()
 	holder.Config.Witness = true
-	refusesToStart(t, holder, "'atoll drain n2'")
+	refusesToStart(t, holder, "'atoll node drain n2'")
 	witness.Stop()
 	witness.Config.Witness, witness.Config.Registry.PlainHTTP = false, true
 	refusesToStart(t, witness, "start it with --witness")

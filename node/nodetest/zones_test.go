@@ -233,7 +233,7 @@ func testNoShardIsSweptWhileWritesAreLost(t *testing.T) {
 	m.wantStatus(http.StatusNoContent, "DELETE", response.Header.Get("Location"), nil, nil)
 	dropped := store.Era()
 	c.Eventually(settleTimeout, "the shards are old enough for the sweep", func() error {
-		if store.Era() < dropped+3 || !log.has("kept for 'atoll rescue'") {
+		if store.Era() < dropped+3 || !log.has("kept for 'atoll node rescue'") {
 			return errors.New("not yet")
 		}
 		return nil

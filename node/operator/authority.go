@@ -75,7 +75,7 @@ func (o *Operations) rotateAuthority(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if state := identity.RotationOf(record); state != identity.RotationSettled {
-		return "", socket.Refusal(fmt.Sprintf("the certificate authority is already being rotated (%s): 'atoll ca status' shows what it waits for", state))
+		return "", socket.Refusal(fmt.Sprintf("the certificate authority is already being rotated (%s): 'atoll cluster ca status' shows what it waits for", state))
 	}
 	made, err := identity.MakeAuthority(authority.Signer().Subject.CommonName)
 	if err != nil {
@@ -83,7 +83,7 @@ func (o *Operations) rotateAuthority(ctx context.Context) (string, error) {
 	}
 	err = o.Store.PutAuthority(ctx, record.GetRevision(), []*atoll.AuthorityCertificate{record.GetCertificates()[0], made})
 	if errors.Is(err, metadata.ErrChanged) {
-		return "", socket.Refusal("somebody else has just begun to rotate the certificate authority: see 'atoll ca status'")
+		return "", socket.Refusal("somebody else has just begun to rotate the certificate authority: see 'atoll cluster ca status'")
 	}
 	if err != nil {
 		return "", err

@@ -50,12 +50,13 @@ func (s *Status) judgeRegistryCertificate(expires time.Time, lifetime time.Durat
 	switch left := time.Until(expires); {
 	case left < 0 || left >= min(lifetime/noticeShare, maxNotice):
 	case left < urgentNotice:
-		s.worsen(HealthDegraded, ends, expires.Format(time.DateTime))
+		s.worsen(HealthDegraded, seeRenewCertificate, ends, expires.Format(time.DateTime))
 	default:
 		s.note(ends, expires.Format(time.DateTime))
 	}
 	if record.GetFailures() > 0 && record.GetProblem() != "" {
-		s.worsen(HealthDegraded, "the last %d attempts to get a certificate from %s failed, most recently on %s: %s", record.GetFailures(), record.GetDirectory(),
+		s.worsen(HealthDegraded, seeExpiredCertificate, "the last %d attempts to get a certificate from %s failed, most recently on %s: %s",
+			record.GetFailures(), record.GetDirectory(),
 			time.UnixMilli(record.GetAttemptedUnixMs()).Format(time.DateTime), record.GetProblem())
 	}
 }
@@ -66,7 +67,7 @@ func (n NodeStatus) isUnserved() bool { return n.Unserved != "" }
 func (s *Status) judgeUnserved() {
 	for _, n := range s.Nodes {
 		if n.isUnserved() {
-			s.worsen(HealthDegraded, "clients can't connect to node %s: %s (docs/clients.md)", n.ID, n.Unserved)
+			s.worsen(HealthDegraded, seeClients, "clients can't connect to node %s: %s", n.ID, n.Unserved)
 		}
 	}
 }

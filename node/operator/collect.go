@@ -109,7 +109,7 @@ func (s *Status) noteCollect(nodes map[string]*atoll.HeartbeatResponse) {
 // Collect removes garbage from the cluster; with dryRun it only reports what would go.
 func (o *Operations) Collect(ctx context.Context, dryRun bool) (*Collection, error) {
 	if o.Self.GetWitness() {
-		return nil, socket.Refusal("a witness collects no garbage, since its settings may differ from the other nodes': run 'atoll gc' on one of them")
+		return nil, socket.Refusal("a witness collects no garbage, since its settings may differ from the other nodes': run 'atoll cluster gc' on one of them")
 	}
 	found, err := o.Store.Garbage(ctx)
 	if err != nil {

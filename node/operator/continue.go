@@ -12,7 +12,7 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// continueTimeout bounds the wait for the election that 'atoll continue' allows.
+// continueTimeout bounds the wait for the election that 'atoll cluster continue' allows.
 const continueTimeout = time.Minute
 
 // Continuation is the result of letting nodes that were rolled back vote.
@@ -59,9 +59,9 @@ func refuseContinuing(without, rolledBack, silent []string, voters int) string {
 	case len(silent) == 0:
 		return "all voters answer, so nothing was changed: they elect a leader by themselves"
 	case 2*len(silent) >= voters:
-		return fmt.Sprintf("only %d of %d voters answer, which is no majority: start more of them, or see 'atoll recover' if they are gone for good", voters-len(silent), voters)
+		return fmt.Sprintf("only %d of %d voters answer, which is no majority: start more of them, or see 'atoll cluster recover' if they are gone for good", voters-len(silent), voters)
 	case !slices.Equal(slices.Compact(slices.Sorted(slices.Values(without))), silent):
-		return fmt.Sprintf("name exactly the voters that don't answer, if they are gone for good: 'atoll continue --without %s'", strings.Join(silent, ","))
+		return fmt.Sprintf("name exactly the voters that don't answer, if they are gone for good: 'atoll cluster continue --without %s'", strings.Join(silent, ","))
 	default:
 		return ""
 	}
@@ -77,7 +77,7 @@ func (o *Operations) Continue(ctx context.Context, without []string) (*Continuat
 
 func (o *Operations) continueWithout(ctx context.Context, without []string) (*Continuation, error) {
 	if o.Replica.IsLed() {
-		return nil, socket.Refusal("the cluster has a leader, so nothing was changed: use 'atoll remove' for a node that is gone for good")
+		return nil, socket.Refusal("the cluster has a leader, so nothing was changed: use 'atoll node remove' for a node that is gone for good")
 	}
 	rolledBack, silent := Stalemate(o.Replica, o.Peers.Members())
 	voters := slices.DeleteFunc(o.Replica.Status().Members, func(m consensus.Member) bool { return !m.Voter })

@@ -15,7 +15,7 @@ func TestRefuseContinuing(t *testing.T) {
 		{"n5 n1 n5", "n2", "n1 n5", 5, ""},
 		{"n1", "", "n1", 3, "no voter that this node knows of waits"},
 		{"n1", "n2", "", 3, "all voters answer"},
-		{"n1", "n2", "n1", 2, "atoll recover"},
+		{"n1", "n2", "n1", 2, "atoll cluster recover"},
 		{"n1", "n2", "n1 n5", 5, "--without n1,n5"},
 		{"n1 n3", "n2", "n1", 3, "--without n1'"},
 	} {

@@ -99,7 +99,7 @@ func (o *Operations) tryDrain(ctx context.Context, name string) (warning string,
 	}
 	if member.LostWritesUnixMs != 0 {
 		return "", socket.Refusal(fmt.Sprintf("can't drain node %s: it has acknowledged writes that the cluster has lost: "+
-			"first run 'atoll rescue' with its configuration on its machine (docs/rescue.md)", name))
+			"first run 'atoll node rescue' with its configuration on its machine (docs/recover.md#rescue-lost-writes)", name))
 	}
 	err = o.Store.DrainNode(ctx, member.Id, func() error {
 		d := o.departure(member)
@@ -185,7 +185,7 @@ func (d departure) drainRefusal() string {
 		return ""
 	}
 	return fmt.Sprintf("can't drain node %s: the setting redundancy is zone, and without this node %s: "+
-		"add a node to its zone first, or run 'atoll settings set redundancy auto'", d.name, d.after.Why)
+		"add a node to its zone first, or run 'atoll cluster settings set redundancy auto'", d.name, d.after.Why)
 }
 
 // roomRemedy says what to do if the other nodes can't hold the node's shards.
@@ -213,7 +213,7 @@ func (d departure) drainWarning() string {
 func (d departure) warning() string {
 	remedy := "add a node in its place"
 	if d.witness {
-		remedy = "add a witness in its place (docs/witness.md)"
+		remedy = "add a witness in its place (docs/requirements.md#two-rooms-and-a-witness)"
 	}
 	thinner := ""
 	if d.after.Parity < d.before.Parity && d.after.Parity > 0 {

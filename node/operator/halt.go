@@ -13,8 +13,8 @@ func (s *Status) adviseOnHalt(report *atoll.ApplyReport) {
 		return
 	}
 	s.Works.Repair = false
-	s.Remedy = "keep all data folders, and wait while this node checks its state (docs/halt.md)"
+	s.Remedy = "keep all data folders, and wait while this node checks its state (docs/recover.md#nodes-have-halted)"
 	if report.GetIntact() {
-		s.Remedy = fmt.Sprintf("keep all data folders, and run 'atoll refuse %s' (docs/halt.md)", metadata.FormatEntry(report.GetHalted()))
+		s.Remedy = fmt.Sprintf("keep all data folders, and run 'atoll cluster refuse %s' (docs/recover.md#nodes-have-halted)", metadata.FormatEntry(report.GetHalted()))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/internal/cite"
 	"github.com/atollregistry/atoll/node/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -38,21 +39,23 @@ func (s *Status) judge(in situation) {
 	switch {
 	case s.Blobs.Degraded == 0, in.onlyMaintenance:
 	case !s.Works.Quorum:
-		worsen(HealthDegraded, "%d blobs lack shards, but can be read; there is no repair without a quorum", s.Blobs.Degraded)
+		worsen(HealthDegraded, seeNodeAway, "%d blobs lack shards, but can be read; there is no repair without a quorum", s.Blobs.Degraded)
 	case !s.Works.Repair:
-		worsen(HealthDegraded, "%d blobs lack shards, but can be read; their repair waits for nodes that can take shards", s.Blobs.Degraded)
+		worsen(HealthDegraded, seeNodeAway, "%d blobs lack shards, but can be read; their repair waits for nodes that can take shards", s.Blobs.Degraded)
 	default:
-		worsen(HealthDegraded, "%d blobs lack shards: 'atoll repair' shows the progress of their repair", s.Blobs.Degraded)
+		worsen(HealthDegraded, seeNodeAway, "%d blobs lack shards: 'atoll cluster repair' shows the progress of their repair", s.Blobs.Degraded)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(s.Waiting)) {
-		worsen(HealthDegraded, "%d extents can't be repaired or moved: %s: %s", s.Waiting[reason], reason, s.waitingRemedy(reason))
+		worsen(HealthDegraded, seeRoomToHeal, "%d extents can't be repaired or moved: %s: %s", s.Waiting[reason], reason, s.waitingRemedy(reason))
 	}
 	for _, fault := range s.clockFaults {
-		worsen(HealthDegraded, "%s: synchronise the clocks by NTP; until then tokens and certificates may be refused, and little garbage is collected", fault)
+		worsen(HealthDegraded, seeClocks, "%s: synchronise the clocks by NTP; until then tokens and certificates may be refused, and little garbage is collected",
+			fault)
 	}
 	for _, node := range s.Nodes {
 		if node.certificateLate {
-			worsen(HealthDegraded, "the certificate of node %s expires on %s and was not renewed: see the node's log", node.ID, node.CertificateExpires.Format(time.DateTime))
+			worsen(HealthDegraded, seeNodeCertificate, "the certificate of node %s expires on %s and was not renewed: see the node's log",
+				node.ID, node.CertificateExpires.Format(time.DateTime))
 		}
 	}
 	for _, node := range s.Nodes {
@@ -67,9 +70,9 @@ func (s *Status) judge(in situation) {
 func (s *Status) judgeLostWrites() {
 	for _, n := range s.Nodes {
 		if n.LostWrites != nil {
-			s.worsen(HealthDegraded, "node %s has stopped, because it has acknowledged writes that the cluster has lost in a rollback of "+
-				"other nodes (found on %s): its data folder has the only copy, so keep it as it is, and run 'atoll rescue' with the "+
-				"configuration of %s on its machine (docs/rescue.md); until then, shards that no record names are not swept",
+			s.worsen(HealthDegraded, seeRescue, "node %s has stopped, because it has acknowledged writes that the cluster has lost in a rollback of "+
+				"other nodes (found on %s): its data folder has the only copy, so keep it as it is, and run 'atoll node rescue' with the "+
+				"configuration of %s on its machine; until then, shards that no record names are not swept",
 				n.ID, n.LostWrites.Format(time.DateTime), n.ID)
 		}
 	}
@@ -83,8 +86,8 @@ func (s *Status) judgeRolledBack(v votes) {
 	}
 	for _, n := range s.Nodes {
 		if n.RolledBack {
-			s.worsen(HealthDegraded, "node %s was rolled back to an earlier copy of its data folder, and counts for no quorum until it has "+
-				"caught up: %s (docs/rollback.md)", n.ID, next)
+			s.worsen(HealthDegraded, seeRollback, "node %s was rolled back to an earlier copy of its data folder, and counts for no quorum until it has "+
+				"caught up: %s", n.ID, next)
 		}
 	}
 }
@@ -92,7 +95,7 @@ func (s *Status) judgeRolledBack(v votes) {
 // judgePlacement adds that new blobs find too few nodes. Nodes that are full have problems of their own.
 func (s *Status) judgePlacement(in situation) {
 	if s.Works.Quorum && errors.Is(in.placement, blobstore.ErrInsufficientNodes) && slices.ContainsFunc(s.Nodes, NodeStatus.isAway) {
-		s.worsen(HealthDegraded, "pushes of new layers are refused, since too few data nodes are left to store them with redundancy: %s",
+		s.worsen(HealthDegraded, seeOutage, "pushes of new layers are refused, since too few data nodes are left to store them with redundancy: %s",
 			s.placementRemedy(in))
 	}
 }
@@ -106,21 +109,21 @@ func (s *Status) judgeDisks() {
 	for _, n := range s.Nodes {
 		for _, disk := range n.Disks {
 			if disk.Fault != "" {
-				s.worsen(HealthDegraded, "disk %s of node %s is out of service%s: %s; replace the disk and restart the node",
+				s.worsen(HealthDegraded, seeFailedDisk, "disk %s of node %s is out of service%s: %s; replace the disk and restart the node",
 					disk.Folder, n.ID, rebuilt, disk.Fault)
 			}
 		}
 		if n.isFull() {
-			s.worsen(HealthDegraded, "node %s takes no new shards: its disk is full up to the reserve: add nodes or space, "+
-				"or delete images forever and run 'atoll gc --skip-grace'", n.ID)
+			s.worsen(HealthDegraded, seeFullDisk, "node %s takes no new shards: its disk is full up to the reserve: add nodes or space, "+
+				"or delete images forever and run 'atoll cluster gc --skip-grace'", n.ID)
 		}
 		if sync := time.Duration(n.SyncMicroseconds) * time.Microsecond; sync >= slowSync && !n.isSilent() {
 			s.note("node %s has a slow disk: a sync takes %d ms, which slows pushes and elections: give %s a faster or less busy disk "+
-				"(docs/requirements.md)", n.ID, sync.Milliseconds(), n.logFolder())
+				"(docs/requirements.md#slow-disks)", n.ID, sync.Milliseconds(), n.logFolder())
 		}
 		if wait := time.Duration(n.ProcessorWaitMicroseconds) * time.Microsecond; wait >= longProcessorWait && !n.isSilent() {
 			s.note("node %s gets too little processor time: a write to its log waits %d ms for it, which slows pushes and elections: "+
-				"raise its CPU limit, or take other work off its machine (docs/requirements.md)", n.ID, wait.Milliseconds())
+				"raise its CPU limit, or take other work off its machine (docs/requirements.md#slow-disks)", n.ID, wait.Milliseconds())
 		}
 	}
 }
@@ -128,12 +131,12 @@ func (s *Status) judgeDisks() {
 // healthOrder has the values of Health, from good to bad.
 var healthOrder = []Health{HealthOK, HealthDegraded, HealthReadOnly, HealthLosing}
 
-// worsen adds a problem. The worst one sets the health.
-func (s *Status) worsen(health Health, format string, args ...any) {
+// worsen adds a problem, with the section of the manual that explains it. The worst one sets the health.
+func (s *Status) worsen(health Health, section, format string, args ...any) {
 	if slices.Index(healthOrder, health) > slices.Index(healthOrder, s.Health) {
 		s.Health = health
 	}
-	s.Problems = append(s.Problems, fmt.Sprintf(format, args...))
+	s.Problems = append(s.Problems, cite.Manual(fmt.Sprintf(format, args...), section))
 }
 
 // note adds what is worth knowing, but does not affect the health.
@@ -170,7 +173,7 @@ func (s *Status) noteRecovery(recoveries []*atoll.Recovery) {
 		return
 	}
 	last := recoveries[len(recoveries)-1]
-	s.Notes = append(s.Notes, fmt.Sprintf("the cluster was recovered on %s: on nodes that have not been back since, run 'atoll recover --rejoin' before you start them",
+	s.Notes = append(s.Notes, fmt.Sprintf("the cluster was recovered on %s: on nodes that have not been back since, run 'atoll cluster recover --rejoin' before you start them",
 		time.UnixMilli(last.RecoveredUnixMs).Format(time.DateTime)))
 }
 
@@ -220,7 +223,7 @@ func (n NodeStatus) seen() string {
 // drainNote describes the progress of a drain.
 func (n NodeStatus) drainNote() string {
 	if n.Shards == 0 {
-		return fmt.Sprintf("node %s is empty: 'atoll remove %s' takes it out of the cluster", n.ID, n.ID)
+		return fmt.Sprintf("node %s is empty: 'atoll node remove %s' takes it out of the cluster", n.ID, n.ID)
 	}
 	return fmt.Sprintf("node %s is draining: %d shards with %s left", n.ID, n.Shards, policy.FormatBytes(n.ShardBytes))
 }

@@ -90,7 +90,7 @@ func TestJudge(t *testing.T) {
 				{ID: "n1", Leader: true, State: StateDraining, Draining: true, FreeBytes: 1, Shards: 7, ShardBytes: 70},
 				{ID: "n2", State: StateDraining, Draining: true, FreeBytes: 1},
 			}},
-			want: HealthOK, notes: []string{"n1 is draining: 7 shards", "n2 is empty: 'atoll remove n2'"},
+			want: HealthOK, notes: []string{"n1 is draining: 7 shards", "n2 is empty: 'atoll node remove n2'"},
 		},
 	} {
 		test.status.judge(situation{writes: test.writes, downAfter: 5 * time.Minute})

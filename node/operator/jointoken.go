@@ -98,7 +98,7 @@ func (o *Operations) RevokeJoinToken(ctx context.Context, id string) error {
 	}
 	err := o.Store.DeleteJoinToken(ctx, id)
 	if errors.Is(err, metadata.ErrJoinToken) {
-		err = trail.RefuseTyped("there is no join token with the id ", id, ": 'atoll token list' shows all")
+		err = trail.RefuseTyped("there is no join token with the id ", id, ": 'atoll node token list' shows all")
 	}
 	o.RecordChange(ctx, "token revoke", id, "", err)
 	return err
@@ -124,7 +124,7 @@ func (o *Operations) createToken(ctx context.Context, request JoinTokenRequest) 
 		return nil, err
 	}
 	if identity.RotationOf(o.Store.LocalAuthority()) == identity.RotationSpreading {
-		return nil, socket.Refusal("the certificate authority is being rotated, which would void the token: wait until 'atoll ca status' shows that the new CA signs")
+		return nil, socket.Refusal("the certificate authority is being rotated, which would void the token: wait until 'atoll cluster ca status' shows that the new CA signs")
 	}
 	token := identity.NewToken(identity.HashOf(authority.Signer()))
 	now := o.Peers.Now()

@@ -133,7 +133,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 	status.noteCollect(o.heartbeats())
 	status.noteStateFiles()
 	if state := identity.RotationOf(o.Store.LocalAuthority()); state != identity.RotationSettled {
-		status.Notes = append(status.Notes, fmt.Sprintf("the nodes' certificate authority is being rotated (%s): 'atoll ca status' shows the progress", state))
+		status.Notes = append(status.Notes, fmt.Sprintf("the nodes' certificate authority is being rotated (%s): 'atoll cluster ca status' shows the progress", state))
 	}
 	status.Notes = slices.Concat(status.Notes, o.ProxyNotes.Texts(), o.TracingNotes(), o.SecretNotes())
 	record, err := o.Store.RegistryCertificate()
@@ -141,7 +141,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 		return nil, err
 	}
 	if problem := o.RestoreProblem(); problem != "" {
-		status.worsen(HealthDegraded, "%s", problem)
+		status.worsen(HealthDegraded, seeRestore, "%s", problem)
 	}
 	status.Backups, _ = backupsOf(status.Nodes, o.heartbeats())
 	if o.Addresses != nil {

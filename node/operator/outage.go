@@ -70,7 +70,7 @@ func (v votes) needed() int { return v.seats/2 + 1 }
 // hasQuorum reports whether the node is in contact with a quorum; writes is as in situation.
 func (v votes) hasQuorum(writes error) bool { return v.led && !errors.Is(writes, ErrNoMajority) }
 
-// canContinue reports whether there would be a quorum with the nodes that are rolled back, as after 'atoll continue'.
+// canContinue reports whether there would be a quorum with the nodes that are rolled back, as after 'atoll cluster continue'.
 func (v votes) canContinue() bool {
 	return len(v.rolledBack) > 0 && v.present+len(v.rolledBack) >= v.needed()
 }
@@ -102,24 +102,24 @@ func (s *Status) judgeQuorum(in situation, v votes) {
 	const cannot = "this node can't serve %s: %v"
 	switch {
 	case !errors.Is(why, ErrNoMajority):
-		s.worsen(health, cannot, what, why)
+		s.worsen(health, seeQuorum, cannot, what, why)
 	case s.Works.Quorum || v.isElecting(in):
 	case v.present < v.needed() && len(v.silent) > 0 && !v.canContinue():
-		s.worsen(health, cannot+": it reaches %d of %d voters, and needs %d: %s; if they run, this node is cut off: check its network; "+
-			"if they are gone for good, see docs/recover.md", what, why, v.present, v.seats, v.needed(), s.quorumRemedy(v))
+		s.worsen(health, seeQuorum, cannot+": it reaches %d of %d voters, and needs %d: %s; if they run, this node is cut off: check its network; "+
+			"if they are gone for good, see docs/recover.md#recover-from-a-lost-quorum", what, why, v.present, v.seats, v.needed(), s.quorumRemedy(v))
 	default:
-		s.worsen(health, cannot+": %s", what, why, s.quorumRemedy(v))
+		s.worsen(health, seeQuorum, cannot+": %s", what, why, s.quorumRemedy(v))
 	}
 }
 
 // judgeUnreadable adds the blobs that can't be read, and how to get them back.
 func (s *Status) judgeUnreadable() {
 	if gone := s.Blobs.gone(); gone > 0 {
-		s.worsen(HealthLosing, "%d blobs are lost, since too many of their shards are gone or damaged: push them again or restore them "+
+		s.worsen(HealthLosing, seeLostBlobs, "%d blobs are lost, since too many of their shards are gone or damaged: push them again or restore them "+
 			"from a backup; to give their images up, run 'atoll delete --forever'", gone)
 	}
 	if s.Blobs.OutOfReach > 0 {
-		s.worsen(HealthLosing, "%d blobs are out of reach, but not gone while their nodes keep their disks: %s, and don't wipe or remove "+
+		s.worsen(HealthLosing, seeOutage, "%d blobs are out of reach, but not gone while their nodes keep their disks: %s, and don't wipe or remove "+
 			"a node before that", s.Blobs.OutOfReach, s.reachRemedy())
 	}
 }
@@ -127,7 +127,7 @@ func (s *Status) judgeUnreadable() {
 // judgeLinks adds the broken links between nodes that answer.
 func (s *Status) judgeLinks() {
 	for _, link := range s.brokenLinks() {
-		s.worsen(HealthDegraded, "a broken link separates %s, although they run: check the network and the firewalls between their cluster ports", link)
+		s.worsen(HealthDegraded, seeNetwork, "a broken link separates %s, although they run: check the network and the firewalls between their cluster ports", link)
 	}
 }
 
@@ -153,7 +153,7 @@ func (s *Status) judgeUnready(in situation) {
 	}
 	for _, n := range s.Nodes {
 		if n.unready && !n.RolledBack {
-			s.worsen(HealthDegraded, "node %s answers, but stays unready, so it serves no tags or pushes and counts for no quorum: "+
+			s.worsen(HealthDegraded, seeNodeAddress, "node %s answers, but stays unready, so it serves no tags or pushes and counts for no quorum: "+
 				"'atoll status' on its machine says why", n.ID)
 		}
 	}
@@ -166,7 +166,7 @@ func (s *Status) judgeAway(in situation) {
 		if len(all) > 1 && !slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool {
 			return n.Zone == zone && (!n.isSilent() || n.runs || n.MaintenanceUntil != nil)
 		}) {
-			s.worsen(HealthDegraded, "no node of zone %s answers (%s): check its power and network", zone, strings.Join(all, ", "))
+			s.worsen(HealthDegraded, seeZoneAway, "no node of zone %s answers (%s): check its power and network", zone, strings.Join(all, ", "))
 		}
 	}
 	for _, n := range s.Nodes {
@@ -175,14 +175,14 @@ func (s *Status) judgeAway(in situation) {
 		case n.MaintenanceUntil != nil:
 			s.noteMaintenance(n)
 		case n.State == StateDown && !n.isSilent():
-			s.worsen(HealthDegraded, "node %s answers again, but counts as down until a quorum has recorded that", n.ID)
+			s.worsen(HealthDegraded, seeNodeAway, "node %s answers again, but counts as down until a quorum has recorded that", n.ID)
 		case (n.SetAside || n.losesPackets) && n.State == StateUnreachable: // It runs, and has a problem that says what is wrong.
 		case n.runs:
-			s.worsen(HealthDegraded, "node %s does not answer this node, %s, but answers others: mend the link to it", n.ID, n.seen())
+			s.worsen(HealthDegraded, seeNodeAway, "node %s does not answer this node, %s, but answers others: mend the link to it", n.ID, n.seen())
 		case n.State == StateUnreachable:
-			s.worsen(HealthDegraded, "node %s does not answer, %s: %s", n.ID, n.seen(), s.awayRemedy(n, in))
+			s.worsen(HealthDegraded, seeNodeAway, "node %s does not answer, %s: %s", n.ID, n.seen(), s.awayRemedy(n, in))
 		case n.State == StateDown:
-			s.worsen(HealthDegraded, "node %s is down, %s: %s", n.ID, n.seen(), s.awayRemedy(n, in))
+			s.worsen(HealthDegraded, seeNodeAway, "node %s is down, %s: %s", n.ID, n.seen(), s.awayRemedy(n, in))
 		}
 	}
 }

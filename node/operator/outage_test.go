@@ -72,7 +72,7 @@ var outages = []struct {
 		in: situation{writes: errCutOff, placement: tooFew}, health: HealthLosing, condition: "unavailable",
 		summary: "without a quorum, tags and pushes fail at this node; pulls by digest work, except for 10 blobs that are out of reach; " +
 			"no blob is known to be gone",
-		remedy: "start n2 and n3 again", problem: "reaches 1 of 3 voters", never: "rebuilt|lost|atoll remove|progress",
+		remedy: "start n2 and n3 again", problem: "reaches 1 of 3 voters", never: "rebuilt|lost|atoll node remove|progress",
 	},
 	{
 		name: "two of three are away, and readiness lags behind", nodes: "_ _- _-", in: situation{placement: tooFew},
@@ -94,7 +94,7 @@ var outages = []struct {
 		name: "a quorum, but too few shards", nodes: "_* _ _ _x _x", blobs: BlobCounts{Lost: 2, OutOfReach: 2},
 		health: HealthLosing, condition: "partly-available",
 		summary: "pushes work; pulls work, except for 2 blobs that are out of reach; no blob is known to be gone",
-		remedy:  "start n4 and n5 again", problem: "don't wipe or remove", never: "being rebuilt|atoll remove",
+		remedy:  "start n4 and n5 again", problem: "don't wipe or remove", never: "being rebuilt|atoll node remove",
 	},
 	{
 		name: "some blobs are gone, and others out of reach", nodes: "_* _ _-", blobs: BlobCounts{Lost: 3, OutOfReach: 2},
@@ -103,7 +103,7 @@ var outages = []struct {
 	},
 	{
 		name: "blobs are gone", nodes: "_* _ _", blobs: BlobCounts{Lost: 3},
-		health: HealthLosing, condition: "losing", summary: "pushes work; pulls work, except for 3 blobs that are gone", remedy: "run 'atoll verify'",
+		health: HealthLosing, condition: "losing", summary: "pushes work; pulls work, except for 3 blobs that are gone", remedy: "run 'atoll cluster verify'",
 	},
 	{
 		name: "one data node and a witness are left", nodes: "a* bx cw", blobs: BlobCounts{Degraded: 2}, in: situation{placement: tooFew},
@@ -125,28 +125,28 @@ var outages = []struct {
 	{
 		name: "a rolled-back node waits for a silent one", nodes: "_- _r _", in: situation{writes: errCutOff},
 		health: HealthReadOnly, condition: "unavailable", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
-		remedy:  "start n1 again, with the same data; if that is impossible for good, run 'atoll continue --without n1' on the machine of n2",
-		problem: "it waits for n1", never: "recover",
+		remedy:  "start n1 again, with the same data; if that is impossible for good, run 'atoll cluster continue --without n1' on the machine of n2",
+		problem: "it waits for n1", never: "cluster recover|lost-quorum",
 	},
 	{
 		name: "it waits for two", nodes: "_- _r _ _ _-", in: situation{writes: errCutOff},
 		health: HealthReadOnly, condition: "unavailable", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
-		remedy: "start n1 and n5 again", problem: "'atoll continue --without n1,n5'",
+		remedy: "start n1 and n5 again", problem: "'atoll cluster continue --without n1,n5'",
 	},
 	{
 		name: "too few answer to continue", nodes: "_- _r _-", in: situation{writes: errCutOff},
 		health: HealthReadOnly, condition: "unavailable", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
-		remedy: "start n1 and n3 again", problem: "docs/recover.md", never: "atoll continue",
+		remedy: "start n1 and n3 again", problem: "docs/recover.md", never: "atoll cluster continue",
 	},
 	{
 		name: "a node has lost writes", nodes: "_x! _* _",
 		health: HealthDegraded, condition: "needs-rescue", summary: "pulls and pushes work",
-		remedy: "run 'atoll rescue' on the machine of n1", problem: "n1 has stopped", never: "start it|atoll remove|empty data folder",
+		remedy: "run 'atoll node rescue' on the machine of n1", problem: "n1 has stopped", never: "start it|atoll node remove|empty data folder",
 	},
 	{
 		name: "a quorum comes before a rescue", nodes: "_x! _- _", in: situation{writes: errCutOff},
 		health: HealthReadOnly, condition: "needs-rescue", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
-		remedy: "start n2 again", problem: "atoll rescue",
+		remedy: "start n2 again", problem: "atoll node rescue",
 	},
 	{
 		name: "a node stays unready", nodes: "_* _u _",

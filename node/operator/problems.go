@@ -25,7 +25,7 @@ const (
 // there.
 func (s *Status) judgeOwn(warnings []error, followed map[string]Follower, certificates gateway.Certificates, record *atoll.RegistryCertificate) {
 	for _, warning := range warnings {
-		s.worsen(HealthDegraded, "fault in this node's configuration: %v", warning)
+		s.worsen(HealthDegraded, seeSettings, "fault in this node's configuration: %v", warning)
 	}
 	s.judgeFiles(followed)
 	if certificates != nil {
@@ -41,7 +41,7 @@ func (s *Status) noteAlone(records []*atoll.Node, join []string) {
 	}
 	others := slices.DeleteFunc(slices.Clone(join), func(address string) bool { return address == records[0].GetClusterAddress() })
 	if len(others) > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("this node is a cluster of its own, although join names %s: if those are new, start them with a token from 'atoll token create'; "+
+		s.Notes = append(s.Notes, fmt.Sprintf("this node is a cluster of its own, although join names %s: if those are new, start them with a token from 'atoll node token create'; "+
 			"if they have a cluster already, stop this node, move its data away, and start it with a token of theirs and without bootstrap", strings.Join(others, ", ")))
 	}
 }
@@ -74,12 +74,14 @@ type LoginSource struct {
 func (s *Status) judgeLogins(sources []LoginSource) {
 	for _, source := range sources {
 		if fault := source.Fault(); fault != "" && source.Misconfigured != nil && source.Misconfigured() {
-			s.worsen(HealthDegraded, "users of %s can't log in at this node, because of a mistake in the settings: %s", source.Name, fault)
+			s.worsen(HealthDegraded, seeLogins, "users of %s can't log in at this node, because of a mistake in the settings: %s", source.Name, fault)
 		} else if fault != "" {
-			s.worsen(HealthDegraded, "users of %s can't log in at this node: %s: check its servers and the settings of %s, for example with 'atoll config check'", source.Name, fault, source.Setting)
+			s.worsen(HealthDegraded, seeLogins, "users of %s can't log in at this node: %s: check its servers and the settings of %s, for example with 'atoll config check'",
+				source.Name, fault, source.Setting)
 		}
 		if source.Findings != nil {
-			s.judgeFindings(source.Findings())
+			problems, notes := source.Findings()
+			s.judgeFindings(seeLogins, problems, notes)
 		}
 	}
 }
@@ -90,13 +92,13 @@ func (s *Status) judgeCapabilities(ctx context.Context, ask func(context.Context
 		return nil
 	}
 	problems, notes, err := ask(ctx)
-	s.judgeFindings(problems, notes)
+	s.judgeFindings(seeStatus, problems, notes)
 	return err
 }
 
-func (s *Status) judgeFindings(problems, notes []string) {
+func (s *Status) judgeFindings(section string, problems, notes []string) {
 	for _, problem := range problems {
-		s.worsen(HealthDegraded, "%s", problem)
+		s.worsen(HealthDegraded, section, "%s", problem)
 	}
 	s.Notes = append(s.Notes, notes...)
 }
@@ -109,7 +111,7 @@ func (s *Status) judgeOthers(heartbeats map[string]*atoll.HeartbeatResponse) {
 			continue
 		}
 		for _, problem := range heartbeats[name].GetProblems() {
-			s.worsen(HealthDegraded, "node %s reports: %s", name, problem)
+			s.worsen(HealthDegraded, seeOtherNode, "node %s reports: %s", name, problem)
 		}
 		for _, note := range heartbeats[name].GetNotes() {
 			s.Notes = append(s.Notes, fmt.Sprintf("node %s reports: %s", name, note))
@@ -122,7 +124,8 @@ func (s *Status) judgeOthers(heartbeats map[string]*atoll.HeartbeatResponse) {
 func (s *Status) judgeFiles(followed map[string]Follower) {
 	for _, setting := range slices.Sorted(maps.Keys(followed)) {
 		if problem := followed[setting].Problem(); problem != "" {
-			s.worsen(HealthDegraded, "this node can't use the new file of %s and keeps using the old one: replace it, or the node won't start again: %s", setting, problem)
+			s.worsen(HealthDegraded, seeSettings, "this node can't use the new file of %s and keeps using the old one: replace it, or the node won't start again: %s",
+				setting, problem)
 		}
 	}
 }
@@ -163,6 +166,7 @@ func (s *Status) judgeConfig(configFault *ConfigFault) {
 		s.Notes = append(s.Notes, "restart this node to apply its changed settings: "+strings.Join(*keys, ", "))
 	}
 	if why := configFault.text.Load(); why != nil {
-		s.worsen(HealthDegraded, "this node can't use its new configuration and keeps using the old one: fix it and send SIGHUP, or the node won't start again: %s", *why)
+		s.worsen(HealthDegraded, seeSettings, "this node can't use its new configuration and keeps using the old one: fix it and send SIGHUP, or the node won't start again: %s",
+			*why)
 	}
 }

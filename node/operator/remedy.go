@@ -26,7 +26,7 @@ func (s *Status) remedy(in situation) string {
 	case in.placement != nil:
 		return s.placementRemedy(in)
 	case s.Blobs.gone() > 0:
-		return "run 'atoll verify' for a list of what is lost, and push it again or restore it from a backup"
+		return "run 'atoll cluster verify' for a list of what is lost, and push it again or restore it from a backup"
 	case slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.unready || n.runs }):
 		return s.linkRemedy()
 	}
@@ -50,7 +50,7 @@ func (s *Status) quorumRemedy(v votes) string {
 		return "wait: all voters answer, so they will elect the one with the most complete log; if that takes more than a minute, the log of a node that was not rolled back says what to do"
 	case v.canContinue():
 		away := s.namesOf(func(n NodeStatus) bool { return n.hasSeat() && n.isSilent() })
-		return fmt.Sprintf("%s; if that is impossible for good, run 'atoll continue --without %s' on the machine of %s",
+		return fmt.Sprintf("%s; if that is impossible for good, run 'atoll cluster continue --without %s' on the machine of %s",
 			s.bringBack(v.silent), strings.Join(away, ","), v.rolledBack[0])
 	}
 	return s.bringBack(v.silent)
@@ -62,7 +62,7 @@ func (s *Status) rescueRemedy() string {
 	if len(stopped) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("run 'atoll rescue' on the machine of %s (docs/rescue.md)", listOf(stopped, "and of"))
+	return fmt.Sprintf("run 'atoll node rescue' on the machine of %s (docs/recover.md#rescue-lost-writes)", listOf(stopped, "and of"))
 }
 
 // reachRemedy says how to read the blobs that are out of reach.
@@ -79,7 +79,7 @@ func (s *Status) placementRemedy(in situation) string {
 		if filled := s.namesOf(func(n NodeStatus) bool { return n.filledByOthers }); len(filled) > 0 {
 			return fmt.Sprintf("delete files of other programs on %s, or enlarge the disks", listOf(filled, "and"))
 		}
-		return "add nodes or space, or delete images forever and run 'atoll gc --skip-grace'"
+		return "add nodes or space, or delete images forever and run 'atoll cluster gc --skip-grace'"
 	}
 	if silent := s.namesOf(func(n NodeStatus) bool { return n.isSilent() && !n.Witness && n.LostWrites == nil }); len(silent) > 0 {
 		return s.bringBack(silent) + ", or add nodes"
@@ -94,14 +94,14 @@ func (s *Status) waitingRemedy(reason string) string {
 		return fmt.Sprintf("bring zone %s back, or remove its nodes if it is gone for good", zones[at])
 	}
 	if reason == upkeep.WaitsAfterFailures {
-		return "'atoll repair' shows the last error"
+		return "'atoll cluster repair' shows the last error"
 	}
 	var steps []string
 	if down := s.namesOf(func(n NodeStatus) bool { return n.isSilent() && n.Shards > 0 }); len(down) > 0 {
 		steps = append(steps, "bring "+listOf(down, "and")+" back")
 	}
 	if draining := s.namesOf(func(n NodeStatus) bool { return n.Draining }); len(draining) > 0 {
-		steps = append(steps, fmt.Sprintf("end a drain with 'atoll drain %s --cancel'", draining[0]))
+		steps = append(steps, fmt.Sprintf("end a drain with 'atoll node drain %s --cancel'", draining[0]))
 	}
 	if reason != upkeep.WaitsForRoom || s.Space == nil || s.Space.MissingBytes == 0 {
 		return listOf(append(steps, "add nodes or space"), "or")
@@ -140,7 +140,7 @@ func (s *Status) bringBack(names []string) string {
 // happen, and advises to give a node up only if no data depends on it.
 func (s *Status) awayRemedy(n NodeStatus, in situation) string {
 	const start = "start it again"
-	options := fmt.Sprintf("%s, replace it by one of the same name with an empty data folder, or run 'atoll remove %s'", start, n.ID)
+	options := fmt.Sprintf("%s, replace it by one of the same name with an empty data folder, or run 'atoll node remove %s'", start, n.ID)
 	switch {
 	case !s.Works.Quorum:
 		return start

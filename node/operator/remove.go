@@ -174,8 +174,8 @@ func (o *Operations) removalCase(member *atoll.Node) (removalCase, error) {
 func (c removalCase) refusal(force bool) string {
 	switch {
 	case c.lostWrites && !force:
-		return fmt.Sprintf("node %s has acknowledged tags and images that the cluster has lost: run 'atoll rescue' with its configuration "+
-			"on its machine (docs/rescue.md), or give them up for good with --force", c.name)
+		return fmt.Sprintf("node %s has acknowledged tags and images that the cluster has lost: run 'atoll node rescue' with its configuration "+
+			"on its machine (docs/recover.md#rescue-lost-writes), or give them up for good with --force", c.name)
 	case c.voters == 0:
 		return fmt.Sprintf("node %s is the only voter: the cluster can't exist without it", c.name)
 	case c.onlyWitnesses:
@@ -184,9 +184,9 @@ func (c removalCase) refusal(force bool) string {
 		return fmt.Sprintf("of the %d other voters only %d answer, so the cluster would lose its quorum without node %s: start them again, or first remove those that are gone for good",
 			c.voters, c.answering, c.name)
 	case c.alive && c.shards > 0 && c.draining && !force:
-		return fmt.Sprintf("node %s is alive and still holds %d shards: 'atoll drain %s --wait' waits until it is empty", c.name, c.shards, c.name)
+		return fmt.Sprintf("node %s is alive and still holds %d shards: 'atoll node drain %s --wait' waits until it is empty", c.name, c.shards, c.name)
 	case c.alive && c.shards > 0 && !force:
-		return fmt.Sprintf("node %s is alive and holds %d shards: run 'atoll drain %s --wait' first", c.name, c.shards, c.name)
+		return fmt.Sprintf("node %s is alive and holds %d shards: run 'atoll node drain %s --wait' first", c.name, c.shards, c.name)
 	}
 	return ""
 }

@@ -82,7 +82,7 @@ func (s *Status) noteStateFiles() {
 		if file.Compacting {
 			note("node %s is compacting its state", n.ID)
 		} else if file.CompactionError != "" {
-			note("the last compaction of node %s has failed, and 'atoll gc --compact' tries again: %s", n.ID, file.CompactionError)
+			note("the last compaction of node %s has failed, and 'atoll cluster gc --compact' tries again: %s", n.ID, file.CompactionError)
 		}
 	}
 }

@@ -103,7 +103,7 @@ func (o *Operations) checkAbsence(ctx context.Context, absent *atoll.Node) (*Sto
 		case len(check.Reasons) > 0: // Those have to go first.
 			object(unreadable, losses.Blobs, losses.Uploads)
 		default:
-			object(unreadable+": 'atoll repair' shows the progress of their repair", losses.Blobs, losses.Uploads)
+			object(unreadable+": 'atoll cluster repair' shows the progress of their repair", losses.Blobs, losses.Uploads)
 		}
 	}
 	return check, nil

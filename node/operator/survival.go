@@ -234,16 +234,16 @@ func (s *Status) judgeZones(p prospects) {
 	}
 	switch {
 	case p.setting == atoll.Redundancy_REDUNDANCY_ZONE && !protection.Zones:
-		s.worsen(HealthDegraded, "the setting redundancy is zone, but blobs are not protected against the loss of a zone, since %s: "+
-			"see docs/zones.md, or run 'atoll settings set redundancy auto'", protection.Why)
+		s.worsen(HealthDegraded, seeRedundancy, "the setting redundancy is zone, but blobs are not protected against the loss of a zone, since %s: "+
+			"see docs/requirements.md#zones, or run 'atoll cluster settings set redundancy auto'", protection.Why)
 	case p.setting == atoll.Redundancy_REDUNDANCY_NODE:
 		return
 	case !protection.Zones && protection.ZoneData > 0 && len(zoneless) == 0:
-		s.note("blobs are not protected against the loss of a zone, since %s: with 'atoll settings set redundancy zone' they are, "+
+		s.note("blobs are not protected against the loss of a zone, since %s: with 'atoll cluster settings set redundancy zone' they are, "+
 			"and take %.3g times their size instead of %.3g", protection.Why, protection.ZoneFactor(), protection.Factor())
 	}
 	if len(zoneless) == 0 && places(p.nodes) == 2 {
-		s.note("with two zones, the loss of one of them ends the quorum: run a witness at a third place (docs/witness.md)")
+		s.note("with two zones, the loss of one of them ends the quorum: run a witness at a third place (docs/requirements.md#two-rooms-and-a-witness)")
 	}
 }
 
@@ -287,13 +287,13 @@ func (s *Status) judgeConvergence(p prospects, settings *atoll.Settings) {
 	switch requested := settings.GetReencode(); {
 	case thin == 0:
 	case !requested && s.Level < convergeLevel:
-		s.note(lack+"'atoll rebalance --reencode' converts them", thin)
+		s.note(lack+"'atoll cluster rebalance --reencode' converts them", thin)
 	case !requested && settings.GetRebalancePaused():
-		s.worsen(HealthDegraded, lack+"their conversion is paused: run 'atoll rebalance --resume'", thin)
+		s.worsen(HealthDegraded, seeSurvival, lack+"their conversion is paused: run 'atoll cluster rebalance --resume'", thin)
 	case len(s.Waiting) > 0: // That is a problem of its own.
 		s.note(lack+"they are converted as far as that is possible", thin)
 	default:
-		s.note(lack+"they are being converted, and 'atoll repair' shows the progress", thin)
+		s.note(lack+"they are being converted, and 'atoll cluster repair' shows the progress", thin)
 	}
 }
 

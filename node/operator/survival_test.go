@@ -78,7 +78,7 @@ func TestThinExtentsAreAProblemUnlessTheyConverge(t *testing.T) {
 		said     string
 	}{
 		{"_* _ _ _ _", convergeLevel, nil, HealthOK, "they are being converted"},
-		{"_* _ _ _ _", convergeLevel - 1, nil, HealthOK, "'atoll rebalance --reencode' converts them"},
+		{"_* _ _ _ _", convergeLevel - 1, nil, HealthOK, "'atoll cluster rebalance --reencode' converts them"},
 		{"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true}, HealthDegraded, "their conversion is paused"},
 		{"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true, Reencode: true}, HealthOK, "they are being converted"},
 		{"_* _ _ _ _-", convergeLevel, &atoll.Settings{RebalancePaused: true}, HealthDegraded, "their conversion is paused"},

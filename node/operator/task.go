@@ -103,7 +103,7 @@ func (o *Operations) StartVerify(ctx context.Context, bytesPerSecond uint64) (*T
 func (o *Operations) StartTask(ctx context.Context, kind, about string, work task.Work) (*Task, error) {
 	record, err := o.Tasks.Start(kind, api.CallerOf(ctx).Name(), work)
 	if errors.Is(err, task.ErrTooMany) {
-		return nil, socket.Refusal(fmt.Sprintf("node %s can't start another task: %v: wait, or end one with 'atoll task end'", o.Self.Name, err))
+		return nil, socket.Refusal(fmt.Sprintf("node %s can't start another task: %v: wait, or end one with 'atoll cluster task end'", o.Self.Name, err))
 	}
 	if err != nil {
 		return nil, err
@@ -227,7 +227,7 @@ func onNodeOf[T any](ctx context.Context, o *Operations, id string, do func(ctx 
 	name := task.NodeOf(id)
 	member, err := o.member(name)
 	if err != nil {
-		return answer, &api.Error{Status: http.StatusNotFound, Code: CodeTaskUnknown, Message: "there is no such task: 'atoll task list' shows all"}
+		return answer, &api.Error{Status: http.StatusNotFound, Code: CodeTaskUnknown, Message: "there is no such task: 'atoll cluster task list' shows all"}
 	}
 	answer, err = do(ctx, member)
 	switch {

@@ -49,7 +49,7 @@ func (r *Recovery) recoverLog(last func() ([]byte, error), done func(step string
 		}
 		if !metadata.HasEntry(r.refusable, entry) {
 			return fmt.Errorf("%w; the state is intact, so this is a bug in atoll: if another node has applied log index %d, recover that node; "+
-				"otherwise run 'atoll recover --yes --refuse %s'", r.machine.Halted(), entry.GetIndex(), name)
+				"otherwise run 'atoll cluster recover --yes --refuse %s'", r.machine.Halted(), entry.GetIndex(), name)
 		}
 		if err := r.machine.RefuseEntry(entry); err != nil {
 			return err

@@ -90,7 +90,7 @@ func (r *Recovery) Survey(ctx context.Context, rejoin bool) (*Survey, error) {
 
 // untrustedAdvice is what to do about a node that runs but can't be talked to.
 const untrustedAdvice = "one of the two rejects the other's certificate, which has expired, or whose CA was replaced: " +
-	"start this node once, with a token from 'atoll token create --member NAME' there if its log asks for one"
+	"start this node once, with a token from 'atoll node token create --member NAME' there if its log asks for one"
 
 // surveyNodes describes the nodes of the cluster, as this one knows it.
 func (r *Recovery) surveyNodes(answers map[string]*atoll.IdentifyResponse, untrusted []string, members []consensus.Member) []SurveyNode {
@@ -157,7 +157,7 @@ func (r *Recovery) judgeRecover(s *Survey, answers map[string]*atoll.IdentifyRes
 		case answer.ClusterId == s.Cluster:
 			problem("node %s at %s runs: if most voters can run, start them, and the cluster works again; if not, stop that node first", answer.Name, address)
 		case r.goesOn(answer):
-			problem("the cluster was already recovered, as cluster %s, according to node %s: run 'atoll recover --rejoin' here", answer.ClusterId, answer.Name)
+			problem("the cluster was already recovered, as cluster %s, according to node %s: run 'atoll cluster recover --rejoin' here", answer.ClusterId, answer.Name)
 		}
 	}
 	voters := slices.DeleteFunc(slices.Clone(s.Nodes), func(n SurveyNode) bool { return !n.Voter })
@@ -190,7 +190,7 @@ func (r *Recovery) judgeRejoin(s *Survey, answers map[string]*atoll.IdentifyResp
 		}
 	}
 	if s.Recovered == nil {
-		problem("no node answers from a cluster that was recovered from this node's, cluster %s: recover one node with 'atoll recover' and start it first; asked were %s",
+		problem("no node answers from a cluster that was recovered from this node's, cluster %s: recover one node with 'atoll cluster recover' and start it first; asked were %s",
 			s.Cluster, strings.Join(r.addresses(), ", "))
 		if len(untrusted) > 0 {
 			problem("the nodes at %s run, but can't be asked: %s", strings.Join(untrusted, ", "), untrustedAdvice)

@@ -157,7 +157,7 @@ func (c *Config) validateFiles() (faults []error) {
 	}
 	for key, file := range map[string]string{"cluster.ca": c.Cluster.CA, "cluster.cert": c.Cluster.Cert, "cluster.key": c.Cluster.Key} {
 		if file == "" {
-			faults = append(faults, fmt.Errorf("%s: no file given: set all of cluster.ca, cluster.cert and cluster.key ('atoll certs' creates them), or none, and the cluster issues certificates itself", key))
+			faults = append(faults, fmt.Errorf("%s: no file given: set all of cluster.ca, cluster.cert and cluster.key ('atoll cluster certs' creates them), or none, and the cluster issues certificates itself", key))
 		}
 	}
 	return faults

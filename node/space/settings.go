@@ -205,7 +205,7 @@ func (k *Keeper) Set(ctx context.Context, name, value string) (Setting, error) {
 	trial := k.fields(alone)
 	i := slices.IndexFunc(trial, func(f field) bool { return f.Name == name })
 	if i < 0 {
-		return Setting{}, &api.Error{Status: http.StatusNotFound, Code: "setting_unknown", Message: fmt.Sprintf("the cluster has no setting %.40q: 'atoll settings list' shows all", name)}
+		return Setting{}, &api.Error{Status: http.StatusNotFound, Code: "setting_unknown", Message: fmt.Sprintf("the cluster has no setting %.40q: 'atoll cluster settings list' shows all", name)}
 	}
 	if err := trial[i].set(value); err != nil {
 		return Setting{}, api.Invalid("%s: %v", name, err)

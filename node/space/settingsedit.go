@@ -25,7 +25,7 @@ func (k *Keeper) Edit(s *proto.Settings, name, value string) error {
 			return f.set(value)
 		}
 	}
-	return fmt.Errorf("the cluster has no setting %.40q: 'atoll settings list' shows all", name)
+	return fmt.Errorf("the cluster has no setting %.40q: 'atoll cluster settings list' shows all", name)
 }
 
 // CheckTogether refuses a record whose settings don't fit together.

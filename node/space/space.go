@@ -68,7 +68,7 @@ func (k *Keeper) Notes() (notes []string) {
 			continue
 		}
 		if len(notes) == maxQuotaNotes {
-			notes = append(notes, "more quotas are nearly used up: 'atoll usage' shows all")
+			notes = append(notes, "more quotas are nearly used up: 'atoll repository usage' shows all")
 			break
 		}
 		notes = append(notes, quota.Describe(used)+": raise it in the policy, or delete images that have no immutable tag")

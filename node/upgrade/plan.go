@@ -68,7 +68,7 @@ func (p *Plan) Obstacles() (obstacles []string) {
 	for _, r := range p.Members {
 		switch {
 		case !r.Present:
-			obstacles = append(obstacles, fmt.Sprintf("node %s does not answer: start it, or remove it with 'atoll remove %s'", r.Name, r.Name))
+			obstacles = append(obstacles, fmt.Sprintf("node %s does not answer: start it, or remove it with 'atoll node remove %s'", r.Name, r.Name))
 		case !slices.Contains(r.Levels, next):
 			obstacles = append(obstacles, fmt.Sprintf("node %s does not know level %d: start it with the new release", r.Name, next))
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/reference"
 )
 
-// NewAccessCommand returns the command 'atoll access'.
+// NewAccessCommand returns the command 'atoll repository access'.
 func NewAccessCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
 		Use:   "access REPOSITORY",
@@ -25,8 +25,8 @@ func NewAccessCommand() *cobra.Command {
 permissions to, and the webhooks and mirrors that carry events or images out. The name
 of a project, or PROJECT/**, stands for all of its repositories. This is for operators,
 for the owners of the project, and for those with the admin permission there.`,
-		Example: `  atoll access payments/api
-  atoll access payments --json`,
+		Example: `  atoll repository access payments/api
+  atoll repository access payments --json`,
 		Args:    cobra.ExactArgs(1),
 		PreRunE: imagename.InLastArgument(reference.ToLook),
 		RunE: func(cmd *cobra.Command, args []string) error {

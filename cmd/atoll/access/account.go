@@ -141,9 +141,10 @@ func newAccountListCommand(kind string) *cobra.Command {
 // newAccountEnableCommand returns the enable command for a kind of accounts.
 func newAccountEnableCommand(kind string) *cobra.Command {
 	return cli.WithData(&cobra.Command{
-		Use:   "enable NAME",
-		Short: "Let a disabled " + kind + " log in again",
-		Args:  cobra.ExactArgs(1),
+		Use:     "enable NAME",
+		Short:   "Let a disabled " + kind + " log in again",
+		Example: "  atoll " + kind + " enable NAME",
+		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			answer, err := changeAccount(cmd, args[0], node.AccountChange{Kind: kind, Disabled: new(false)})
 			if err != nil {

@@ -16,8 +16,9 @@ import (
 // newAccountDisableCommand returns the disable command for a kind of accounts.
 func newAccountDisableCommand(kind string) *cobra.Command {
 	return asDeparture(kind, access.DepartDisable, &cobra.Command{
-		Short: "Keep a " + kind + " from logging in until it is enabled",
-		Long:  "Its tokens are revoked at once, on every node.",
+		Short:   "Keep a " + kind + " from logging in until it is enabled",
+		Long:    "Its tokens are revoked at once, on every node.",
+		Example: "  atoll " + kind + " disable NAME --dry-run",
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 )
 
-// NewGroupCommand returns the command 'atoll group'.
+// NewGroupCommand returns the command 'atoll policy group'.
 func NewGroupCommand() *cobra.Command {
 	return cli.NewGroup("group", "Show groups, and where they are used",
 		`A group exists once somebody is in it. 'atoll user groups' and 'atoll robot groups' put
@@ -24,7 +24,7 @@ func newGroupListCommand() *cobra.Command {
 		Short: "List the groups, with their size and their use",
 		Long: `List the groups of accounts and of recorded logins, and those that the policy and projects
 name. A group that nobody is in, or that nothing uses, is pointed out as a likely typo.`,
-		Example: "  atoll group list",
+		Example: "  atoll policy group list",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			columns := []string{"GROUP", "MEMBERS", "RULES", "PROJECTS", "WARNING"}

@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/node"
 )
 
-// NewKeysCommand returns the command 'atoll keys'.
+// NewKeysCommand returns the command 'atoll cluster keys'.
 func NewKeysCommand() *cobra.Command {
 	return cli.NewGroup("keys", "List all keys, and replace those that sign tokens and redirects",
 		`The cluster creates the keys of tokens and redirects itself, and adds new ones every 30 days.`, newKeysListCommand(), newKeysRotateCommand())
@@ -53,8 +53,8 @@ func newKeysRotateCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
 		Use:   "rotate",
 		Short: "Replace the keys of tokens and redirects now, which revokes all tokens",
-		Long: `Replace all keys that sign tokens and redirects, after a node's data folder or a backup's
-metadata may have leaked. All tokens and redirects become invalid at once, on every node:
+		Long: `Replace all keys that sign tokens and redirects, after a node's data folder
+may have leaked. All tokens and redirects become invalid at once, on every node:
 clients that store a token, such as docker, must log in again. Passwords and robots'
 secrets stay valid. With registry.tls.acme, a new registry certificate is ordered, too.`,
 		Args: cobra.NoArgs,
@@ -64,7 +64,7 @@ secrets stay valid. With registry.tls.acme, a new registry certificate is ordere
 				return err
 			}
 			return cli.Printf(cmd, rotated, "replaced the keys of tokens and redirects, and revoked all tokens; new ones are signed with key %d\n"+
-				"'atoll keys list' shows the other keys\n", rotated.TokenKey)
+				"'atoll cluster keys list' shows the other keys\n", rotated.TokenKey)
 		},
 	})
 }

@@ -135,9 +135,10 @@ func loginPassword(cmd *cobra.Command, question string, fromStdin bool) (node.Se
 // NewLogoutCommand returns the command 'atoll logout'.
 func NewLogoutCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "logout [URL]",
-		Short: "End the login to a registry, by default the last one",
-		Args:  cobra.MaximumNArgs(1),
+		Use:     "logout [URL]",
+		Short:   "End the login to a registry, by default the last one",
+		Args:    cobra.MaximumNArgs(1),
+		Example: "  atoll logout registry.example.net",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			server, err := remote.Last(), error(nil)
 			if len(args) > 0 {

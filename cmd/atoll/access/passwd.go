@@ -18,7 +18,7 @@ import (
 // maxPasswordsBytes bounds what is read for two passwords.
 const maxPasswordsBytes = 4 << 10
 
-// NewPasswdCommand returns the command 'atoll passwd'.
+// NewPasswdCommand returns the command 'atoll account passwd'.
 func NewPasswdCommand() *cobra.Command {
 	return cli.WithData(&cobra.Command{
 		Use: "passwd", Short: "Change your own password", Args: cobra.NoArgs,

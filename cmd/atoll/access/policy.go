@@ -33,10 +33,9 @@ are immutable, and which gates images must pass. docs/access.md describes its fo
 
 func newPolicyShowCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:        "show",
-		SuggestFor: []string{"get"},
-		Short:      "Print the policy",
-		Args:       cobra.NoArgs,
+		Use:   "show",
+		Short: "Print the policy",
+		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			current, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.Policy, error) {
 				return node.FetchPolicy(cmd.Context(), folder)

@@ -90,8 +90,9 @@ func newRobotRotateCommand() *cobra.Command {
 	var secret secretFile
 	keep := input.Lifetime(24 * time.Hour)
 	cmd := &cobra.Command{
-		Use:   "rotate NAME",
-		Short: "Give a robot a new secret, and let the old one expire",
+		Use:     "rotate NAME",
+		Example: "  atoll robot rotate ci --keep 24h",
+		Short:   "Give a robot a new secret, and let the old one expire",
 		Long: `Create a new secret and print it once. Older secrets stay valid for a day, or as long as
 --keep says, so that pipelines can switch without a gap. With --keep 0 they end at once,
 on every node.`,
@@ -116,8 +117,9 @@ on every node.`,
 
 func newRobotRevokeCommand() *cobra.Command {
 	return cli.WithData(&cobra.Command{
-		Use:   "revoke NAME SECRET-ID",
-		Short: "Revoke a robot's secret at once",
+		Use:     "revoke NAME SECRET-ID",
+		Example: "  atoll robot revoke ci 3f9a1c2e",
+		Short:   "Revoke a robot's secret at once",
 		Long: `Revoke a secret and its tokens at once, on every node. 'atoll robot list' shows the
 ids. An id is the beginning of the secret's SHA-256, so that you can identify a leaked
 secret with:  printf %s "$SECRET" | sha256sum

@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
@@ -17,18 +18,22 @@ import (
 
 var errNotLoggedIn = errors.New("this is about your own account: run 'atoll login', and name the registry with --server")
 
-// NewSecretCommand returns the command 'atoll secret'.
+// NewSecretCommand returns the command 'atoll account secret'.
 func NewSecretCommand() *cobra.Command {
-	commands := []*cobra.Command{newSecretAddCommand(), newSecretListCommand(), newSecretRevokeCommand()}
+	add := newSecretAddCommand()
+	commands := []*cobra.Command{add, newSecretListCommand(), newSecretRevokeCommand()}
 	for _, cmd := range commands {
 		cmd.PreRunE = func(*cobra.Command, []string) error {
 			_, err := ownRegistry(cli.Data(cmd))
 			return err
 		}
 	}
-	return cli.WithData(cli.NewGroup("secret", "Create, list and revoke your personal access tokens",
+	argument.ForFlag(add, "description")
+	group := cli.NewGroup("secret", "Create, list and revoke your personal access tokens",
 		`A personal secret replaces your password in a program, such as 'docker login'. It has
-your permissions. It is valid until it expires, you revoke it, or your password changes.`, commands...))
+your permissions. It is valid until it expires, you revoke it, or your password changes.`, commands...)
+	group.SuggestFor = []string{"token", "tokens"}
+	return cli.WithData(group)
 }
 
 // ownRegistry returns the registry that is asked. On a node's socket nobody has an account.
@@ -50,8 +55,8 @@ func newSecretAddCommand() *cobra.Command {
 	var days int
 	ttl := input.Lifetime(defaultSecretDays * day)
 	cmd := &cobra.Command{
-		Use: "add", Aliases: []string{"create"}, Short: "Create a personal secret and print it, once", Args: cobra.NoArgs,
-		Example: "  atoll secret add --description laptop --ttl 30d | docker login -u ann --password-stdin registry.example.net",
+		Use: "add [NAME]", Aliases: []string{"create"}, Short: "Create a personal access token and print it, once",
+		Example: "  atoll account secret add laptop --ttl 30d | docker login -u ann --password-stdin registry.example.net",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := cli.NotBoth(cmd, "ttl", "days"); err != nil {
 				return err
@@ -104,6 +109,7 @@ func newSecretListCommand() *cobra.Command {
 func newSecretRevokeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke ID", Short: "Revoke one of your personal secrets", Args: cobra.ExactArgs(1),
+		Example: "  atoll account secret revoke 3f9a1c2e",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := operator.SecretID(args[0])
 			if _, err := cli.Run(cmd, access.RevokeSecret, access.RevokeSecretInput{ID: id}); err != nil {

@@ -76,7 +76,8 @@ func newUserPasswordCommand() *cobra.Command {
 		Short: "Change a user's password",
 		Long: `Set a random password, which is printed once, or the one that is read with
 --password-stdin. The user's tokens are revoked at once, on every node.`,
-		Args: cobra.ExactArgs(1),
+		Args:    cobra.ExactArgs(1),
+		Example: "  atoll user passwd alice",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			password, err := readPassword(cmd.InOrStdin(), passwordStdin)
 			if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 )
 
-// NewWhoamiCommand returns the command 'atoll whoami'.
+// NewWhoamiCommand returns the command 'atoll account whoami'.
 func NewWhoamiCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
 		Use:   "whoami",
@@ -20,7 +20,7 @@ func NewWhoamiCommand() *cobra.Command {
 		Long: `Show your name as rules have it, how you have logged in, your groups, your roles in
 projects, and the rules that apply to you. 'atoll policy check REPOSITORY' shows what
 all this gives you in one repository.`,
-		Example: "  atoll whoami",
+		Example: "  atoll account whoami",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.Show(cmd, permissions.GetOwnPermissions, api.None{}, printWhoami)

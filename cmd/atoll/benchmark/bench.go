@@ -39,7 +39,7 @@ starts operations for --duration, and waits for those in progress, which count i
 p99 and max are exact. Failed operations count only as errors; the command fails if their
 share is above --max-error-rate. 1 GB is 10^9 bytes.`
 
-// NewCommand returns the command 'atoll bench'.
+// NewCommand returns the command 'atoll cluster bench'.
 func NewCommand() *cobra.Command {
 	var flags benchFlags
 	var registry bench.Registry
@@ -47,9 +47,9 @@ func NewCommand() *cobra.Command {
 		Use:   "bench WORKLOAD",
 		Short: "Measure a registry's speed, and its use of CPU and memory",
 		Long:  fmt.Sprintf(benchLong, benchWorkloads()),
-		Example: `  atoll bench pull --url http://127.0.0.1:5001 --url http://127.0.0.1:5002 --size 64MiB --clients 8
-  atoll bench push-stream --url http://127.0.0.1:5000 --size 1GiB --clients 1 --pids 4711,4712,4713
-  atoll bench pull --cold --before 'sync; echo 3 > /proc/sys/vm/drop_caches' --url http://127.0.0.1:5000`,
+		Example: `  atoll cluster bench pull --url http://127.0.0.1:5001 --url http://127.0.0.1:5002 --size 64MiB --clients 8
+  atoll cluster bench push-stream --url http://127.0.0.1:5000 --size 1GiB --clients 1 --pids 4711,4712,4713
+  atoll cluster bench pull --cold --before 'sync; echo 3 > /proc/sys/vm/drop_caches' --url http://127.0.0.1:5000`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			_, registry.Name, _ = strings.Cut(append(registry.URLs, registry.Static...)[0], "://")
@@ -75,7 +75,7 @@ func newBenchCompareCommand() *cobra.Command {
 		Short: "Compare two or more registries",
 		Long: `Alternate between registries (A B A B), so that changes on this machine affect all alike.
 The result is the median of the rounds and its ratio to the first registry's, with the lowest
-and highest ratio of a round. For the workloads see 'atoll bench'. A file can describe
+and highest ratio of a round. For the workloads see 'atoll cluster bench'. A file can describe
 registries in more detail than flags:
 
   - name: atoll
@@ -87,8 +87,8 @@ registries in more detail than flags:
   - name: nginx
     static: [http://127.0.0.1:8080/file]   # files of --size bytes, for pulls
     pids: [/run/nginx.pid]`,
-		Example: `  atoll bench compare pull --registry atoll=http://127.0.0.1:5001,http://127.0.0.1:5002 --registry other=http://127.0.0.1:6000
-  atoll bench compare push-put --size 64MiB --registries registries.yaml --turns 5 --json`,
+		Example: `  atoll cluster bench compare pull --registry atoll=http://127.0.0.1:5001,http://127.0.0.1:5002 --registry other=http://127.0.0.1:6000
+  atoll cluster bench compare push-put --size 64MiB --registries registries.yaml --turns 5 --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if flags.config.Registries, err = benchRegistries(registries, static, file); err != nil {

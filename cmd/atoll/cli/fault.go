@@ -12,15 +12,13 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 )
 
-// suggestFlag names the flag that may have been meant.
-func suggestFlag(cmd *cobra.Command, err error) error {
-	var missing *pflag.NotExistError
-	if !errors.As(err, &missing) || len(missing.GetSpecifiedName()) < 2 {
-		return err
+// withExample adds a right call to the error for a wrong one. A command's first example is its plainest, and destroys least.
+func withExample(cmd *cobra.Command, err error) error {
+	example, _, _ := strings.Cut(strings.ReplaceAll(cmd.Example, "\\\n", ""), "\n")
+	if example != "" {
+		err = fmt.Errorf("%w\nfor example: %s", err, strings.Join(strings.Fields(example), " "))
 	}
-	var names []string
-	cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
-	return input.Unknown("flag", "--"+missing.GetSpecifiedName(), names)
+	return fmt.Errorf("%w\nsee '%s --help'", err, cmd.CommandPath())
 }
 
 // explainFlag replaces the flag library's words, and those of strconv.
@@ -31,7 +29,7 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	}
 	var invalid *pflag.InvalidValueError
 	if !errors.As(err, &invalid) {
-		return suggestFlag(cmd, err)
+		return withExample(cmd, suggestFlag(cmd, err))
 	}
 	if advice := input.Advice(""); errors.As(err, &advice) {
 		return fmt.Errorf("--%s: %w", invalid.GetFlag().Name, advice)
@@ -94,8 +92,11 @@ func explainArguments(cmd *cobra.Command) {
 		if advice := input.Advice(""); errors.As(err, &advice) {
 			return advice
 		}
+		if err != nil && len(args) > 0 && cmd.HasSubCommands() && check(cmd, args[:1]) != nil {
+			return withExample(cmd, unknownCommand(cmd, args[0]))
+		}
 		if err != nil {
-			return fmt.Errorf("wrong number of arguments (%d): use %s", len(args), cmd.UseLine())
+			return withExample(cmd, fmt.Errorf("wrong number of arguments (%d): use %s", len(args), cmd.UseLine()))
 		}
 		return nil
 	}

@@ -1,13 +1,6 @@
 package cli
 
-import (
-	"fmt"
-	"slices"
-
-	"github.com/spf13/cobra"
-
-	"github.com/atollregistry/atoll/cmd/atoll/input"
-)
+import "github.com/spf13/cobra"
 
 // groupsOthers is the annotation of a command whose first argument names another one.
 const groupsOthers = "atoll-group"
@@ -26,20 +19,4 @@ func NewGroup(use, short, long string, commands ...*cobra.Command) *cobra.Comman
 	}
 	group.AddCommand(commands...)
 	return group
-}
-
-// unknownCommand is the error for a command that a group does not have.
-func unknownCommand(group *cobra.Command, name string) error {
-	what := "command"
-	if group.HasParent() {
-		what = group.Name() + " command"
-	}
-	var names []string
-	for _, command := range group.Commands() {
-		if slices.Contains(command.SuggestFor, name) {
-			return fmt.Errorf("unknown %s %q: did you mean %q?", what, name, command.Name())
-		}
-		names = append(names, command.Name())
-	}
-	return input.Unknown(what, name, names)
 }

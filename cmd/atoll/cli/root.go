@@ -42,5 +42,6 @@ func NewRoot(version string, sections ...Section) *cobra.Command {
 	explainArguments(root)
 	refuseTwoPlaces(root)
 	acceptBothSpellings(root)
+	acceptSynonyms(root)
 	return root
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/node"
 	backups "github.com/atollregistry/atoll/node/backup"
 )
@@ -26,7 +27,7 @@ and the placement of blobs. The file contains password hashes, and the passwords
 servers: protect it like a private key.
 
 With --blobs, copy all blobs too, to a PLACE: a folder, or s3://BUCKET/PREFIX. Blobs from
-earlier backups are not copied again. Give each cluster its own place. 'atoll restore'
+earlier backups are not copied again. Give each cluster its own place. 'atoll cluster restore'
 loads such a backup into an empty cluster of any size.
 
 With --key-file, all files are encrypted. The first encrypted backup requires an empty place.
@@ -129,14 +130,13 @@ Without the key, nobody can restore them.`,
 func newBackupCheckCommand() *cobra.Command {
 	var source backupSource
 	cmd := &cobra.Command{
-		Use:   "check --from PLACE",
+		Use:   "check [--from] PLACE",
 		Short: "Read a whole backup, and say whether a restore would succeed",
-		Long: `Read all that 'atoll restore' would need: the metadata, and every blob and manifest, each
+		Long: `Read all that 'atoll cluster restore' would need: the metadata, and every blob and manifest, each
 compared with its digest. No node has to run, and nothing is changed. The command fails if a
 restore would leave anything out, and names it. PLACE is a folder or s3://BUCKET/PREFIX, of
 which the current backup is checked, or one of the metadata files there.`,
 		Example: "  atoll backup check --from /mnt/backup/registry --key-file backup.key",
-		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			from, err := source.location()
 			if err != nil {
@@ -151,7 +151,7 @@ which the current backup is checked, or one of the metadata files there.`,
 		},
 	}
 	source.addFlags(cmd, "`PLACE` of the backup, or one of its metadata files")
-	return cli.WithJSON(cmd)
+	return cli.WithJSON(argument.ForFlag(cmd, "from"))
 }
 
 func printCheck(w io.Writer, s *backups.CheckSummary) error {

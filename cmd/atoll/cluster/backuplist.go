@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -19,13 +20,13 @@ const backupTime = time.DateTime + " UTC"
 func newBackupListCommand() *cobra.Command {
 	var source backupSource
 	cmd := &cobra.Command{
-		Use:   "list --from PLACE",
+		Use:   "list [--from] PLACE",
 		Short: "List the backups in a folder or a bucket",
 		Long: `List the backups in a folder or at s3://BUCKET/PREFIX, newest first. No node has to run.
 Scheduled backups are good, or partial if blobs could not be read; manual ones were made
-by 'atoll backup'. 'atoll restore' uses the current backup, unless you name another metadata file.
+by 'atoll backup'. 'atoll cluster restore' uses the current backup, unless you name another metadata file.
 An incomplete backup is of a standby that had not copied everything from its primary.`,
-		Args: cobra.NoArgs,
+		Example: "  atoll backup list /backup/atoll",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			from, err := source.location()
 			if err != nil {
@@ -58,7 +59,7 @@ An incomplete backup is of a standby that had not copied everything from its pri
 		},
 	}
 	source.addFlags(cmd, "`PLACE` of the backups")
-	return cli.WithJSON(cmd)
+	return cli.WithJSON(argument.ForFlag(cmd, "from"))
 }
 
 // backupLine describes a folder of scheduled backups for the status.

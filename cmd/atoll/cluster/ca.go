@@ -18,7 +18,7 @@ import (
 // rotatePoll is the interval at which ca rotate --wait asks for progress.
 const rotatePoll = time.Second
 
-// NewAuthorityCommand returns the command 'atoll ca'.
+// NewAuthorityCommand returns the command 'atoll cluster ca'.
 func NewAuthorityCommand() *cobra.Command {
 	return cli.WithData(cli.NewGroup("ca", "Show or replace the cluster's certificate authority",
 		`Show or replace the certificate authority that signs the nodes' certificates, by which
@@ -63,7 +63,7 @@ join tokens become invalid.`,
 				return err
 			}
 			return cli.Print(cmd, status, func(w io.Writer) error {
-				fmt.Fprintln(w, "replacing the certificate authority: 'atoll ca status' shows progress")
+				fmt.Fprintln(w, "replacing the certificate authority: 'atoll cluster ca status' shows progress")
 				if !wait {
 					return nil
 				}

@@ -14,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/node"
 )
 
-// NewCertsCommand returns the command 'atoll certs'.
+// NewCertsCommand returns the command 'atoll cluster certs'.
 func NewCertsCommand() *cobra.Command {
 	var cfg node.CertificatesConfig
 	var registry bool
@@ -34,7 +34,7 @@ ca.crt for clients to trust. It is valid for 397 days. The same command renews t
 certificate in its last 30 days, or when you add names. For a new key, delete registry.key
 first. The CA stays the same, so clients accept the old certificate until it expires:
 after a theft, use a new DIR.`,
-		Example: "  atoll certs --dir ./certs n1 n2 n3\n  atoll certs --dir ./tls --registry registry.example.net n1.example.net",
+		Example: "  atoll cluster certs --dir ./certs n1 n2 n3\n  atoll cluster certs --dir ./tls --registry registry.example.net n1.example.net",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if err := input.CheckPath(cfg.Dir); err != nil {

@@ -19,7 +19,7 @@ import (
 // compactionProgressInterval is the least time between two lines of progress.
 const compactionProgressInterval = 5 * time.Second
 
-// compacted is the JSON of 'atoll gc --compact'.
+// compacted is the JSON of 'atoll cluster gc --compact'.
 type compacted struct {
 	Collection any                   `json:"collection"`
 	Nodes      []operator.Compaction `json:"nodes"`

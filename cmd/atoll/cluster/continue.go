@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/node/operator"
 )
 
-// NewContinueCommand returns the command 'atoll continue'.
+// NewContinueCommand returns the command 'atoll cluster continue'.
 func NewContinueCommand() *cobra.Command {
 	var without []string
 	cmd := &cobra.Command{
@@ -23,8 +23,9 @@ writes is down. If that voter will never come back, this command lets the others
 elect a leader. Writes that only the missing voter had are given up.
 
 Run it on the machine of a voter that is running. Then remove the missing node with
-'atoll remove'. If it does come back, 'atoll rescue' gets its writes.`,
-		Args: cobra.NoArgs,
+'atoll node remove'. If it does come back, 'atoll node rescue' gets its writes.`,
+		Args:    cobra.NoArgs,
+		Example: "  atoll cluster continue --without n3",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(without) == 0 {
 				return errors.New("name the voters that are gone for good with --without: 'atoll status' shows which don't answer")
@@ -36,7 +37,7 @@ Run it on the machine of a voter that is running. Then remove the missing node w
 			return cli.Print(cmd, done, func(w io.Writer) error {
 				fmt.Fprintf(w, "the cluster has a leader again, and goes on without %s\n", strings.Join(done.Without, ", "))
 				for _, name := range done.Without {
-					fmt.Fprintf(w, "unless node %s comes back, remove it once the others have caught up, in some seconds: atoll remove %s\n", name, name)
+					fmt.Fprintf(w, "unless node %s comes back, remove it once the others have caught up, in some seconds: atoll node remove %s\n", name, name)
 				}
 				return nil
 			})

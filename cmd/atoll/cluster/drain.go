@@ -21,7 +21,7 @@ const (
 	drainPatience = 60
 )
 
-// NewDrainCommand returns the command 'atoll drain'.
+// NewDrainCommand returns the command 'atoll node drain'.
 func NewDrainCommand() *cobra.Command {
 	var wait, cancel bool
 	cmd := &cobra.Command{
@@ -32,7 +32,7 @@ pull as usual. The drain continues after this command ends: 'atoll status' shows
 progress. It is refused if the other nodes lack space, or if the setting redundancy is zone
 and they could not survive the loss of a zone. With other settings, it warns if the
 cluster would no longer survive the loss of a zone.`,
-		Example: "  atoll drain n3 --wait && atoll remove n3",
+		Example: "  atoll node drain n3 --wait && atoll node remove n3",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cli.NotBoth(cmd, "cancel", "wait"); err != nil {
@@ -65,7 +65,7 @@ func followDrain(ctx context.Context, w io.Writer, data string, d *node.Drain, w
 		}
 	}
 	if wait || d.Shards == 0 {
-		fmt.Fprintf(w, "node %s is empty: remove it with 'atoll remove %s'\n", name, name)
+		fmt.Fprintf(w, "node %s is empty: remove it with 'atoll node remove %s'\n", name, name)
 	}
 	return nil
 }

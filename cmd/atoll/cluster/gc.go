@@ -15,7 +15,7 @@ import (
 	"github.com/atollregistry/atoll/node/operator"
 )
 
-// NewCollectCommand returns the command 'atoll gc'.
+// NewCollectCommand returns the command 'atoll cluster gc'.
 func NewCollectCommand() *cobra.Command {
 	var dryRun, skipGrace, compact bool
 	spare := input.Lifetime(time.Hour)
@@ -23,7 +23,7 @@ func NewCollectCommand() *cobra.Command {
 		Use:   "gc",
 		Short: "Delete unreferenced data now, or show what would be deleted",
 		Long: `Delete data whose grace period is over: blobs that no manifest refers to, abandoned
-uploads and, if collect.untagged is set, untagged manifests. The leader does the same
+uploads and manifests that have been untagged for collect.untagged. The leader does the same
 every collect.interval. Pushes and pulls continue. Disk space is freed an hour or two
 later.
 
@@ -33,7 +33,7 @@ restored: delete them with --forever.
 
 --compact then shrinks the file with each node's metadata, one node at a time, and returns
 when all are done. Nodes also do that by themselves.`,
-		Example: "  atoll gc --dry-run",
+		Example: "  atoll cluster gc --dry-run",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var collection collected
@@ -93,7 +93,7 @@ func collectNow(cmd *cobra.Command, query operator.CollectNowInput) (collected, 
 	size := fmt.Sprintf("%s (%d bytes)", input.FormatBytes(freed.FreedBytes), freed.FreedBytes)
 	said := fmt.Sprintf("freed %s in %s, %s on disks with parity\n", size, cli.Count(freed.Blobs, "blob"), input.FormatBytes(freed.ShardBytes))
 	if freed.DryRun {
-		said = "dry run: nothing was deleted; 'atoll gc --skip-grace' would free " + size + "\n"
+		said = "dry run: nothing was deleted; 'atoll cluster gc --skip-grace' would free " + size + "\n"
 	}
 	if freed.SparedBytes > 0 {
 		said += "spared " + input.FormatBytes(freed.SparedBytes) + " that pushes may still need: see --spare\n"
@@ -105,7 +105,7 @@ func collectNow(cmd *cobra.Command, query operator.CollectNowInput) (collected, 
 }
 
 func historyHint(bytes uint64) string {
-	return "history keeps " + input.FormatBytes(bytes) + ": 'atoll usage' shows where, and 'atoll delete --history' frees it\n"
+	return "history keeps " + input.FormatBytes(bytes) + ": 'atoll repository usage' shows where, and 'atoll delete --history' frees it\n"
 }
 
 // printCollection prints a collection as text.
@@ -135,7 +135,7 @@ func printCollection(w io.Writer, c *node.Collection) error {
 	if c.DryRun {
 		verdict = "dry run: nothing was deleted"
 		if c.FreedBytes+c.FreedLaterBytes > 0 {
-			verdict += fmt.Sprintf("; 'atoll gc' would free %s now and %s later", input.FormatBytes(c.FreedBytes), input.FormatBytes(c.FreedLaterBytes))
+			verdict += fmt.Sprintf("; 'atoll cluster gc' would free %s now and %s later", input.FormatBytes(c.FreedBytes), input.FormatBytes(c.FreedLaterBytes))
 		}
 	}
 	if _, err := fmt.Fprintln(w, verdict); err != nil || c.Unrecorded.Shards == 0 {

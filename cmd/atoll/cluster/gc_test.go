@@ -29,7 +29,7 @@ upload             0     0 B      0      0 B
 		dryRun  bool
 		dropped int
 		verdict string
-	}{{true, 0, "dry run: nothing was deleted; 'atoll gc' would free 66 MiB now and 1.5 KiB later\ndeleted earlier: 4 shards (2.0 KiB) are still on disk, for up to two hours\n"}, {false, 6, "deleted 6 records\ndeleted earlier: 4 shards (2.0 KiB) are still on disk, for up to two hours\n"}} {
+	}{{true, 0, "dry run: nothing was deleted; 'atoll cluster gc' would free 66 MiB now and 1.5 KiB later\ndeleted earlier: 4 shards (2.0 KiB) are still on disk, for up to two hours\n"}, {false, 6, "deleted 6 records\ndeleted earlier: 4 shards (2.0 KiB) are still on disk, for up to two hours\n"}} {
 		collection.DryRun, collection.Dropped = test.dryRun, test.dropped
 		var out bytes.Buffer
 		if err := printCollection(&out, collection); err != nil {

@@ -28,7 +28,7 @@ func showLinks(cmd *cobra.Command, check bool) error {
 	}
 	err = cli.Print(cmd, links, func(w io.Writer) error { return printLinks(w, links) })
 	if err == nil && check && slices.ContainsFunc(links, func(link operator.Link) bool { return link.Error != "" || link.Slow }) {
-		return errors.New("some links are slow, don't work, or could not be measured: see docs/network.md")
+		return errors.New("some links are slow, don't work, or could not be measured: see docs/troubleshooting.md#pulls-or-pushes-are-slow")
 	}
 	return err
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/node"
 )
 
-// NewRemoveCommand returns the command 'atoll remove'.
+// NewRemoveCommand returns the command 'atoll node remove'.
 func NewRemoveCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
@@ -21,8 +21,9 @@ func NewRemoveCommand() *cobra.Command {
 		Long: `Remove a node that is empty, or that will never come back. Its process ends, and its
 data folder can't be used again. Drain a running node first: without --force, no node
 is removed that still has the only copy of some data, or writes that wait for
-'atoll rescue'.`,
-		Args: cobra.ExactArgs(1),
+'atoll node rescue'.`,
+		Args:    cobra.ExactArgs(1),
+		Example: "  atoll node remove n3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			removal, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.Removal, error) {
 				return node.Remove(cmd.Context(), folder, args[0], force)

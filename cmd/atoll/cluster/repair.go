@@ -15,7 +15,7 @@ import (
 	"github.com/atollregistry/atoll/node"
 )
 
-// NewRepairCommand returns the command 'atoll repair'.
+// NewRepairCommand returns the command 'atoll cluster repair'.
 func NewRepairCommand() *cobra.Command {
 	var rate string
 	var concurrency uint32
@@ -26,7 +26,7 @@ func NewRepairCommand() *cobra.Command {
 --concurrency limit each node's share of the work; the limits hold for the whole cluster
 until they are changed again. By default, and after --rate auto, repair uses what clients
 leave of the links.`,
-		Example: "  atoll repair --rate 64MiB\n  atoll repair --rate auto",
+		Example: "  atoll cluster repair --rate 64MiB\n  atoll cluster repair --rate auto",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var change node.RepairChange
@@ -54,7 +54,7 @@ leave of the links.`,
 	return cli.ForCluster(cmd)
 }
 
-// NewRebalanceCommand returns the command 'atoll rebalance'.
+// NewRebalanceCommand returns the command 'atoll cluster rebalance'.
 func NewRebalanceCommand() *cobra.Command {
 	var pause, resume, reencode bool
 	cmd := &cobra.Command{

@@ -132,7 +132,7 @@ func checkLeavingPods(metrics string, replicas int) error {
 	case len(leaving) > 1:
 		return fmt.Errorf("%s are members of the cluster: drain and remove one at a time, the last one first", strings.Join(leaving, ", "))
 	case !drained:
-		return fmt.Errorf("%s is not drained: run 'atoll drain %[1]s --wait', or 'atoll remove %[1]s' if it is gone for good", leaving[0])
+		return fmt.Errorf("%s is not drained: run 'atoll node drain %[1]s --wait', or 'atoll node remove %[1]s' if it is gone for good", leaving[0])
 	case len(away) > 0:
 		return fmt.Errorf("the quorum may need %s, since there is no answer from %s: wait until 'atoll status' is ok", leaving[0], strings.Join(away, ", "))
 	}

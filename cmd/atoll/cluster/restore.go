@@ -15,7 +15,7 @@ import (
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
-// NewRestoreCommand returns the command 'atoll restore'.
+// NewRestoreCommand returns the command 'atoll cluster restore'.
 func NewRestoreCommand() *cobra.Command {
 	var data string
 	var source backupSource
@@ -35,8 +35,8 @@ since a restore would bring back deleted images.
 
 With --project, bring one project back into a running cluster, with its visibility, members,
 rules, admissions and bans. Only what the cluster lacks is added, so the command can be repeated.`,
-		Example: `  atoll restore --from /mnt/backup/registry --key-file backup.key
-  atoll restore --from /mnt/backup/registry --key-file backup.key --project payroll`,
+		Example: `  atoll cluster restore --from /mnt/backup/registry --key-file backup.key
+  atoll cluster restore --from /mnt/backup/registry --key-file backup.key --project payroll`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			from, err := source.location()
@@ -60,7 +60,7 @@ rules, admissions and bans. Only what the cluster lacks is added, so the command
 			return cli.Print(cmd, summary, func(w io.Writer) error { return adviseEarlier(from, tell(w, summary)) })
 		},
 	}
-	cli.AddNodeFlag(cmd.Flags(), &data, "a restore brings back accounts with their passwords, which the registry port never accepts: run 'atoll restore' on a node's machine, with --data")
+	cli.AddNodeFlag(cmd.Flags(), &data, "a restore brings back accounts with their passwords, which the registry port never accepts: run 'atoll cluster restore' on a node's machine, with --data")
 	source.addFlags(cmd, "`PLACE` of the backup, or one of its metadata files")
 	cmd.Flags().BoolVar(&options.Resume, "resume", false, "continue an interrupted restore")
 	cmd.Flags().StringVar(&options.Project, "project", "", "restore only the project with this `NAME`, into a cluster that may have other data")
@@ -128,7 +128,7 @@ func printRestore(w io.Writer, summary *node.RestoreSummary) error {
 		return nil
 	}
 	return errors.Join(faultsOf("restored", summary.FaultCount, summary.Faults),
-		errors.New("the restore is unfinished: repair the backup and continue with --resume, or give up the missing items with 'atoll restore abandon'"))
+		errors.New("the restore is unfinished: repair the backup and continue with --resume, or give up the missing items with 'atoll cluster restore abandon'"))
 }
 
 func printProjectRestore(w io.Writer, summary *node.RestoreSummary) error {
@@ -141,7 +141,7 @@ func printProjectRestore(w io.Writer, summary *node.RestoreSummary) error {
 	fmt.Fprintf(w, "restored %s and %s that the cluster lacked; sent %s, %s\n", cli.Count(summary.Manifests, "manifest"),
 		cli.Count(summary.Tags, "tag"), cli.Count(summary.Blobs, "blob"), input.FormatBytes(summary.BlobBytes))
 	if summary.KeptTags > 0 {
-		fmt.Fprintf(w, "kept %s with another image than in the backup: 'atoll import --overwrite' moves tags back\n", cli.Count(summary.KeptTags, "tag"))
+		fmt.Fprintf(w, "kept %s with another image than in the backup: 'atoll image import --overwrite' moves tags back\n", cli.Count(summary.KeptTags, "tag"))
 	}
 	if summary.FaultCount == 0 {
 		return nil

@@ -51,6 +51,7 @@ func newPlanCommand() *cobra.Command {
 		Use:     "plan [REPOSITORY]",
 		Short:   "Show what would be deleted, by which rule, and what that frees",
 		Args:    cobra.MaximumNArgs(1),
+		Example: "  atoll retention plan team/app",
 		PreRunE: imagename.InLastArgument(reference.ToLook),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if entries == 0 {
@@ -146,7 +147,7 @@ func newRunCommand() *cobra.Command {
 		Long: `Delete what the plan lists, without waiting for retention.notice. Deleted images can be restored
 for retention.history, and use space until then, unless --forever is given. On a terminal,
 --forever first shows what will be deleted and counts down ten seconds.`,
-		Example: "  atoll retention run 'ci/**' --forever",
+		Example: "  atoll retention run team/app\n  atoll retention run 'ci/**' --forever",
 		Args:    cobra.MaximumNArgs(1),
 		PreRunE: imagename.InLastArgument(reference.ToDelete),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -19,7 +19,7 @@ import (
 // scrubPoll is the interval at which scrub --now asks for progress.
 const scrubPoll = time.Second
 
-// NewScrubCommand returns the command 'atoll scrub'.
+// NewScrubCommand returns the command 'atoll cluster scrub'.
 func NewScrubCommand() *cobra.Command {
 	var now bool
 	cmd := &cobra.Command{

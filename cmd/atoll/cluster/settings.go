@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/node/space"
 )
 
-// NewSettingsCommand returns the command 'atoll settings'.
+// NewSettingsCommand returns the command 'atoll cluster settings'.
 func NewSettingsCommand() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List the settings that are in force", SuggestFor: []string{"show", "get"}, Args: cobra.NoArgs,
@@ -36,12 +36,13 @@ value from its own configuration.`,
 		cli.WithJSON(list),
 		&cobra.Command{
 			Use: "set SETTING VALUE", Short: "Change a setting", Args: cobra.ExactArgs(2),
-			Example: "  atoll settings set retention.history 14d\n  atoll settings set redundancy zone",
+			Example: "  atoll cluster settings set retention.history 14d\n  atoll cluster settings set redundancy zone",
 			RunE:    func(cmd *cobra.Command, args []string) error { return changeSetting(cmd, args[0], args[1]) },
 		},
 		&cobra.Command{
 			Use: "unset SETTING", Short: "Unset a cluster setting, so that each node's own configuration applies again", Args: cobra.ExactArgs(1),
-			RunE: func(cmd *cobra.Command, args []string) error { return changeSetting(cmd, args[0], "") },
+			Example: "  atoll cluster settings unset retention.history",
+			RunE:    func(cmd *cobra.Command, args []string) error { return changeSetting(cmd, args[0], "") },
 		}))
 }
 

@@ -178,6 +178,9 @@ func printStatus(w io.Writer, s *node.Status) error {
 	for _, problem := range s.Problems {
 		line("problem", problem)
 	}
+	if len(s.Problems) > 0 {
+		line("manual", "'atoll help docs/PAGE.md#SECTION' prints the section that is named above")
+	}
 	for _, note := range s.Notes {
 		line("note", note)
 	}

@@ -16,10 +16,10 @@ import (
 	"github.com/atollregistry/atoll/node/operator"
 )
 
-// NewTaskCommand returns the command 'atoll task'.
+// NewTaskCommand returns the command 'atoll cluster task'.
 func NewTaskCommand() *cobra.Command {
 	return cli.WithData(cli.NewGroup("task", "Show and end background tasks",
-		`A task is a long job that one node runs, such as 'atoll verify --wait=false'. Any node can
+		`A task is a long job that one node runs, such as 'atoll cluster verify --wait=false'. Any node can
 show its progress. A task ends if its node stops. That node keeps the task's results
 for a week.`,
 		newTaskListCommand(), newTaskShowCommand(), newTaskEndCommand()))
@@ -47,9 +47,10 @@ type ShownTask struct {
 
 func newTaskShowCommand() *cobra.Command {
 	return cli.WithJSON(&cobra.Command{
-		Use:   "show TASK",
-		Short: "Show a task's progress, and what it has found",
-		Args:  cobra.ExactArgs(1),
+		Use:     "show TASK",
+		Short:   "Show a task's progress, and what it has found",
+		Args:    cobra.ExactArgs(1),
+		Example: "  atoll cluster task show 3f9a1c2e",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			task, err := fetchTask(cmd.Context(), cli.Data(cmd), args[0])
 			if err != nil {
@@ -108,6 +109,7 @@ func newTaskEndCommand() *cobra.Command {
 		SuggestFor: []string{"stop", "cancel", "kill"},
 		Short:      "End a task",
 		Args:       cobra.ExactArgs(1),
+		Example:    "  atoll cluster task end 3f9a1c2e",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := endTask(cmd.Context(), cli.Data(cmd), args[0]); err != nil {
 				return err

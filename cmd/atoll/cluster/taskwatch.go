@@ -31,7 +31,7 @@ func watchTask(ctx context.Context, data, id string, tell func(*operator.Task, [
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), taskEndTimeout)
 	defer cancel()
 	if err := endTask(ending, data, id); err != nil {
-		return errors.Join(fmt.Errorf("the task may go on: 'atoll task end %s' ends it", id), err)
+		return errors.Join(fmt.Errorf("the task may go on: 'atoll cluster task end %s' ends it", id), err)
 	}
 	return fmt.Errorf("task %s: %w", id, ctx.Err())
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -9,11 +10,12 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
-// NewTokenCommand returns the command 'atoll token'.
+// NewTokenCommand returns the command 'atoll node token'.
 func NewTokenCommand() *cobra.Command {
 	return cli.WithData(cli.NewGroup("token", "Create, list and revoke join tokens, which admit new nodes",
 		`A join token admits nodes that have no certificate yet. It is limited in time and in
@@ -30,11 +32,14 @@ func newTokenCreateCommand() *cobra.Command {
 		Long: `Create a join token and print it, once. Until it is used up, expired or revoked, anyone
 who has it can add a node to the cluster. Pass it to the new node in the setting
 token-file or token.`,
-		Example: `  atoll token create --ttl 1h --description "n4" > n4.token
+		Example: `  atoll node token create --ttl 1h --description "n4" > n4.token
   atoll serve --name n4 --join n1:5100 --token-file n4.token`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			token, err := cli.AskWith(cmd, node.CreateJoinToken, request)
+			if api.StatusOf(err) == http.StatusForbidden {
+				return fmt.Errorf("%w\nthis command makes a join token for a new node: for an access token, run 'atoll account secret add NAME'", err)
+			}
 			if err != nil {
 				return err
 			}
@@ -45,7 +50,7 @@ token-file or token.`,
 	cmd.Flags().Var(input.NewDurationFlag(&request.TTL, node.DefaultJoinTokenTTL), "ttl", "lifetime, at most 30d")
 	cmd.Flags().IntVar(&request.Uses, "uses", 1, "number of nodes that it admits, at most 100")
 	cmd.Flags().StringVar(&request.Member, "member", "", "readmit this member with its data, after its certificate expired or the CA was replaced while it was down (default: admit new nodes only)")
-	cmd.Flags().StringVar(&request.Description, "description", "", "note for 'atoll token list'")
+	cmd.Flags().StringVar(&request.Description, "description", "", "note for 'atoll node token list'")
 	return cli.WithJSON(cmd)
 }
 
@@ -75,9 +80,10 @@ func newTokenListCommand() *cobra.Command {
 
 func newTokenRevokeCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "revoke ID",
-		Short: "Revoke a join token; nodes that it admitted stay",
-		Args:  cobra.ExactArgs(1),
+		Use:     "revoke ID",
+		Short:   "Revoke a join token; nodes that it admitted stay",
+		Args:    cobra.ExactArgs(1),
+		Example: "  atoll node token revoke 3f9a1c2e",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := operator.JoinTokenID(args[0])
 			_, err := cli.Ask(cli.Data(cmd), func(folder string) (struct{}, error) {

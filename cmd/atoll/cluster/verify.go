@@ -14,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/node"
 )
 
-// NewVerifyCommand returns the command 'atoll verify'.
+// NewVerifyCommand returns the command 'atoll cluster verify'.
 func NewVerifyCommand() *cobra.Command {
 	var data, rate string
 	var asJSON, wait bool
@@ -24,7 +24,7 @@ func NewVerifyCommand() *cobra.Command {
 		Long: `Read every blob and manifest of the cluster as a client would, and report those that
 are unreadable or don't match their digest. The command fails if there are any.
 
-With --wait=false, a node does it as a task: 'atoll task show' tells what it has found.`,
+With --wait=false, a node does it as a task: 'atoll cluster task show' tells what it has found.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			limit, err := input.Bytes.Parse(rate)

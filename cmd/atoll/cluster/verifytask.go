@@ -21,7 +21,7 @@ func beginVerify(cmd *cobra.Command, data string, bytesPerSecond uint64) error {
 	if err != nil {
 		return err
 	}
-	return cli.Printf(cmd, task, "node %s reads all blobs and manifests: 'atoll task show %s' tells how far it is\n", task.Node, task.ID)
+	return cli.Printf(cmd, task, "node %s reads all blobs and manifests: 'atoll cluster task show %s' tells how far it is\n", task.Node, task.ID)
 }
 
 // verifyByTask has a registry read everything, and tells what a node's socket would tell.

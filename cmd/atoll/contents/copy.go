@@ -17,7 +17,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/reference"
 )
 
-// NewCopyCommand returns the command 'atoll copy'.
+// NewCopyCommand returns the command 'atoll image copy'.
 func NewCopyCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
 		Use: "copy IMAGE REPOSITORY[:TAG]", SuggestFor: []string{"cp", "promote", "retag"},
@@ -25,7 +25,7 @@ func NewCopyCommand() *cobra.Command {
 		Long: `Copy an image inside the cluster, with its platforms, signatures and all else that is
 attached to it. Its digest stays, and no layer is moved or stored again. If you give no tag,
 the copy gets the source's tag. You need permission to pull the source and push to the target.`,
-		Example: "  atoll copy dev/app:1 prod/app:1",
+		Example: "  atoll image copy dev/app:1 prod/app:1",
 		Args:    cobra.ExactArgs(2),
 		PreRunE: checkInside,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -55,7 +55,7 @@ func checkInside(cmd *cobra.Command, args []string) error {
 	for _, text := range args {
 		name, err := imagename.Resolve(cmd, text, reference.ToChange)
 		if len(name.Warnings) > 0 || api.StatusOf(err) == http.StatusBadRequest {
-			return fmt.Errorf("%s names a registry, and a copy stays inside this cluster: leave the host out, or use 'atoll import' or 'atoll mirror'", text)
+			return fmt.Errorf("%s names a registry, and a copy stays inside this cluster: leave the host out, or use 'atoll image import' or 'atoll mirror'", text)
 		}
 		if err != nil {
 			return err

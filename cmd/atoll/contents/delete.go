@@ -33,6 +33,8 @@ type deleter struct {
 	forever, dryRun bool
 	// history leaves repositories as they are, and deletes what their history keeps.
 	history bool
+	// toldUndo says that the way back has been named, which is done once.
+	toldUndo bool
 }
 
 // forCommand gives a command the flag --forever, and returns it.
@@ -55,7 +57,7 @@ patterns with * and ?. A pattern for tags leaves out immutable ones, and signatu
 
 Deleting a tag keeps its image. With --forever, the tag's current and earlier images are
 deleted too, unless something else needs them or another tag's history has them;
-'atoll gc --skip-grace' then frees their space. A platform that an index lists is refused:
+'atoll cluster gc --skip-grace' then frees their space. A platform that an index lists is refused:
 delete the index.
 
 On a terminal, a command that deletes several things for good first lists them and counts
@@ -264,6 +266,11 @@ func (d *deleter) delete(ref reference.Reference) error {
 		did = "deleted"
 	}
 	_, err := fmt.Fprintln(d.cmd.OutOrStdout(), did, what)
+	if !d.dryRun && !d.forever && !d.toldUndo {
+		kind, _, _ := strings.Cut(what, " ")
+		fmt.Fprintf(d.cmd.ErrOrStderr(), "note: 'atoll %s restore %s' undoes this, as long as the history keeps it\n", kind, name)
+		d.toldUndo = true
+	}
 	return err
 }
 

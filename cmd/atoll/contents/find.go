@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,27 +17,35 @@ import (
 // maxMatchesPage is the largest page that the API has.
 const maxMatchesPage = 1000
 
-// NewFindCommand returns the command 'atoll find'.
+// advisoryID matches ids like CVE-2024-3094, RHSA-2024:1234 or openSUSE-SU-2024:1. The two usual kinds may be in lower case.
+var advisoryID = regexp.MustCompile(`^((?i:cve-\d|ghsa-)|[a-z]*[A-Z]{2,}\d*-[A-Z-]*\d)[^@]*$`)
+
+// NewFindCommand returns the command 'atoll security find'.
 func NewFindCommand() *cobra.Command {
 	var wanted, vulnerability string
 	var limit int
 	cmd := &cobra.Command{
-		Use:   "find",
+		Use:   "find ID|NAME[@VERSION]",
 		Short: "Find the images that have a package or a vulnerability",
 		Long: `Find images among all that you may pull, those that were pulled last first.
 
 NAME is that of a package, of its source package, or of a Maven artifact, in any case.
 VERSION may be a beginning: 3.0 finds 3.0.1 and 3.0.11, and 3.0.1 finds 3.0.1-2.
-ID is a CVE, or the id of an advisory.
+ID is a CVE, or the id of an advisory, in capitals. --package and --vulnerability say which is meant.
 The last line says how many images were not examined. They may have it, too.`,
-		Example: "  atoll find --package openssl@3.0.1\n  atoll find --package log4j-core --limit 0 --json\n  atoll find --vulnerability CVE-2024-3094",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Example: "  atoll security find CVE-2024-3094\n  atoll security find openssl@3.0.1\n  atoll security find --package log4j-core --limit 0 --json",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
 			if limit < 0 {
 				return errors.New("--limit is negative: give 0 for all images")
 			}
-			if (wanted == "") == (vulnerability == "") {
-				return errors.New("say what to find: either --package NAME[@VERSION] or --vulnerability ID")
+			switch isArgument := len(args) == 1 && wanted+vulnerability == ""; {
+			case isArgument && advisoryID.MatchString(args[0]):
+				vulnerability = args[0]
+			case isArgument:
+				wanted = args[0]
+			case len(args) == 1 || (wanted == "") == (vulnerability == ""):
+				return errors.New("say what to find: either --package NAME[@VERSION] or --vulnerability ID, or one argument like CVE-2024-3094")
 			}
 			if vulnerability != "" {
 				return findVulnerability(cmd, vulnerability, limit)
@@ -124,6 +133,6 @@ func printCoverage(w io.Writer, c packages.Coverage) {
 		fmt.Fprintln(w, "further images were not searched yet")
 	}
 	if c.Off {
-		fmt.Fprintln(w, "this cluster reads no layers: an operator can turn that on with 'atoll settings set inventory true'")
+		fmt.Fprintln(w, "this cluster reads no layers: an operator can turn that on with 'atoll cluster settings set inventory true'")
 	}
 }

@@ -73,8 +73,9 @@ func newTagRestoreCommand() *cobra.Command {
 	var digest string
 	var at input.Moment
 	cmd := &cobra.Command{
-		Use:   "restore IMAGE",
-		Short: "Point a tag at an image that it named before",
+		Use:     "restore IMAGE",
+		Aliases: []string{"undelete", "undo"},
+		Short:   "Point a tag at an image that it named before",
 		Long: `Undo a wrong push or a deletion of a tag. A deleted image comes back with its platforms and
 signatures. This requires the push permission, and is refused for an immutable tag. A restore is a
 change like any other, so a second one undoes the first.`,
@@ -134,9 +135,11 @@ func digestInHistory(cmd *cobra.Command, data string, ref reference.Reference, b
 
 func newImageRestoreCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "restore IMAGE",
-		Short: "Bring back a deleted image by its digest, without a tag",
-		Args:  cobra.ExactArgs(1),
+		Use:     "restore IMAGE",
+		Aliases: []string{"undelete", "undo"},
+		Short:   "Bring back a deleted image by its digest, without a tag",
+		Args:    cobra.ExactArgs(1),
+		Example: "  atoll image restore team/app@5a1c6bd7f3b0",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ref, err := resolve(cmd, args[0], reference.ToChange)
 			if err != nil || ref.Digest == "" {
@@ -155,11 +158,13 @@ func newImageRestoreCommand() *cobra.Command {
 
 func newRepositoryRestoreCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "restore REPOSITORY",
-		Short: "Bring back a deleted repository",
+		Use:     "restore REPOSITORY",
+		Aliases: []string{"undelete", "undo"},
+		Short:   "Bring back a deleted repository",
 		Long: `Bring back the tags and images that a repository had when it was deleted. Tags that were
 pushed since stay as they are. This requires the push permission.`,
-		Args: cobra.ExactArgs(1),
+		Args:    cobra.ExactArgs(1),
+		Example: "  atoll repository restore team/app",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ref, err := imagename.Parse(cmd, args[0], reference.ToChange)
 			if err != nil || ref.Tag != "" || ref.Digest != "" {

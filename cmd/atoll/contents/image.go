@@ -14,7 +14,7 @@ import (
 
 // NewImageCommand returns the command 'atoll image'.
 func NewImageCommand() *cobra.Command {
-	return cli.WithData(cli.NewGroup("image", "List, show, compare, delete and restore images",
+	return cli.WithData(cli.NewGroup("image", "List, show, copy, delete, restore, import and export images",
 		`IMAGE is REPOSITORY, REPOSITORY:TAG or REPOSITORY@DIGEST, with or without the registry's
 host. Without a tag or digest it is the tag latest.`,
 		newImageListCommand(), newImageShowCommand(), newImagePackagesCommand(), newImageVulnerabilitiesCommand(),

@@ -12,14 +12,14 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/packages"
 )
 
-// NewInventoryCommand returns the command 'atoll inventory'.
+// NewInventoryCommand returns the command 'atoll security inventory'.
 func NewInventoryCommand() *cobra.Command {
 	return cli.WithData(cli.NewGroup("inventory", "See which layers have been read for their packages",
 		`While the setting inventory is true, the nodes read each layer once, and list its packages.`,
 		newInventoryStatusCommand(), newInventoryRetryCommand()))
 }
 
-// inventoryStatus is the answer of 'atoll inventory status'.
+// inventoryStatus is the answer of 'atoll security inventory status'.
 type inventoryStatus struct {
 	*packages.Status
 	Unexamined []packages.UnexaminedLayer `json:"unexamined"`
@@ -30,7 +30,7 @@ func newInventoryStatusCommand() *cobra.Command {
 		Use:     "status",
 		Short:   "Count the layers, and list those that are not examined",
 		Long:    `Show how many layers are examined and how many wait, and why others were given up.`,
-		Example: "  atoll inventory status",
+		Example: "  atoll security inventory status",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			var status inventoryStatus
@@ -50,7 +50,7 @@ func (s inventoryStatus) print(w io.Writer) error {
 	fmt.Fprintf(w, "%s examined, %d being read, %d waiting, %d not examined\n", cli.Count(s.Examined, "layer"), s.Reading, s.Waiting, s.NotExamined)
 	switch {
 	case !s.On:
-		fmt.Fprintln(w, "no layers are read: turn that on with 'atoll settings set inventory true'")
+		fmt.Fprintln(w, "no layers are read: turn that on with 'atoll cluster settings set inventory true'")
 	case s.CatchingUp:
 		fmt.Fprintln(w, "layers of older images are still being counted")
 	}
@@ -71,7 +71,7 @@ func newInventoryRetryCommand() *cobra.Command {
 		Short: "Have layers read anew",
 		Long: `Have all layers that are not examined read anew. With the digests of layers, have just
 those read anew, even if they are examined. Their packages are unknown until then.`,
-		Example: "  atoll inventory retry",
+		Example: "  atoll security inventory retry",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			done, err := cli.Run(cmd, packages.RetryLayers, api.WithBody(packages.Retry{Layers: args}))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -17,9 +18,11 @@ import (
 
 // NewRepositoryCommand returns the command 'atoll repository'.
 func NewRepositoryCommand() *cobra.Command {
-	return cli.WithData(cli.NewGroup("repository", "List, show, describe, delete and restore repositories", "",
+	group := cli.NewGroup("repository", "List, delete and restore repositories, and see their usage and events", "",
 		newRepositoryListCommand(), newRepositoryShowCommand(), newRepositoryDescribeCommand(),
-		newRepositoryDeleteCommand(), newRepositoryRestoreCommand()))
+		newRepositoryDeleteCommand(), newRepositoryRestoreCommand())
+	group.Aliases = []string{"repo", "repos", "repositories"}
+	return cli.WithData(group)
 }
 
 // choice is a flag that takes one of some words.
@@ -38,10 +41,9 @@ func newRepositoryListCommand() *cobra.Command {
 		{"visibility", "list only those with this `VISIBILITY`: public, internal or private", []string{"public", "internal", "private"}, &in.Visibility},
 	}
 	cmd := &cobra.Command{
-		Use:     "list",
+		Use:     "list [TEXT]",
 		Short:   "List the repositories that you may pull from",
 		Example: "  atoll repository list --project shop --order size\n  atoll repository list --kind chart --text postgres",
-		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, c := range choices {
 				if *c.value != "" && !slices.Contains(c.words, *c.value) {
@@ -64,7 +66,7 @@ func newRepositoryListCommand() *cobra.Command {
 		cmd.Flags().StringVar(c.value, c.flag, *c.value, c.usage)
 		_ = cmd.RegisterFlagCompletionFunc(c.flag, cobra.FixedCompletions(c.words, cobra.ShellCompDirectiveNoFileComp)) // fails for an unknown flag
 	}
-	return cli.WithJSON(cmd)
+	return cli.WithJSON(argument.ForFlag(cmd, "search"))
 }
 
 // tagCount writes how many tags a repository has; the API counts only so far.
@@ -79,9 +81,10 @@ func tagCount(r contents.Repository) string {
 func newRepositoryShowCommand() *cobra.Command {
 	var readme bool
 	cmd := &cobra.Command{
-		Use:   "show REPOSITORY",
-		Short: "Show a repository, and what you may do there",
-		Args:  cobra.ExactArgs(1),
+		Use:     "show REPOSITORY",
+		Short:   "Show a repository, and what you may do there",
+		Args:    cobra.ExactArgs(1),
+		Example: "  atoll repository show team/app",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ref, err := resolve(cmd, args[0], reference.ToLook)
 			if err != nil {
@@ -116,7 +119,8 @@ func newRepositoryDeleteCommand() *cobra.Command {
 		Short: "Delete a repository with all its images",
 		Long: `Delete a repository with all its images and tags. This requires the admin permission there. It is
 refused while a tag is immutable.`,
-		Args: cobra.ExactArgs(1),
+		Args:    cobra.ExactArgs(1),
+		Example: "  atoll repository delete team/app",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ref, err := imagename.Parse(cmd, args[0], reference.ToDelete)
 			if err != nil {

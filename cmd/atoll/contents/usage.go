@@ -20,7 +20,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/reference"
 )
 
-// NewUsageCommand returns the command 'atoll usage'.
+// NewUsageCommand returns the command 'atoll repository usage'.
 func NewUsageCommand() *cobra.Command {
 	var order string
 	var depth uint32
@@ -34,7 +34,7 @@ deleted images have. Pulls show within a minute.
 
 With --days, show the size and the pulls of a repository, a project or the cluster on each
 of the last 90 days. For the cluster, operators also see when the disks will be full.`,
-		Example:    "  atoll usage --depth 1\n  atoll usage team --sort size\n  atoll usage team/app --days",
+		Example:    "  atoll repository usage --depth 1\n  atoll repository usage team --sort size\n  atoll repository usage team/app --days",
 		SuggestFor: []string{"du", "df", "quota"},
 		Args:       cobra.MaximumNArgs(1),
 		PreRunE:    imagename.InLastArgument(reference.ToLook),
@@ -52,7 +52,7 @@ of the last 90 days. For the cluster, operators also see when the disks will be 
 				return err
 			}
 			if u := rows[0]; !u.IsPrefix() && u.Bytes+u.UploadBytes == 0 && u.Pushes == 0 && u.Quota == nil {
-				return fmt.Errorf("nothing is stored in or below %s: 'atoll usage' shows all names", u.Name)
+				return fmt.Errorf("nothing is stored in or below %s: 'atoll repository usage' shows all names", u.Name)
 			}
 			// The first row is the total. Rows with equal numbers stay in the order of their names.
 			slices.SortStableFunc(rows[1:], func(a, b contents.Usage) int { return cmp.Compare(measure(b), measure(a)) })
@@ -149,7 +149,7 @@ func printUsage(w io.Writer, rows []contents.Usage) error {
 			fmt.Fprintf(w, "unfinished pushes hold %s of %s\n", input.FormatBytes(u.UnfinishedBytes), u.Name)
 		}
 		if u.UploadBytes > 0 && (u.Quota != nil || u.IsPrefix() || u.Name == rows[0].Name) {
-			fmt.Fprintf(w, "unfinished uploads to %s hold another %s: 'atoll upload list' shows them\n", u.Name, input.FormatBytes(u.UploadBytes))
+			fmt.Fprintf(w, "unfinished uploads to %s hold another %s: 'atoll repository upload list' shows them\n", u.Name, input.FormatBytes(u.UploadBytes))
 		}
 	}
 	return err

@@ -17,13 +17,13 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/trends"
 )
 
-// usageDays is what 'atoll usage --days' prints. Only operators get a forecast, and only for the whole cluster.
+// usageDays is what 'atoll repository usage --days' prints. Only operators get a forecast, and only for the whole cluster.
 type usageDays struct {
 	trends.Days
 	Forecast *trends.Forecast `json:"forecast,omitempty"`
 }
 
-// showDays runs 'atoll usage --days'.
+// showDays runs 'atoll repository usage --days'.
 func showDays(cmd *cobra.Command, prefix string) error {
 	if cmd.Flags().Changed("depth") || cmd.Flags().Changed("sort") {
 		return errors.New("--days shows one name by date: leave out --depth and --sort")
@@ -50,7 +50,7 @@ func fetchDays(ctx context.Context, data, prefix string) (shown usageDays, err e
 	}
 	if shown.Days = *days; name != "**" {
 		if !slices.ContainsFunc(days.Days, func(day trends.Day) bool { return day.Bytes > 0 }) {
-			err = fmt.Errorf("nothing is stored in %s: name a repository or a project that 'atoll usage' shows", prefix)
+			err = fmt.Errorf("nothing is stored in %s: name a repository or a project that 'atoll repository usage' shows", prefix)
 		}
 		return shown, err
 	}

@@ -31,7 +31,7 @@ type options struct {
 	profile          time.Duration
 }
 
-// NewCommand returns the command 'atoll debug'.
+// NewCommand returns the command 'atoll cluster debug'.
 func NewCommand() *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
@@ -43,8 +43,8 @@ be collected is listed. With --server it has only what the registry tells about 
 
 The archive has no keys, passwords, tokens or images. It does name hosts, repositories,
 accounts and clients' addresses. Nothing is sent anywhere.`,
-		Example: `  atoll debug --config /etc/atoll.yaml
-  atoll debug --data /var/lib/atoll --profile 30s --to - > slow.tar.gz`,
+		Example: `  atoll cluster debug --config /etc/atoll.yaml
+  atoll cluster debug --data /var/lib/atoll --profile 30s --to - > slow.tar.gz`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
 	}

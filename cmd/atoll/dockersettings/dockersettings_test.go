@@ -44,7 +44,7 @@ func TestTranslate(t *testing.T) {
 	}{
 		"the file alone": {has: []string{
 			open, "listen: :5000", "listen: localhost:5001", "plain-http: true", "public-url: https://registry.example.net\n", "shutdown-timeout: 60s",
-			"level: warn", "format: console", "X-Site: west, rack 2", "atoll import /var/lib/docker-registry",
+			"level: warn", "format: console", "X-Site: west, rack 2", "atoll image import /var/lib/docker-registry",
 			"atoll webhook add our-ci URL --actions push,delete,mount --header Authorization=VALUE",
 			"http.secret: ", "log.fields.service: ", "health.storagedriver.enabled: ", "Access-Control-Allow-Methods: ", "notifications.endpoints.0.timeout: ",
 		}},

@@ -11,25 +11,25 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
-// NewCommand returns the command 'atoll events'.
+// NewCommand returns the command 'atoll repository events'.
 func NewCommand() *cobra.Command {
 	var data string
 	var asJSON bool
 	query := &operator.EventQuery{}
 	cmd := &cobra.Command{
-		Use:   "events",
+		Use:   "events [REPOSITORY]",
 		Short: "Show what has happened to images, tags and repositories",
 		Long: `Show what has happened in repositories that you may pull from, the oldest event first.
 With --follow, the command shows events as they come, from now on or after a cursor, and
 continues at another node when one stops. --json prints the cursor of each event.`,
-		Example: "  atoll events --repository 'team/**'\n  atoll events --follow --action tag_moved --json",
-		Args:    cobra.NoArgs,
+		Example: "  atoll repository events --repository 'team/**'\n  atoll repository events --follow --action tag_moved --json",
 		PreRunE: imagename.InFlag(&query.Repository, reference.ToLook),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if query.Follow && query.After == "" {
@@ -49,7 +49,7 @@ continues at another node when one stops. --json prints the cursor of each event
 	cmd.Flags().StringVar(&query.Repository, "repository", "", "only events of this repository, or of those that match a `PATTERN` like team/**")
 	cmd.Flags().StringArrayVar(&query.Actions, "action", nil, "only events with this `ACTION`, like tag_moved; repeatable, or with commas")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print each event as a line of JSON")
-	return cmd
+	return argument.ForFlag(cmd, "repository")
 }
 
 func printEvent(w io.Writer, event events.Event, _ []byte) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -19,13 +20,12 @@ func NewLogCommand() *cobra.Command {
 	var repository, project, account string
 	var since input.Moment
 	cmd := &cobra.Command{
-		Use:   "log",
+		Use:   "log [REPOSITORY]",
 		Short: "Show what people, retention and garbage collection have changed",
 		Long: `Show the changes in repositories that you may pull from, the newest first. Owners also see
 what has changed in their projects, and operators what has in accounts, nodes, settings and the
 policy. Every node has the same log, for retention.trail (90 days).`,
-		Example: "  atoll log --repository team/app --since 7d\n  atoll log --account robot:ci --json\n  atoll log --project payments",
-		Args:    cobra.NoArgs,
+		Example: "  atoll log team/app --since 7d\n  atoll log --account robot:ci --json\n  atoll log --project payments",
 		PreRunE: imagename.InFlag(&repository, reference.ToLook),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			columns := []string{"TIME", "BY", "ACTION", "WHAT", "DETAILS"}
@@ -37,7 +37,7 @@ policy. Every node has the same log, for retention.trail (90 days).`,
 	cmd.Flags().StringVar(&project, "project", "", "only changes of this `PROJECT`, and in its repositories")
 	cmd.Flags().StringVar(&account, "account", "", "only changes by this `ACCOUNT`, like ann, robot:ci or operator")
 	cmd.Flags().Var(&since, "since", "only changes since this `TIME`, or since so long ago")
-	return cli.ForCluster(cmd)
+	return cli.ForCluster(argument.ForFlag(cmd, "repository"))
 }
 
 func logRow(e events.LogEntry) []string {

@@ -29,13 +29,13 @@ type exportFlags struct {
 	since    []string
 }
 
-// NewExportCommand returns the command 'atoll export'.
+// NewExportCommand returns the command 'atoll image export'.
 func NewExportCommand() *cobra.Command {
 	f := &exportFlags{}
 	cmd := &cobra.Command{
 		Use:   "export IMAGE... --to FILE.tar|FOLDER",
 		Short: "Write images to a file, to carry them to another site",
-		Long: `Write images as an OCI layout, with all their platforms and signatures. 'atoll import',
+		Long: `Write images as an OCI layout, with all their platforms and signatures. 'atoll image import',
 'docker load', 'podman load' and skopeo read it.
 
 IMAGE is REPOSITORY:TAG, REPOSITORY@DIGEST, a repository for all its tags, or a pattern like
@@ -43,9 +43,9 @@ IMAGE is REPOSITORY:TAG, REPOSITORY@DIGEST, a repository for all its tags, or a 
 was cut off continues when you run it again.
 
 With --since, the layers of an earlier export's images are left out. Such a file is for
-'atoll import', into a cluster that has the earlier one.`,
-		Example: `  atoll export team/app:1.0 team/db:16 --to release-1.tar
-  atoll export team/app:1.1 team/db:16 --to release-2.tar --since release-1.tar`,
+'atoll image import', into a cluster that has the earlier one.`,
+		Example: `  atoll image export team/app:1.0 team/db:16 --to release-1.tar
+  atoll image export team/app:1.1 team/db:16 --to release-2.tar --since release-1.tar`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {

@@ -53,7 +53,7 @@ func (f *importFlags) printHarbor(cmd *cobra.Command) error {
 		for _, secret := range result.Secrets {
 			fmt.Fprintf(cmd.ErrOrStderr(), "supply %s\n", secret)
 		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "the file lists %s and %s to supply; read it before 'atoll apply --sync'\n",
+		fmt.Fprintf(cmd.ErrOrStderr(), "the file lists %s and %s to supply; read it before 'atoll cluster apply --sync'\n",
 			cli.Count(len(result.Notes), "difference"), cli.Count(len(result.Secrets), "secret"))
 		_, err := io.WriteString(w, result.File)
 		return err

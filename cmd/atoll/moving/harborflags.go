@@ -17,7 +17,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/transfer/distribution"
 )
 
-// harborFlags are those of 'atoll import --harbor'.
+// harborFlags are those of 'atoll image import --harbor'.
 type harborFlags struct {
 	address, secrets, storage string
 	images, sync, compare     bool
@@ -41,7 +41,7 @@ var (
 const maxSecretsBytes = 32 << 20
 
 func (h *harborFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&h.address, "harbor", "", "print a file for 'atoll apply' with what the Harbor at `URL` has configured")
+	flags.StringVar(&h.address, "harbor", "", "print a file for 'atoll cluster apply' with what the Harbor at `URL` has configured")
 	flags.BoolVar(&h.images, "images", false, "with --harbor: copy its images instead, with their push and pull times")
 	flags.BoolVar(&h.sync, "sync", false, "with --images: also move the images to history that Harbor has deleted since an earlier import")
 	flags.BoolVar(&h.removeMany, "remove-many", false, "confirm that --sync may remove a large part of what came from Harbor")

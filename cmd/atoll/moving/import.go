@@ -34,7 +34,7 @@ type importFlags struct {
 	options          transfer.Options
 }
 
-// NewImportCommand returns the command 'atoll import'.
+// NewImportCommand returns the command 'atoll image import'.
 func NewImportCommand() *cobra.Command {
 	f := &importFlags{options: transfer.Options{Import: true}}
 	cmd := &cobra.Command{
@@ -43,7 +43,7 @@ func NewImportCommand() *cobra.Command {
 		Long: `Copy images into the cluster, with their digests, platforms and signatures. SOURCE is
 
   the folder of a docker-registry or of zot, which may be running
-  an OCI layout, as a folder or tar file, such as one from 'atoll export'
+  an OCI layout, as a folder or tar file, such as one from 'atoll image export'
   a folder or s3://BUCKET/PREFIX from 'atoll backup --blobs', or one of its metadata files
   a registry, like https://old.example.net
 
@@ -52,18 +52,18 @@ meanwhile stays, and only --sync deletes. The command fails if an image could no
 copied, and names it; all others are here then.
 
 With --harbor, give no SOURCE. The command then prints Harbor's projects, members, robots and
-rules as a file for 'atoll apply', and lists what has no equal here. With --images too, it
+rules as a file for 'atoll cluster apply', and lists what has no equal here. With --images too, it
 copies Harbor's images with their push and pull times. With --compare, it checks that this
 cluster can take Harbor's place. --secrets takes the output of this query of Harbor's database:
 
 ` + harbor.HashQuery,
-		Example: `  atoll import /var/lib/registry --dry-run
-  atoll import https://old.example.net --user ann --password-file old.password --prefix old/
-  atoll import /mnt/backup --repositories team/app:1.0
-  atoll import --settings /etc/docker/registry/config.yml > atoll.yaml
-  atoll import --harbor https://harbor.example.net --user admin --password-file harbor.password > harbor.yaml
-  atoll import --harbor https://harbor.example.net --user admin --password-file harbor.password --images --sync
-  atoll import --harbor https://harbor.example.net --user admin --password-file harbor.password --compare`,
+		Example: `  atoll image import /var/lib/registry --dry-run
+  atoll image import https://old.example.net --user ann --password-file old.password --prefix old/
+  atoll image import /mnt/backup --repositories team/app:1.0
+  atoll image import --settings /etc/docker/registry/config.yml > atoll.yaml
+  atoll image import --harbor https://harbor.example.net --user admin --password-file harbor.password > harbor.yaml
+  atoll image import --harbor https://harbor.example.net --user admin --password-file harbor.password --images --sync
+  atoll image import --harbor https://harbor.example.net --user admin --password-file harbor.password --compare`,
 		Args: f.checkArguments,
 		RunE: f.choose,
 	}
@@ -236,7 +236,7 @@ func (f *importFlags) print(w io.Writer, report *transfer.Report, selections []t
 		fmt.Fprintf(w, "%s %s into %s; %s %s\n", done, images(report), into, sent, blobs(report))
 	}
 	if report.Manifests > 0 && report.Tags+report.TagsUnchanged+len(report.Findings) == 0 {
-		fmt.Fprintf(w, "no image has a tag: 'atoll image list %s --untagged' shows their digests, and 'atoll copy' gives one a tag\n", selections[0].To)
+		fmt.Fprintf(w, "no image has a tag: 'atoll image list %s --untagged' shows their digests, and 'atoll image copy' gives one a tag\n", selections[0].To)
 	}
 	if report.TagsUnchanged > 0 {
 		fmt.Fprintf(w, "%s here already\n", cli.Count(report.TagsUnchanged, "tag"))

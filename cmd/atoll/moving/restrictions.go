@@ -26,7 +26,7 @@ func (f *importFlags) warnOfRestrictions(cmd *cobra.Command, source transfer.Sou
 	remedy := "create a private project first, with 'atoll project add'"
 	if fromBackup, ok := source.(*backup.Source); ok {
 		cli.PrintWarnings(cmd.ErrOrStderr(), fromBackup.Warnings(cmd.Context(), selections))
-		remedy += ", or use 'atoll restore --project'"
+		remedy += ", or use 'atoll cluster restore --project'"
 	}
 	if f.harbor.images {
 		remedy = "apply the printed file first, or " + remedy

@@ -105,7 +105,7 @@ func openRegistry(cmd *cobra.Command, address string, login loginFlags) (source 
 		return nil, nil, login.advise(err)
 	}
 	if client.IsHarbor() {
-		fmt.Fprintf(cmd.ErrOrStderr(), "this is Harbor: 'atoll import --harbor %s --images' also brings untagged images, and push and pull times\n", client.URL())
+		fmt.Fprintf(cmd.ErrOrStderr(), "this is Harbor: 'atoll image import --harbor %s --images' also brings untagged images, and push and pull times\n", client.URL())
 	}
 	return registry, func() {
 		if client.Close(); client.Caveat() != "" {

@@ -33,5 +33,5 @@ func (f *importFlags) startTask(cmd *cobra.Command, from string) error {
 	if err != nil {
 		return err
 	}
-	return cli.Printf(cmd, task, "a node imports from %s: 'atoll task show %s' tells how far it is\n", from, task.ID)
+	return cli.Printf(cmd, task, "a node imports from %s: 'atoll cluster task show %s' tells how far it is\n", from, task.ID)
 }

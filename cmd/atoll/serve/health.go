@@ -26,7 +26,7 @@ const (
 
 var probePaths = map[string]string{"ready": "/readyz", "read": "/readyz/read", "live": "/livez"}
 
-// NewHealthCommand returns the command 'atoll health'.
+// NewHealthCommand returns the command 'atoll node health'.
 func NewHealthCommand() *cobra.Command {
 	var kind string
 	var wait time.Duration
@@ -40,7 +40,7 @@ status is 0 if the node passes, and otherwise 1. For the whole cluster, use
   ready   it can serve everything
   read    it can serve pulls by digest, which need no quorum
   live    its process answers`,
-		Example: "  atoll health --wait 2m",
+		Example: "  atoll node health --wait 2m",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if probePaths[kind] == "" {

@@ -16,7 +16,7 @@ import (
 	recoveries "github.com/atollregistry/atoll/node/recovery"
 )
 
-// NewRecoverCommand returns the command 'atoll recover'.
+// NewRecoverCommand returns the command 'atoll cluster recover'.
 func NewRecoverCommand() *cobra.Command {
 	var rejoin, yes bool
 	var refuse []string
@@ -110,14 +110,14 @@ const (
 This forms a new cluster from this node's data, with this node as its only voter.
 - Acknowledged pushes, tags and deletions that this node does not have are lost for good. Run this command on every node that is left,
   and recover only the one that has most: the highest term and, among equals, the highest log index.
-- No other node of the old cluster may run, or start again unchanged. Those with data come back by 'atoll recover --rejoin'.
+- No other node of the old cluster may run, or start again unchanged. Those with data come back by 'atoll cluster recover --rejoin'.
 - Copy this node's data folder first, if there is space.
 `
 	recoverNext = `
 This node now belongs to cluster %s. Next:
 1. Start it with 'atoll serve', as before.
-2. On every other node that has its data, run 'atoll recover --rejoin --yes' and start it.
-3. Replace or remove the lost nodes. 'atoll status' and 'atoll verify' show what is unreadable without them.
+2. On every other node that has its data, run 'atoll cluster recover --rejoin --yes' and start it.
+3. Replace or remove the lost nodes. 'atoll status' and 'atoll cluster verify' show what is unreadable without them.
 `
 	rejoinMeaning = `
 This moves the node into cluster %s, which was recovered on node %s from term %d, log index %d.

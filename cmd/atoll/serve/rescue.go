@@ -16,7 +16,7 @@ import (
 var errNotTheNodesSettings = errors.New("a rescue runs the node, so it needs all of the node's settings: give the node's --config FILE, " +
 	"or the flags and environment of its 'atoll serve'; if you did, 'atoll config check' with the same says what is wrong")
 
-// NewRescueCommand returns the command 'atoll rescue'.
+// NewRescueCommand returns the command 'atoll node rescue'.
 func NewRescueCommand() *cobra.Command {
 	var discard bool
 	cmd := &cobra.Command{
@@ -32,8 +32,8 @@ is missing. Then start the node as usual.
 A tag that was pushed or deleted since stays as it is; its lost image gets a tag that
 begins with "rescued-". Lost deletions, and changes of accounts, rules and settings, are
 listed but not repeated. If the command fails or is cut off, run it again.`,
-		Example: `  atoll rescue --config /etc/atoll.yaml
-  atoll rescue --config /etc/atoll.yaml --discard   # give up what can't be brought back`,
+		Example: `  atoll node rescue --config /etc/atoll.yaml
+  atoll node rescue --config /etc/atoll.yaml --discard   # give up what can't be brought back`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := config.Load(cmd.Flags(), os.Environ())

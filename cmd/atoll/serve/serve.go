@@ -31,7 +31,7 @@ variables override the file. An unknown name is an error.
 On SIGHUP the node reloads its certificates, password file and log level, and logs
 which changed settings need a restart.`,
 		Example: `  atoll serve --config /etc/atoll.yaml --bootstrap                     # the first node
-  atoll serve --config /etc/atoll.yaml --token-file /etc/atoll.token   # another one, see 'atoll token'
+  atoll serve --config /etc/atoll.yaml --token-file /etc/atoll.token   # another one, see 'atoll node token'
   atoll serve --witness --data /var/lib/atoll --join n1:5100 --token-file /etc/atoll.token   # one that only votes`,
 		SuggestFor: []string{"start", "run"},
 		Args:       serveArguments,

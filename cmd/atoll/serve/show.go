@@ -49,7 +49,7 @@ setting with its source. Secrets are hidden. With --running, show what the node 
 data folder runs with: its file may have changed, and its environment may not be yours.
 Without any file, variable or flag, /etc/atoll.yaml is read.
 
-What 'atoll settings' sets for the whole cluster overrides collect.* and retention.*.`,
+What 'atoll cluster settings' sets for the whole cluster overrides collect.* and retention.*.`,
 		Example: `  atoll config show /etc/atoll.yaml --given
   atoll config show --running --data /var/lib/atoll`,
 		Args: cobra.MaximumNArgs(1),

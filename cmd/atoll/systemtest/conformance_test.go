@@ -20,7 +20,7 @@ func TestSystemConformance(t *testing.T) {
 	dir := t.TempDir()
 	build(t, "env", "GOBIN="+dir, "go", "install", "-trimpath", "-ldflags=-w", conformance)
 	c := startDev(t, t.TempDir())
-	// What is pushed must have its blobs: see docs/protocol.md.
+	// What is pushed must have its blobs: see docs/contributing/protocol-rules.md.
 	const unsupported = "Sparse Manifests"
 	for _, spec := range []struct {
 		version string

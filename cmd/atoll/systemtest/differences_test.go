@@ -22,7 +22,7 @@ import (
 )
 
 // differencesFile has the differences that are meant, each with its reason.
-const differencesFile = "../../../docs/differences.md"
+const differencesFile = "../../../docs/contributing/differences.md"
 
 // difference is one cell in which the two registries' answers are not the same.
 type difference struct {
@@ -54,7 +54,7 @@ func (d difference) String() string {
 }
 
 // The same requests are answered as Debian's docker-registry answers them, except
-// for what docs/differences.md lists, and all of that still differs.
+// for what docs/contributing/differences.md lists, and all of that still differs.
 func TestDifferences(t *testing.T) {
 	besideOthers(t)
 	needtest.Programs(t, "docker-registry")
@@ -76,13 +76,13 @@ func TestDifferences(t *testing.T) {
 			case listed[general]:
 				seen[general] = true
 			default:
-				t.Errorf("not listed in docs/differences.md, with its reason:\n%s", d)
+				t.Errorf("not listed in docs/contributing/differences.md, with its reason:\n%s", d)
 			}
 		}
 	}
 	for d := range listed {
 		if !seen[d] {
-			t.Errorf("listed in docs/differences.md, but not so any more:\n%s", d)
+			t.Errorf("listed in docs/contributing/differences.md, but not so any more:\n%s", d)
 		}
 	}
 }

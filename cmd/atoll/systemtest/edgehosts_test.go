@@ -193,7 +193,7 @@ func TestContainerdAndEdge(t *testing.T) {
 	pull("past a frozen edge with a watchdog", image)
 }
 
-// 'atoll pull' gets a model of the demo from the cluster and through an edge, with each kind of login. The edges are kept for the
+// 'atoll image pull' gets a model of the demo from the cluster and through an edge, with each kind of login. The edges are kept for the
 // next start.
 func TestDevEdgesAndPull(t *testing.T) {
 	besideOthers(t)

@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 )
 
-// eventFollower is a running 'atoll events --follow'.
+// eventFollower is a running 'atoll repository events --follow'.
 type eventFollower struct {
 	cmd        *exec.Cmd
 	out, notes proctest.Output

@@ -54,7 +54,7 @@ func TestMovingPage(t *testing.T) {
 		case tool == "podman":
 			podman(strings.Fields(rest)...)
 			continue
-		case strings.HasPrefix(line, "atoll import release-"):
+		case strings.HasPrefix(line, "atoll image import release-"):
 			tool, rest = atoll, rest+" --server=http://"+there.host("")
 		case strings.Contains(line, "atoll.yaml"):
 			tool = atoll

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// recover runs atoll recover with the settings of a node.
+// recover runs atoll cluster recover with the settings of a node.
 func (c *devCluster) recover(id string, flags ...string) (string, error) {
 	c.t.Helper()
 	argv := c.node(id).Argv // atoll serve --...
@@ -58,7 +58,7 @@ func TestRecover(t *testing.T) {
 	c.startByHand("n2")
 	former := c.byHand["n2"]
 	err := former.cmd.Wait()
-	if exit := new(exec.ExitError); !errors.As(err, &exit) || exit.ExitCode() != 3 || !strings.Contains(former.log.String(), "run 'atoll recover --rejoin'") {
+	if exit := new(exec.ExitError); !errors.As(err, &exit) || exit.ExitCode() != 3 || !strings.Contains(former.log.String(), "run 'atoll cluster recover --rejoin'") {
 		t.Errorf("a node of the cluster as it was ended with %v:\n%s", err, former.log)
 	}
 	c.mustRecover("Start this node with 'atoll serve'", "n2", "--rejoin", "--yes")

@@ -21,7 +21,7 @@ const (
 	cellBytes = blockBytes / 2
 	// blobBlocks make a blob of 64 MiB, and pushRounds is how often each stream pushes its bytes.
 	blobBlocks, pushRounds = 128, 4
-	// clientBytes is the client's buffer, as in atoll bench: it writes each chunk at once.
+	// clientBytes is the client's buffer, as in atoll cluster bench: it writes each chunk at once.
 	clientBytes = 64 << 10
 	// behindCells is after how many cells of a file the kernel is told to write them.
 	behindCells = 32

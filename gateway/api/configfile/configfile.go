@@ -1,11 +1,11 @@
-// Package configfile is the format of the files that 'atoll dump' prints and 'atoll apply' reads. It knows no cluster.
+// Package configfile is the format of the files that 'atoll cluster dump' prints and 'atoll cluster apply' reads. It knows no cluster.
 package configfile
 
 // File is what a cluster is to have, or a part of that. Each section maps names to objects.
 type File struct {
 	// Note, here and in each object, is written above it as a comment.
 	Note       string               `yaml:"-"`
-	Settings   map[string]string    `yaml:"settings,omitempty" doc:"The settings of the cluster, as 'atoll settings list' names them."`
+	Settings   map[string]string    `yaml:"settings,omitempty" doc:"The settings of the cluster, as 'atoll cluster settings list' names them."`
 	Policy     Rules                `yaml:"policy,omitempty" doc:"The policy of the cluster, as for 'atoll policy set'."`
 	Projects   map[string]Project   `yaml:"projects,omitempty" doc:"Projects by name."`
 	Users      map[string]User      `yaml:"users,omitempty" doc:"Users by name."`

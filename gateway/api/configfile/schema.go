@@ -7,7 +7,7 @@ type schema = map[string]any
 // Schema returns the JSON Schema of a File, for editors.
 func Schema() map[string]any {
 	s := schemaOf(reflect.TypeFor[File](), nil)
-	s["$schema"], s["title"] = "http://json-schema.org/draft-07/schema#", "A file for 'atoll apply'"
+	s["$schema"], s["title"] = "http://json-schema.org/draft-07/schema#", "A file for 'atoll cluster apply'"
 	sections := s["properties"].(schema)
 	setting := schema{"type": []string{"string", "number", "boolean", "array"}, "items": schema{"type": "string"}}
 	sections["settings"].(schema)["additionalProperties"] = setting

@@ -292,7 +292,7 @@ func (r *routes) removeRule(ctx context.Context, in *RemoveWarmRuleInput) (shown
 	err = r.edit(ctx, in.Group, false, func(group *proto.EdgeGroup) (string, error) {
 		at := slices.IndexFunc(group.Rules, hasPatterns(in.Repositories, in.Tags))
 		if at < 0 {
-			return "", unknown("warm_rule", "group %s has no rule for %s:%s: give both patterns as 'atoll warm list' shows them, the second with --tags", in.Group, in.Repositories, in.Tags)
+			return "", unknown("warm_rule", "group %s has no rule for %s:%s: give both patterns as 'atoll edge warm list' shows them, the second with --tags", in.Group, in.Repositories, in.Tags)
 		}
 		shown = showRule(group.Rules[at])
 		group.Rules = slices.Delete(group.Rules, at, at+1)

@@ -23,7 +23,7 @@ type RefusedEntry struct {
 	Nodes []string `json:"nodes" doc:"The nodes that have saved the decision."`
 }
 
-// RefuseEntry is the route of 'atoll refuse'.
+// RefuseEntry is the route of 'atoll cluster refuse'.
 var RefuseEntry = api.Op[api.Body[EntryToRefuse], RefusedEntry]{ID: "refuseEntry", Method: "POST", Path: "/refuse", Needs: api.NeedsOperate,
 	Audit: "refuse", Summary: "Have all nodes refuse the log entry at which a bug has halted them."}
 

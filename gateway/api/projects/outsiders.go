@@ -40,13 +40,13 @@ func (r *routes) outsiders(ctx context.Context, before, after *proto.Project) (w
 			which = strings.Join(names, ", ")
 		}
 		if len(names) > 0 {
-			warnings = append(warnings, fmt.Sprintf(`%s (%s), whoever has made them: 'atoll access "%s"' lists them, and an operator can remove them`, what, which, scope))
+			warnings = append(warnings, fmt.Sprintf(`%s (%s), whoever has made them: 'atoll repository access "%s"' lists them, and an operator can remove them`, what, which, scope))
 		}
 	}
 	warn("webhooks outside the project still get its events", hooks)
 	warn("robots outside the project keep their own permissions in it", robots)
 	if err != nil {
-		warnings = append(warnings, fmt.Sprintf(`the robots could not be read: 'atoll access "%s"' shows which have permissions in the project`, scope))
+		warnings = append(warnings, fmt.Sprintf(`the robots could not be read: 'atoll repository access "%s"' shows which have permissions in the project`, scope))
 	}
 	return append(warnings, r.imageOutlets(ctx, after, scope)...)
 }

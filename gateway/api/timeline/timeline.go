@@ -13,7 +13,7 @@ const MinutesKept = 60
 
 // TimelineEntry is something that has happened once, or several times in short order.
 type TimelineEntry struct {
-	Kind        string     `json:"kind" doc:"Such as away, no-quorum or leader. docs/timeline.md lists all. Later releases may add words."`
+	Kind        string     `json:"kind" doc:"Such as away, no-quorum or leader. docs/monitoring.md#timeline-entries lists all. Later releases may add words."`
 	Node        string     `json:"node,omitempty"`
 	Subject     string     `json:"subject,omitempty" doc:"The address, release or level."`
 	Summary     string     `json:"summary" doc:"The same for people."`

@@ -113,7 +113,7 @@ func (r routes) cancel(ctx context.Context, in *CancelInput) (answer CancelledUp
 	uploads = slices.DeleteFunc(uploads, func(u *proto.Upload) bool { return in.ID != "" && u.GetId() != in.ID })
 	if in.ID != "" && len(uploads) == 0 {
 		return answer, &api.Error{Status: http.StatusNotFound, Code: "upload_unknown",
-			Message: fmt.Sprintf("you manage no upload %q in %s: it may have ended; 'atoll upload list' shows the others", in.ID, in.Repository)}
+			Message: fmt.Sprintf("you manage no upload %q in %s: it may have ended; 'atoll repository upload list' shows the others", in.ID, in.Repository)}
 	}
 	uploads = slices.DeleteFunc(uploads, func(u *proto.Upload) bool { return idle > 0 && time.Since(time.UnixMilli(u.GetUpdatedUnixMs())) < idle })
 	cancelled, err := r.Store.CancelUploads(ctx, uploads)

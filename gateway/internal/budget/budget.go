@@ -188,9 +188,9 @@ func (m *Meter) refuse(held uint64) error {
 	met := fmt.Sprintf("unfinished uploads to %s have reached %s, which uses up %s", m.quota.Scope, policy.FormatBytes(held), bound)
 	party := share.PartyOf(m.ctx)
 	party.Pressure.Note("unfinished uploads", func() string {
-		return fmt.Sprintf("%s, so %s was refused: 'atoll upload list' shows them", met, party)
+		return fmt.Sprintf("%s, so %s was refused: 'atoll repository upload list' shows them", met, party)
 	})
-	message := met + ": if there are others, wait for them or have an owner run 'atoll upload cancel'; else ask an operator to " + remedy
+	message := met + ": if there are others, wait for them or have an owner run 'atoll repository upload cancel'; else ask an operator to " + remedy
 	return refusal.New(fmt.Errorf("%w: %w", ErrExceeded, cause), message, nil)
 }
 

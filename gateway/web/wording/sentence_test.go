@@ -13,19 +13,19 @@ import (
 
 func TestSentence(t *testing.T) {
 	for message, want := range map[string]string{
-		"node n2 is empty: 'atoll remove n2' takes it out of the cluster": "Node n2 is empty: you can remove it now",
-		`there is no user "x": 'atoll user list' shows them all`:          `There is no user "x"`,
-		"node n2 was seen 1h0m8s ago, not 5m0s":                           "Node n2 was seen 1 hour 8 seconds ago, not 5 minutes",
-		"n2 does not answer":                                              "n2 does not answer",
-		"user:ann has no right to push":                                   "Ann has no right to push",
-		"can't drain node n1":                                             "Can't drain node n1",
-		"":                                                                "",
-		"élan":                                                            "Élan",
-		"Already fine":                                                    "Already fine",
-		"12 blobs lack shards":                                            "12 blobs lack shards",
-		"<b>":                                                             "<b>",
-		"\xff\xfe":                                                        "\xff\xfe",
-		"'atoll ca status' shows progress":                                "'atoll ca status' shows progress",
+		"node n2 is empty: 'atoll node remove n2' takes it out of the cluster": "Node n2 is empty: you can remove it now",
+		`there is no user "x": 'atoll user list' shows them all`:               `There is no user "x"`,
+		"node n2 was seen 1h0m8s ago, not 5m0s":                                "Node n2 was seen 1 hour 8 seconds ago, not 5 minutes",
+		"n2 does not answer":                                                   "n2 does not answer",
+		"user:ann has no right to push":                                        "Ann has no right to push",
+		"can't drain node n1":                                                  "Can't drain node n1",
+		"":                                                                     "",
+		"élan":                                                                 "Élan",
+		"Already fine":                                                         "Already fine",
+		"12 blobs lack shards":                                                 "12 blobs lack shards",
+		"<b>":                                                                  "<b>",
+		"\xff\xfe":                                                             "\xff\xfe",
+		"'atoll cluster ca status' shows progress": "'atoll cluster ca status' shows progress",
 	} {
 		if got := Sentence(message); got != want {
 			t.Errorf("%q: %q, want %q", message, got, want)
@@ -34,7 +34,7 @@ func TestSentence(t *testing.T) {
 }
 
 // commandsWithoutPage do what no page does, or answer what no form asks.
-var commandsWithoutPage = regexp.MustCompile(`'atoll (backup keygen|standby follow|standby rescue %q --force|ca status|config check|upgrade check|recover|refuse|rescue|restore --resume|continue|rebalance|certs|status|token create|login|robot rotate|user passwd|robot'|user'|%s'|$)`)
+var commandsWithoutPage = regexp.MustCompile(`'atoll (cluster |node )?(backup keygen|standby follow|standby rescue %q --force|ca status|config check|upgrade check|recover|refuse|rescue|restore --resume|continue|rebalance|certs|status|token create|login|robot rotate|user passwd|robot'|user'|%s'|$)`)
 
 // TestPagesNameNoCommands reads what operators can be told, and looks for commands that have a page.
 func TestPagesNameNoCommands(t *testing.T) {

@@ -80,7 +80,7 @@ func (p *plan) readProvenance() error {
 	}
 	if p.in.Source == "" {
 		if p.sync {
-			p.in.Refusef(nil, "--sync is for a file with the key source, which 'atoll import --harbor' prints last: see that the file is whole; for other files, use --prune")
+			p.in.Refusef(nil, "--sync is for a file with the key source, which 'atoll image import --harbor' prints last: see that the file is whole; for other files, use --prune")
 		}
 		return nil
 	}

@@ -61,7 +61,7 @@ func (o *Own) certificateRemedy() string {
 	case source.Cert != "":
 		return ": replace the files of registry.tls"
 	case len(source.Issue) > 0:
-		return ": check registry.tls.issue and 'atoll ca registry'"
+		return ": check registry.tls.issue and 'atoll cluster ca registry'"
 	}
 	return ": check registry.tls.acme"
 }

@@ -51,7 +51,7 @@ func (f *Finder) noFeed() error {
 	if f.Store.Level() < metadata.AdvisoriesLevel {
 		return noFeedError("this cluster can have no advisories until its upgrade is finished: 'atoll upgrade' shows what it is waiting for")
 	}
-	return noFeedError("no advisories are loaded: an operator can load some with 'atoll advisories load'")
+	return noFeedError("no advisories are loaded: an operator can load some with 'atoll security advisories load'")
 }
 
 // activeFeed returns the feed that is active by this node's state. Errors: noFeedError, and those of feed.
@@ -107,7 +107,7 @@ func (f *Finder) readFeed(ctx context.Context, repository, digest string) (*prot
 	}
 	blobs := manifest.GetBlobs()
 	if manifest.GetArtifactType() != advisory.ArtifactType || len(blobs) == 0 {
-		return nil, nil, fmt.Errorf("it is no feed of advisories: those have the artifact type %s, and 'atoll advisories load FOLDER' makes one", advisory.ArtifactType)
+		return nil, nil, fmt.Errorf("it is no feed of advisories: those have the artifact type %s, and 'atoll security advisories load FOLDER' makes one", advisory.ArtifactType)
 	}
 	blob, err := f.Store.SoundBlob(ctx, repository, blobs[0].GetDigest())
 	if err != nil {

@@ -103,7 +103,7 @@ func (f *Finder) Cannot() string {
 	case state.GetActive() == nil:
 		return f.noFeed().Error()
 	case !f.Inventory.On():
-		return "this cluster reads no layers: an operator can turn that on with 'atoll settings set inventory true'"
+		return "this cluster reads no layers: an operator can turn that on with 'atoll cluster settings set inventory true'"
 	}
 	return ""
 }
@@ -167,7 +167,7 @@ func (f *Finder) explain(why error) (vulnerabilities.State, string) {
 		return vulnerabilities.Unavailable, fmt.Sprintf("%v: an operator can load the advisories again", why)
 	}
 	f.Log.Debug().Err(why).Msg("the advisories can't be read")
-	return vulnerabilities.Waiting, "the advisories can't be read now: 'atoll advisories status' tells an operator why"
+	return vulnerabilities.Waiting, "the advisories can't be read now: 'atoll security advisories status' tells an operator why"
 }
 
 func (f *Finder) describe(by *feed) *vulnerabilities.Feed {

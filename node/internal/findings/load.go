@@ -116,7 +116,7 @@ func (e oneLineError) Unwrap() error { return e.joined }
 func (l load) resolve(ctx context.Context, repository, reference string) (string, error) {
 	records, _, err := l.Store.ImageRecords(ctx, repository, reference)
 	if metadata.IsAbsent(err) {
-		return "", fmt.Errorf("%w: bring the image here with a mirror or 'atoll import' first", err)
+		return "", fmt.Errorf("%w: bring the image here with a mirror or 'atoll image import' first", err)
 	} else if err != nil {
 		return "", err
 	}

@@ -62,7 +62,7 @@ func (f *Finder) status(ctx context.Context) (*vulnerabilities.Status, error) {
 }
 
 func unreadable(err error) string {
-	return fmt.Sprintf("the advisories can't be read (%v): unless that passes, load them again with 'atoll advisories load --force'", err)
+	return fmt.Sprintf("the advisories can't be read (%v): unless that passes, load them again with 'atoll security advisories load --force'", err)
 }
 
 // lastRefresh returns nil unless the source in the settings has been tried.
@@ -107,7 +107,7 @@ func (f *Finder) ecosystemProblems(config *advisory.Feed) (outdated, behind []st
 	for _, ecosystem := range f.ages(config) {
 		if ecosystem.Old && !f.isOld(config.Date) {
 			outdated = append(outdated, fmt.Sprintf("the advisories for %s are of %s, and so older than advisories.max-age (%s) and their usual pace "+
-				"allow: check their source, or leave them out of advisories.ecosystems and run 'atoll advisories load --force'",
+				"allow: check their source, or leave them out of advisories.ecosystems and run 'atoll security advisories load --force'",
 				ecosystem.Name, ecosystem.Date.Format(time.DateOnly), policy.FormatAge(f.maxAge())))
 		}
 		if ecosystem.Fault != "" {
@@ -130,11 +130,11 @@ func (f *Finder) problems(state *proto.Advisories) (problems, notes []string) {
 		return problems, notes
 	}
 	if date := time.UnixMilli(active.GetDateUnixMs()).UTC(); f.isOld(date) {
-		problems = append(problems, fmt.Sprintf("the advisories are of %s, and so older than advisories.max-age (%s): load newer ones with 'atoll advisories load'",
+		problems = append(problems, fmt.Sprintf("the advisories are of %s, and so older than advisories.max-age (%s): load newer ones with 'atoll security advisories load'",
 			date.Format(time.DateOnly), policy.FormatAge(f.maxAge())))
 	}
 	if !f.Inventory.On() {
-		notes = append(notes, "advisories are loaded, but no layers are read: turn that on with 'atoll settings set inventory true'")
+		notes = append(notes, "advisories are loaded, but no layers are read: turn that on with 'atoll cluster settings set inventory true'")
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

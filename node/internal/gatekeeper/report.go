@@ -30,9 +30,9 @@ func (k *Keeper) Obstacle(g *policy.Gate) string {
 	known := func(name string) bool { return k.Store.LocalSigner(name) != nil }
 	switch signers := g.GetSignedBy(); {
 	case len(signers) > 0 && !slices.ContainsFunc(signers, known):
-		return fmt.Sprintf("there is no signer %s: an operator can add one with 'atoll signer add'", strings.Join(signers, " or "))
+		return fmt.Sprintf("there is no signer %s: an operator can add one with 'atoll security signer add'", strings.Join(signers, " or "))
 	case len(g.GetAttestations()) > 0 && len(k.Store.LocalSigners()) == 0:
-		return "there is no signer: an operator can add one with 'atoll signer add'"
+		return "there is no signer: an operator can add one with 'atoll security signer add'"
 	case g.GetVulnerabilities() != nil:
 		return k.CannotScan()
 	}

@@ -27,7 +27,7 @@ const (
 	// endingSoon is how long before its end the status names an exception.
 	endingSoon = 72 * time.Hour
 
-	moreUnknownSigners = "%d more names in statements-by are unknown: compare 'atoll gate list' with 'atoll signer list'"
+	moreUnknownSigners = "%d more names in statements-by are unknown: compare 'atoll gate list' with 'atoll security signer list'"
 )
 
 type metrics struct {

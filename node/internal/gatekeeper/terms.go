@@ -89,7 +89,7 @@ func (t terms) unknownSigners() (lines []string) {
 		for _, name := range g.GetVulnerabilities().GetStatementsBy() {
 			if t.signer(name) == nil {
 				lines = append(lines, fmt.Sprintf("%s has %s in statements-by, but there is no such signer: "+
-					"correct the name, or have an operator add it with 'atoll signer add'", &g, name))
+					"correct the name, or have an operator add it with 'atoll security signer add'", &g, name))
 			}
 		}
 	}

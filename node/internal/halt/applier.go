@@ -125,6 +125,6 @@ func (a *Applier) Problems() []string {
 		return []string{fmt.Sprintf("this node has %v; it is checking its state to tell a bug from corruption: leave it running", halted)}
 	default:
 		return []string{fmt.Sprintf("this node has %v; its state is intact, so this is a bug in atoll: keep all data folders, "+
-			"and run 'atoll refuse %s' on the machine of a node", halted, metadata.FormatEntry(report.GetHalted()))}
+			"and run 'atoll cluster refuse %s' on the machine of a node", halted, metadata.FormatEntry(report.GetHalted()))}
 	}
 }

@@ -82,7 +82,7 @@ func judge(entry *atoll.EntryName, members []member, without []string) error {
 	}
 	if 2*present <= voters {
 		objections = append(objections, fmt.Errorf("only %d of %d voters answer, and the others may have gone on: "+
-			"start them, or use 'atoll recover --refuse' if they are gone for good", present, voters))
+			"start them, or use 'atoll cluster recover --refuse' if they are gone for good", present, voters))
 	}
 	return errors.Join(objections...)
 }

@@ -108,7 +108,7 @@ func describeClients(verdicts map[string]verdict) (problems, notes []string) {
 		switch c := v.clients; {
 		case c.unserved() != "":
 		case c.redirect.fails():
-			problems = append(problems, fmt.Sprintf("node %s gets no redirects, since its registry.url %s (docs/clients.md)", v.name, c.redirect.explain()))
+			problems = append(problems, fmt.Sprintf("node %s gets no redirects, since its registry.url %s (docs/troubleshooting.md#clients-cant-connect)", v.name, c.redirect.explain()))
 		case c.port.fails():
 			problems = append(problems, fmt.Sprintf("clients reach node %s on other paths, but %s", v.name, c.port.explain()))
 		}
@@ -121,7 +121,7 @@ func describeClients(verdicts map[string]verdict) (problems, notes []string) {
 	slices.Sort(problems)
 	slices.Sort(unchecked)
 	if len(unchecked) > 0 {
-		notes = append(notes, fmt.Sprintf("not checked, since the nodes have never reached them: %s; run 'atoll check' on a client (docs/clients.md)",
+		notes = append(notes, fmt.Sprintf("not checked, since the nodes have never reached them: %s; run 'atoll check' on a client (docs/troubleshooting.md#clients-cant-connect)",
 			strings.Join(slices.Compact(unchecked), ", ")))
 	}
 	return problems, notes

@@ -37,14 +37,14 @@ func describe(verdicts map[string]verdict) (problems, notes []string) {
 	slices.Sort(busy)
 	if len(busy) > 0 {
 		notes = append(notes, fmt.Sprintf("the cluster is busy: transfers fill the network link of %s, so clients take turns: "+
-			"if that lasts, add nodes or edges (docs/network.md)", strings.Join(busy, ", ")))
+			"if that lasts, add nodes or edges (docs/troubleshooting.md#pulls-or-pushes-are-slow)", strings.Join(busy, ", ")))
 	}
 	return problems, notes
 }
 
 // explain says what is wrong, in which direction, and what to do.
 func (v verdict) explain() string {
-	const more = "; 'atoll status --links' measures all links (docs/network.md)"
+	const more = "; 'atoll status --links' measures all links (docs/troubleshooting.md#a-node-is-set-aside)"
 	others := strings.Join(v.by, ", ")
 	way := fmt.Sprintf("from %s to %s", others, v.name)
 	switch {
@@ -59,7 +59,7 @@ func (v verdict) explain() string {
 			way, megabits(v.bytesPerSecond), megabits(v.usualBytesPerSecond), v.name)
 	case faultSlowDisk:
 		return fmt.Sprintf("disk %s of %s is %s at most %.1f MB/s, and those of other nodes %.0f MB/s: "+
-			"check the drive and what else uses it, or replace it (docs/network.md)",
+			"check the drive and what else uses it, or replace it (docs/troubleshooting.md#a-node-is-set-aside)",
 			v.slowDisk.Folder, v.name, v.direction(), float64(v.bytesPerSecond)/1e6, float64(v.usualBytesPerSecond)/1e6)
 	case faultLargePackets:
 		return fmt.Sprintf("large packets %s are lost: give the machines and all devices between them the same MTU"+more, way)

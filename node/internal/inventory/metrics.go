@@ -87,7 +87,7 @@ func (i *Inventory) Notes(now time.Time) (notes []string, err error) {
 			return nil, err
 		}
 		if len(first) > 0 && now.Sub(time.UnixMilli(first[0].State.GetTimeUnixMs())) > longWait {
-			return []string{fmt.Sprintf("layers have waited for more than %.0f minutes to be read for their packages, and %d are left: see 'atoll inventory status'",
+			return []string{fmt.Sprintf("layers have waited for more than %.0f minutes to be read for their packages, and %d are left: see 'atoll security inventory status'",
 				longWait.Minutes(), counts.Waiting)}, nil
 		}
 	}
@@ -104,7 +104,7 @@ func (i *Inventory) failureNotes(now time.Time) ([]string, error) {
 		}
 		tries, remedy := uint32(1), "it will be tried again"
 		if queue == metadata.LayersNotExamined {
-			tries, remedy = maxTries, "remove the cause, and run 'atoll inventory retry'"
+			tries, remedy = maxTries, "remove the cause, and run 'atoll security inventory retry'"
 		}
 		for _, layer := range layers {
 			if layer.State.GetTries() >= tries && layer.State.GetReason() != "" { // What is left of a batch has none.

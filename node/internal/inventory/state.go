@@ -27,7 +27,7 @@ func (i *Inventory) whyOff() string {
 	case i.store.Level() < metadata.InventoryLevel:
 		return "this cluster reads no layers until its upgrade is finished: 'atoll upgrade' shows what it is waiting for"
 	case !i.On():
-		return "this cluster reads no layers: an operator can turn that on with 'atoll settings set inventory true'"
+		return "this cluster reads no layers: an operator can turn that on with 'atoll cluster settings set inventory true'"
 	}
 	return ""
 }

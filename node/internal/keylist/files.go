@@ -19,8 +19,8 @@ func secretFiles(cfg *settings.Config) (found []keys.Key) {
 		}
 		found = append(found, key)
 	}
-	add("cluster.key", cfg.Cluster.Key, "delete DIR/"+cfg.Name+", run 'atoll certs --dir DIR "+cfg.Name+"', install the files, and reload")
-	add("registry.tls.key", cfg.Registry.TLS.Key, "install a new pair from your CA, or delete DIR/registry.key and run 'atoll certs --dir DIR --registry NAME'")
+	add("cluster.key", cfg.Cluster.Key, "delete DIR/"+cfg.Name+", run 'atoll cluster certs --dir DIR "+cfg.Name+"', install the files, and reload")
+	add("registry.tls.key", cfg.Registry.TLS.Key, "install a new pair from your CA, or delete DIR/registry.key and run 'atoll cluster certs --dir DIR --registry NAME'")
 	add("backup.key-file", cfg.Backup.KeyFile, "run 'atoll backup keygen FILE', and restart each node with it and a new backup.to")
 	add("backup.s3.credentials-file", cfg.Backup.S3.CredentialsFile, "put a new access key into the file, and delete the old one at the S3 server")
 	add("auth.ldap.bind-password-file", cfg.Auth.LDAP.BindPasswordFile, "change the password in the directory and in the file")

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	rotateKeys        = "atoll keys rotate"
-	rotateNodeCA      = "atoll ca rotate --wait"
-	replaceRegistryCA = "atoll ca registry --replace"
+	rotateKeys        = "atoll cluster keys rotate"
+	rotateNodeCA      = "atoll cluster ca rotate --wait"
+	replaceRegistryCA = "atoll cluster ca registry --replace"
 )
 
 // Sources are the places that have keys.

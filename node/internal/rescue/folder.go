@@ -47,7 +47,7 @@ func Begin(path, name string, discard bool) (err error) {
 	}
 	if !lost && !discard && folder.CheckRescued() == nil {
 		return fmt.Errorf("data folder %s: %w: a node finds them only when it meets its cluster, so start it once with 'atoll serve'; "+
-			"if it has some, it stops and names this command (docs/rescue.md)", path, ErrNothingLost)
+			"if it has some, it stops and names this command (docs/recover.md#rescue-lost-writes)", path, ErrNothingLost)
 	}
 	if err := makeFolder(filepath.Join(path, datafolder.RescueDir)); err != nil || !lost {
 		return err

@@ -81,7 +81,7 @@ func (r *report) conclude() error {
 	if r.gone < r.counts[outcomeFailed] {
 		advice = "remove the causes that the report names, or " + advice
 	}
-	return fmt.Errorf("%w: %s; then run 'atoll rescue' again, or give them up with 'atoll rescue --discard'", ErrIncomplete, advice)
+	return fmt.Errorf("%w: %s; then run 'atoll node rescue' again, or give them up with 'atoll node rescue --discard'", ErrIncomplete, advice)
 }
 
 func (r *report) close() error {

@@ -1,4 +1,4 @@
-// Package rescue brings back the writes that one node has acknowledged and its cluster has lost (docs/rescue.md).
+// Package rescue brings back the writes that one node has acknowledged and its cluster has lost (docs/recover.md#rescue-lost-writes).
 //
 // The node's log and state are set aside, and the node runs on the cluster's. What the old state has and the cluster lacks is then
 // pushed again, as a client would push it. A rescue remembers no progress: each run compares the two states anew, so it can be
@@ -86,7 +86,7 @@ func (r *Rescue) bringBackAll(ctx context.Context, report *report) error {
 	for _, dir := range dirs {
 		old, err := openOld(r.Folder, dir, r.Log)
 		if err != nil {
-			return fmt.Errorf("read the old log and state in %s: %w; 'atoll rescue --discard' goes on without them", dir, err)
+			return fmt.Errorf("read the old log and state in %s: %w; 'atoll node rescue --discard' goes on without them", dir, err)
 		}
 		if err := errors.Join(r.bringBack(ctx, old, report), old.Close()); err != nil {
 			return err

@@ -127,7 +127,7 @@ func (d *downloads) isBusy() bool {
 func (d *downloads) problem() error {
 	for _, digest := range slices.Sorted(maps.Keys(d.running)) {
 		if failure := d.running[digest].failure.Load(); failure != nil {
-			return fmt.Errorf("blob %s does not arrive (if that lasts, run 'atoll verify' at the primary): %w", digest, *failure)
+			return fmt.Errorf("blob %s does not arrive (if that lasts, run 'atoll cluster verify' at the primary): %w", digest, *failure)
 		}
 	}
 	return nil

@@ -54,7 +54,7 @@ func (r *rescuer) sendImage(ctx context.Context, record *proto.StrandedRecord, f
 }
 
 func unreadable(digest string, err error) error {
-	return refused("this site can't read %s: %v; run 'atoll verify', or give the image up with --discard", digest, err)
+	return refused("this site can't read %s: %v; run 'atoll cluster verify', or give the image up with --discard", digest, err)
 }
 
 func (r *rescuer) readManifest(ctx context.Context, repository, digest string) (*proto.Manifest, error) {

@@ -17,7 +17,7 @@ import (
 	"github.com/atollregistry/atoll/node"
 )
 
-// NewCommand returns the command 'atoll address'.
+// NewCommand returns the command 'atoll cluster address'.
 func NewCommand() *cobra.Command {
 	return cli.NewGroup("address", "Keep the registry's addresses on nodes that work", `The cluster spreads floating addresses over its nodes, and moves them
 when a node fails. Put them all into DNS under the registry's name.`,
@@ -27,7 +27,7 @@ when a node fails. Put them all into DNS under the registry's name.`,
 func newAddCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
 		Use: "add ADDRESS...", Short: "Add spare addresses of the nodes' subnet", Args: cobra.MinimumNArgs(1),
-		Example: "  atoll address add 10.0.0.11 10.0.0.12 10.0.0.13",
+		Example: "  atoll cluster address add 10.0.0.11 10.0.0.12 10.0.0.13",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			wanted := addresses.NewAddresses{Addresses: strings.Split(strings.Join(args, ","), ",")}
 			return cli.Show(cmd, addresses.AddAddresses, api.WithBody(wanted), printAdded)
@@ -46,7 +46,7 @@ func printAdded(w io.Writer, added *api.List[addresses.FloatingAddress]) error {
 
 func newListCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
-		Use: "list", Short: "Show which node holds which address", Example: "  atoll address list", Args: cobra.NoArgs,
+		Use: "list", Short: "Show which node holds which address", Example: "  atoll cluster address list", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			columns := []string{"ADDRESS", "STATE", "HOLDER", "PROBLEM"}
 			return cli.PrintList(cmd, addresses.ListAddresses, api.Page{}, columns, func(a addresses.FloatingAddress) []string {
@@ -58,7 +58,7 @@ func newListCommand() *cobra.Command {
 
 func newRemoveCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
-		Use: "remove ADDRESS", Short: "Remove an address; take it out of DNS first", Example: "  atoll address remove 10.0.0.13", Args: cobra.ExactArgs(1),
+		Use: "remove ADDRESS", Short: "Remove an address; take it out of DNS first", Example: "  atoll cluster address remove 10.0.0.13", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.Show(cmd, addresses.RemoveAddress, addresses.Named{Address: args[0]}, func(w io.Writer, _ *api.None) error {
 				_, err := fmt.Fprintf(w, "floating address %s removed\n", args[0])
@@ -73,7 +73,7 @@ func newServeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "serve", Short: "Put a node's floating addresses on this machine", Args: cobra.NoArgs,
 		Long:    "This helper runs beside each node. It needs CAP_NET_ADMIN and CAP_NET_RAW,\nso that the node does not.",
-		Example: "  atoll address serve --data /var/lib/atoll --allow 10.0.0.0/24",
+		Example: "  atoll cluster address serve --data /var/lib/atoll --allow 10.0.0.0/24",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var allowed []netip.Prefix
 			for text := range strings.SplitSeq(allow, ",") {

@@ -15,12 +15,12 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 )
 
-// NewCommand returns the command 'atoll advisories'.
+// NewCommand returns the command 'atoll security advisories'.
 func NewCommand() *cobra.Command {
 	return cli.WithData(cli.NewGroup("advisories", "Load the advisories that images are compared with",
 		`atoll finds vulnerabilities by comparing the packages of images with a feed of advisories,
 which it compiles from the bulk export of OSV. It ships with none, and fetches none unless you
-tell it to. To refresh the feed on a schedule, set advisories.source with 'atoll settings set'.`,
+tell it to. To refresh the feed on a schedule, set advisories.source with 'atoll cluster settings set'.`,
 		newLoadCommand(), newStatusCommand(), newUnloadCommand()))
 }
 
@@ -37,7 +37,7 @@ func printStatus(w io.Writer, s *vulnerabilities.Status) error {
 	table := cli.NewTable(w)
 	row := func(cells ...string) { fmt.Fprintln(table, cli.Row(cells...)) }
 	if s.Feed == nil {
-		row("feed", "none: load one with 'atoll advisories load'")
+		row("feed", "none: load one with 'atoll security advisories load'")
 	} else {
 		row("feed", s.Image)
 		row("date", fmt.Sprintf("%s (%s old)", s.Feed.Date.Local().Format(time.DateTime), age(time.Since(s.Feed.Date))))

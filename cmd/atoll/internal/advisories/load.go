@@ -39,9 +39,9 @@ Without any of them, the source is the setting advisories.source.
 
 An ecosystem stays as it was if its archive fails, is older than the active one, or has lost
 half of its records. The others are loaded, and the command then fails and names it.`,
-		Example: `  atoll advisories load https://storage.googleapis.com/osv-vulnerabilities
-  atoll advisories load ./osv --ecosystems Debian,Alpine,Go
-  atoll advisories load atoll/advisories:latest`,
+		Example: `  atoll security advisories load https://storage.googleapis.com/osv-vulnerabilities
+  atoll security advisories load ./osv --ecosystems Debian,Alpine,Go
+  atoll security advisories load atoll/advisories:latest`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -128,14 +128,14 @@ func watch(ctx context.Context, data string, task *operator.Task) error {
 			task, err = cli.Do(ctx, data, operator.GetTaskOp, operator.OfTask{ID: id})
 		}
 		if err != nil {
-			return fmt.Errorf("%w\nthe load may go on: see 'atoll task show %s'", err, id)
+			return fmt.Errorf("%w\nthe load may go on: see 'atoll cluster task show %s'", err, id)
 		}
 	}
 	switch task.State {
 	case operator.TaskDone:
 		return nil
 	case operator.TaskCancelled:
-		return errors.New("the load was cancelled: 'atoll advisories status' shows which feed is active")
+		return errors.New("the load was cancelled: 'atoll security advisories status' shows which feed is active")
 	}
 	return errors.New(cli.OneLine(task.Error))
 }

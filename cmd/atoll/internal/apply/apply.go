@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
@@ -23,14 +24,14 @@ const (
 	runTimeout = 30 * time.Minute
 )
 
-// NewDumpCommand returns the command 'atoll dump'.
+// NewDumpCommand returns the command 'atoll cluster dump'.
 func NewDumpCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
 		Use: "dump", Short: "Print all that is configured in the cluster, without secrets", Args: cobra.NoArgs,
 		Long: `Print the settings, the policy, and all projects, users, robots, signers, webhooks, upstreams,
-mirrors and groups of edges, as a file for 'atoll apply'. It has no images and no secrets, so it is no backup.
+mirrors and groups of edges, as a file for 'atoll cluster apply'. It has no images and no secrets, so it is no backup.
 It has no bans and exceptions either, and names those on standard error.`,
-		Example: "  atoll dump > cluster.yaml",
+		Example: "  atoll cluster dump > cluster.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dump, err := cli.Run(cmd, configfile.DumpConfiguration, api.None{})
 			if err != nil {
@@ -48,11 +49,11 @@ type options struct {
 	dryRun, prune, sync, removeMany, stopImages, watch, schema bool
 }
 
-// NewCommand returns the command 'atoll apply'.
+// NewCommand returns the command 'atoll cluster apply'.
 func NewCommand() *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
-		Use: "apply -f FILE|FOLDER", Short: "Make the cluster match files like that of 'atoll dump'", Args: cobra.NoArgs,
+		Use: "apply [-f] FILE|FOLDER", Short: "Make the cluster match files like that of 'atoll cluster dump'",
 		Long: `Check the files, print how the cluster differs from them, and make it match. If they have a
 mistake, nothing changes. A run that was interrupted can be repeated. No run deletes an image
 or locks you out.
@@ -60,11 +61,11 @@ or locks you out.
 Without --prune, what the files leave out stays as it is. With it, each section that the files
 have loses the objects that they leave out.
 
---sync is for a file that names its source, as that of 'atoll import --harbor' does. It removes
+--sync is for a file that names its source, as that of 'atoll image import --harbor' does. It removes
 what the source no longer has, and leaves alone what was made in this cluster.
 
 A restart of --watch brings back no secret, password or key that somebody has revoked.`,
-		Example: "  atoll apply -f cluster.yaml --dry-run\n  atoll apply -f teams/ --prune\n  atoll apply --schema > atoll.schema.json",
+		Example: "  atoll cluster apply -f cluster.yaml --dry-run\n  atoll cluster apply -f teams/ --prune\n  atoll cluster apply --schema > atoll.schema.json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case o.schema:
@@ -92,7 +93,7 @@ A restart of --watch brings back no secret, password or key that somebody has re
 	cmd.Flags().BoolVar(&o.stopImages, "stop-images", false, "confirm that gates may stop images that are in use")
 	cmd.Flags().BoolVar(&o.watch, "watch", false, "keep running, apply again when a file or secret changes, and repeat a run that fails")
 	cmd.Flags().BoolVar(&o.schema, "schema", false, "print the JSON Schema of the files, for editors")
-	return cli.WithJSON(cmd)
+	return cli.WithJSON(argument.ForFlag(cmd, "file"))
 }
 
 // apply prints the difference, and then has exactly that one made.

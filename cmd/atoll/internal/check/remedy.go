@@ -73,7 +73,7 @@ func certificateRemedy(rejected *tls.CertificateVerificationError, host string, 
 }
 
 func trustAdvice(host string) string {
-	return "if the cluster issues its own certificate, run 'atoll trust " + host + " --fingerprint FINGERPRINT' with that of 'atoll ca registry'"
+	return "if the cluster issues its own certificate, run 'atoll trust " + host + " --fingerprint FINGERPRINT' with that of 'atoll cluster ca registry'"
 }
 
 // answerRemedy is for an HTTP status. The registry gives a reason with it, and a proxy does not.
@@ -107,7 +107,7 @@ func (c *check) answerRemedy(step string, err error) string {
 	case detail[refusal.DetailBy] == refusal.ByGate:
 		return "run 'atoll gate check' for this image, or name another one"
 	case detail["needed"] != nil:
-		return "ask for that permission, or name another repository; 'atoll whoami' lists your permissions"
+		return "ask for that permission, or name another repository; 'atoll account whoami' lists your permissions"
 	}
 	return "the registry itself refuses this: do what its answer says, or show that to an operator"
 }

@@ -136,7 +136,7 @@ func (f *filler) secretOf(who string) string {
 	return f.Password
 }
 
-// apply has the cluster match a file of 'atoll apply', whose references the values are for.
+// apply has the cluster match a file of 'atoll cluster apply', whose references the values are for.
 func (f *filler) apply(ctx context.Context, name string, values map[string]string) error {
 	file := configfile.ConfigSource{Name: name, Text: string(text(name)), Values: values}
 	in := api.WithBody(configfile.ApplyRequest{Files: []configfile.ConfigSource{file}})

@@ -42,8 +42,8 @@ func newServeCommand() *cobra.Command {
 	var f serveFlags
 	cmd := &cobra.Command{
 		Use: "serve", Short: "Run an edge", Args: cobra.NoArgs,
-		Long: `Run an edge until it is interrupted. It enrols with the token at its first start, and deleting its
-folder loses nothing. Each flag can also be given as a variable, such as ATOLL_EDGE_TOKEN_FILE.
+		Long: `Run an edge until it is interrupted. It enrols with the token at its first start, and again if its
+folder is deleted. Each flag can also be given as a variable, such as ATOLL_EDGE_TOKEN_FILE.
 It follows its CA, certificate and key when their files are replaced, and at once on SIGHUP.
 The exit status is 3 if the edge was removed, or its token is refused.`,
 		Example: "  atoll edge serve --join https://registry.example.net --token-file edge.token --data /var/cache/atoll --zone site1/rack7",

@@ -15,7 +15,7 @@ import (
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
-// NewWarmCommand returns the command 'atoll warm'.
+// NewWarmCommand returns the command 'atoll edge warm'.
 func NewWarmCommand() *cobra.Command {
 	var t target
 	var wait bool
@@ -25,7 +25,7 @@ func NewWarmCommand() *cobra.Command {
 		Long: `Have every edge of a group fetch an image for its platform, and keep it. Edges that come later
 fetch it too. With --wait, the command ends when all have it. It names those that have failed
 or are away, and then fails itself. It requires operate, or being one of the group's warmers.`,
-		Example: "  atoll warm team/model:7 --group gpu --wait",
+		Example: "  atoll edge warm team/model:7 --group gpu --wait",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			wanted, err := warmImage(cmd, args[0])
 			if err != nil {
@@ -63,7 +63,7 @@ func warmImage(cmd *cobra.Command, text string) (edges.NewWarmImage, error) {
 func newWarmListCommand() *cobra.Command {
 	var t target
 	return t.withGroup(&cobra.Command{
-		Use: "list --group GROUP", Short: "List the images that a group keeps warm, and its rules", Example: "  atoll warm list --group gpu", Args: cobra.NoArgs,
+		Use: "list --group GROUP", Short: "List the images that a group keeps warm, and its rules", Example: "  atoll edge warm list --group gpu", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			kept, err := ask(cmd, t, edges.ListWarm, edges.NamedGroup{Group: t.group})
 			if err != nil {
@@ -88,7 +88,7 @@ func newWarmListCommand() *cobra.Command {
 func newStopCommand() *cobra.Command {
 	var t target
 	return t.withGroup(&cobra.Command{
-		Use: "stop IMAGE --group GROUP", Short: "Stop keeping an image warm", Example: "  atoll warm stop team/model:6 --group gpu", Args: cobra.ExactArgs(1),
+		Use: "stop IMAGE --group GROUP", Short: "Stop keeping an image warm", Example: "  atoll edge warm stop team/model:6 --group gpu", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			named, err := warmImage(cmd, args[0])
 			if err != nil {
@@ -109,7 +109,7 @@ func newRuleAddCommand() *cobra.Command {
 	var rule edges.WarmRule
 	cmd := &cobra.Command{
 		Use: "add PATTERN --group GROUP", Short: "Add a rule, or replace the one with the same patterns", Args: cobra.ExactArgs(1),
-		Example: "  atoll warm rule add 'team/**' --tags 'v*' --newest 2 --group gpu",
+		Example: "  atoll edge warm rule add 'team/**' --tags 'v*' --newest 2 --group gpu",
 		PreRunE: imagename.InLastArgument(reference.ToChange),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			rule.Repositories = args[0]
@@ -130,7 +130,7 @@ func newRuleRemoveCommand() *cobra.Command {
 	var tags string
 	cmd := &cobra.Command{
 		Use: "remove PATTERN --group GROUP", Short: "Remove a rule", Args: cobra.ExactArgs(1),
-		Example: "  atoll warm rule remove 'team/**' --tags 'v*' --group gpu",
+		Example: "  atoll edge warm rule remove 'team/**' --tags 'v*' --group gpu",
 		PreRunE: imagename.InLastArgument(reference.ToChange),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			removed, err := ask(cmd, t, edges.RemoveWarmRule, edges.RemoveWarmRuleInput{Group: t.group, Repositories: args[0], Tags: tags})

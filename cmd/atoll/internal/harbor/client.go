@@ -1,4 +1,4 @@
-// Package harbor reads a Harbor site by its API, version 2.0. It translates the configuration into a file for 'atoll apply', and is a
+// Package harbor reads a Harbor site by its API, version 2.0. It translates the configuration into a file for 'atoll cluster apply', and is a
 // source of images that knows their push and pull times. It compares the site with a cluster, and removes the images there that
 // Harbor has deleted. It changes nothing in Harbor.
 //

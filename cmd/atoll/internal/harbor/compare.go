@@ -21,7 +21,7 @@ const (
 
 // Remedies that many differences have.
 const (
-	applyAgain  = "print the file again, and run 'atoll apply --sync' with it"
+	applyAgain  = "print the file again, and run 'atoll cluster apply --sync' with it"
 	importAgain = "run the import with --images --sync, and mend what it reports as failed"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// The configuration agrees if a dry run of 'atoll apply --sync' finds nothing to change. Retention is left to compareRetention, since
+// The configuration agrees if a dry run of 'atoll cluster apply --sync' finds nothing to change. Retention is left to compareRetention, since
 // it may keep more.
 
 // configuration is that of a cluster.

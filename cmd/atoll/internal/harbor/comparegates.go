@@ -25,7 +25,7 @@ func (k *comparer) compareGates(ctx context.Context) error {
 	for _, gate := range list.Gates {
 		if gate.Obstacle != "" && gate.Mode == "enforce" && inside(k.wanted.file.Projects)(gate.Project) {
 			blocked[gate.Project] = true
-			k.differ(kindGate, gate.Name, "give it what it lacks, with 'atoll signer add' or 'atoll advisories load'", "it can admit no image: %s", gate.Obstacle)
+			k.differ(kindGate, gate.Name, "give it what it lacks, with 'atoll security signer add' or 'atoll security advisories load'", "it can admit no image: %s", gate.Obstacle)
 		}
 	}
 	for _, project := range sortedKeys(k.wanted.unexcepted) {

@@ -37,7 +37,7 @@ func (t *translation) gates(p project) (made []*proto.Gate) {
 			t.cautions = append(t.cautions, t.notes[len(t.notes)-1])
 			continue
 		}
-		t.note(p.about(), "Harbor takes any signature of %s, but a gate verifies it: add the signer %s with 'atoll signer add', or name others with --signed-by",
+		t.note(p.about(), "Harbor takes any signature of %s, but a gate verifies it: add the signer %s with 'atoll security signer add', or name others with --signed-by",
 			tool, strings.Join(signers, " or "))
 	}
 	return made

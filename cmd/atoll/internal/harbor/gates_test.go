@@ -15,7 +15,7 @@ func TestChecksBecomeGates(t *testing.T) {
 		`metadata: {prevent_vul: "true", severity: none}`:                               {"severity: low", "!ignore-unrated: true"},
 		`metadata: {prevent_vul: "true", reuse_sys_cve_allowlist: "false"}`:             {"CVE-OWN:", "!CVE-SYSTEM"},
 		`metadata: {prevent_vul: "false", severity: high}`:                              {"!gates:", "!CVE-"},
-		`metadata: {enable_content_trust_cosign: "true", enable_content_trust: "true"}`: {`signed-by: ["cosign-pay"]`, `signed-by: ["pki"]`, "atoll signer add"},
+		`metadata: {enable_content_trust_cosign: "true", enable_content_trust: "true"}`: {`signed-by: ["cosign-pay"]`, `signed-by: ["pki"]`, "atoll security signer add"},
 	} {
 		s.Set("/projects", "[{project_id: 9, name: pay, cve_allowlist: {items: [{cve_id: CVE-OWN}]}, "+project+"}]")
 		expect(t, s, "admin", Options{SignedBy: signedBy}, want...)

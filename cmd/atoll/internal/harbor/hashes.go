@@ -50,7 +50,7 @@ type hashOwner struct {
 type hashRow struct {
 	owner hashOwner
 	name  string
-	// hash is in the form that atoll apply takes.
+	// hash is in the form that atoll cluster apply takes.
 	hash string
 	// updated is when the account last changed, in milliseconds of the database's time zone.
 	updated int64
@@ -60,7 +60,7 @@ type hashRow struct {
 
 // ReadHashes reads what psql prints for HashQuery: aligned, unaligned or as CSV. Its errors quote nothing of the text.
 func ReadHashes(text []byte) (*Hashes, error) {
-	const remedy = "run the query of 'atoll import --help' again, and save all that psql prints, without a pager"
+	const remedy = "run the query of 'atoll image import --help' again, and save all that psql prints, without a pager"
 	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text) // PowerShell writes UTF-16.
 	if err != nil {
 		return nil, fmt.Errorf("the file is not text: %s", remedy)

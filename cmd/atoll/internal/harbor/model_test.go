@@ -138,7 +138,7 @@ func randomArtifacts(random *rand.Rand, now time.Time) (all []modelArtifact, tag
 	return all, tags, images
 }
 
-// compile takes rules through their text, as 'atoll apply' does.
+// compile takes rules through their text, as 'atoll cluster apply' does.
 func compile(t *testing.T, rules *proto.Policy) *policy.Compiled {
 	t.Helper()
 	parsed, err := policy.ParseProjectRules("p", policy.FormatProjectRules(rules))

@@ -34,7 +34,7 @@ type Options struct {
 
 // Result is a translation.
 type Result struct {
-	// File is YAML for 'atoll apply'. It has the other two fields as comments.
+	// File is YAML for 'atoll cluster apply'. It has the other two fields as comments.
 	File    string   `json:"file"`
 	Notes   []Note   `json:"notes"`
 	Secrets []Secret `json:"secrets"`
@@ -283,7 +283,7 @@ func inside[T any](section map[string]T) func(string) bool {
 
 func (t *translation) heading() string {
 	lines := []string{
-		oneLine(fmt.Sprintf("From Harbor %s at %s, for 'atoll apply --sync'.", t.client.info.Version, t.client.base)),
+		oneLine(fmt.Sprintf("From Harbor %s at %s, for 'atoll cluster apply --sync'.", t.client.info.Version, t.client.base)),
 		"Run 'atoll retention pause' first, and 'atoll retention resume' only after the last import of images.",
 	}
 	if t.unread > 0 {

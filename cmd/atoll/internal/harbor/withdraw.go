@@ -67,7 +67,7 @@ func (c Cluster) Remove(ctx context.Context, withdrawn []Withdrawn) error {
 		return err
 	}
 	if len(withdrawn) > 0 && isZeroTime(settings["retention.history"]) {
-		return errors.New("the cluster keeps no history, so nothing was removed: run 'atoll settings set retention.history 7d' first")
+		return errors.New("the cluster keeps no history, so nothing was removed: run 'atoll cluster settings set retention.history 7d' first")
 	}
 	registry, release, err := direct.Cluster(ctx, c.Data)
 	if err != nil {

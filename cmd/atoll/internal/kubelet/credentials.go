@@ -22,6 +22,7 @@ func newCredentialsCommand() *cobra.Command {
 		Use: "credentials REGISTRY", Short: "Answer the kubelet as its credential provider", Args: cobra.ExactArgs(1),
 		Long: `Read the kubelet's request from standard input, and print the pod's token as the login for REGISTRY.
 An image of any other registry gets no login. The kubelet runs this after 'atoll kubelet setup'.`,
+		Example: "  atoll kubelet credentials registry.example.net < request.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return answerKubelet(cmd.OutOrStdout(), cmd.InOrStdin(), args[0])
 		},

@@ -17,7 +17,9 @@ import (
 
 // NewCommand returns the command 'atoll node'.
 func NewCommand() *cobra.Command {
-	return cli.NewGroup("node", "Take a node out of service for a while", `To take a node out for good, use 'atoll drain' and 'atoll remove'.`, newMaintenanceCommand())
+	return cli.NewGroup("node", "List, add, drain and remove nodes, or stop one for maintenance",
+		`To add a node, run 'atoll node token create' here and 'atoll join' on its machine.
+To take one out for good, drain it and then remove it.`, newMaintenanceCommand())
 }
 
 func newMaintenanceCommand() *cobra.Command {

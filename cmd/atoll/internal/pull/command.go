@@ -33,7 +33,7 @@ type options struct {
 	overwrite                  bool
 }
 
-// NewCommand returns the command 'atoll pull'.
+// NewCommand returns the command 'atoll image pull'.
 func NewCommand() *cobra.Command {
 	o := &options{}
 	cmd := &cobra.Command{
@@ -44,8 +44,8 @@ only once it is verified. A pull that was cut off continues when you run it agai
 that are there already are checked, not fetched.
 
 With --edge, the files come through that edge, and from the cluster if the edge fails.`,
-		Example: `  atoll pull team/model:7 --to /models/7
-  atoll pull registry.example.net/team/model:7 --to /models/7 --edge http://127.0.0.1:5000 --user gpu --password-file gpu.secret`,
+		Example: `  atoll image pull team/model:7 --to /models/7
+  atoll image pull registry.example.net/team/model:7 --to /models/7 --edge http://127.0.0.1:5000 --user gpu --password-file gpu.secret`,
 		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, args[0]) },
 	}
 	flags := cmd.Flags()

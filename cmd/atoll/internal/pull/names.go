@@ -17,7 +17,7 @@ const (
 	// maxNames bounds the files and folders of an artifact, and maxNameBytes the path of each.
 	maxNames, maxNameBytes = 100_000, 1024
 	// otherWay is the remedy for an artifact that is refused.
-	otherWay = "push it again without that, or get its layers as they are with 'atoll export'"
+	otherWay = "push it again without that, or get its layers as they are with 'atoll image export'"
 )
 
 // names keeps the files of an artifact inside their folder, and off each other. It is safe for concurrent use.
@@ -65,7 +65,7 @@ func (n *names) claim(f file) error {
 	return nil
 }
 
-var errTooMany = fmt.Errorf("it has more than %d files and folders: get its layers as they are with 'atoll export'", maxNames)
+var errTooMany = fmt.Errorf("it has more than %d files and folders: get its layers as they are with 'atoll image export'", maxNames)
 
 func (n *names) files() []file {
 	n.mu.Lock()

@@ -89,7 +89,7 @@ func plan(manifest *artifact.Manifest, claimed *names) (layers []layer, err erro
 		return nil, errors.New("it has no files: 'atoll image show' says what it is")
 	}
 	if manifest.Kind() == artifact.Image && !manifest.Titled() {
-		return nil, errors.New("it is a container image, not a set of files: pull it with a container runtime, or write it to a folder with 'atoll export'")
+		return nil, errors.New("it is a container image, not a set of files: pull it with a container runtime, or write it to a folder with 'atoll image export'")
 	}
 	seen := map[file]bool{}
 	for i, name := range manifest.FileNames() {

@@ -139,7 +139,7 @@ func (s *source) fetch(ctx context.Context, layer file, into *part) error {
 		case throughEdge:
 			s.giveUpEdge(errWrongBytes)
 		default:
-			return fmt.Errorf("%w: check the proxies on the way, and run 'atoll verify'", errWrongBytes)
+			return fmt.Errorf("%w: check the proxies on the way, and run 'atoll cluster verify'", errWrongBytes)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func decompress(l layer, content io.Reader) (io.ReadCloser, error) {
 
 // unpack places the files of a verified archive. It makes no links or devices, and folders only for files.
 func (j *job) unpack(ctx context.Context, l layer, content io.ReaderAt) (files []file, err error) {
-	const unreadable = "it is not the archive that its media type says (%w): get it as it is with 'atoll export'"
+	const unreadable = "it is not the archive that its media type says (%w): get it as it is with 'atoll image export'"
 	plain, err := decompress(l, io.NewSectionReader(content, 0, l.Size))
 	if err != nil {
 		return nil, fmt.Errorf(unreadable, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/entries"
 )
 
-// NewCommand returns the command 'atoll refuse'.
+// NewCommand returns the command 'atoll cluster refuse'.
 func NewCommand() *cobra.Command {
 	var without []string
 	cmd := &cobra.Command{
@@ -24,8 +24,8 @@ never acknowledged, and nothing else is lost. 'atoll status' names the entry.
 
 Run it once, on the machine of a halted node. It asks all members, and changes nothing
 if one has applied the entry. A refusal can't be taken back.`,
-		Example: `  atoll refuse 1234:5:9f3c01ab
-  atoll refuse 1234:5:9f3c01ab --without n3   # n3 was down before the halt`,
+		Example: `  atoll cluster refuse 1234:5:9f3c01ab
+  atoll cluster refuse 1234:5:9f3c01ab --without n3   # n3 was down before the halt`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := api.WithBody(entries.EntryToRefuse{Entry: args[0], Without: without})

@@ -99,7 +99,7 @@ func (m *machine) startHelper(ctx context.Context, floating []netip.Addr) error 
 		return nil
 	}
 	if !m.hasSystemd {
-		m.say("\nFor the floating addresses, keep this running as root:\n\n  atoll address serve --data %s --allow %s\n", m.cfg.Home(), allow)
+		m.say("\nFor the floating addresses, keep this running as root:\n\n  atoll cluster address serve --data %s --allow %s\n", m.cfg.Home(), allow)
 		return nil
 	}
 	line := "ALLOW=" + allow + "\n"

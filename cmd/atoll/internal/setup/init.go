@@ -93,7 +93,7 @@ func (f *founder) run(cmd *cobra.Command, _ []string) (err error) {
 
 func (f *founder) otherName() error {
 	return fmt.Errorf("this machine is set up already, and not for %s: to rename the registry, change registry.public-url and registry.tls in %s, "+
-		"restart the node, and run 'atoll ca registry --replace' if the cluster issues the certificate", f.host, f.path)
+		"restart the node, and run 'atoll cluster ca registry --replace' if the cluster issues the certificate", f.host, f.path)
 }
 
 func (f *founder) parseFlags(cmd *cobra.Command) error {
@@ -213,7 +213,7 @@ func (f *founder) inviteMachines(ctx context.Context) error {
 	ipv4 := len(slices.DeleteFunc(slices.Clone(f.floating), netip.Addr.Is6))
 	missing := max(minNodes, ipv4, len(f.floating)-ipv4) - len(status.Nodes)
 	if missing <= 0 {
-		f.say("\nThe cluster has %d nodes. For another one, 'atoll token create' prints a token.", len(status.Nodes))
+		f.say("\nThe cluster has %d nodes. For another one, 'atoll node token create' prints a token.", len(status.Nodes))
 		return nil
 	}
 	token, err := node.CreateJoinToken(ctx, f.cfg.Home(), node.JoinTokenRequest{TTL: node.DefaultJoinTokenTTL, Uses: missing, Description: "first nodes"})

@@ -29,7 +29,7 @@ const (
 
 var (
 	clusterPort   = strconv.Itoa(settings.DefaultClusterPort)
-	errTokenEnded = errors.New("the join token is used up or has expired: run 'atoll token create' on a member")
+	errTokenEnded = errors.New("the join token is used up or has expired: run 'atoll node token create' on a member")
 )
 
 // joiner is a run of 'atoll join'.
@@ -54,7 +54,7 @@ and wait until it serves. Files that the settings name must be on this machine t
 		RunE:    j.run,
 	}
 	j.addFlags(cmd.Flags(), "token-file", "witness")
-	cmd.Flag("token-file").Usage = "`FILE` with the token from 'atoll init' or 'atoll token create', or - for standard input"
+	cmd.Flag("token-file").Usage = "`FILE` with the token from 'atoll init' or 'atoll node token create', or - for standard input"
 	return cmd
 }
 
@@ -93,7 +93,7 @@ func (j *joiner) run(cmd *cobra.Command, args []string) (err error) {
 func readToken(cmd *cobra.Command) (string, error) {
 	path := cmd.Flag("token-file").Value.String()
 	if path == "" {
-		return "", errors.New("no join token was given: add '--token-file -', and paste the token from 'atoll init' or 'atoll token create'")
+		return "", errors.New("no join token was given: add '--token-file -', and paste the token from 'atoll init' or 'atoll node token create'")
 	}
 	if stdin := tty.File(cmd.InOrStdin()); stdin != nil && path == "-" {
 		fmt.Fprint(cmd.ErrOrStderr(), "Join token: ")

@@ -70,7 +70,7 @@ func (f *founder) sayHowToRestore() {
 			place += " " + flag[0] + " " + flag[1]
 		}
 	}
-	f.say("\nOnce all machines have joined, bring back the old cluster's images and accounts:\n\n  atoll restore --from %s", place)
+	f.say("\nOnce all machines have joined, bring back the old cluster's images and accounts:\n\n  atoll cluster restore --from %s", place)
 	f.say("\nIf that cluster is gone for good, continue its backups. Run this as the node's user:\n\n  atoll backup --take-over --to %s", place)
 	f.say("\nFor an empty registry instead, change backup.to in %s, restart the node, and run 'atoll init --host %s'.", f.path, f.host)
 }

@@ -21,7 +21,7 @@ import (
 // maxFileBytes is more than a signer can have, so that the cluster refuses a file that was read in part.
 const maxFileBytes = 256 << 10
 
-// settingFlags are the flags of 'atoll signer add' and 'change'. Key, Root and CA name files until complete has read them.
+// settingFlags are the flags of 'atoll security signer add' and 'change'. Key, Root and CA name files until complete has read them.
 type settingFlags struct {
 	signers.SignerSettings
 }
@@ -32,9 +32,9 @@ func newAddCommand() *cobra.Command {
 		Use: "add NAME", Aliases: []string{"create"}, Short: "Add a signer: a key, a keyless identity, or a CA of notation",
 		Long: `Add a signer. Give --key for cosign with a key; --root, --issuer and --identity for keyless
 signatures; or --ca and --identity for notation. What it has signed earlier counts, too.`,
-		Example: `  atoll signer add release --key cosign.pub
-  atoll signer add github --issuer https://token.actions.githubusercontent.com --identity 'https://github.com/example/*' --root trusted_root.json
-  atoll signer add vendor --ca ca.crt --identity 'C=US, ST=WA, O=Example' --repositories 'vendor/**'`,
+		Example: `  atoll security signer add release --key cosign.pub
+  atoll security signer add github --issuer https://token.actions.githubusercontent.com --identity 'https://github.com/example/*' --root trusted_root.json
+  atoll security signer add vendor --ca ca.crt --identity 'C=US, ST=WA, O=Example' --repositories 'vendor/**'`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return save(cmd, signers.AddSigner, api.WithBody(signers.NewSigner{Name: args[0], SignerSettings: f.SignerSettings}))
@@ -48,7 +48,7 @@ func newChangeCommand() *cobra.Command {
 		Use: "change NAME", Short: "Replace the key, root, identity or repositories of a signer",
 		Long: `Replace the given parts of a signer. Its signatures are verified anew, and those of a replaced
 key stop counting at once. To move to a new key step by step, add it as a second signer.`,
-		Example: "  atoll signer change github --root trusted_root.json", Args: cobra.ExactArgs(1),
+		Example: "  atoll security signer change github --root trusted_root.json", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.Key+f.Root+f.CA+f.Issuer+f.Identity == "" && len(f.Repositories) == 0 {
 				return errors.New("say what to change, with --key, --root, --ca, --issuer, --identity or --repositories")

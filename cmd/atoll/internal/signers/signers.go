@@ -16,7 +16,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/signers"
 )
 
-// NewCommand returns the command 'atoll signer'.
+// NewCommand returns the command 'atoll security signer'.
 func NewCommand() *cobra.Command {
 	return cli.NewGroup("signer", "Say whose signatures count",
 		`A signer is a key of cosign, an identity of Sigstore, or a CA of notation. An image shows as
@@ -27,7 +27,7 @@ manage signers, and users see those that count where they may pull.`,
 
 func newListCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
-		Use: "list", Short: "List the signers", Example: "  atoll signer list", Args: cobra.NoArgs,
+		Use: "list", Short: "List the signers", Example: "  atoll security signer list", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			columns := []string{"NAME", "KIND", "REPOSITORIES", "WHO"}
 			return cli.PrintList(cmd, signers.ListSigners, api.Page{}, columns, func(s signers.Signer) []string {
@@ -39,7 +39,7 @@ func newListCommand() *cobra.Command {
 
 func newShowCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
-		Use: "show NAME", Short: "Show a signer; with --json also its key, trusted root or CA", Example: "  atoll signer show release", Args: cobra.ExactArgs(1),
+		Use: "show NAME", Short: "Show a signer; with --json also its key, trusted root or CA", Example: "  atoll security signer show release", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.Show(cmd, signers.GetSigner, signers.NamedSigner{Name: args[0]}, printSigner)
 		},
@@ -67,7 +67,7 @@ func newRemoveCommand() *cobra.Command {
 		Use: "remove NAME", Short: "Remove a signer, whose signatures stop counting at once",
 		Long: `Remove a signer. Its signatures stop counting at once, so gates no longer serve the images that
 they have admitted for them. No image or signature is deleted.`,
-		Example: "  atoll signer remove release", Args: cobra.ExactArgs(1),
+		Example: "  atoll security signer remove release", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			op := signers.RemoveSigner
 			if dryRun {

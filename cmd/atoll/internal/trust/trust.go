@@ -35,7 +35,7 @@ func NewCommand() *cobra.Command {
 		Use:   "trust NAME --fingerprint FINGERPRINT",
 		Short: "Let docker, containerd, podman and atoll trust a registry's own CA",
 		Long: `Fetch the CA of a registry that issues its own certificate, compare it with the fingerprint
-that 'atoll ca registry' shows on a node, and install it for the clients on this machine.
+that 'atoll cluster ca registry' shows on a node, and install it for the clients on this machine.
 Write NAME as in the names of images, with the port unless that is 443.
 
 The CA counts only for this registry and the nodes that it redirects to. The system's CAs
@@ -52,7 +52,7 @@ stay as they are, and so does every file that this command has not written.`,
 			}
 			digits := strings.NewReplacer("sha256:", "", ":", "").Replace(strings.ToLower(fingerprint))
 			if !fingerprintForm.MatchString(digits) {
-				return errors.New("--fingerprint needs the 64 hexadecimal digits that 'atoll ca registry' shows on a node")
+				return errors.New("--fingerprint needs the 64 hexadecimal digits that 'atoll cluster ca registry' shows on a node")
 			}
 			ca, err := fetch(cmd.Context(), address, digits)
 			if err != nil {
@@ -108,7 +108,7 @@ func findCA(chain []*x509.Certificate, host, fingerprint string) (operator.Regis
 	})
 	if at < 0 {
 		return operator.RegistryCA{}, errors.New("the server shows no CA with this fingerprint: " +
-			"compare it with 'atoll ca registry' on a node, and check that the name leads to the nodes")
+			"compare it with 'atoll cluster ca registry' on a node, and check that the name leads to the nodes")
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(chain[at])

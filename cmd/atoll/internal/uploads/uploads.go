@@ -17,7 +17,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/reference"
 )
 
-// NewCommand returns the command 'atoll upload'.
+// NewCommand returns the command 'atoll repository upload'.
 func NewCommand() *cobra.Command {
 	return cli.NewGroup("upload", "List and cancel unfinished uploads",
 		`An upload is a layer that a client has begun to push. It takes space until it is finished,
@@ -35,7 +35,7 @@ func patternOf(prefix string) string {
 
 func newListCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
-		Use: "list [PREFIX]", Short: "List unfinished uploads", Example: "  atoll upload list team", Args: cobra.MaximumNArgs(1),
+		Use: "list [PREFIX]", Short: "List unfinished uploads", Example: "  atoll repository upload list team", Args: cobra.MaximumNArgs(1),
 		PreRunE: imagename.InLastArgument(reference.ToLook),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := uploads.ListInput{Repository: patternOf(strings.Join(args, ""))}
@@ -51,7 +51,7 @@ func newCancelCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "cancel PREFIX|ID", Short: "Cancel uploads, and free their space at once",
 		Long:    "Cancel one upload, or all in a repository and below it. A push that is still running fails.",
-		Example: "  atoll upload cancel team --idle 10m\n  atoll upload cancel team/app", Args: cobra.ExactArgs(1),
+		Example: "  atoll repository upload cancel team --idle 10m\n  atoll repository upload cancel team/app", Args: cobra.ExactArgs(1),
 		PreRunE: imagename.InLastArgument(reference.ToDelete),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in.Repository = patternOf(args[0])

@@ -1,4 +1,4 @@
-# From Harbor v2.15.2-0f3a9c1e at https://harbor.example.net, for 'atoll apply --sync'.
+# From Harbor v2.15.2-0f3a9c1e at https://harbor.example.net, for 'atoll cluster apply --sync'.
 # Run 'atoll retention pause' first, and 'atoll retention resume' only after the last import of images.
 # Secrets to supply, in files relative to this one:
 # - secrets/robot-payments-ci: the secret of robot$payments+ci

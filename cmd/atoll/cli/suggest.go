@@ -1,0 +1,114 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/atollregistry/atoll/cmd/atoll/input"
+)
+
+// People run what is suggested without reading its help. So no guess leads to a command or flag that deletes, revokes or overrides.
+var (
+	destructiveCommands = strings.Fields("abandon ban cancel continue delete disable drain end finish follow gc promote recover refuse remove revoke run stop unload unset")
+	destructiveFlags    = strings.Fields("confirm delete discard force forever prune remove-many skip-grace stop-images sync take-over yes")
+)
+
+// maxSuggestions bounds the commands that an error names for one word.
+const maxSuggestions = 4
+
+// unknownCommand is the error for a command that a group does not have.
+func unknownCommand(group *cobra.Command, word string) error {
+	unknown := fmt.Sprintf("unknown command %q", word)
+	if group.HasParent() {
+		unknown = fmt.Sprintf("unknown %s command %q", group.Name(), word)
+	}
+	if meant := suggestCommands(group, word); len(meant) > 0 {
+		return fmt.Errorf("%s: did you mean %s?", unknown, strings.Join(meant[:min(len(meant), maxSuggestions)], " or "))
+	}
+	if !group.HasParent() {
+		return fmt.Errorf("%s: 'atoll --help' lists the commands, and 'atoll help WORDS' searches the manual", unknown)
+	}
+	return fmt.Errorf("%s: '%s' has %s", unknown, group.CommandPath(), verbsOf(group))
+}
+
+func verbsOf(group *cobra.Command) string {
+	var names []string
+	for _, command := range group.Commands() {
+		names = append(names, command.Name())
+	}
+	return strings.Join(names, ", ")
+}
+
+// suggestCommands returns the commands that a word stands for elsewhere, or else those of the group of which it may be a typo.
+func suggestCommands(group *cobra.Command, word string) (quoted []string) {
+	meant := commandsFor(group, word)
+	if atTop := commandNamed(group.Root(), word); atTop != nil && !slices.Contains(destructiveCommands, atTop.Name()) {
+		meant = slices.Insert(meant, 0, atTop)
+	}
+	if len(meant) == 0 {
+		meant = slices.DeleteFunc(slices.Clone(group.Commands()), func(command *cobra.Command) bool {
+			return !isTypo(word, command.Name()) || slices.Contains(destructiveCommands, command.Name())
+		})
+	}
+	for _, command := range meant {
+		name := command.CommandPath()
+		if command.Parent() == group {
+			name = command.Name()
+		}
+		quoted = append(quoted, strconv.Quote(name))
+	}
+	return quoted
+}
+
+// commandsFor returns the listed commands below a group that have a word as their name, alias or SuggestFor, in the order of the help.
+func commandsFor(group *cobra.Command, word string) (found []*cobra.Command) {
+	sectionOf := func(command *cobra.Command) int {
+		return slices.IndexFunc(group.Groups(), func(section *cobra.Group) bool { return section.ID == command.GroupID })
+	}
+	listed := slices.DeleteFunc(slices.Clone(group.Commands()), func(command *cobra.Command) bool { return command.Hidden })
+	slices.SortStableFunc(listed, func(a, b *cobra.Command) int { return sectionOf(a) - sectionOf(b) })
+	for _, command := range listed {
+		if command.Name() == word || command.HasAlias(word) || slices.Contains(command.SuggestFor, word) {
+			return []*cobra.Command{command}
+		}
+		found = append(found, commandsFor(command, word)...)
+	}
+	return found
+}
+
+// isTypo reports whether one letter is wrong, missing or too many, or two are swapped. Two wrong letters can make the opposite of a
+// word: import and export, set and unset.
+func isTypo(typed, name string) bool {
+	for typed != "" && name != "" && typed[0] == name[0] {
+		typed, name = typed[1:], name[1:]
+	}
+	for typed != "" && name != "" && typed[len(typed)-1] == name[len(name)-1] {
+		typed, name = typed[:len(typed)-1], name[:len(name)-1]
+	}
+	swapped := len(name) == 2 && typed == name[1:]+name[:1]
+	return swapped || len(typed) <= 1 && len(name) <= 1
+}
+
+// suggestFlag names the flag that may have been meant.
+func suggestFlag(cmd *cobra.Command, err error) error {
+	var missing *pflag.NotExistError
+	if !errors.As(err, &missing) || len(missing.GetSpecifiedName()) < 2 {
+		return err
+	}
+	typed := missing.GetSpecifiedName()
+	var names []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		// A switch does something by itself, so it must be as near as a command.
+		isSwitch := f.NoOptDefVal != ""
+		if !slices.Contains(destructiveFlags, f.Name) && (!isSwitch || isTypo(typed, f.Name) || strings.HasPrefix(f.Name, typed)) {
+			names = append(names, "--"+f.Name)
+		}
+	})
+	return input.Unknown("flag", "--"+typed, names)
+}

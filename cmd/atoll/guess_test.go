@@ -1,0 +1,173 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+// everyCommand returns the commands below one.
+func everyCommand(parent *cobra.Command) (all []*cobra.Command) {
+	for _, cmd := range parent.Commands() {
+		all = append(all, cmd)
+		all = append(all, everyCommand(cmd)...)
+	}
+	return all
+}
+
+// shortNamed returns the hidden copy that a command of a group has at the top level, or nil.
+func shortNamed(cmd *cobra.Command) *cobra.Command {
+	for _, top := range cmd.Root().Commands() {
+		if top.Hidden && top != cmd && top.Use == cmd.Use && top.Short == cmd.Short {
+			return top
+		}
+	}
+	return nil
+}
+
+// distinctCommands returns the program with each command once, under its short name if it has one.
+func distinctCommands() *cobra.Command {
+	root := newRootCommand()
+	for _, cmd := range everyCommand(root) {
+		if group := cmd.Parent(); shortNamed(cmd) != nil {
+			group.RemoveCommand(cmd)
+			if !group.HasSubCommands() {
+				root.RemoveCommand(group)
+			}
+		}
+	}
+	return root
+}
+
+func TestHelpListsFewCommands(t *testing.T) {
+	const most = 36
+	if listed := subcommands(newRootCommand()); len(listed) > most {
+		t.Errorf("the help lists %d commands, and may list %d: put new ones into a group", len(listed), most)
+	}
+}
+
+// A flag that a command inherits from its group would be accepted, and have no effect.
+func TestGroupsAddNoFlagsToShortNamedCommands(t *testing.T) {
+	for _, cmd := range everyCommand(newRootCommand()) {
+		if shortNamed(cmd) != nil && cmd.HasInheritedFlags() && !isGroup(cmd) {
+			t.Errorf("%s inherits:\n%s", cmd.CommandPath(), cmd.InheritedFlags().FlagUsages())
+		}
+	}
+}
+
+func TestUsualWordsAreCommands(t *testing.T) {
+	for typed, want := range map[string]string{
+		"repo ls": "repository list", "images inspect": "image show", "tag remove": "tag delete", "tag undelete": "tag restore",
+		"node rm": "node remove", "nodes ls": "node list", "project delete": "project remove", "project members rm": "project member remove",
+		"robot rm": "robot remove", "edge delete": "edge remove", "secret rm": "secret revoke", "repo describe": "repository describe",
+		"policy get": "policy show", "edge tokens": "edge tokens", "remove": "remove", "delete": "delete",
+	} {
+		cmd, rest, err := newRootCommand().Find(strings.Fields(typed))
+		if err != nil || len(rest) > 0 || cmd.CommandPath() != "atoll "+want {
+			t.Errorf("'atoll %s' runs '%s', want %s", typed, cmd.CommandPath(), want)
+		}
+	}
+}
+
+func TestWrongCallsLeadToRightOnes(t *testing.T) {
+	for line, says := range map[string][]string{
+		"undelete":                 {`"atoll tag restore"`, `!"delete"`},
+		"inspect":                  {`"atoll image show"`},
+		"cluster status":           {`did you mean "atoll status"`},
+		"remote":                   {"atoll --help", "!remove"},
+		"node undrain":             {"'atoll node' has", "!did you mean"},
+		"node delete-all":          {"!did you mean"},
+		"retention delete":         {"!did you mean"},
+		"tag delete a --format":    {"for example: atoll tag delete", "!--forever"},
+		"node remove n1 --format":  {"!--force"},
+		"rebalance --unpause":      {"!did you mean"},
+		"project member add shop":  {"for example: atoll project member add"},
+		"backup create":            {"for example: atoll backup"},
+		"log a --repository b":     {"give only one"},
+		"find openssl --package a": {"say what to find"},
+		"help zzyzx":               {"atoll help topics"},
+	} {
+		_, err := runCommand(t, strings.Fields(line)...)
+		if err == nil {
+			t.Errorf("atoll %s succeeds", line)
+		}
+		(&site{t: t}).has("atoll "+line, fmt.Sprint(err), says...)
+	}
+}
+
+func TestCommandsWithArgumentsBeginWithAHarmlessExample(t *testing.T) {
+	for _, cmd := range everyCommand(newRootCommand()) {
+		first, _, _ := strings.Cut(cmd.Example, "\n")
+		if first == "" && cmd.Use != cmd.Name() {
+			t.Errorf("%s has no example", cmd.CommandPath())
+		}
+		for _, flag := range []string{"--force", "--forever", "--yes", "--prune", "--skip-grace", "--discard"} {
+			if slices.Contains(strings.Fields(first), flag) {
+				t.Errorf("a wrong call of %s shows an example with %s", cmd.CommandPath(), flag)
+			}
+		}
+	}
+}
+
+func TestHelpPrintsCommandsPagesAndMatches(t *testing.T) {
+	for words, says := range map[string][]string{
+		"":                      {"Work with images:", "!rebalance"},
+		"node drain":            {"atoll node drain NODE"},
+		"backup":                {"Usage:", "'atoll help backup.md'"},
+		"topics":                {"## On call"},
+		"pull-secrets":          {"imagePullSecrets"},
+		"docs/backup.md#verify": {"## Verify", "!## S3"},
+		"expired certificate":   {"atoll help tls.md#the-certificate-has-expired"},
+	} {
+		out, err := runCommand(t, strings.Fields("help "+words)...)
+		if err != nil {
+			t.Errorf("atoll help %s: %v", words, err)
+		}
+		(&site{t: t}).has("atoll help "+words, out, says...)
+	}
+}
+
+func TestObviousArgumentsWork(t *testing.T) {
+	s := startSite(t, 1)
+	s.push("shop/web", "v1")
+	s.push("other", "v1")
+	s.atoll("node ls", "n1", "leader")
+	s.atoll("repo ls shop", "shop/web", "!other")
+	s.atoll("log shop/web", "shop/web:v1", "!other")
+	s.atoll("repo events shop/web", "shop/web:v1", "!other")
+	s.atoll("image cp shop/web:v1 shop/web:v2")
+	s.atoll("tag rm shop/web:v2", "deleted tag")
+	s.atoll("tag undo shop/web:v2")
+	s.atoll("tags ls shop/web", "v2")
+	s.atoll("security find openssl@3", "openssl@3")
+	s.refused("security find CVE-2024-3094", "advisories")
+}
+
+func TestTypedFilesAreExplainedAlike(t *testing.T) {
+	s := startSite(t, 1)
+	s.atoll("project add shop")
+	file := filepath.Join(t.TempDir(), "typed.yaml")
+	for command, right := range map[string]string{
+		"config check":       "log:\n  \"level\": info\n",
+		"policy set":         "rules: []\nimmutable:\n  - {repositories: [a], tags: [\"v1\"]}\n",
+		"project rules shop": "immutable:\n  - tags: [\"v1\"]\n",
+		"cluster apply":      "projects:\n  shop: {visibility: \"public\"}\n",
+	} {
+		for cause, wrong := range map[string]string{
+			"has a tab":     strings.ReplaceAll(right, "  ", "\t"),
+			"special space": strings.ReplaceAll(right, "  ", "\u00a0\u00a0"),
+			"curly quotes":  strings.ReplaceAll(right, `"`, "”"),
+			"code fence":    "```yaml\n" + right + "```\n",
+		} {
+			if err := os.WriteFile(file, []byte(wrong), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			s.refused(command+" "+file, cause)
+		}
+	}
+}

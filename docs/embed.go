@@ -1,0 +1,9 @@
+// Package docs puts the manual into the program. Package gateway/help reads it.
+package docs
+
+import "embed"
+
+// Files has the manual's pages and pictures, without the pages for contributors.
+//
+//go:embed *.md *.webp *.svg
+var Files embed.FS

@@ -1,0 +1,71 @@
+package help
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/text"
+)
+
+// converter aligns cells by attributes, since the web UI's Content-Security-Policy allows no inline style.
+var converter = goldmark.New(goldmark.WithExtensions(extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))))
+
+func parse(source []byte) ast.Node { return converter.Parser().Parse(text.NewReader(source)) }
+
+// nodesOf returns the nodes of one type, in the order of the text.
+func nodesOf[N ast.Node](parent ast.Node) (nodes []N) {
+	for child := parent.FirstChild(); child != nil; child = child.NextSibling() {
+		if node, ok := child.(N); ok {
+			nodes = append(nodes, node)
+		}
+		nodes = append(nodes, nodesOf[N](child)...)
+	}
+	return nodes
+}
+
+// splitPage returns a section for each heading of a page. The first heading is the page's title.
+func splitPage(page string, source []byte) (sections []Section) {
+	headings := nodesOf[*ast.Heading](parse(source))
+	// startOfFirst returns where the first of some headings begins that has at most a level, or else the end of the page.
+	startOfFirst := func(among []*ast.Heading, level int) int {
+		first := slices.IndexFunc(among, func(h *ast.Heading) bool { return h.Level <= level })
+		if first < 0 {
+			return len(source)
+		}
+		return bytes.LastIndexByte(source[:among[first].Lines().At(0).Start], '\n') + 1
+	}
+	const anyLevel = 6
+	for i, heading := range headings {
+		section := Section{Page: page, Title: wordsOf(heading, source)}
+		section.Markdown = string(source[startOfFirst(headings[i:], anyLevel):startOfFirst(headings[i+1:], heading.Level)])
+		section.ownText = string(source[heading.Lines().At(0).Stop:startOfFirst(headings[i+1:], anyLevel)])
+		if i > 0 {
+			section.Anchor = anchorOf(section.Title)
+			section.Title = sections[0].Title + ": " + section.Title
+		}
+		sections = append(sections, section)
+	}
+	return sections
+}
+
+func wordsOf(heading *ast.Heading, source []byte) string {
+	return plainText(string(heading.Lines().Value(source)))
+}
+
+// markup matches a link, whose words it captures, and the marks of code and bold text.
+var markup = regexp.MustCompile("!?\\[([^\\]]*)\\]\\([^)]*\\)|`|\\*\\*\\b|\\b\\*\\*|<!--.*-->")
+
+func plainText(markdown string) string { return markup.ReplaceAllString(markdown, "$1") }
+
+var punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
+
+// anchorOf names a heading as GitHub does, so that the same links work there and here. No page has a heading twice.
+func anchorOf(heading string) string {
+	words := punctuation.ReplaceAllString(strings.ToLower(heading), "")
+	return strings.ReplaceAll(words, " ", "-")
+}

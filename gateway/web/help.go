@@ -1,0 +1,73 @@
+package web
+
+import (
+	"cmp"
+	"html/template"
+	"net/http"
+	"regexp"
+	"strings"
+
+	"github.com/atollregistry/atoll/gateway/help"
+	"github.com/atollregistry/atoll/gateway/login"
+)
+
+// helpView is a page of the manual, or else what a search for Words has found.
+type helpView struct {
+	Text    template.HTML
+	Words   string
+	Matches []help.Match
+}
+
+// showHelp shows the manual to everybody, also when the cluster can't tell who they are.
+func (p *Pages) showHelp(w http.ResponseWriter, r *http.Request) {
+	var reader me
+	if err := p.ask(r, http.MethodGet, "/me", nil, &reader); err != nil {
+		reader = nobody
+	}
+	p.showHelpTo(w, r, reader)
+}
+
+// nobody is a reader of whom nothing is known.
+var nobody = me{Method: string(login.MethodNone)}
+
+func (p *Pages) showHelpTo(w http.ResponseWriter, r *http.Request, reader me) {
+	topic := r.URL.Query().Get("page")
+	words := strings.TrimSpace(r.URL.Query().Get("words"))
+	if section, found := help.Find(topic); found && words == "" {
+		p.show(w, r, http.StatusOK, "help", view{Title: section.Title, Me: reader, Page: helpView{Text: section.HTML()}})
+		return
+	}
+	status, title := http.StatusOK, "Search the manual"
+	if words == "" {
+		status, title = http.StatusNotFound, "The manual has no such page"
+	}
+	words = cmp.Or(words, topic)
+	p.show(w, r, status, "help", view{Title: title, Me: reader, Page: helpView{Words: words, Matches: help.Search(words)}})
+}
+
+// Help is the address of what the manual says about a page, or about the tab of it that is open.
+func (v view) Help() string {
+	topic := helpTopics[v.Name]
+	for _, tab := range v.tabs {
+		if tab.Current {
+			topic = cmp.Or(helpTopics[v.Name+" "+tab.Title], topic)
+		}
+	}
+	section, _ := help.Find(topic) // A test finds all of them.
+	return section.Address()
+}
+
+// namedTopic matches a section of the manual, as messages name it.
+var namedTopic = regexp.MustCompile(`docs/[a-z-]+\.md(#[a-z0-9-]+)?`)
+
+// withHelpLinks returns a message in which the sections of the manual are links.
+func withHelpLinks(message string) template.HTML {
+	linked := namedTopic.ReplaceAllStringFunc(template.HTMLEscapeString(message), func(topic string) string {
+		section, found := help.Find(topic)
+		if !found { // The message is from a node of a later release.
+			return topic
+		}
+		return `<a href="` + section.Address() + `">` + template.HTMLEscapeString(section.Title) + `</a>`
+	})
+	return template.HTML(linked) //nolint:gosec // The message is escaped, and the addresses are those of our own pages.
+}
