@@ -83,7 +83,11 @@ func TestWrongCallsLeadToRightOnes(t *testing.T) {
 		"node undrain":             {"'atoll node' has", "!did you mean"},
 		"node delete-all":          {"!did you mean"},
 		"retention delete":         {"!did you mean"},
-		"tag delete a --format":    {"for example: atoll tag delete", "!--forever"},
+		"tag delete a --format":    {"nothing was done", "!--forever"},
+		"retention run --dry-run":  {"!for example"},
+		"account delete":           {"!did you mean"},
+		"user restore":             {"!did you mean"},
+		"tag list a --format":      {"for example: atoll tag list"},
 		"node remove n1 --format":  {"!--force"},
 		"rebalance --unpause":      {"!did you mean"},
 		"project member add shop":  {"for example: atoll project member add"},
@@ -106,7 +110,7 @@ func TestCommandsWithArgumentsBeginWithAHarmlessExample(t *testing.T) {
 		if first == "" && cmd.Use != cmd.Name() {
 			t.Errorf("%s has no example", cmd.CommandPath())
 		}
-		for _, flag := range []string{"--force", "--forever", "--yes", "--prune", "--skip-grace", "--discard"} {
+		for _, flag := range []string{"--force", "--forever", "--yes", "--prune", "--skip-grace", "--discard", "--revoke", "--revoke-tokens", "--remove-edges", "&&"} {
 			if slices.Contains(strings.Fields(first), flag) {
 				t.Errorf("a wrong call of %s shows an example with %s", cmd.CommandPath(), flag)
 			}

@@ -121,6 +121,7 @@ type step struct {
 
 var (
 	stepBlock    = regexp.MustCompile("(?s)```sh\n# on ([^\n]+)\n(.*?)```")
+	commandName  = regexp.MustCompile(`^atoll (cluster |node )?\S+`)
 	notInAnchor  = regexp.MustCompile(`[^\w -]`)
 	atollCommand = regexp.MustCompile(`(?m)(?:^ *|; |\.net )(atoll [^\n\\<>|&#)]+)`)
 )

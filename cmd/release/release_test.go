@@ -193,7 +193,7 @@ func TestFiles(t *testing.T) {
 	for _, step := range slices.Concat(steps(t, "install.md"), steps(t, "production.md"), steps(t, haproxyGuide),
 		steps(t, disasterGuide), steps(t, renameGuide), steps(t, certificateGuide), steps(t, renumberGuide)) {
 		for _, command := range atollCommand.FindAllStringSubmatch(step.script, -1) {
-			sh.run("deb/usr/bin/"+command[1]+" --help", "Usage:\n  atoll "+strings.Fields(command[1])[1])
+			sh.run("deb/usr/bin/"+command[1]+" --help", "Usage:\n  "+commandName.FindString(command[1]))
 		}
 	}
 	// And one line makes the settings complete.

@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/cite"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -53,7 +54,7 @@ func OwnProblems(configFault *ConfigFault, doubts []error, followed map[string]F
 	own.judgeOwn(doubts, followed, certificates, nil)
 	own.judgeLogins(logins)
 	for _, problem := range own.Problems {
-		told = append(told, strings.ToValidUTF8(brief.Text(problem, maxToldBytes, "..."), ""))
+		told = append(told, cite.Shorten(problem, maxToldBytes))
 	}
 	return brief.List(told, maxTold, "%d more problems: run 'atoll status' there")
 }

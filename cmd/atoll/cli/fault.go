@@ -28,7 +28,10 @@ func explainFlag(cmd *cobra.Command, err error) error {
 		return unknownCommand(cmd, args[0])
 	}
 	var invalid *pflag.InvalidValueError
-	if !errors.As(err, &invalid) {
+	if !errors.As(err, &invalid) && isDestructive(cmd) { // The flag may have been meant to make it harmless, unlike its example.
+		return fmt.Errorf("%w\nnothing was done: see '%s --help'", suggestFlag(cmd, err), cmd.CommandPath())
+	}
+	if invalid == nil {
 		return withExample(cmd, suggestFlag(cmd, err))
 	}
 	if advice := input.Advice(""); errors.As(err, &advice) {

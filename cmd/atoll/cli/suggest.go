@@ -16,8 +16,10 @@ import (
 // People run what is suggested without reading its help. So no guess leads to a command or flag that deletes, revokes or overrides.
 var (
 	destructiveCommands = strings.Fields("abandon ban cancel continue delete disable drain end finish follow gc promote recover refuse remove revoke run stop unload unset")
-	destructiveFlags    = strings.Fields("confirm delete discard force forever prune remove-many skip-grace stop-images sync take-over yes")
+	destructiveFlags    = strings.Fields("confirm delete discard force forever prune remove-edges remove-many revoke revoke-tokens skip-grace stop-images sync take-over yes")
 )
+
+func isDestructive(cmd *cobra.Command) bool { return slices.Contains(destructiveCommands, cmd.Name()) }
 
 // maxSuggestions bounds the commands that an error names for one word.
 const maxSuggestions = 4
@@ -47,13 +49,16 @@ func verbsOf(group *cobra.Command) string {
 
 // suggestCommands returns the commands that a word stands for elsewhere, or else those of the group of which it may be a typo.
 func suggestCommands(group *cobra.Command, word string) (quoted []string) {
-	meant := commandsFor(group, word)
-	if atTop := commandNamed(group.Root(), word); atTop != nil && !slices.Contains(destructiveCommands, atTop.Name()) {
+	meant := slices.DeleteFunc(commandsFor(group, word), func(command *cobra.Command) bool {
+		isNoGuess := command.Parent() == group || !group.HasParent() && command.Name() == word
+		return isDestructive(command) && !isNoGuess
+	})
+	if atTop := commandNamed(group.Root(), word); atTop != nil && !atTop.Hidden && !isDestructive(atTop) {
 		meant = slices.Insert(meant, 0, atTop)
 	}
 	if len(meant) == 0 {
 		meant = slices.DeleteFunc(slices.Clone(group.Commands()), func(command *cobra.Command) bool {
-			return !isTypo(word, command.Name()) || slices.Contains(destructiveCommands, command.Name())
+			return !isTypo(word, command.Name()) || isDestructive(command)
 		})
 	}
 	for _, command := range meant {

@@ -32,7 +32,7 @@ pull as usual. The drain continues after this command ends: 'atoll status' shows
 progress. It is refused if the other nodes lack space, or if the setting redundancy is zone
 and they could not survive the loss of a zone. With other settings, it warns if the
 cluster would no longer survive the loss of a zone.`,
-		Example: "  atoll node drain n3 --wait && atoll node remove n3",
+		Example: "  atoll node drain n3 --wait\n  atoll node drain n3 --cancel",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cli.NotBoth(cmd, "cancel", "wait"); err != nil {

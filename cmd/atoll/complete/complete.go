@@ -39,7 +39,7 @@ func sources() map[string]source {
 }
 
 // fileArguments are arguments that shells complete themselves.
-var fileArguments = []string{"FILE", "SOURCE"}
+var fileArguments = []string{"FILE", "FILE|FOLDER", "PLACE", "SOURCE"}
 
 // Add adds completion to a command and those below it.
 func Add(cmd *cobra.Command) {

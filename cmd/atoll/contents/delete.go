@@ -267,11 +267,17 @@ func (d *deleter) delete(ref reference.Reference) error {
 	}
 	_, err := fmt.Fprintln(d.cmd.OutOrStdout(), did, what)
 	if !d.dryRun && !d.forever && !d.toldUndo {
-		kind, _, _ := strings.Cut(what, " ")
-		fmt.Fprintf(d.cmd.ErrOrStderr(), "note: 'atoll %s restore %s' undoes this, as long as the history keeps it\n", kind, name)
+		fmt.Fprintln(d.cmd.ErrOrStderr(), undoNote(ref))
 		d.toldUndo = true
 	}
 	return err
+}
+
+func undoNote(ref reference.Reference) string {
+	if ref.Tag == "" && ref.Digest == "" {
+		return "note: 'atoll repository restore REPOSITORY' brings a repository back, while history keeps it"
+	}
+	return "note: 'atoll tag restore REPOSITORY:TAG' brings a tag back with its image, while history keeps it"
 }
 
 // send asks the API for the deletion that describe names.

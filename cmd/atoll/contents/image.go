@@ -16,7 +16,8 @@ import (
 func NewImageCommand() *cobra.Command {
 	return cli.WithData(cli.NewGroup("image", "List, show, copy, delete, restore, import and export images",
 		`IMAGE is REPOSITORY, REPOSITORY:TAG or REPOSITORY@DIGEST, with or without the registry's
-host. Without a tag or digest it is the tag latest.`,
+host. Without a tag or digest it is the tag latest. A name that begins with an upstream,
+like ghcr.io/team/app, means the cached image.`,
 		newImageListCommand(), newImageShowCommand(), newImagePackagesCommand(), newImageVulnerabilitiesCommand(),
 		newImageCompareCommand(), newImageDeleteCommand(), newImageRestoreCommand()))
 }

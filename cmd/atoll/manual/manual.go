@@ -41,7 +41,7 @@ func write(cmd *cobra.Command, dir string) error {
 	if err := os.WriteFile(filepath.Join(dir, name(cmd)+".1"), render(cmd), 0o644); err != nil {
 		return fmt.Errorf("write manual page: %w", err)
 	}
-	for _, sub := range below(cmd) {
+	for _, sub := range cmd.Commands() { // Hidden ones work too, so they keep their pages.
 		if err := write(sub, dir); err != nil {
 			return err
 		}

@@ -2,7 +2,12 @@
 // 'atoll help' prints it.
 package cite
 
-import "regexp"
+import (
+	"regexp"
+	"strings"
+
+	"github.com/atollregistry/atoll/consensus/brief"
+)
 
 var citation = regexp.MustCompile(`docs/[a-z-]+\.md`)
 
@@ -12,4 +17,13 @@ func Manual(line, section string) string {
 		return line
 	}
 	return line + " (" + section + ")"
+}
+
+var closingCitation = regexp.MustCompile(` \(docs/[a-z0-9.#-]{1,100}\)$`)
+
+// Shorten cuts a line to a number of bytes, and keeps the section at its end.
+func Shorten(line string, bytes int) string {
+	section := closingCitation.FindString(line)
+	text := brief.Text(strings.TrimSuffix(line, section), bytes-len(section), "...")
+	return strings.ToValidUTF8(text, "") + section
 }

@@ -104,7 +104,7 @@ func newRemoveCommand() *cobra.Command {
 		Long: `Remove an edge. It gets nothing more, deletes its cache and exits. Its name can enrol again only
 with a token that is made later. Whoever has a token can still enrol under another name, so
 add --revoke-tokens if the host is not to be trusted. An edge that is only switched off needs no removal.`,
-		Example: "  atoll edge remove host17 --group gpu --revoke-tokens",
+		Example: "  atoll edge remove host17 --group gpu\n  atoll edge remove host17 --group gpu --revoke-tokens",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := edges.RemoveEdgeInput{Group: t.group, Name: args[0], RevokeTokens: revoke, Force: force}
 			removed, err := ask(cmd, t, edges.RemoveEdge, in)

@@ -63,7 +63,7 @@ func newRevokeCommand() *cobra.Command {
 	var remove bool
 	cmd := &cobra.Command{
 		Use: "revoke ID --group GROUP", Short: "Revoke a token, so that no more edges enrol with it", Args: cobra.ExactArgs(1),
-		Example: "  atoll edge revoke 3 --group gpu --remove-edges",
+		Example: "  atoll edge revoke 3 --group gpu\n  atoll edge revoke 3 --group gpu --remove-edges",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := strconv.ParseUint(args[0], 10, 64)
 			if err != nil { // It may be the secret itself.
