@@ -20,6 +20,8 @@ const (
 	saturation, lengthWeight = 1.2, 0.75
 	// titleWeight is how many times a word of the title counts.
 	titleWeight = 5
+	// commandWeight lets a guide come before the many short sections on the commands that it explains.
+	commandWeight = 0.8
 )
 
 // Match is a section that a search has found.
@@ -118,6 +120,9 @@ func (x *termIndex) score(section indexedSection, terms []string) (score float64
 		rarity := math.Log((sections + 1) / (x.sectionsWith[term] + 0.5))
 		count := section.termCounts[term]
 		score += rarity * count / (count + damping)
+	}
+	if section.Page == "commands" {
+		score *= commandWeight
 	}
 	return score
 }

@@ -204,7 +204,11 @@ func (p *Pages) fail(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	title := map[int]string{http.StatusNotFound: "Not found", http.StatusForbidden: "Not allowed"}[status]
 	title = cmp.Or(title, "Something went wrong")
-	p.show(w, r, status, "fault", view{Title: title, Fault: wording.Sentence(err.Error())})
+	fault := wording.Sentence(err.Error())
+	if status == http.StatusServiceUnavailable {
+		fault += "\nIf this lasts, see docs/troubleshooting.md."
+	}
+	p.show(w, r, status, "fault", view{Title: title, Fault: fault})
 }
 
 // back returns from a form to a page, which then says what was done.

@@ -114,8 +114,9 @@ func newPolicyCheckCommand() *cobra.Command {
 	var groups []string
 	var tokenFile string
 	cmd := &cobra.Command{
-		Use:   "check [SUBJECT] REPOSITORY",
-		Short: "Show what you, an account or a group may do in a repository, and why",
+		Use:        "check [SUBJECT] REPOSITORY",
+		SuggestFor: []string{"auth", "can-i"},
+		Short:      "Show what you, an account or a group may do in a repository, and why",
 		Long: `SUBJECT is user:NAME, robot:NAME, group:NAME or anonymous. Without it, you are checked,
 which needs no permission. REPOSITORY may be a full image name, such as
 registry.example.net/team/app:1.2. The subject's groups are those of its account. For

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,11 +13,15 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 )
 
-// withExample adds a right call to the error for a wrong one. A command's first example is its plainest, and destroys least.
+// withExample adds right calls to the error for a wrong one. It leaves out examples with a destructive flag.
 func withExample(cmd *cobra.Command, err error) error {
-	example, _, _ := strings.Cut(strings.ReplaceAll(cmd.Example, "\\\n", ""), "\n")
-	if example != "" {
-		err = fmt.Errorf("%w\nfor example: %s", err, strings.Join(strings.Fields(example), " "))
+	isHarmful := func(word string) bool {
+		return strings.HasPrefix(word, "--") && slices.Contains(destructiveFlags, word[2:])
+	}
+	for example := range strings.Lines(strings.ReplaceAll(cmd.Example, "\\\n", "")) {
+		if words := strings.Fields(example); len(words) > 0 && !slices.ContainsFunc(words, isHarmful) {
+			err = fmt.Errorf("%w\nfor example: %s", err, strings.Join(words, " "))
+		}
 	}
 	return fmt.Errorf("%w\nsee '%s --help'", err, cmd.CommandPath())
 }
@@ -25,7 +30,7 @@ func withExample(cmd *cobra.Command, err error) error {
 func explainFlag(cmd *cobra.Command, err error) error {
 	// A word that can't be an argument is a mistyped command, and the flag may well be one of the command that was meant.
 	if args := cmd.Flags().Args(); len(args) > 0 && cmd.HasSubCommands() && (cmd.Annotations[groupsOthers] != "" || cmd.ValidateArgs(args[:1]) != nil) {
-		return unknownCommand(cmd, args[0])
+		return unknownCommand(cmd, args)
 	}
 	var invalid *pflag.InvalidValueError
 	if !errors.As(err, &invalid) && isDestructive(cmd) { // The flag may have been meant to make it harmless, unlike its example.
@@ -96,7 +101,7 @@ func explainArguments(cmd *cobra.Command) {
 			return advice
 		}
 		if err != nil && len(args) > 0 && cmd.HasSubCommands() && check(cmd, args[:1]) != nil {
-			return withExample(cmd, unknownCommand(cmd, args[0]))
+			return unknownCommand(cmd, args)
 		}
 		if err != nil {
 			return withExample(cmd, fmt.Errorf("wrong number of arguments (%d): use %s", len(args), cmd.UseLine()))

@@ -14,7 +14,7 @@ func NewGroup(use, short, long string, commands ...*cobra.Command) *cobra.Comman
 			if len(args) == 0 {
 				return cmd.Help()
 			}
-			return unknownCommand(cmd, args[0])
+			return unknownCommand(cmd, args)
 		},
 	}
 	group.AddCommand(commands...)

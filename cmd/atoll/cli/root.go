@@ -27,7 +27,7 @@ func NewRoot(version string, sections ...Section) *cobra.Command {
 			if len(args) == 0 {
 				return cmd.Help()
 			}
-			return unknownCommand(cmd, args[0])
+			return unknownCommand(cmd, args)
 		},
 	}
 	for _, section := range sections {

@@ -11,12 +11,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/help"
 )
 
 // People run what is suggested without reading its help. So no guess leads to a command or flag that deletes, revokes or overrides.
 var (
 	destructiveCommands = strings.Fields("abandon ban cancel continue delete disable drain end finish follow gc promote recover refuse remove revoke run stop unload unset")
-	destructiveFlags    = strings.Fields("confirm delete discard force forever prune remove-edges remove-many revoke revoke-tokens skip-grace stop-images sync take-over yes")
+	destructiveFlags    = strings.Fields("confirm delete discard force forever history prune remove-edges remove-many revoke revoke-tokens skip-grace stop-images sync take-over yes")
 )
 
 func isDestructive(cmd *cobra.Command) bool { return slices.Contains(destructiveCommands, cmd.Name()) }
@@ -24,19 +25,47 @@ func isDestructive(cmd *cobra.Command) bool { return slices.Contains(destructive
 // maxSuggestions bounds the commands that an error names for one word.
 const maxSuggestions = 4
 
-// unknownCommand is the error for a command that a group does not have.
-func unknownCommand(group *cobra.Command, word string) error {
+// unknownCommand is the error for arguments that begin with a command which a group does not have. It repeats only the first.
+func unknownCommand(group *cobra.Command, args []string) error {
+	word := args[0]
 	unknown := fmt.Sprintf("unknown command %q", word)
 	if group.HasParent() {
 		unknown = fmt.Sprintf("unknown %s command %q", group.Name(), word)
+	}
+	if meant := withVerbLast(group, args); meant != nil {
+		return fmt.Errorf("%s: did you mean %q?", unknown, meant.CommandPath())
 	}
 	if meant := suggestCommands(group, word); len(meant) > 0 {
 		return fmt.Errorf("%s: did you mean %s?", unknown, strings.Join(meant[:min(len(meant), maxSuggestions)], " or "))
 	}
 	if !group.HasParent() {
-		return fmt.Errorf("%s: 'atoll --help' lists the commands, and 'atoll help WORDS' searches the manual", unknown)
+		return withManual(fmt.Errorf("%s: 'atoll --help' lists the commands", unknown), strings.Join(args, " "))
 	}
-	return fmt.Errorf("%s: '%s' has %s", unknown, group.CommandPath(), verbsOf(group))
+	err := fmt.Errorf("%s: '%s' has %s", unknown, group.CommandPath(), verbsOf(group))
+	return withManual(withExample(group, err), group.Name()+" "+word)
+}
+
+// withVerbLast returns the command for words in kubectl's order, like "create user" or "get nodes", or nil.
+func withVerbLast(group *cobra.Command, args []string) *cobra.Command {
+	if len(args) < 2 || commandNamed(group, args[1]) == nil {
+		return nil
+	}
+	subject := commandNamed(group, args[1])
+	if list := commandNamed(subject, "list"); list != nil && args[0] == "get" && len(args) == 2 {
+		return list
+	}
+	return commandNamed(subject, args[0])
+}
+
+// withManual adds the sections of the manual that fit some words best.
+func withManual(err error, words string) error {
+	const shown = 2
+	matches := help.Search(words)
+	guides := slices.DeleteFunc(matches, func(match help.Match) bool { return match.Page == "commands" })
+	for _, guide := range guides[:min(len(guides), shown)] {
+		err = fmt.Errorf("%w\nin the manual: 'atoll help %s'", err, guide.Topic())
+	}
+	return err
 }
 
 func verbsOf(group *cobra.Command) string {
@@ -115,5 +144,9 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 			names = append(names, "--"+f.Name)
 		}
 	})
-	return input.Unknown("flag", "--"+typed, names)
+	unknown := input.Unknown("flag", "--"+typed, names)
+	if slices.ContainsFunc(names, func(name string) bool { return isTypo("--"+typed, name) }) {
+		return unknown
+	}
+	return withManual(unknown, cmd.CommandPath()+" "+typed)
 }

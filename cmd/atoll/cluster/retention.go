@@ -28,12 +28,14 @@ func NewRetentionCommand() *cobra.Command {
 			return changeSetting(cmd, "retention.paused", paused)
 		}}
 	}
-	return cli.WithData(cli.NewGroup("retention", "Show and apply the retention rules, which delete old tags and images",
+	group := cli.NewGroup("retention", "Show and apply the retention rules, which delete old tags and images",
 		`Retention rules are part of the policy, or of a project. The cluster deletes a tag or image
 automatically once the plan has listed it for retention.notice (one day). REPOSITORY can be
 a project, or a pattern like 'ci/**'.`,
 		newPlanCommand(), newRunCommand(),
-		pause("pause", "Pause retention, so that its rules delete nothing", "true"), pause("resume", "Resume retention; deletions start after a new notice period", "false")))
+		pause("pause", "Pause retention, so that its rules delete nothing", "true"), pause("resume", "Resume retention; deletions start after a new notice period", "false"))
+	group.Example = "  atoll project rules team rules.yaml    # sets a project's rules\n  atoll retention plan 'team/**'"
+	return cli.WithData(group)
 }
 
 // Plan is all pages of what the rules let go.

@@ -25,8 +25,9 @@ import (
 func NewStatusCommand() *cobra.Command {
 	var check, links, history bool
 	cmd := &cobra.Command{
-		Use:   "status",
-		Short: "Show the cluster's health, nodes and blobs",
+		Use:        "status",
+		SuggestFor: []string{"df", "info"},
+		Short:      "Show the cluster's health, nodes and blobs",
 		Long: `Show the cluster as one of its nodes sees it: what works, which further failures it
 survives, and what to do about each problem.
 

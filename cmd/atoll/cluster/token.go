@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -37,11 +35,8 @@ token-file or token.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			token, err := cli.AskWith(cmd, node.CreateJoinToken, request)
-			if api.StatusOf(err) == http.StatusForbidden {
-				return fmt.Errorf("%w\nthis command makes a join token for a new node: for an access token, run 'atoll account secret add NAME'", err)
-			}
 			if err != nil {
-				return err
+				return notAccessTokens(err, "add NAME")
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "join token %s admits %s until %s\n", token.ID, cli.Count(int(token.Uses), "node"), token.Expires.Local().Format(time.DateTime))
 			return cli.Printf(cmd, token, "%s\n", token.Token)
@@ -63,7 +58,7 @@ func newTokenListCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			tokens, err := cli.Ask(cli.Data(cmd), func(folder string) ([]node.JoinTokenInfo, error) { return node.ListJoinTokens(cmd.Context(), folder) })
 			if err != nil {
-				return err
+				return notAccessTokens(err, "list")
 			}
 			if cli.WantsJSON(cmd) {
 				return cli.PrintJSON(cmd.OutOrStdout(), tokens)
@@ -92,7 +87,15 @@ func newTokenRevokeCommand() *cobra.Command {
 			if err == nil {
 				fmt.Fprintf(cmd.OutOrStdout(), "revoked join token %s\n", id)
 			}
-			return err
+			return notAccessTokens(err, "revoke ID")
 		},
 	}
+}
+
+// notAccessTokens adds to an error the command that a developer is more likely to want. It returns nil for nil.
+func notAccessTokens(err error, verb string) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w\nthis command is about join tokens for new nodes: for your access tokens, run 'atoll account secret %s'", err, verb)
 }

@@ -19,8 +19,9 @@ func NewVerifyCommand() *cobra.Command {
 	var data, rate string
 	var asJSON, wait bool
 	cmd := &cobra.Command{
-		Use:   "verify",
-		Short: "Read every blob and manifest, and check its digest",
+		Use:        "verify",
+		SuggestFor: []string{"fsck"},
+		Short:      "Read every blob and manifest, and check its digest",
 		Long: `Read every blob and manifest of the cluster as a client would, and report those that
 are unreadable or don't match their digest. The command fails if there are any.
 

@@ -16,8 +16,10 @@ import (
 
 // NewTagCommand returns the command 'atoll tag'.
 func NewTagCommand() *cobra.Command {
-	return cli.WithData(cli.NewGroup("tag", "List, delete and restore tags", "",
-		newTagListCommand(), newTagDeleteCommand(), newTagHistoryCommand(), newTagRestoreCommand()))
+	group := cli.NewGroup("tag", "List, delete and restore tags", "",
+		newTagListCommand(), newTagDeleteCommand(), newTagHistoryCommand(), newTagRestoreCommand())
+	group.Example = "  atoll tag list team/app\n  atoll image copy team/app:1.2 team/app:stable    # adds a tag"
+	return cli.WithData(group)
 }
 
 func newTagListCommand() *cobra.Command {

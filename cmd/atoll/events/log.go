@@ -20,8 +20,9 @@ func NewLogCommand() *cobra.Command {
 	var repository, project, account string
 	var since input.Moment
 	cmd := &cobra.Command{
-		Use:   "log [REPOSITORY]",
-		Short: "Show what people, retention and garbage collection have changed",
+		Use:        "log [REPOSITORY]",
+		SuggestFor: []string{"audit", "activity"},
+		Short:      "Show what people, retention and garbage collection have changed",
 		Long: `Show the changes in repositories that you may pull from, the newest first. Owners also see
 what has changed in their projects, and operators what has in accounts, nodes, settings and the
 policy. Every node has the same log, for retention.trail (90 days).`,

@@ -46,7 +46,7 @@ func (r *reader) file() {
 	}
 	for _, cause := range yamltext.Lookalikes(text) {
 		line, message := cutLine(cause.Error())
-		if len(r.mistakes) > earlier || strings.Contains(message, "code fence") { // A fence can also become part of a value.
+		if len(r.mistakes) > earlier || strings.Contains(message, "code fence") || strings.Contains(message, "curly") { // These can become part of a value.
 			r.lookalikes = append(r.lookalikes, Mistake{Place{r.source.Name, line}, message})
 		}
 	}
