@@ -142,6 +142,11 @@ func TestHelpPrintsCommandsPagesAndMatches(t *testing.T) {
 	}
 }
 
+func TestHelpCompletesCommandsAndPages(t *testing.T) {
+	out, err := runCommand(t, "__complete", "help", "p")
+	(&site{t: t}).has("the completion", fmt.Sprint(out, err), "policy", "pull-secrets.md", "!backup")
+}
+
 func TestObviousArgumentsWork(t *testing.T) {
 	s := startSite(t, 1)
 	s.push("shop/web", "v1")

@@ -37,8 +37,9 @@ func newRobotAddCommand() *cobra.Command {
 		Use:     "add NAME",
 		Aliases: []string{"create"},
 		Short:   "Add a robot, and print its secret once",
-		Example: "  atoll robot add ci --group builders --ttl 90d\n  atoll robot add web-ci --push team-a/web --pull 'team-a/*'",
-		Args:    cobra.ExactArgs(1),
+		Example: "  atoll robot add ci --group builders --ttl 90d\n  atoll robot add web-ci --push team-a/web --pull 'team-a/*'\n" +
+			"  atoll robot add shop+ci --push 'shop/**'    # belongs to the project shop",
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			answer, err := cli.AskWith(cmd, node.CreateAccount, node.NewAccount{
 				Name: args[0], Kind: node.KindRobot, Groups: groups, Description: description, TTL: time.Duration(ttl), Rules: own.rules(), Secret: secret.Secret,

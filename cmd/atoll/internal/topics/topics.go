@@ -3,6 +3,8 @@ package topics
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,9 +26,9 @@ func NewCommand() *cobra.Command {
 		Short: "Show a command's help or a page of the manual, or search the manual",
 		Long: `The manual is part of this program. 'atoll help topics' lists its pages. A topic is a page
 or one of its sections, written as links and messages do. Other words are searched for.`,
-		Example:           "  atoll help node drain\n  atoll help pull-secrets\n  atoll help docs/backup.md#verify\n  atoll help expired certificate",
+		Example:           "  atoll help node drain\n  atoll help pull-secrets\n  atoll help docs/backup.md#verify\n  atoll help expired certificate\n  atoll help -- --ttl",
 		RunE:              show,
-		ValidArgsFunction: completeCommands,
+		ValidArgsFunction: complete,
 	}
 }
 
@@ -75,7 +77,7 @@ func search(cmd *cobra.Command, words string) error {
 	if len(matches) == 0 {
 		return fmt.Errorf("the manual has nothing on %q: try other words, or list its pages with 'atoll help %s'", words, indexTopic)
 	}
-	var entries []string
+	entries := []string{fmt.Sprintf("No command or page is called %q. These sections have some of its words:\n", words)}
 	for _, match := range matches[:min(len(matches), shownMatches)] {
 		entries = append(entries, fmt.Sprintf("%s\n  %s\n  atoll help %s\n", match.Title, match.Excerpt, match.Topic()))
 	}
@@ -83,13 +85,23 @@ func search(cmd *cobra.Command, words string) error {
 	return err
 }
 
-func completeCommands(cmd *cobra.Command, args []string, typed string) (names []string, _ cobra.ShellCompDirective) {
+// linkedPage matches a page in the manual's index.
+var linkedPage = regexp.MustCompile(`\(([a-z-]+\.md)\)`)
+
+func complete(cmd *cobra.Command, args []string, typed string) (names []string, _ cobra.ShellCompDirective) {
 	if group := commandOf(cmd, args); group != nil {
 		for _, command := range group.Commands() {
-			if command.IsAvailableCommand() && strings.HasPrefix(command.Name(), typed) {
+			if command.IsAvailableCommand() {
 				names = append(names, cobra.CompletionWithDesc(command.Name(), command.Short))
 			}
 		}
 	}
-	return names, cobra.ShellCompDirectiveNoFileComp
+	if index, _ := help.Find(""); len(args) == 0 {
+		names = append(names, indexTopic)
+		for _, link := range linkedPage.FindAllStringSubmatch(index.Markdown, -1) {
+			names = append(names, link[1])
+		}
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, typed) })
+	return slices.Compact(slices.Sorted(slices.Values(names))), cobra.ShellCompDirectiveNoFileComp
 }
