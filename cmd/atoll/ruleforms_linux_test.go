@@ -33,7 +33,7 @@ func TestRuleFormsWithPreviews(t *testing.T) {
 	send(400, "preview=gate-save", "Say what the gate requires")
 	send(400, "do=gate-save&signers=release&gaps=on", "Choose a limit")
 	send(400, "preview=project-remove", "This form is unknown")
-	send(409, "gate=0&revision=0&mode=enforce&do="+gate, "team/app:v1", `name="stop-images"`)
+	send(409, "gate=0&revision=0&mode=enforce&do="+gate, "<li>team/app:v1", "</ul><div>Get them admitted", `name="stop-images"`, "also stops Helm charts")
 	if after := project(); after.Revision != before.Revision {
 		t.Fatalf("a preview or a refused form has saved:\n%s", after.Rules)
 	}

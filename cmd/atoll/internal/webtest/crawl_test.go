@@ -71,7 +71,7 @@ func (s *site) post(address string, pairs ...string) {
 
 func faultOf(page string) string {
 	_, fault, _ := strings.Cut(page, `class="fault"`)
-	fault, _, _ = strings.Cut(fault, "</p>")
+	fault, _, _ = strings.Cut(fault, "</div>")
 	return fault
 }
 
