@@ -49,6 +49,9 @@ type tagRow struct {
 // Locked says that the image can't be deleted.
 func (r tagRow) Locked() bool { return len(r.Deletable) < len(r.Names) }
 
+// IsImmutable says whether one of the row's tags can't be moved or deleted.
+func (r tagRow) IsImmutable(name string) bool { return !slices.Contains(r.Deletable, name) }
+
 // Statements are the kinds of what is attached to the image, besides signatures.
 func (r tagRow) Statements() []string {
 	return slices.DeleteFunc(slices.Clone(r.Attached), func(kind string) bool { return kind == "signature" })
