@@ -110,7 +110,7 @@ func checkFirstFeed(s *advised, base []byte) {
 	day := "advisories of " + s.date.Add(time.Minute).Format(time.DateOnly)
 	s.atoll("advisories load "+s.export("CVE-2026-0003", "3.0.3-1", "low"), day, "3 records in 1 table")
 	s.atoll("image vulnerabilities team/app:old", "CVE-2026-0001 high libssl3 3.0.1-1 3.0.2-1 "+nodetest.Digest(base)[7:19]+" /var/lib/dpkg/status", "!CVE-2026-0002", day,
-		"2 vulnerabilities: 1 high, 1 low", "Not covered: 1 package (web), since the feed has no advisories for npm")
+		"2 vulnerabilities: 1 high, 1 low", "Not scanned: 1 package (web), since the feed has no advisories for npm")
 	s.atoll("image vulnerabilities team/app:new", "No findings.", day)
 	s.refused("image vulnerabilities team/junk:one", "may have vulnerabilities that are not listed: layer 2")
 	s.atoll("find --vulnerability debian-cve-2026-0001 --limit 1", "team/app:old", "!secret", "3 images have it", "3 images were compared", "1 image has layers")

@@ -24,7 +24,7 @@ func TestWhatCannotBeCompared(t *testing.T) {
 	s.atoll("advisories load " + s.export("CVE-2026-0001", "3.0.2-1", "high"))
 
 	s.pushLayers("arch/app", "one", layerWith("etc/os-release", "ID=arch\nPRETTY_NAME=\"Arch Linux\"\n"))
-	s.until("image vulnerabilities arch/app:one", "Not covered: the system's packages, since the image is built on Arch Linux")
+	s.until("image vulnerabilities arch/app:one", "Not scanned: the system's packages, since the image is built on Arch Linux")
 	s.policy(`{rules: [], gates: [{repositories: [arch/app], vulnerabilities: {severity: high}}]}`)
 	s.until("gate check arch/app:one", "has no database")
 
@@ -83,7 +83,7 @@ func TestLayersOfAnOlderReaderAreReadAgain(t *testing.T) {
 	update := debianLayer("3.0.1-1", 3)
 	s.pushLayers("prod/app", "one", debianLayer("3.0.2-1", 3), update, layerWith("srv/server", "\x7fELF"))
 	s.until("image vulnerabilities prod/app:one", "CVE-2026-0001")
-	s.until("image vulnerabilities prod/app:one", "Not covered: 1 program (/srv/server)")
+	s.until("image vulnerabilities prod/app:one", "Not scanned: 1 program (/srv/server)")
 
 	// This older reader has found nothing in the second layer.
 	store := nodes[0].Metadata()
@@ -107,5 +107,5 @@ func TestLayersOfAnOlderReaderAreReadAgain(t *testing.T) {
 	s.until("image vulnerabilities prod/app:one", "CVE-2026-0001")
 	s.atoll("gate check prod/app:one", "admitted")
 	s.policy(`{rules: [], gates: [{repositories: [prod/app], vulnerabilities: {severity: critical, gaps: refuse}}]}`)
-	s.until("gate check prod/app:one", "the gate refuses gaps [1 program (/srv/server)")
+	s.until("gate check prod/app:one", "the gate refuses those [1 program (/srv/server)")
 }

@@ -38,7 +38,8 @@ func TestRuleFormsWithPreviews(t *testing.T) {
 		t.Fatalf("a preview or a refused form has saved:\n%s", after.Rules)
 	}
 
-	send(200, "gate=0&revision=0&do="+gate, "Gate saved", "high or worse or unrated and has a fix, unless audit rules it out; no gaps")
+	send(200, "gate=0&revision=0&do="+gate, "Gate saved",
+		"high or worse or unrated and has a fix, unless audit rules it out; no parts that are not scanned")
 	pull(200)
 	first := fmt.Sprint("gate=1&revision=", project().Revision)
 	send(200, first+"&mode=enforce&stop-images=on&do="+gate, "Gate saved", "!Change gate 2")

@@ -28,8 +28,8 @@ func TestListsOfTagsShowFindings(t *testing.T) {
 	s.export("CVE-2026-0001", "3.0.10-1", "high")
 	s.atoll("advisories load " + s.export("CVE-2026-0002", "3.0.9-1", "low"))
 	for tag, want := range map[string]string{
-		"old": "1 high, 1 low, gaps", "both": "1 high, 1 low, gaps", "own": "1 high, 1 low", "clean": "no findings",
-		"uncovered": "gaps", "bare": "gaps", "junk": "not examined", "nested": "not examined",
+		"old": "1 high, 1 low, parts not scanned", "both": "1 high, 1 low, parts not scanned", "own": "1 high, 1 low", "clean": "no findings",
+		"uncovered": "parts not scanned", "bare": "parts not scanned", "junk": "not examined", "nested": "not examined",
 	} {
 		s.until(list+" --prefix "+tag, want)
 		page := s.http(200, "GET", "/ui/repository?name=team/app&prefix="+tag, "")
@@ -43,7 +43,8 @@ func TestListsOfTagsShowFindings(t *testing.T) {
 	s.atoll(list+" --json", `"high": 1`)
 
 	s.atoll("image vulnerabilities team/app:old", "From the base image (taken to be layer 1): 1 high, 1 low",
-		"Updating openssl from 3.0.1-1 to 3.0.10-1 in the base image ends 1 high, 1 low")
-	s.atoll("image vulnerabilities team/app:own", "none of these findings", "to 3.0.10-1 ends")
+		"Updating openssl from 3.0.1-1 to 3.0.10-1 in the base image fixes 1 high, 1 low")
+	s.atoll("image vulnerabilities team/app:own", "none of these findings", "to 3.0.10-1 fixes")
 	s.has("the page", s.http(200, "GET", "/ui/vulnerabilities?repository=team/app&reference=old&own=on", ""), "What to update", "No finding matches")
+	s.has("the page", s.http(200, "GET", "/ui/vulnerabilities?repository=team/app&reference=old", ""), "base image fixes", "Not scanned")
 }

@@ -17,8 +17,8 @@ func TestUpdatesThatEndTheMostComeFirst(t *testing.T) {
 		{ID: "D", Severity: "low", Ecosystem: "Debian:12", Package: "kelp", Version: "1.1", Fix: "1.2", InBase: true},
 		{ID: "E", Severity: "low", Ecosystem: "Debian:12", Package: "kelp", Version: "1.1", InBase: true},
 	})
-	const want = `["kelp from 1.1 to 1.10 in the base image ends 1 high, 2 low" ` +
-		`"qs from 6.1.0 to 6.2.0 ends 1 critical" "qs from 5.1.0 to 5.2.0 ends 1 critical"]`
+	const want = `["kelp from 1.1 to 1.10 in the base image fixes 1 high, 2 low" ` +
+		`"qs from 6.1.0 to 6.2.0 fixes 1 critical" "qs from 5.1.0 to 5.2.0 fixes 1 critical"]`
 	if fmt.Sprintf("%q", got) != want {
 		t.Errorf("got %q, want %s", got, want)
 	}

@@ -27,7 +27,7 @@ type vulnerabilitiesPage struct {
 	More    int
 }
 
-// Updates are those that end the most.
+// Updates are those that fix the most.
 func (v vulnerabilitiesPage) Updates() []vulnerabilities.Update {
 	const shown = 5
 	return v.Report.Updates[:min(len(v.Report.Updates), shown)]

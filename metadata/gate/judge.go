@@ -240,7 +240,7 @@ func explainGaps(gaps []string) string {
 	if len(gaps) > 1 {
 		text += fmt.Sprintf("; and %d more", len(gaps)-1)
 	}
-	return "it has parts that were not compared, and the gate refuses gaps [" + text + "]: remove or replace them, or ask for an exception"
+	return "it has parts that were not scanned, and the gate refuses those [" + text + "]: remove or replace them, or ask for an exception"
 }
 
 func explainFindings(g *policy.Gate, findings []Finding) string {

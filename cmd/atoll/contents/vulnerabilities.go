@@ -98,7 +98,7 @@ func printReport(w io.Writer, r vulnerabilities.Report) error {
 		fmt.Fprintln(w, r.Summary())
 	}
 	for _, gap := range r.NotCovered {
-		fmt.Fprintln(w, cli.OneLine("Not covered: "+gap.String()+"."))
+		fmt.Fprintln(w, cli.OneLine("Not scanned: "+gap.String()+"."))
 	}
 	for _, note := range r.Notes {
 		fmt.Fprintln(w, cli.OneLine("Note: "+note+"."))

@@ -127,7 +127,7 @@ func (g GateRule) Requirements() (phrases []string) {
 		}
 		phrases = append(phrases, phrase)
 		if limit.RefuseGaps {
-			phrases = append(phrases, "no gaps")
+			phrases = append(phrases, "no parts that are not scanned")
 		}
 	}
 	return phrases

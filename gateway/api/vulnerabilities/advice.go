@@ -36,11 +36,11 @@ type Update struct {
 	InBase  bool   `json:"in_base,omitempty" doc:"All these findings come from the base image."`
 }
 
-// String is like "openssl from 3.0.1 to 3.0.3 ends 1 high, 2 low".
+// String is like "openssl from 3.0.1 to 3.0.3 fixes 1 high, 2 low".
 func (u Update) String() string {
 	place := ""
 	if u.InBase {
 		place = " in the base image"
 	}
-	return fmt.Sprintf("%s from %s to %s%s ends %s", u.Package, u.Version, u.Fix, place, strings.Join(u.Ends.phrases(), ", "))
+	return fmt.Sprintf("%s from %s to %s%s fixes %s", u.Package, u.Version, u.Fix, place, strings.Join(u.Ends.phrases(), ", "))
 }

@@ -14,7 +14,7 @@ type Overview struct {
 	Feed   Feed   `json:"feed"`
 }
 
-// Caveat says in a word or two why findings may be missing; empty if the whole image was compared with a recent feed.
+// Caveat says in a few words why findings may be missing; empty if the whole image was compared with a recent feed.
 func (o Overview) Caveat() string {
 	switch {
 	case o.State == Waiting:
@@ -22,14 +22,14 @@ func (o Overview) Caveat() string {
 	case o.State != Complete:
 		return "not examined"
 	case o.Gaps:
-		return "gaps"
+		return "parts not scanned"
 	case o.Feed.Old:
 		return "outdated"
 	}
 	return ""
 }
 
-// String is like "2 critical, 1 low, gaps".
+// String is like "2 critical, 1 low, parts not scanned".
 func (o Overview) String() string {
 	parts := o.Counts.phrases()
 	if caveat := o.Caveat(); caveat != "" {
