@@ -57,3 +57,21 @@ func TestOnlyTheImmutableTagIsMarked(t *testing.T) {
 	link := regexp.MustCompile(`(?s)reference=v1">.*?</a>`).FindString(page)
 	wantTexts(t, link, "immutable")
 }
+
+func TestClusterPageSaysThatNoBackupsAreScheduled(t *testing.T) {
+	for fields, want := range map[string]string{
+		`"nodes": [{"state": "active"}]`:      "No backups are scheduled.",
+		`"nodes": [{"state": "down"}]`:        "No backups are scheduled on the nodes that answer.",
+		`"backups": [{"folder": "/backups"}]`: "!No backups",
+	} {
+		answers := cannedAPI{"GET /status": `{"condition": "ok", ` + fields + `}`}
+		wantTexts(t, answers.page("GET", "cluster", ""), "Backups", want)
+	}
+}
+
+func TestActivityLeadsOperatorsToTheTimeline(t *testing.T) {
+	for reader, want := range map[string]string{`{"name": "root", "operates": true}`: "cluster#timeline", `{"name": "ann"}`: "!cluster#timeline"} {
+		answers := cannedAPI{"GET /me": reader}
+		wantTexts(t, answers.page("GET", "activity", ""), want)
+	}
+}
