@@ -22,6 +22,7 @@ type repair struct {
 	DegradedExtents uint64            `json:"degraded_extents"`
 	DownShards      uint64            `json:"down_shards"`
 	DrainingShards  uint64            `json:"draining_shards"`
+	AwayShards      uint64            `json:"unreachable_shards"`
 	Blocked         string            `json:"blocked"`
 	Running         map[string]uint32 `json:"running"`
 	Done            uint64            `json:"done"`

@@ -75,3 +75,8 @@ func TestActivityLeadsOperatorsToTheTimeline(t *testing.T) {
 		wantTexts(t, answers.page("GET", "activity", ""), want)
 	}
 }
+
+func TestRepairIsNotIdleWhileANodeIsAway(t *testing.T) {
+	answers := cannedAPI{"GET /status": `{"condition": "degraded"}`, "GET /repair": `{"unreachable_shards": 34}`}
+	wantTexts(t, answers.page("GET", "cluster", ""), "waits for nodes", "!idle")
+}

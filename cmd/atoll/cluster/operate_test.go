@@ -34,6 +34,23 @@ func TestPrintRemoval(t *testing.T) {
 	}
 }
 
+// While a node is away, the status says that blobs lack shards. Repair must not say that nothing does.
+func TestRepairAgreesWithTheStatus(t *testing.T) {
+	for want, repair := range map[string]*node.Repair{
+		"blobs lack 34 shards":  {UnreachableShards: 34},
+		"rebuild 34 shards":     {DownShards: 34},
+		"no shard needs repair": {},
+	} {
+		var out bytes.Buffer
+		if err := printRepair(&out, repair); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(out.String(), want) || strings.Contains(out.String(), "0 extents lack") {
+			t.Errorf("want %q in\n%s", want, out.String())
+		}
+	}
+}
+
 func TestPrintRepair(t *testing.T) {
 	repair := &node.Repair{
 		Leader: "n2", DegradedExtents: 7, DownShards: 8, DrainingShards: 9, Running: map[string]uint32{"n3": 2, "n1": 4},
@@ -44,7 +61,7 @@ func TestPrintRepair(t *testing.T) {
 	if err := printRepair(&out, repair); err != nil {
 		t.Fatal(err)
 	}
-	want := `to do       7 extents lack shards; 8 shards are on nodes that are down, 9 on draining nodes
+	want := `to do       rebuild the missing or damaged shards of 7 extents; rebuild 8 shards of nodes that are down; move 9 shards off draining nodes
 running     4 extents on n1, 2 extents on n3
 done        5 extents, 3.0 MiB, since n2 became leader; 1 attempts failed
 waiting     6 extents: no room

@@ -107,10 +107,9 @@ func changeRepair(ctx context.Context, data string, change node.RepairChange) (*
 // printRepair prints the state of repair as text.
 func printRepair(w io.Writer, r *node.Repair) error {
 	table := cli.NewTable(w)
-	fmt.Fprintf(table, "to do\t%d extents lack shards; %d shards are on nodes that are down, %d on draining nodes\n",
-		r.DegradedExtents, r.DownShards, r.DrainingShards)
+	fmt.Fprintf(table, "to do\t%s\n", repairBacklog(r))
 	if r.UnreachableShards > 0 {
-		fmt.Fprintf(table, "away\t%d more shards are on nodes that don't answer but are not down yet\n", r.UnreachableShards)
+		fmt.Fprintf(table, "away\tblobs lack %d shards on nodes that don't answer; these are rebuilt once the nodes count as down\n", r.UnreachableShards)
 	}
 	if r.Blocked != "" {
 		fmt.Fprintf(table, "blocked\t%s\n", r.Blocked)
@@ -141,6 +140,28 @@ func printRepair(w io.Writer, r *node.Repair) error {
 	}
 	fmt.Fprintf(table, "limits\teach node writes %s and repairs %d extents at once\n", rate, r.Settings.Concurrency)
 	return table.Flush()
+}
+
+// repairBacklog lists the work that is left. It names no zeros, which would contradict the status: there, a blob also lacks
+// the shards of nodes that are away.
+func repairBacklog(r *node.Repair) string {
+	var work []string
+	if r.DegradedExtents > 0 {
+		work = append(work, fmt.Sprintf("rebuild the missing or damaged shards of %d extents", r.DegradedExtents))
+	}
+	if r.DownShards > 0 {
+		work = append(work, fmt.Sprintf("rebuild %d shards of nodes that are down", r.DownShards))
+	}
+	if r.DrainingShards > 0 {
+		work = append(work, fmt.Sprintf("move %d shards off draining nodes", r.DrainingShards))
+	}
+	switch {
+	case len(work) > 0:
+		return strings.Join(work, "; ")
+	case r.UnreachableShards > 0:
+		return "wait for the nodes that are away"
+	}
+	return "no shard needs repair"
 }
 
 // running lists how many extents each node repairs.
