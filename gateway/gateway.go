@@ -10,7 +10,6 @@ import (
 	"io"
 	"math"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -218,7 +217,7 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 
 // root answers health checks of balancers. It needs no login and reveals nothing.
 func (g *gateway) root(_ context.Context, x *exchange) error {
-	if g.cfg.Pages != nil && strings.Contains(x.r.Header.Get("Accept"), "text/html") { // somebody with a browser
+	if g.wantsPage(x) {
 		x.w.Header().Set("Location", x.origin.Prefix+"/ui/")
 		return x.reply(http.StatusSeeOther)
 	}

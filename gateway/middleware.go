@@ -162,7 +162,7 @@ func (g *gateway) dispatch(ctx context.Context, x *exchange) error {
 	}
 	handlers, found := g.handlers[x.operation]
 	if !found {
-		return refusal.ErrRouteUnknown
+		return g.serveUnknownPath(x)
 	}
 	handle, found := handlers[x.r.Method]
 	if !found {
