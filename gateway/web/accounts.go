@@ -66,6 +66,8 @@ type accountsView struct {
 	// Name is the account that was just changed, if any, Made a password or secret that it got, and Link its new invitation.
 	Made, Link, Name string
 	Warnings         []string
+	// Login has a robot's new secret; nil for none.
+	Login *robotLogin
 }
 
 // accountsPage is the page about accounts of a kind.
@@ -82,6 +84,9 @@ func (a accountsPage) change(w http.ResponseWriter, r *http.Request) error {
 	case "create":
 		made := map[string]any{"name": name, "kind": a.kind, "groups": words(r.PostFormValue("groups")), "description": r.PostFormValue("description")}
 		if a.kind == "robot" {
+			if err := checkRobotName(name); err != nil {
+				return err
+			}
 			made["ttl"], made["rules"] = hours(r.PostFormValue("ttl")), rulesOf(r)
 		} else if r.PostFormValue("invite") != "" {
 			made["invite"] = struct{}{}
@@ -120,7 +125,11 @@ func (a accountsPage) change(w http.ResponseWriter, r *http.Request) error {
 func (a accountsPage) changeAccount(w http.ResponseWriter, r *http.Request, method, path string, change map[string]any) {
 	var changed changedAccount
 	err := a.ask(r, method, path, change, &changed)
-	a.showAccountsWith(w, r, accountsView{Made: changed.Secret, Link: changed.Link, Name: changed.Account.Name, Warnings: changed.Warnings}, err)
+	shown := accountsView{Made: changed.Secret, Link: changed.Link, Name: changed.Account.Name, Warnings: changed.Warnings}
+	if a.kind == "robot" {
+		shown.Login = robotLoginOf(r, changed)
+	}
+	a.showAccountsWith(w, r, shown, err)
 }
 
 func (a accountsPage) showAccounts(w http.ResponseWriter, r *http.Request, fault error) {

@@ -20,8 +20,8 @@ type outcome struct {
 	// gone says that the project is no longer there for the reader.
 	gone     bool
 	Warnings []string
-	// Secret is the new one of Robot.
-	Secret, Robot string
+	// Login has a robot's new secret; nil for none.
+	Login *robotLogin
 	// Removal is what the reader is asked to confirm.
 	Removal *projects.ProjectRemoval
 	// Preview is what the form would do.
@@ -45,8 +45,6 @@ type projectView struct {
 	Shares          *shares
 	// Unread says why the tab's list is missing.
 	Unread string
-	// Host is the registry's name in commands; empty if it can't stand there.
-	Host string
 	// Refusal is the code of the form's error.
 	Refusal string
 }
@@ -106,7 +104,7 @@ func (p *Pages) finish(w http.ResponseWriter, r *http.Request, name string, resu
 	switch {
 	case result.gone:
 		back(w, "projects", result.done)
-	case len(result.Warnings) > 0 || result.Secret != "" || result.Removal != nil || result.Preview != nil:
+	case len(result.Warnings) > 0 || result.Login != nil || result.Removal != nil || result.Preview != nil:
 		p.showProjectWith(w, r, name, result, nil)
 	default:
 		back(w, query("project", "name", name, "tab", projectTabOf(r)), result.done)
@@ -122,7 +120,7 @@ func (p *Pages) showProjectWith(w http.ResponseWriter, r *http.Request, name str
 		result.done = r.URL.Query().Get("done")
 	}
 	v := view{Title: name, Section: "projects", Done: done[result.done]}
-	shown := projectView{outcome: result, Host: plainHost(r), Refusal: codeOf(fault)}
+	shown := projectView{outcome: result, Refusal: codeOf(fault)}
 	err := p.ask(r, http.MethodGet, "/me", nil, &v.Me)
 	if err == nil {
 		err = call(p, r, projects.GetProject, projects.Named{Name: name}, &shown.Project)
@@ -133,7 +131,7 @@ func (p *Pages) showProjectWith(w http.ResponseWriter, r *http.Request, name str
 	case api.StatusOf(fault) == http.StatusUnauthorized, visitor && codeOf(err) == "project_unknown":
 		p.fail(w, r, &api.Error{Status: http.StatusUnauthorized})
 		return
-	case err != nil && result.Secret == "":
+	case err != nil && result.Login == nil:
 		p.fail(w, r, err)
 		return
 	case err != nil: // Nobody can ask for the secret again.

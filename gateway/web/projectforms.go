@@ -167,6 +167,9 @@ func (f projectForm) changeRobot() (outcome, error) {
 	method, path, body := http.MethodPatch, "/accounts/"+pathPart(formText(f.r, "robot")), map[string]any{"kind": "robot"}
 	switch f.do {
 	case "robot-add":
+		if err := checkRobotName(formText(f.r, "name")); err != nil {
+			return outcome{}, err
+		}
 		rules := []rule{{[]string{f.project + "/**"}, rightsOfRoles[formText(f.r, "role")]}}
 		if formText(f.r, "shared") != "" { // Outside its project, this gives a robot only what every user may pull.
 			rules = append(rules, rule{[]string{"**"}, []string{"pull"}})
@@ -183,7 +186,7 @@ func (f projectForm) changeRobot() (outcome, error) {
 	}
 	var changed changedAccount
 	err := f.ask(f.r, method, path, body, &changed)
-	return outcome{done: f.do, Secret: changed.Secret, Robot: changed.Account.Name, Warnings: changed.Warnings}, err
+	return outcome{done: f.do, Login: robotLoginOf(f.r, changed), Warnings: changed.Warnings}, err
 }
 
 func (f projectForm) addWebhook() error {

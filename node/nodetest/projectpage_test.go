@@ -133,7 +133,8 @@ func (x *projectPages) addRobot() {
 
 	v.openTab("robots")
 	v.do(v.click("[name=shared]"))
-	v.want(200, v.submit("robot-add", "name", "ci"), "Secret of payments+ci", "shown only once", "push in payments/**", "in 90 days", "by lea", "never")
+	v.want(200, v.submit("robot-add", "name", "ci", "role", "developer"),
+		"Secret of payments+ci", "shown only once", "push in payments/**", "in 90 days", "by lea", "never")
 	secret := func() string { return evaluate[string](v, `document.getElementById("made").textContent`) }
 	first := secret()
 	pull := func(status int, secret, image string) {

@@ -42,7 +42,7 @@ func TestPageOfRobots(t *testing.T) {
 	v.fill("[name=name]", "ci", "[name=repositories]", "live/app", "[name=description]", "builds images")
 	v.want(403, v.press("[value=create]"), "live/app")
 	v.fill("[name=repositories]", "team/app, team/tools-*")
-	v.want(200, v.press("[value=create]"), "Secret of ci", "shown only once", "push in team/app, team/tools-*", "in 90 days", "builds images")
+	v.want(200, v.press("[value=create]"), "Secret of ci", "shown only once", "pull in team/app, team/tools-*", "expires in 90 days", "builds images")
 	v.inspect("robots-of-a-team")
 	v.want(200, v.inRow("ci", "secret"), "Secret of ci", "the old one expires in 1 day")
 	v.reveal("[name=revoke]")
@@ -51,7 +51,7 @@ func TestPageOfRobots(t *testing.T) {
 	v.want(200, v.inRow("ci", "disable"), "disabled")
 	v.want(200, v.inRow("ci", "enable"), "Robot ci changed")
 	v.want(200, v.inRow("ci", "rights", "right", "pull", "repositories", "team/**"), "pull in team/**")
-	v.fill("td label:last-of-type [name=repositories]", "team/app")
+	v.fill("td label:last-of-type [name=repositories]", "team/app", "td label:nth-last-of-type(2) [name=right]", "push")
 	v.want(200, v.inRow("ci", "rights"), "pull in team/**", "push in team/app") // what was there stays
 	v.want(200, v.inRow("ci", "remove"), "Account removed", "No robots")
 }
