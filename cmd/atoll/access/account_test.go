@@ -34,6 +34,18 @@ func TestReadPassword(t *testing.T) {
 	}
 }
 
+func TestNewestLifetime(t *testing.T) {
+	end := time.Date(2030, 1, 2, 3, 4, 5, 0, time.Local)
+	for want, secrets := range map[string][]node.AccountSecret{
+		"valid until 2030-01-02 03:04:05":            {{}, {Expires: &end}},
+		"that never expires (--ttl sets a lifetime)": {{Expires: &end}, {}},
+	} {
+		if got := newestLifetime(node.Account{Secrets: secrets}); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestPrintAnswer(t *testing.T) {
 	var out, words bytes.Buffer
 	cmd := &cobra.Command{}

@@ -51,7 +51,7 @@ func newRobotAddCommand() *cobra.Command {
 			if len(answer.Account.Rules) > 0 {
 				done += ", and may " + ownRightsOf(answer.Account)
 			}
-			return printAnswer(cmd, done+newestUntil(answer, ", with a secret valid until "), answer)
+			return printAnswer(cmd, done+", with a secret "+newestLifetime(answer.Account), answer)
 		},
 	}
 	cmd.Flags().StringSliceVar(&groups, "group", nil, "group of the robot; repeatable")
@@ -62,13 +62,13 @@ func newRobotAddCommand() *cobra.Command {
 	return cli.ForCluster(cmd)
 }
 
-// newestUntil returns words and the time at which the newest secret expires, or nothing if it does not.
-func newestUntil(answer *node.AccountAnswer, words string) string {
-	secrets := answer.Account.Secrets
+// newestLifetime says how long a robot's newest secret lasts, in words that follow "a secret".
+func newestLifetime(robot node.Account) string {
+	secrets := robot.Secrets
 	if len(secrets) == 0 || secrets[len(secrets)-1].Expires == nil {
-		return ""
+		return "that never expires (--ttl sets a lifetime)"
 	}
-	return words + secrets[len(secrets)-1].Expires.Local().Format(time.DateTime)
+	return "valid until " + secrets[len(secrets)-1].Expires.Local().Format(time.DateTime)
 }
 
 // olderSecrets says how long the secrets before a robot's newest one last.
@@ -107,7 +107,7 @@ on every node.`,
 			if err != nil {
 				return err
 			}
-			return printAnswer(cmd, "has a new secret"+newestUntil(answer, ", valid until ")+"; "+olderSecrets(answer.Account), answer)
+			return printAnswer(cmd, "has a new secret "+newestLifetime(answer.Account)+"; "+olderSecrets(answer.Account), answer)
 		},
 	}
 	secret.addFlag(cmd)
