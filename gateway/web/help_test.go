@@ -51,6 +51,15 @@ func TestHelpNeedsNoCluster(t *testing.T) {
 	}
 }
 
+func TestProblemsAndOutagesLinkToTheManual(t *testing.T) {
+	answers := cannedAPI{"GET /status": `{"condition": "degraded", "problems": ["halted (docs/halt.md)"]}`}
+	wantTexts(t, answers.page("GET", "cluster", ""), `href="help?page=recover#nodes-have-halted"`, `href="help?page=operations">Help`)
+
+	outage := httptest.NewRecorder()
+	New(answers).ServeNoQuorum(outage, httptest.NewRequestWithContext(t.Context(), http.MethodGet, Prefix, nil))
+	wantTexts(t, outage.Body.String(), `href="help?page=operations#during-an-outage"`)
+}
+
 func TestMessagesLinkToTheManual(t *testing.T) {
 	got := withHelpLinks("<b> is lost (docs/backup.md#verify), see docs/later.md")
 	const want = `&lt;b&gt; is lost (<a href="help?page=backup#verify">Backups: Verify</a>), see docs/later.md`

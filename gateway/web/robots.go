@@ -78,14 +78,14 @@ func (l robotLogin) DockerLogin() string {
 
 // ScriptLogin is the line for a pipeline that has the secret in a variable.
 func (l robotLogin) ScriptLogin() string {
-	return `echo "$REGISTRY_SECRET" | ` + l.DockerLogin() + " --password-stdin"
+	return `echo "$ATOLL_SECRET" | ` + l.DockerLogin() + " --password-stdin"
 }
 
 const gitHubStepFormat = `- uses: docker/login-action@v3
   with:
     registry: %q
     username: %q
-    password: ${{ secrets.REGISTRY_SECRET }}`
+    password: ${{ secrets.ATOLL_SECRET }}`
 
 // GitHubStep is the step by which a workflow of GitHub Actions logs in.
 func (l robotLogin) GitHubStep() string { return fmt.Sprintf(gitHubStepFormat, l.Host, l.Robot) }
