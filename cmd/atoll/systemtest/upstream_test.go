@@ -27,11 +27,11 @@ func sealedOff(t *testing.T) bool {
 	needtest.Root(t)
 	const prepare = `ip link set lo up; for d in /run /etc/docker /var/lib/containers; do [ ! -d $d ] || mount -t tmpfs none $d; done; exec "$@"`
 	cmd := exec.CommandContext(t.Context(), "unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child", "sh", "-ec", prepare, "sh",
-		os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=10m")
+		os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=10m", "-test.v")
 	programs := filepath.Dir(program(t, "atoll"))
-	cmd.Env = []string{sealedPrograms + "=" + programs, "PATH=" + programs + ":" + os.Getenv("PATH"), "HOME=" + t.TempDir()}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v:\n%s", err, out)
+	cmd.Env = []string{sealedPrograms + "=" + programs, "PATH=" + programs + ":" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "TESTS=all"}
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()+" ") {
+		t.Fatalf("the sealed-off test has failed or was skipped: %v:\n%s", err, out)
 	}
 	return false
 }
