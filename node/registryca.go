@@ -20,7 +20,8 @@ func registryCACapability(c *core, issuer *registryca.Issuer) capability {
 			if issuer == nil {
 				return operator.RegistryCA{}, &api.Error{
 					Status: http.StatusConflict, Code: "registry_ca_unused",
-					Message: "this node does not issue its certificate for clients: ask a node that has registry.tls.issue set",
+					Message: "this node does not issue its certificate for clients: ask a node that has registry.tls.issue set, " +
+						"or give clients the CA that has signed the certificate (docs/tls.md#certificates-from-files)",
 				}
 			}
 			if err := step(ctx); err != nil {

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"strings"
 	"time"
 
@@ -83,7 +82,10 @@ func olderSecrets(robot node.Account) string {
 			ends = append(ends, "the old secret "+secret.ID+" works until "+secret.Expires.Local().Format(time.DateTime))
 		}
 	}
-	return cmp.Or(strings.Join(ends, ", and "), "no old secret works any more")
+	if len(ends) == 0 {
+		return "no old secret works any more"
+	}
+	return strings.Join(ends, ", and ") + " (after a leak, rotate with --keep 0)"
 }
 
 func newRobotRotateCommand() *cobra.Command {

@@ -16,6 +16,7 @@ var synonyms = []struct{ verb, words string }{
 	{"create", "add new"},
 	{"change", "update edit set"},
 	{"copy", "cp"},
+	{"compare", "diff"},
 	{"remove", "rm delete"},
 	{"delete", "rm remove"},
 	{"revoke", "rm remove delete"},

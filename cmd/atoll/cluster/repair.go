@@ -161,7 +161,7 @@ func repairBacklog(r *node.Repair) string {
 	case r.UnreachableShards > 0:
 		return "wait for the nodes that are away"
 	}
-	return "no shard needs repair"
+	return "no shard needs repair, as far as is known: 'atoll cluster scrub --now' looks for damage"
 }
 
 // running lists how many extents each node repairs.

@@ -58,6 +58,7 @@ cluster can take Harbor's place. --secrets takes the output of this query of Har
 
 ` + harbor.HashQuery,
 		Example: `  atoll image import /var/lib/registry --dry-run
+  atoll image import app.tar --as team/app
   atoll image import https://old.example.net --user ann --password-file old.password --prefix old/
   atoll image import /mnt/backup --repositories team/app:1.0
   atoll image import --settings /etc/docker/registry/config.yml > atoll.yaml

@@ -38,6 +38,7 @@ var operator = "operator-" + strings.Repeat("m", 40)
 // unlinked are the pages to which only a form, or a link from elsewhere, leads.
 var unlinked = []string{
 	"invitation", "login", "sso", "callback", "history", "history.csv", "log", "find?package=openssl",
+	"help?words=x509+certificate", "help?page=configuration", "help?page=monitoring",
 	"check?subject=ann", "check?subject=ann&image=shop/web", "me?repository=shop/web", "departure?kind=user&name=ben&do=remove",
 	"compare?repository=shop/web&from=2.4.0&to=2.4.1", "?search=web", "?search=nothing-like-it", "projects?search=nothing-like-it", "no-such-page",
 }
