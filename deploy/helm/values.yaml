@@ -49,7 +49,7 @@ tls:
 # The authority by which nodes know each other. By default the chart makes one, which takes 'helm install':
 # with Argo CD or 'helm template', set one of these.
 authority:
-  secretName: ""           # a Secret with ca.crt and ca.key of 'atoll cluster certs', as tls.crt and tls.key
+  secretName: ""           # a Secret with ca.crt and ca.key of 'atoll certs', as tls.crt and tls.key
   certManager: false
 
 service:
@@ -86,7 +86,7 @@ httpRoute:
   enabled: false
   parentRefs: []
 
-# A cache on each host, through which containerd pulls: docs/edges.md#run-an-edge-on-each-host.
+# A cache on each host, through which containerd pulls: docs/edge-hosts.md.
 edges:
   enabled: false
   registryURL: ""          # default: https://HOST
@@ -169,7 +169,7 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# For 'helm template --show-only templates/recover.yaml': a pod that runs 'atoll cluster recover' on a node's volume.
+# For 'helm template --show-only templates/recover.yaml': a pod that runs 'atoll recover' on a node's volume.
 recover:
   node: ""
   flags: []
