@@ -171,6 +171,7 @@ func TestCheckFollowsRedirects(t *testing.T) {
 	last := s.Members[2]
 	last.Stop()
 	last.Config.Registry.URL = "https://" + last.Config.Operations.Listen // That port has no TLS.
+	last.Config.Registry.Unchecked = true                                 // Otherwise the nodes may stop redirecting there before a push has its home there.
 	last.Start()
 	last.WaitReady()
 	s.has("a wrong target", await("root", push, "read-back FAILED"), "to which it redirects", "registry.url", "removal ok", "node FAILED n3")
