@@ -387,7 +387,7 @@ func (v view) checkNoLostWrites() error {
 	}
 	for _, node := range nodes {
 		if node.GetLostWritesUnixMs() != 0 && node.GetState() != proto.NodeState_NODE_STATE_REMOVED {
-			return fmt.Errorf("%w: node %s has writes that the cluster has lost, so all shards are kept for 'atoll rescue'",
+			return fmt.Errorf("%w: node %s has writes that the cluster has lost, so all shards are kept for 'atoll node rescue'",
 				ErrPrecondition, node.GetName())
 		}
 	}

@@ -294,14 +294,14 @@ func testKeyboard(v *visitor) {
 	v.want(200, v.follow(chromedp.KeyEvent("root"+kb.Tab+"password of root"+kb.Enter)), "Log out") // the first field has the focus
 	v.open("repository?name=team/app")
 	var order []string
-	for range 13 {
+	for range 14 {
 		v.do(chromedp.KeyEvent(kb.Tab))
 		order = append(order, evaluate[string](v, `(document.activeElement.textContent || document.activeElement.name).trim()`))
 		if !evaluate[bool](v, `getComputedStyle(document.activeElement).outlineStyle === "solid" && document.activeElement.getBoundingClientRect().left >= 0`) {
 			v.t.Errorf("nothing shows that %q has the focus", order[len(order)-1])
 		}
 	}
-	if want := []string{"Skip to content", "atoll", "Home", "Projects", "Activity", "Storage", "Security", "Cluster", "Access", "Registries", "search", "root", "Log out"}; !slices.Equal(order, want) {
+	if want := []string{"Skip to content", "atoll", "Home", "Projects", "Activity", "Storage", "Security", "Cluster", "Access", "Registries", "search", "Help", "root", "Log out"}; !slices.Equal(order, want) {
 		v.t.Errorf("the order is %q, want %q", order, want)
 	}
 	v.open("repository?name=team/app")

@@ -206,6 +206,7 @@ var pageRoles = []roleRequest{
 	{"POST /ui/code", "/ui/code", "", users, "open"},
 	{"GET /ui/sso", "/ui/sso", "", everybody, ""},
 	{"GET /ui/callback", "/ui/callback", "", everybody, ""},
+	{"GET /ui/help", "/ui/help?page=concepts", "", everybody, ""},
 	{"GET /ui/login", "/ui/login", "", everybody, ""},
 	{"POST /ui/login", "/ui/login", "name=root&password=password of root", everybody, "open"},
 	{"POST /ui/logout", "/ui/logout", "", everybody, ""}, // the last one: it ends the session

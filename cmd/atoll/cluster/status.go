@@ -179,7 +179,7 @@ func printStatus(w io.Writer, s *node.Status) error {
 	for _, problem := range s.Problems {
 		line("problem", problem)
 	}
-	if len(s.Problems) > 0 {
+	if strings.Contains(strings.Join(s.Problems, " "), "docs/") { // Earlier releases name a section for few problems.
 		line("manual", "'atoll help docs/PAGE.md#SECTION' prints the section that is named above")
 	}
 	for _, note := range s.Notes {

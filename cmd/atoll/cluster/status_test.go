@@ -22,12 +22,13 @@ func TestPrintStatus(t *testing.T) {
 			{ID: "n3", State: "active", LastContactMS: -1},
 		},
 		Blobs:    node.BlobCounts{Whole: 10, Degraded: 2, Lost: 1},
-		Problems: []string{"node n1 does not answer"}, Notes: []string{"node n3 is empty"},
+		Problems: []string{"node n1 does not answer (docs/operations.md)"}, Notes: []string{"node n3 is empty"},
 	}
 	want := `health   degraded
 blobs    10 whole, 2 degraded, 1 lost
 cluster  f00d, as n2 sees it
-problem  node n1 does not answer
+problem  node n1 does not answer (docs/operations.md)
+manual   'atoll help docs/PAGE.md#SECTION' prints the section that is named above
 note     node n3 is empty
 
 NODE  ROLE       STATE        SEEN      APPLIED  SHARDS  HOLDS    FREE                REGISTRY               CLUSTER         OPERATIONS             RELEASE

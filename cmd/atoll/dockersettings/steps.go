@@ -37,9 +37,9 @@ func (t *translation) storage() {
 	case t.keys["proxy.remoteurl"] != "":
 		t.note("storage", "a cache needs no import: it fills again")
 	case elsewhere:
-		t.command("import", "https://OLD-REGISTRY")
+		t.command("image", "import", "https://OLD-REGISTRY")
 	default:
-		t.command("import", cmp.Or(root, "/var/lib/registry"))
+		t.command("image", "import", cmp.Or(root, "/var/lib/registry"))
 	}
 	if isOn(t.take("storage.redirect.disable")) {
 		t.set("registry.redirect", "off")
