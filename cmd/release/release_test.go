@@ -188,6 +188,8 @@ func TestFiles(t *testing.T) {
 		t.Errorf("groff warns of the manual pages:\n%s", warnings)
 	}
 
+	sh.run(`diff --recursive --exclude embed.go $TOP/docs deb/usr/share/doc/atoll/docs`)
+
 	// The short form of TestInstall and TestProduction: the pages' files, commands and flags exist.
 	sh.run(`for file in $(grep -oh '/usr/share/[a-z/.-]*' $TOP/docs/{install,production,proxies}.md); do ls deb$file; done`, "haproxy-tcp.cfg")
 	for _, step := range slices.Concat(steps(t, "install.md"), steps(t, "production.md"), steps(t, haproxyGuide),

@@ -39,7 +39,9 @@ contents:
   - {src: LICENSE, dst: /usr/share/doc/atoll/copyright}
   - {src: THIRD-PARTY-NOTICES.txt, dst: /usr/share/doc/atoll/}
   - {dst: /usr/share/doc/atoll/docs, type: dir}
-  - {src: docs/*, dst: /usr/share/doc/atoll/docs/}
+  - {src: "docs/*.*", dst: /usr/share/doc/atoll/docs/}
+  - {dst: /usr/share/doc/atoll/docs/contributing, type: dir}
+  - {src: docs/contributing/*, dst: /usr/share/doc/atoll/docs/contributing/}
 
   - {dst: /usr/share/atoll, type: dir}
   - {dst: /usr/share/atoll/prometheus, type: dir}
