@@ -106,7 +106,7 @@ func (s *Status) judgeQuorum(in situation, v votes) {
 	case s.Works.Quorum || v.isElecting(in):
 	case v.present < v.needed() && len(v.silent) > 0 && !v.canContinue():
 		s.worsen(health, seeQuorum, cannot+": it reaches %d of %d voters, and needs %d: %s; if they run, this node is cut off: check its network; "+
-			"if they are gone for good, see docs/recover.md#recover-from-a-lost-quorum", what, why, v.present, v.seats, v.needed(), s.quorumRemedy(v))
+			"if they are gone for good, see docs/recover.md", what, why, v.present, v.seats, v.needed(), s.quorumRemedy(v))
 	default:
 		s.worsen(health, seeQuorum, cannot+": %s", what, why, s.quorumRemedy(v))
 	}

@@ -126,7 +126,7 @@ var outages = []struct {
 		name: "a rolled-back node waits for a silent one", nodes: "_- _r _", in: situation{writes: errCutOff},
 		health: HealthReadOnly, condition: "unavailable", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
 		remedy:  "start n1 again, with the same data; if that is impossible for good, run 'atoll cluster continue --without n1' on the machine of n2",
-		problem: "it waits for n1", never: "cluster recover|lost-quorum",
+		problem: "it waits for n1", never: "cluster recover|see docs/recover",
 	},
 	{
 		name: "it waits for two", nodes: "_- _r _ _ _-", in: situation{writes: errCutOff},
