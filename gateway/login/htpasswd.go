@@ -82,7 +82,7 @@ func parseHtpasswd(content []byte) (map[string][]byte, error) {
 		name, hash, found := strings.Cut(line, ":")
 		name = textfile.Unquote(name)
 		if !found || name == "" || len(name) > MaxNameBytes {
-			return nil, fmt.Errorf("line %d is not NAME:HASH", number)
+			return nil, textfile.Explain(text, fmt.Errorf("line %d is not NAME:HASH", number))
 		}
 		if written[asWritten] {
 			return nil, fmt.Errorf("line %d: duplicate user %q", number, name)

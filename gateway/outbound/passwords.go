@@ -94,7 +94,7 @@ func (f PasswordFolder) read(name string) (string, error) {
 	case password == "" && isNew(path):
 		return "", fmt.Errorf("%s: %w", name, errRewritten)
 	case password == "", strings.Contains(password, "\n") && password[0] != '{': // Google's keys are JSON on several lines.
-		return "", fmt.Errorf("%s must have the password on one line, and nothing else: check the program that renews it", name)
+		return "", textfile.Explain(text, fmt.Errorf("%s must have the password on one line, and nothing else: check the program that renews it", name))
 	default:
 		return password, nil
 	}

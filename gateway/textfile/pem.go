@@ -32,6 +32,7 @@ func PEM(content []byte) (blocks []byte, damage error) {
 	if err != nil {
 		text, damages = string(content), append(damages, err)
 	}
+	text = strings.ReplaceAll(text, "\u00a0", " ") // Web pages have no-break spaces.
 	for at := strings.Index(text, begin); at >= 0; {
 		end := len(text)
 		if next := strings.Index(text[at+1:], begin); next >= 0 {
@@ -55,7 +56,7 @@ func parseBlock(text string) (*pem.Block, error) {
 	text = strings.NewReplacer(`\r`, "", `\n`, "\n").Replace(text) // line ends in JSON and env files
 	var tidy strings.Builder
 	for line := range strings.Lines(boundary.ReplaceAllString(text, "\n$0\n")) {
-		if line = strings.TrimSpace(line); line != "" {
+		if line = trimInvisible(line); line != "" {
 			tidy.WriteString(line + "\n")
 		}
 	}

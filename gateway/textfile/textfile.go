@@ -7,9 +7,12 @@ import (
 	"io"
 	"os"
 	"strings"
+	"unicode"
 
 	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/unicode"
+	utf "golang.org/x/text/encoding/unicode"
+
+	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 
 // MaxBytes is the largest file. Certificate chains have some KiB; all of a system's CAs, with descriptions, some MiB.
@@ -50,9 +53,9 @@ const byteOrderMark = "\ufeff"
 func Decode(content []byte) (string, error) {
 	plain := encoding.Nop.NewDecoder()
 	if len(content) > 1 && content[0] != 0 && content[1] == 0 {
-		plain = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewDecoder()
+		plain = utf.UTF16(utf.LittleEndian, utf.IgnoreBOM).NewDecoder()
 	}
-	decoded, err := (&encoding.Decoder{Transformer: unicode.BOMOverride(plain)}).Bytes(content)
+	decoded, err := (&encoding.Decoder{Transformer: utf.BOMOverride(plain)}).Bytes(content)
 	if err != nil {
 		return "", fmt.Errorf("decode text: %w", err)
 	}
@@ -72,8 +75,12 @@ const quotes = "\"'“”„‘’"
 // Unquote removes white space and quotes around a value. A shell does that, but 'docker run --env-file' and lists in
 // compose files do not.
 func Unquote(value string) string {
-	return strings.TrimSpace(strings.Trim(strings.TrimSpace(value), quotes))
+	return trimInvisible(strings.Trim(trimInvisible(value), quotes))
 }
+
+func trimInvisible(text string) string { return strings.TrimFunc(text, isInvisible) }
+
+func isInvisible(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
 
 // ReadSecret returns the password or secret that a file has, without the end of its line.
 func ReadSecret(name string) (string, error) {
@@ -83,9 +90,17 @@ func ReadSecret(name string) (string, error) {
 	}
 	text = strings.TrimSuffix(text, "\n")
 	if text == "" || strings.Contains(text, "\n") {
-		return "", fmt.Errorf("%s must have only the secret, on one line", name)
+		return "", Explain(text, fmt.Errorf("%s must have only the secret, on one line", name))
 	}
 	return text, nil
+}
+
+// Explain adds to the error about a text that it has a Markdown fence, if it has one. It returns nil for nil.
+func Explain(text string, err error) error {
+	if cause := yamltext.CheckFence(text); err != nil && cause != nil {
+		return fmt.Errorf("%w (%w)", err, cause)
+	}
+	return err
 }
 
 // Word returns the single word of a file, such as a token, even if a mail program has broken it into lines.
@@ -94,5 +109,9 @@ func Word(content []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return Unquote(strings.Join(strings.Fields(text), "")), nil
+	if err := yamltext.CheckFence(text); err != nil {
+		return "", err
+	}
+	word := strings.Join(strings.FieldsFunc(text, isInvisible), "")
+	return Unquote(strings.Trim(word, "`")), nil
 }

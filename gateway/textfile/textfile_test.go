@@ -78,3 +78,19 @@ func TestReadSecret(t *testing.T) {
 		}
 	}
 }
+
+func TestWordDropsWhatPastingAdds(t *testing.T) {
+	for _, text := range []string{"`a.b`\n", "“a.b”\u00a0", "\ta.\u200bb", "a.\u00ad\n b"} {
+		if got, err := Word([]byte(text)); got != "a.b" || err != nil {
+			t.Errorf("%q: got %q, %v", text, got, err)
+		}
+	}
+}
+
+func TestPEMFromAWebPage(t *testing.T) {
+	const block = "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n"
+	pasted := strings.NewReplacer(" ", "\u00a0", "\n", "\u200b\n").Replace(block)
+	if got, err := PEM([]byte(block + pasted)); string(got) != block+block || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

@@ -36,9 +36,9 @@ func parseRepositoryPattern(text string) (repositoryPattern, error) {
 		case element != anyElements && strings.Contains(element, anyElements):
 			return repositoryPattern{}, fmt.Errorf("pattern %q: ** matches whole elements and must stand alone between slashes, as in team/**", text)
 		}
-		for i := range len(element) {
+		for i, character := range element {
 			if !isRepositoryByte(element[i]) {
-				return repositoryPattern{}, fmt.Errorf("pattern %q has a %q: repository names have lower-case letters, digits, '.', '_' and '-', and patterns also * and **", text, element[i])
+				return repositoryPattern{}, fmt.Errorf("pattern %q has a %q: repository names have lower-case letters, digits, '.', '_' and '-', and patterns also * and **", text, character)
 			}
 		}
 	}

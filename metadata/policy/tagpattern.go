@@ -75,9 +75,8 @@ func parseTagPattern(text string) (tagPattern, error) {
 	if kind, rest, found := strings.Cut(text, ":"); found && slices.Contains([]string{"re", "regexp"}, strings.ToLower(kind)) {
 		return tagPattern{}, fmt.Errorf("pattern %q has an unknown prefix: write '%s%s'", text, regexPrefix, rest)
 	}
-	for i := range len(text) {
-		c := text[i]
-		if !('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte("._-*?", c) >= 0) {
+	for _, c := range text {
+		if !('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.ContainsRune("._-*?", c)) {
 			return tagPattern{}, fmt.Errorf("pattern %q has a %q: tags have letters, digits, '.', '_' and '-', and patterns also * and ?", text, c)
 		}
 	}

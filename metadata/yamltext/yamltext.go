@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"unicode"
 )
 
 // bracketed matches an IPv6 address without quotes, which YAML reads as a list.
@@ -19,15 +18,20 @@ var bareStar = regexp.MustCompile(`(^|[ ,\[])\*([^A-Za-z0-9_]|$)`)
 // fence matches a line that begins or ends a block of code in Markdown.
 var fence = regexp.MustCompile("^ *(```|~~~)")
 
+const curlyQuotes = "“”„‘’‚«»"
+
 // curlyQuote matches the quote of a word processor at the start of a key or a value. To YAML it is a letter.
-var curlyQuote = regexp.MustCompile(`(^|[-:,\[{]) *[“”„‘’‚«»]`)
+var curlyQuote = regexp.MustCompile(`(^|[-:,\[{]) *[` + curlyQuotes + `]`)
 
 // maxLookalikes bounds the errors for one text.
 const maxLookalikes = 5
 
 // Explain returns the error from reading a text, preceded by the text's lookalikes, which are its likely cause. It returns nil for nil.
 func Explain(text string, err error) error {
-	if causes := Lookalikes(text); err != nil && len(causes) > 0 {
+	if err == nil {
+		return nil
+	}
+	if causes := Lookalikes(text); len(causes) > 0 {
 		return errors.Join(append(causes, err)...)
 	}
 	return err
@@ -40,12 +44,12 @@ func Lookalikes(text string) (faults []error) {
 	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
 		number++
 		line, _, _ = strings.Cut(strings.TrimRight(line, "\r\n"), "#") // Browsers end the lines of a form with CR LF.
-		odd := strings.IndexFunc(line, func(r rune) bool { return r != ' ' && (unicode.IsSpace(r) || unicode.Is(unicode.Cf, r)) })
+		odd := strings.IndexFunc(line, isInvisible)
 		switch {
 		case len(faults) == maxLookalikes:
 			return faults
 		case fence.MatchString(line):
-			faults = append(faults, fmt.Errorf("line %d is a code fence of a Markdown page: remove it", number))
+			faults = append(faults, fenceError(number))
 		case odd >= 0 && line[odd] == '\t':
 			faults = append(faults, fmt.Errorf("line %d has a tab: use spaces", number))
 		case odd >= 0:

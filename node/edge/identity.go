@@ -89,7 +89,10 @@ func (p *process) token() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("--token-file: %w", err)
 	}
-	token, _ := textfile.Word([]byte(text)) // The text has been decoded.
+	token, err := textfile.Word([]byte(text))
+	if err != nil {
+		return "", fmt.Errorf("--token-file %s: %w", p.cfg.TokenFile, err)
+	}
 	if token == "" {
 		return "", fmt.Errorf("--token-file %s is empty: put the output of 'atoll edge token' into it", p.cfg.TokenFile)
 	}

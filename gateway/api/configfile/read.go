@@ -164,6 +164,13 @@ func (r *reader) claim(path Path, key *yaml.Node) bool {
 	return true
 }
 
+// joinedKey is the mistake in {password:secret}. It does not repeat the key, since that has the secret.
+const joinedKey = "a key and its value are read as one text: put a plain space after the colon"
+
+func isJoined(key, value *yaml.Node) bool {
+	return strings.Contains(key.Value, ":") && value.Tag == "!!null"
+}
+
 func (r *reader) named(path Path, node *yaml.Node, into reflect.Value, allowed []string) {
 	if into.IsNil() {
 		into.Set(reflect.MakeMap(into.Type()))
@@ -172,6 +179,8 @@ func (r *reader) named(path Path, node *yaml.Node, into reflect.Value, allowed [
 		key, at := pair[0], path.To(pair[0].Value)
 		if key.Kind != yaml.ScalarNode || key.Tag == "!!null" || key.Tag == "!!merge" {
 			r.damage(path, key, "a name must be a text")
+		} else if into.Type().Elem() == reflect.TypeFor[Value]() && isJoined(key, pair[1]) {
+			r.damage(path, key, joinedKey)
 		} else if r.claim(at, key) {
 			element := reflect.New(into.Type().Elem()).Elem()
 			r.value(at, key, pair[1], element, allowed)
@@ -185,6 +194,10 @@ func (r *reader) object(path Path, node *yaml.Node, into reflect.Value) {
 	for pair := range slices.Chunk(node.Content, 2) {
 		key, at := pair[0], path.To(pair[0].Value)
 		i := slices.IndexFunc(known, func(f field) bool { return f.key == key.Value })
+		if i < 0 && isJoined(key, pair[1]) {
+			r.mistake(path, key, joinedKey)
+			continue
+		}
 		if i < 0 {
 			r.mistake(path, key, "unknown key %.40q: the keys are %s", key.Value, keysOf(known))
 			continue

@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -26,7 +27,8 @@ const (
 func ParseKeys(text string) (keys []*proto.IssuerKey, err error) {
 	var set struct{ Keys []json.RawMessage }
 	if err := json.Unmarshal([]byte(text), &set); err != nil {
-		return nil, fmt.Errorf("the keys are no JSON Web Key Set (%w): give the text that 'kubectl get --raw /openid/v1/jwks' prints", err)
+		err = fmt.Errorf("the keys are no JSON Web Key Set (%w): give the text that 'kubectl get --raw /openid/v1/jwks' prints", err)
+		return nil, yamltext.Explain(strings.ReplaceAll(text, "\t", " "), err) // JSON allows tabs.
 	}
 	if len(set.Keys) > maxKeys {
 		return nil, fmt.Errorf("the set has more than %d keys: leave out the old ones", maxKeys)

@@ -90,7 +90,8 @@ func readKey(path string) (*key, error) {
 	}
 	k := &key{}
 	if k.identity, err = age.ParseX25519Identity(strings.Join(lines, "\n")); err != nil {
-		return nil, fmt.Errorf("%s has no key, or a damaged one: it must have one line that begins with AGE-SECRET-KEY-1, as 'atoll backup keygen' writes it", path)
+		const form = "it must have one line that begins with AGE-SECRET-KEY-1, as 'atoll backup keygen' writes it"
+		return nil, textfile.Explain(text, fmt.Errorf("%s has no key, or a damaged one: %s", path, form))
 	}
 	if k.names, err = hkdf.Key(sha256.New, []byte(k.identity.String()), nil, namesInfo, sha256.Size); err != nil {
 		return nil, err

@@ -1,16 +1,19 @@
 package trust
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/notaryproject/notation-go"
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -59,9 +62,10 @@ func loadSigner(record *proto.Signer) (s *signer, err error) {
 	case hasCA && !hasKey && !hasRoot && record.GetIssuer() == "":
 		s.notation, s.summary, err = loadNotation(record.GetAuthorities(), record.GetIdentity())
 	default:
-		err = errors.New("give one of these: a key; a trusted root with an issuer and an identity; or a CA with an identity")
+		return s, errors.New("give one of these: a key; a trusted root with an issuer and an identity; or a CA with an identity")
 	}
-	return s, err
+	root := strings.ReplaceAll(record.GetTrustedRoot(), "\t", " ") // JSON allows tabs.
+	return s, yamltext.Explain(cmp.Or(record.GetKey(), root, record.GetAuthorities()), err)
 }
 
 func (s *signer) countsIn(repository string) bool {

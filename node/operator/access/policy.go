@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -151,6 +152,7 @@ func (o *Access) setPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, 
 		return nil, err
 	}
 	change.Warnings = slices.Concat(change.Warnings, idle, o.doubtRules(ctx, current, parsed), patterns, policy.DoubtRetentionTimes(parsed))
+	change.Warnings = append(change.Warnings, yamltext.DoubtValues(next.Text)...)
 	var effects gates.Effects
 	if o.Previewer != nil {
 		effects, err = o.Previewer.Preview(ctx, gates.Change{Policy: parsed})
