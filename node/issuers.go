@@ -19,7 +19,9 @@ func (p *parts) openWorkloads() {
 	keeper := &issuerkeys.Keeper{Store: p.store, Auth: p.cfg.Auth, Guard: p.guard, Log: p.component("issuers")}
 	p.logins.issuerKeys = keeper
 	p.logins.workloads.Keys = keeper
-	p.logins.sources = append(p.logins.sources, operator.LoginSource{Fault: func() string { return "" }, Findings: keeper.Findings})
+	p.logins.sources = append(p.logins.sources, operator.LoginSource{
+		Fault: func() string { return "" }, Findings: keeper.Findings, Section: "docs/workloads.md#rotate-an-issuers-keys",
+	})
 }
 
 func issuerCapability(c *core, keeper *issuerkeys.Keeper) capability {

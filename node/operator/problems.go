@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -67,6 +68,8 @@ type LoginSource struct {
 	Fault func() string
 	// Findings tells of mistakes in its settings, and of logins that lacked a name or groups. It may be nil.
 	Findings func() (problems, notes []string)
+	// Section is the part of the manual that explains the findings, if that is not the one on single sign-on.
+	Section string
 	// Misconfigured reports whether the fault is in the settings, and says what to do; nil if that is never known.
 	Misconfigured func() bool
 }
@@ -82,7 +85,7 @@ func (s *Status) judgeLogins(sources []LoginSource) {
 		}
 		if source.Findings != nil {
 			problems, notes := source.Findings()
-			s.judgeFindings(seeLogins, problems, notes)
+			s.judgeFindings(cmp.Or(source.Section, seeLogins), problems, notes)
 		}
 	}
 }
