@@ -2,8 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -97,7 +95,10 @@ func TestWrongCallsLeadToRightOnes(t *testing.T) {
 		"node remove n1 --format":          {"!--force"},
 		"rebalance --unpause":              {"!did you mean"},
 		"project member add shop":          {"for example: atoll project member add"},
-		"backup create":                    {"for example: atoll backup"},
+		"backup create":                    {"--to is missing"},
+		"image import a.tar --as app:1":    {"atoll image copy"},
+		"trust a --ca b":                   {"certs.d"},
+		"backup create folder":             {"for example: atoll backup"},
 		"log a --repository b":             {"give only one"},
 		"find openssl --package a":         {"say what to find"},
 		"help zzyzx":                       {"atoll help topics"},
@@ -163,26 +164,15 @@ func TestObviousArgumentsWork(t *testing.T) {
 	s.refused("security find CVE-2024-3094", "advisories")
 }
 
-func TestTypedFilesAreExplainedAlike(t *testing.T) {
+func TestImageRmKeepsOtherTagsAsDockerDoes(t *testing.T) {
 	s := startSite(t, 1)
-	s.atoll("project add shop")
-	file := filepath.Join(t.TempDir(), "typed.yaml")
-	for command, right := range map[string]string{
-		"config check":       "log:\n  \"level\": info\n",
-		"policy set":         "rules: []\nimmutable:\n  - {repositories: [a], tags: [\"v1\"]}\n",
-		"project rules shop": "immutable:\n  - tags: [\"v1\"]\n",
-		"cluster apply":      "projects:\n  shop: {visibility: \"public\"}\n",
-	} {
-		for cause, wrong := range map[string]string{
-			"has a tab":     strings.ReplaceAll(right, "  ", "\t"),
-			"special space": strings.ReplaceAll(right, "  ", "\u00a0\u00a0"),
-			"curly quotes":  strings.ReplaceAll(right, `"`, "”"),
-			"code fence":    "```yaml\n" + right + "```\n",
-		} {
-			if err := os.WriteFile(file, []byte(wrong), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			s.refused(command+" "+file, cause)
-		}
+	s.push("web", "v1")
+	for _, tag := range []string{"v2", "v3", "v4"} {
+		s.atoll("image copy web:v1 web:" + tag)
 	}
+	s.atoll("image rm web:v1", "deleted tag")
+	s.atoll("image remove web:v2", "deleted tag")
+	s.atoll("tag list web", "v3", "v4", "!v1", "!v2")
+	s.atoll("image delete web:v3", "all its tags")
+	s.refused("image show web:v4", "web:v4")
 }

@@ -163,7 +163,8 @@ func TestCommandsWorkRemotely(t *testing.T) {
 		t.Errorf("a weak password gets no warning: %s", said)
 	}
 	withStdin(t, "a new password")
-	if _, err := runCommand(t, "login", server, "-u", "root", "--password-stdin", "--ca", n.authority); changed != nil || err != nil {
+	// The CA of the first login counts for the next.
+	if _, err := runCommand(t, "login", server, "-u", "root", "--password-stdin"); changed != nil || err != nil {
 		t.Errorf("change the password: %v; log in with it: %v", changed, err)
 	}
 }

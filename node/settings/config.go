@@ -79,6 +79,8 @@ type Config struct {
 
 	// doubts are faults that only a node with data may start with.
 	doubts []error
+	// doubtedValues are warnings that any node may start with.
+	doubtedValues []string
 }
 
 // RegistryConfig is about the port for clients.

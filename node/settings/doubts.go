@@ -11,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/node/datafolder"
 )
 
@@ -29,18 +30,45 @@ func (c *Config) Warnings() []error {
 	return append(c.doubts[:len(c.doubts):len(c.doubts)], c.damagedFiles()...)
 }
 
-// LogWarnings logs them, and those of DoubtTimes.
+// LogWarnings logs them, and those of DoubtValues.
 func (c *Config) LogWarnings(log zerolog.Logger) {
 	for _, warning := range c.Warnings() {
 		log.Warn().Err(warning).Msg("fault in this node's configuration")
 	}
-	for _, warning := range c.DoubtTimes() {
+	for _, warning := range c.DoubtValues() {
 		log.Warn().Msg(warning)
 	}
 }
 
-// DoubtTimes warns of times that delete, and may have been meant as months. They are no faults: a new node starts with them too.
-func (c *Config) DoubtTimes() []string {
+// DoubtValues warns of values that may not be meant. They are no faults: a new node starts with them too.
+func (c *Config) DoubtValues() []string {
+	return slices.Concat(c.doubtedValues, c.doubtTimes(), c.doubtLogins())
+}
+
+// DoubtValue records a warning for DoubtValues.
+func (c *Config) DoubtValue(warning string) {
+	c.doubtedValues = append(slices.Clip(c.doubtedValues), warning)
+}
+
+// doubtLogins warns of what pasting may have left around the values that are taken as they are.
+func (c *Config) doubtLogins() (warnings []string) {
+	secretFiles := []string{c.Auth.LDAP.BindPasswordFile}
+	for _, issuer := range c.Auth.Issuers {
+		secretFiles = append(secretFiles, issuer.ClientSecretFile)
+		for _, value := range []string{issuer.Audience, issuer.ClientID, issuer.UsernameClaim, issuer.GroupsClaim, issuer.RequiredClaim, issuer.Scopes} {
+			warnings = append(warnings, yamltext.DoubtValue(fmt.Sprintf("auth.issuers: %q", value), value)...)
+		}
+	}
+	for _, file := range secretFiles {
+		if secret, err := textfile.ReadSecret(file); err == nil { // Check reports the error.
+			warnings = append(warnings, yamltext.DoubtValue("the secret in "+file, secret)...)
+		}
+	}
+	return warnings
+}
+
+// doubtTimes warns of times that delete, and may have been meant as months.
+func (c *Config) doubtTimes() []string {
 	warnings := []string{
 		policy.DoubtMinutes("collect.grace", c.Collect.Grace),
 		policy.DoubtMinutes("collect.untagged", c.Collect.Untagged),

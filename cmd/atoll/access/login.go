@@ -46,6 +46,9 @@ you can open on any machine. Log in there, and paste the code that you get.`,
 			if err := cli.NotBoth(cmd, "browser", "username"); err != nil {
 				return err
 			}
+			if ca == "" {
+				ca = remote.FormerCA(cmd.Context(), server)
+			}
 			logIn := logInWithPassword
 			if browser {
 				logIn = logInWithCode
@@ -67,7 +70,7 @@ you can open on any machine. Log in there, and paste the code that you get.`,
 	cmd.Flags().StringVarP(&user, "username", "u", "", "name to log in with")
 	cmd.Flags().BoolVar(&browser, "browser", false, "log in with a code from the web UI, without a password")
 	cmd.Flags().BoolVar(&passwordStdin, "password-stdin", false, "read the password, or the code, from standard input")
-	cmd.Flags().StringVar(&ca, "ca", "", "`FILE` with the CAs that sign the registry's certificate")
+	cmd.Flags().StringVar(&ca, "ca", "", "`FILE` with the CAs that sign the registry's certificate; later logins use it too, until you log out")
 	return cmd
 }
 
@@ -121,7 +124,7 @@ func ask(cmd *cobra.Command, question string) (string, error) {
 func loginPassword(cmd *cobra.Command, question string, fromStdin bool) (node.Secret, error) {
 	input := tty.File(cmd.InOrStdin())
 	if fromStdin || input == nil {
-		return readPassword(cmd.InOrStdin(), true)
+		return pipedPassword(cmd, true)
 	}
 	fmt.Fprint(cmd.ErrOrStderr(), question)
 	password, err := term.ReadPassword(int(input.Fd()))

@@ -152,7 +152,7 @@ func checkToken(cmd *cobra.Command, file string, args []string) error {
 	if strings.HasPrefix(file, "eyJ") { // Every JSON Web Token begins so.
 		return errors.New("--token takes a file, since others can see a command's arguments: give - and pipe the token in")
 	}
-	token, err := cli.ReadText(cmd.InOrStdin(), "--token", file, login.MaxTokenBytes)
+	token, err := cli.ReadToken(cmd.InOrStdin(), "--token", file, login.MaxTokenBytes)
 	if err != nil {
 		return err
 	}

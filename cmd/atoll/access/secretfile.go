@@ -3,14 +3,20 @@ package access
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // secretFile is a flag that names a file with a robot's secret.
-type secretFile struct{ Secret access.Secret }
+type secretFile struct {
+	Secret access.Secret
+	cmd    *cobra.Command
+}
 
 func (s *secretFile) addFlag(cmd *cobra.Command) {
+	s.cmd = cmd
 	cmd.Flags().Var(s, "secret-file", "use the secret in `FILE`, with 32 or more random characters, instead of a new one")
 }
 
@@ -19,6 +25,7 @@ func (s *secretFile) Type() string   { return "string" }
 
 func (s *secretFile) Set(path string) error {
 	secret, err := textfile.ReadSecret(path)
+	cli.PrintWarnings(s.cmd.ErrOrStderr(), yamltext.DoubtValue("the secret in "+path, secret))
 	s.Secret = access.Secret(secret)
 	return err
 }

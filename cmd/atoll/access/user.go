@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -51,7 +52,7 @@ a link instead, by which the user sets the password. It works once.`,
 			case cmd.Flags().Changed("ttl"):
 				return errors.New("--ttl is the lifetime of an invitation: add --invite")
 			}
-			if made.Password, err = readPassword(cmd.InOrStdin(), passwordStdin); err != nil {
+			if made.Password, err = pipedPassword(cmd, passwordStdin); err != nil {
 				return err
 			}
 			answer, err := cli.AskWith(cmd, node.CreateAccount, made)
@@ -79,7 +80,7 @@ func newUserPasswordCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		Example: "  atoll user passwd alice",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			password, err := readPassword(cmd.InOrStdin(), passwordStdin)
+			password, err := pipedPassword(cmd, passwordStdin)
 			if err != nil {
 				return err
 			}
@@ -115,4 +116,11 @@ func readPassword(from io.Reader, wanted bool) (node.Secret, error) {
 		return "", errors.New("no password on standard input")
 	}
 	return node.Secret(password), nil
+}
+
+// pipedPassword reads a password from standard input, and warns of what pasting may have left around it.
+func pipedPassword(cmd *cobra.Command, wanted bool) (node.Secret, error) {
+	password, err := readPassword(cmd.InOrStdin(), wanted)
+	cli.PrintWarnings(cmd.ErrOrStderr(), yamltext.DoubtValue("the password", string(password)))
+	return password, err
 }

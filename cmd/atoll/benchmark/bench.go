@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/bench"
 	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 
 // benchFlags are the flags that bench and bench compare share.
@@ -149,6 +150,10 @@ func (f *benchFlags) add(cmd *cobra.Command, turns int) {
 func (f *benchFlags) run(cmd *cobra.Command, workload string) error {
 	if err := f.complete(workload); err != nil {
 		return err
+	}
+	for _, registry := range f.config.Registries {
+		cli.PrintWarnings(cmd.ErrOrStderr(), yamltext.DoubtValue("the user for "+registry.Name, registry.User))
+		cli.PrintWarnings(cmd.ErrOrStderr(), yamltext.DoubtValue("the password for "+registry.Name, registry.Password))
 	}
 	if !f.asJSON {
 		f.config.Progress = progressTo(cmd.ErrOrStderr(), f.config.Turns)

@@ -171,6 +171,9 @@ func NodeFolders(dir string) ([]string, error) {
 		return []string{dir}, nil
 	}
 	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) && dir == defaultData && remote.Last() != "" {
+		return nil, errors.New("this command can't use your login: run it on a node's machine, and set --data to the data folder of the node or of 'atoll dev'")
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("folder %s does not exist: set --data to the data folder of a node or of 'atoll dev'", dir)
 	}

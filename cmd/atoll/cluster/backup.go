@@ -35,7 +35,8 @@ With --key-file, all files are encrypted. The first encrypted backup requires an
 Nodes make such backups by themselves, and remove old ones, with the setting backup.to.`,
 		Example: `  atoll backup --blobs --to /mnt/backup/registry --data /var/lib/atoll    # on a node's machine
   atoll backup --blobs --to s3://backups/atoll --key-file backup.key --s3-endpoint https://s3.example.net --s3-credentials-file s3.ini`,
-		Args: cobra.NoArgs,
+		ValidArgs: []string{"create"}, // Other programs need this verb.
+		Args:      cobra.MatchAll(cobra.MaximumNArgs(1), cobra.OnlyValidArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			blobs = blobs || takeOver
 			switch {

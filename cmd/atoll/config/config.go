@@ -94,6 +94,9 @@ func LoadWithSources(flags *pflag.FlagSet, environ []string) (node.Config, Sourc
 		if layer.values == nil {
 			continue
 		}
+		if err := layer.document.oddSpace; err != nil {
+			cfg.DoubtValue(layer.source + ": " + err.Error())
+		}
 		found, odd := layer.mergeInto(merged, sources)
 		if doubts = append(doubts, odd...); i > 0 && i < len(layers) {
 			doubts = append(doubts, found...)
@@ -190,13 +193,16 @@ func (l layer) kindOf(key string, value any) (input.Kind, error) {
 			keys = append(keys, s.Key)
 		}
 	}
+	if name, _, joined := strings.Cut(key, ":"); joined { // What follows may be a secret.
+		return 0, fmt.Errorf("%q and its value are read as one key: put a plain space after the colon", name)
+	}
 	if len(keys) == 0 {
 		return 0, input.Unknown("key", key, SettingNames(func(s Setting) string { return s.Key }))
 	}
 	if value == nil || reflect.ValueOf(value).Kind() == reflect.Map {
 		return 0, nil
 	}
-	return 0, fmt.Errorf("%s: %v is not a section: it needs some of the keys %s", key, value, strings.Join(keys, ", "))
+	return 0, fmt.Errorf("%s is a section, and takes no value: it needs some of the keys %s", key, strings.Join(keys, ", "))
 }
 
 // fileLayers returns a layer for each document of the configuration file, and doubts about unreadable ones.

@@ -168,7 +168,7 @@ func TestConfigFaults(t *testing.T) {
 		{name: "unknown key, nothing near", file: "colour: red", want: []string{`unknown key "colour"`}},
 		{name: "unknown variable", environ: []string{"ATOLL_DATE=x"}, want: []string{`environment: unknown variable "ATOLL_DATE": did you mean "ATOLL_DATA"?`}},
 		{name: "unknown flag", args: []string{"--nmae=x"}, want: []string{"unknown flag: --nmae"}},
-		{name: "section is a value", file: "limits: 5", want: []string{"limits: 5 is not a section: it needs", "limits.uploads"}},
+		{name: "section is a value", file: "limits: 5", want: []string{"limits is a section, and takes no value: it needs", "limits.uploads"}},
 		{name: "value is a section", file: "name: {first: a}", want: []string{`unknown key "name.first"`}},
 		{name: "number in file", file: "limits: {uploads: many}", want: []string{`limits.uploads: "many" is not a whole number`}},
 		{name: "fraction", file: "parity: 1.5", want: []string{`parity: 1.5 is not a whole number`}},

@@ -17,6 +17,8 @@ type document struct {
 	values     map[string]any
 	lines      map[string]int
 	lookalikes []error
+	// oddSpace tells of a special space that has become part of a value.
+	oddSpace error
 }
 
 // Read implements koanf.Provider.
@@ -38,7 +40,7 @@ func readConfigFile(path string) (documents []document, doubts []error, err erro
 	}
 	roots, syntaxErr := yamltext.Documents(text)
 	for i, root := range roots {
-		next := document{lines: map[string]int{}, lookalikes: lookalikes}
+		next := document{lines: map[string]int{}, lookalikes: lookalikes, oddSpace: yamltext.CheckSpaces(root)}
 		switch err := next.parse(root); {
 		case err == nil:
 			documents = append(documents, next)

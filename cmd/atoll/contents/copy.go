@@ -20,7 +20,7 @@ import (
 // NewCopyCommand returns the command 'atoll image copy'.
 func NewCopyCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
-		Use: "copy IMAGE REPOSITORY[:TAG]", SuggestFor: []string{"cp", "promote", "retag"},
+		Use: "copy IMAGE REPOSITORY[:TAG]", SuggestFor: []string{"promote", "retag"},
 		Short: "Give an image another name, with its signatures",
 		Long: `Copy an image inside the cluster, with its platforms, signatures and all else that is
 attached to it. Its digest stays, and no layer is moved or stored again. If you give no tag,

@@ -68,7 +68,9 @@ func newImageDeleteCommand() *cobra.Command {
 		Use:   "delete IMAGE",
 		Short: "Delete an image with all tags that point at it",
 		Long: `Delete an image with all tags that point at it; 'atoll tag delete' deletes a tag alone.
-An image with an immutable tag can't be deleted, nor one that an index lists.`,
+An image with an immutable tag can't be deleted, nor one that an index lists.
+
+Like docker's, 'atoll image rm' and 'atoll image remove' delete only the tag if you name one.`,
 		Example: "  atoll image delete team/app:1.2",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -78,7 +80,7 @@ An image with an immutable tag can't be deleted, nor one that an index lists.`,
 				return err
 			case ref.Tag == "" && ref.Digest == "":
 				return fmt.Errorf("%s is a repository: name an image by its tag or digest, or delete all with 'atoll repository delete'", args[0])
-			case ref.Digest == "":
+			case ref.Digest == "" && cmd.CalledAs() == cmd.Name():
 				image, err := cli.Run(cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: ref.Tag})
 				if err != nil {
 					return fmt.Errorf("%s: %w", args[0], err)

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 
 // translation is one under way. Its steps take the keys that they know.
@@ -27,7 +28,7 @@ func Translate(file string, environ []string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read docker-registry's settings: %w", err)
 	}
-	t := &translation{settings: map[string]any{}}
+	t := &translation{settings: map[string]any{}, notes: yamltext.DoubtValues(text)}
 	if t.keys, err = parse(text); err != nil {
 		return "", fmt.Errorf("read %s: %w", file, err)
 	}

@@ -85,10 +85,8 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	if f.Headers, err = webhooks.ParseHeaders(f.headers); err != nil {
 		return err
 	}
-	if f.secretFile != "" {
-		if f.Secret, err = readSecret(f.secretFile); err != nil {
-			return fmt.Errorf("--secret-file: %w", err)
-		}
+	if f.Secret, err = cli.ReadSecret(cmd, "--secret-file", f.secretFile, readSecret); err != nil {
+		return err
 	}
 	if f.caFile != "" {
 		if f.CA, err = textfile.ReadCA(f.caFile); err != nil {
@@ -100,8 +98,9 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 
 func readSecret(name string) (string, error) {
 	text, err := textfile.ReadText(name)
-	if text = strings.TrimSpace(text); err == nil && (text == "" || strings.Contains(text, "\n")) {
-		err = fmt.Errorf("%s must have the secret on one line, and nothing else", name)
+	secret := strings.TrimSpace(text)
+	if err == nil && (secret == "" || strings.Contains(secret, "\n")) {
+		err = textfile.Explain(text, fmt.Errorf("%s must have the secret on one line, and nothing else", name))
 	}
-	return text, err
+	return secret, err
 }

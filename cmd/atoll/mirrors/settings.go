@@ -104,6 +104,6 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	f.Strip = given(cmd, "strip", f.Strip)
 	f.Delete, f.OnChange = given(cmd, "delete", f.Delete), given(cmd, "on-change", f.OnChange)
 	cli.TrimEntries(f.Repositories, f.Tags)
-	f.Password, f.CA, err = direct.ReadLoginFiles(f.passwordFile, f.caFile)
+	f.Password, f.CA, err = direct.ReadLoginFiles(cmd, f.passwordFile, f.caFile)
 	return err
 }

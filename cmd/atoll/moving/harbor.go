@@ -23,7 +23,7 @@ func (f *importFlags) connectHarbor(cmd *cobra.Command) (*harbor.Client, error) 
 	if f.login.user == "" {
 		return nil, errors.New("without a login, Harbor shows only what is public: give --user and --password-file of a system administrator")
 	}
-	cfg, err := f.login.config(f.harbor.address)
+	cfg, err := f.login.config(cmd, f.harbor.address)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor"
+	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/distribution"
 )
@@ -115,7 +116,7 @@ func (h *harborFlags) readOptions(cmd *cobra.Command) (options harbor.Options, _
 		return options, err
 	}
 	if options.Hashes, err = harbor.ReadHashes([]byte(text)); err != nil {
-		return options, fmt.Errorf("--secrets %s: %w", h.secrets, err)
+		return options, fmt.Errorf("--secrets %s: %w", h.secrets, textfile.Explain(text, err))
 	}
 	return options, nil
 }

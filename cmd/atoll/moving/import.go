@@ -152,7 +152,7 @@ func (f *importFlags) check(cmd *cobra.Command) (err error) {
 	case f.backup.Given() && !f.wait:
 		return errors.New("a node imports only from a registry, not from a backup: leave out --wait=false")
 	case cmd.Flags().Changed("as") && !reference.ValidRepository(f.as):
-		return fmt.Errorf("--as: %q is not a repository's name, like team/app", f.as)
+		return fmt.Errorf("--as: %q is not a repository's name, like team/app: images keep their tags, and 'atoll image copy' adds others", f.as)
 	}
 	return cli.NotBoth(cmd, "prefix", "as")
 }

@@ -28,12 +28,12 @@ const sourceRetries = 2
 // loginFlags say how to get into another registry.
 type loginFlags struct{ user, passwordFile, caFile string }
 
-func (f loginFlags) config(address string) (cfg outbound.Config, err error) {
+func (f loginFlags) config(cmd *cobra.Command, address string) (cfg outbound.Config, err error) {
 	cfg = outbound.Config{URL: address, User: f.user, Retries: sourceRetries}
 	if (f.user == "") != (f.passwordFile == "") {
 		return cfg, errors.New("a login requires both --user and --password-file")
 	}
-	cfg.Password, cfg.CA, err = direct.ReadLoginFiles(f.passwordFile, f.caFile)
+	cfg.Password, cfg.CA, err = direct.ReadLoginFiles(cmd, f.passwordFile, f.caFile)
 	return cfg, err
 }
 
@@ -85,7 +85,7 @@ func openSource(cmd *cobra.Command, name string, login loginFlags, access *cli.B
 }
 
 func openRegistry(cmd *cobra.Command, address string, login loginFlags) (source transfer.Source, release func(), err error) {
-	cfg, err := login.config(address)
+	cfg, err := login.config(cmd, address)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -22,7 +22,7 @@ func (f *importFlags) startTask(cmd *cobra.Command, from string) error {
 			return fmt.Errorf("--wait=false and --%s can't be used together", name)
 		}
 	}
-	login, err := f.login.config(from)
+	login, err := f.login.config(cmd, from)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ there are errors. Without any file, variable or flag, /etc/atoll.yaml is checked
 				return err
 			}
 			cfg, loadErr := config.Load(cmd.Flags(), os.Environ())
-			cli.PrintWarnings(cmd.ErrOrStderr(), cfg.DoubtTimes()) // They may explain an error.
+			cli.PrintWarnings(cmd.ErrOrStderr(), cfg.DoubtValues()) // They may explain an error.
 			if err := config.Check(cmd.Context(), cmd.Flags(), os.Environ()); reload && isOnlyBackupFolder(err) {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err)
 			} else if err != nil {

@@ -96,15 +96,8 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	if cmd.Flags().Changed("default") {
 		f.Default = &f.isDefault
 	}
-	if f.passwordFile != "" {
-		text, err := textfile.ReadText(f.passwordFile)
-		if err != nil {
-			return fmt.Errorf("--password-file: %w", err)
-		}
-		// Google's keys are JSON on several lines.
-		if f.Password = strings.TrimSpace(text); f.Password == "" || strings.Contains(f.Password, "\n") && f.Password[0] != '{' {
-			return fmt.Errorf("--password-file: %s must have the password on one line, and nothing else", f.passwordFile)
-		}
+	if f.Password, err = cli.ReadSecret(cmd, "--password-file", f.passwordFile, readPassword); err != nil {
+		return err
 	}
 	if f.caFile != "" {
 		if f.CA, err = textfile.ReadCA(f.caFile); err != nil {
@@ -112,4 +105,14 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 		}
 	}
 	return nil
+}
+
+func readPassword(name string) (string, error) {
+	text, err := textfile.ReadText(name)
+	password := strings.TrimSpace(text)
+	isJSON := strings.HasPrefix(password, "{") // Google's keys have several lines.
+	if err == nil && (password == "" || strings.Contains(password, "\n") && !isJSON) {
+		err = textfile.Explain(text, fmt.Errorf("%s must have the password on one line, and nothing else", name))
+	}
+	return password, err
 }

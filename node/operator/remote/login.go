@@ -2,6 +2,8 @@
 package remote
 
 import (
+	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -108,6 +110,18 @@ func LoggedIn() []string {
 	all, _ := read() // Whatever needs a login reports the error.
 	maps.DeleteFunc(all.Logins, func(_ string, login Login) bool { return login.Expires.Before(time.Now()) })
 	return slices.Sorted(maps.Keys(all.Logins))
+}
+
+// FormerCA returns the CA file of the last login at a registry, if the registry's certificate is not trusted without it.
+func FormerCA(ctx context.Context, server string) string {
+	former, _ := find(server) // Without a login there is no file.
+	if _, err := os.Stat(former.CA); err != nil {
+		return ""
+	}
+	if _, err := CodePage(ctx, server, ""); !errors.As(err, new(x509.UnknownAuthorityError)) {
+		return ""
+	}
+	return former.CA
 }
 
 // Keep remembers a login.

@@ -98,6 +98,7 @@ A restart of --watch brings back no secret, password or key that somebody has re
 
 // apply prints the difference, and then has exactly that one made.
 func (o *options) apply(cmd *cobra.Command, files []configfile.ConfigSource) error {
+	cli.PrintWarnings(cmd.ErrOrStderr(), doubtValues(files))
 	asJSON := cli.WantsJSON(cmd)
 	request, out := configfile.ApplyRequest{Files: files, Prune: o.prune, Sync: o.sync, StopImages: o.stopImages, DryRun: o.dryRun || !asJSON}, cmd.OutOrStdout()
 	request.RemoveMany = o.removeMany

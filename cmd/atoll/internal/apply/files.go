@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 
 const (
@@ -145,4 +147,17 @@ func lookUp(folder, reference string) (value string, err error) {
 		return "", fmt.Errorf("%s is not UTF-8: give it the value as text", name)
 	}
 	return value, nil
+}
+
+// doubtValues warns of what pasting may have left around the values of files, and around the secrets that they refer to.
+func doubtValues(files []configfile.ConfigSource) (warnings []string) {
+	for _, file := range files {
+		for _, warning := range yamltext.DoubtValues(file.Text) {
+			warnings = append(warnings, file.Name+": "+warning)
+		}
+		for _, reference := range slices.Sorted(maps.Keys(file.Values)) {
+			warnings = append(warnings, yamltext.DoubtValue("the value of "+reference, file.Values[reference])...)
+		}
+	}
+	return warnings
 }

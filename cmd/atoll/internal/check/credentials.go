@@ -51,8 +51,8 @@ func (o *options) findCredentials(cmd *cobra.Command, c *check) (err error) {
 		return errors.New("--user and --password-file belong together: give both, or neither")
 	case o.user != "":
 		c.login.user = o.user
-		if c.login.password, err = textfile.ReadSecret(o.passwordFile); err != nil {
-			return fmt.Errorf("--password-file: %w", err)
+		if c.login.password, err = cli.ReadSecret(cmd, "--password-file", o.passwordFile, textfile.ReadSecret); err != nil {
+			return err
 		}
 	case o.anonymous:
 	case found: // A session is a password for any name, but a colon would end the name.

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/redirect"
@@ -21,11 +23,9 @@ import (
 type Login struct{ User, Password, CA string }
 
 // ReadLoginFiles reads the files of the flags --password-file and --ca, each of which may be missing.
-func ReadLoginFiles(passwordFile, caFile string) (password, ca string, err error) {
-	if passwordFile != "" {
-		if password, err = textfile.ReadSecret(passwordFile); err != nil {
-			return "", "", fmt.Errorf("--password-file: %w", err)
-		}
+func ReadLoginFiles(cmd *cobra.Command, passwordFile, caFile string) (password, ca string, err error) {
+	if password, err = cli.ReadSecret(cmd, "--password-file", passwordFile, textfile.ReadSecret); err != nil {
+		return "", "", err
 	}
 	if caFile != "" {
 		if ca, err = textfile.ReadCA(caFile); err != nil {

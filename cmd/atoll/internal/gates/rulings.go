@@ -102,7 +102,7 @@ that of a project's owner lifts only the project's own gates.`,
 func newRevokeCommand() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use: "revoke ID", SuggestFor: []string{"unban", "remove", "lift"}, Short: "End a ban or an exception", Example: "  atoll gate revoke k3vq7tzm", Args: cobra.ExactArgs(1),
+		Use: "revoke ID", SuggestFor: []string{"unban", "lift"}, Short: "End a ban or an exception", Example: "  atoll gate revoke k3vq7tzm", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			op := gates.RevokeRuling
 			if dryRun {

@@ -93,8 +93,13 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 			return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
 		}
 	}
-	for flag, value := range map[string]*string{"--keys": &f.Keys, "--ca": &f.CA, "--token-file": &f.Token} {
+	for flag, value := range map[string]*string{"--keys": &f.Keys, "--ca": &f.CA} {
 		if *value, err = readFile(cmd.InOrStdin(), flag, *value); err != nil {
+			return err
+		}
+	}
+	if f.Token != "" {
+		if f.Token, err = cli.ReadToken(cmd.InOrStdin(), "--token-file", f.Token, maxFileBytes); err != nil {
 			return err
 		}
 	}

@@ -72,7 +72,7 @@ func (o *options) run(cmd *cobra.Command, text string) error {
 	}
 	shown := newProgress(cmd.ErrOrStderr())
 	from := &source{repository: image.Repository, progress: shown}
-	release, err := o.connect(from)
+	release, err := o.connect(cmd, from)
 	if err != nil {
 		return err
 	}
@@ -128,9 +128,9 @@ func (o *options) check() error {
 }
 
 // connect gives a source its registries.
-func (o *options) connect(s *source) (release func(), err error) {
+func (o *options) connect(cmd *cobra.Command, s *source) (release func(), err error) {
 	login := direct.Login{User: o.user}
-	if login.Password, login.CA, err = direct.ReadLoginFiles(o.passwordFile, o.caFile); err != nil {
+	if login.Password, login.CA, err = direct.ReadLoginFiles(cmd, o.passwordFile, o.caFile); err != nil {
 		return nil, err
 	}
 	cluster, releaseCluster, err := direct.Open(o.data, login)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
+	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/settings"
@@ -99,9 +100,12 @@ func readToken(cmd *cobra.Command) (string, error) {
 		fmt.Fprint(cmd.ErrOrStderr(), "Join token: ")
 		defer fmt.Fprintln(cmd.ErrOrStderr())
 		typed, err := term.ReadPassword(int(stdin.Fd()))
-		return string(typed), err
+		if err != nil {
+			return "", err
+		}
+		return textfile.Word(typed)
 	}
-	return cli.ReadText(cmd.InOrStdin(), "the join token", path, maxTokenBytes)
+	return cli.ReadToken(cmd.InOrStdin(), "the join token", path, maxTokenBytes)
 }
 
 func (j *joiner) ask(ctx context.Context, callBack ...string) (*atoll.Preflight, error) {

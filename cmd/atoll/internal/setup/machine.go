@@ -190,7 +190,7 @@ func (m *machine) checkPlan(ctx context.Context, variable string) (err error) {
 		return err
 	}
 	m.report(passed, "the settings are valid, and their ports are free")
-	for _, doubt := range m.cfg.DoubtTimes() {
+	for _, doubt := range m.cfg.DoubtValues() {
 		m.report(warning, "%s", doubt)
 	}
 	m.checkTimeService()

@@ -12,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
 // maxFileBytes is more than the API takes of a token or of certificates, so none is cut unnoticed.
@@ -56,6 +57,9 @@ not the one that moves between the sites. A standby keeps the flags that you lea
 			primary.URL = args[0]
 			if primary.Token, err = readFileFlag(cmd, "token-file"); err != nil {
 				return err
+			}
+			if primary.Token, err = textfile.Word([]byte(primary.Token)); err != nil {
+				return fmt.Errorf("--token-file: %w", err)
 			}
 			if primary.CA, err = readFileFlag(cmd, "ca"); err != nil {
 				return err

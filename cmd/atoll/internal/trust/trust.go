@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
@@ -26,6 +27,9 @@ import (
 const fetchTimeout = 30 * time.Second
 
 var fingerprintForm = regexp.MustCompile(`^[0-9a-f]{64}$`)
+
+// otherCA is the advice for a CA that the registry has not made.
+const otherCA = "for a CA of your own, copy its file to /etc/docker/certs.d/NAME/ca.crt, and use 'atoll login --ca' (docs/tls.md#certificates-from-files)"
 
 // NewCommand returns the command 'atoll trust'.
 func NewCommand() *cobra.Command {
@@ -66,6 +70,8 @@ stay as they are, and so does every file that this command has not written.`,
 	cmd.Flags().StringVar(&where.root, "root", "/", "install below the folder `DIR`, such as the image of a machine")
 	cmd.Flags().BoolVar(&where.user, "user", false, "install only for this user's atoll, rootless docker and podman")
 	cmd.Flags().BoolVar(&where.dryRun, "dry-run", false, "check the CA and list the files, but write nothing")
+	cmd.Flags().Func("ca", "", func(string) error { return input.Advice("this command fetches the CA from the registry: " + otherCA) })
+	cmd.Flag("ca").Hidden = true
 	return cmd
 }
 
@@ -108,7 +114,7 @@ func findCA(chain []*x509.Certificate, host, fingerprint string) (operator.Regis
 	})
 	if at < 0 {
 		return operator.RegistryCA{}, errors.New("the server shows no CA with this fingerprint: " +
-			"compare it with 'atoll cluster ca registry' on a node, and check that the name leads to the nodes")
+			"compare it with 'atoll cluster ca registry' on a node, and check that the name leads to the nodes; " + otherCA)
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(chain[at])

@@ -1,0 +1,41 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/metadata/yamltext"
+)
+
+// ReadSecret reads the file of a flag with one of textfile's readers, and warns of what pasting may have left around the secret.
+// It returns nothing for a flag without a file.
+func ReadSecret(cmd *cobra.Command, flag, path string, read func(path string) (string, error)) (string, error) {
+	if path == "" {
+		return "", nil
+	}
+	secret, err := read(path)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", flag, err)
+	}
+	PrintWarnings(cmd.ErrOrStderr(), yamltext.DoubtValue("the secret in "+path, secret))
+	return secret, nil
+}
+
+// ReadToken is ReadText for a file with one token, which may have been quoted or broken into lines.
+func ReadToken(stdin io.Reader, what, path string, limit int64) (string, error) {
+	text, err := ReadText(stdin, what, path, limit)
+	if err != nil {
+		return "", err
+	}
+	token, err := textfile.Word([]byte(text))
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("%s: %s: %w", what, path, err)
+	case token == "":
+		return "", fmt.Errorf("%s: %s is empty: check the command that has written it", what, path)
+	}
+	return token, nil
+}
