@@ -59,7 +59,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 		p.logins.htpasswd = users
 		p.followed["auth.htpasswd"] = users
 	}
-	directory, err := cfg.LDAP.Open(p.component("gateway"))
+	directory, err := cfg.LDAP.OpenOn(p.network, p.component("gateway"))
 	if err != nil {
 		return nil, err
 	}
@@ -75,6 +75,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 		if err != nil {
 			return nil, fmt.Errorf("auth.issuers: number %d: %w", i+1, err)
 		}
+		opened.Network = p.network
 		opened.Health = &login.IssuerHealth{}
 		p.watchLogins(operator.LoginSource{
 			Name: issuer.Issuer, Setting: "auth.issuers", Fault: opened.Health.Fault, Findings: opened.Health.Findings, Misconfigured: opened.Health.Misconfigured,

@@ -13,6 +13,7 @@ func (p *parts) openBackups() {
 		BackupConfig: p.cfg.Backup, Data: p.cfg.Data, ReserveBytes: p.cfg.ReserveBytes, ClusterID: p.clusterID, Now: p.now, Log: p.component("backup"),
 		StateBytes: p.stateRoom.StateBytes,
 		Cutoff:     p.store.Cutoff,
+		Network:    p.network,
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/datafolder"
@@ -31,6 +32,8 @@ type core struct {
 	stateRoom *statefile.Room
 	// trail records what operators change.
 	trail trail.Trail
+	// network makes all connections to other machines.
+	network dial.Network
 	// guard keeps the node from connecting to what trusts it.
 	guard *outbound.Guard
 	// handler serves clients' requests, and untraced the node's own, which begin no traces.

@@ -27,9 +27,11 @@ import (
 
 // Node is one process of the cluster.
 type Node struct {
-	cfg  settings.Config
-	log  zerolog.Logger
-	dial transport.Dialer
+	cfg settings.Config
+	log zerolog.Logger
+	// network makes all connections, and dial those to other nodes.
+	network dial.Network
+	dial    transport.Dialer
 	// listenTCP opens a port, and listenOperator the operator's socket of a data folder.
 	listenTCP, listenOperator listenFunc
 
@@ -62,13 +64,19 @@ type Option func(*Node)
 // WithDialer replaces how the node opens connections to other nodes.
 func WithDialer(dial transport.Dialer) Option { return func(n *Node) { n.dial = dial } }
 
-// WithNetwork puts the node's ports, its operator's socket and its connections to other nodes on a network in memory.
+// WithNetwork puts the node's ports, its operator's socket and all its connections on a network in memory.
 func WithNetwork(network socket.Network) Option {
 	return func(n *Node) {
-		n.dial = network.Dial
+		n.network.Sockets = network
+		n.dial = nil
 		n.listenTCP = network.Listen
 		n.listenOperator = func(dir string) (net.Listener, error) { return socket.ListenOn(network, dir) }
 	}
+}
+
+// WithResolver replaces how the node looks up names.
+func WithResolver(resolver dial.Resolver) Option {
+	return func(n *Node) { n.network.Resolver = resolver }
 }
 
 // WithBlobstore changes the configuration of the blob store.
@@ -87,12 +95,14 @@ func New(cfg settings.Config, log zerolog.Logger, options ...Option) (*Node, err
 	n := &Node{
 		cfg:   cfg,
 		log:   log.With().Str("node", cfg.Name).Logger(),
-		dial:  dial.With(&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}),
 		fatal: make(chan error, 1), lifetime: identity.IssuedLifetime, configFault: &operator.ConfigFault{},
 		listenTCP: settings.ListenTCP, listenOperator: socket.Listen,
 	}
 	for _, option := range options {
 		option(n)
+	}
+	if n.dial == nil {
+		n.dial = n.network.With(&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second})
 	}
 	return n, nil
 }

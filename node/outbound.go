@@ -9,7 +9,7 @@ import (
 
 // newGuard returns what keeps this node from connecting to its own cluster as if it were another registry.
 func (p *parts) newGuard(public *url.URL) *outbound.Guard {
-	guard := &outbound.Guard{Cluster: func() (addresses []string) {
+	guard := &outbound.Guard{Network: p.network, Cluster: func() (addresses []string) {
 		if public != nil {
 			addresses = append(addresses, outbound.HostPort(public))
 		}

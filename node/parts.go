@@ -104,7 +104,7 @@ type clusterPort struct {
 // open opens the node from the disk up. On an error it closes what it has opened.
 func (n *Node) open(ctx context.Context) (p *parts, err error) {
 	p = &parts{
-		core:        core{cfg: n.cfg, log: n.log},
+		core:        core{cfg: n.cfg, log: n.log, network: n.network},
 		clusterPort: clusterPort{published: make(chan struct{}, 1)},
 		began:       time.Now(), metrics: prometheus.NewRegistry(), followed: make(map[string]operator.Follower),
 		lifetime: n.lifetime, layerReader: n.layerReader, configFault: n.configFault, shown: &n.shown,

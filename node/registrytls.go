@@ -23,7 +23,7 @@ func (p *parts) clientTLS(logger zerolog.Logger) (_ *tls.Config, err error) {
 		p.certificates = p.issuer
 		p.ready.uncertified = func() bool { return p.issuer.CA() == nil }
 	case len(settings.ACME.Domains) > 0:
-		if p.acme, err = openACME(settings.ACME, p.store, logger); err != nil {
+		if p.acme, err = p.openACME(settings.ACME, logger); err != nil {
 			return nil, err
 		}
 		p.certificates = p.acme
@@ -43,12 +43,12 @@ func (p *parts) clientTLS(logger zerolog.Logger) (_ *tls.Config, err error) {
 	return gateway.TLSConfig(p.certificates, p.clientAuthority), nil
 }
 
-func openACME(cfg settings.ACMEConfig, records gateway.ACMERecords, logger zerolog.Logger) (*gateway.ACME, error) {
+func (c *core) openACME(cfg settings.ACMEConfig, logger zerolog.Logger) (*gateway.ACME, error) {
 	roots, err := settings.OpenAuthorities(cfg.CA)
 	if err != nil {
 		return nil, fmt.Errorf("acme.ca: %w", err)
 	}
 	return gateway.NewACME(gateway.ACMEConfig{
-		Directory: cfg.Directory, Roots: roots, Domains: cfg.Domains, Email: cfg.Email, Logger: logger,
-	}, records), nil
+		Directory: cfg.Directory, Roots: roots, Domains: cfg.Domains, Email: cfg.Email, Logger: logger, Network: c.network,
+	}, c.store), nil
 }

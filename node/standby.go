@@ -33,7 +33,7 @@ const siteStall = 10 * time.Second
 
 // standbyCapability follows a primary, and serves standbys. issuer is nil unless registry.tls.issue is set.
 func standbyCapability(c *core, issuer *registryca.Issuer) capability {
-	guard := &outbound.Guard{Own: c.guard.Own} // The registry's public name may lead to either site.
+	guard := &outbound.Guard{Own: c.guard.Own, Network: c.network} // The registry's public name may lead to either site.
 	site := &standby.Site{
 		Store: c.store, Blobs: newSiteBlobs(c), Logins: c.cfg.Auth.Enabled, Log: c.component("standby"),
 		NodeURL: cmp.Or(c.self.GetRedirectUrl(), c.self.GetRegistryUrl()),

@@ -22,6 +22,7 @@ func openWebhooks(c *core, feed *events.Events, public *url.URL) (*webhook.Webho
 		cfg.Registry = public.String()
 	}
 	cfg.Guard.Own = c.guard.Own
+	cfg.Guard.Network = c.network
 	hooks := webhook.New(cfg)
 	return hooks, capability{
 		gateway: func(cfg *gateway.Config) { cfg.PullEvents = hooks },

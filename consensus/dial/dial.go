@@ -33,13 +33,11 @@ type standIn struct {
 // standIns are by host and port. All dialers share them, since a command makes several clients.
 var standIns, _ = lru.New[string, standIn](rememberedNames) // It fails only for a size below 1.
 
-// With returns a function that tries the addresses of a name with a dialer, whose timeout is for all of them together.
-func With(dialer *net.Dialer) Func {
-	return racer{timeout: dialer.Timeout, lookUp: dialer.Resolver.LookupNetIP, connect: dialer.DialContext}.dial
-}
+// With is Network.With for the operating system's network. It is for commands: what runs in a node uses the node's Network.
+func With(dialer *net.Dialer) Func { return Network{}.With(dialer) }
 
-// Within is With for a dialer that has only a timeout, which is 0 for none.
-func Within(timeout time.Duration) Func { return With(&net.Dialer{Timeout: timeout}) }
+// Within is the same for Network.Within.
+func Within(timeout time.Duration) Func { return Network{}.Within(timeout) }
 
 type racer struct {
 	timeout time.Duration
@@ -48,14 +46,14 @@ type racer struct {
 }
 
 func (r racer) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	host, port, _ := net.SplitHostPort(address) // The dialer explains a malformed one.
-	if _, err := netip.ParseAddr(host); err == nil || host == "" {
-		return r.connect(ctx, network, address)
-	}
 	if r.timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, r.timeout)
 		defer cancel()
+	}
+	host, port, _ := net.SplitHostPort(address) // The dialer explains a malformed one.
+	if _, err := netip.ParseAddr(host); err == nil || host == "" {
+		return r.connect(ctx, network, address)
 	}
 	ips, err := r.lookUp(ctx, "ip", host)
 	if err != nil {

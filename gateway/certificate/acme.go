@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/crypto/acme"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/follow"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -51,6 +52,8 @@ type ACMEConfig struct {
 	// Email is the contact for the authority; may be empty.
 	Email  string
 	Logger zerolog.Logger
+	// Network makes the connections.
+	Network dial.Network
 }
 
 // ACME provides a certificate from an ACME authority (RFC 8555). The nodes share it through the cluster's state: the

@@ -103,7 +103,7 @@ func (a *ACME) order(ctx context.Context, record *proto.RegistryCertificate) err
 		return fmt.Errorf("use the account's key: %w", err)
 	}
 	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true,
+		Proxy: http.ProxyFromEnvironment, DialContext: a.cfg.Network.Within(orderRequestTimeout), ForceAttemptHTTP2: true,
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: a.cfg.Roots},
 	}
 	defer transport.CloseIdleConnections()

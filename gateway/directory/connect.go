@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
-
-	"github.com/atollregistry/atoll/consensus/dial"
 )
 
 const (
@@ -45,7 +43,7 @@ type handshakeError struct{ error }
 
 // open connects, and begins TLS unless the settings forgo it.
 func (d *Directory) open(s *server, secure *tls.Config) (*ldap.Conn, error) {
-	plain, err := dial.Within(dialTimeout)(context.Background(), "tcp", s.address.Host)
+	plain, err := d.cfg.Network.Within(dialTimeout)(context.Background(), "tcp", s.address.Host)
 	if err != nil {
 		return nil, unavailable("connect", err)
 	}

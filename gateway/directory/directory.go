@@ -17,6 +17,8 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/consensus/dial"
 )
 
 // Config says how to ask. Zero fields take the defaults.
@@ -44,6 +46,8 @@ type Config struct {
 	// Prefix is for who uses the names.
 	Prefix string
 	Log    zerolog.Logger
+	// Network makes the connections.
+	Network dial.Network
 }
 
 // defaultGroupFilter finds groups with the classes groupOfNames, groupOfUniqueNames and posixGroup.

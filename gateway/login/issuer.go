@@ -19,6 +19,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
@@ -49,6 +50,8 @@ type Issuer struct {
 	Name string
 	// Health is told how requests to the issuer end; nil for nobody.
 	Health *IssuerHealth
+	// Network makes the connections.
+	Network dial.Network
 }
 
 // defaultScopes are those that every issuer knows.

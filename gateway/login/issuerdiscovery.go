@@ -166,12 +166,10 @@ func (k reportingKeys) VerifySignature(ctx context.Context, token string) ([]byt
 
 // newIssuerClient returns a client for requests to an issuer, perSecond of them and burst at once.
 func newIssuerClient(cfg Issuer, perSecond float64, burst int) *http.Client {
-	transport := &boundedTransport{rate: rate.NewLimiter(rate.Limit(perSecond), burst), next: http.DefaultTransport, health: cfg.Health}
-	if cfg.Roots != nil {
-		trusting := http.DefaultTransport.(*http.Transport).Clone()
-		trusting.TLSClientConfig = &tls.Config{RootCAs: cfg.Roots}
-		transport.next = trusting
-	}
+	next := http.DefaultTransport.(*http.Transport).Clone()
+	next.DialContext = cfg.Network.Within(issuerTimeout)
+	next.TLSClientConfig = &tls.Config{RootCAs: cfg.Roots}
+	transport := &boundedTransport{rate: rate.NewLimiter(rate.Limit(perSecond), burst), next: next, health: cfg.Health}
 	return &http.Client{Timeout: issuerTimeout, Transport: transport}
 }
 

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/dial"
 )
 
 // Guard decides where a node may connect to. Whoever chooses a URL, or redirects to one, must not reach with it what trusts this machine.
@@ -21,6 +23,13 @@ type Guard struct {
 	Own []netip.AddrPort
 	// Cluster, if set, returns the cluster's other addresses, each as host:port.
 	Cluster func() []string
+	// Network makes the connections, and looks up the names.
+	Network dial.Network
+}
+
+// Dialer returns a function that connects within a timeout, and only where the guard allows it.
+func (g Guard) Dialer(timeout time.Duration) dial.Func {
+	return g.Network.With(&net.Dialer{Timeout: timeout, ControlContext: g.Control})
 }
 
 // ErrForbidden is wrapped by a Guard's refusals.
@@ -75,7 +84,7 @@ func (g Guard) Control(ctx context.Context, _, address string, _ syscall.RawConn
 	defer cancel()
 	for _, own := range g.cluster() {
 		if host, port, _ := net.SplitHostPort(own); port == strconv.Itoa(int(to.Port())) {
-			found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // A node that is down may have no address.
+			found, _ := g.Network.LookUp(ctx, host) // A node that is down may have no address.
 			if slices.ContainsFunc(found, func(a netip.Addr) bool { return a.Unmap() == to.Addr().Unmap() }) {
 				return ofCluster(address)
 			}

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 
 	"oras.land/oras-go/v2/registry/remote/auth"
+
+	"github.com/atollregistry/atoll/consensus/dial"
 )
 
 // oras-go's own client for logins keeps tokens beyond their life, and refuses every token service on another private host, with no
@@ -22,7 +24,8 @@ const maxRedirects = 10
 
 // login sends requests to one registry, and answers its challenges.
 type login struct {
-	base *url.URL
+	network dial.Network
+	base    *url.URL
 	// transport makes single requests, and retrying repeats them.
 	transport   *transport
 	retrying    http.RoundTripper

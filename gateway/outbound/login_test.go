@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 )
 
@@ -162,7 +163,7 @@ func TestWhichTokenServicesAreAsked(t *testing.T) {
 			t.Errorf("%+v: %v", test, err)
 		}
 	}
-	if checkTokenService(t.Context(), &url.URL{Scheme: "http", Host: "localhost"}, &url.URL{Scheme: "https", Host: "localhost"}) == nil {
+	if checkTokenService(t.Context(), dial.Network{}, &url.URL{Scheme: "http", Host: "localhost"}, &url.URL{Scheme: "https", Host: "localhost"}) == nil {
 		t.Error("the password for a registry with TLS would be sent without")
 	}
 }

@@ -112,15 +112,17 @@ func New(cfg Config) (*Client, error) {
 	}
 	t := &transport{guard: cfg.Guard, stall: cmp.Or(cfg.Stall, defaultStall), waits: cfg.Role == Source || cfg.Role == Target, onPause: cfg.OnPause}
 	t.onResponse = cfg.OnResponse
-	dialer := &net.Dialer{Timeout: connectTimeout}
+	connect := dial.Within(connectTimeout)
+	var network dial.Network
 	if cfg.Guard != nil {
 		if err := cfg.Guard.CheckURL(base); err != nil {
 			return nil, err
 		}
-		dialer.ControlContext = cfg.Guard.Control
+		connect = cfg.Guard.Dialer(connectTimeout)
+		network = cfg.Guard.Network
 	}
 	t.next = &http.Transport{ // HTTP/1.1: each blob has a connection, and a stalled one is not used again
-		Proxy: http.ProxyFromEnvironment, OnProxyConnectResponse: checkTunnel, DialContext: dial.With(dialer),
+		Proxy: http.ProxyFromEnvironment, OnProxyConnectResponse: checkTunnel, DialContext: connect,
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}, TLSHandshakeTimeout: connectTimeout,
 		IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: maxIdle, MaxResponseHeaderBytes: maxHeaderBytes, DisableCompression: true,
 	}
@@ -136,7 +138,7 @@ func New(cfg Config) (*Client, error) {
 		password = func() (string, error) { return cfg.Password, nil }
 	}
 	return &Client{base: base, role: cfg.Role, transport: t, login: &login{
-		base: base, transport: t, retrying: &retry.Transport{Base: t, Policy: func() retry.Policy { return policy }},
+		base: base, network: network, transport: t, retrying: &retry.Transport{Base: t, Policy: func() retry.Policy { return policy }},
 		agent: cmp.Or(cfg.Agent, Agent), user: cfg.User, password: password, sparesLogins: cfg.Role == Upstream, tokenService: cfg.TokenService,
 	}}, nil
 }

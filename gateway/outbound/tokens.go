@@ -94,7 +94,7 @@ func (l *login) fetchToken(ctx context.Context, asked challenge, scopes []string
 	if err != nil || service.Host == "" {
 		return nil, fmt.Errorf("the registry names %q as its token service, which is no URL: check its settings", asked.realm)
 	}
-	if err := checkTokenService(ctx, service, l.base); err != nil {
+	if err := checkTokenService(ctx, l.network, service, l.base); err != nil {
 		return nil, err
 	}
 	query := service.Query()
@@ -146,7 +146,7 @@ func (l *login) refusesPassword(refused *http.Request, authorization string) boo
 }
 
 func (l *login) askForToken(r *http.Request, authorization string) (value string, life time.Duration, err error) {
-	response, err := l.follow(r, authorization, func(next *http.Request) error { return checkTokenService(r.Context(), next.URL, l.base) })
+	response, err := l.follow(r, authorization, func(next *http.Request) error { return checkTokenService(r.Context(), l.network, next.URL, l.base) })
 	if err != nil {
 		return "", 0, err
 	}

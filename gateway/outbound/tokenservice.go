@@ -3,10 +3,11 @@ package outbound
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"net/url"
 	"strings"
+
+	"github.com/atollregistry/atoll/consensus/dial"
 )
 
 // reach says from where an address can be reached. A registry must not send this node to a place that it can't reach itself.
@@ -31,22 +32,19 @@ func reachOf(address netip.Addr) reach {
 	return everywhere
 }
 
-// lookUp returns a host's addresses; none if it has none here, as where only a proxy knows them.
-func lookUp(ctx context.Context, host string) []netip.Addr {
-	addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // Connecting reports the error.
-	return addresses
-}
-
 // checkTokenService refuses a token service that would get the password without the registry's TLS, or that is more private than
 // the registry.
-func checkTokenService(ctx context.Context, service, registry *url.URL) error {
+func checkTokenService(ctx context.Context, network dial.Network, service, registry *url.URL) error {
 	if service.Scheme != "https" && (service.Scheme != "http" || registry.Scheme == "https") {
 		return fmt.Errorf("the registry's token service %s://%s has no TLS, so %w: check the registry's external URL", service.Scheme, service.Host, ErrForbidden)
 	}
 	if strings.EqualFold(service.Hostname(), registry.Hostname()) {
 		return nil
 	}
-	return checkReach(service.Hostname(), lookUp(ctx, service.Hostname()), lookUp(ctx, registry.Hostname()))
+	// A host may have no addresses here, as where only a proxy knows them. Connecting reports other errors.
+	ofService, _ := network.LookUp(ctx, service.Hostname())
+	ofRegistry, _ := network.LookUp(ctx, registry.Hostname())
+	return checkReach(service.Hostname(), ofService, ofRegistry)
 }
 
 func checkReach(name string, service, registry []netip.Addr) error {

@@ -19,7 +19,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/atollregistry/atoll/consensus/brief"
-	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -56,7 +55,7 @@ func (w *Webhooks) newClient(hook *proto.Webhook) client {
 	}
 	return client{hook, &http.Client{
 		Transport: &http.Transport{ // without a proxy, which would connect past the guard
-			DialContext:     dial.With(&net.Dialer{Timeout: requestTimeout, ControlContext: w.Guard.Control}),
+			DialContext:     w.Guard.Dialer(requestTimeout),
 			TLSClientConfig: config, TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: idleTimeout,
 			MaxResponseHeaderBytes: maxAnswerBytes, DisableCompression: true,
 		},

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -25,6 +26,8 @@ type Location struct {
 	S3      settings.S3Config
 	// At, if set, reads a bucket with versioning as it was at that time.
 	At time.Time
+	// network is the node's, for its scheduled backups.
+	network dial.Network
 }
 
 // NewKey writes a new key for Location.KeyFile to a file that does not exist yet.
@@ -48,7 +51,7 @@ func (l Location) IsFolder() bool {
 }
 
 func (l Location) open() (*place.Place, error) {
-	return place.Open(place.Config{Location: l.Path, KeyFile: l.KeyFile, S3: place.S3Config(l.S3), At: l.At})
+	return place.Open(place.Config{Location: l.Path, KeyFile: l.KeyFile, S3: place.S3Config(l.S3), At: l.At, Network: l.network})
 }
 
 // openAbove opens the place that a location is a file in.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/datafolder"
@@ -44,6 +45,8 @@ type ScheduleConfig struct {
 	StateBytes func() uint64
 	// Cutoff returns the time since which the cluster has served for an age. With nil, backups age by the calendar.
 	Cutoff func(now time.Time, age time.Duration) time.Time
+	// Network makes the connections to a bucket.
+	Network dial.Network
 }
 
 // Schedule makes a node's backups. The place itself says when one is due, and its lock who makes it. So nodes need not agree
@@ -122,7 +125,7 @@ func (s *Schedule) step(ctx context.Context) time.Duration {
 
 // backUpIfDue opens the place anew, so that a key or credentials that were replaced count at once.
 func (s *Schedule) backUpIfDue(ctx context.Context) error {
-	p, err := Location{Path: s.cfg.To, KeyFile: s.cfg.KeyFile, S3: s.cfg.S3}.open()
+	p, err := Location{Path: s.cfg.To, KeyFile: s.cfg.KeyFile, S3: s.cfg.S3, network: s.cfg.Network}.open()
 	var found sight
 	if err == nil {
 		defer p.Close()

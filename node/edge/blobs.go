@@ -20,12 +20,12 @@ const (
 
 // openBlobs opens the store of blobs, which also feeds the neighbours.
 func (p *process) openBlobs(ctx context.Context) (store *swarm.Store, closeStore func(), err error) {
-	cfg := swarm.Config{Dir: p.folder.path(blobsFolder), Bytes: p.cfg.MaxBytes, Client: p.client, Zone: p.cfg.Zone, Log: p.cfg.Log}
+	cfg := swarm.Config{Dir: p.folder.path(blobsFolder), Bytes: p.cfg.MaxBytes, Client: p.client, Zone: p.cfg.Zone, Log: p.cfg.Log, Network: p.cfg.Network}
 	if p.cfg.PeerListen == "" {
 		store, err = swarm.Open(cfg)
 		return store, store.Close, err
 	}
-	if cfg.Listener, err = net.Listen("tcp", p.cfg.PeerListen); err != nil {
+	if cfg.Listener, err = p.cfg.Network.Listen(p.cfg.PeerListen); err != nil {
 		return nil, nil, fmt.Errorf("--peer-listen: %w: choose another port, or off", err)
 	}
 	listening := cfg.Listener.Addr().String()

@@ -15,6 +15,7 @@ import (
 	"github.com/containerd/platforms"
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
@@ -50,6 +51,8 @@ type Config struct {
 	Log    zerolog.Logger
 	// Listening is told the address for clients once they can connect; nil for nobody.
 	Listening func(net.Addr)
+	// Network has its ports, and makes its connections.
+	Network dial.Network
 }
 
 var zoneForm = regexp.MustCompile(`^([A-Za-z0-9._-]{1,63}(/[A-Za-z0-9._-]{1,63}){0,3})?$`)

@@ -47,7 +47,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err = errors.Join(cfg.complete(), err); err != nil {
 		return err
 	}
-	p := &process{cfg: cfg, folder: folder(cfg.Data), client: edgewire.NewClient(cfg.Join, roots)}
+	p := &process{cfg: cfg, folder: folder(cfg.Data), client: edgewire.NewClient(cfg.Network, cfg.Join, roots)}
 	defer p.client.Close()
 	p.metrics = newMetrics(&p.session)
 	p.followed = append(p.followed, p.caFile(roots))
@@ -104,7 +104,7 @@ func (p *process) listen(fail func(error)) (stop func(), err error) {
 		serving.Wait()
 	})
 	start := func(flag, address string, handler http.Handler, secure *tls.Config) (net.Addr, error) {
-		listener, err := net.Listen("tcp", address)
+		listener, err := p.cfg.Network.Listen(address)
 		if err != nil {
 			stop()
 			return nil, fmt.Errorf("%s: %w", flag, err)

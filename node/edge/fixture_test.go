@@ -57,7 +57,7 @@ func run(t *testing.T, name string, test func(*fixture)) {
 }
 
 func (f *fixture) start() {
-	f.process = &process{cfg: f.cfg, folder: folder(f.cfg.Data), client: edgewire.NewClient(f.cfg.Join, nil)}
+	f.process = &process{cfg: f.cfg, folder: folder(f.cfg.Data), client: edgewire.NewClient(f.cfg.Network, f.cfg.Join, nil)}
 	f.process.metrics = newMetrics(&f.process.session)
 	f.ended = make(chan error, 1)
 	f.stop = loop.Start(f.Context(), func(ctx context.Context) { f.ended <- f.process.work(ctx) })

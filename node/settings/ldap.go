@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/directory"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -95,11 +96,17 @@ func (c *LDAPConfig) config() directory.Config {
 
 // Open returns the directory, which is not asked yet; nil without one.
 func (c *LDAPConfig) Open(log zerolog.Logger) (*directory.Directory, error) {
+	return c.OpenOn(dial.Network{}, log)
+}
+
+// OpenOn is Open for a directory that is reached on this network.
+func (c *LDAPConfig) OpenOn(network dial.Network, log zerolog.Logger) (*directory.Directory, error) {
 	if len(c.URL) == 0 {
 		return nil, nil
 	}
 	cfg := c.config()
 	cfg.Log = log
+	cfg.Network = network
 	var err error
 	if cfg.Roots, err = OpenAuthorities(c.CA); err != nil {
 		return nil, fmt.Errorf("auth.ldap.ca: %w", err)

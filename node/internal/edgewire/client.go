@@ -42,8 +42,8 @@ type Client struct {
 }
 
 // NewClient returns a client without credentials. The URLs have no slash at their ends, and nil roots are the system's.
-func NewClient(urls []string, roots *x509.CertPool) *Client {
-	return NewClientWith(dial.Within(connectTimeout), urls, roots)
+func NewClient(network dial.Network, urls []string, roots *x509.CertPool) *Client {
+	return NewClientWith(network.Within(connectTimeout), urls, roots)
 }
 
 // NewClientWith is NewClient with another way to connect.

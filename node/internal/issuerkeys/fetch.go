@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/api/issuers"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/proto"
@@ -112,7 +111,7 @@ func (k *Keeper) transportTo(issuer *proto.Issuer) http.RoundTripper {
 	}
 	return &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: trust, TLSHandshakeTimeout: fetchTimeout, DisableKeepAlives: true,
-		DialContext: dial.With(&net.Dialer{Timeout: fetchTimeout, ControlContext: k.Guard.Control}),
+		DialContext: k.Guard.Dialer(fetchTimeout),
 	}
 }
 

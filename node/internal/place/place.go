@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/dial"
 )
 
 // Config says where a place is, and how to get in.
@@ -22,6 +24,8 @@ type Config struct {
 	S3      S3Config
 	// At, if set, reads a bucket with versioning as it was at that time. Such a place is not for writing.
 	At time.Time
+	// Network makes the connections to a bucket.
+	Network dial.Network
 }
 
 // Errors of a place. A file that is missing is fs.ErrNotExist.
@@ -106,7 +110,7 @@ func Open(cfg Config) (p *Place, err error) {
 	}
 	switch scheme, _, isURL := strings.Cut(cfg.Location, "://"); {
 	case IsS3(cfg.Location):
-		if p.store, err = openBucket(cfg.Location, cfg.S3, cfg.At); err != nil {
+		if p.store, err = openBucket(cfg.Location, cfg.S3, cfg.At, cfg.Network); err != nil {
 			return nil, err
 		}
 	case isURL && !strings.Contains(scheme, "/"), strings.HasPrefix(strings.ToLower(cfg.Location), "s3:"):

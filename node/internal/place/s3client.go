@@ -77,7 +77,7 @@ func parseS3(location string, cfg S3Config) (bucket, prefix string, endpoint *ur
 	return bucket, prefix, endpoint, err
 }
 
-func openBucket(location string, cfg S3Config, at time.Time) (*bucket, error) {
+func openBucket(location string, cfg S3Config, at time.Time, network dial.Network) (*bucket, error) {
 	name, prefix, endpoint, err := parseS3(location, cfg)
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func openBucket(location string, cfg S3Config, at time.Time) (*bucket, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the S3 credentials file: %w", err)
 	}
-	transport, err := newTransport(cfg.CA)
+	transport, err := newTransport(cfg.CA, network)
 	if err != nil {
 		return nil, fmt.Errorf("read the S3 CA: %w", err)
 	}
@@ -135,7 +135,7 @@ func readCredentials(path string) (*credentials.Credentials, error) {
 	return credentials.NewStaticV4(id, secret, values["session_token"]), nil
 }
 
-func newTransport(caFile string) (*http.Transport, error) {
+func newTransport(caFile string, network dial.Network) (*http.Transport, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if caFile != "" {
 		ca, err := textfile.ReadCA(caFile)
@@ -147,7 +147,7 @@ func newTransport(caFile string) (*http.Transport, error) {
 		}
 		config.RootCAs.AppendCertsFromPEM([]byte(ca))
 	}
-	connect := dial.Within(connectTimeout)
+	connect := network.Within(connectTimeout)
 	return &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, TLSHandshakeTimeout: connectTimeout,
 		MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute, DisableCompression: true,

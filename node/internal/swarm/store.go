@@ -33,6 +33,8 @@ type Config struct {
 	Listener net.Listener
 	Address  string
 	Log      zerolog.Logger
+	// Network makes the connections to neighbours.
+	Network dial.Network
 }
 
 // Stats says what a store holds, and counts what it has done since it was opened.
@@ -90,7 +92,7 @@ func open(cfg Config, requireSpace func(int) error) (s *Store, err error) {
 	s = &Store{
 		cfg: cfg, bypasses: make(chan struct{}, maxBypasses), children: make(chan struct{}, maxChildren), checking: make(chan struct{}, 1),
 		neighbours: &http.Transport{
-			DialContext: dial.Within(connectTimeout), TLSHandshakeTimeout: connectTimeout,
+			DialContext: cfg.Network.Within(connectTimeout), TLSHandshakeTimeout: connectTimeout,
 			TLSClientConfig: cfg.Client.PeerTLS(), DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: maxMessageBytes,
 		},
 	}
