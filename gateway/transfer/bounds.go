@@ -91,9 +91,15 @@ func (l *locks) lock(name string) (unlock func()) {
 }
 
 // once does work once for each name. Who comes later waits for it, and gets its result.
-type once[T any] struct{ results sync.Map }
+type once[T any] struct {
+	// turns has the others wait on a channel: the mutex in sync.Once would stop virtual time.
+	turns   locks
+	results sync.Map
+}
 
 func (o *once[T]) do(name string, work func() (T, error)) (T, error) {
+	unlock := o.turns.lock(name)
+	defer unlock()
 	result, _ := o.results.LoadOrStore(name, sync.OnceValues(work))
 	return result.(func() (T, error))()
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -30,15 +29,15 @@ type node struct {
 	// lacking counts the manifests that it lists and that are not copied.
 	lacking int
 
-	mu sync.Mutex
-	// stored says that the target has the manifest too. Until then it is kept here, to spare the source a request.
+	// The repository's manifestLocks guard the rest. stored says that the target has the manifest too.
+	// Until then it is kept here, to spare the source a request.
 	stored   bool
 	manifest Manifest
 }
 
-func (n *node) forget() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (r *repository) forget(n *node) {
+	unlock := r.manifestLocks.lock(n.digest)
+	defer unlock()
 	n.manifest = Manifest{}
 }
 
@@ -48,7 +47,7 @@ func (r *repository) store(ctx context.Context, digest string, depth int) (*node
 	if err != nil {
 		return nil, err
 	}
-	defer n.forget()
+	defer r.forget(n)
 	return n, r.put(ctx, n, Tagging{})
 }
 
@@ -150,8 +149,8 @@ func (r *repository) read(ctx context.Context, n *node) (*proto.Manifest, error)
 
 // put gives the target a manifest that it lacks, or a tag for one.
 func (r *repository) put(ctx context.Context, n *node, as Tagging) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	unlock := r.manifestLocks.lock(n.digest)
+	defer unlock()
 	if n.stored && as.Tag == "" {
 		return nil
 	}

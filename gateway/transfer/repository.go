@@ -23,8 +23,9 @@ type repository struct {
 	// fresh says that the target lacked the whole repository, which spares asking for each thing in it.
 	fresh bool
 
-	blobs, roots once[struct{}]
-	nodes        once[*node]
+	blobs, roots  once[struct{}]
+	nodes         once[*node]
+	manifestLocks locks
 	// visited has the digests whose attachments are copied, tagged the target's tags that are, and told the findings.
 	visited, tagged, told claims
 	// excluded has, as keys, the digests that indexes list for platforms which are not copied.

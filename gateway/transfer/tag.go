@@ -42,7 +42,7 @@ func (r *repository) copyImage(ctx context.Context, j job, attach func(context.C
 	if err != nil {
 		return err
 	}
-	defer image.forget()
+	defer r.forget(image)
 	if err := attach(ctx, image); err != nil && there.Digest != digest {
 		return fmt.Errorf("the tag waits for what is attached to its image: %w", err)
 	}
