@@ -139,6 +139,7 @@ func (l *Listener) Run(ctx context.Context) error {
 			default:
 			}
 			if errors.Is(err, net.ErrClosed) {
+				_ = l.Close() // The protocols' servers can't stop while they wait for connections.
 				return fmt.Errorf("accept on cluster port: %w", err)
 			}
 			select {

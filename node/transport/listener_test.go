@@ -319,3 +319,21 @@ func TestEnrollingOpensNoOtherDoor(t *testing.T) {
 		t.Error("a node that enrols others is not seen to")
 	}
 }
+
+// gRPC's server does not stop while it waits for a connection, so a node whose port has failed would never end.
+func TestFailedPortEndsItsProtocols(t *testing.T) {
+	nettest.Run(t, func(t *testing.T) {
+		tcp, err := nettest.SocketsOf(t, "node").Listen("127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := NewListener(tcp, testIdentities(t, "cluster", "n1")["n1"], nil, zerolog.Nop())
+		tcp.Close()
+		if err := l.Run(t.Context()); !errors.Is(err, net.ErrClosed) {
+			t.Fatalf("the listener ends with %v, want the port's error", err)
+		}
+		if _, err := l.GRPC.Accept(); !errors.Is(err, net.ErrClosed) {
+			t.Fatalf("a protocol's Accept returns %v, want that it is closed", err)
+		}
+	})
+}
