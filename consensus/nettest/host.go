@@ -12,10 +12,19 @@ import (
 type Host struct {
 	network *Network
 	name    string
+	source  netip.Addr
 }
 
 // Host returns the host with this name.
-func (n *Network) Host(name string) Host { return Host{network: n, name: name} }
+func (n *Network) Host(name string) Host {
+	return Host{network: n, name: name, source: netip.AddrFrom4([4]byte{127, 0, 0, 1})}
+}
+
+// From returns the same host, with connections that come from this address instead of 127.0.0.1.
+func (h Host) From(source netip.Addr) Host {
+	h.source = source
+	return h
+}
 
 // Listen opens a port. The address is numeric, and port 0 stands for a new one.
 func (h Host) Listen(address string) (net.Listener, error) {
@@ -38,7 +47,7 @@ func (h Host) Listen(address string) (net.Listener, error) {
 	return l, nil
 }
 
-// Dial is like net.Dialer.DialContext for TCP and numeric addresses. It takes one round trip. Connections come from 127.0.0.1.
+// Dial is like net.Dialer.DialContext for TCP and numeric addresses. It takes one round trip.
 func (h Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	parsed, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -64,7 +73,7 @@ func (h Host) connect(ctx context.Context, address string) (*conn, error) {
 	if !l.isOpen() {
 		return nil, syscall.ECONNREFUSED
 	}
-	client := n.newConn(n.link(h.name, l.host.name), n.nextAddress(net.IPv4(127, 0, 0, 1)))
+	client := n.newConn(n.link(h.name, l.host.name), n.nextAddress(h.source.AsSlice()))
 	server := n.newConn(n.link(l.host.name, h.name), l.address)
 	client.peer = server
 	server.peer = client

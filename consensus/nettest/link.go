@@ -16,6 +16,7 @@ type Speed struct {
 
 // link delivers the packets from one host to another, in order.
 type link struct {
+	from  string
 	mu    *sync.Mutex // the network's; all methods but cross require it
 	speed *Speed
 	cut   bool

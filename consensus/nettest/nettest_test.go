@@ -132,6 +132,15 @@ func TestEnd(t *testing.T) {
 		wantError(t, read(b, 1), syscall.ECONNRESET)
 		wantError(t, write(a, 1), syscall.EPIPE)
 	})
+	Subtest(t, "a peer learns of a reboot only by its link", func(t *testing.T) {
+		a, b := connect(t, Of(t))
+		Of(t).Cut("a", "b")
+		Of(t).Reboot("a")
+		wantError(t, read(a, 1), syscall.ECONNRESET)
+		wantError(t, read(b, 1), os.ErrDeadlineExceeded)
+		Of(t).Heal("a", "b")
+		wantError(t, read(b, 1), syscall.ECONNRESET)
+	})
 	Subtest(t, "a close ends the peer's wait for room", func(t *testing.T) {
 		a, b := connect(t, Of(t))
 		time.AfterFunc(time.Second, func() { b.Close() })

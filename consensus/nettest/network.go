@@ -69,6 +69,18 @@ func (n *Network) Reset(a, b string) {
 	}
 }
 
+// Reboot breaks all connections of a host at its own end. The other ends learn of that by their links, so not while these are cut.
+func (n *Network) Reboot(host string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.conns {
+		if c.link.from == host {
+			c.reset()
+			c.link.send(0, c.peer.reset)
+		}
+	}
+}
+
 func (n *Network) resetAll() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -81,7 +93,7 @@ func (n *Network) resetAll() {
 func (n *Network) link(from, to string) *link {
 	key := route{from, to}
 	if n.links[key] == nil {
-		n.links[key] = &link{mu: &n.mu, speed: &n.speed}
+		n.links[key] = &link{from: from, mu: &n.mu, speed: &n.speed}
 	}
 	return n.links[key]
 }
