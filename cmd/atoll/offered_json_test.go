@@ -15,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/debug"
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
+	checkcommand "github.com/atollregistry/atoll/cmd/atoll/internal/check"
 	projectcommands "github.com/atollregistry/atoll/cmd/atoll/internal/projects"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/pull"
 	"github.com/atollregistry/atoll/cmd/bench"
@@ -27,6 +28,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/entries"
 	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/gateway/api/gates"
+	"github.com/atollregistry/atoll/gateway/api/issuers"
 	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 	"github.com/atollregistry/atoll/gateway/api/packages"
@@ -34,6 +36,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/gateway/api/uploads"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
@@ -210,6 +213,18 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll standby remove", []string{"second"}, standbys.SiteStatus{}},
 		{"atoll standby follow", nil, standbys.SiteStatus{}},
 		{"atoll standby promote", nil, standbys.SiteStatus{}},
+		{"atoll standby rescue", nil, standbys.RescueReport{}},
+		{"atoll check", nil, checkcommand.Report{}},
+		{"atoll issuer add", []string{"prod", "--kubernetes", "--keys=testdata/issuer.jwks", "--audience=registry"}, issuers.Issuer{}},
+		{"atoll issuer change", []string{"prod", "--login-life=1h"}, issuers.Issuer{}},
+		{"atoll issuer list", []string{}, []issuers.Issuer{}},
+		{"atoll issuer show", []string{"prod"}, issuers.Issuer{}},
+		{"atoll issuer remove", []string{"prod"}, issuers.Issuer{}},
+		{"atoll node list", []string{}, []operator.NodeStatus{}},
+		{"atoll node maintenance", nil, operator.Maintenance{}},
+		{"atoll upgrade replicas", nil, struct{}{}},
+		{"atoll upload list", []string{}, []uploads.Upload{}},
+		{"atoll upload cancel", nil, uploads.CancelledUploads{}},
 	}
 }
 
@@ -314,7 +329,7 @@ func typeName(of reflect.Type) string {
 		return "addressList"
 	}
 	switch home := path.Base(of.PkgPath()); home {
-	case "diagnosis", "packages", "pull", "vulnerabilities": // Their types have names like Status, which others have too.
+	case "check", "diagnosis", "packages", "pull", "vulnerabilities": // Their types have names like Status, which others have too.
 		return home + of.Name()
 	}
 	return of.Name()

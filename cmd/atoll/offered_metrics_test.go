@@ -14,7 +14,7 @@ var (
 	metricType   = regexp.MustCompile(`(?m)^# TYPE (\S+) (\S+)$`)
 	metricSample = regexp.MustCompile(`(?m)^([a-z_]+)(?:\{(.*)\})? \S+$`)
 	metricLabel  = regexp.MustCompile(`([a-z_]+)="((?:[^"\\]|\\.)*)"`)
-	metricName   = regexp.MustCompile(`"(atoll_(?:address|edge|gateway_ca|standby)_[a-z_]*[a-z])"`)
+	metricName   = regexp.MustCompile(`"(atoll_(?:address|advisories_ecosystem|clients|edge|gateway_ca|heal|issuer|redirects|standby)_[a-z_]*[a-z])"`)
 )
 
 // metricWords are the labels whose values are a few words that alerts are written with.
@@ -49,8 +49,8 @@ func offeredMetrics(t *testing.T, today offers, text string) {
 	}
 }
 
-// offeredMetricNames lists the metrics of edges, standbys, floating addresses and the registry's CA by their names in the source,
-// since the node of this test has none of those.
+// offeredMetricNames lists by their names in the source those metrics that the node of this test may lack, such as those of edges,
+// standbys and issuers.
 func offeredMetricNames(t *testing.T, today offers) {
 	t.Helper()
 	sources := os.DirFS("../../node")
