@@ -45,6 +45,7 @@ const AccountNameRule = "a name has 1 to 255 bytes, begins with a letter or digi
 func init() {
 	declareCommand((*commandTx).putAccount, commandKind{
 		action:       proto.ChangeAction_CHANGE_ACTION_ACCOUNT_CHANGED,
+		writes:       string(bucketAccounts),
 		subject:      func(c *proto.Command) string { return c.GetPutAccount().GetAccount().GetName() },
 		contentLevel: accountLevel,
 		precheck:     func(c *proto.Command) error { return checkAccount(c.GetPutAccount().GetAccount()) },
@@ -54,6 +55,7 @@ func init() {
 	})
 	declareCommand((*commandTx).deleteAccount, commandKind{
 		action:  proto.ChangeAction_CHANGE_ACTION_ACCOUNT_DELETED,
+		removes: string(bucketAccounts),
 		subject: func(c *proto.Command) string { return c.GetDeleteAccount().GetName() },
 	})
 }

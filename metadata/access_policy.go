@@ -23,6 +23,7 @@ func init() {
 	declareCommand((*commandTx).putPolicy, commandKind{
 		invalidatesEdges: true,
 		action:           proto.ChangeAction_CHANGE_ACTION_POLICY_CHANGED,
+		writes:           keyPolicy,
 		subject: func(c *proto.Command) string {
 			return fmt.Sprint("revision ", c.GetPutPolicy().GetPreviousRevision()+1)
 		},

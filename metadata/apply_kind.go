@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 
 	pb "google.golang.org/protobuf/proto"
@@ -22,6 +23,8 @@ type commandKind struct {
 	action  proto.ChangeAction
 	subject func(*proto.Command) string
 	record  func(*commandTx) error
+	// writes or removes names the kind of rule, by its bucket or key, of which the subject is one. A failback reads that off the trail.
+	writes, removes string
 	// details says for the trail what a command changes. It compares with the proposer's state: if that is not what the command
 	// expects, the command is refused, and its details with it.
 	details func(*Store, *proto.Command) ([]string, error)
@@ -75,6 +78,24 @@ func declareCommand[M pb.Message](apply func(*commandTx, M) error, kind commandK
 	if kind.subject != nil {
 		fieldLevels[actionName(kind.action)] = kind.level
 	}
+	if rule := cmp.Or(kind.writes, kind.removes); rule != "" {
+		ruleActions[kind.action] = ruleAction{kind: rule, removes: kind.removes != ""}
+	}
+}
+
+// ruleAction is what a change on the trail does to a kind of rule.
+type ruleAction struct {
+	kind    string
+	removes bool
+}
+
+// ruleActions has the changes that write and remove each kind of rule. It does not change after the package is initialized.
+var ruleActions = map[proto.ChangeAction]ruleAction{}
+
+// declareRuleActions is for a kind of rule whose commands choose their action themselves.
+func declareRuleActions(b bucket, writes, removes proto.ChangeAction) {
+	ruleActions[writes] = ruleAction{kind: string(b)}
+	ruleActions[removes] = ruleAction{kind: string(b), removes: true}
 }
 
 // actionName returns an action's key in fieldLevels; empty if the action is unknown.

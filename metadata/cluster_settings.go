@@ -26,6 +26,7 @@ func init() {
 	declareCommand((*commandTx).putSettings, commandKind{
 		atStandby: true,
 		action:    proto.ChangeAction_CHANGE_ACTION_SETTINGS_CHANGED,
+		writes:    keySettings,
 		subject: func(c *proto.Command) string {
 			return changedSettings(c.GetPutSettings().GetPrevious(), c.GetPutSettings().GetSettings())
 		},

@@ -60,12 +60,14 @@ func init() {
 	declareCommand((*commandTx).putEdgeGroup, commandKind{
 		level:    EdgesLevel,
 		action:   proto.ChangeAction_CHANGE_ACTION_EDGES_CHANGED,
+		writes:   string(edgeGroupTable.bucket),
 		subject:  func(c *proto.Command) string { return c.GetPutEdgeGroup().GetGroup().GetName() },
 		precheck: func(c *proto.Command) error { return checkEdgeGroup(c.GetPutEdgeGroup().GetGroup()) },
 	})
 	declareCommand((*commandTx).deleteEdgeGroup, commandKind{
 		level:   EdgesLevel,
 		action:  proto.ChangeAction_CHANGE_ACTION_EDGES_DELETED,
+		removes: string(edgeGroupTable.bucket),
 		subject: func(c *proto.Command) string { return c.GetDeleteEdgeGroup().GetName() },
 	})
 }

@@ -26,6 +26,8 @@ var bucketRulings = declareBucket("rulings", GatesLevel, &proto.Ruling{}, restor
 
 func init() {
 	declareDefinitions(DefinesRuling, (*Store).defineRulings)
+	declareRuleActions(bucketRulings, proto.ChangeAction_CHANGE_ACTION_BAN_ADDED, proto.ChangeAction_CHANGE_ACTION_BAN_REMOVED)
+	declareRuleActions(bucketRulings, proto.ChangeAction_CHANGE_ACTION_EXCEPTION_ADDED, proto.ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED)
 	declareCommand((*commandTx).putRuling, commandKind{
 		level:            GatesLevel,
 		invalidatesEdges: true,

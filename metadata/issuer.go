@@ -42,12 +42,14 @@ func init() {
 	declareCommand((*commandTx).putIssuer, commandKind{
 		level:    issuersLevel,
 		action:   proto.ChangeAction_CHANGE_ACTION_ISSUER_CHANGED,
+		writes:   string(issuerTable.bucket),
 		precheck: func(c *proto.Command) error { return checkIssuer(c.GetPutIssuer().GetIssuer()) },
 		subject:  func(c *proto.Command) string { return c.GetPutIssuer().GetIssuer().GetName() },
 	})
 	declareCommand((*commandTx).deleteIssuer, commandKind{
 		level:   issuersLevel,
 		action:  proto.ChangeAction_CHANGE_ACTION_ISSUER_DELETED,
+		removes: string(issuerTable.bucket),
 		subject: func(c *proto.Command) string { return c.GetDeleteIssuer().GetName() },
 	})
 }

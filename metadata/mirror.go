@@ -41,11 +41,13 @@ func init() {
 	declareCommand((*commandTx).putMirror, commandKind{
 		level:   mirrorsLevel,
 		action:  proto.ChangeAction_CHANGE_ACTION_MIRROR_CHANGED,
+		writes:  string(mirrorTable.bucket),
 		subject: func(c *proto.Command) string { return c.GetPutMirror().GetMirror().GetName() },
 	})
 	declareCommand((*commandTx).deleteMirror, commandKind{
 		level:   mirrorsLevel,
 		action:  proto.ChangeAction_CHANGE_ACTION_MIRROR_DELETED,
+		removes: string(mirrorTable.bucket),
 		subject: func(c *proto.Command) string { return c.GetDeleteMirror().GetName() },
 	})
 	declareCommand((*commandTx).advanceMirror, commandKind{level: mirrorsLevel})

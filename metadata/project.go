@@ -32,12 +32,14 @@ func init() {
 		level:            ProjectsLevel,
 		invalidatesEdges: true,
 		action:           proto.ChangeAction_CHANGE_ACTION_PROJECT_CHANGED,
+		writes:           string(bucketProjects),
 		subject:          func(c *proto.Command) string { return c.GetPutProject().GetProject().GetName() },
 		details:          (*Store).projectDetails,
 	})
 	declareCommand((*commandTx).deleteProject, commandKind{
 		level:   ProjectsLevel,
 		action:  proto.ChangeAction_CHANGE_ACTION_PROJECT_DELETED,
+		removes: string(bucketProjects),
 		subject: func(c *proto.Command) string { return c.GetDeleteProject().GetName() },
 	})
 }

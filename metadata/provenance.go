@@ -25,6 +25,7 @@ var bucketProvenance = declareBucket("provenance", provenanceLevel, &proto.Prove
 
 func init() {
 	declareDefinitions(DefinesProvenance, (*Store).defineProvenance)
+	declareFollowing(bucketProvenance, following[*proto.Provenance]{unsurveyed: notOnTrail})
 	declareCommand((*commandTx).putProvenance, commandKind{
 		level:    provenanceLevel,
 		precheck: func(c *proto.Command) error { return checkProvenance(c.GetPutProvenance()) },

@@ -40,6 +40,7 @@ func init() {
 		level:            SignersLevel,
 		invalidatesEdges: true,
 		action:           proto.ChangeAction_CHANGE_ACTION_SIGNER_CHANGED,
+		writes:           string(signerTable.bucket),
 		precheck:         func(c *proto.Command) error { return checkSigner(c.GetPutSigner().GetSigner()) },
 		subject:          func(c *proto.Command) string { return c.GetPutSigner().GetSigner().GetName() },
 	})
@@ -47,6 +48,7 @@ func init() {
 		level:            SignersLevel,
 		invalidatesEdges: true,
 		action:           proto.ChangeAction_CHANGE_ACTION_SIGNER_DELETED,
+		removes:          string(signerTable.bucket),
 		subject:          func(c *proto.Command) string { return c.GetDeleteSigner().GetName() },
 	})
 }

@@ -22,11 +22,14 @@ func init() {
 	})
 	declareFollowing(bucketDescriptions, following[*proto.Description]{
 		stage: stageRest, served: true, describe: needSameKey[*proto.Description](bucketRepositories), adopt: (*commandTx).adoptDescription,
+		unsurveyed: "it restricts nothing, and no image needs it",
 	})
 	declareFollowing(bucketDeletedDescriptions, following[*proto.Description]{stage: stageRest, drifts: true})
 	declareFollowing(bucketAccountUse, following[*proto.AccountUse]{stage: stageRest, drifts: true})
 	declareFollowing(bucketUsageDays, following[*proto.UsageDay]{stage: stageRest, drifts: true})
-	declareFollowing(keyAdvisories, following[*proto.Advisories]{stage: stageAdmissions, describe: view.describeAdvisories})
+	declareFollowing(keyAdvisories, following[*proto.Advisories]{
+		stage: stageAdmissions, describe: view.describeAdvisories, unsurveyed: "it is a copy of what a source has",
+	})
 	declareNotFollowed(bucketChanges) // The trail is appended in its order.
 }
 

@@ -18,6 +18,7 @@ func init() {
 	})
 	declareFollowing(bucketLinks, following[*proto.Link]{
 		stage: stageLinks, served: true, share: shareLink, describe: view.describeLink, adopt: (*commandTx).adoptLink,
+		unsurveyed: "a manifest stands for its blobs",
 	})
 	declareFollowing(bucketDeleted, following[*proto.DeletedManifest]{
 		stage: stageHistory, served: true, share: shareDeleted, describe: view.describeDeleted, adopt: (*commandTx).adoptDeleted,

@@ -38,6 +38,8 @@ type following[M pb.Message] struct {
 	served bool
 	// drifts marks records that a standby also changes by itself, so that a difference is no fault.
 	drifts bool
+	// unsurveyed says why a failback does not look for changes that the primary never got. Records that drift need no reason.
+	unsurveyed string
 	// share clears the fields that each site has for itself, and reports whether anything is left to follow.
 	share func(record M, site *proto.Site) bool
 	// describe adds what must be at the standby first.
@@ -56,7 +58,7 @@ type followedKind struct {
 var followings = map[string]*following[pb.Message]{}
 
 func declareFollowing[M pb.Message, N ~string](name N, typed following[M]) {
-	f := &following[pb.Message]{stage: typed.stage, served: typed.served, drifts: typed.drifts}
+	f := &following[pb.Message]{stage: typed.stage, served: typed.served, drifts: typed.drifts, unsurveyed: typed.unsurveyed}
 	if typed.share != nil {
 		f.share = func(record pb.Message, site *proto.Site) bool { return typed.share(record.(M), site) }
 	}
@@ -154,6 +156,18 @@ func FollowedKinds() (kinds []FollowedKind) {
 		kinds = append(kinds, FollowedKind{Name: k.name(), Rule: k.stage == stageRules, Served: k.served, Drifts: k.drifts})
 	}
 	return kinds
+}
+
+// SurveyedRules returns the names of the kinds that a failback compares besides images, sorted. These are all that standbys get,
+// unless their declaration says otherwise.
+func SurveyedRules() (names []string) {
+	for name, k := range followedKinds() {
+		if (recordName{bucket: name}).isRule() && !k.drifts && k.unsurveyed == "" {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // adoptionRank puts removals of content first, from the top down, then rules, and then new content from the bottom up.

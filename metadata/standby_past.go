@@ -10,35 +10,6 @@ import (
 
 // Records say in what two sites differ. Only the trail can say whether a site has deleted what it lacks.
 
-// ruleActions has the changes that write and remove each kind of rule.
-var ruleActions = map[proto.ChangeAction]struct {
-	kind    string
-	removes bool
-}{
-	proto.ChangeAction_CHANGE_ACTION_POLICY_CHANGED:    {"policy", false},
-	proto.ChangeAction_CHANGE_ACTION_SETTINGS_CHANGED:  {"settings", false},
-	proto.ChangeAction_CHANGE_ACTION_ACCOUNT_CHANGED:   {"accounts", false},
-	proto.ChangeAction_CHANGE_ACTION_ACCOUNT_DELETED:   {"accounts", true},
-	proto.ChangeAction_CHANGE_ACTION_PROJECT_CHANGED:   {"projects", false},
-	proto.ChangeAction_CHANGE_ACTION_PROJECT_DELETED:   {"projects", true},
-	proto.ChangeAction_CHANGE_ACTION_BAN_ADDED:         {"rulings", false},
-	proto.ChangeAction_CHANGE_ACTION_BAN_REMOVED:       {"rulings", true},
-	proto.ChangeAction_CHANGE_ACTION_EXCEPTION_ADDED:   {"rulings", false},
-	proto.ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED: {"rulings", true},
-	proto.ChangeAction_CHANGE_ACTION_SIGNER_CHANGED:    {"signers", false},
-	proto.ChangeAction_CHANGE_ACTION_SIGNER_DELETED:    {"signers", true},
-	proto.ChangeAction_CHANGE_ACTION_ISSUER_CHANGED:    {"issuers", false},
-	proto.ChangeAction_CHANGE_ACTION_ISSUER_DELETED:    {"issuers", true},
-	proto.ChangeAction_CHANGE_ACTION_UPSTREAM_CHANGED:  {"upstreams", false},
-	proto.ChangeAction_CHANGE_ACTION_UPSTREAM_DELETED:  {"upstreams", true},
-	proto.ChangeAction_CHANGE_ACTION_MIRROR_CHANGED:    {"mirrors", false},
-	proto.ChangeAction_CHANGE_ACTION_MIRROR_DELETED:    {"mirrors", true},
-	proto.ChangeAction_CHANGE_ACTION_WEBHOOK_CHANGED:   {"webhooks", false},
-	proto.ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED:   {"webhooks", true},
-	proto.ChangeAction_CHANGE_ACTION_EDGES_CHANGED:     {"edge-groups", false},
-	proto.ChangeAction_CHANGE_ACTION_EDGES_DELETED:     {"edge-groups", true},
-}
-
 // pastStep is a change on the trail that has written or removed one value of a record.
 type pastStep struct {
 	unixMS int64

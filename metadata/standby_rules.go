@@ -10,6 +10,12 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+// Reasons why a kind is unsurveyed.
+const (
+	notByPeople = "the cluster writes it by itself"
+	notOnTrail  = "the trail does not say which site has changed it"
+)
+
 // These rules need more than a copy of their record.
 func init() {
 	declareFollowing(bucketAccounts, following[*proto.Account]{adopt: (*commandTx).adoptAccount})
@@ -27,14 +33,16 @@ func init() {
 		hook.RetryIndex = 0
 		return true
 	}})
-	declareFollowing(bucketMirrorProgress, following[*proto.MirrorProgress]{share: func(progress *proto.MirrorProgress, _ *proto.Site) bool {
-		*progress = proto.MirrorProgress{Name: progress.GetName(), Id: progress.GetId(), Source: progress.GetSource()}
-		return true
-	}})
-	declareFollowing(keyDaysSince, following[pb.Message]{})
-	declareFollowing(keyCountingSince, following[pb.Message]{})
+	declareFollowing(bucketMirrorProgress, following[*proto.MirrorProgress]{share: shareMirrorProgress, unsurveyed: notByPeople})
+	declareFollowing(keyDaysSince, following[pb.Message]{unsurveyed: notByPeople})
+	declareFollowing(keyCountingSince, following[pb.Message]{unsurveyed: notByPeople})
 	declareNotFollowed(bucketWebhookProgress)
 	declareNotFollowed(keyOutages)
+}
+
+func shareMirrorProgress(progress *proto.MirrorProgress, _ *proto.Site) bool {
+	*progress = proto.MirrorProgress{Name: progress.GetName(), Id: progress.GetId(), Source: progress.GetSource()}
+	return true
 }
 
 func (c *commandTx) adoptAccount(account *proto.Account, from *proto.FollowedRecord) error {

@@ -36,7 +36,7 @@ func init() {
 	declareCommand((*commandTx).deleteStandbyToken, commandKind{level: StandbyLevel})
 	declareCommand((*commandTx).putStandbyReport, commandKind{level: StandbyLevel, atStandby: true})
 	// A token stays valid at whichever site is promoted.
-	declareFollowing(standbyTokenTable.bucket, following[*proto.StandbyToken]{})
+	declareFollowing(standbyTokenTable.bucket, following[*proto.StandbyToken]{unsurveyed: notOnTrail})
 }
 
 func (c *commandTx) putStandbyToken(command *proto.PutStandbyToken) error {

@@ -38,11 +38,13 @@ func init() {
 	declareCommand((*commandTx).putUpstream, commandKind{
 		level:   upstreamsLevel,
 		action:  proto.ChangeAction_CHANGE_ACTION_UPSTREAM_CHANGED,
+		writes:  string(upstreamTable.bucket),
 		subject: func(c *proto.Command) string { return c.GetPutUpstream().GetUpstream().GetName() },
 	})
 	declareCommand((*commandTx).deleteUpstream, commandKind{
 		level:   upstreamsLevel,
 		action:  proto.ChangeAction_CHANGE_ACTION_UPSTREAM_DELETED,
+		removes: string(upstreamTable.bucket),
 		subject: func(c *proto.Command) string { return c.GetDeleteUpstream().GetName() },
 	})
 }

@@ -33,12 +33,14 @@ func init() {
 	declareCommand((*commandTx).putWebhook, commandKind{
 		level:        webhooksLevel,
 		action:       proto.ChangeAction_CHANGE_ACTION_WEBHOOK_CHANGED,
+		writes:       string(webhookTable.bucket),
 		subject:      func(c *proto.Command) string { return c.GetPutWebhook().GetWebhook().GetName() },
 		contentLevel: webhookLevel,
 	})
 	declareCommand((*commandTx).deleteWebhook, commandKind{
 		level:   webhooksLevel,
 		action:  proto.ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED,
+		removes: string(webhookTable.bucket),
 		subject: func(c *proto.Command) string { return c.GetDeleteWebhook().GetName() },
 	})
 }

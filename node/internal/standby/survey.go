@@ -19,8 +19,12 @@ const (
 	kindRulings   = "rulings"
 )
 
-// ruleKinds are the rules whose changes are on the trail.
-var ruleKinds = []string{kindRulings, kindPolicy, kindProjects, "accounts", "issuers", "signers", "upstreams", "mirrors", "webhooks", "edge-groups", "settings"}
+// ruleKinds are the rules that a survey compares. Those that can hold back the rescue of an image come first.
+var ruleKinds = func() []string {
+	first := []string{kindRulings, kindPolicy, kindProjects}
+	isFirst := func(kind string) bool { return slices.Contains(first, kind) }
+	return slices.Concat(first, slices.DeleteFunc(metadata.SurveyedRules(), isFirst))
+}()
 
 // listedKinds is the order of lists, in which a tag stands for its image.
 var listedKinds = slices.Concat(ruleKinds, []string{kindTags, kindManifests})
