@@ -11,7 +11,7 @@ import (
 )
 
 // level2Policy adds what release 0.1.0 does not know to releasedPolicy.
-const level2Policy = releasedPolicy + `  - {repositories: ["**"], subjects: ["group:operators"], rights: [operate]}
+const level2Policy = `  - {repositories: ["**"], subjects: ["group:operators"], rights: [operate]}
   - {repositories: ["hub.example/**", "west/**"], subjects: ["robot:ci"], rights: [pull]}
 retention:
   - {repositories: ["team/shop"], keep: {newest: 10, pushed-within: 14d, pulled-within: 30d, tags: [latest]}, untagged-after: 7d}
@@ -45,7 +45,7 @@ type level2Content struct {
 func (c *releasedCluster) fillLevel2(level1 *releasedContent) *level2Content {
 	c.t.Helper()
 	content := &level2Content{ci: level1.secret}
-	level1.policy = level2Policy
+	level1.policy += level2Policy
 	c.operate("policy", "set", fileWith(c.t, level1.policy))
 	content.fillAccounts(c)
 	content.hooks = c.addHooks()

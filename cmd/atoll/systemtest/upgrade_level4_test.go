@@ -4,8 +4,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-
-	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 )
 
 // fillLevel4 stores what release 0.4.0 can store, and 0.3.0 can't: an exception for a package, a group of edges with an earlier key,
@@ -34,8 +32,8 @@ func (c *releasedCluster) wantShown(words, line string) {
 	}
 }
 
-// A standby of the last release follows a primary until that one's upgrade is final, and again after its own. Another one begins to
-// follow only then, and takes over in a planned switch.
+// A standby of the last release goes on following a primary whose upgrade is final. Another one begins to follow only then,
+// and takes over in a planned switch.
 func TestStandbyOfTheLastRelease(t *testing.T) {
 	besideOthers(t)
 	released, present := lastRelease.program(t), program(t, "atoll")
@@ -52,20 +50,11 @@ func TestStandbyOfTheLastRelease(t *testing.T) {
 	primary.waitLevel(newestLevel)
 	must(t, primary.client("ci", secret).pushImage(releasedRepository, "after", after))
 	primary.operate("gate", "ban", releasedRepository+":before", "--reason=it has a key")
-	proctest.Eventually(t, proctest.ReadyTimeout, "the old standby says why it has stopped", func() bool {
-		status, _ := tryCommand(t, released, "status", "--data="+early.nodes[0].data) // It is degraded.
-		return strings.Contains(status, "upgrade the standby")
-	})
-	early.stop(early.nodes...)
-	early.start(early.nodes[0], present)
-	early.waitReady(early.nodes...)
-	early.operate("upgrade", "finish")
-	early.waitWell()
-	late := primary.startStandby(present, "late")
+	late := primary.startStandby(released, "late")
 
 	for _, standby := range []*releasedCluster{early, late} {
 		standby.awaitPrimary()
-		standby.waitLevel(newestLevel)
+		standby.waitLevel(lastRelease.level)
 		client := standby.client("ci", secret)
 		must(t, client.pullImage(releasedRepository, "after", after))
 		if err := client.pullImage(releasedRepository, "before", before); statusOf(err) != http.StatusForbidden {

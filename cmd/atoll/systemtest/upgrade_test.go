@@ -52,6 +52,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 	content.level2.checkUpgraded(c)
 	content.level3.check(c)
 	c.checkLevel4()
+	c.checkLevel5()
 	c.checkEdges(content, edge, c.startEdge(released, content.level3.edgeToken, "late"))
 
 	last := c.nodes[len(c.nodes)-1]
@@ -71,7 +72,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 // edge of the release works, and a backup of it goes into a new cluster.
 func TestUpgradeAllAtOnce(t *testing.T) {
 	besideOthers(t)
-	for _, r := range []*release{firstRelease, secondRelease, thirdRelease, lastRelease} {
+	for _, r := range []*release{firstRelease, secondRelease, thirdRelease, fourthRelease, lastRelease} {
 		t.Run(r.version, func(t *testing.T) {
 			t.Parallel()
 			upgradeAllAtOnce(t, r)
@@ -122,6 +123,11 @@ func upgradeAllAtOnce(t *testing.T, r *release) {
 		c.checkLevel4()
 		c.wantShown("second", "keys list") // Backups leave out the standby's token.
 		restored.checkLevel4()
+	}
+	if r.level >= 5 {
+		c.checkLevel5()
+		c.wantShown("maintenance", "status --history") // Backups leave out the timeline.
+		restored.checkLevel5()
 	}
 }
 
