@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 )
@@ -65,8 +66,8 @@ func TestRandomFaults(t *testing.T) {
 		run(*faultSeed)
 		return
 	}
-	for i := range *faultSeeds {
-		run(i + 1)
+	for _, seed := range needtest.Seeds(t, 1, *faultSeeds) {
+		run(seed)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -19,7 +20,7 @@ var usageSeeds = flag.Uint64("usage-seeds", 3, "how many random histories TestUs
 // the same log in one batch must come to the same state.
 func TestUsageIsExact(t *testing.T) {
 	t.Parallel()
-	for seed := range *usageSeeds {
+	for _, seed := range needtest.Seeds(t, 0, *usageSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			k, random := openKeeper(t, OldestLevel), rand.New(rand.NewPCG(seed, 1))
 			other, log := openMachine(t, copyState(t, k.machine, nil)), &keptLog{localLog: k.local}
@@ -46,7 +47,7 @@ func TestUsageIsExact(t *testing.T) {
 					accepted++
 				}
 			}
-			if accepted < 60 {
+			if seed < *usageSeeds && accepted < 60 {
 				t.Errorf("only %d steps were accepted, which leaves little to count", accepted)
 			}
 			_, err := other.Apply(log.entries)

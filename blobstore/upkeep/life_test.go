@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node/alloctest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -30,7 +31,7 @@ func TestClusterLivesForYears(t *testing.T) {
 		t.Skip("it has one goroutine, and would take minutes: the quick tests run it without the race detector")
 	}
 	seen := map[string]int{}
-	for seed := range *lifeSeeds {
+	for _, seed := range needtest.Seeds(t, 0, *lifeSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { live(t, seed, seen) })
 	}
 	t.Log(seen)

@@ -260,7 +260,7 @@ func (w *gateWalk) observe() {
 func TestGatesNeverSurprise(t *testing.T) {
 	needtest.Slow(t, "starts several clusters")
 	t.Parallel()
-	for seed := *gateSeed; seed < *gateSeed+*gateSeeds; seed++ {
+	for _, seed := range needtest.Seeds(t, *gateSeed, *gateSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Logf("repeat this with -gate-seed=%d -gate-seeds=1", seed)
 			s, _ := startReadingSite(t, 1)

@@ -206,7 +206,7 @@ func (k *keeping) check(after string) {
 func TestNothingGoesThatShouldStay(t *testing.T) {
 	needtest.Slow(t, "starts several clusters")
 	t.Parallel()
-	for seed := range *keepingSeeds {
+	for _, seed := range needtest.Seeds(t, 0, *keepingSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			k := &keeping{site: startSite(t, 1), Rand: rand.New(rand.NewPCG(seed, 0)), source: registrytest.New(t, registrytest.Options{}), images: map[string]*modelImage{}}
 			k.taken = map[string]bool{}
@@ -225,7 +225,7 @@ func TestNothingGoesThatShouldStay(t *testing.T) {
 				k.taken[name] = true
 				k.check(fmt.Sprintf("step %d, %s", i, name))
 			}
-			if k.applyRules(); k.gone == 0 {
+			if k.applyRules(); seed < *keepingSeeds && k.gone == 0 {
 				t.Error("the rules have taken nothing, so the test shows nothing")
 			}
 			k.check("the last rules")

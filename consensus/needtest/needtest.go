@@ -1,5 +1,5 @@
 // Package needtest decides which tests run. Plain "go test" runs those that are quick and need only Go.
-// With TESTS=all, which .ci/test sets, the others run too.
+// With TESTS=all, which .ci/test sets, the others run too. TESTS_SEED gives random tests more seeds.
 package needtest
 
 import (
@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -69,4 +70,27 @@ func listSkipped(test, reason string) error {
 	firstLine, _, _ := strings.Cut(reason, "\n")
 	_, err = fmt.Fprintf(list, "%s: %s\n", test, firstLine)
 	return errors.Join(err, list.Close())
+}
+
+// seedsApart keeps the seeds of one day from those of the next.
+const seedsApart = 10_000
+
+// Seeds returns the seeds of a test that draws its steps: so many fixed ones from first on. If TESTS_SEED has a number, which .ci/full
+// takes from the date, as many others follow. Only the fixed ones are known to draw the interesting steps.
+func Seeds(t testing.TB, first, count uint64) (seeds []uint64) {
+	t.Helper()
+	starts := []uint64{first}
+	if text := os.Getenv("TESTS_SEED"); text != "" {
+		number, err := strconv.ParseUint(text, 10, 32)
+		if err != nil {
+			t.Fatalf("TESTS_SEED must be a number like 20270101: %v", err)
+		}
+		starts = append(starts, number*seedsApart)
+	}
+	for _, start := range starts {
+		for i := range count {
+			seeds = append(seeds, start+i)
+		}
+	}
+	return seeds
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync"
 	"testing"
 )
@@ -45,6 +46,20 @@ func TestWhichTestsRun(t *testing.T) {
 		listed, _ := os.ReadFile(list) // An empty list has no file.
 		if test.outcome != c.outcome || string(listed) != c.listed {
 			t.Errorf("%+v: the test %s, and the list has %q", c, test.outcome, listed)
+		}
+	}
+}
+
+func TestSeeds(t *testing.T) {
+	for value, want := range map[string][]uint64{"": {1, 2}, "20270101": {1, 2, 202701010000, 202701010001}, "today": nil} {
+		t.Setenv("TESTS_SEED", value)
+		test := &observedTest{TB: t}
+		var seeds []uint64
+		var running sync.WaitGroup
+		running.Go(func() { seeds = Seeds(test, 1, 2) })
+		running.Wait()
+		if !slices.Equal(seeds, want) || (test.outcome == "failed") != (want == nil) {
+			t.Errorf("with %q, the seeds are %v, and the outcome is %q", value, seeds, test.outcome)
 		}
 	}
 }

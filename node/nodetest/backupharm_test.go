@@ -82,7 +82,7 @@ func TestHarmedBackups(t *testing.T) {
 	keyFiles := []string{"", filepath.Join(t.TempDir(), "key")}
 	mustSucceed(t, backup.NewKey(keyFiles[1]))
 	refusals := refusalsOf(server)
-	for seed := range *harmSeeds {
+	for _, seed := range needtest.Seeds(t, 0, *harmSeeds) {
 		t.Run(fmt.Sprint("folder/", seed), func(t *testing.T) {
 			to := backup.Location{Path: t.TempDir(), KeyFile: keyFiles[seed%2]}
 			restoreHarmed(t, c, to, to.Path, seed, refuseInFolder)

@@ -12,6 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -66,7 +67,7 @@ func TestDisastersLoseAndReviveNothing(t *testing.T) {
 	for _, step := range disasterSteps {
 		deck = append(deck, slices.Repeat([]disasterStep{step}, step.weight)...)
 	}
-	for seed := range *seeds {
+	for _, seed := range needtest.Seeds(t, 0, *seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			run(t, func(w *world) {
 				d := newDisasters(w, seed)

@@ -12,6 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -131,7 +132,7 @@ func TestPullsCountAtThePrimary(t *testing.T) {
 }
 
 func TestRandomHistories(t *testing.T) {
-	for seed := range *seeds {
+	for _, seed := range needtest.Seeds(t, 0, *seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			run(t, func(w *world) {
 				random := rand.New(rand.NewPCG(seed, 0))
