@@ -1,4 +1,5 @@
 # Every change runs .ci/run. Each job of .ci/full runs every night, and each job of .ci/slow once a week, all side by side.
+# release.yml calls this workflow before it publishes.
 name: CI
 
 on:
@@ -14,6 +15,11 @@ on:
         description: The script whose jobs run
         type: choice
         options: [full, slow]
+  workflow_call:
+    inputs:
+      script:
+        type: string
+        required: true
 
 permissions:
   contents: read
@@ -66,6 +72,8 @@ jobs:
             /usr/local/bin/oras
             /usr/local/bin/cosign
             /usr/local/bin/notation
+            /usr/local/bin/buildkitd
+            /usr/local/bin/buildctl
           key: tools-${{ hashFiles('.ci/install') }}
       # A cache can't be updated, so each week begins a new one from the last. Slow jobs would crowd the others out of the store.
       - id: week
@@ -81,6 +89,16 @@ jobs:
           restore-keys: |
             go-${{ matrix.command }}-
             go-run-
+      # With cgroups v2, a group that has processes can't pass on its controllers, so the container's own move into a leaf.
+      - name: Let tests and Docker limit memory
+        working-directory: /sys/fs/cgroup
+        run: |
+          [ -f cgroup.controllers ] || exit 0
+          mkdir init
+          for pid in $(cat cgroup.procs); do
+            echo "$pid" > init/cgroup.procs || [ ! -d "/proc/$pid" ]
+          done
+          sed -E 's/[a-z_]+/+&/g' cgroup.controllers > cgroup.subtree_control
       - name: Start Docker
         run: |
           git config --global --add safe.directory '*'

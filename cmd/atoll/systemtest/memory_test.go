@@ -36,24 +36,27 @@ func (c *devCluster) heapLimit(operations string) (bytes float64) {
 }
 
 // cappingWrapper returns a command that runs its arguments under a memory limit, without swap. With cgroups of version 1, it makes one
-// below that of the test. With version 2, only their manager can make one.
+// below that of the test. With version 2, a cgroup that has processes can't limit others below it, so the new one is at the top.
 func (c *devCluster) cappingWrapper(bytes int) []string {
-	own, _ := os.ReadFile("/proc/self/cgroup") // Without it, systemd is missing too.
-	_, parent, isVersion1 := strings.Cut(string(own), ":memory:")
-	if !isVersion1 {
-		needtest.Programs(c.t, "systemd-run")
-		return []string{"systemd-run", "--scope", "--quiet", "--property=MemorySwapMax=0", "--property=MemoryMax=" + strconv.Itoa(bytes)}
+	own, err := os.ReadFile("/proc/self/cgroup")
+	must(c.t, err)
+	parent, limit, swap := "/sys/fs/cgroup", "memory.max", "memory.swap.max"
+	if _, path, isVersion1 := strings.Cut(string(own), ":memory:"); isVersion1 {
+		path, _, _ = strings.Cut(path, "\n")
+		parent, limit, swap = filepath.Join(parent, "memory", path), "memory.limit_in_bytes", "memory.swappiness"
 	}
-	parent, _, _ = strings.Cut(parent, "\n")
-	group, err := os.MkdirTemp(filepath.Join("/sys/fs/cgroup/memory", parent), "atoll-test-")
+	group, err := os.MkdirTemp(parent, "atoll-test-")
 	if err != nil {
 		needtest.Missing(c.t, "a cgroup: "+err.Error())
 	}
 	c.t.Cleanup(func() {
 		proctest.Eventually(c.t, proctest.ReadyTimeout, "the cgroup is empty", func() bool { return os.Remove(group) == nil })
 	})
-	writeText(c.t, filepath.Join(group, "memory.limit_in_bytes"), strconv.Itoa(bytes))
-	writeText(c.t, filepath.Join(group, "memory.swappiness"), "0")
+	if _, err := os.Stat(filepath.Join(group, limit)); err != nil {
+		needtest.Missing(c.t, "cgroups can't limit memory: in a container, prepare them as .github/workflows/ci.yml does")
+	}
+	writeText(c.t, filepath.Join(group, limit), strconv.Itoa(bytes))
+	writeText(c.t, filepath.Join(group, swap), "0")
 	return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group}
 }
 
