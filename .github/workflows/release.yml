@@ -1,4 +1,4 @@
-# A tag like v1.2.0 publishes a release. All that happens is in cmd/release; docs/install.md describes it.
+# A tag like v1.2.0 publishes a release, once all tests have passed. cmd/release does that; docs/contributing/releasing.md describes it.
 # Signatures name this file, so users' commands for verifying break if it is renamed.
 name: Release
 
@@ -11,7 +11,15 @@ permissions: {}
 concurrency: release-${{ github.ref }}
 
 jobs:
+  tests:
+    uses: ./.github/workflows/ci.yml
+    with:
+      script: full
+    permissions:
+      contents: read
+
   release:
+    needs: tests
     runs-on: ubuntu-latest
     timeout-minutes: 90
     permissions:
