@@ -59,17 +59,18 @@ run_jobs() {
 	finish
 }
 
-# protoc's own version stands in the generated files and may differ.
+# Generating changes nothing in the folder, committed or not. protoc's own version stands in the generated files and may differ.
 generated() {
-	go generate ./proto || return 1
-	local changed
-	changed=$(git diff -I '^// .*protoc ' -- proto)
-	[ -z "$changed" ] || { printf '%s\n' "$changed"; return 1; }
+	local before code=0
+	before=$(mktemp -d) || return 1
+	cp -R proto "$before" && go generate ./proto && diff -ru -I '^// .*protoc ' "$before/proto" proto || code=1
+	rm -rf "$before"
+	return $code
 }
 
 formatted() {
 	local files
-	files=$(git ls-files '*.go' | grep -v '\.pb\.go$' | xargs gofmt -l) || return 1
+	files=$(git ls-files --cached --others --exclude-standard '*.go' | grep -v '\.pb\.go$' | xargs gofmt -l) || return 1
 	[ -z "$files" ] || { printf 'not formatted:\n%s\n' "$files"; return 1; }
 }
 
@@ -82,5 +83,5 @@ sources() {
 
 # A mix of faults, while a cluster of the last release is upgraded.
 faults() {
-	go run ./jepsen --nemesis mix --two --time 60s --seed 1
+	go run ./jepsen --nemesis mix --two --time 60s --seed "${TESTS_SEED:-1}"
 }
