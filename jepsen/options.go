@@ -75,8 +75,8 @@ func parse(command string, args []string) (*options, error) {
 	flags.StringVar(&o.previous, "previous", mutant.LastRelease, "commit of the release that forms the cluster if mixed-versions is among the nemeses; none for no upgrade")
 	flags.StringVar(&o.mutant, "mutant", "", "test this tree with a known bug; for the command mutants, only these, separated by commas")
 	flags.BoolVar(&o.two, "two", false, "inject two faults of different kinds at a time")
-	flags.BoolVar(&o.floating, "floating", false, "give clients only floating addresses; implies --previous none")
-	flags.BoolVar(&o.filled, "filled", false, "fill 60 % of the disks with images first, and allow no lack of space; implies --previous none")
+	flags.BoolVar(&o.floating, "floating", false, "give clients only floating addresses")
+	flags.BoolVar(&o.filled, "filled", false, "fill 60 % of the disks with images first, and allow no lack of space")
 	flags.BoolVar(&o.loopback, "loopback", false, "run plain processes on 127.77.0.0/24, which needs no root, but has no faults of networks and disks")
 	flags.BoolVar(&o.keep, "keep", false, "keep the nodes' data even if no anomaly was found")
 	if err := flags.Parse(args); err != nil {
@@ -135,17 +135,11 @@ func (o *options) complete() error {
 	if o.floating && o.loopback {
 		return errors.New("--floating needs network namespaces: run it as root, without --loopback")
 	}
-	if o.floating {
-		o.previous = none // Releases before 0.4.0 have no floating addresses.
-	}
 	if o.filled && o.loopback {
 		return errors.New("--filled needs disks of its own: run it as root, without --loopback")
 	}
 	if o.filled && slices.Contains(strings.Split(o.nemesis, ","), fullDisk) {
 		return errors.New("--filled allows no lack of space, which the nemesis full-disk causes: leave one of them out")
-	}
-	if o.filled {
-		o.previous = none // The repair of 0.4.0 fills the disks.
 	}
 	var err error
 	if o.out, err = filepath.Abs(o.out); err != nil {

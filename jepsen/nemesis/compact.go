@@ -3,7 +3,6 @@ package nemesis
 import (
 	"context"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,7 +19,7 @@ const (
 
 // compact has all nodes compact their state twice, and kills one of them during the second time.
 func compact(ctx context.Context, f *Field) error {
-	able := slices.DeleteFunc(f.dataNodes(len(f.Cluster.Members())), func(n *cluster.Node) bool { return n.Program() == f.Previous })
+	able := f.dataNodes(len(f.Cluster.Members()))
 	if len(able) == 0 {
 		return nil
 	}
@@ -54,7 +53,7 @@ func compact(ctx context.Context, f *Field) error {
 	return restart()
 }
 
-// compactThrough runs the command, which fails if any node is away or runs the previous release.
+// compactThrough runs the command, which fails if any node is away.
 func (t *fault) compactThrough(ctx context.Context, n *cluster.Node) {
 	out, err := n.Command(context.WithoutCancel(ctx), "gc", "--compact")
 	if err != nil {

@@ -181,7 +181,7 @@ func Run(ctx context.Context, f *Field, nemeses []Nemesis, two bool, length time
 	if mixed >= 0 {
 		early := slices.DeleteFunc(slices.Clone(nemeses), func(n Nemesis) bool { return n.upgraded })
 		for i := range early {
-			early[i].timed = false // Releases before 0.4.0 promise no time, and long faults would crowd out the others.
+			early[i].timed = false // Long faults would crowd out the others.
 		}
 		if err := f.runMixed(ctx, nemeses[mixed], early, two, length/2); err != nil || ctx.Err() != nil {
 			return err
