@@ -85,3 +85,19 @@ sources() {
 faults() {
 	go run ./jepsen --nemesis mix --two --time 60s --seed "${TESTS_SEED:-1}"
 }
+
+# by_layer WHO: reads a profile, which has a line "FILE:BLOCK STATEMENTS COUNT" for each test program that links the block.
+by_layer() {
+	printf '\n== statements that %s, without generated code\n' "$1"
+	awk -v module="$(go list -m)/" '
+		NR == 1 || $1 ~ /\.pb\.go:/ { next }
+		{ statements[$1] = $2; runs[$1] += $3 }
+		END {
+			for (block in statements) {
+				split(substr(block, length(module) + 1), path, "/")
+				all[path[1]] += statements[block]
+				if (runs[block]) covered[path[1]] += statements[block]
+			}
+			for (layer in all) printf "%-10s %5.1f %% of %d\n", layer, 100 * covered[layer] / all[layer], all[layer]
+		}' | sort
+}

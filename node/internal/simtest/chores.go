@@ -1,0 +1,156 @@
+package simtest
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/addresses"
+	"github.com/atollregistry/atoll/gateway/api/configfile"
+	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/api/entries"
+	"github.com/atollregistry/atoll/gateway/api/gates"
+	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/gateway/api/projects"
+	"github.com/atollregistry/atoll/gateway/api/signers"
+	"github.com/atollregistry/atoll/gateway/api/uploads"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
+	"github.com/atollregistry/atoll/gateway/signtest"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
+)
+
+// A chore is a call that the ledger need not follow, since it must change nothing that the ledger has. All invariants still apply.
+// An operator who is restoring a site does none.
+func chore[In, Out any](weight int, op api.Op[In, Out], draw func(*step) In) kind {
+	return kind{name: op.ID, weight: weight, routes: []string{op.ID}, take: func(s *step) {
+		in := draw(s)
+		if s.primary.restore == nil {
+			c := s.operator(s.primary)
+			s.tell("%s %s: %s", op.Request(in).Target(), c, told(request(s, c, op, in)()))
+		}
+	}}
+}
+
+// always is for a chore that has nothing to draw.
+func always[In any](in In) func(*step) In { return func(*step) In { return in } }
+
+var nothing = always(api.None{})
+
+var upkeepKinds = []kind{
+	chore(3, operator.ScrubOp, nothing),
+	chore(2, operator.CompactOp, nothing),
+	chore(1, operator.MeasureLinksOp, nothing),
+	chore(1, operator.RotateAuthorityOp, nothing),
+	chore(1, operator.RotateKeysOp, nothing),
+	chore(1, operator.HoldUpgradeOp, nothing),
+	chore(1, operator.ResumeUpgradeOp, nothing),
+	chore(1, operator.FinishUpgradeOp, nothing),
+	chore(2, operator.CollectOp, func(s *step) operator.CollectInput { return operator.CollectInput{DryRun: s.chance(30)} }),
+	chore(3, operator.CollectNowOp, func(s *step) operator.CollectNowInput {
+		return operator.CollectNowInput{Spare: oneOf(s.dice, "0s", "1m"), DryRun: s.chance(20)}
+	}),
+	chore(2, operator.RunRetentionOp, func(s *step) operator.RunRetentionInput { return operator.RunRetentionInput{Forever: s.chance(50)} }),
+	chore(3, operator.ChangeRepairOp, func(s *step) operator.ChangeRepairInput {
+		return operator.ChangeRepairInput{BytesPerSecond: oneOf(s.dice, "auto", "1048576"), RebalancePaused: strconv.FormatBool(s.chance(30))}
+	}),
+	chore(2, operator.SetSettingOp, func(s *step) operator.SetSettingInput {
+		return oneOf(s.dice, []operator.SetSettingInput{
+			{Name: "redundancy", Value: "node"}, {Name: "redundancy", Value: "zone"}, {Name: "retention.history", Value: "1m"}, {Name: "retention.history", Value: "soon"},
+		}...)
+	}),
+	chore(1, operator.UnsetSettingOp, func(s *step) operator.OfSetting {
+		return operator.OfSetting{Name: oneOf(s.dice, "redundancy", "retention.history")}
+	}),
+	chore(1, uploads.CancelUploads, func(s *step) uploads.CancelInput {
+		return uploads.CancelInput{Repository: oneOf(s.dice, repositories...), Idle: "1s"}
+	}),
+	{name: "verify", weight: 2, take: (*step).verify, routes: []string{operator.VerifyOp.ID, operator.EndTaskOp.ID}},
+	{name: "revoke a join token", weight: 1, take: (*step).revokeJoinToken, routes: []string{operator.RevokeJoinTokenOp.ID}},
+}
+
+// scratchProject has no images, and the ledger does not follow it.
+const scratchProject = "green"
+
+var settingKinds = []kind{
+	chore(2, access.SetPolicy, func(s *step) api.Body[access.NewPolicy] {
+		extra := fmt.Sprintf("quotas:\n  - {repositories: [%q], bytes: %dMiB}\n", oneOf(s.dice, "red/**", "blue/**"), 4+s.IntN(60))
+		return api.WithBody(access.NewPolicy{Text: sitePolicy + oneOf(s.dice, "", extra, "rules: wrong"), DryRun: s.chance(30)})
+	}),
+	chore(2, configfile.ApplyConfiguration, func(s *step) api.Body[configfile.ApplyRequest] {
+		text := fmt.Sprintf("projects:\n  %s:\n    visibility: %s\n", scratchProject, oneOf(s.dice, "private", "internal", "secret"))
+		return api.WithBody(configfile.ApplyRequest{Files: []configfile.ConfigSource{{Name: "site.yaml", Text: text}}, DryRun: s.chance(30)})
+	}),
+	chore(2, projects.AddProject, func(s *step) projects.AddProjectInput {
+		return projects.AddProjectInput{Trial: projects.Trial{DryRun: s.chance(30)}, Body: projects.NewProject{Name: scratchProject}}
+	}),
+	chore(2, projects.RemoveProject, func(s *step) projects.RemoveProjectInput {
+		return projects.RemoveProjectInput{Name: scratchProject, Trial: projects.Trial{DryRun: s.chance(30)}}
+	}),
+	chore(1, projects.PreviewTags, always(projects.PreviewTagsInput{Name: "red", Body: projects.DraftRules{Rules: "retention: [{keep: {newest: 1}}]"}})),
+	chore(1, contents.DescribeRepository, func(s *step) contents.DescribeRepositoryInput {
+		return contents.DescribeRepositoryInput{Repository: oneOf(s.dice, repositories...), Body: contents.DescriptionChange{Readme: new(s.name("# Text "))}}
+	}),
+	chore(1, gates.AddException, always(api.WithBody(gates.NewRuling{Repositories: "red/**", Reason: "it lifts no ban", TTLSeconds: 120}))),
+	chore(2, signers.AddSigner, func(*step) api.Body[signers.NewSigner] {
+		return api.WithBody(signers.NewSigner{Name: "release", SignerSettings: signers.SignerSettings{Key: signtest.NewKey().PEM}})
+	}),
+	chore(1, signers.ChangeSigner, func(s *step) signers.ChangeSignerInput {
+		return signers.ChangeSignerInput{Name: "release", Body: signers.SignerSettings{Key: signtest.NewKey().PEM, DryRun: s.chance(30)}}
+	}),
+	chore(1, signers.RemoveSigner, always(signers.NamedSigner{Name: "release"})),
+	{name: "log in and out", weight: 1, take: (*step).logInAndOut, routes: []string{access.BeginSession.ID, access.EndSession.ID}},
+}
+
+// undrawn has the routes that change something and that no step calls, each with the reason.
+var undrawn = map[string]string{
+	addresses.AddAddresses.ID:           "floating addresses need a kernel's interfaces, and jepsen has those",
+	addresses.RemoveAddress.ID:          "the same",
+	entries.RefuseEntry.ID:              "it needs a halted node, which is a violation here",
+	operator.ContinueOp.ID:              "it gives up the writes of a voter that is gone for good, and all voters return here",
+	access.AbandonRestore.ID:            "it gives up any part of a backup, so that nothing is left to judge",
+	operator.ReplaceRegistryCAOp.ID:     "the registry's certificate comes from files here",
+	operator.LoadAdvisoriesOp.ID:        "advisories need the lists of packages, which a child process reads on the real clock",
+	vulnerabilities.UnloadAdvisories.ID: "the same",
+	packages.RetryLayers.ID:             "the same",
+	access.EndLogins.ID:                 "it is for users of a directory or of single sign-on, whose servers run on the real clock",
+	access.CheckToken.ID:                "it changes nothing, and is a POST only to keep a token out of the URL",
+}
+
+func (s *step) verify() {
+	c := s.operator(s.primary)
+	task, err := call(s.world, c, operator.VerifyOp, operator.VerifyInput{Rate: oneOf[uint64](s.dice, 0, 1<<20)})
+	if err == nil {
+		s.sleep(s.between(0, 5*time.Second))
+		err = request(s, c, operator.EndTaskOp, operator.OfTask{ID: task.ID})()
+	}
+	s.tell("%s: %s", c, told(err))
+}
+
+func (s *step) revokeJoinToken() {
+	c := s.operator(s.primary)
+	token, err := call(s.world, c, operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "1h", Uses: "1"})
+	if err == nil {
+		err = request(s, c, operator.RevokeJoinTokenOp, operator.RevokeJoinTokenInput{ID: token.ID})()
+	}
+	s.tell("%s: %s", c, told(err))
+}
+
+func (s *step) logInAndOut() {
+	a := oneOf(s.dice, those(s.accounts, func(a *account) bool { return a.kind == access.KindUser })...)
+	if a == nil {
+		return
+	}
+	c := caller{s.node(s.primary), a.password()}
+	v := s.viewOf(s.primary)
+	err := request(s, c, access.BeginSession, api.WithBody(access.BeginSessionRequest{Client: "laptop"}))()
+	if err == nil {
+		v.judgeRight(c.login, v.isValid(c.login), a.name+" has logged in")
+	}
+	sessions, _ := call(s.world, c, access.ListSessions, api.None{}) // After a failure there are none to end.
+	for _, session := range *sessions {
+		err = request(s, c, access.EndSession, access.EndSessionInput{ID: session.ID})()
+	}
+	s.tell("%s: %s", c, told(err))
+}

@@ -1,0 +1,235 @@
+package simtest
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/configfile"
+	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// settleTime is how long after the last fault a site may need to say ok, with an operator who runs its remedies.
+	settleTime = 8 * time.Minute
+	// patience is how long a closing check may fail at a site that says ok.
+	patience = time.Minute
+)
+
+// close ends all faults, has the operator do what the status says, and checks everything.
+func (s *step) close() {
+	s.say("the faults end")
+	s.closing = true
+	if !s.await(settleTime, func() bool { return s.tasks == 0 }) {
+		s.violate(okMeansServed, "%d steps do not end after the last fault", s.tasks)
+	}
+	unsettled := s.persist(settleTime, s.settleSites)
+	overwhelmed := slices.ContainsFunc(s.sites(), func(at *site) bool { return at.overwhelmed })
+	if unsettled != nil && !overwhelmed {
+		s.violate(okMeansServed, "%s after the last fault, and after all remedies that the status names: %v", settleTime, unsettled)
+	}
+	s.say("the closing checks begin: %s", told(unsettled))
+	for _, at := range those(s.sites(), func(at *site) bool { return !at.open }) {
+		s.checkImages(at)
+		s.checkLogins(at)
+	}
+	s.checkNothingReturns()
+	if unsettled != nil {
+		s.checkLossIsNamed(unsettled)
+		return
+	}
+	s.insist(copiesAreEqual, patience, s.compareDumps)
+	for _, at := range s.sites() {
+		s.insist(nodesAgree, patience, func() error { return s.compareHashes(at) })
+	}
+	s.checkOrphans()
+}
+
+// insist repeats a check until it passes, for a time.
+func (s *step) insist(holds invariant, limit time.Duration, check func() error) {
+	if err := s.persist(limit, check); err != nil {
+		s.violate(holds, "%v (tried for %s)", err, limit)
+	}
+}
+
+// settleSites does what operators would, and says what is still wrong.
+func (s *step) settleSites() error {
+	marked := s.now()
+	var errs []error
+	for _, at := range s.sites() {
+		s.followAdvice(at)
+		s.noteRemovals(at)
+		if at.restore != nil { // It may have been cut off before the site knew of it.
+			errs = append(errs, s.resumeRestore(s.node(at)))
+		}
+		errs = append(errs, s.checkOK(at))
+	}
+	if s.standby != nil && !s.pair.follows {
+		errs = append(errs, s.comeBack(nil))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	if s.standby != nil && !s.await(10*time.Second, func() bool { return s.standby.has > marked }) {
+		return errors.New("the standby has not caught up")
+	}
+	return nil
+}
+
+// noteRemovals retires the machines whose removal has happened without an answer, and fills the site up to three.
+func (s *step) noteRemovals(at *site) {
+	status, err := s.status(s.node(at))
+	if err != nil || status.Works == nil || !status.Works.Quorum {
+		return
+	}
+	for _, m := range at.machines {
+		if m.mayBeRemoved && !slices.ContainsFunc(status.Nodes, func(n operator.NodeStatus) bool { return n.ID == m.name }) {
+			m.retire()
+		}
+	}
+	if len(at.machines) == 2 {
+		s.tell("%s gets a third node: %s", at.name, told(s.grow(at)))
+	}
+}
+
+// checkImages pulls each tag and each image, from the nodes in turns.
+func (s *step) checkImages(at *site) {
+	for _, k := range those(s.keys, func(k key) bool { return k.kind == ofTag || k.kind == ofImage }) {
+		s.insist(acknowledgedIsServed, patience, func() error {
+			_, owed := s.viewOf(at).pull(s.clientOf(s.node(at), k.scope, s.admin), k.name)
+			return owed
+		})
+	}
+}
+
+// checkLogins has each login that has ever existed pull an image of each project.
+func (s *step) checkLogins(at *site) {
+	for _, project := range projectNames {
+		v := s.viewOf(at)
+		k := oneOf(s.dice, those(s.keys, func(k key) bool {
+			return k.kind == ofImage && projectOf(k.scope) == project && v.mustServe(k.scope, k.name)
+		})...)
+		for _, l := range s.logins() {
+			if k.name != "" {
+				_, _ = s.viewOf(at).pull(s.clientOf(s.node(at), k.scope, l), k.name) // checkImages has waited for the bytes.
+			}
+		}
+	}
+}
+
+// checkNothingReturns asks history for each image that was deleted for good, and looks for revoked standby tokens.
+func (s *step) checkNothingReturns() {
+	v := s.viewOf(s.primary)
+	c := bySocket(s.node(s.primary))
+	for _, k := range those(s.keys, func(k key) bool { return k.kind == ofImage && v.has(k, gone).must }) {
+		_ = s.undo(c, k, request(s, c, contents.RestoreImage, contents.RestoreImageInput{Repository: k.scope, Digest: k.name})) // It judges a success.
+	}
+	status, _ := call(s.world, c, standbys.GetStatus, api.None{}) // The other checks notice a site that does not answer.
+	for _, token := range status.Tokens {
+		if v.has(key{ofStandbyToken, "", token.Name}, revoked).must {
+			s.violate(removedStaysGone, "the revoked standby token %s is valid again", token.Name)
+		}
+	}
+}
+
+// checkLossIsNamed is for sites that have had more damage than they survive. They need not be ok, but must say what to do.
+func (s *step) checkLossIsNamed(unsettled error) {
+	status, err := s.status(s.node(s.primary))
+	if err != nil || status.Health != operator.HealthOK && len(status.Problems) == 0 {
+		s.violate(okMeansServed, "the status names no problem (%s), although %v", told(err), unsettled)
+	}
+}
+
+func (s *step) compareDumps() error {
+	if s.standby == nil {
+		return nil
+	}
+	original, err := call(s.world, bySocket(s.node(s.primary)), configfile.DumpConfiguration, api.None{})
+	if err != nil {
+		return err
+	}
+	copied, err := call(s.world, bySocket(s.node(s.standby)), configfile.DumpConfiguration, api.None{})
+	if err != nil {
+		return err
+	}
+	return compareCopy(original.Text, copied.Text)
+}
+
+// compareHashes fails until all nodes have applied the same log. They must have the same state then.
+func (s *step) compareHashes(at *site) error {
+	hashes := map[uint64]string{}
+	for _, m := range at.machines {
+		status, err := s.status(m)
+		if err != nil {
+			return err
+		}
+		if other, known := hashes[status.StateIndex]; status.StateHash == "" || known && other != status.StateHash {
+			s.violate(nodesAgree, "%s has the hash %q at the index %d, and another node %q", m.name, status.StateHash, status.StateIndex, other)
+		}
+		hashes[status.StateIndex] = status.StateHash
+	}
+	if len(hashes) > 1 {
+		return fmt.Errorf("the nodes of %s stay at different indexes: %v", at.name, hashes)
+	}
+	return nil
+}
+
+// checkOrphans waits until the shards that no record names now are gone. Others may become orphans meanwhile, as rules delete.
+func (s *step) checkOrphans() {
+	waiting := map[*machine][]string{}
+	for _, at := range s.sites() {
+		for _, m := range at.machines {
+			waiting[m] = files(m.volumes, shardFiles)
+		}
+	}
+	s.insist(nodesAgree, 5*s.sweepGrace, func() error {
+		var errs []error
+		for m, paths := range waiting {
+			if waiting[m] = s.orphansAmong(m, paths); len(waiting[m]) > 0 {
+				errs = append(errs, fmt.Errorf("no record names %d shards of %s, such as %s", len(waiting[m]), m.name, waiting[m][0]))
+			}
+		}
+		return errors.Join(errs...)
+	})
+}
+
+// orphansAmong asks a node's records, which is the one look inside a node.
+func (s *step) orphansAmong(m *machine, paths []string) (orphans []string) {
+	if !m.runs() {
+		return nil
+	}
+	n := m.process.node
+	paths = those(paths, func(path string) bool {
+		_, err := os.Stat(path)
+		return err == nil
+	})
+	var shards []*proto.ShardRef
+	for _, path := range paths {
+		extent, suffix, _ := strings.Cut(filepath.Base(path), ".")
+		id, err := hex.DecodeString(extent)
+		s.must(err)
+		number, err := strconv.ParseUint(suffix, 10, 32)
+		s.must(err)
+		shards = append(shards, &proto.ShardRef{ExtentId: id, ShardNumber: uint32(number), NodeId: n.ID()})
+	}
+	var live []bool
+	var err error
+	s.unlocked(func() { live, _, err = n.Metadata().LiveShards(context.Background(), shards) })
+	for i, path := range paths {
+		if err != nil || !live[i] {
+			orphans = append(orphans, path)
+		}
+	}
+	return orphans
+}

@@ -1,0 +1,149 @@
+package simtest
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+)
+
+const (
+	shardFiles = "shards/??/*"
+	// blobstore/DESIGN.md has the footer of a shard's file. These count from the file's end.
+	footerBytes, dataShardsFromEnd, extentBytesFromEnd = 64, 28, 16
+	// healTime is how long a site gets to notice damage, before its ok counts as healed.
+	healTime = 30 * time.Second
+)
+
+// damage is what has happened to the bytes of a site.
+type damage struct {
+	// damaged has the machines that have lost shards or are new, with the time, until the site has healed.
+	damaged map[*machine]time.Time
+	// rotten has the checksums of the files that were changed, by name.
+	rotten map[string][]uint32
+	// overwhelmed says that the site has had more damage than it promises to survive.
+	overwhelmed bool
+	// lost has the layers of which that has left no copy.
+	lost map[string]bool
+}
+
+func (d *damage) hasNoCopy(digest string) bool { return d.lost[digest] }
+
+// isDamagedBeside reports whether another machine than this one has not healed.
+func (d *damage) isDamagedBeside(m *machine) bool {
+	_, itself := d.damaged[m]
+	return len(d.damaged) > 1 || len(d.damaged) == 1 && !itself
+}
+
+func (s *site) noteDamage(m *machine) {
+	if s.damaged == nil {
+		s.damaged = map[*machine]time.Time{}
+	}
+	s.damaged[m] = time.Now()
+}
+
+// harm has destroy take bytes from some machines. Beyond what the site must survive, it finds out which layers have no copy left.
+func (w *world) harm(machines []*machine, beyondPromise bool, destroy func()) {
+	s := machines[0].site
+	for _, m := range machines {
+		s.noteDamage(m)
+	}
+	if !beyondPromise && !s.overwhelmed {
+		destroy()
+		return
+	}
+	s.overwhelmed = true
+	before := w.survey(s)
+	destroy()
+	after := w.survey(s)
+	if s.lost == nil {
+		s.lost = map[string]bool{}
+	}
+	// A layer that was stored in several extents has no size that tells it, so it counts as lost with any such extent.
+	partIsLost := slices.ContainsFunc(slices.Collect(maps.Keys(before.parts)), func(extent string) bool { return !after.parts[extent] })
+	for _, digest := range w.layerOfSize {
+		if !after.layers[digest] && (before.layers[digest] || partIsLost) {
+			s.lost[digest] = true
+		}
+	}
+}
+
+// remains has what can be read from the disks of a site: whole layers by digest, and other extents by id.
+type remains struct{ layers, parts map[string]bool }
+
+// survey looks at the files on all disks that a site has or had, and asks no node.
+func (w *world) survey(s *site) remains {
+	found := remains{map[string]bool{}, map[string]bool{}}
+	sound := map[string][]string{}
+	for _, m := range slices.Concat(s.machines, s.former) {
+		for _, path := range files(m.volumes, shardFiles) {
+			content, err := os.ReadFile(path)
+			if err != nil || len(content) < footerBytes || s.isRotten(path, content) {
+				continue
+			}
+			extent, number, _ := strings.Cut(filepath.Base(path), ".")
+			if !slices.Contains(sound[extent], number) {
+				sound[extent] = append(sound[extent], number)
+			}
+			if len(sound[extent]) < int(binary.LittleEndian.Uint32(content[len(content)-dataShardsFromEnd:])) {
+				continue
+			}
+			if digest, whole := w.layerOfSize[binary.LittleEndian.Uint64(content[len(content)-extentBytesFromEnd:])]; whole {
+				found.layers[digest] = true
+			} else {
+				found.parts[extent] = true
+			}
+		}
+		for _, path := range files(m.volumes, "cache/pieces/*") {
+			if digest := w.layerInPiece(path); digest != "" {
+				found.layers[digest] = true
+			}
+		}
+	}
+	return found
+}
+
+// layerInPiece returns the digest of the layer that a file of a cache has whole; empty for none.
+func (w *world) layerInPiece(path string) string {
+	content, _ := os.ReadFile(path) // One that has just been evicted has none.
+	for size, id := range w.layerOfSize {
+		if strings.Contains(path, short(id)) && uint64(len(content)) >= size && digest.FromBytes(content[:size]).String() == id {
+			return id
+		}
+	}
+	return ""
+}
+
+func (d *damage) isRotten(path string, content []byte) bool {
+	sums := d.rotten[filepath.Base(path)]
+	return len(sums) > 0 && slices.Contains(sums, crc32.ChecksumIEEE(content))
+}
+
+// hasRot reports whether a file on some volumes is as a fault has left it.
+func (d *damage) hasRot(volumes []*volume) bool {
+	return len(d.rotten) > 0 && slices.ContainsFunc(files(volumes, shardFiles), func(path string) bool {
+		if len(d.rotten[filepath.Base(path)]) == 0 {
+			return false
+		}
+		content, err := os.ReadFile(path)
+		return err == nil && d.isRotten(path, content)
+	})
+}
+
+// heal forgets the damage of a site that says ok, unless that may not have been met yet.
+func (w *world) heal(s *site) {
+	isOpen := func(m *machine) bool {
+		return m.troubles > 0 || time.Since(s.damaged[m]) < healTime || !m.retired && s.hasRot(m.volumes)
+	}
+	hurt := slices.Collect(maps.Keys(s.damaged))
+	if len(hurt) > 0 && !slices.ContainsFunc(hurt, isOpen) && w.checkOK(s) == nil && !slices.ContainsFunc(hurt, isOpen) {
+		w.say("%s has healed", s.name)
+		maps.DeleteFunc(s.damaged, func(m *machine, _ time.Time) bool { return slices.Contains(hurt, m) })
+	}
+}

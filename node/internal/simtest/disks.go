@@ -1,0 +1,139 @@
+package simtest
+
+import (
+	"hash/crc32"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+var diskKinds = []kind{
+	{name: "rot", weight: 5, take: (*step).rot},
+	{name: "disk leaves", weight: 2, take: (*step).unmountDisk},
+	{name: "full disk", weight: 2, take: (*step).fillDisk},
+	{name: "machine dies with its disks", weight: 1, take: (*step).replaceMachine},
+}
+
+// victimOfDamage returns a machine that may lose shards, and whether another one has; nil for none.
+func (s *step) victimOfDamage() (m *machine, isSecond bool) {
+	m = s.victim()
+	if m == nil || len(m.site.machines) < 3 || s.avoids(secondDamage, m.site.isDamagedBeside(m)) {
+		return nil, false
+	}
+	return m, m.site.isDamagedBeside(m)
+}
+
+// rot changes a byte in some shards of a machine, and tells nobody.
+func (s *step) rot() {
+	s.rest()
+	m, isSecond := s.victimOfDamage()
+	if m == nil {
+		return
+	}
+	percent := oneOf(s.dice, 10, 30, 100)
+	hit := those(files(m.volumes, shardFiles), func(string) bool { return s.chance(percent) })
+	if len(hit) == 0 {
+		return
+	}
+	if m.site.rotten == nil {
+		m.site.rotten = map[string][]uint32{}
+	}
+	s.tell("%d shards of %s", len(hit), m.name)
+	s.harm([]*machine{m}, isSecond, func() {
+		for _, path := range hit {
+			name := filepath.Base(path)
+			m.site.rotten[name] = append(m.site.rotten[name], s.changeByte(path))
+		}
+	})
+}
+
+// changeByte changes a file in place, and returns its new checksum.
+func (s *step) changeByte(path string) uint32 {
+	content, err := os.ReadFile(path)
+	s.must(err)
+	at := s.IntN(len(content))
+	content[at]++
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	s.must(err)
+	defer file.Close()
+	_, err = file.WriteAt(content[at:at+1], int64(at))
+	s.must(err)
+	return crc32.ChecksumIEEE(content)
+}
+
+// unmountDisk takes the second disk of a machine away, and brings it back. The node may be restarted without it.
+func (s *step) unmountDisk() {
+	m, isSecond := s.victimOfDamage()
+	if m == nil || len(m.volumes) < 2 {
+		return
+	}
+	m.held = true
+	s.harm([]*machine{m}, isSecond, func() {})
+	s.last(m.name, []*machine{m}, func() func() {
+		s.rest()
+		s.must(m.volumes[1].moveTo(scratchFolder(s.name("unmounted"))))
+		if s.chance(30) && !m.process.ended {
+			m.stop()
+			m.start()
+		}
+		return func() {
+			s.must(m.volumes[1].moveTo(m.mountPoint(1)))
+			m.site.noteDamage(m)
+			m.held = false
+		}
+	})
+}
+
+// fillDisk has other programs take all or nearly all of a disk, on one machine or on all of a site.
+func (s *step) fillDisk() {
+	first := s.victim()
+	if first == nil {
+		return
+	}
+	machines := []*machine{first}
+	if s.chance(25) {
+		machines = those(first.site.machines, (*machine).isFree)
+	}
+	name := s.name("flood")
+	left := oneOf[int64](s.dice, 0, 0, 1<<20, 12<<20)
+	s.rest()
+	for _, m := range machines {
+		m.floods++
+		s.must(oneOf(s.dice, m.volumes...).fill(name, func(int64) int64 { return left }))
+	}
+	s.last(namesOf(machines), machines, func() func() {
+		return func() {
+			s.await(time.Hour, func() bool { return s.killing == 0 }) // Copies that are not installed yet have the file too.
+			for _, m := range machines {
+				m.free(name)
+				m.floods--
+				m.flooded = time.Now()
+			}
+		}
+	})
+}
+
+// replaceMachine destroys the disks of a machine. An operator then starts it with new ones, under its old name.
+func (s *step) replaceMachine() {
+	m := s.victim()
+	if m == nil {
+		return
+	}
+	// The loss of a second voter could cost the quorum for good.
+	token, err := s.joinToken(s.node(m.site))
+	if err != nil || !m.isFree() || m.site.isDamagedBeside(m) || len(m.site.machines) < 3 {
+		return
+	}
+	m.site.noteDamage(m)
+	m.site.forgetSnapshots()
+	s.outage([]*machine{m}, func(m *machine) func() {
+		switchOn := s.switchOff(m)
+		s.harm([]*machine{m}, false, m.installNewDisks)
+		m.prepareJoin(token)
+		return func() {
+			m.site.noteDamage(m)
+			m.site.forgetSnapshots()
+			switchOn()
+		}
+	})
+}

@@ -1,0 +1,106 @@
+package simtest
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/atollregistry/atoll/node/operator"
+)
+
+var memberKinds = []kind{
+	{name: "add a node", weight: 2, take: (*step).addNode, routes: []string{operator.CreateJoinTokenOp.ID}},
+	{name: "drain", weight: 3, take: (*step).drain, routes: []string{operator.DrainOp.ID}},
+	{name: "maintenance", weight: 2, take: (*step).maintain, routes: []string{operator.BeginMaintenanceOp.ID, operator.EndMaintenanceOp.ID}},
+	{name: "restart after a check", weight: 1, take: (*step).restartAfterCheck, routes: []string{operator.CheckStopOp.ID}},
+}
+
+func (s *step) addNode() {
+	if len(s.primary.machines) < maxMachines {
+		s.tell("%s", told(s.grow(s.primary)))
+	}
+}
+
+// grow has a new machine join a site.
+func (s *step) grow(at *site) error {
+	token, err := s.joinToken(s.node(at))
+	if err != nil || !slices.Contains(s.sites(), at) {
+		return errors.Join(err, errors.New("no machine joins"))
+	}
+	m := s.newMachine(s.dice, at)
+	s.say("%s joins %s", m.name, at.name)
+	at.noteDamage(m)
+	at.forgetSnapshots()
+	m.prepareJoin(token)
+	m.start()
+	return nil
+}
+
+// drain begins or cancels a drain. The status offers the node's removal once it is empty.
+func (s *step) drain() {
+	in := operator.DrainInput{Node: s.node(s.primary).name, Cancel: s.chance(20)}
+	if len(s.primary.machines) > 3 {
+		c := s.operator(s.primary)
+		s.tell("%s, cancel %t, %s: %s", in.Node, in.Cancel, c, told(request(s, c, operator.DrainOp, in)()))
+	}
+}
+
+// remove takes a node out without --force. If fewer than three are left, a new one joins.
+func (s *step) remove(m *machine) error {
+	at := m.site
+	isSecond := at.isDamagedBeside(m)
+	if len(at.machines) < 3 || s.avoids(removalBesideDamage, isSecond) {
+		return errAvoided
+	}
+	m.mayBeRemoved = true
+	s.harm([]*machine{m}, isSecond, func() {}) // Its disks stay, and count as copies.
+	removal, err := call(s.world, s.operator(at), operator.RemoveNodeOp, operator.RemoveNodeInput{Node: m.name})
+	if err != nil {
+		return err
+	}
+	if !removal.Removed {
+		return errors.New(removal.Refusal)
+	}
+	at.noteDamage(m)
+	m.retire()
+	if len(at.machines) < 3 {
+		return s.grow(at)
+	}
+	return nil
+}
+
+func (s *step) maintain() {
+	m := s.node(s.primary)
+	in := operator.BeginMaintenanceInput{Node: m.name, For: oneOf(s.dice, "1m", "3m")}
+	err := request(s, s.operator(m.site), operator.BeginMaintenanceOp, in)()
+	s.tell("%s for %s: %s", m.name, in.For, told(err))
+	if err != nil || !s.stopForAWhile(m) {
+		return
+	}
+	s.spawn(func() {
+		s.await(time.Hour, func() bool { return !m.held })
+		s.tell("%s ends: %s", m.name, told(request(s, s.operator(m.site), operator.EndMaintenanceOp, operator.AboutNode{Node: m.name})()))
+	})
+}
+
+// restartAfterCheck stops a node as a rolling upgrade does.
+func (s *step) restartAfterCheck() {
+	m := s.node(s.primary)
+	err := request(s, bySocket(m), operator.CheckStopOp, operator.CheckStopInput{})()
+	s.tell("%s: %s", m.name, told(err))
+	if err == nil {
+		s.stopForAWhile(m)
+	}
+}
+
+// stopForAWhile reports whether the node could be stopped.
+func (s *step) stopForAWhile(m *machine) bool {
+	if m == nil || !m.isFree() {
+		return false
+	}
+	s.outage([]*machine{m}, func(m *machine) func() {
+		m.stop()
+		return func() {}
+	})
+	return true
+}

@@ -1,0 +1,154 @@
+package simtest
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/mirrors"
+	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+)
+
+var remedyKinds = []kind{
+	{name: "follow the status", weight: 1, take: (*step).followSomeAdvice, routes: []string{operator.RemoveNodeOp.ID}},
+}
+
+// errAvoided says that the operator does not run a remedy now.
+var errAvoided = errors.New("avoided")
+
+// remedy is something that the status can tell an operator to do.
+type remedy struct {
+	// words finds it in the status. Its group, if it has one, names a node.
+	words *regexp.Regexp
+	// run gets that node, or else the one whose status it is.
+	run func(*step, *machine) error
+}
+
+var remedies = []remedy{
+	{regexp.MustCompile(`'atoll node remove (m\d+)'`), (*step).remove},
+	{regexp.MustCompile(`of node (m\d+) is out of service.*restart the node`), (*step).restartNow},
+	{regexp.MustCompile(`'atoll node rescue' with the configuration of (m\d+)`), (*step).rescueNode},
+	{regexp.MustCompile(`'atoll node drain (m\d+) --cancel'`), (*step).cancelDrain},
+	{regexp.MustCompile(`'atoll cluster rebalance --resume'`), (*step).resumeRebalancing},
+	{regexp.MustCompile(`'atoll cluster settings set redundancy auto'`), (*step).resetRedundancy},
+	{regexp.MustCompile(`mirror (?:in|out) is held`), (*step).confirmMirrors},
+	{regexp.MustCompile(`upstream \S+ fails`), (*step).askUpstream},
+	{regexp.MustCompile(`add nodes or space`), (*step).addSpace},
+	{regexp.MustCompile(`restore.*--resume`), (*step).resumeRestore},
+	{regexp.MustCompile(`'atoll standby (?:rescue|follow)`), (*step).comeBack},
+}
+
+func (s *step) followSomeAdvice() { s.followAdvice(oneOf(s.dice, s.sites()...)) }
+
+// followAdvice reads the status of a site, and the last words of its nodes, and runs the remedies that these name.
+func (s *step) followAdvice(at *site) {
+	for _, m := range those(at.machines, func(m *machine) bool { return m.needsRescue }) {
+		s.tell("%s has asked for a rescue: %s", m.name, told(s.rescueNode(m)))
+	}
+	asked := s.node(at)
+	status, err := s.status(asked)
+	if err != nil {
+		return
+	}
+	advice := strings.Join(slices.Concat(status.Problems, status.Notes, []string{status.Remedy}), "\n")
+	for _, r := range remedies {
+		match := r.words.FindStringSubmatch(advice)
+		m := asked
+		if len(match) > 1 {
+			m = at.machine(match[1])
+		}
+		if match == nil || m == nil || m.retired {
+			continue
+		}
+		if err := r.run(s, m); !errors.Is(err, errAvoided) {
+			s.tell("%s says %q: %s", asked.name, match[0], told(err))
+		}
+	}
+}
+
+func (s *step) restartNow(m *machine) error {
+	if !m.isFree() {
+		return errAvoided
+	}
+	m.held = true
+	m.troubles++
+	m.stop()
+	m.start()
+	m.troubles--
+	m.held = false
+	return nil
+}
+
+// rescueNode runs 'atoll node rescue', and then starts the node.
+func (s *step) rescueNode(m *machine) error {
+	if !m.needsRescue || m.held {
+		return errAvoided
+	}
+	m.held = true
+	defer s.stir()()
+	var lines strings.Builder
+	p := m.run(func(n *node.Node, ctx context.Context) error { return n.Rescue(ctx, m.rescues > 1, &lines) })
+	p.stopped = true
+	if !s.await(2*time.Minute, func() bool { return p.ended }) {
+		p.cancel()
+		s.await(endTimeout, func() bool { return p.ended })
+	}
+	m.process = nil
+	m.held = false
+	m.rescues++ // After two that have failed, the operator gives the rest up.
+	s.say("the rescue of %s reports: %q", m.name, lines.String())
+	if p.err == nil {
+		m.needsRescue = false
+		m.rescues = 0
+		m.start()
+	}
+	return p.err
+}
+
+func (s *step) cancelDrain(m *machine) error {
+	return request(s, s.operator(m.site), operator.DrainOp, operator.DrainInput{Node: m.name, Cancel: true})()
+}
+
+func (s *step) resumeRebalancing(m *machine) error {
+	return request(s, s.operator(m.site), operator.ChangeRepairOp, operator.ChangeRepairInput{RebalancePaused: "false"})()
+}
+
+func (s *step) resetRedundancy(m *machine) error {
+	return request(s, s.operator(m.site), operator.SetSettingOp, operator.SetSettingInput{Name: "redundancy", Value: "auto"})()
+}
+
+// confirmMirrors lets the mirrors delete what they have held back.
+func (s *step) confirmMirrors(m *machine) error {
+	list, err := call(s.world, bySocket(m), mirrors.ListMirrors, api.Page{})
+	for _, mirror := range those(list.Items, func(mirror mirrors.Mirror) bool { return mirror.Hold != nil }) {
+		err = errors.Join(err, request(s, bySocket(m), mirrors.RunMirror, mirrors.RunMirrorInput{Name: mirror.Name, Confirm: mirror.Hold.ID})())
+	}
+	return err
+}
+
+// askUpstream has each node see that the upstream answers again. Otherwise its last failure would count for 15 minutes.
+func (s *step) askUpstream(asked *machine) error {
+	for _, m := range asked.site.running() {
+		if err := s.clientOf(m, theUpstream.Name+"/"+hubRepository, s.admin).pull("unknown"); statusOf(err) != http.StatusNotFound {
+			return err
+		}
+	}
+	return nil
+}
+
+// addSpace deletes what other programs have had on the disks from the start. Until the closing checks, the operator has no time for that.
+func (s *step) addSpace(asked *machine) error {
+	if !s.closing {
+		return errAvoided
+	}
+	for _, m := range asked.site.machines {
+		m.free(fillerFile)
+	}
+	return nil
+}

@@ -1,0 +1,209 @@
+package simtest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/standbys"
+)
+
+var standbyKinds = []kind{
+	{name: "set up a standby", weight: 6, take: (*step).setUpStandby, routes: []string{standbys.Follow.ID}},
+	{name: "use a standby token", weight: 4, take: (*step).useStandbyToken, routes: []string{standbys.AddToken.ID, standbys.Remove.ID}},
+	{name: "push to the standby", weight: 1, take: (*step).pushToStandby},
+	{name: "switch as planned", weight: 2, take: func(s *step) { s.promote(false) }, routes: []string{standbys.Promote.ID}},
+	{name: "fail over", weight: 3, take: func(s *step) { s.promote(true) }, routes: []string{standbys.Rescue.ID}},
+}
+
+// pair is what the operator knows of the primary and its standby.
+type pair struct {
+	token string
+	epoch uint64
+	// follows says that the standby was told to follow the primary, and caughtUp that it has had everything since.
+	follows, caughtUp bool
+	// promoting says that a promotion was asked for and may still happen, and forcing that one by force was.
+	promoting, forcing bool
+	// stranded are the writes that the last failover may have left behind, and reported what the way back has said of them.
+	stranded []*write
+	reported string
+}
+
+func (s *step) setUpStandby() {
+	if s.standby != nil || s.moving || s.primary.restore != nil {
+		return
+	}
+	s.moving = true
+	defer func() { s.moving = false }()
+	made, err := call(s.world, s.operator(s.primary), standbys.AddToken, api.WithBody(standbys.NewStandbyToken{Name: s.name("pair")}))
+	if err != nil {
+		return
+	}
+	s.pair.token = made.Token
+	s.standby = s.form(s.dice, &site{}, oneOf(s.dice, 1, 1, 3))
+	s.tell("%s follows %s: %s", s.standby.name, s.primary.name, told(s.follow(false)))
+	s.watch(s.standby)
+	s.background(s.watchPair)
+}
+
+func (s *step) follow(force bool) error {
+	in := standbys.PrimaryToFollow{URL: s.primary.url(), Token: s.pair.token, CA: s.ca, OwnURL: s.standby.url(), Force: force}
+	s.standby.forgetSnapshots()
+	err := request(s, bySocket(s.node(s.standby)), standbys.Follow, api.WithBody(in))()
+	s.standby.forgetSnapshots()
+	s.pair.follows = err == nil
+	return err
+}
+
+// watchPair learns how far the standby has come, as 'atoll standby status --wait' does, and when it has become the primary.
+func (s *step) watchPair() {
+	var mark *standbys.StandbyMark
+	var marked moment
+	for ; ; s.sleep(2 * time.Second) {
+		if mark == nil {
+			marked = s.now()
+			if got, err := call(s.world, bySocket(s.node(s.primary)), standbys.GetMark, api.None{}); err == nil {
+				mark = got
+			}
+		}
+		status, err := call(s.world, bySocket(s.node(s.standby)), standbys.GetStatus, api.None{})
+		switch {
+		case err != nil:
+		case status.Role == standbys.RolePrimary && status.Epoch > s.pair.epoch && s.pair.promoting:
+			s.swapSites(status.Epoch)
+			mark = nil
+		case mark == nil || !s.pair.follows || status.Role != standbys.RoleStandby || status.Epoch < s.pair.epoch || len(status.Standbys) == 0:
+		case status.Standbys[0].CompleteIndex >= mark.LogIndex && !s.pair.promoting:
+			s.standby.has = marked
+			s.pair.epoch = status.Epoch
+			s.pair.caughtUp = true
+			mark = nil
+		}
+	}
+}
+
+// swapSites points the registry's name at the promoted site.
+func (w *world) swapSites(epoch uint64) {
+	w.say("%s is the primary of epoch %d", w.standby.name, epoch)
+	next := pair{token: w.pair.token, epoch: epoch, follows: !w.pair.forcing}
+	if w.pair.forcing {
+		next.stranded = w.doubt(w.standby.has)
+	}
+	w.pair = next
+	w.primary.has = w.now()
+	w.primary, w.standby = w.standby, w.primary
+	w.primary.forgetSnapshots()
+	w.standby.forgetSnapshots()
+	w.stirs++
+}
+
+// promote asks for a promotion. A failover often comes after the sites have lost touch.
+func (s *step) promote(force bool) {
+	if !s.pair.caughtUp || s.pair.promoting || s.moving {
+		return
+	}
+	s.moving = true
+	defer func() { s.moving = false }()
+	isRevived := func(w *write) bool { return w.value == gone || w.kind == ofStandbyToken && w.value == revoked }
+	if s.avoids(removalBeforeFailover, force && slices.ContainsFunc(s.since(s.standby.has), isRevived)) {
+		return
+	}
+	s.pair.promoting = true
+	s.pair.forcing = force
+	promotion := func() error {
+		c := s.operator(s.standby)
+		err := request(s, c, standbys.Promote, api.WithBody(standbys.Promotion{Force: force}))()
+		s.tell("%s: %s", c, told(err))
+		return err
+	}
+	if err := promotion(); outcomeOf(err) == refused && !strings.Contains(err.Error(), "handed over") {
+		s.pair.promoting = false
+		s.pair.forcing = false
+	}
+	// An operator sees a switch through that may have begun.
+	for !s.await(10*time.Second, func() bool { return !s.pair.promoting }) {
+		s.followAdvice(s.standby)
+		_ = promotion() // The roles tell.
+	}
+}
+
+// comeBack takes the way back of the manual: the old primary sends what only it has, and follows the new one.
+func (s *step) comeBack(*machine) error {
+	if s.standby == nil || s.moving || s.pair.promoting {
+		return errAvoided
+	}
+	s.moving = true
+	defer func() { s.moving = false }()
+	rescue := func(options standbys.RescueOptions) error {
+		report, err := call(s.world, bySocket(s.node(s.standby)), standbys.Rescue, api.WithBody(options))
+		s.pair.reported += fmt.Sprintln(report.Records)
+		if outcomeOf(err) == unknown {
+			s.pair.stranded = nil // Its report is lost.
+		}
+		s.say("the rescue at %s reports %v: %s", s.standby.name, report.Records, told(err))
+		return err
+	}
+	status, err := call(s.world, bySocket(s.node(s.standby)), standbys.GetStatus, api.None{})
+	if err == nil && status.Role == standbys.RoleFenced || status.AwaitsRescue {
+		err = rescue(standbys.RescueOptions{Force: true})
+	}
+	if err == nil && !s.pair.follows {
+		err = s.follow(false)
+	}
+	if err != nil {
+		return err
+	}
+	s.confirmStranded()
+	if status.OnlyHereCount > 0 && !status.AwaitsRescue {
+		return rescue(standbys.RescueOptions{Discard: true})
+	}
+	return nil
+}
+
+// confirmStranded ends the doubt about the images and removals of the old primary: each holds again, unless the rescue has named it.
+func (w *world) confirmStranded() {
+	for _, stranded := range w.pair.stranded {
+		isRemoval := slices.Contains([]string{gone, revoked, banned}, stranded.value)
+		isNamed := strings.Contains(w.pair.reported, short(stranded.name)) || stranded.scope != "" && strings.Contains(w.pair.reported, stranded.scope)
+		isPushed := stranded.kind == ofImage && stranded.value == present
+		if stranded.ended != never && (isRemoval && !isNamed || isPushed && !strings.Contains(w.pair.reported, standbys.Refused)) {
+			stranded.doubted = false
+			stranded.ended = w.now()
+		}
+	}
+	w.pair.stranded = nil
+}
+
+// useStandbyToken makes a token that no site uses, or revokes one.
+func (s *step) useStandbyToken() {
+	c := s.operator(s.primary)
+	v := s.viewOf(s.primary)
+	k := oneOf(s.dice, those(s.keysOf(ofStandbyToken, ""), func(k key) bool { return v.has(k, present).may })...)
+	if s.avoidsChange(true) {
+		return
+	}
+	if k.name != "" && s.chance(60) {
+		err := s.change(c.at.site, request(s, c, standbys.Remove, standbys.NamedStandby{Name: k.name}), s.begin(k, revoked))
+		s.tell("%s is revoked %s: %s", k.name, c, told(err))
+		return
+	}
+	k = key{ofStandbyToken, "", s.name("token") + "x"}
+	err := s.change(c.at.site, request(s, c, standbys.AddToken, api.WithBody(standbys.NewStandbyToken{Name: k.name})), s.begin(k, present))
+	s.tell("%s is made %s: %s", k.name, c, told(err))
+}
+
+// pushToStandby checks that only one site takes writes.
+func (s *step) pushToStandby() {
+	if !s.pair.caughtUp || s.pair.promoting {
+		return
+	}
+	epoch := s.pair.epoch
+	c := s.clientOf(s.node(s.standby), canaryRepository, s.admin)
+	err := c.push(s.dice, "astray", s.newImage(s.newLayer(s.dice, 8<<10)))
+	s.tell("%s: %s", c.server, told(err))
+	if err == nil && !s.pair.promoting && s.pair.epoch == epoch {
+		s.violate(copiesAreEqual, "the standby has taken a push at %s", c.server)
+	}
+}
