@@ -33,6 +33,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		operatorCapability(p.operations),
 		contentCapability(c, upstreams, verifier, inventory, gatekeeper, finder),
 		networkCapability(p.health, p.blobs),
+		distrustCapability(p.credentials.TLS()),
 		addressCapability(c, p.floating),
 		shortageCapability(p.shortages),
 		stateFileCapability(c, p.compactor),

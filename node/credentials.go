@@ -49,3 +49,14 @@ func (n *Node) givenSettings() map[string]string {
 	}
 	return given
 }
+
+// distrustCapability explains why a node that runs may count as down. It is only a note, since any stranger can show a certificate.
+func distrustCapability(own *identity.TLS) capability {
+	return capability{problems: func(context.Context) (problems, notes []string, err error) {
+		if own.HasComplained() {
+			notes = append(notes, "another node has shown a certificate from an unknown CA: if a node was away while the CA was rotated, "+
+				"start it with a token from 'atoll node token create --member NAME' (docs/tls.md#when-something-is-wrong)")
+		}
+		return nil, notes, nil
+	}}
+}

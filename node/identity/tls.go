@@ -144,6 +144,11 @@ func (t *TLS) Complain(err error) {
 	}
 }
 
+// HasComplained reports whether this node has lately met another that it does not trust.
+func (t *TLS) HasComplained() bool {
+	return time.Since(time.Unix(0, t.complained.Load())) < 3*complaintInterval
+}
+
 func (t *TLS) verifyConnection(state tls.ConnectionState, expected Certified) error {
 	node, err := t.verify(state.PeerCertificates)
 	if err != nil {

@@ -420,6 +420,13 @@ func testAwayDuringRotation(t *testing.T) {
 	away.Config.Token = c.Token(1)
 	away.Start()
 	c.Eventually(FormTimeout, "the node says which token it needs", func() error { return log.has("atoll node token create --member n3") })
+	c.Eventually(FormTimeout, "the others' status says so too", func() error {
+		status, err := c.Members[0].Status()
+		if err == nil && !strings.Contains(strings.Join(status.Notes, "\n"), "token create --member") {
+			err = fmt.Errorf("its notes are %q", status.Notes)
+		}
+		return err
+	})
 	away.cancelRun()
 	_ = away.wait()
 	away.Config.Token = c.token(1, "n3")
