@@ -126,6 +126,7 @@ func (g *gateway) catchUp(ctx context.Context, x *exchange) (context.Context, er
 	if err := catchUp(watched); err != nil {
 		return ctx, fmt.Errorf("look up who asks: %w", err)
 	}
+	x.warnIfStale(stale) // This also marks a refusal, which may be of a secret that is newer than this node's state.
 	return ctx, nil
 }
 

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/membership"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -118,8 +120,11 @@ func (o *Operations) awaitGroup(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
 	defer cancel()
 	for id != o.Self.Id && membership.InGroup(o.Replica, id) {
-		if err := loop.Sleep(ctx, groupPoll); err != nil {
-			return fmt.Errorf("the node was removed, but is still in the Raft group; the leader keeps trying: %w", err)
+		if loop.Sleep(ctx, groupPoll) != nil {
+			return &api.Error{
+				Status: http.StatusServiceUnavailable, Code: "unavailable",
+				Message: "the node was removed, but is still in the Raft group; the leader keeps trying: 'atoll status' says whether it has a quorum",
+			}
 		}
 	}
 	return nil
