@@ -37,6 +37,25 @@ finish_if_failed() {
 	[ ${#failed_steps[@]} = 0 ] || finish
 }
 
+# start_beside COMMAND...: is for work that only computes and has no deadlines. It gets the processor time that the next steps leave.
+start_beside() {
+	beside_log=$(mktemp)
+	set -m # a process group of its own, to end it as a whole
+	nice -n 19 "$@" </dev/null >"$beside_log" 2>&1 &
+	beside_pid=$!
+	set +m
+	trap 'kill -- "-$beside_pid" 2>/dev/null || true; rm -f "$beside_log"' EXIT
+}
+
+await_beside() {
+	local code=0
+	wait "$beside_pid" || code=$?
+	trap - EXIT
+	cat "$beside_log"
+	rm -f "$beside_log"
+	return $code
+}
+
 # run_jobs [--list | JOB...]: calls the script's run_job for the given jobs, or for all in its array all_jobs.
 run_jobs() {
 	local job

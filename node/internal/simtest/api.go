@@ -128,7 +128,7 @@ func (w *world) calmDump(at *machine) *dump {
 }
 
 // ownSettings matches the lines of a dump that a copy has for itself, or that a restore pauses.
-var ownSettings = regexp.MustCompile(`(?m)^(settings:|  redundancy: .*|  retention.paused: .*|    paused: true|)\n`)
+var ownSettings = regexp.MustCompile(`(?m)^(settings:.*|  redundancy: .*|  retention.paused: .*|    paused: true|)\n`)
 
 // compareCopy says how the dump of a standby or of a restored site differs from the original.
 func compareCopy(original, copied string) error {

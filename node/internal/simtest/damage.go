@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"encoding/binary"
+	"fmt"
 	"hash/crc32"
 	"maps"
 	"os"
@@ -31,9 +32,9 @@ type damage struct {
 	overwhelmed bool
 	// lost has the layers of which that has left no copy.
 	lost map[string]bool
+	// left says where the last such damage has left the other layers.
+	left map[string]string
 }
-
-func (d *damage) hasNoCopy(digest string) bool { return d.lost[digest] }
 
 // isDamagedBeside reports whether another machine than this one has not healed.
 func (d *damage) isDamagedBeside(m *machine) bool {
@@ -62,24 +63,29 @@ func (w *world) harm(machines []*machine, beyondPromise bool, destroy func()) {
 	before := w.survey(s)
 	destroy()
 	after := w.survey(s)
+	s.left = after.layers
 	if s.lost == nil {
 		s.lost = map[string]bool{}
 	}
 	// A layer that was stored in several extents has no size that tells it, so it counts as lost with any such extent.
 	partIsLost := slices.ContainsFunc(slices.Collect(maps.Keys(before.parts)), func(extent string) bool { return !after.parts[extent] })
 	for _, digest := range w.layerOfSize {
-		if !after.layers[digest] && (before.layers[digest] || partIsLost) {
+		if after.layers[digest] == "" && (before.layers[digest] != "" || partIsLost) {
 			s.lost[digest] = true
 		}
 	}
 }
 
 // remains has what can be read from the disks of a site: whole layers by digest, and other extents by id.
-type remains struct{ layers, parts map[string]bool }
+type remains struct {
+	// layers says where each is.
+	layers map[string]string
+	parts  map[string]bool
+}
 
 // survey looks at the files on all disks that a site has or had, and asks no node.
 func (w *world) survey(s *site) remains {
-	found := remains{map[string]bool{}, map[string]bool{}}
+	found := remains{map[string]string{}, map[string]bool{}}
 	sound := map[string][]string{}
 	for _, m := range slices.Concat(s.machines, s.former) {
 		for _, path := range files(m.volumes, shardFiles) {
@@ -95,14 +101,14 @@ func (w *world) survey(s *site) remains {
 				continue
 			}
 			if digest, whole := w.layerOfSize[binary.LittleEndian.Uint64(content[len(content)-extentBytesFromEnd:])]; whole {
-				found.layers[digest] = true
+				found.layers[digest] += fmt.Sprintf(" shards of %.8s up to %s (retired %t);", extent, m.name, m.retired)
 			} else {
 				found.parts[extent] = true
 			}
 		}
 		for _, path := range files(m.volumes, "cache/pieces/*") {
 			if digest := w.layerInPiece(path); digest != "" {
-				found.layers[digest] = true
+				found.layers[digest] += " the cache of " + m.name + ";"
 			}
 		}
 	}

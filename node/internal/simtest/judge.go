@@ -93,8 +93,10 @@ func (v view) pull(c registryClient, reference string) (result string, owed erro
 	if err == nil || got.isStale() || !v.mustServe(c.repository, reference) || !v.mayPull(c.login, projectOf(c.repository)).must {
 		return told(err), nil
 	}
-	if lost, ok := errors.AsType[blobError](err); ok && v.site.hasNoCopy(lost.digest) {
+	if lost, ok := errors.AsType[blobError](err); ok && v.site.lost[lost.digest] {
 		return "no copy is left: " + told(err), nil
+	} else if ok && v.site.overwhelmed {
+		what += ", whose layer the last damage has left in" + v.site.left[lost.digest]
 	}
 	isFinal := statusOf(err) == http.StatusNotFound || served == nil && slices.Contains([]int{401, 403}, statusOf(err))
 	if isFinal && (served == nil || v.holds(c.repository, served.digest).must && v.mustServe(c.repository, served.digest)) {

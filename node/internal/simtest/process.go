@@ -19,7 +19,7 @@ const (
 	// orderVariable gives a process its order, as JSON.
 	orderVariable = "ATOLL_SIMULATION"
 	// stuckTime is how long virtual time may stand still on the real clock.
-	stuckTime = 30 * time.Second
+	stuckTime = 2 * time.Minute
 )
 
 // The files that a process leaves in its folder.

@@ -46,7 +46,7 @@ func (c registryClient) do(method, target string, body []byte, header ...string)
 	for attempt := 0; attempt < 3 && statusOf(err) == http.StatusUnauthorized; attempt++ {
 		token, known := c.login.tokens[c.repository]
 		if !known || attempt > 0 {
-			if token, err = c.newToken(); err != nil {
+			if token, got, err = c.newToken(); err != nil {
 				return got, err
 			}
 		}
@@ -55,7 +55,7 @@ func (c registryClient) do(method, target string, body []byte, header ...string)
 	return got, err
 }
 
-func (c registryClient) newToken() (string, error) {
+func (c registryClient) newToken() (string, answer, error) {
 	query := url.Values{"service": {"atoll"}, "scope": {"repository:" + c.repository + ":pull,push,delete"}}
 	got, err := c.exchange(http.MethodGet, c.realm+"/token?"+query.Encode(), nil, c.login.sign)
 	var issued struct{ Token string }
@@ -65,7 +65,7 @@ func (c registryClient) newToken() (string, error) {
 	if err == nil {
 		c.login.tokens[c.repository] = issued.Token
 	}
-	return issued.Token, err
+	return issued.Token, got, err
 }
 
 func (c registryClient) exchange(method, target string, body []byte, sign func(*http.Request), header ...string) (got answer, err error) {

@@ -1,7 +1,9 @@
 package simtest
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"regexp"
@@ -37,7 +39,8 @@ var remedies = []remedy{
 	{regexp.MustCompile(`'atoll node drain (m\d+) --cancel'`), (*step).cancelDrain},
 	{regexp.MustCompile(`'atoll cluster rebalance --resume'`), (*step).resumeRebalancing},
 	{regexp.MustCompile(`'atoll cluster settings set redundancy auto'`), (*step).resetRedundancy},
-	{regexp.MustCompile(`mirror (?:in|out) is held`), (*step).confirmMirrors},
+	{regexp.MustCompile(`see 'atoll mirror show`), (*step).lookAfterMirrors},
+	{regexp.MustCompile(`'atoll node token create --member NAME'`), (*step).giveMemberTokens},
 	{regexp.MustCompile(`upstream \S+ fails`), (*step).askUpstream},
 	{regexp.MustCompile(`add nodes or space`), (*step).addSpace},
 	{regexp.MustCompile(`restore.*--resume`), (*step).resumeRestore},
@@ -123,13 +126,37 @@ func (s *step) resetRedundancy(m *machine) error {
 	return request(s, s.operator(m.site), operator.SetSettingOp, operator.SetSettingInput{Name: "redundancy", Value: "auto"})()
 }
 
-// confirmMirrors lets the mirrors delete what they have held back.
-func (s *step) confirmMirrors(m *machine) error {
+// lookAfterMirrors lets the mirrors delete what they have held back, and removes one that fails because of a ban.
+func (s *step) lookAfterMirrors(m *machine) error {
 	list, err := call(s.world, bySocket(m), mirrors.ListMirrors, api.Page{})
-	for _, mirror := range those(list.Items, func(mirror mirrors.Mirror) bool { return mirror.Hold != nil }) {
-		err = errors.Join(err, request(s, bySocket(m), mirrors.RunMirror, mirrors.RunMirrorInput{Name: mirror.Name, Confirm: mirror.Hold.ID})())
+	for _, mirror := range list.Items {
+		shown, _ := json.Marshal(mirror) // It has come as JSON.
+		switch {
+		case mirror.Hold != nil:
+			err = request(s, bySocket(m), mirrors.RunMirror, mirrors.RunMirrorInput{Name: mirror.Name, Confirm: mirror.Hold.ID})()
+		case strings.Contains(string(shown), "is banned"):
+			err = request(s, bySocket(m), mirrors.RemoveMirror, mirrors.Named{Name: mirror.Name})()
+		}
 	}
 	return err
+}
+
+// giveMemberTokens starts the nodes that run and count as down again, each with a token for itself.
+func (s *step) giveMemberTokens(asked *machine) error {
+	status, err := s.status(asked)
+	for _, n := range status.Nodes {
+		m := asked.site.machine(n.ID)
+		if n.State != operator.StateDown || m == nil || !m.isFree() || !status.Works.Quorum {
+			continue
+		}
+		token, err := call(s.world, bySocket(asked), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1", Member: m.name})
+		if err != nil {
+			return err
+		}
+		m.prepareJoin(token.Token)
+		return s.restartNow(m)
+	}
+	return cmp.Or(err, errAvoided)
 }
 
 // askUpstream has each node see that the upstream answers again. Otherwise its last failure would count for 15 minutes.
