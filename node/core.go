@@ -32,7 +32,7 @@ type core struct {
 	stateRoom *statefile.Room
 	// trail records what operators change.
 	trail trail.Trail
-	// network makes all connections to other machines.
+	// network makes all connections to other machines, but those of tracing, whose library configures its own client.
 	network dial.Network
 	// guard keeps the node from connecting to what trusts it.
 	guard *outbound.Guard

@@ -9,11 +9,14 @@ import (
 const maxWarningBytes = 4096
 
 // Warn adds a Warning header, a message for the client's user (RFC 7234 section 5.5; code 299 and agent "-" as in the
-// OCI specification). containers/image shows it. What does not fit is dropped.
+// OCI specification). containers/image shows it. What does not fit, or is there already, is dropped.
 func Warn(header http.Header, text string) {
 	warning := `299 - "` + warningText.Replace(text) + `"`
 	total := len(warning)
 	for _, before := range header.Values("Warning") {
+		if before == warning {
+			return
+		}
 		total += len(before)
 	}
 	if total <= maxWarningBytes && !strings.ContainsFunc(text, isControl) {

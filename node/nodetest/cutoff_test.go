@@ -22,6 +22,11 @@ func TestStaleRefusalHasAWarning(t *testing.T) { nettest.Run(t, testStaleRefusal
 func testStaleRefusalHasAWarning(t *testing.T) {
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Auth.Enabled = true })
 	leader, stale := leaderAndFollower(c)
+	admin, err := operator.CreateAccount(t.Context(), leader.Config.Home(), access.NewAccount{Name: "admin", Kind: access.KindRobot, Groups: []string{"admins"}})
+	mustSucceed(t, err)
+	stale.User = url.UserPassword("admin", string(admin.Secret))
+	blob, err := c.PushBlob("app", []byte("layer"), stale)
+	mustSucceed(t, err)
 	c.Isolate(stale)
 	made, err := operator.CreateAccount(t.Context(), leader.Config.Home(), access.NewAccount{Name: "ci", Kind: access.KindRobot})
 	mustSucceed(t, err)
@@ -32,6 +37,12 @@ func testStaleRefusalHasAWarning(t *testing.T) {
 		if response.StatusCode != http.StatusUnauthorized || response.Header.Get("Warning") == "" {
 			t.Errorf("%s: %s with the warning %q, want 401 with one", path, response.Status, response.Header.Get("Warning"))
 		}
+	}
+	stale.User = url.UserPassword("admin", string(admin.Secret))
+	response, _, err := stale.Do(http.MethodGet, "/v2/app/blobs/"+blob, nil, nil)
+	mustSucceed(t, err)
+	if warnings := response.Header.Values("Warning"); response.StatusCode != http.StatusOK || len(warnings) != 1 {
+		t.Errorf("a login that the node knows gets %s with the warnings %q, want 200 with one", response.Status, warnings)
 	}
 }
 
