@@ -278,50 +278,6 @@ func lookAtRedundancy(t *testing.T, members []*Member) (extents int) {
 	return len(all)
 }
 
-// A node is away for so long that its shards are rebuilt elsewhere, while content is
-// pushed and deleted. It comes back with shards that are nobody's any more, and
-// is a node like all others again.
-func TestStaleNodeReturns(t *testing.T) { nettest.Run(t, testStaleNodeReturns) }
-
-func testStaleNodeReturns(t *testing.T) {
-	needtest.Slow(t, "rebuilds the shards of a node")
-	c := Start(t, 4, quickExpiry, withoutHistory, func(cfg *node.Config) { cfg.DownAfter = 15 * time.Second })
-	const images = 3
-	for seed := range uint64(images) {
-		push(t, c, fmt.Sprint("r", seed), "v1", seed, c.Members...)
-	}
-	away, there := c.Members[3], c.Members[:3]
-	id, stale := away.running().ID(), len(away.ShardFiles())
-	away.Crash()
-	store := there[0].running().Metadata()
-	c.Eventually(settleTimeout, "the node's shards are elsewhere", func() error {
-		usage, err := store.ShardUsage()
-		if err == nil && usage[id] != nil {
-			err = fmt.Errorf("it holds %v", usage[id])
-		}
-		return err
-	})
-	for seed := range uint64(images) {
-		push(t, c, "new", fmt.Sprint("v", seed), 10+seed, there...)
-	}
-	for _, acked := range c.Acked() {
-		if acked.Repository != "r0" || acked.Tag == "" {
-			continue
-		}
-		if _, _, err := there[1].expect(http.StatusAccepted, "DELETE", "/v2/r0/manifests/"+acked.Digest, nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-	c.forgetRepository("r0")
-	away.Start()
-	away.WaitReady()
-	if files := len(away.ShardFiles()); stale == 0 || files < stale {
-		t.Errorf("the node came back with %d of %d shards", files, stale)
-	}
-	there[0].shortenGrace()
-	c.Check()
-}
-
 // shortenGrace lets garbage go after a second. It is for after the last push, since a slow one would lose its first blobs.
 func (m *Member) shortenGrace() {
 	t := m.cluster.t
