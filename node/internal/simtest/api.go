@@ -79,7 +79,12 @@ func call[In, Out any](w *world, c caller, op api.Op[In, Out], in In) (*Out, err
 	if before == nil || outcomeOf(err) != refused && !isDryRun(op.Request(in)) {
 		return out, err
 	}
-	if after := w.calmDump(c.at); after != nil && after.stirs == before.stirs+2 && after.text != before.text {
+	after := w.calmDump(c.at)
+	if after == nil || after.stirs != before.stirs+2 {
+		return out, err
+	}
+	w.report.Taken[checkOfRefusal]++
+	if after.text != before.text {
 		w.violate(copiesAreEqual, "%s was a dry run or was refused (%s), and has changed the dump: %s", op.ID, told(err), difference(before.text, after.text))
 	}
 	return out, err
@@ -87,7 +92,7 @@ func call[In, Out any](w *world, c caller, op api.Op[In, Out], in In) (*Out, err
 
 func isDryRun(request api.Request) bool {
 	body, _ := json.Marshal(request.Body) // It has been sent.
-	return request.Query.Has("dry-run") || strings.Contains(string(body), `"dry_run":true`)
+	return request.Query.Has("dry-run") || request.Query.Has("dry_run") || strings.Contains(string(body), `"dry_run":true`)
 }
 
 func send[In, Out any](w *world, c caller, op api.Op[In, Out], in In) (out *Out, err error) {
@@ -127,13 +132,16 @@ func (w *world) calmDump(at *machine) *dump {
 	return &dump{made.Text, stirs}
 }
 
-// ownSettings matches the lines of a dump that a copy has for itself, or that a restore pauses.
-var ownSettings = regexp.MustCompile(`(?m)^(settings:.*|  redundancy: .*|  retention.paused: .*|    paused: true|)\n`)
+// These match the lines of a dump that a standby has for itself, and those that a restore pauses.
+var (
+	ownSettings = regexp.MustCompile(`(?m)^(settings:.*|  redundancy: .*|)\n`)
+	pauses      = regexp.MustCompile(`(?m)^(settings:.*|  retention.paused: .*|    paused: true|)\n`)
+)
 
-// compareCopy says how the dump of a standby or of a restored site differs from the original.
-func compareCopy(original, copied string) error {
-	original = ownSettings.ReplaceAllString(original, "")
-	copied = ownSettings.ReplaceAllString(copied, "")
+// compareCopy says how the dump of a standby or of a restored site differs from the original, apart from some lines.
+func compareCopy(original, copied string, except *regexp.Regexp) error {
+	original = except.ReplaceAllString(original, "")
+	copied = except.ReplaceAllString(copied, "")
 	if original != copied {
 		return errors.New("the copy has another dump than the original: " + difference(original, copied))
 	}

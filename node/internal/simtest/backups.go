@@ -136,7 +136,8 @@ func (s *step) runRestore(at *machine, resume bool) error {
 	}
 	at.site.restore = nil
 	if now := s.calmDump(at); now != nil && r.from.dump != nil && r.alone && now.stirs == r.stirs {
-		s.insist(copiesAreEqual, 0, func() error { return compareCopy(r.from.dump.text, now.text) })
+		s.report.Taken[checkOfRestore]++
+		s.insist(copiesAreEqual, 0, func() error { return compareCopy(r.from.dump.text, now.text, pauses) })
 	}
 	return nil
 }

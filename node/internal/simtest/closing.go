@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -53,6 +54,7 @@ func (s *step) close() {
 	for _, at := range s.sites() {
 		s.insist(nodesAgree, patience, func() error { return s.compareHashes(at) })
 	}
+	s.checkEdges()
 	s.checkOrphans()
 }
 
@@ -113,8 +115,14 @@ func (s *step) checkImages(at *site) {
 	}
 }
 
-// checkLogins has each login that has ever existed pull an image of each project.
+// checkLogins has each login that has ever existed log in, and pull an image of each project.
 func (s *step) checkLogins(at *site) {
+	for _, l := range those(s.logins(), func(l *login) bool { return !l.isFixed() }) {
+		v := s.viewOf(at)
+		if got, err := s.clientOf(s.node(at), canaryRepository, l).do(http.MethodGet, "/v2/", nil); err == nil && !got.isStale() {
+			v.judgeRight(l, v.isValid(l), l.name+" has logged in at "+at.name)
+		}
+	}
 	for _, project := range projectNames {
 		v := s.viewOf(at)
 		k := oneOf(s.dice, those(s.keys, func(k key) bool {
@@ -145,9 +153,12 @@ func (s *step) checkNothingReturns() {
 
 // checkLossIsNamed is for sites that have had more damage than they survive. They need not be ok, but must say what to do.
 func (s *step) checkLossIsNamed(unsettled error) {
-	status, err := s.status(s.node(s.primary))
-	if err != nil || status.Health != operator.HealthOK && len(status.Problems) == 0 {
-		s.violate(okMeansServed, "the status names no problem (%s), although %v", told(err), unsettled)
+	namesLoss := func(at *site) bool {
+		status, err := s.status(s.node(at))
+		return at.overwhelmed && err == nil && len(status.Problems) > 0
+	}
+	if !slices.ContainsFunc(s.sites(), namesLoss) {
+		s.violate(okMeansServed, "no damaged site names a problem, although %v", unsettled)
 	}
 }
 
@@ -163,7 +174,7 @@ func (s *step) compareDumps() error {
 	if err != nil {
 		return err
 	}
-	return compareCopy(original.Text, copied.Text)
+	return compareCopy(original.Text, copied.Text, ownSettings)
 }
 
 // compareHashes fails until all nodes have applied the same log. They must have the same state then.

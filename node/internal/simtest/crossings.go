@@ -28,6 +28,7 @@ var knownCrossings = []crossing{
 // avoids reports whether a step must be left out, since it would cause a known crossing.
 func (s *step) avoids(c crossing, wouldCause bool) bool {
 	if wouldCause && s.drawn[c] {
+		s.report.Crossings = append(those(s.report.Crossings, func(other crossing) bool { return other != c }), c)
 		s.say("#%d draws the known crossing %s", s.number, c)
 	}
 	return wouldCause && !s.drawn[c]

@@ -72,7 +72,7 @@ func (s *step) unmountDisk() {
 	s.last(m.name, []*machine{m}, func() func() {
 		s.rest()
 		s.must(m.volumes[1].moveTo(scratchFolder(s.name("unmounted"))))
-		if s.chance(30) && !m.process.ended {
+		if s.chance(30) && m.runs() && !m.process.ended {
 			m.stop()
 			m.start()
 		}

@@ -60,19 +60,21 @@ func (s *step) drawEdge() *edgeHost {
 	return cmp.Or(oneOf(s.dice, s.edges...), &edgeHost{host: &host{name: "unknown"}, token: 1})
 }
 
-// startEdge gives an edge a new token, and starts it unless it runs.
 func (s *step) startEdge() {
-	if s.primary.restore != nil {
-		return
+	if len(s.edges) == 0 || len(s.edges) < maxEdges && s.chance(50) {
+		s.edges = append(s.edges, &edgeHost{host: s.newHost(s.name("edge")), token: 1})
 	}
+	if s.primary.restore == nil {
+		s.enrol(s.drawEdge())
+	}
+}
+
+// enrol gives an edge a new token, and starts it unless it runs.
+func (s *step) enrol(e *edgeHost) {
 	token, err := call(s.world, s.operator(s.primary), edges.CreateEdgeToken, edges.CreateEdgeTokenInput{Group: edgeGroup})
 	if err != nil {
 		return
 	}
-	if len(s.edges) == 0 || len(s.edges) < maxEdges && s.chance(50) {
-		s.edges = append(s.edges, &edgeHost{host: s.newHost(s.name("edge"))})
-	}
-	e := s.drawEdge()
 	e.token = token.ID
 	cfg := edge.Config{
 		Join: []string{fmt.Sprint("https://", registryName, ":", node.DefaultRegistryPort)}, CAFile: s.certificate.CA, TokenFile: scratchFolder(e.name + ".token"),
@@ -89,7 +91,7 @@ func (s *step) startEdge() {
 	e.stop = stop
 	s.background(func() {
 		s.unlocked(func() { err = edge.Run(ctx, cfg) })
-		s.say("%s exits: %v", e.name, err)
+		s.say("%s exits: %s", e.name, told(err))
 		e.stop = nil
 		if err != nil && !errors.Is(err, edge.ErrRefused) {
 			s.violate(nodesAgree, "%s has ended by itself: %v", e.name, err)
@@ -120,4 +122,19 @@ func (s *step) pullThroughEdge() {
 	c.server = "https://" + e.at(5000)
 	result, _ := v.pull(c, wanted.name) // Clients turn to the cluster when an edge fails.
 	s.tell("%s %s as %s at %s: %s", wanted.scope, short(wanted.name), c.login.name, e.name, result)
+}
+
+// checkEdges pulls through each edge, which has got a new token as the manual advises for one that fails.
+func (s *step) checkEdges() {
+	for _, e := range s.edges {
+		s.enrol(e)
+		s.insist(acknowledgedIsServed, 3*patience, func() error {
+			if e.stop == nil {
+				s.enrol(e)
+			}
+			c := s.clientOf(s.node(s.primary), canaryRepository, s.admin)
+			c.server = "https://" + e.at(5000)
+			return c.pull(canaryTag)
+		})
+	}
 }

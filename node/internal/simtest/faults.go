@@ -148,6 +148,9 @@ func (s *step) splitSite() {
 	hosts := m.site.hosts()
 	border := 1 + s.IntN(len(hosts)-1)
 	minority := m.site.machines[:border]
+	if 2*border > len(hosts) {
+		minority = m.site.machines[border:]
+	}
 	s.last(namesOf(minority), minority, func() func() { return s.separate(hosts[:border], hosts[border:]) })
 }
 
@@ -166,9 +169,10 @@ func (s *step) cutOffSite() {
 
 func (s *step) slowLinks() {
 	m := s.victim()
-	if m == nil {
+	if m == nil || s.slowed {
 		return
 	}
+	s.slowed = true
 	slow := nettest.Speed{Delay: s.between(5*time.Millisecond, 200*time.Millisecond), BytesPerSecond: oneOf(s.dice, 0, 128<<10, 1<<20)}
 	set := func(speed nettest.Speed) {
 		for _, other := range m.others() {
@@ -178,7 +182,10 @@ func (s *step) slowLinks() {
 	}
 	s.last(fmt.Sprintf("%s has %s and %d bytes a second", m.name, slow.Delay.Round(time.Millisecond), slow.BytesPerSecond), []*machine{m}, func() func() {
 		set(slow)
-		return func() { set(lan) }
+		return func() {
+			set(lan)
+			s.slowed = false
+		}
 	})
 }
 

@@ -72,11 +72,10 @@ func (s *step) push() {
 
 // tagAs sends a request that puts an image into a repository, under a tag.
 func (s *step) tagAs(c caller, repository, tag string, i *image, request func() error) error {
-	v := s.viewOf(c.at.site)
 	tagged := s.begin(key{ofTag, repository, tag}, i.digest)
 	err := s.changeAs(c, repository, "developer", request, tagged, s.begin(key{ofImage, repository, i.digest}, present))
 	if err == nil {
-		v.judgeTagged(tagged)
+		s.judgeTagged(tagged)
 	}
 	return err
 }
@@ -96,7 +95,7 @@ func (s *step) member(repository, role string) caller {
 	return caller{s.node(s.primary), s.drawLogin(projectOf(repository), role)}
 }
 
-// abandonPush leaves blobs without a manifest, and an upload that never ends.
+// abandonPush leaves blobs without a manifest, and an upload that it cancels or never ends.
 func (s *step) abandonPush() {
 	c := s.clientOf(s.node(s.primary), oneOf(s.dice, repositories...), s.admin)
 	err := c.pushBlobs(s.dice, s.drawImage(s.dice))
@@ -105,7 +104,10 @@ func (s *step) abandonPush() {
 		begun, err = c.do(http.MethodPost, c.path("blobs", "uploads/"), nil)
 	}
 	if err == nil {
-		_, err = c.do(http.MethodPatch, begun.header.Get("Location"), s.newLayer(s.dice, 300<<10))
+		begun, err = c.do(http.MethodPatch, begun.header.Get("Location"), s.newLayer(s.dice, 300<<10))
+	}
+	if err == nil && s.chance(50) {
+		_, err = c.do(http.MethodDelete, begun.header.Get("Location"), nil)
 	}
 	s.tell("%s at %s: %s", c.repository, c.server, told(err))
 }
@@ -201,7 +203,7 @@ func (s *step) follows(cause *write, k key, value string) *write {
 	return effect
 }
 
-// changeRepository sends a request about a whole repository. If that is acknowledged, enter is called for each tag and image.
+// changeRepository sends a request about a whole repository. Unless that is refused, enter is called for each tag and image.
 func (s *step) changeRepository(repository, fate string, send func(caller) func() error, enter func(v view, cause *write, k key)) {
 	if s.avoidsChange(fate == gone) {
 		return
@@ -210,12 +212,24 @@ func (s *step) changeRepository(repository, fate string, send func(caller) func(
 	v := s.viewOf(c.at.site)
 	cause := s.begin(key{ofRepository, repository, ""}, fate)
 	err := s.changeAs(c, repository, "developer", send(c), cause)
-	for _, k := range slices.Concat(s.keysOf(ofTag, repository), s.keysOf(ofImage, repository)) {
-		if err == nil {
+	s.tell("%s is %s, %s: %s", repository, fate, c, told(err))
+	enterAll := func() {
+		for _, k := range slices.Concat(s.keysOf(ofTag, repository), s.keysOf(ofImage, repository)) {
 			enter(v, cause, k)
 		}
 	}
-	s.tell("%s is %s, %s: %s", repository, fate, c, told(err))
+	switch outcomeOf(err) {
+	case acknowledged:
+		enterAll()
+	case unknown: // It has taken effect, or never will, once it can't be stuck in a link any more.
+		s.spawn(func() {
+			s.sleep(stuckTime)
+			s.await(longestSeed, s.hasNoFault)
+			s.settle(acknowledged, cause)
+			cause.doubted = true
+			enterAll()
+		})
+	}
 }
 
 func (s *step) deleteRepository() {
@@ -262,7 +276,11 @@ func (s *step) restoreTag() {
 	}
 	c := s.member(tag.scope, "developer")
 	in := contents.RestoreTagInput{Repository: tag.scope, Tag: tag.name, Digest: earlier.value}
-	err := s.undo(c, key{ofImage, tag.scope, earlier.value}, request(s, c, contents.RestoreTag, in), s.begin(tag, earlier.value))
+	tagged := s.begin(tag, earlier.value)
+	err := s.undo(c, key{ofImage, tag.scope, earlier.value}, request(s, c, contents.RestoreTag, in), tagged)
+	if err == nil {
+		s.judgeTagged(tagged)
+	}
 	s.tell("%s:%s = %s %s: %s", tag.scope, tag.name, short(earlier.value), c, told(err))
 }
 

@@ -82,6 +82,9 @@ func (v view) mustServe(repository, reference string) bool {
 func (v view) pull(c registryClient, reference string) (result string, owed error) {
 	what := fmt.Sprintf("%s %s for %s at %s", c.repository, short(reference), c.login.name, c.server)
 	served, got, err := c.getManifest(reference)
+	if got.isStale() && v.closing && !v.site.overwhelmed {
+		return told(err), fmt.Errorf("%s comes with the warning %s", what, got.header.Get("Warning"))
+	}
 	if err == nil && !got.isStale() {
 		v.judgeServed(c, reference, served, what)
 	}
@@ -147,11 +150,11 @@ func (v view) judgeRight(l *login, right odds, happened string) {
 }
 
 // judgeTagged checks an acknowledged write of a tag against the earlier ones.
-func (v view) judgeTagged(tagged *write) {
-	for _, earlier := range v.writes[tagged.key] {
+func (w *world) judgeTagged(tagged *write) {
+	for _, earlier := range w.writes[tagged.key] {
 		isOther := earlier.value != tagged.value && earlier.value != absent
 		if isImmutable(tagged.name) && isOther && earlier.ended != never && !earlier.doubted && !tagged.doubted {
-			v.violate(withdrawnIsRefused, "the immutable tag %s:%s was %s, and has been given to %s",
+			w.violate(withdrawnIsRefused, "a request has given the immutable tag %s:%s, which was %s, to %s",
 				tagged.scope, tagged.name, short(earlier.value), short(tagged.value))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -133,12 +134,13 @@ func (m *machine) exited(err error) {
 	switch {
 	case errors.Is(err, node.ErrRemoved) && m.mayBeRemoved:
 		m.retire()
-	case errors.Is(err, node.ErrWritesLost) && m.site.rolledBackTo != 0:
+	case errors.Is(err, node.ErrWritesLost) && m.site.rolledBack:
 		m.process = nil
 		m.needsRescue = true
-	case m.floods > 0 || time.Since(m.flooded) < 10*time.Second:
+	case (m.floods > 0 || time.Since(m.flooded) < 10*time.Second) && strings.Contains(told(err), "space"):
 		w.tasks++
 		m.troubles++
+		w.sleep(5 * time.Second)
 		w.await(time.Hour, func() bool { return !m.held })
 		if m.runs() && m.process.ended {
 			m.held = true

@@ -1,10 +1,13 @@
 package simtest
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"flag"
 	"os"
+	"os/signal"
+	"syscall"
 	"testing"
 )
 
@@ -13,12 +16,14 @@ func TestMain(m *testing.M) {
 	if len(os.Args) < 2 || os.Args[1] != "simulate" {
 		os.Exit(m.Run())
 	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	o, err := parseOptions(os.Args[2:], os.Stderr)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 	case err != nil:
 		os.Exit(2)
-	case !(&runner{options: o, out: os.Stdout}).run():
+	case !(&runner{options: o, out: os.Stdout}).run(ctx):
 		os.Exit(1)
 	}
 	os.Exit(0)

@@ -42,7 +42,9 @@ type host struct {
 	silentNames atomic.Int32
 }
 
-func addressOfHost(number int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte(number)}) }
+func addressOfHost(number int) netip.Addr {
+	return netip.AddrFrom4([4]byte{192, 0, 2, byte(100 + number)})
+}
 
 // openNetwork makes the network, the one certificate that all its servers show, and the clients' host.
 func (w *world) openNetwork() {
@@ -51,7 +53,7 @@ func (w *world) openNetwork() {
 	w.cuts = map[[2]*host]int{}
 	names := []string{"*" + domain}
 	for number := range maxHosts {
-		names = append(names, addressOfHost(number+1).String())
+		names = append(names, addressOfHost(number).String())
 	}
 	var err error
 	w.certificate, err = node.MakeRegistryCertificate(scratchFolder("certificate"), names)
@@ -71,7 +73,7 @@ func (w *world) newHost(name string) *host {
 	if len(w.hosts) == maxHosts {
 		w.must(fmt.Errorf("the steps need more than %d hosts: raise maxHosts", maxHosts))
 	}
-	h := &host{world: w, name: name, ip: addressOfHost(len(w.hosts) + 1)}
+	h := &host{world: w, name: name, ip: addressOfHost(len(w.hosts))}
 	w.hosts = append(w.hosts, h)
 	return h
 }

@@ -36,8 +36,8 @@ func parseOptions(args []string, stderr io.Writer) (o options, err error) {
 	flags.BoolVar(&o.keepGoing, "keep-going", false, "go on after a violation, and only list each")
 	flags.BoolVar(&o.verbose, "verbose", false, "also list the seeds that hold, and keep their steps and logs")
 	flags.Func("steps", "take only these steps of the seed, like 3,17,40", o.setSteps)
-	flags.Func("draw", "also draw these known crossings, or all: "+joined(knownCrossings), o.setDrawn)
-	flags.Func("cover", "add up in this folder which statements have run", func(folder string) error {
+	flags.Func("draw", "also draw these combinations that are known to fail, or all: "+joined(knownCrossings), o.setDrawn)
+	flags.Func("cover", "a folder for the counts of statements: --coverage of .ci/simulate sets this, and prints them", func(folder string) error {
 		o.passed = append(o.passed, "-test.gocoverdir="+folder)
 		return nil
 	})
@@ -49,6 +49,7 @@ func parseOptions(args []string, stderr io.Writer) (o options, err error) {
 	if !hasSeed {
 		o.seed = uint64(time.Now().Unix()) * 1000
 	}
+	_, plan := drawPlan(o.seed)
 	switch {
 	case flags.NArg() > 0:
 		err = fmt.Errorf("%q is no flag: see --help", flags.Arg(0))
@@ -58,6 +59,8 @@ func parseOptions(args []string, stderr io.Writer) (o options, err error) {
 		err = errors.New("--minutes and --seeds both say when to end: give one of them")
 	case o.steps != nil && (!hasSeed || o.minutes > 0 || o.count > 1):
 		err = errors.New("--steps are those of one seed: give --seed, and neither --minutes nor --seeds")
+	case o.steps != nil && slices.Max(o.steps) > len(plan):
+		err = fmt.Errorf("seed %d has only %d steps: check --seed and --steps", o.seed, len(plan))
 	}
 	if err != nil {
 		fmt.Fprintln(stderr, err)
@@ -68,8 +71,8 @@ func parseOptions(args []string, stderr io.Writer) (o options, err error) {
 func (o *options) setSteps(text string) error {
 	for part := range strings.SplitSeq(text, ",") {
 		number, err := strconv.Atoi(part)
-		if err != nil || number < 0 || number > maxSteps {
-			return fmt.Errorf("%q is not the number of a step: give numbers up to %d, like 3,17,40", part, maxSteps)
+		if err != nil || number < 0 {
+			return fmt.Errorf("%q is not the number of a step: give numbers like 3,17,40", part)
 		}
 		o.steps = append(o.steps, number)
 	}

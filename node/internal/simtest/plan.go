@@ -9,6 +9,8 @@ import (
 const (
 	minSteps = 80
 	maxSteps = 160
+	// longestSeed is far more virtual time than any seed needs.
+	longestSeed = 90 * time.Minute
 )
 
 // kind is something that people do, or that goes wrong.
@@ -103,13 +105,20 @@ func (s *step) tell(format string, args ...any) {
 		return
 	}
 	s.taken = true
-	s.report.Steps = append(s.report.Steps, s.number)
 	s.report.Taken[s.kind.name]++
 	if s.isFault {
 		s.report.Faults++
 	} else {
 		s.report.Operations++
 	}
+}
+
+// name returns one that stays the same when other steps are left out.
+func (s *step) name(prefix string) string {
+	if s.number == 0 {
+		return s.world.name(prefix + "0")
+	}
+	return fmt.Sprint(prefix, s.number)
 }
 
 // unplanned returns a step for the setup, the watch or the closing checks.
@@ -129,6 +138,10 @@ func (w *world) run(seed uint64, only []int) {
 	w.report.Routes = map[string]int{}
 	w.content = content{images: map[string]*image{}, layerOfSize: map[uint64]string{}}
 	w.say("%s", w.setup)
+	w.background(func() {
+		w.sleep(longestSeed)
+		w.violate(okMeansServed, "the steps do not end within %s", longestSeed)
+	})
 	w.openNetwork()
 	w.primary = w.form(newDice(seed, maxSteps+1), &site{}, w.nodes)
 	w.unplanned("setup").settleIn()
@@ -136,11 +149,13 @@ func (w *world) run(seed uint64, only []int) {
 	for _, next := range plan {
 		w.sleep(next.pause)
 		s := &step{world: w, dice: newDice(seed, uint64(next.number)), planned: next}
-		switch {
-		case only != nil && !slices.Contains(only, next.number):
-		case next.beside:
+		if only != nil && !slices.Contains(only, next.number) {
+			continue
+		}
+		w.report.Steps = append(w.report.Steps, next.number)
+		if next.beside {
 			w.spawn(func() { s.kind.take(s) })
-		default:
+		} else {
 			s.kind.take(s)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 const (
 	// orderVariable gives a process its order, as JSON.
 	orderVariable = "ATOLL_SIMULATION"
-	// stuckTime is how long virtual time may stand still on the real clock.
-	stuckTime = 2 * time.Minute
+	// A process that uses less than idleCPUTime in lookEvery of the real clock only waits.
+	lookEvery, idleCPUTime = 30 * time.Second, 10 * time.Millisecond
 )
 
 // The files that a process leaves in its folder.
@@ -97,15 +97,28 @@ func runInBubble(t *testing.T, w *world, o order) report {
 	return r
 }
 
-// awaitReport watches the virtual clock from outside, since a goroutine that waits for a mutex or never waits stops it.
+// awaitReport watches the virtual clock from outside, since a goroutine that waits for a mutex or never waits stops it. It goes by
+// the process's CPU time, so that a busy machine is no such fault.
 func awaitReport(reports <-chan report, seconds *atomic.Int64) report {
-	for seen := int64(-1); seen != seconds.Load(); {
-		seen = seconds.Load()
+	var spent time.Duration // on the present virtual second
+	for {
+		seen, before := seconds.Load(), cpuTime()
 		select {
 		case r := <-reports:
 			return r
-		case <-time.After(stuckTime):
+		case <-time.After(lookEvery):
+		}
+		used := cpuTime() - before
+		if spent += used; seconds.Load() != seen {
+			spent = 0
+		} else if used < idleCPUTime || spent > time.Minute {
+			return report{Violation: "virtual time stands still: look in " + outputFile + " for a goroutine that is not marked durable"}
 		}
 	}
-	return report{Violation: "virtual time stands still: look in " + outputFile + " for a goroutine that is not marked durable"}
+}
+
+func cpuTime() time.Duration {
+	var used unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &used) // Linux has this clock.
+	return time.Duration(used.Nano())
 }

@@ -101,16 +101,20 @@ func (c registryClient) pushBlobs(d dice, i *image) error {
 		if _, err := c.do(http.MethodHead, c.path("blobs", id), nil); err == nil {
 			continue
 		}
-		if err := c.upload(id, content, oneOf(d, 0, 1, 1, 1, 1, 3)); err != nil {
+		mount := oneOf(d, "", "?"+url.Values{"mount": {id}, "from": {oneOf(d, repositories...)}}.Encode())
+		if err := c.upload(mount, id, content, oneOf(d, 0, 1, 1, 1, 1, 3)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// upload sends a blob in so many PATCH requests, or with none in the final PUT.
-func (c registryClient) upload(id string, content []byte, chunks int) error {
-	got, err := c.do(http.MethodPost, c.path("blobs", "uploads/"), nil)
+// upload sends a blob in so many PATCH requests, or with none in the final PUT, unless the query in mount finds it.
+func (c registryClient) upload(mount, id string, content []byte, chunks int) error {
+	got, err := c.do(http.MethodPost, c.path("blobs", "uploads/"+mount), nil)
+	if err == nil && got.header.Get("Docker-Content-Digest") == id {
+		return nil
+	}
 	for sent := 0; err == nil && chunks > 0; chunks-- {
 		size := len(content) / chunks
 		got, err = c.do(http.MethodPatch, got.header.Get("Location"), content[:size], "Content-Range", fmt.Sprint(sent, "-", sent+size-1))

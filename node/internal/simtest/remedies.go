@@ -100,7 +100,9 @@ func (s *step) rescueNode(m *machine) error {
 	p.stopped = true
 	if !s.await(2*time.Minute, func() bool { return p.ended }) {
 		p.cancel()
-		s.await(endTimeout, func() bool { return p.ended })
+	}
+	if !s.await(endTimeout, func() bool { return p.ended }) {
+		s.violate(nodesAgree, "the rescue of %s does not end when it is interrupted", m.name)
 	}
 	m.process = nil
 	m.held = false

@@ -1,7 +1,7 @@
 package simtest
 
 import (
-	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,7 +18,7 @@ import (
 )
 
 // longRun is the number of seeds from which each kind of step must have been taken.
-const longRun = 200
+const longRun = 500
 
 // runner runs seeds, each in a process of its own.
 type runner struct {
@@ -41,8 +41,8 @@ type result struct {
 	cpu time.Duration
 }
 
-// run returns whether all invariants have held.
-func (r *runner) run() bool {
+// run returns whether all invariants have held. When ctx ends, the running seeds are dropped.
+func (r *runner) run(ctx context.Context) bool {
 	r.next = r.seed
 	r.total = report{Taken: map[string]int{}, Routes: map[string]int{}}
 	deadline := time.Now().Add(time.Duration(r.minutes * float64(time.Minute)))
@@ -50,21 +50,26 @@ func (r *runner) run() bool {
 	for range r.jobs {
 		workers.Go(func() {
 			for seed, more := r.take(deadline); more; seed, more = r.take(deadline) {
-				r.add(r.simulate(order{Seed: seed, Steps: r.steps, Drawn: r.drawn}))
+				got := r.simulate(ctx, order{Seed: seed, Steps: r.steps, Drawn: r.drawn})
+				if ctx.Err() != nil {
+					_ = os.RemoveAll(got.Folder) // It is among the temporary files.
+					return
+				}
+				r.add(got)
 			}
 		})
 	}
 	workers.Wait()
 	if len(r.violations) > 0 && !r.keepGoing {
-		r.explain(r.shrinkResult(r.violations[0]))
+		r.explain(r.shrinkResult(ctx, r.violations[0]))
 	}
 	missing := r.neverTaken()
 	if len(missing) > 0 {
-		fmt.Fprintf(r.out, "These steps were never taken, or these routes never succeeded: %s\n", strings.Join(missing, ", "))
+		fmt.Fprintf(r.out, "These steps were never taken, these routes never succeeded, or these checks never applied: %s\n", strings.Join(missing, ", "))
 	}
-	fmt.Fprintf(r.out, "%d seeds from %d, %.1f simulated hours, %d operations, %d faults, %.1f CPU minutes, %d violations\n",
+	fmt.Fprintf(r.out, "seeds: %d from %d, simulated hours: %.1f, operations: %d, faults: %d, their CPU minutes: %.1f, violations: %d\n",
 		r.seeds, r.seed, r.total.Simulated.Hours(), r.total.Operations, r.total.Faults, r.cpu.Minutes(), len(r.violations))
-	return len(r.violations) == 0 && len(missing) == 0
+	return len(r.violations) == 0 && len(missing) == 0 && ctx.Err() == nil
 }
 
 // take returns the next seed. The first one runs even without time.
@@ -99,15 +104,18 @@ func (r *runner) add(got result) {
 	if got.Violation != "" {
 		r.violations = append(r.violations, got)
 		fmt.Fprintf(r.out, "seed %d breaks invariant %d after %.1f CPU minutes (%s): %.600s\n", got.Seed, got.Invariant, r.cpu.Minutes(), got.Folder, got.Violation)
+		if len(got.Crossings) > 0 {
+			fmt.Fprintf(r.out, "  It has drawn these known crossings: %s\n", joined(got.Crossings))
+		}
 	} else if r.verbose {
 		fmt.Fprintf(r.out, "seed %d holds: %s simulated in %s of CPU time (%s)\n", got.Seed, got.Simulated.Round(time.Second), got.cpu.Round(time.Second), got.Folder)
 	}
 }
 
 // simulate runs one process. Its folder stays if it has found a violation.
-func (r *runner) simulate(o order) result {
+func (r *runner) simulate(ctx context.Context, o order) result {
 	got := result{order: o}
-	err := r.runProcess(&got)
+	err := r.runProcess(ctx, &got)
 	if err != nil {
 		got.Violation = err.Error()
 	}
@@ -117,7 +125,7 @@ func (r *runner) simulate(o order) result {
 	return got
 }
 
-func (r *runner) runProcess(got *result) (err error) {
+func (r *runner) runProcess(ctx context.Context, got *result) (err error) {
 	if got.Folder, err = os.MkdirTemp("", fmt.Sprintf("atoll-seed-%d-", got.Seed)); err != nil {
 		return err
 	}
@@ -127,12 +135,14 @@ func (r *runner) runProcess(got *result) (err error) {
 	}
 	defer output.Close()
 	text, _ := json.Marshal(got.order) // It has only numbers and strings.
-	cmd := exec.Command("/proc/self/exe", append([]string{"-test.run=^TestSeed$"}, r.passed...)...)
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", append([]string{"-test.run=^TestSeed$"}, r.passed...)...)
 	// One processor for each process wastes the least, since all goroutines must wait before time passes.
 	cmd.Env = append(os.Environ(), orderVariable+"="+string(text), "GOMAXPROCS=1", "GOGC=400")
+	cmd.Args[0] = fmt.Sprint("simulation of seed ", got.Seed)
 	cmd.Stdout = output
 	cmd.Stderr = output
 	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Setpgid: true, Pdeathsig: syscall.SIGKILL, // Only the runner gets Ctrl-C, and no seed outlives it.
 		Cloneflags: syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET, Unshareflags: syscall.CLONE_NEWNS,
 		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
 		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
@@ -153,71 +163,19 @@ func (r *runner) runProcess(got *result) (err error) {
 	return fmt.Errorf("the process has failed (%w): %.1500s", errors.Join(ended, err), said)
 }
 
-// shrinkResult returns a run with as few steps as still break the same invariant, as far as there is time to find one.
-func (r *runner) shrinkResult(found result) result {
-	if r.shrinkMinutes == 0 || found.Invariant == simulationWorks {
-		return found
-	}
-	fmt.Fprintf(r.out, "Shrinking seed %d for up to %g minutes.\n", found.Seed, r.shrinkMinutes)
-	deadline := time.Now().Add(time.Duration(r.shrinkMinutes * float64(time.Minute)))
-	steps := slices.Sorted(slices.Values(found.report.Steps))
-	if len(steps) == 0 { // The process has died without a report.
-		_, plan := drawPlan(found.Seed)
-		for _, p := range plan {
-			steps = append(steps, p.number)
-		}
-	}
-	shrink(steps, func() bool { return time.Now().Before(deadline) }, func(fewer []int) bool {
-		tried := r.simulate(order{Seed: found.Seed, Steps: fewer, Drawn: found.Drawn})
-		fails := tried.Violation != "" && tried.Invariant == found.Invariant
-		if fails {
-			found, tried = tried, found
-		}
-		_ = os.RemoveAll(tried.Folder) // It is among the temporary files.
-		return fails
-	})
-	return found
-}
-
-// shrink leaves out ever smaller runs of steps while the rest still fails, and returns that rest.
-func shrink(steps []int, hasTime func() bool, fails func([]int) bool) []int {
-	for size := (len(steps) + 1) / 2; size > 0; size /= 2 {
-		for at := 0; at < len(steps) && hasTime(); {
-			fewer := append(append([]int{}, steps[:at]...), steps[min(at+size, len(steps)):]...)
-			if fails(fewer) {
-				steps = fewer
-			} else {
-				at += size
-			}
-		}
-	}
-	return steps
-}
-
-// explain prints a violation with its steps, and how to repeat it.
-func (r *runner) explain(found result) {
-	trace, _ := os.ReadFile(filepath.Join(found.Folder, traceFile)) // A process that could not start has none.
-	fmt.Fprintf(r.out, "\n%s\nSeed %d breaks invariant %d, that %s:\n%s\n\n", trace, found.Seed, found.Invariant, invariantTexts[found.Invariant], found.Violation)
-	command := fmt.Sprint(".ci/simulate --seed ", found.Seed)
-	if found.order.Steps != nil {
-		command += " --steps " + cmp.Or(joined(found.order.Steps), "0")
-	}
-	if len(found.Drawn) > 0 {
-		command += " --draw " + joined(found.Drawn)
-	}
-	fmt.Fprintf(r.out, "The nodes' log is in %s. Goroutines run in another order each time, so this may take several tries:\n  %s\n", found.Folder, command)
-}
-
 func joined[T any](items []T) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(items), "[]"), " ", ",")
 }
 
-// neverTaken returns the kinds and routes that a long run has not come to.
+// neverTaken returns the kinds, routes and checks that a long run has not come to.
 func (r *runner) neverTaken() []string {
 	if r.seeds < longRun {
 		return nil
 	}
 	missing := map[string]bool{}
+	for _, check := range rareChecks {
+		missing[check] = r.total.Taken[check] == 0
+	}
 	for _, k := range allKinds() {
 		missing[k.name] = r.total.Taken[k.name] == 0
 		for _, id := range k.routes {

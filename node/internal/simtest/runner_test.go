@@ -30,6 +30,9 @@ func TestLongRunNamesWhatWasNeverTaken(t *testing.T) {
 			r.total.Routes[id]++
 		}
 	}
+	for _, check := range rareChecks {
+		r.total.Taken[check]++
+	}
 	delete(r.total.Taken, "rot")
 	delete(r.total.Routes, "rescueSite")
 	if got := r.neverTaken(); !slices.Equal(got, []string{"rescueSite", "rot"}) {
@@ -56,7 +59,7 @@ func TestSabotageIsFound(t *testing.T) {
 		r := &runner{out: io.Discard}
 		var got result
 		for seed := uint64(1); seed <= 20 && got.Violation == ""; seed++ {
-			got = r.simulate(order{Seed: seed, Sabotage: name})
+			got = r.simulate(t.Context(), order{Seed: seed, Sabotage: name})
 		}
 		t.Logf("%s: seed %d: %s", name, got.Seed, got.Violation)
 		if want := sabotages[name].breaks; got.Invariant != want {

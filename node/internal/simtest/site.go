@@ -51,8 +51,8 @@ type site struct {
 	has moment
 	// restore is nil unless a restore into it is unfinished.
 	restore *restore
-	// rolledBackTo is the oldest moment to which a rollback may have taken it; 0 for none.
-	rolledBackTo moment
+	// rolledBack says that snapshots may have cost it acknowledged writes.
+	rolledBack bool
 	damage
 }
 

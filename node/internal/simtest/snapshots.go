@@ -60,7 +60,7 @@ func (s *step) takeSnapshots() {
 // restoreSnapshots takes one machine of a site back to its snapshot, or all that have one.
 func (s *step) restoreSnapshots() {
 	first := s.victim()
-	if first == nil || first.snapshot == nil || len(first.site.machines) < 3 {
+	if first == nil || s.moving || first.snapshot == nil || len(first.site.machines) < 3 {
 		return
 	}
 	at := first.site
@@ -82,7 +82,7 @@ func (s *step) restoreSnapshots() {
 		at.noteDamage(m)
 	}
 	if !isHarmless {
-		at.rolledBackTo = min(cmp.Or(at.rolledBackTo, never), oldest.taken)
+		at.rolledBack = true
 		at.forgetSnapshots()
 	}
 	rollBack := sync.OnceFunc(func() {

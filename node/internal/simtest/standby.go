@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +27,7 @@ type pair struct {
 	promoting, forcing bool
 	// stranded are the writes that the last failover may have left behind, and reported what the way back has said of them.
 	stranded []*write
-	reported string
+	reported []standbys.RescuedRecord
 }
 
 func (s *step) setUpStandby() {
@@ -138,7 +137,7 @@ func (s *step) comeBack(*machine) error {
 	defer func() { s.moving = false }()
 	rescue := func(options standbys.RescueOptions) error {
 		report, err := call(s.world, bySocket(s.node(s.standby)), standbys.Rescue, api.WithBody(options))
-		s.pair.reported += fmt.Sprintln(report.Records)
+		s.pair.reported = append(s.pair.reported, report.Records...)
 		if outcomeOf(err) == unknown {
 			s.pair.stranded = nil // Its report is lost.
 		}
@@ -162,13 +161,18 @@ func (s *step) comeBack(*machine) error {
 	return nil
 }
 
-// confirmStranded ends the doubt about the images and removals of the old primary: each holds again, unless the rescue has named it.
+// confirmStranded ends the doubt about the images and removals of the old primary: each holds again, unless the rescue has named it
+// as left out.
 func (w *world) confirmStranded() {
 	for _, stranded := range w.pair.stranded {
 		isRemoval := slices.Contains([]string{gone, revoked, banned}, stranded.value)
-		isNamed := strings.Contains(w.pair.reported, short(stranded.name)) || stranded.scope != "" && strings.Contains(w.pair.reported, stranded.scope)
-		isPushed := stranded.kind == ofImage && stranded.value == present
-		if stranded.ended != never && (isRemoval && !isNamed || isPushed && !strings.Contains(w.pair.reported, standbys.Refused)) {
+		isPush := stranded.kind == ofImage && stranded.value == present
+		isExcused := slices.ContainsFunc(w.pair.reported, func(r standbys.RescuedRecord) bool {
+			names := stranded.name != "" && strings.Contains(r.What, short(stranded.name)) || slices.Contains(strings.Fields(r.What), stranded.scope)
+			return names && r.Outcome != standbys.Rescued && r.Outcome != standbys.Conflict
+		})
+		if stranded.ended != never && (isRemoval || isPush) && !isExcused {
+			w.report.Taken[checkOfWayBack]++
 			stranded.doubted = false
 			stranded.ended = w.now()
 		}

@@ -42,8 +42,7 @@ func (s *step) checkOKIsTrue(at *site) {
 		status, err := s.status(m)
 		return err == nil && status.Health == operator.HealthOK && s.hasCanary(at)
 	}
-	for failing := (time.Time{}); saysOK(); s.sleep(2 * time.Second) {
-		began := time.Now()
+	for began := time.Now(); saysOK(); s.sleep(2 * time.Second) {
 		c := s.clientOf(m, canaryRepository, s.admin)
 		err := c.pull(canaryTag)
 		if err == nil && at == s.primary && !s.pair.promoting {
@@ -53,11 +52,9 @@ func (s *step) checkOKIsTrue(at *site) {
 			s.heal(at)
 			return
 		}
-		if failing.IsZero() || failing.Before(s.lastFault) {
-			failing = time.Now()
-		}
-		if began.Sub(failing) > noticeTime && saysOK() {
-			s.violate(okMeansServed, "%s has said ok for %s, while its clients fail: %v", m.name, time.Since(failing).Round(time.Second), err)
+		// The status may take its time to notice each new fault.
+		if failing := min(time.Since(began), time.Since(s.lastFault)); failing > noticeTime && saysOK() {
+			s.violate(okMeansServed, "%s has said ok for %s, while its clients fail: %v", m.name, failing.Round(time.Second), err)
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"runtime"
 	"sync"
 	"testing/synctest"
 	"time"
@@ -30,22 +29,33 @@ const (
 )
 
 var invariantTexts = map[invariant]string{
-	simulationWorks:      "the simulation can set up its sites",
+	simulationWorks:      "the simulation itself works",
 	acknowledgedIsServed: "what was acknowledged is served",
-	withdrawnIsRefused:   "nothing is served after a withdrawal or a ban, and immutable tags stay",
+	withdrawnIsRefused:   "nothing is served or changed without the right, bans hold, and immutable tags stay",
 	removedStaysGone:     "nothing that was deleted for good or revoked returns",
 	okMeansServed:        "ok means that clients are served, and the status comes to ok",
 	nodesAgree:           "nodes agree, none halts, and no shard stays orphaned",
 	copiesAreEqual:       "copies have the primary's dump, and refusals and dry runs change nothing",
 }
 
+// These checks apply only when a seed happens to allow them, so they are counted.
+const (
+	checkOfRefusal = "the dump after a refusal"
+	checkOfRestore = "the dump after a restore"
+	checkOfWayBack = "what the way back has to bring"
+)
+
+var rareChecks = []string{checkOfRefusal, checkOfRestore, checkOfWayBack}
+
 // report is the result of one seed.
 type report struct {
 	// Violation is empty if all invariants have held.
 	Violation string
 	Invariant invariant
-	// Steps are the numbers of the steps that have done something, and Taken counts them by kind.
-	Steps []int
+	// Steps are the numbers of the steps that have begun, and Crossings the known ones that they have drawn.
+	Steps     []int
+	Crossings []crossing
+	// Taken counts the steps that have done something by their kind, and the rare checks.
 	Taken map[string]int
 	// Routes counts the calls that have succeeded, by the route's id.
 	Routes             map[string]int
@@ -59,7 +69,7 @@ type world struct {
 	setup
 	ledger
 	report report
-	// finish hands the report over. It is called once.
+	// finish hands the report over. It never returns.
 	finish func(report)
 	// trace gets a line for each thing that happens, and log what nodes and edges log.
 	trace, log io.Writer
@@ -72,6 +82,7 @@ type world struct {
 	network     *nettest.Network
 	hosts       []*host
 	cuts        map[[2]*host]int
+	slowed      bool
 	certificate node.RegistryCertificate
 	ca          string
 	client      *http.Client
@@ -172,8 +183,13 @@ func (w *world) stir() (end func()) {
 	}
 }
 
+// stuckTime is how long after the last fault a request may still take effect.
+const stuckTime = 30 * time.Second
+
+func (w *world) hasNoFault() bool { return w.faults == 0 && time.Since(w.lastFault) > stuckTime }
+
 // isCalm reports whether no change is under way, and none can be stuck in a link.
-func (w *world) isCalm() bool { return w.unrest == 0 && time.Since(w.lastFault) > 30*time.Second }
+func (w *world) isCalm() bool { return w.unrest == 0 && w.hasNoFault() }
 
 // name returns a name that nothing has had before.
 func (w *world) name(prefix string) string {
@@ -189,6 +205,7 @@ func (w *world) say(format string, args ...any) {
 func (w *world) violate(broken invariant, format string, args ...any) {
 	w.report.Invariant = broken
 	w.report.Violation = fmt.Sprintf(format, args...)
+	w.say("violation: %s", w.report.Violation)
 	w.end()
 }
 
@@ -196,7 +213,6 @@ func (w *world) violate(broken invariant, format string, args ...any) {
 func (w *world) end() {
 	w.report.Simulated = time.Since(w.began)
 	w.finish(w.report)
-	runtime.Goexit()
 }
 
 // must ends the run if the machine that it runs on fails it.
