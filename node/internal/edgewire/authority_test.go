@@ -8,6 +8,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/dial"
 )
 
 func authorityOf(group string) *Authority {
@@ -19,7 +21,7 @@ func enrolled(t *testing.T, a *Authority) *Client {
 	_, key, keyErr := ed25519.GenerateKey(nil)
 	request, requestErr := NewCertificateRequest(key)
 	credentials, err := a.Issue(Edge{Name: "host"}, request, time.Now().Add(time.Hour))
-	c := NewClient([]string{"http://registry.invalid"}, nil)
+	c := NewClient(dial.Network{}, []string{"http://registry.invalid"}, nil)
 	if err = errors.Join(keyErr, requestErr, err, c.Use(key, credentials)); err != nil {
 		t.Fatal(err)
 	}

@@ -42,13 +42,13 @@ func (s *step) setUpStandby() {
 	}
 	s.pair.token = made.Token
 	s.standby = s.form(s.dice, &site{}, oneOf(s.dice, 1, 1, 3))
-	s.tell("%s follows %s: %s", s.standby.name, s.primary.name, told(s.follow(false)))
+	s.tell("%s follows %s: %s", s.standby.name, s.primary.name, told(s.follow()))
 	s.watch(s.standby)
 	s.background(s.watchPair)
 }
 
-func (s *step) follow(force bool) error {
-	in := standbys.PrimaryToFollow{URL: s.primary.url(), Token: s.pair.token, CA: s.ca, OwnURL: s.standby.url(), Force: force}
+func (s *step) follow() error {
+	in := standbys.PrimaryToFollow{URL: s.primary.url(), Token: s.pair.token, CA: s.ca, OwnURL: s.standby.url()}
 	s.standby.forgetSnapshots()
 	err := request(s, bySocket(s.node(s.standby)), standbys.Follow, api.WithBody(in))()
 	s.standby.forgetSnapshots()
@@ -145,20 +145,22 @@ func (s *step) comeBack(*machine) error {
 		return err
 	}
 	status, err := call(s.world, bySocket(s.node(s.standby)), standbys.GetStatus, api.None{})
-	if err == nil && status.Role == standbys.RoleFenced || status.AwaitsRescue {
+	awaitsRescue := status.Role == standbys.RoleFenced || status.AwaitsRescue
+	if awaitsRescue {
 		err = rescue(standbys.RescueOptions{Force: true})
 	}
+	// The operator gives up what the primary has refused.
+	isRefused := func(r standbys.RescuedRecord) bool { return r.Outcome == standbys.Refused }
+	if err == nil && awaitsRescue && slices.ContainsFunc(s.pair.reported, isRefused) {
+		err = rescue(standbys.RescueOptions{Discard: true})
+	}
 	if err == nil && !s.pair.follows {
-		err = s.follow(false)
+		err = s.follow()
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		s.confirmStranded()
 	}
-	s.confirmStranded()
-	if status.OnlyHereCount > 0 && !status.AwaitsRescue {
-		return rescue(standbys.RescueOptions{Discard: true})
-	}
-	return nil
+	return err
 }
 
 // confirmStranded ends the doubt about the images and removals of the old primary: each holds again, unless the rescue has named it
