@@ -105,13 +105,19 @@ func (s *step) noteRemovals(at *site) {
 	}
 }
 
-// checkImages pulls each tag and each image, from the nodes in turns.
+// checkImages pulls each tag from some node, and each image from every node.
 func (s *step) checkImages(at *site) {
 	for _, k := range those(s.keys, func(k key) bool { return k.kind == ofTag || k.kind == ofImage }) {
-		s.insist(acknowledgedIsServed, patience, func() error {
-			_, owed := s.viewOf(at).pull(s.clientOf(s.node(at), k.scope, s.admin), k.name)
-			return owed
-		})
+		asked := []*machine{s.node(at)}
+		if k.kind == ofImage {
+			asked = at.running()
+		}
+		for _, m := range asked {
+			s.insist(acknowledgedIsServed, patience, func() error {
+				_, owed := s.viewOf(at).pull(s.clientOf(m, k.scope, s.admin), k.name)
+				return owed
+			})
+		}
 	}
 }
 
