@@ -7,6 +7,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/api/projects"
+	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
@@ -96,6 +97,7 @@ func (s *step) drawLogin(project, role string) *login {
 func (s *step) settleIn() {
 	c := bySocket(s.node(s.primary))
 	s.must(request(s, c, access.SetPolicy, api.WithBody(access.NewPolicy{Text: sitePolicy}))())
+	s.must(request(s, c, operator.ChangeRepairOp, operator.ChangeRepairInput{BytesPerSecond: s.repairRate})())
 	admin, err := call(s.world, c, access.CreateAccount, api.WithBody(access.NewAccount{Name: "admin", Kind: access.KindRobot, Groups: []string{"admins"}}))
 	s.must(err)
 	s.admin = &login{name: "admin", user: "admin", secret: string(admin.Secret)}

@@ -107,10 +107,15 @@ func (s *step) noteRemovals(at *site) {
 
 // checkImages pulls each tag from some node, and each image from every node.
 func (s *step) checkImages(at *site) {
+	// Where data is lost, a node may rightly wait for the operator to give that up.
+	members := those(at.running(), func(m *machine) bool {
+		status, err := s.status(m)
+		return !at.overwhelmed || err == nil && status.Works != nil && status.Works.Quorum
+	})
 	for _, k := range those(s.keys, func(k key) bool { return k.kind == ofTag || k.kind == ofImage }) {
-		asked := []*machine{s.node(at)}
-		if k.kind == ofImage {
-			asked = at.running()
+		asked := members
+		if k.kind == ofTag && len(members) > 0 {
+			asked = []*machine{oneOf(s.dice, members...)}
 		}
 		for _, m := range asked {
 			s.insist(acknowledgedIsServed, patience, func() error {

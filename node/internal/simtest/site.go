@@ -24,7 +24,8 @@ type setup struct {
 	secondDiskPercent int
 	// byName says that nodes know each other by names, and not by addresses.
 	byName, scheduledBackups bool
-	redirect, reads          string
+	// repairRate is in bytes a second. At the lowest, repairs take a while, as they do with terabytes.
+	redirect, reads, repairRate string
 	// An untagged of 0 keeps untagged images.
 	downAfter, scrubPeriod, sweepGrace, blobGrace, history, untagged time.Duration
 }
@@ -37,6 +38,7 @@ func drawSetup(d dice) setup {
 		downAfter: oneOf(d, 15*time.Second, 20*time.Second, time.Minute), scrubPeriod: oneOf(d, 3*time.Minute, 14*24*time.Hour),
 		sweepGrace: oneOf(d, time.Minute, 2*time.Minute), blobGrace: oneOf(d, time.Minute, 3*time.Minute),
 		history: oneOf(d, 2*time.Minute, 24*time.Hour, 24*time.Hour), untagged: oneOf(d, 0, 0, 3*time.Minute),
+		repairRate: oneOf(d, "auto", "1048576"),
 	}
 }
 
@@ -186,8 +188,8 @@ func (w *world) checkOK(s *site) error {
 func isInMaintenance(n operator.NodeStatus) bool { return n.MaintenanceUntil != nil }
 
 func (s setup) String() string {
-	return fmt.Sprintf("%d nodes in %d zones, by name %t; %d %% have two disks, which are %d %% full; redirect %s, reads %s, scheduled backups %t; "+
+	return fmt.Sprintf("%d nodes in %d zones, by name %t; %d %% have two disks, which are %d %% full; redirect %s, reads %s, scheduled backups %t, repair %s; "+
 		"down after %s, scrub %s, sweep %s, grace %s, history %s, untagged %s",
-		s.nodes, s.zones, s.byName, s.secondDiskPercent, s.fullPercent, s.redirect, s.reads, s.scheduledBackups,
+		s.nodes, s.zones, s.byName, s.secondDiskPercent, s.fullPercent, s.redirect, s.reads, s.scheduledBackups, s.repairRate,
 		s.downAfter, s.scrubPeriod, s.sweepGrace, s.blobGrace, s.history, s.untagged)
 }
