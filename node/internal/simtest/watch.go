@@ -40,7 +40,8 @@ func (s *step) checkOKIsTrue(at *site) {
 	m := s.node(at)
 	saysOK := func() bool {
 		status, err := s.status(m)
-		return err == nil && status.Health == operator.HealthOK && s.hasCanary(at)
+		isUnchecked := len(at.machines) == 1 && m.troubles > 0 // No other node tries the way to it.
+		return err == nil && status.Health == operator.HealthOK && s.hasCanary(at) && !isUnchecked
 	}
 	for began := time.Now(); saysOK(); s.sleep(2 * time.Second) {
 		c := s.clientOf(m, canaryRepository, s.admin)
