@@ -93,7 +93,7 @@ func (s *step) drawLogin(project, role string) *login {
 	return oneOf(s.dice, those(s.logins(), func(l *login) bool { return v.hasRole(l, project, role).may })...)
 }
 
-// settleIn gives the first site its policy, projects and accounts.
+// settleIn gives the first site its policy, projects and accounts, and images that are in use.
 func (s *step) settleIn() {
 	c := bySocket(s.node(s.primary))
 	s.must(request(s, c, access.SetPolicy, api.WithBody(access.NewPolicy{Text: sitePolicy}))())
@@ -109,6 +109,10 @@ func (s *step) settleIn() {
 	}
 	for range 3 {
 		s.addAccount()
+	}
+	for range s.oldImages {
+		s.push()
+		s.pullInCrowd()
 	}
 	s.must(s.clientOf(c.at, canaryRepository, s.admin).push(s.dice, canaryTag, s.newImage(s.newLayer(s.dice, 40<<10))))
 }

@@ -74,6 +74,7 @@ func (w *world) harm(machines []*machine, beyondPromise bool, destroy func()) {
 			s.lost[digest] = true
 		}
 	}
+	w.say("the disks of %s had copies of %d layers, and have %d now", s.name, len(before.layers), len(after.layers))
 }
 
 // remains has what can be read from the disks of a site: whole layers by digest, and other extents by id.

@@ -19,7 +19,7 @@ const (
 
 // setup is what a seed draws for all its sites.
 type setup struct {
-	nodes, zones, fullPercent int
+	nodes, zones, fullPercent, oldImages int
 	// secondDiskPercent is the share of the machines that have two disks.
 	secondDiskPercent int
 	// byName says that nodes know each other by names, and not by addresses.
@@ -38,7 +38,7 @@ func drawSetup(d dice) setup {
 		downAfter: oneOf(d, 15*time.Second, 20*time.Second, time.Minute), scrubPeriod: oneOf(d, 3*time.Minute, 14*24*time.Hour),
 		sweepGrace: oneOf(d, time.Minute, 2*time.Minute), blobGrace: oneOf(d, time.Minute, 3*time.Minute),
 		history: oneOf(d, 2*time.Minute, 24*time.Hour, 24*time.Hour), untagged: oneOf(d, 0, 0, 3*time.Minute),
-		repairRate: oneOf(d, "auto", "1048576"),
+		repairRate: oneOf(d, "auto", "1048576"), oldImages: oneOf(d, 0, 15, 30),
 	}
 }
 
