@@ -35,6 +35,10 @@ func (s *step) close() {
 	if !s.await(settleTime, func() bool { return s.tasks == 0 }) {
 		s.violate(okMeansServed, "%d steps do not end after the last fault", s.tasks)
 	}
+	for _, at := range those(s.sites(), func(at *site) bool { return len(at.rotten) > 0 }) {
+		s.tell("%s looks for rot that nobody has met: %s", at.name, told(request(s, bySocket(s.node(at)), operator.ScrubOp, api.None{})()))
+		s.sleep(10 * time.Second)
+	}
 	unsettled := s.persist(settleTime, s.settleSites)
 	overwhelmed := slices.ContainsFunc(s.sites(), func(at *site) bool { return at.overwhelmed })
 	if unsettled != nil && !overwhelmed {
@@ -42,6 +46,7 @@ func (s *step) close() {
 	}
 	s.say("the closing checks begin: %s", told(unsettled))
 	for _, at := range those(s.sites(), func(at *site) bool { return !at.open }) {
+		s.emptyCaches(at)
 		s.checkImages(at)
 		s.checkLogins(at)
 	}
@@ -102,6 +107,16 @@ func (s *step) noteRemovals(at *site) {
 	}
 	if len(at.machines) == 2 {
 		s.tell("%s gets a third node: %s", at.name, told(s.grow(at)))
+	}
+}
+
+// emptyCaches does what eviction would in the end, since a cache can hide that the shards of a layer are gone.
+func (s *step) emptyCaches(at *site) {
+	s.rest()
+	for _, m := range at.machines {
+		for _, path := range files(m.volumes, cacheFiles) {
+			s.must(os.Remove(path))
+		}
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 const (
 	shardFiles = "shards/??/*"
+	cacheFiles = "cache/pieces/*"
 	// blobstore/DESIGN.md has the footer of a shard's file. These count from the file's end.
 	footerBytes, dataShardsFromEnd, extentBytesFromEnd = 64, 28, 16
 	// healTime is how long a site gets to notice damage, before its ok counts as healed.
@@ -107,7 +108,7 @@ func (w *world) survey(s *site) remains {
 				found.parts[extent] = true
 			}
 		}
-		for _, path := range files(m.volumes, "cache/pieces/*") {
+		for _, path := range files(m.volumes, cacheFiles) {
 			if digest := w.layerInPiece(path); digest != "" {
 				found.layers[digest] += " the cache of " + m.name + ";"
 			}

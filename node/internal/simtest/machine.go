@@ -23,7 +23,7 @@ const (
 )
 
 // unsyncedFiles are those that a node never syncs, or not yet.
-var unsyncedFiles = []string{"shards/tmp/*", "cache/pieces/*", "raft/committed"}
+var unsyncedFiles = []string{"shards/tmp/*", cacheFiles, "raft/committed"}
 
 // machine is a host with disks that runs a node.
 type machine struct {
@@ -127,7 +127,7 @@ func (s setup) tune(cfg *blobstore.Config) {
 	cfg.RebalanceMinBytes = 1 << 20
 }
 
-// exited judges a node that has ended by itself, and starts it again where systemd would.
+// exited judges a node that has ended by itself, and starts it again where systemd or an operator would.
 func (m *machine) exited(err error) {
 	w := m.world
 	w.say("%s exits: %v", m.name, err)
@@ -137,6 +137,20 @@ func (m *machine) exited(err error) {
 	case errors.Is(err, node.ErrWritesLost) && m.site.rolledBack:
 		m.process = nil
 		m.needsRescue = true
+	case strings.Contains(told(err), "you need a new token"): // The CA was rotated before it could join.
+		m.process = nil
+		s := w.unplanned("new join token")
+		w.spawn(func() {
+			s.insist(okMeansServed, settleTime, func() error {
+				token, err := w.joinToken(s.node(m.site))
+				if m.retired {
+					return nil
+				}
+				m.prepareJoin(token)
+				return err
+			})
+			m.start()
+		})
 	case (m.floods > 0 || time.Since(m.flooded) < 10*time.Second) && strings.Contains(told(err), "space"):
 		w.tasks++
 		m.troubles++
