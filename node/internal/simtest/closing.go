@@ -46,6 +46,9 @@ func (s *step) close() {
 	}
 	s.say("the closing checks begin: %s", told(unsettled))
 	for _, at := range those(s.sites(), func(at *site) bool { return !at.open }) {
+		for _, m := range those(at.machines, func(*machine) bool { return unsettled == nil }) {
+			s.insist(okMeansServed, noticeTime, func() error { return s.tryCanary(m) })
+		}
 		s.emptyCaches(at)
 		s.checkImages(at)
 		s.checkLogins(at)

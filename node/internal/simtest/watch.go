@@ -35,6 +35,15 @@ func (w *world) hasCanary(at *site) bool {
 	return at.restore == nil && (at == w.primary || at.has != 0) && !w.closing
 }
 
+// tryCanary pulls the canary from a node, and at the primary pushes the next one.
+func (s *step) tryCanary(m *machine) error {
+	c := s.clientOf(m, canaryRepository, s.admin)
+	if err := c.pull(canaryTag); err != nil || m.site != s.primary || s.pair.promoting {
+		return err
+	}
+	return c.push(s.dice, canaryTag, s.newImage(s.newLayer(s.dice, oneOf(s.dice, 8<<10, 40<<10, 280<<10))))
+}
+
 // checkOKIsTrue tries a node that says ok, and keeps at it while it fails.
 func (s *step) checkOKIsTrue(at *site) {
 	m := s.node(at)
@@ -44,11 +53,7 @@ func (s *step) checkOKIsTrue(at *site) {
 		return err == nil && status.Health == operator.HealthOK && s.hasCanary(at) && !isUnchecked
 	}
 	for began := time.Now(); saysOK(); s.sleep(2 * time.Second) {
-		c := s.clientOf(m, canaryRepository, s.admin)
-		err := c.pull(canaryTag)
-		if err == nil && at == s.primary && !s.pair.promoting {
-			err = c.push(s.dice, canaryTag, s.newImage(s.newLayer(s.dice, oneOf(s.dice, 8<<10, 40<<10, 280<<10))))
-		}
+		err := s.tryCanary(m)
 		if err == nil {
 			s.heal(at)
 			return
