@@ -82,7 +82,9 @@ func (s *step) checkServesDespiteOneFault(at *site) {
 			return err == nil
 		})
 	}
-	if !s.await(recoveryTime, isFine) && !s.await(time.Second, isFine) {
+	// A try can outlast a second fault, so only a time in which no fault has begun or ended counts.
+	began := time.Now()
+	if !s.await(recoveryTime, isFine) && !isFine() && s.lastFault.Before(began) {
 		s.violate(acknowledgedIsServed, "no node of %s has served a tag for %s, although one machine at most has a fault: %v", at.name, recoveryTime, err)
 	}
 }
