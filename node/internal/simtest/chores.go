@@ -57,7 +57,8 @@ var upkeepKinds = []kind{
 	}),
 	chore(2, operator.SetSettingOp, func(s *step) operator.SetSettingInput {
 		return oneOf(s.dice, []operator.SetSettingInput{
-			{Name: "redundancy", Value: "node"}, {Name: "redundancy", Value: "zone"}, {Name: "retention.history", Value: "1m"}, {Name: "retention.history", Value: "soon"},
+			{Name: "redundancy", Value: "node"}, {Name: "redundancy", Value: "zone"},
+			{Name: "retention.history", Value: "1m"}, {Name: "retention.history", Value: "soon"},
 		}...)
 	}),
 	chore(1, operator.UnsetSettingOp, func(s *step) operator.OfSetting {

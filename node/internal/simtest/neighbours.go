@@ -141,7 +141,8 @@ func (w *world) startService() {
 	h := w.newHost("service")
 	listener, err := h.plugIn().Listen(h.at(8443))
 	w.must(err)
-	server := &http.Server{ErrorLog: connection.NewServer(nil, nil, w.logger()).ErrorLog, Handler: http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+	errorLog := connection.NewServer(nil, nil, w.logger()).ErrorLog
+	server := &http.Server{ErrorLog: errorLog, Handler: http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body) // The sender notices a broken connection itself.
 		if r.URL.Path == "/.well-known/openid-configuration" {
 			fmt.Fprintf(out, `{"issuer":%q,"jwks_uri":%q}`, serviceURL, serviceURL+"/keys")

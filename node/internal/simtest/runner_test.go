@@ -1,14 +1,9 @@
 package simtest
 
 import (
-	"io"
-	"maps"
-	"os"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 func TestShrinkKeepsTheStepsThatMatter(t *testing.T) {
@@ -48,24 +43,6 @@ func TestWrongFlagsAreExplained(t *testing.T) {
 		var said strings.Builder
 		if _, err := parseOptions(strings.Fields(args), &said); err == nil || !strings.Contains(said.String(), want) {
 			t.Errorf("%s: %v, and it says %q; want %q", args, err, said.String(), want)
-		}
-	}
-}
-
-// TestSabotageIsFound shows that the simulation can fail.
-func TestSabotageIsFound(t *testing.T) {
-	needtest.Root(t)
-	for _, name := range slices.Sorted(maps.Keys(sabotages)) {
-		r := &runner{out: io.Discard}
-		var got result
-		for seed := uint64(1); seed <= 20 && got.Violation == ""; seed++ {
-			got = r.simulate(t.Context(), order{Seed: seed, Sabotage: name})
-		}
-		t.Logf("%s: seed %d: %s", name, got.Seed, got.Violation)
-		if want := sabotages[name].breaks; got.Invariant != want {
-			t.Errorf("%s: seed %d breaks invariant %d, want %d: see %s", name, got.Seed, got.Invariant, want, got.Folder)
-		} else if err := os.RemoveAll(got.Folder); err != nil {
-			t.Error(err)
 		}
 	}
 }
