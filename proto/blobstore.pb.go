@@ -23,6 +23,246 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ConfirmShardsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shards        []*ShardRef            `protobuf:"bytes,1,rep,name=shards,proto3" json:"shards,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmShardsRequest) Reset() {
+	*x = ConfirmShardsRequest{}
+	mi := &file_blobstore_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmShardsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmShardsRequest) ProtoMessage() {}
+
+func (x *ConfirmShardsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_blobstore_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmShardsRequest.ProtoReflect.Descriptor instead.
+func (*ConfirmShardsRequest) Descriptor() ([]byte, []int) {
+	return file_blobstore_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ConfirmShardsRequest) GetShards() []*ShardRef {
+	if x != nil {
+		return x.Shards
+	}
+	return nil
+}
+
+type ConfirmShardsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One for each shard, in order.
+	Sound         []bool `protobuf:"varint,1,rep,packed,name=sound,proto3" json:"sound,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmShardsResponse) Reset() {
+	*x = ConfirmShardsResponse{}
+	mi := &file_blobstore_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmShardsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmShardsResponse) ProtoMessage() {}
+
+func (x *ConfirmShardsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_blobstore_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmShardsResponse.ProtoReflect.Descriptor instead.
+func (*ConfirmShardsResponse) Descriptor() ([]byte, []int) {
+	return file_blobstore_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ConfirmShardsResponse) GetSound() []bool {
+	if x != nil {
+		return x.Sound
+	}
+	return nil
+}
+
+// FindShardsRequest has one of its fields set.
+type FindShardsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For the files of all extents with the same origin as this one (blobstore/layout/extentid.go).
+	ExtentId []byte `protobuf:"bytes,1,opt,name=extent_id,json=extentId,proto3" json:"extent_id,omitempty"`
+	// For the files without a record whose extents have this size.
+	ExtentSize    uint64 `protobuf:"varint,2,opt,name=extent_size,json=extentSize,proto3" json:"extent_size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindShardsRequest) Reset() {
+	*x = FindShardsRequest{}
+	mi := &file_blobstore_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindShardsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindShardsRequest) ProtoMessage() {}
+
+func (x *FindShardsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_blobstore_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindShardsRequest.ProtoReflect.Descriptor instead.
+func (*FindShardsRequest) Descriptor() ([]byte, []int) {
+	return file_blobstore_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *FindShardsRequest) GetExtentId() []byte {
+	if x != nil {
+		return x.ExtentId
+	}
+	return nil
+}
+
+func (x *FindShardsRequest) GetExtentSize() uint64 {
+	if x != nil {
+		return x.ExtentSize
+	}
+	return 0
+}
+
+type FindShardsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         []*ShardFile           `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindShardsResponse) Reset() {
+	*x = FindShardsResponse{}
+	mi := &file_blobstore_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindShardsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindShardsResponse) ProtoMessage() {}
+
+func (x *FindShardsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_blobstore_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindShardsResponse.ProtoReflect.Descriptor instead.
+func (*FindShardsResponse) Descriptor() ([]byte, []int) {
+	return file_blobstore_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *FindShardsResponse) GetFiles() []*ShardFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+type ShardFile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *ShardHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	ExtentSize    uint64                 `protobuf:"varint,2,opt,name=extent_size,json=extentSize,proto3" json:"extent_size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShardFile) Reset() {
+	*x = ShardFile{}
+	mi := &file_blobstore_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardFile) ProtoMessage() {}
+
+func (x *ShardFile) ProtoReflect() protoreflect.Message {
+	mi := &file_blobstore_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardFile.ProtoReflect.Descriptor instead.
+func (*ShardFile) Descriptor() ([]byte, []int) {
+	return file_blobstore_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ShardFile) GetHeader() *ShardHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ShardFile) GetExtentSize() uint64 {
+	if x != nil {
+		return x.ExtentSize
+	}
+	return 0
+}
+
 type ScrubRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Now           bool                   `protobuf:"varint,1,opt,name=now,proto3" json:"now,omitempty"`
@@ -32,7 +272,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_blobstore_proto_msgTypes[0]
+	mi := &file_blobstore_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -44,7 +284,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_blobstore_proto_msgTypes[0]
+	mi := &file_blobstore_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -57,7 +297,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_blobstore_proto_rawDescGZIP(), []int{0}
+	return file_blobstore_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ScrubRequest) GetNow() bool {
@@ -83,7 +323,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_blobstore_proto_msgTypes[1]
+	mi := &file_blobstore_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -95,7 +335,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_blobstore_proto_msgTypes[1]
+	mi := &file_blobstore_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -108,7 +348,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_blobstore_proto_rawDescGZIP(), []int{1}
+	return file_blobstore_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ScrubResponse) GetRunning() bool {
@@ -154,7 +394,7 @@ type ScrubPass struct {
 
 func (x *ScrubPass) Reset() {
 	*x = ScrubPass{}
-	mi := &file_blobstore_proto_msgTypes[2]
+	mi := &file_blobstore_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -166,7 +406,7 @@ func (x *ScrubPass) String() string {
 func (*ScrubPass) ProtoMessage() {}
 
 func (x *ScrubPass) ProtoReflect() protoreflect.Message {
-	mi := &file_blobstore_proto_msgTypes[2]
+	mi := &file_blobstore_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -179,7 +419,7 @@ func (x *ScrubPass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubPass.ProtoReflect.Descriptor instead.
 func (*ScrubPass) Descriptor() ([]byte, []int) {
-	return file_blobstore_proto_rawDescGZIP(), []int{2}
+	return file_blobstore_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ScrubPass) GetStartedUnixMs() int64 {
@@ -233,7 +473,7 @@ type RepairRequest struct {
 
 func (x *RepairRequest) Reset() {
 	*x = RepairRequest{}
-	mi := &file_blobstore_proto_msgTypes[3]
+	mi := &file_blobstore_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -245,7 +485,7 @@ func (x *RepairRequest) String() string {
 func (*RepairRequest) ProtoMessage() {}
 
 func (x *RepairRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_blobstore_proto_msgTypes[3]
+	mi := &file_blobstore_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -258,7 +498,7 @@ func (x *RepairRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairRequest.ProtoReflect.Descriptor instead.
 func (*RepairRequest) Descriptor() ([]byte, []int) {
-	return file_blobstore_proto_rawDescGZIP(), []int{3}
+	return file_blobstore_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RepairRequest) GetTasks() []*RepairTask {
@@ -287,7 +527,7 @@ type RepairTask struct {
 
 func (x *RepairTask) Reset() {
 	*x = RepairTask{}
-	mi := &file_blobstore_proto_msgTypes[4]
+	mi := &file_blobstore_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -299,7 +539,7 @@ func (x *RepairTask) String() string {
 func (*RepairTask) ProtoMessage() {}
 
 func (x *RepairTask) ProtoReflect() protoreflect.Message {
-	mi := &file_blobstore_proto_msgTypes[4]
+	mi := &file_blobstore_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -312,7 +552,7 @@ func (x *RepairTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairTask.ProtoReflect.Descriptor instead.
 func (*RepairTask) Descriptor() ([]byte, []int) {
-	return file_blobstore_proto_rawDescGZIP(), []int{4}
+	return file_blobstore_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RepairTask) GetExtent() *Extent {
@@ -360,7 +600,7 @@ type RepairResponse struct {
 
 func (x *RepairResponse) Reset() {
 	*x = RepairResponse{}
-	mi := &file_blobstore_proto_msgTypes[5]
+	mi := &file_blobstore_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -372,7 +612,7 @@ func (x *RepairResponse) String() string {
 func (*RepairResponse) ProtoMessage() {}
 
 func (x *RepairResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_blobstore_proto_msgTypes[5]
+	mi := &file_blobstore_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -385,7 +625,7 @@ func (x *RepairResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairResponse.ProtoReflect.Descriptor instead.
 func (*RepairResponse) Descriptor() ([]byte, []int) {
-	return file_blobstore_proto_rawDescGZIP(), []int{5}
+	return file_blobstore_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RepairResponse) GetErrors() []string {
@@ -406,7 +646,7 @@ type ShardHeader struct {
 
 func (x *ShardHeader) Reset() {
 	*x = ShardHeader{}
-	mi := &file_blobstore_proto_msgTypes[6]
+	mi := &file_blobstore_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -418,7 +658,7 @@ func (x *ShardHeader) String() string {
 func (*ShardHeader) ProtoMessage() {}
 
 func (x *ShardHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_blobstore_proto_msgTypes[6]
+	mi := &file_blobstore_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -431,7 +671,7 @@ func (x *ShardHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardHeader.ProtoReflect.Descriptor instead.
 func (*ShardHeader) Descriptor() ([]byte, []int) {
-	return file_blobstore_proto_rawDescGZIP(), []int{6}
+	return file_blobstore_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ShardHeader) GetExtentId() []byte {
@@ -467,7 +707,7 @@ type ShardTrailer struct {
 
 func (x *ShardTrailer) Reset() {
 	*x = ShardTrailer{}
-	mi := &file_blobstore_proto_msgTypes[7]
+	mi := &file_blobstore_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -479,7 +719,7 @@ func (x *ShardTrailer) String() string {
 func (*ShardTrailer) ProtoMessage() {}
 
 func (x *ShardTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_blobstore_proto_msgTypes[7]
+	mi := &file_blobstore_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -492,7 +732,7 @@ func (x *ShardTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardTrailer.ProtoReflect.Descriptor instead.
 func (*ShardTrailer) Descriptor() ([]byte, []int) {
-	return file_blobstore_proto_rawDescGZIP(), []int{7}
+	return file_blobstore_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ShardTrailer) GetExtentSize() uint64 {
@@ -522,7 +762,7 @@ type ReadShardRequest struct {
 
 func (x *ReadShardRequest) Reset() {
 	*x = ReadShardRequest{}
-	mi := &file_blobstore_proto_msgTypes[8]
+	mi := &file_blobstore_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +774,7 @@ func (x *ReadShardRequest) String() string {
 func (*ReadShardRequest) ProtoMessage() {}
 
 func (x *ReadShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_blobstore_proto_msgTypes[8]
+	mi := &file_blobstore_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +787,7 @@ func (x *ReadShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadShardRequest.ProtoReflect.Descriptor instead.
 func (*ReadShardRequest) Descriptor() ([]byte, []int) {
-	return file_blobstore_proto_rawDescGZIP(), []int{8}
+	return file_blobstore_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReadShardRequest) GetExtentId() []byte {
@@ -600,7 +840,7 @@ type ShardCall struct {
 
 func (x *ShardCall) Reset() {
 	*x = ShardCall{}
-	mi := &file_blobstore_proto_msgTypes[9]
+	mi := &file_blobstore_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -612,7 +852,7 @@ func (x *ShardCall) String() string {
 func (*ShardCall) ProtoMessage() {}
 
 func (x *ShardCall) ProtoReflect() protoreflect.Message {
-	mi := &file_blobstore_proto_msgTypes[9]
+	mi := &file_blobstore_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -625,7 +865,7 @@ func (x *ShardCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardCall.ProtoReflect.Descriptor instead.
 func (*ShardCall) Descriptor() ([]byte, []int) {
-	return file_blobstore_proto_rawDescGZIP(), []int{9}
+	return file_blobstore_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ShardCall) GetClusterId() string {
@@ -688,7 +928,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_blobstore_proto_msgTypes[10]
+	mi := &file_blobstore_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -700,7 +940,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_blobstore_proto_msgTypes[10]
+	mi := &file_blobstore_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -713,7 +953,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_blobstore_proto_rawDescGZIP(), []int{10}
+	return file_blobstore_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ShardAnswer) GetCode() uint32 {
@@ -755,7 +995,21 @@ var File_blobstore_proto protoreflect.FileDescriptor
 
 const file_blobstore_proto_rawDesc = "" +
 	"\n" +
-	"\x0fblobstore.proto\x12\batoll.v1\x1a\rrecords.proto\" \n" +
+	"\x0fblobstore.proto\x12\batoll.v1\x1a\rrecords.proto\"B\n" +
+	"\x14ConfirmShardsRequest\x12*\n" +
+	"\x06shards\x18\x01 \x03(\v2\x12.atoll.v1.ShardRefR\x06shards\"-\n" +
+	"\x15ConfirmShardsResponse\x12\x14\n" +
+	"\x05sound\x18\x01 \x03(\bR\x05sound\"Q\n" +
+	"\x11FindShardsRequest\x12\x1b\n" +
+	"\textent_id\x18\x01 \x01(\fR\bextentId\x12\x1f\n" +
+	"\vextent_size\x18\x02 \x01(\x04R\n" +
+	"extentSize\"?\n" +
+	"\x12FindShardsResponse\x12)\n" +
+	"\x05files\x18\x01 \x03(\v2\x13.atoll.v1.ShardFileR\x05files\"[\n" +
+	"\tShardFile\x12-\n" +
+	"\x06header\x18\x01 \x01(\v2\x15.atoll.v1.ShardHeaderR\x06header\x12\x1f\n" +
+	"\vextent_size\x18\x02 \x01(\x04R\n" +
+	"extentSize\" \n" +
 	"\fScrubRequest\x12\x10\n" +
 	"\x03now\x18\x01 \x01(\bR\x03now\"\xa6\x01\n" +
 	"\rScrubResponse\x12\x18\n" +
@@ -813,7 +1067,11 @@ const file_blobstore_proto_rawDesc = "" +
 	"\x0epromised_bytes\x18\x05 \x01(\x04R\rpromisedBytes2\x7f\n" +
 	"\x06Shards\x12;\n" +
 	"\x06Repair\x12\x17.atoll.v1.RepairRequest\x1a\x18.atoll.v1.RepairResponse\x128\n" +
-	"\x05Scrub\x12\x16.atoll.v1.ScrubRequest\x1a\x17.atoll.v1.ScrubResponseB&Z$github.com/atollregistry/atoll/protob\x06proto3"
+	"\x05Scrub\x12\x16.atoll.v1.ScrubRequest\x1a\x17.atoll.v1.ScrubResponse2\x9b\x01\n" +
+	"\n" +
+	"ShardFiles\x12J\n" +
+	"\aConfirm\x12\x1e.atoll.v1.ConfirmShardsRequest\x1a\x1f.atoll.v1.ConfirmShardsResponse\x12A\n" +
+	"\x04Find\x12\x1b.atoll.v1.FindShardsRequest\x1a\x1c.atoll.v1.FindShardsResponseB&Z$github.com/atollregistry/atoll/protob\x06proto3"
 
 var (
 	file_blobstore_proto_rawDescOnce sync.Once
@@ -827,40 +1085,53 @@ func file_blobstore_proto_rawDescGZIP() []byte {
 	return file_blobstore_proto_rawDescData
 }
 
-var file_blobstore_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_blobstore_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_blobstore_proto_goTypes = []any{
-	(*ScrubRequest)(nil),     // 0: atoll.v1.ScrubRequest
-	(*ScrubResponse)(nil),    // 1: atoll.v1.ScrubResponse
-	(*ScrubPass)(nil),        // 2: atoll.v1.ScrubPass
-	(*RepairRequest)(nil),    // 3: atoll.v1.RepairRequest
-	(*RepairTask)(nil),       // 4: atoll.v1.RepairTask
-	(*RepairResponse)(nil),   // 5: atoll.v1.RepairResponse
-	(*ShardHeader)(nil),      // 6: atoll.v1.ShardHeader
-	(*ShardTrailer)(nil),     // 7: atoll.v1.ShardTrailer
-	(*ReadShardRequest)(nil), // 8: atoll.v1.ReadShardRequest
-	(*ShardCall)(nil),        // 9: atoll.v1.ShardCall
-	(*ShardAnswer)(nil),      // 10: atoll.v1.ShardAnswer
-	(*Extent)(nil),           // 11: atoll.v1.Extent
-	(*Layout)(nil),           // 12: atoll.v1.Layout
+	(*ConfirmShardsRequest)(nil),  // 0: atoll.v1.ConfirmShardsRequest
+	(*ConfirmShardsResponse)(nil), // 1: atoll.v1.ConfirmShardsResponse
+	(*FindShardsRequest)(nil),     // 2: atoll.v1.FindShardsRequest
+	(*FindShardsResponse)(nil),    // 3: atoll.v1.FindShardsResponse
+	(*ShardFile)(nil),             // 4: atoll.v1.ShardFile
+	(*ScrubRequest)(nil),          // 5: atoll.v1.ScrubRequest
+	(*ScrubResponse)(nil),         // 6: atoll.v1.ScrubResponse
+	(*ScrubPass)(nil),             // 7: atoll.v1.ScrubPass
+	(*RepairRequest)(nil),         // 8: atoll.v1.RepairRequest
+	(*RepairTask)(nil),            // 9: atoll.v1.RepairTask
+	(*RepairResponse)(nil),        // 10: atoll.v1.RepairResponse
+	(*ShardHeader)(nil),           // 11: atoll.v1.ShardHeader
+	(*ShardTrailer)(nil),          // 12: atoll.v1.ShardTrailer
+	(*ReadShardRequest)(nil),      // 13: atoll.v1.ReadShardRequest
+	(*ShardCall)(nil),             // 14: atoll.v1.ShardCall
+	(*ShardAnswer)(nil),           // 15: atoll.v1.ShardAnswer
+	(*ShardRef)(nil),              // 16: atoll.v1.ShardRef
+	(*Extent)(nil),                // 17: atoll.v1.Extent
+	(*Layout)(nil),                // 18: atoll.v1.Layout
 }
 var file_blobstore_proto_depIdxs = []int32{
-	2,  // 0: atoll.v1.ScrubResponse.current:type_name -> atoll.v1.ScrubPass
-	2,  // 1: atoll.v1.ScrubResponse.last:type_name -> atoll.v1.ScrubPass
-	4,  // 2: atoll.v1.RepairRequest.tasks:type_name -> atoll.v1.RepairTask
-	11, // 3: atoll.v1.RepairTask.extent:type_name -> atoll.v1.Extent
-	12, // 4: atoll.v1.RepairTask.layout:type_name -> atoll.v1.Layout
-	12, // 5: atoll.v1.ShardHeader.layout:type_name -> atoll.v1.Layout
-	8,  // 6: atoll.v1.ShardCall.read:type_name -> atoll.v1.ReadShardRequest
-	6,  // 7: atoll.v1.ShardCall.write:type_name -> atoll.v1.ShardHeader
-	3,  // 8: atoll.v1.Shards.Repair:input_type -> atoll.v1.RepairRequest
-	0,  // 9: atoll.v1.Shards.Scrub:input_type -> atoll.v1.ScrubRequest
-	5,  // 10: atoll.v1.Shards.Repair:output_type -> atoll.v1.RepairResponse
-	1,  // 11: atoll.v1.Shards.Scrub:output_type -> atoll.v1.ScrubResponse
-	10, // [10:12] is the sub-list for method output_type
-	8,  // [8:10] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	16, // 0: atoll.v1.ConfirmShardsRequest.shards:type_name -> atoll.v1.ShardRef
+	4,  // 1: atoll.v1.FindShardsResponse.files:type_name -> atoll.v1.ShardFile
+	11, // 2: atoll.v1.ShardFile.header:type_name -> atoll.v1.ShardHeader
+	7,  // 3: atoll.v1.ScrubResponse.current:type_name -> atoll.v1.ScrubPass
+	7,  // 4: atoll.v1.ScrubResponse.last:type_name -> atoll.v1.ScrubPass
+	9,  // 5: atoll.v1.RepairRequest.tasks:type_name -> atoll.v1.RepairTask
+	17, // 6: atoll.v1.RepairTask.extent:type_name -> atoll.v1.Extent
+	18, // 7: atoll.v1.RepairTask.layout:type_name -> atoll.v1.Layout
+	18, // 8: atoll.v1.ShardHeader.layout:type_name -> atoll.v1.Layout
+	13, // 9: atoll.v1.ShardCall.read:type_name -> atoll.v1.ReadShardRequest
+	11, // 10: atoll.v1.ShardCall.write:type_name -> atoll.v1.ShardHeader
+	8,  // 11: atoll.v1.Shards.Repair:input_type -> atoll.v1.RepairRequest
+	5,  // 12: atoll.v1.Shards.Scrub:input_type -> atoll.v1.ScrubRequest
+	0,  // 13: atoll.v1.ShardFiles.Confirm:input_type -> atoll.v1.ConfirmShardsRequest
+	2,  // 14: atoll.v1.ShardFiles.Find:input_type -> atoll.v1.FindShardsRequest
+	10, // 15: atoll.v1.Shards.Repair:output_type -> atoll.v1.RepairResponse
+	6,  // 16: atoll.v1.Shards.Scrub:output_type -> atoll.v1.ScrubResponse
+	1,  // 17: atoll.v1.ShardFiles.Confirm:output_type -> atoll.v1.ConfirmShardsResponse
+	3,  // 18: atoll.v1.ShardFiles.Find:output_type -> atoll.v1.FindShardsResponse
+	15, // [15:19] is the sub-list for method output_type
+	11, // [11:15] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_blobstore_proto_init() }
@@ -875,9 +1146,9 @@ func file_blobstore_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_blobstore_proto_rawDesc), len(file_blobstore_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   16,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_blobstore_proto_goTypes,
 		DependencyIndexes: file_blobstore_proto_depIdxs,

@@ -169,3 +169,151 @@ var Shards_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "blobstore.proto",
 }
+
+const (
+	ShardFiles_Confirm_FullMethodName = "/atoll.v1.ShardFiles/Confirm"
+	ShardFiles_Find_FullMethodName    = "/atoll.v1.ShardFiles/Find"
+)
+
+// ShardFilesClient is the client API for ShardFiles service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// ShardFiles tells what is on the answering node's disks, whatever the records say. It is missing from 0.5.0 and before.
+type ShardFilesClient interface {
+	// Confirm says which of some shards are there and sound.
+	Confirm(ctx context.Context, in *ConfirmShardsRequest, opts ...grpc.CallOption) (*ConfirmShardsResponse, error)
+	// Find lists the shard files that may have some bytes.
+	Find(ctx context.Context, in *FindShardsRequest, opts ...grpc.CallOption) (*FindShardsResponse, error)
+}
+
+type shardFilesClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewShardFilesClient(cc grpc.ClientConnInterface) ShardFilesClient {
+	return &shardFilesClient{cc}
+}
+
+func (c *shardFilesClient) Confirm(ctx context.Context, in *ConfirmShardsRequest, opts ...grpc.CallOption) (*ConfirmShardsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ConfirmShardsResponse)
+	err := c.cc.Invoke(ctx, ShardFiles_Confirm_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *shardFilesClient) Find(ctx context.Context, in *FindShardsRequest, opts ...grpc.CallOption) (*FindShardsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FindShardsResponse)
+	err := c.cc.Invoke(ctx, ShardFiles_Find_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ShardFilesServer is the server API for ShardFiles service.
+// All implementations must embed UnimplementedShardFilesServer
+// for forward compatibility.
+//
+// ShardFiles tells what is on the answering node's disks, whatever the records say. It is missing from 0.5.0 and before.
+type ShardFilesServer interface {
+	// Confirm says which of some shards are there and sound.
+	Confirm(context.Context, *ConfirmShardsRequest) (*ConfirmShardsResponse, error)
+	// Find lists the shard files that may have some bytes.
+	Find(context.Context, *FindShardsRequest) (*FindShardsResponse, error)
+	mustEmbedUnimplementedShardFilesServer()
+}
+
+// UnimplementedShardFilesServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedShardFilesServer struct{}
+
+func (UnimplementedShardFilesServer) Confirm(context.Context, *ConfirmShardsRequest) (*ConfirmShardsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Confirm not implemented")
+}
+func (UnimplementedShardFilesServer) Find(context.Context, *FindShardsRequest) (*FindShardsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Find not implemented")
+}
+func (UnimplementedShardFilesServer) mustEmbedUnimplementedShardFilesServer() {}
+func (UnimplementedShardFilesServer) testEmbeddedByValue()                    {}
+
+// UnsafeShardFilesServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ShardFilesServer will
+// result in compilation errors.
+type UnsafeShardFilesServer interface {
+	mustEmbedUnimplementedShardFilesServer()
+}
+
+func RegisterShardFilesServer(s grpc.ServiceRegistrar, srv ShardFilesServer) {
+	// If the following call panics, it indicates UnimplementedShardFilesServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&ShardFiles_ServiceDesc, srv)
+}
+
+func _ShardFiles_Confirm_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ConfirmShardsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ShardFilesServer).Confirm(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ShardFiles_Confirm_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ShardFilesServer).Confirm(ctx, req.(*ConfirmShardsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ShardFiles_Find_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FindShardsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ShardFilesServer).Find(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ShardFiles_Find_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ShardFilesServer).Find(ctx, req.(*FindShardsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// ShardFiles_ServiceDesc is the grpc.ServiceDesc for ShardFiles service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var ShardFiles_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "atoll.v1.ShardFiles",
+	HandlerType: (*ShardFilesServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Confirm",
+			Handler:    _ShardFiles_Confirm_Handler,
+		},
+		{
+			MethodName: "Find",
+			Handler:    _ShardFiles_Find_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "blobstore.proto",
+}

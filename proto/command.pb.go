@@ -218,6 +218,8 @@ const (
 	ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED ChangeAction = 190
 	// A new feed of advisories has found something in an image that is in use. Only those who ask for it are told.
 	ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND ChangeAction = 210
+	// No source has the blob Change.subject, which the manifest needs. Change.details has the tags and the sources. From level 6 on.
+	ChangeAction_CHANGE_ACTION_IMAGE_BROKEN ChangeAction = 420
 	// History no longer keeps the deleted manifest, or what the tag pointed at.
 	ChangeAction_CHANGE_ACTION_HISTORY_DROPPED ChangeAction = 8
 	ChangeAction_CHANGE_ACTION_BLOB_DELETED    ChangeAction = 9
@@ -270,6 +272,7 @@ var (
 		200: "CHANGE_ACTION_LAYER_NOT_EXAMINED",
 		190: "CHANGE_ACTION_MANIFEST_ADMITTED",
 		210: "CHANGE_ACTION_VULNERABILITIES_FOUND",
+		420: "CHANGE_ACTION_IMAGE_BROKEN",
 		8:   "CHANGE_ACTION_HISTORY_DROPPED",
 		9:   "CHANGE_ACTION_BLOB_DELETED",
 		140: "CHANGE_ACTION_REPOSITORY_DESCRIBED",
@@ -313,6 +316,7 @@ var (
 		"CHANGE_ACTION_LAYER_NOT_EXAMINED":    200,
 		"CHANGE_ACTION_MANIFEST_ADMITTED":     190,
 		"CHANGE_ACTION_VULNERABILITIES_FOUND": 210,
+		"CHANGE_ACTION_IMAGE_BROKEN":          420,
 		"CHANGE_ACTION_HISTORY_DROPPED":       8,
 		"CHANGE_ACTION_BLOB_DELETED":          9,
 		"CHANGE_ACTION_REPOSITORY_DESCRIBED":  140,
@@ -459,6 +463,8 @@ type Command struct {
 	Details []string `protobuf:"bytes,132,rep,name=details,proto3" json:"details,omitempty"`
 	// A standby stores what its primary has. From level 4 on.
 	FromPrimary bool `protobuf:"varint,325,opt,name=from_primary,json=fromPrimary,proto3" json:"from_primary,omitempty"`
+	// The upload stores a lost blob again from this source, and links it nowhere. From level 6 on.
+	RefillSource string `protobuf:"bytes,420,opt,name=refill_source,json=refillSource,proto3" json:"refill_source,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Command_InitCluster
@@ -553,6 +559,8 @@ type Command struct {
 	//	*Command_EvictChanges
 	//	*Command_PutIssuer
 	//	*Command_DeleteIssuer
+	//	*Command_ReviewLosses
+	//	*Command_NoteFailedRefill
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -670,6 +678,13 @@ func (x *Command) GetFromPrimary() bool {
 		return x.FromPrimary
 	}
 	return false
+}
+
+func (x *Command) GetRefillSource() string {
+	if x != nil {
+		return x.RefillSource
+	}
+	return ""
 }
 
 func (x *Command) GetBody() isCommand_Body {
@@ -1507,6 +1522,24 @@ func (x *Command) GetDeleteIssuer() *DeleteIssuer {
 	return nil
 }
 
+func (x *Command) GetReviewLosses() *ReviewLosses {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ReviewLosses); ok {
+			return x.ReviewLosses
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetNoteFailedRefill() *NoteFailedRefill {
+	if x != nil {
+		if x, ok := x.Body.(*Command_NoteFailedRefill); ok {
+			return x.NoteFailedRefill
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1879,6 +1912,14 @@ type Command_DeleteIssuer struct {
 	DeleteIssuer *DeleteIssuer `protobuf:"bytes,401,opt,name=delete_issuer,json=deleteIssuer,proto3,oneof"`
 }
 
+type Command_ReviewLosses struct {
+	ReviewLosses *ReviewLosses `protobuf:"bytes,421,opt,name=review_losses,json=reviewLosses,proto3,oneof"`
+}
+
+type Command_NoteFailedRefill struct {
+	NoteFailedRefill *NoteFailedRefill `protobuf:"bytes,422,opt,name=note_failed_refill,json=noteFailedRefill,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_PutNode) isCommand_Body() {}
@@ -2062,6 +2103,10 @@ func (*Command_EvictChanges) isCommand_Body() {}
 func (*Command_PutIssuer) isCommand_Body() {}
 
 func (*Command_DeleteIssuer) isCommand_Body() {}
+
+func (*Command_ReviewLosses) isCommand_Body() {}
+
+func (*Command_NoteFailedRefill) isCommand_Body() {}
 
 // InitCluster gives the cluster its id. It is refused if the cluster has another one.
 type InitCluster struct {
@@ -6677,7 +6722,8 @@ const file_command_proto_rawDesc = "" +
 	"\rcommand.proto\x12\batoll.v1\x1a\raddress.proto\x1a\x0eadvisory.proto\x1a\vclock.proto\x1a\n" +
 	"edge.proto\x1a\vflood.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
-	"days.proto\x1a\x0finventory.proto\x1a\fissuer.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xf90\n" +
+	"days.proto\x1a\x0finventory.proto\x1a\fissuer.proto\x1a\n" +
+	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xac2\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -6694,7 +6740,8 @@ const file_command_proto_rawDesc = "" +
 	"\n" +
 	"makes_room\x18\x06 \x01(\bR\tmakesRoom\x12\x19\n" +
 	"\adetails\x18\x84\x01 \x03(\tR\adetails\x12\"\n" +
-	"\ffrom_primary\x18\xc5\x02 \x01(\bR\vfromPrimary\x12:\n" +
+	"\ffrom_primary\x18\xc5\x02 \x01(\bR\vfromPrimary\x12$\n" +
+	"\rrefill_source\x18\xa4\x03 \x01(\tR\frefillSource\x12:\n" +
 	"\finit_cluster\x18\n" +
 	" \x01(\v2\x15.atoll.v1.InitClusterH\x00R\vinitCluster\x12.\n" +
 	"\bput_node\x18\v \x01(\v2\x11.atoll.v1.PutNodeH\x00R\aputNode\x12>\n" +
@@ -6811,7 +6858,9 @@ const file_command_proto_rawDesc = "" +
 	"\revict_changes\x18\xfc\x02 \x01(\v2\x16.atoll.v1.EvictChangesH\x00R\fevictChanges\x125\n" +
 	"\n" +
 	"put_issuer\x18\x90\x03 \x01(\v2\x13.atoll.v1.PutIssuerH\x00R\tputIssuer\x12>\n" +
-	"\rdelete_issuer\x18\x91\x03 \x01(\v2\x16.atoll.v1.DeleteIssuerH\x00R\fdeleteIssuerB\x06\n" +
+	"\rdelete_issuer\x18\x91\x03 \x01(\v2\x16.atoll.v1.DeleteIssuerH\x00R\fdeleteIssuer\x12>\n" +
+	"\rreview_losses\x18\xa5\x03 \x01(\v2\x16.atoll.v1.ReviewLossesH\x00R\freviewLosses\x12K\n" +
+	"\x12note_failed_refill\x18\xa6\x03 \x01(\v2\x1a.atoll.v1.NoteFailedRefillH\x00R\x10noteFailedRefillB\x06\n" +
 	"\x04bodyJ\x04\b\x14\x10\x15\"\x8c\x01\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -7245,7 +7294,7 @@ const file_command_proto_rawDesc = "" +
 	"\x13REFUSAL_FEED_IN_USE\x10\xd2\x01\x12\x12\n" +
 	"\x0eREFUSAL_CACHED\x10s\x12\x14\n" +
 	"\x0fREFUSAL_STANDBY\x10\xc0\x02\x12\x1a\n" +
-	"\x15REFUSAL_PROJECT_LIMIT\x10\xfc\x02*\xa6\v\n" +
+	"\x15REFUSAL_PROJECT_LIMIT\x10\xfc\x02*\xc7\v\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
@@ -7258,7 +7307,8 @@ const file_command_proto_rawDesc = "" +
 	"\x1aCHANGE_ACTION_BLOB_MOUNTED\x10\x14\x12%\n" +
 	" CHANGE_ACTION_LAYER_NOT_EXAMINED\x10\xc8\x01\x12$\n" +
 	"\x1fCHANGE_ACTION_MANIFEST_ADMITTED\x10\xbe\x01\x12(\n" +
-	"#CHANGE_ACTION_VULNERABILITIES_FOUND\x10\xd2\x01\x12!\n" +
+	"#CHANGE_ACTION_VULNERABILITIES_FOUND\x10\xd2\x01\x12\x1f\n" +
+	"\x1aCHANGE_ACTION_IMAGE_BROKEN\x10\xa4\x03\x12!\n" +
 	"\x1dCHANGE_ACTION_HISTORY_DROPPED\x10\b\x12\x1e\n" +
 	"\x1aCHANGE_ACTION_BLOB_DELETED\x10\t\x12'\n" +
 	"\"CHANGE_ACTION_REPOSITORY_DESCRIBED\x10\x8c\x01\x12\x1b\n" +
@@ -7421,40 +7471,42 @@ var file_command_proto_goTypes = []any{
 	(*EvictChanges)(nil),           // 108: atoll.v1.EvictChanges
 	(*PutIssuer)(nil),              // 109: atoll.v1.PutIssuer
 	(*DeleteIssuer)(nil),           // 110: atoll.v1.DeleteIssuer
-	(*Policy)(nil),                 // 111: atoll.v1.Policy
-	(*Recovery)(nil),               // 112: atoll.v1.Recovery
-	(*Node)(nil),                   // 113: atoll.v1.Node
-	(NodeState)(0),                 // 114: atoll.v1.NodeState
-	(*Extent)(nil),                 // 115: atoll.v1.Extent
-	(*HashState)(nil),              // 116: atoll.v1.HashState
-	(*Manifest)(nil),               // 117: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 118: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 119: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 120: atoll.v1.Tag
-	(*Settings)(nil),               // 121: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 122: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 123: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 124: atoll.v1.Outage
-	(*Activity)(nil),               // 125: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 126: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 127: atoll.v1.Usage
-	(*SigningKey)(nil),             // 128: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 129: atoll.v1.ShardRef
-	(Liveness)(0),                  // 130: atoll.v1.Liveness
-	(*Account)(nil),                // 131: atoll.v1.Account
-	(*AccountUse)(nil),             // 132: atoll.v1.AccountUse
-	(*Session)(nil),                // 133: atoll.v1.Session
-	(*LoginRecord)(nil),            // 134: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 135: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 136: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 137: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 138: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 139: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 140: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 141: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 142: atoll.v1.WebhookAnswer
-	(*FollowedRecord)(nil),         // 143: atoll.v1.FollowedRecord
-	(*StandbyProgress)(nil),        // 144: atoll.v1.StandbyProgress
+	(*ReviewLosses)(nil),           // 111: atoll.v1.ReviewLosses
+	(*NoteFailedRefill)(nil),       // 112: atoll.v1.NoteFailedRefill
+	(*Policy)(nil),                 // 113: atoll.v1.Policy
+	(*Recovery)(nil),               // 114: atoll.v1.Recovery
+	(*Node)(nil),                   // 115: atoll.v1.Node
+	(NodeState)(0),                 // 116: atoll.v1.NodeState
+	(*Extent)(nil),                 // 117: atoll.v1.Extent
+	(*HashState)(nil),              // 118: atoll.v1.HashState
+	(*Manifest)(nil),               // 119: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 120: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 121: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 122: atoll.v1.Tag
+	(*Settings)(nil),               // 123: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 124: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 125: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 126: atoll.v1.Outage
+	(*Activity)(nil),               // 127: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 128: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 129: atoll.v1.Usage
+	(*SigningKey)(nil),             // 130: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 131: atoll.v1.ShardRef
+	(Liveness)(0),                  // 132: atoll.v1.Liveness
+	(*Account)(nil),                // 133: atoll.v1.Account
+	(*AccountUse)(nil),             // 134: atoll.v1.AccountUse
+	(*Session)(nil),                // 135: atoll.v1.Session
+	(*LoginRecord)(nil),            // 136: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 137: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 138: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 139: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 140: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 141: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 142: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 143: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 144: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 145: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 146: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
 	71,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -7550,82 +7602,84 @@ var file_command_proto_depIdxs = []int32{
 	108, // 90: atoll.v1.Command.evict_changes:type_name -> atoll.v1.EvictChanges
 	109, // 91: atoll.v1.Command.put_issuer:type_name -> atoll.v1.PutIssuer
 	110, // 92: atoll.v1.Command.delete_issuer:type_name -> atoll.v1.DeleteIssuer
-	111, // 93: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
-	112, // 94: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	113, // 95: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	114, // 96: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	115, // 97: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	116, // 98: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 99: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	115, // 100: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 101: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	117, // 102: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	115, // 103: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 104: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 105: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	118, // 106: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 107: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	119, // 108: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 109: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 110: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 111: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 112: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	120, // 113: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	120, // 114: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 115: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 116: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 117: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 118: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	67,  // 119: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 120: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	39,  // 121: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	121, // 122: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	122, // 123: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	123, // 124: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	124, // 125: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 126: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	125, // 127: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	126, // 128: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	127, // 129: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	128, // 130: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	42,  // 131: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	115, // 132: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	129, // 133: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	130, // 134: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	121, // 135: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	121, // 136: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	131, // 137: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	131, // 138: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	131, // 139: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	132, // 140: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	111, // 141: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	133, // 142: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	134, // 143: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	135, // 144: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	136, // 145: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	137, // 146: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	138, // 147: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	139, // 148: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	124, // 149: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 150: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	65,  // 151: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 152: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 153: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	120, // 154: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	140, // 155: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	71,  // 156: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	141, // 157: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	67,  // 158: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	142, // 159: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	68,  // 160: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	143, // 161: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	67,  // 162: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	144, // 163: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	164, // [164:164] is the sub-list for method output_type
-	164, // [164:164] is the sub-list for method input_type
-	164, // [164:164] is the sub-list for extension type_name
-	164, // [164:164] is the sub-list for extension extendee
-	0,   // [0:164] is the sub-list for field type_name
+	111, // 93: atoll.v1.Command.review_losses:type_name -> atoll.v1.ReviewLosses
+	112, // 94: atoll.v1.Command.note_failed_refill:type_name -> atoll.v1.NoteFailedRefill
+	113, // 95: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
+	114, // 96: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	115, // 97: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	116, // 98: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	117, // 99: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	118, // 100: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 101: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	117, // 102: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 103: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	119, // 104: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	117, // 105: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 106: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 107: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	120, // 108: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 109: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	121, // 110: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 111: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 112: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 113: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 114: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	122, // 115: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	122, // 116: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 117: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 118: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 119: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 120: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	67,  // 121: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 122: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	39,  // 123: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	123, // 124: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	124, // 125: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	125, // 126: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	126, // 127: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 128: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	127, // 129: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	128, // 130: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	129, // 131: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	130, // 132: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	42,  // 133: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	117, // 134: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	131, // 135: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	132, // 136: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	123, // 137: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	123, // 138: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	133, // 139: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	133, // 140: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	133, // 141: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	134, // 142: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	113, // 143: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	135, // 144: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	136, // 145: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	137, // 146: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	138, // 147: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	139, // 148: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	140, // 149: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	141, // 150: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	126, // 151: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 152: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	65,  // 153: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 154: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 155: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	122, // 156: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	142, // 157: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	71,  // 158: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	143, // 159: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	67,  // 160: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	144, // 161: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	68,  // 162: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	145, // 163: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	67,  // 164: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	146, // 165: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	166, // [166:166] is the sub-list for method output_type
+	166, // [166:166] is the sub-list for method input_type
+	166, // [166:166] is the sub-list for extension type_name
+	166, // [166:166] is the sub-list for extension extendee
+	0,   // [0:166] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7643,6 +7697,7 @@ func file_command_proto_init() {
 	file_days_proto_init()
 	file_inventory_proto_init()
 	file_issuer_proto_init()
+	file_loss_proto_init()
 	file_mirror_proto_init()
 	file_project_proto_init()
 	file_provenance_proto_init()
@@ -7746,6 +7801,8 @@ func file_command_proto_init() {
 		(*Command_EvictChanges)(nil),
 		(*Command_PutIssuer)(nil),
 		(*Command_DeleteIssuer)(nil),
+		(*Command_ReviewLosses)(nil),
+		(*Command_NoteFailedRefill)(nil),
 	}
 	file_command_proto_msgTypes[23].OneofWrappers = []any{}
 	file_command_proto_msgTypes[42].OneofWrappers = []any{}

@@ -128,7 +128,9 @@ func (LinkFault_Kind) EnumDescriptor() ([]byte, []int) {
 type IdentifyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A random number by which the caller finds out whether two addresses lead to the same process; 0 for none.
-	Nonce         uint64 `protobuf:"fixed64,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	Nonce uint64 `protobuf:"fixed64,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	// Asks for IdentifyResponse.confirmed.
+	Confirm       bool `protobuf:"varint,2,opt,name=confirm,proto3" json:"confirm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -170,6 +172,13 @@ func (x *IdentifyRequest) GetNonce() uint64 {
 	return 0
 }
 
+func (x *IdentifyRequest) GetConfirm() bool {
+	if x != nil {
+		return x.Confirm
+	}
+	return false
+}
+
 type IdentifyResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -184,7 +193,10 @@ type IdentifyResponse struct {
 	RunningMs int64 `protobuf:"varint,6,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
 	Led       bool  `protobuf:"varint,7,opt,name=led,proto3" json:"led,omitempty"`
 	// Missing from 0.3.0 and before.
-	Apply         *ApplyReport `protobuf:"bytes,12,opt,name=apply,proto3" json:"apply,omitempty"`
+	Apply *ApplyReport `protobuf:"bytes,12,opt,name=apply,proto3" json:"apply,omitempty"`
+	// True if a quorum has confirmed a leader since the request came, and the cluster guards against rollbacks. Missing from 0.5.0 and
+	// before.
+	Confirmed     bool `protobuf:"varint,13,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -273,6 +285,13 @@ func (x *IdentifyResponse) GetApply() *ApplyReport {
 		return x.Apply
 	}
 	return nil
+}
+
+func (x *IdentifyResponse) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
+	}
+	return false
 }
 
 type JoinRequest struct {
@@ -523,7 +542,9 @@ type HeartbeatResponse struct {
 	// Bytes that have to be deleted before any is free for shards.
 	OverdrawnBytes uint64 `protobuf:"varint,321,opt,name=overdrawn_bytes,json=overdrawnBytes,proto3" json:"overdrawn_bytes,omitempty"`
 	// True while clients push at the node, or try to.
-	Pushing       bool `protobuf:"varint,322,opt,name=pushing,proto3" json:"pushing,omitempty"`
+	Pushing bool `protobuf:"varint,322,opt,name=pushing,proto3" json:"pushing,omitempty"`
+	// Bytes of the shards that are being written. Missing from 0.5.0 and before.
+	WritingBytes  uint64 `protobuf:"varint,420,opt,name=writing_bytes,json=writingBytes,proto3" json:"writing_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -836,6 +857,13 @@ func (x *HeartbeatResponse) GetPushing() bool {
 		return x.Pushing
 	}
 	return false
+}
+
+func (x *HeartbeatResponse) GetWritingBytes() uint64 {
+	if x != nil {
+		return x.WritingBytes
+	}
+	return 0
 }
 
 // Links says which members a node does not reach. All others have answered it a moment ago.
@@ -2929,7 +2957,10 @@ type TaskFault struct {
 	// The first repositories that have it.
 	Repositories []string `protobuf:"bytes,3,rep,name=repositories,proto3" json:"repositories,omitempty"`
 	// For people.
-	Error         string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// The first images that need it, and the sources that were tried for it. Missing from 0.5.0 and before.
+	Images        []string `protobuf:"bytes,5,rep,name=images,proto3" json:"images,omitempty"`
+	Tried         []string `protobuf:"bytes,6,rep,name=tried,proto3" json:"tried,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2990,6 +3021,20 @@ func (x *TaskFault) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *TaskFault) GetImages() []string {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
+func (x *TaskFault) GetTried() []string {
+	if x != nil {
+		return x.Tried
+	}
+	return nil
 }
 
 // LineCall comes before the request of a call on a line (node/transport/line).
@@ -3107,9 +3152,10 @@ const file_node_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
 	"node.proto\x12\batoll.v1\x1a\raddress.proto\x1a\n" +
-	"halt.proto\x1a\rrecords.proto\x1a\x0fstatefile.proto\"'\n" +
+	"halt.proto\x1a\rrecords.proto\x1a\x0fstatefile.proto\"A\n" +
 	"\x0fIdentifyRequest\x12\x14\n" +
-	"\x05nonce\x18\x01 \x01(\x06R\x05nonce\"\x91\x02\n" +
+	"\x05nonce\x18\x01 \x01(\x06R\x05nonce\x12\x18\n" +
+	"\aconfirm\x18\x02 \x01(\bR\aconfirm\"\xaf\x02\n" +
 	"\x10IdentifyResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
@@ -3123,7 +3169,8 @@ const file_node_proto_rawDesc = "" +
 	"\n" +
 	"running_ms\x18\x06 \x01(\x03R\trunningMs\x12\x10\n" +
 	"\x03led\x18\a \x01(\bR\x03led\x12+\n" +
-	"\x05apply\x18\f \x01(\v2\x15.atoll.v1.ApplyReportR\x05apply\"\x86\x01\n" +
+	"\x05apply\x18\f \x01(\v2\x15.atoll.v1.ApplyReportR\x05apply\x12\x1c\n" +
+	"\tconfirmed\x18\r \x01(\bR\tconfirmed\"\x86\x01\n" +
 	"\vJoinRequest\x12\"\n" +
 	"\x04node\x18\x01 \x01(\v2\x0e.atoll.v1.NodeR\x04node\x12\x1d\n" +
 	"\n" +
@@ -3136,7 +3183,7 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\xa3\f\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xc9\f\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -3182,7 +3229,8 @@ const file_node_proto_rawDesc = "" +
 	"\x05notes\x18\xb6\x02 \x03(\tR\x05notes\x12(\n" +
 	"\x0freturning_bytes\x18\xc0\x02 \x01(\x04R\x0ereturningBytes\x12(\n" +
 	"\x0foverdrawn_bytes\x18\xc1\x02 \x01(\x04R\x0eoverdrawnBytes\x12\x19\n" +
-	"\apushing\x18\xc2\x02 \x01(\bR\apushing\"\xd7\x04\n" +
+	"\apushing\x18\xc2\x02 \x01(\bR\apushing\x12$\n" +
+	"\rwriting_bytes\x18\xa4\x03 \x01(\x04R\fwritingBytes\"\xd7\x04\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +
@@ -3369,12 +3417,14 @@ const file_node_proto_rawDesc = "" +
 	"\x05bytes\x18\n" +
 	" \x01(\x04R\x05bytes\x12\x16\n" +
 	"\x06faults\x18\v \x01(\x04R\x06faults\x12\x12\n" +
-	"\x04tags\x18\f \x01(\x04R\x04tags\"q\n" +
+	"\x04tags\x18\f \x01(\x04R\x04tags\"\x9f\x01\n" +
 	"\tTaskFault\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\"\n" +
 	"\frepositories\x18\x03 \x03(\tR\frepositories\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"A\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12\x16\n" +
+	"\x06images\x18\x05 \x03(\tR\x06images\x12\x14\n" +
+	"\x05tried\x18\x06 \x03(\tR\x05tried\"A\n" +
 	"\bLineCall\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x1d\n" +
 	"\n" +
