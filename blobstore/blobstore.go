@@ -19,6 +19,7 @@ import (
 
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 
 	"github.com/atollregistry/atoll/blobstore/buffer"
@@ -77,6 +78,10 @@ type Store struct {
 	// being written to scratch files.
 	fetches, repairFetches, diskReads, rebuilds, spills chan struct{}
 	hedges                                              hedges
+	// adopted has the ids of the former members whose disks this process has taken over.
+	adopted []string
+	// confirmPace bounds the reads that confirm shards.
+	confirmPace *rate.Limiter
 	// spillFailed is when a scratch file last could not be written; nil for never.
 	spillFailed atomic.Pointer[time.Time]
 	// spillDamaged is when a scratch file last could not be read. Further ones would have their bytes fetched twice.
@@ -122,6 +127,7 @@ func Open(cfg Config, cluster Cluster, catalog Catalog) (*Store, error) {
 		reports:   upkeep.NewReports(catalog, cfg.Logger),
 		running:   make(map[*context.CancelCauseFunc]struct{}),
 
+		confirmPace:   rate.NewLimiter(rate.Limit(cfg.ScrubBytesPerSecond), layout.MaxReadBytes),
 		repairFetches: make(chan struct{}, maxFetches),
 		spills:        make(chan struct{}, maxFetches),
 		reconnectWait: reconnectWait,
@@ -130,6 +136,10 @@ func Open(cfg Config, cluster Cluster, catalog Catalog) (*Store, error) {
 		directReads:   semaphore.NewWeighted(cfg.BufferBytes / directShare),
 	}
 	s.sweeps = upkeep.NewSweeps(cluster.Self(), disks, catalog, cfg.SweepInterval, cfg.SweepGrace, cfg.Logger)
+	s.sweeps.Holders, s.sweeps.Level = s.confirmOn, cfg.Level
+	if cfg.Follow != nil {
+		s.sweeps.Blob = func(ctx context.Context, digest string) ([]*proto.Extent, error) { return cfg.Follow(digest, nil)(ctx) }
+	}
 	s.scrub = upkeep.NewScrub(cluster.Self(), disks, catalog, s.reports, cfg.ScrubPeriod, cfg.ScrubBytesPerSecond, cfg.Logger)
 	s.server = link.NewService(s.cluster.Self(), s.disks, s.buffers, cfg.MaxShardReads, s.repair, s.scrub.Tell)
 	s.links = link.NewLinks(cluster)
@@ -140,6 +150,7 @@ func Open(cfg Config, cluster Cluster, catalog Catalog) (*Store, error) {
 // Register serves other nodes' gRPC requests. They read and write shards over links instead: see LinkServer.
 func (s *Store) Register(registrar grpc.ServiceRegistrar) {
 	proto.RegisterShardsServer(registrar, s.server)
+	proto.RegisterShardFilesServer(registrar, fileService{store: s})
 }
 
 // Run sweeps shards that no record names, regularly reads all others, reports damaged ones, and watches the disks,
@@ -150,10 +161,16 @@ func (s *Store) Run(ctx context.Context) error {
 	others.Go(func() { s.reports.Run(ctx) })
 	others.Go(func() { s.scrub.Run(ctx) })
 	others.Go(func() { s.sweeps.Run(ctx) })
+	for _, former := range s.adopted {
+		others.Go(func() { s.claimShards(ctx, former) })
+	}
+	if s.cfg.Losses != nil {
+		others.Go(func() { s.watchLosses(ctx) })
+	}
 	if s.cache != nil {
 		others.Go(func() { s.cache.Run(ctx) })
 	}
-	for _, d := range s.disks.All {
+	for _, d := range s.disks.Serving() {
 		others.Go(func() { s.watch(ctx, d) })
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // Config configures a store. Start from DefaultConfig.
@@ -27,6 +28,8 @@ type Config struct {
 	// Follow returns the lookup for the blob with a digest or, without one, for the blob that an extent is part of. It may be nil, and
 	// returns nil if the extent is not on record.
 	Follow func(digest string, extentID []byte) Lookup
+	// Losses returns the blobs that are lost. Whatever may have their bytes is kept. It may be nil.
+	Losses func() ([]*proto.Loss, error)
 	// RepairYieldsTo returns what the clients of the busiest node move, and whether that sets the pace of repair. If it does not, or
 	// the function is nil, the rate in the cluster's settings does.
 	RepairYieldsTo func() (clientBytesPerSecond uint64, yields bool)

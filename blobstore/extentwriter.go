@@ -2,7 +2,6 @@ package blobstore
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,6 +31,16 @@ type extentPlan struct {
 	patient bool
 	// avoid are nodes that have just failed, and full those without room for the extent.
 	avoid, full []string
+	// replaces is the id of the extent whose bytes it has from offset on; nil for new bytes.
+	replaces []byte
+	offset   uint64
+}
+
+func (p extentPlan) newID() []byte {
+	if p.replaces == nil {
+		return layout.NewExtentID()
+	}
+	return layout.ReplacementID(p.replaces, p.offset)
 }
 
 // extentWriter sends stripes to the holders of one extent.
@@ -64,7 +73,7 @@ func (s *Store) openExtent(ctx context.Context, plan extentPlan) (*extentWriter,
 		if err != nil {
 			return nil, errors.Join(err, refused)
 		}
-		w := s.newExtentWriter(ctx, placed.layout, placed.nodes)
+		w := s.newExtentWriter(ctx, plan.newID(), placed.layout, placed.nodes)
 		w.patient, w.plannedFull, w.zones = plan.patient, placed.full, placed.zones
 		if err := w.waitOpen(ctx); err != nil {
 			w.drop()
@@ -176,16 +185,14 @@ func (s *Store) nodesWithout(plan extentPlan) []NodeInfo {
 	return nodes
 }
 
-func (s *Store) newExtentWriter(ctx context.Context, l layout.Layout, nodes []string) *extentWriter {
+func (s *Store) newExtentWriter(ctx context.Context, id []byte, l layout.Layout, nodes []string) *extentWriter {
 	ctx, cancel := context.WithCancel(ctx)
-	w := &extentWriter{store: s, id: newExtentID(), layout: l, changed: make(chan struct{}, len(nodes)), cancel: cancel, reviewed: time.Now()}
+	w := &extentWriter{store: s, id: id, layout: l, changed: make(chan struct{}, len(nodes)), cancel: cancel, reviewed: time.Now()}
 	for number, node := range nodes {
 		h := &holder{
-			store: s,
-			node:  node,
-			header: &proto.ShardHeader{ExtentId: w.id, ShardNumber: uint32(number), Layout: &proto.Layout{
-				DataShards: uint32(l.Data), ParityShards: uint32(l.Parity), CellBytes: uint32(l.Cell),
-			}},
+			store:   s,
+			node:    node,
+			header:  &proto.ShardHeader{ExtentId: w.id, ShardNumber: uint32(number), Layout: l.Message()},
 			cells:   make(chan *cell, maxStripesInFlight),
 			opened:  make(chan struct{}),
 			settled: make(chan struct{}),
@@ -195,12 +202,6 @@ func (s *Store) newExtentWriter(ctx context.Context, l layout.Layout, nodes []st
 		s.goWork(func() { h.run(ctx) })
 	}
 	return w
-}
-
-func newExtentID() []byte {
-	id := make([]byte, ExtentIDBytes)
-	_, _ = rand.Read(id) // never fails, by its documentation
-	return id
 }
 
 // waitOpen waits until every node has accepted its shard or was given up.

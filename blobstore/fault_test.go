@@ -79,7 +79,7 @@ func (n *testNode) heal() {
 // waitConnected waits until a node can talk to another one again.
 func (n *testNode) waitConnected(to *testNode) {
 	n.cluster.t.Helper()
-	run := layout.ShardRun{ExtentID: newExtentID(), Layout: layout.Layout{Data: 1, Cell: 1, Size: 1}, Cells: 1}
+	run := layout.ShardRun{ExtentID: layout.NewExtentID(), Layout: layout.Layout{Data: 1, Cell: 1, Size: 1}, Cells: 1}
 	waittest.For(n.cluster.t, waitLimit, "connection is back", func() bool {
 		err := n.store.readRun(context.Background(), to.id, run, make([]byte, 1), &link.Progress{})
 		return errors.Is(err, ErrShardUnknown)

@@ -52,7 +52,7 @@ const inlineTimeBytes = 6
 // newInlineID returns an id for an inline extent. The state stores their bytes by id, so that extents pushed at about
 // the same time share pages. Ids of extents in shards are random instead, which spreads the shards over folders.
 func newInlineID(now time.Time) []byte {
-	id := newExtentID()
+	id := layout.NewExtentID()
 	copy(id, binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli()))[8-inlineTimeBytes:])
 	return id
 }

@@ -179,7 +179,7 @@ func TestInlineBetweenShards(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	inline := &proto.Extent{Id: newExtentID(), Size: 300, Content: content[500:800]}
+	inline := &proto.Extent{Id: layout.NewExtentID(), Size: 300, Content: content[500:800]}
 	_, rest, err := c.nodes[1].appendAll(Progress{UploadID: "u", Size: 800, Hashes: progress.Hashes}, bytes.NewReader(content[800:]))
 	if err != nil {
 		t.Fatal(err)

@@ -96,7 +96,10 @@ type reader struct {
 	parts         []part
 	// ahead are the groups being fetched or read, in order.
 	ahead []*group
-	err   error
+	// standIns have not been tried yet for the byte at standInsAt. They are nil before the first search.
+	standIns   []part
+	standInsAt uint64
+	err        error
 	// end ends ctx.
 	end    func()
 	closed bool

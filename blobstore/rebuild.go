@@ -153,6 +153,7 @@ func (s *Store) keepShard(ctx context.Context, extentID []byte, l layout.Layout,
 	if err != nil {
 		return err
 	}
+	s.disks.DropDamagedTwins(id, func(int) error { return ctx.Err() })
 	if err := s.disks.Renew(id); err != nil {
 		return err
 	}

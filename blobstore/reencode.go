@@ -61,6 +61,7 @@ func (s *Store) storeAgain(ctx context.Context, extent *proto.Extent, newAppende
 	var extents []*proto.Extent
 	var size uint64
 	for !again.ended {
+		again.again.replaces, again.again.offset = extent.GetId(), size
 		more, err := again.appendExtent(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("store extent %x again: %w", extent.GetId(), err)

@@ -61,6 +61,7 @@ func (s *Store) Own() NodeInfo {
 	if s.cfg.CapacityBytes == 0 { // A capacity that is set is used up by what is on record, and replaced shards are not.
 		own.ReturningBytes = s.sweeps.Returning()
 	}
+	own.WritingBytes = s.disks.Writing()
 	if own.FreeBytes == 0 {
 		own.OverdrawnBytes = s.disks.Overdrawn()
 	}
@@ -106,6 +107,9 @@ func (s *Store) Eviction(evictable uint64) uint64 {
 	}
 	return v.Eviction(evictable)
 }
+
+// Unaccounted returns a number for each node that answers, which grows with the bytes that something else than its shards takes.
+func (s *Store) Unaccounted() map[string]int64 { return layout.Unaccounted(s.nodes()) }
 
 // expectsRoom reports whether a push that finds no room is about to get some, from replaced shards or from history.
 func (s *Store) expectsRoom(plan extentPlan) bool {

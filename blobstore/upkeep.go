@@ -46,8 +46,13 @@ func (s *Store) CheckDrain(ctx context.Context, nodeID string) error {
 // nothing depends on it, since the sweep finds the shards of missed calls by itself.
 func (s *Store) Dropped(extent *proto.Extent, unread bool) { s.sweeps.Dropped(extent, unread) }
 
-// Replaced tells the store of shards that repair has taken off the records. Those on this node are deleted within seconds, so every
-// node must have Config.Follow. Like Dropped, it does not block, and nothing depends on it.
+// DroppedDuplicate is Dropped for an extent of a blob that was pushed again. Its shards go at once if the blob's own are confirmed.
+func (s *Store) DroppedDuplicate(extent *proto.Extent, digest string) {
+	s.sweeps.DroppedDuplicate(extent, digest)
+}
+
+// Replaced tells the store of shards that repair has taken off the records. Those on this node are deleted within seconds, once
+// their successors are confirmed, so every node must have Config.Follow. Like Dropped, it does not block, and nothing depends on it.
 func (s *Store) Replaced(shards []*proto.ShardRef) { s.sweeps.Replaced(shards) }
 
 // UnrecordedShards returns how many shards without a record this node has found on its disks, which wait for the sweep,

@@ -59,6 +59,13 @@ func (s *Store) Append(ctx context.Context, from Progress, r io.Reader, record f
 	return s.append(ctx, from, r, record, uint64(s.cfg.InlineBlobBytes))
 }
 
+// AppendUnasked is Append for bytes that no client has pushed. They are never inline, and no history is evicted for them.
+func (s *Store) AppendUnasked(ctx context.Context, from Progress, r io.Reader, record func(context.Context, Recorded) error) (
+	to Progress, tail []*proto.Extent, tailFrom uint64, err error,
+) {
+	return s.append(ctx, from, r, record, 0)
+}
+
 // WriteShards stores content as shards, however small it is, and returns the durable extents for the caller to record. Errors: those
 // of Append.
 func (s *Store) WriteShards(ctx context.Context, r io.Reader) ([]*proto.Extent, error) {
@@ -135,7 +142,7 @@ type appender struct {
 func (s *Store) newAppender(uploadID string, source io.Reader, hasher *hasher) *appender {
 	key := uploadID
 	if key == "" {
-		key = string(newExtentID())
+		key = string(layout.NewExtentID())
 	}
 	s.appends.Add(1)
 	return &appender{

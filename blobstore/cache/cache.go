@@ -94,7 +94,7 @@ type Cache struct {
 	idle list.List
 	// asks has the time of the last request for pieces that were not here.
 	asks *simplelru.LRU[pieceID, time.Time]
-	// pinned has the digests of the blobs that Put does not evict.
+	// pinned has the digests of the blobs that are not evicted for others.
 	pinned map[string]bool
 	// trash has the dropped pieces whose files are still to be deleted.
 	trash []*piece

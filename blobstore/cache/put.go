@@ -66,14 +66,26 @@ func (c *Cache) beginPut(digest string, size, offset uint64) (*fill, error) {
 
 // evictUnpinned makes room for so many bytes, and reports whether it could. The caller holds the lock.
 func (c *Cache) evictUnpinned(size uint64) bool {
-	for left := c.idle.Len(); left > 0 && c.status.Bytes+size > c.status.LimitBytes; left-- {
-		if p := oldest(&c.idle); c.pinned[p.blob.digest] {
-			c.idle.MoveToBack(p.inCache)
-		} else {
-			c.evict(p)
+	for c.status.Bytes+size > c.status.LimitBytes {
+		p := c.oldestUnpinned()
+		if p == nil {
+			return false
 		}
+		c.evict(p)
 	}
-	return c.status.Bytes+size <= c.status.LimitBytes
+	return true
+}
+
+// oldestUnpinned returns the least recently used piece that may be evicted, or nil. The caller holds the lock.
+func (c *Cache) oldestUnpinned() *piece {
+	for range c.idle.Len() {
+		p := oldest(&c.idle)
+		if !c.pinned[p.blob.digest] {
+			return p
+		}
+		c.idle.MoveToBack(p.inCache)
+	}
+	return nil
 }
 
 // publisher writes a piece, and lets CopyHeld read its finished blocks.
@@ -211,7 +223,7 @@ func (c *Cache) Digests() []string {
 	return slices.Collect(maps.Keys(c.blobs))
 }
 
-// Pin replaces the set of blobs that Put does not evict. When the disk fills up, they give way last.
+// Pin replaces the set of blobs that are not evicted for others. When the disk fills up, they give way last.
 func (c *Cache) Pin(digests []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -96,11 +96,11 @@ func (c *Cache) makeRoom(b *blob, size uint64, shared bool) bool {
 
 // victim returns the piece that gives way to a new one of a blob, or nil. The caller holds the lock.
 func (c *Cache) victim(b *blob, shared bool) *piece {
-	p := oldest(&c.idle)
+	p := c.oldestUnpinned()
 	switch {
 	case p == nil, b.bytes < c.status.LimitBytes/blobShare, c.now().Sub(p.used) >= staleAfter:
 		return p
-	case shared: // The blob's pieces are a window that moves along with its readers.
+	case shared && !c.pinned[b.digest]: // The blob's pieces are a window that moves along with its readers.
 		return oldest(&b.idle)
 	}
 	return nil // A single reader would only evict what the next one reads first.

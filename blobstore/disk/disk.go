@@ -6,6 +6,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -59,8 +60,11 @@ type Disk struct {
 	writers chan struct{}
 	// promised is what those writers were promised and have not written yet.
 	promised atomic.Int64
-	// device identifies the file system.
+	// writing is what they have written.
+	writing atomic.Int64
+	// device identifies the file system, and pool is the same for all that share their free space.
 	device uint64
+	pool   string
 	// opened is when the disk was opened, and failed the time from then to its last error, in nanoseconds; 0 for none. Both are
 	// monotonic.
 	opened time.Time
@@ -90,6 +94,15 @@ type Calls struct {
 // Open opens the folder Config.Dir, creates it if necessary, and deletes unfinished shards. It does not look at the others, so its cost
 // does not depend on their number. Error: ErrDisk.
 func Open(cfg Config) (*Disk, error) {
+	d := newDisk(cfg)
+	if err := d.prepare(); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// newDisk does not touch the folder.
+func newDisk(cfg Config) *Disk {
 	d := &Disk{
 		dir:           cfg.Dir,
 		logger:        cfg.Logger,
@@ -110,21 +123,27 @@ func Open(cfg Config) (*Disk, error) {
 		grace:         cfg.Grace,
 	}
 	d.written = newWrittenPages(d.forgetPages)
+	return d
+}
+
+// prepare makes the folder ready for new shards.
+func (d *Disk) prepare() error {
 	if err := d.makeFolders(); err != nil {
-		return nil, fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
+		return fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
 	}
 	if err := d.dropUnfinished(); err != nil {
-		return nil, fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
+		return fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
 	}
 	if _, _, err := d.Space(); err != nil {
-		return nil, fmt.Errorf("open shard folder %s: %w", d.dir, err)
+		return fmt.Errorf("open shard folder %s: %w", d.dir, err)
 	}
 	info, err := os.Stat(d.dir)
 	if err != nil {
-		return nil, fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
+		return fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
 	}
 	d.device, _ = linux.FileID(info)
-	return d, nil
+	d.pool = cmp.Or(sharedPool(d.dir), fmt.Sprint(d.device))
+	return nil
 }
 
 // makeFolders creates all folders durably, so that no write of a shard has to.
@@ -227,6 +246,9 @@ type FileIdentity struct {
 	modified int64 // Unix nanoseconds
 	Bytes    int64
 }
+
+// Age returns how long ago the file was written.
+func (f FileIdentity) Age() time.Duration { return time.Since(time.Unix(0, f.modified)) }
 
 // Identify returns the identity of a shard's file. Errors: ErrShardUnknown, ErrDisk.
 func (d *Disk) Identify(id layout.ShardID) (FileIdentity, error) {

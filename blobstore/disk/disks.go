@@ -22,7 +22,7 @@ import (
 const disksFile = "disks.json"
 
 // Disks are the folders with this node's shards, each on a disk of its own. A disk that fails is taken out of service, and its shards
-// count as lost. An extent has at most one shard on a node, so losing a disk costs it no more than that. Safe for concurrent
+// are rebuilt. An extent has at most one shard on a node, so losing a disk costs it no more than that. Safe for concurrent
 // use.
 type Disks struct {
 	// All are the folders that were opened, in the order of the configuration.
@@ -67,7 +67,7 @@ func OpenAll(cfg Config, node string) (*Disks, error) {
 		d, err := openClaimed(cfg, node, known[dir])
 		if err != nil {
 			s.missing = append(s.missing, DiskStatus{Dir: dir, Fault: err.Error()})
-			s.logger.Error().Err(err).Str("folder", dir).Msg("disk is out of service; its shards count as lost")
+			s.logger.Error().Err(err).Str("folder", dir).Msg("disk is out of service; its shards are out of reach")
 			continue
 		}
 		s.All = append(s.All, d)
@@ -79,9 +79,10 @@ func OpenAll(cfg Config, node string) (*Disks, error) {
 	return s, nil
 }
 
-// openClaimed opens a folder that belongs to the node, or to no node yet. known is the disk that was there before. If that one is missing,
-// it is probably not mounted. Shards written to the mount point would fill another disk, and be hidden once the disk is mounted. So
-// the folder is refused, unless another disk is mounted there.
+// openClaimed opens a folder. One that belongs to another node stays out of service and as it is, unless Adopt takes it over.
+//
+// known is the disk that was there before. If that one is missing, it is probably not mounted. Shards written to the mount point would
+// fill another disk, and be hidden once the disk is mounted. So the folder is refused, unless another disk is mounted there.
 func openClaimed(cfg Config, node, known string) (*Disk, error) {
 	claim, err := readClaim(cfg.Dir)
 	isNew := errors.Is(err, fs.ErrNotExist)
@@ -93,7 +94,11 @@ func openClaimed(cfg Config, node, known string) (*Disk, error) {
 	case err != nil:
 		return nil, fmt.Errorf("open shard folder %s: %w: %w", cfg.Dir, ErrDisk, err)
 	case claim.Node != node:
-		return nil, fmt.Errorf("open shard folder %s: it belongs to node %s, and this is node %s: empty it, or give this node another folder: %w", cfg.Dir, claim.Node, node, ErrDisk)
+		d := newDisk(cfg)
+		d.claim = claim
+		d.retirement.Store(new(fmt.Errorf("it belongs to the node with the id %s; if that was removed, this node takes the disk over "+
+			"when it joins, and otherwise it needs another folder: %w", claim.Node, ErrDisk)))
+		return d, nil
 	}
 	if isNew {
 		if err := os.MkdirAll(filepath.Dir(cfg.Dir), 0o700); err != nil {
@@ -111,6 +116,32 @@ func openClaimed(cfg Config, node, known string) (*Disk, error) {
 		}
 	}
 	return d, nil
+}
+
+// Adopt gives a node the disks that belong to former members of its cluster. It returns their ids. The shards have no record for the
+// node, and are used or swept like any such. It must not run beside Watch. Error: ErrDisk.
+func (s *Disks) Adopt(node string, isFormerMember func(id string) bool) (formers []string, err error) {
+	for _, d := range s.All {
+		if former := d.claim.Node; former != node && isFormerMember(former) {
+			formers = append(formers, former)
+			err = errors.Join(err, d.adopt(node))
+		}
+	}
+	slices.Sort(formers)
+	return slices.Compact(formers), err
+}
+
+func (d *Disk) adopt(node string) error {
+	if err := d.prepare(); err != nil {
+		return err
+	}
+	if err := writeJSON(filepath.Join(d.dir, claimFile), diskClaim{ID: d.claim.ID, Node: node}); err != nil {
+		return fmt.Errorf("take over shard folder %s: %w: %w", d.dir, ErrDisk, err)
+	}
+	d.logger.Info().Str("folder", d.dir).Str("former", d.claim.Node).Msg("took over the shards of a former member")
+	d.claim.Node = node
+	d.retirement.Store(nil)
+	return nil
 }
 
 // isMountPoint reports whether a folder is on another file system than its parent.
@@ -245,6 +276,19 @@ func (s *Disks) dropOthers(id layout.ShardID, written *Disk) {
 		}
 		if err := d.remove(id); err != nil && !errors.Is(err, ErrShardUnknown) {
 			s.logger.Warn().Err(err).Msg("cannot delete the old file of a shard; the sweep will try again")
+		}
+	}
+}
+
+// DropDamagedTwins deletes a shard's damaged files if a later disk has a sound one, which they would hide. wait is that of Verify.
+func (s *Disks) DropDamagedTwins(id layout.ShardID, wait func(bytes int) error) {
+	for _, d := range s.Serving() {
+		if !s.HasBefore(d, id) {
+			continue
+		}
+		if _, err := d.Verify(id, wait); err == nil && d.renew(id) == nil {
+			s.dropOthers(id, d)
+			return
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -81,7 +82,7 @@ func TestDisksFillEvenly(t *testing.T) {
 		t.Errorf("%d bytes are free in three folders of one file system", free)
 	}
 	for i, d := range s.All {
-		d.device = uint64(i)
+		d.pool = strconv.Itoa(i)
 	}
 	counts := make([]int, 3)
 	var shards []*disktest.Shard
@@ -182,7 +183,7 @@ func TestDiskThatIsNotMounted(t *testing.T) {
 	}
 }
 
-// TestDiskOfAnotherNode is left alone.
+// TestDiskOfAnotherNode is left alone, until that node is a former member.
 func TestDiskOfAnotherNode(t *testing.T) {
 	cfg := threeDirs(t)
 	openTestDisks(t, cfg)
@@ -193,11 +194,15 @@ func TestDiskOfAnotherNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = other.Close() })
-	if fault := other.Status()[0].Fault; !strings.Contains(fault, "belongs to node self") {
-		t.Errorf("the disk of another node: %q", fault)
-	}
-	if _, err := OpenAll(cfg, "other"); !errors.Is(err, ErrDisk) {
-		t.Errorf("the first folder of another node: %v", err)
+	for _, isFormer := range []bool{false, true} {
+		if _, err := other.Adopt("other", func(id string) bool { return isFormer && id == "self" }); err != nil {
+			t.Fatal(err)
+		}
+		claim, err := readClaim(cfg.MoreDirs[0])
+		fault := other.Status()[1].Fault
+		if err != nil || (claim.Node == "other") != isFormer || strings.Contains(fault, "belongs to the node with the id self") == isFormer {
+			t.Errorf("the disk of a node that is a former member (%t) has the claim %+v (%v), and the fault %q", isFormer, claim, err, fault)
+		}
 	}
 }
 

@@ -162,6 +162,7 @@ func (w *ShardWriter) write(pieces ...[]byte) error {
 	for _, piece := range pieces {
 		w.offset += int64(len(piece))
 		w.redeem(int64(len(piece)))
+		w.disk.writing.Add(int64(len(piece)))
 	}
 	return nil
 }
@@ -271,6 +272,7 @@ func (w *ShardWriter) Abort() {
 		w.file = nil
 	}
 	w.redeem(w.promised)
+	w.disk.writing.Add(-w.offset)
 	<-w.disk.writers
 	w.disk = nil
 }

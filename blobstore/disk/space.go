@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 )
@@ -109,21 +110,23 @@ func (w *ShardWriter) redeem(bytes int64) {
 	w.disk.promised.Add(-bytes)
 }
 
-// Space returns the sum of Disk.Space over all disks in service. One that can't tell counts as full. Folders on one file system share
-// its space, unless the operator has set the capacity.
+// Space returns the sum of Disk.Space over all disks in service. One that can't tell counts as full. Folders on one file system, or in one
+// pool of ZFS, share its space, unless the operator has set the capacity.
 func (s *Disks) Space() (free, capacity uint64) {
-	var counted []uint64
+	var counted []*Disk
 	for _, d := range s.Serving() {
-		if d.capacityBytes == 0 && slices.Contains(counted, d.device) {
-			continue
-		}
 		f, c, err := d.Space()
 		if err != nil {
 			s.logger.Error().Err(err).Str("folder", d.dir).Msg("cannot read free disk space")
 			continue
 		}
-		free, capacity = free+f, capacity+c
-		counted = append(counted, d.device)
+		switch {
+		case d.capacityBytes > 0 || !slices.ContainsFunc(counted, func(other *Disk) bool { return other.pool == d.pool }):
+			free, capacity = free+f, capacity+c
+		case strings.HasPrefix(d.pool, zfsPool) && !slices.ContainsFunc(counted, func(other *Disk) bool { return other.device == d.device }):
+			capacity += c - min(c, f) // The capacity of a dataset lacks what the others hold.
+		}
+		counted = append(counted, d)
 	}
 	return free, capacity
 }
@@ -137,4 +140,12 @@ func (s *Disks) Overdrawn() uint64 {
 		}
 	}
 	return least
+}
+
+// Writing returns the bytes of the shards that are being written.
+func (s *Disks) Writing() (bytes uint64) {
+	for _, d := range s.Serving() {
+		bytes += uint64(d.writing.Load())
+	}
+	return bytes
 }

@@ -95,7 +95,7 @@ func (d *Disk) Watch(ctx context.Context) (lost bool) {
 }
 
 func (d *Disk) retire(fault error) {
-	d.logger.Error().Err(fault).Str("folder", d.dir).Msg("disk is out of service; its shards count as lost")
+	d.logger.Error().Err(fault).Str("folder", d.dir).Msg("disk is out of service; its shards are out of reach")
 	d.retirement.Store(&fault)
 }
 

@@ -135,3 +135,8 @@ func (l Layout) StripeRange(stripe int, offset, length uint64) StripeRange {
 	cell := l.CellBytes(stripe)
 	return StripeRange{From: from, To: to, FirstShard: from / cell, LastShard: (to - 1) / cell}
 }
+
+// Message returns the layout as records have it, without the size.
+func (l Layout) Message() *proto.Layout {
+	return &proto.Layout{DataShards: uint32(l.Data), ParityShards: uint32(l.Parity), CellBytes: uint32(l.Cell)}
+}

@@ -97,6 +97,8 @@ type Condition struct {
 	// spare is how many readable shards there are beyond those needed to read the extent. If it is below 0, the extent
 	// can't be read.
 	spare int
+	// released says that a shard is on a node that is to be removed, even if that is down.
+	released bool
 }
 
 // Condition returns the condition of an extent's shards. Shards on a node that does not answer but is not down yet are
@@ -111,6 +113,7 @@ func (v *Survey) Condition(extent *proto.Extent, l Layout) Condition {
 	}
 	for number, holder := range extent.GetHolders() {
 		node := v.ByID[holder]
+		c.released = c.released || node != nil && node.Draining
 		if node == nil || node.Down || damaged[number] {
 			c.Lost = append(c.Lost, number)
 			continue
@@ -185,7 +188,7 @@ func (v *Survey) objection(extent *proto.Extent, l Layout, c Condition, replacem
 		return fmt.Errorf("its shards can't be spread over the zones now: %w: %w", ErrZoneAway, ErrInsufficientNodes)
 	case !gains:
 		return fmt.Errorf("only one zone has nodes with space: %w", ErrNoSpace)
-	case v.zoneAway && len(c.Leaving) == 0 && c.spare > 0 && (k < m || m <= c.spare):
+	case v.zoneAway && !c.released && c.spare > 0 && (k < m || m <= c.spare):
 		// It survives the loss of a node as it is. The replacement would take more than twice the space of the data on
 		// the remaining nodes, or survive no more.
 		return fmt.Errorf("%w: %w", ErrZoneAway, ErrInsufficientNodes)

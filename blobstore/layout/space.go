@@ -30,6 +30,18 @@ func freeAtRest(n NodeInfo) int64 {
 	return int64(n.FreeBytes+n.ReturningBytes) - int64(n.OverdrawnBytes)
 }
 
+// Unaccounted returns a number for each healthy node with a working disk, which grows with the space that is neither free nor taken by
+// shards. So it does by what a snapshot keeps of deleted shards. The capacity has no part in it, since ZFS lowers that by as much.
+func Unaccounted(nodes []NodeInfo) map[string]int64 {
+	taken := make(map[string]int64)
+	for _, n := range nodes {
+		if n.Healthy && n.OverdrawnBytes < math.MaxInt64/2 {
+			taken[n.ID] = -freeAtRest(n) - int64(n.HeldBytes+n.WritingBytes)
+		}
+	}
+	return taken
+}
+
 // withFree returns a copy of the nodes with the free space that a function returns for each.
 func withFree(nodes []NodeInfo, free func(NodeInfo) int64) []NodeInfo {
 	nodes = slices.Clone(nodes)

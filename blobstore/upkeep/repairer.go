@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -58,6 +59,8 @@ type RepairStatus struct {
 	Outdated uint64 `json:"outdated,omitempty"`
 	// Promised has the bytes that running and recent tasks write, by node id.
 	Promised map[string]int64 `json:"-"`
+	// Healed counts the shards that were reported damaged and are whole again, by the id of the node that had them.
+	Healed map[string]uint64 `json:"-"`
 	// LastError is the error of the last failed task.
 	LastError string `json:"last_error,omitempty"`
 }
@@ -149,6 +152,7 @@ func NewRepairer(work RepairWork) *Repairer {
 		busy: make(map[string][]layout.Job), resting: make(map[string]time.Time),
 		inWork: make(map[extentKey]bool), failed: make(map[extentKey]layout.Failure),
 		cursors: make(map[string][]byte), results: make(chan batchResult),
+		status: RepairStatus{Healed: make(map[string]uint64)},
 	}
 }
 
@@ -168,6 +172,7 @@ func (r *Repairer) publish() {
 	}
 	status.MissingBytes += last.missingBytes
 	status.Outdated = uint64(last.outdated)
+	status.Healed = maps.Clone(r.status.Healed)
 	status.Promised = r.promises.byNode(r.now())
 	r.Publish(&status)
 }
@@ -386,6 +391,7 @@ func (r *Repairer) settle(result batchResult) {
 		delete(r.failed, key)
 		r.status.Done++
 		r.status.DoneBytes += uint64(j.Bytes)
+		r.countHealed(j.Task)
 	}
 	r.status.Failed += uint64(failed)
 	if result.err != nil {
@@ -397,6 +403,14 @@ func (r *Repairer) settle(result batchResult) {
 		return
 	}
 	r.Log.Info().Str("peer", result.node).Int("extents", len(jobs)).Msg("repaired extents")
+}
+
+func (r *Repairer) countHealed(task *proto.RepairTask) {
+	for _, number := range task.GetExtent().GetDamagedShards() {
+		if task.GetReencode() || number == task.GetShardNumber() {
+			r.status.Healed[task.GetExtent().GetHolders()[number]]++
+		}
+	}
 }
 
 // postpone postpones the next attempt at an extent after a failure. It will then go to another node, if there is one.

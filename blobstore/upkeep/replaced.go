@@ -22,6 +22,14 @@ import (
 // replacedGrace lets most readers finish. The others look up the record again.
 const replacedGrace = 5 * time.Second
 
+// The files whose successors are not confirmed are tried again replacedRetries times, after these pauses, and then left to the sweep.
+var replacedPauses = loop.Backoff{First: replacedGrace, Max: time.Minute}
+
+const replacedRetries = 10
+
+// originLevel is the level from which every replacement has the origin of the extent that it replaces.
+const originLevel = 6
+
 // replacedShards are the shards that wait for their grace.
 type replacedShards struct {
 	// wake says that told may have shards, and bytes is the size of the files that were found for them.
@@ -47,8 +55,8 @@ type replacedFile struct {
 	file  disk.FileIdentity
 }
 
-// Replaced tells the sweeps of shards that repair has taken off the records. Those on this node are deleted within seconds. Replaced
-// does not block, and the sweeps find the shards of missed calls by themselves.
+// Replaced tells the sweeps of shards that repair has taken off the records. Those on this node are deleted within seconds, once
+// their successors are confirmed. Replaced does not block, and the sweeps find the shards of missed calls by themselves.
 func (s *Sweeps) Replaced(shards []*proto.ShardRef) {
 	r := &s.replaced
 	r.mu.Lock()
@@ -117,18 +125,29 @@ func (s *Sweeps) handleReplaced(ctx context.Context) {
 		files, bytes := s.findReplaced()
 		s.replaced.bytes.Add(bytes)
 		waiting.Go(func() {
-			defer s.replaced.bytes.Add(-bytes)
-			if loop.Sleep(ctx, replacedGrace) != nil {
-				return
-			}
-			for some := range slices.Chunk(files, droppedAtOnce) {
-				if err := s.deleteReplaced(ctx, some); err != nil {
-					s.log.Debug().Err(err).Msg("cannot delete replaced shards now; the sweep will")
-				}
+			left := s.deleteAfter(ctx, replacedGrace, files)
+			s.replaced.bytes.Add(-bytes)
+			for retry := 1; retry <= replacedRetries && len(left) > 0; retry++ {
+				left = s.deleteAfter(ctx, replacedPauses.After(retry), left)
 			}
 		})
 		_ = loop.Sleep(ctx, replacedGrace/50) // More shards gather meanwhile, and the loop notices the end of ctx.
 	}
+}
+
+// deleteAfter deletes replaced files after a pause, and returns those that are worth another try.
+func (s *Sweeps) deleteAfter(ctx context.Context, pause time.Duration, files []replacedFile) (left []replacedFile) {
+	if loop.Sleep(ctx, pause) != nil {
+		return nil
+	}
+	for some := range slices.Chunk(files, droppedAtOnce) {
+		doubtful, err := s.deleteReplaced(ctx, some)
+		if err != nil {
+			s.log.Debug().Err(err).Msg("cannot delete replaced shards now; the sweep will")
+		}
+		left = append(left, doubtful...)
+	}
+	return left
 }
 
 // findReplaced returns the files of the shards that the node was told of, and their size.
@@ -152,8 +171,8 @@ func (s *Sweeps) findReplaced() (files []replacedFile, bytes int64) {
 }
 
 // deleteReplaced deletes the files that no move brings back. One that has begun is expected, one that has ended is on record, and one
-// that begins later makes its shard a new file.
-func (s *Sweeps) deleteReplaced(ctx context.Context, files []replacedFile) error {
+// that begins later makes its shard a new file. It returns the files whose successors are not confirmed.
+func (s *Sweeps) deleteReplaced(ctx context.Context, files []replacedFile) (doubtful []replacedFile, err error) {
 	s.replaced.mu.Lock()
 	files = slices.DeleteFunc(slices.Clone(files), func(f replacedFile) bool {
 		_, expected := s.replaced.expected[f.id]
@@ -166,18 +185,30 @@ func (s *Sweeps) deleteReplaced(ctx context.Context, files []replacedFile) error
 	}
 	live, _, err := s.catalog.LiveShards(ctx, shards)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var faults []error
+	var gone []replacedFile
+	var ids []layout.ShardID
 	for i, f := range files {
-		if live[i] {
-			continue
-		}
-		if err := f.sweep.removeEarly(f.id, f.file); !errors.Is(err, disk.ErrShardUnknown) {
-			faults = append(faults, err)
+		if !live[i] {
+			gone = append(gone, f)
+			ids = append(ids, f.id)
 		}
 	}
-	return errors.Join(faults...)
+	verdicts, err := s.judge(ctx, ids)
+	faults := []error{err}
+	for i, verdict := range verdicts {
+		f := gone[i]
+		switch {
+		case verdict == unconfirmed:
+			doubtful = append(doubtful, f)
+		case verdict == confirmed || s.Level != nil && s.Level() < originLevel:
+			if err := f.sweep.removeEarly(f.id, f.file); !errors.Is(err, disk.ErrShardUnknown) {
+				faults = append(faults, err)
+			}
+		}
+	}
+	return doubtful, errors.Join(faults...)
 }
 
 // removeEarly deletes a shard's file, which then is no suspect any more. Errors are those of Disk.RemoveFile.

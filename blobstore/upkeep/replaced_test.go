@@ -16,6 +16,7 @@ import (
 func TestReplacedShardsGoUnlessTheyReturn(t *testing.T) {
 	b := newSweepBench(t)
 	s := NewSweeps(b.node, b.all, b.catalog, time.Hour, time.Hour, zerolog.Nop())
+	s.Level = func() uint32 { return originLevel - 1 } // No successor has to be confirmed.
 	var refs []*proto.ShardRef
 	for extent := range byte(4) {
 		id := disktest.NewShard(extent+1, 16, 40).ID()
@@ -43,7 +44,7 @@ func TestReplacedShardsGoUnlessTheyReturn(t *testing.T) {
 		{"after it has come to nothing", settled, []byte{1, 3}},
 	} {
 		step.before()
-		err := s.deleteReplaced(t.Context(), files)
+		_, err := s.deleteReplaced(t.Context(), files)
 		if left := b.left(t); !slices.Equal(left, step.left) || (err == nil) != (b.catalog.err == nil) {
 			t.Errorf("%s, %v are left, want %v: %v", step.when, left, step.left, err)
 		}

@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -32,6 +33,8 @@ const (
 	scrubFileBytes = 64 << 10
 	// scrubPause is how long to wait before a failed pass continues.
 	scrubPause = time.Minute
+	// scrubSlack is the least time by which a pass may be late.
+	scrubSlack = 10 * time.Minute
 )
 
 // ScrubStatus is the progress of a node's scrub.
@@ -42,6 +45,8 @@ type ScrubStatus struct {
 	Done float64
 	// Current is the running pass, or else the last one. Last is the last one that has ended.
 	Current, Last ScrubPass
+	// Overdue says that no pass has ended for much longer than one should take.
+	Overdue bool
 }
 
 // ScrubPass is one pass of the scrub over all shards of a node. Its JSON form is part of scrubFile.
@@ -84,7 +89,6 @@ type Scrub struct {
 
 	// passWanted receives a value when a pass is requested, and look when a comparison of files with records is.
 	passWanted, compareWanted chan struct{}
-	// read counts the bytes read since the start of the process.
 	// read counts the bytes read since the process started.
 	read atomic.Uint64
 
@@ -125,6 +129,9 @@ func (c *Scrub) Status() ScrubStatus {
 	status := ScrubStatus{Running: running, Current: p.Current, Last: p.Last}
 	if running {
 		status.Done = float64(p.Folder) / disk.ShardFolders
+	}
+	if since := cmp.Or(p.Last.Ended, p.Current.Started); c.period > 0 && !since.IsZero() {
+		status.Overdue = c.now().Sub(since) > c.period+max(c.period/2, scrubSlack)
 	}
 	return status
 }
@@ -245,7 +252,7 @@ func (c *Scrub) pass(ctx context.Context) error {
 		c.count(started, ScrubPass{Missing: missing})
 	}
 	for saved := uint64(0); folder < disk.ShardFolders; folder++ {
-		c.limiter.SetLimit(c.pace(fast))
+		c.limiter.SetLimit(c.pace(fast || c.Status().Overdue))
 		if err := c.readFolders(ctx, started, byte(folder)); err != nil {
 			return err
 		}

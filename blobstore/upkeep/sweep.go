@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,7 +14,6 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 	"github.com/atollregistry/atoll/proto/eras"
 )
@@ -32,9 +33,10 @@ const shardsPerSkip, maxSkips = 10_000, 35
 // name the shard any more, however long its writer was delayed (package eras). The rounds must also be the grace apart, for the sake of
 // those who read a shard that has moved. The grace is measured by the monotonic clock of this process, which does not
 // jump like a file's age when the wall clock is set. A shard that was deleted and comes back is a new file, with a
-// grace and eras of its own.
+// grace and eras of its own. And no file goes before it is known to be spare (spare.go, lookalikes.go).
 type sweep struct {
-	disk *disk.Disk
+	sweeps *Sweeps
+	disk   *disk.Disk
 	// all are the node's disks, including this one.
 	all *disk.Disks
 	// node is this node's id.
@@ -45,6 +47,8 @@ type sweep struct {
 	logger   zerolog.Logger
 	// now is the monotonic clock.
 	now func() time.Time
+	// wake asks for a round now.
+	wake chan struct{}
 	// waiting and waitingBytes count the suspects, for other goroutines.
 	waiting, waitingBytes atomic.Int64
 
@@ -59,6 +63,10 @@ type suspect struct {
 	file  disk.FileIdentity
 	since time.Time
 	era   uint64
+	// dropped says that its extent has been deleted, so it is none of a lost blob.
+	dropped bool
+	// extentBytes is 0 until somebody has asked for it.
+	extentBytes uint64
 }
 
 // unrecorded is a shard that had no record in an era.
@@ -73,13 +81,22 @@ type swept struct {
 }
 
 func newSweep(node string, d *disk.Disk, all *disk.Disks, catalog Catalog, interval, grace time.Duration, log zerolog.Logger) *sweep {
-	return &sweep{disk: d, all: all, node: node, catalog: catalog, interval: interval, grace: grace, logger: log, now: time.Now}
+	return &sweep{disk: d, all: all, node: node, catalog: catalog, interval: interval, grace: grace, logger: log, now: time.Now, wake: make(chan struct{}, 1)}
 }
 
 // run sweeps once every interval, or less often, until ctx ends or the disk is out of service. It logs failed rounds.
 func (s *sweep) run(ctx context.Context) {
 	skips := 0
-	for range loop.Ticks(ctx, s.interval) {
+	ticker := time.NewTicker(s.interval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
+			skips = 0
+		case <-ticker.C:
+		}
 		if s.disk.Retired() != nil {
 			return
 		}
@@ -141,7 +158,11 @@ func (s *sweep) folder(ctx context.Context, folder int, done *swept) error {
 	if err != nil {
 		return err
 	}
-	removed, err := s.deleteOld(folder, garbage)
+	spare, err := s.findSpare(ctx, s.findOld(folder, garbage))
+	if err != nil {
+		return err
+	}
+	removed, err := s.deleteSpare(folder, garbage, spare)
 	done.removed += removed
 	return err
 }
@@ -171,9 +192,35 @@ func (s *sweep) findGarbage(ctx context.Context, ids []layout.ShardID) ([]unreco
 	return garbage, nil
 }
 
-// deleteOld deletes the garbage of a folder that has been suspect for the grace and long enough in eras. The rest
-// becomes the folder's new suspects: old ones that are not among the garbage are on record now, or gone.
-func (s *sweep) deleteOld(folder int, garbage []unrecorded) (removed int, err error) {
+// findOld returns the garbage of a folder that has been suspect for the grace and long enough in eras.
+func (s *sweep) findOld(folder int, garbage []unrecorded) map[layout.ShardID]suspect {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old := make(map[layout.ShardID]suspect)
+	for _, shard := range garbage {
+		found, known := s.suspects[folder][shard.ShardID]
+		if known && s.now().Sub(found.since) >= s.grace && eras.IsOver(found.era, shard.era) {
+			old[shard.ShardID] = found
+		}
+	}
+	return old
+}
+
+// findSpare returns those of the files that no blob may need.
+func (s *sweep) findSpare(ctx context.Context, files map[layout.ShardID]suspect) (map[layout.ShardID]suspect, error) {
+	ids := slices.Collect(maps.Keys(files))
+	verdicts, err := s.sweeps.judge(ctx, ids)
+	for i, verdict := range verdicts {
+		if verdict == unconfirmed || verdict == noSuccessor && !files[ids[i]].dropped && s.sweeps.mayBeLost(s.disk, ids[i]) {
+			delete(files, ids[i])
+		}
+	}
+	return files, err
+}
+
+// deleteSpare deletes the spare files of a folder. The rest of its garbage becomes its new suspects: old ones that are not among the
+// garbage are on record now, or gone.
+func (s *sweep) deleteSpare(folder int, garbage []unrecorded, spare map[layout.ShardID]suspect) (removed int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var faults []error
@@ -186,8 +233,8 @@ func (s *sweep) deleteOld(folder int, garbage []unrecorded) (removed int, err er
 	for _, shard := range garbage {
 		id := shard.ShardID
 		found, known := before[id]
-		if known && now.Sub(found.since) >= s.grace && eras.IsOver(found.era, shard.era) {
-			err := s.disk.RemoveFile(id, found.file)
+		if judged, isSpare := spare[id]; isSpare {
+			err := s.disk.RemoveFile(id, judged.file)
 			if err == nil {
 				removed++
 				continue

@@ -78,10 +78,14 @@ type sweepBench struct {
 	clock   time.Time
 }
 
+func sweepOf(d *disk.Disk, all *disk.Disks, catalog Catalog, interval, grace time.Duration) *sweep {
+	return NewSweeps("self", all, catalog, interval, grace, zerolog.Nop()).all[slices.Index(all.All, d)]
+}
+
 // newSweepBench has a disk with shards of the extents 1 to 4.
 func newSweepBench(t *testing.T) *sweepBench {
-	b := &sweepBench{disk: testDisk(t), catalog: &testCatalog{}, clock: time.Now()}
-	b.sweep = newSweep("self", b.disk, &disk.Disks{All: []*disk.Disk{b.disk}}, b.catalog, time.Minute, time.Hour, zerolog.Nop())
+	b := &sweepBench{disk: testDisk(t), catalog: &testCatalog{Records: upkeeptest.NewRecords()}, clock: time.Now()}
+	b.sweep = sweepOf(b.disk, &disk.Disks{All: []*disk.Disk{b.disk}}, b.catalog, time.Minute, time.Hour)
 	b.sweep.now = func() time.Time { return b.clock }
 	for extent := byte(1); extent <= 4; extent++ {
 		if _, err := disktest.Write(b.disk, disktest.NewShard(extent, 16, 40)); err != nil {
@@ -305,7 +309,7 @@ func TestSweepBoundsItsMemory(t *testing.T) {
 }
 
 func TestSweepRuns(t *testing.T) {
-	d, catalog := testDisk(t), &testCatalog{}
+	d, catalog := testDisk(t), &testCatalog{Records: upkeeptest.NewRecords()}
 	catalog.set(1)
 	for extent := byte(1); extent <= 2; extent++ {
 		if _, err := disktest.Write(d, disktest.NewShard(extent, 16, 40)); err != nil {
@@ -316,7 +320,7 @@ func TestSweepRuns(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		newSweep("self", d, &disk.Disks{All: []*disk.Disk{d}}, catalog, time.Millisecond, 0, zerolog.Nop()).run(ctx)
+		sweepOf(d, &disk.Disks{All: []*disk.Disk{d}}, catalog, time.Millisecond, 0).run(ctx)
 	}()
 	disktest.WaitFor(t, "the sweep", func() bool { return !d.Has(disktest.ExtentID(2), 1) })
 	cancel()
@@ -337,7 +341,7 @@ func TestSweepTakesTheSecondCopy(t *testing.T) {
 		}
 		return count
 	}
-	catalog := &testCatalog{}
+	catalog := &testCatalog{Records: upkeeptest.NewRecords()}
 	catalog.set(1)
 	shard := disktest.NewShard(1, 16, 40)
 	for _, d := range s.All[1:] {
@@ -347,7 +351,7 @@ func TestSweepTakesTheSecondCopy(t *testing.T) {
 	}
 	for range 2 {
 		for _, d := range s.All {
-			if _, err := newSweep("self", d, s, catalog, time.Minute, 0, zerolog.Nop()).round(t.Context()); err != nil {
+			if _, err := sweepOf(d, s, catalog, time.Minute, 0).round(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -356,7 +360,7 @@ func TestSweepTakesTheSecondCopy(t *testing.T) {
 		t.Fatalf("sweeps that have seen it once left it on %v", on)
 	}
 	for _, d := range s.All {
-		sweep := newSweep("self", d, s, catalog, time.Minute, 0, zerolog.Nop())
+		sweep := sweepOf(d, s, catalog, time.Minute, 0)
 		for range 2 {
 			if _, err := sweep.round(t.Context()); err != nil {
 				t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -24,13 +25,22 @@ const (
 
 // droppedShard is a shard that was taken off the records.
 type droppedShard struct {
-	id layout.ShardID
+	// duplicates is the digest of the blob whose bytes it has; empty if that is deleted.
+	duplicates string
+	id         layout.ShardID
 	// unread means that it can be deleted at once.
 	unread bool
 }
 
 // Sweeps are the sweeps of a node's disks. Safe for concurrent use.
 type Sweeps struct {
+	// Holders confirms the successors of files. If it is nil, their records count. Level returns the cluster's level, and is nil for
+	// the newest. All are set before Run.
+	Holders Holders
+	Level   func() uint32
+	// Blob returns the extents of a blob. Without it, no duplicate goes at once.
+	Blob func(ctx context.Context, digest string) ([]*proto.Extent, error)
+
 	node    string
 	catalog Catalog
 	all     []*sweep
@@ -38,6 +48,8 @@ type Sweeps struct {
 	// wake says that dropped may have shards.
 	wake     chan struct{}
 	replaced replacedShards
+	// kept has the sizes from Keep.
+	kept atomic.Pointer[map[uint64]bool]
 
 	mu sync.Mutex // guards dropped
 	// dropped has the shards from Dropped.
@@ -51,7 +63,9 @@ func NewSweeps(node string, disks *disk.Disks, catalog Catalog, interval, grace 
 	s.replaced.wake = make(chan struct{}, 1)
 	s.replaced.expected = make(map[layout.ShardID]*expectation)
 	for _, d := range disks.All {
-		s.all = append(s.all, newSweep(node, d, disks, catalog, interval, grace, log))
+		sweep := newSweep(node, d, disks, catalog, interval, grace, log)
+		sweep.sweeps = s
+		s.all = append(s.all, sweep)
 	}
 	return s
 }
@@ -81,6 +95,15 @@ func (s *Sweeps) Round(ctx context.Context) (removed int, err error) {
 // unread, they do that at once: nobody reads the shards, and no record can name them again. Dropped does not block, and
 // nothing depends on it, since the sweeps find the shards of missed calls by themselves.
 func (s *Sweeps) Dropped(extent *proto.Extent, unread bool) {
+	s.addDropped(extent, droppedShard{unread: unread})
+}
+
+// DroppedDuplicate is Dropped for an extent that has the bytes of the blob with a digest.
+func (s *Sweeps) DroppedDuplicate(extent *proto.Extent, digest string) {
+	s.addDropped(extent, droppedShard{duplicates: digest})
+}
+
+func (s *Sweeps) addDropped(extent *proto.Extent, shard droppedShard) {
 	for number, holder := range extent.GetHolders() {
 		if holder != s.node && holder != "" { // A holder that was late is not on record, and may be this node.
 			continue
@@ -91,7 +114,8 @@ func (s *Sweeps) Dropped(extent *proto.Extent, unread bool) {
 		}
 		s.mu.Lock()
 		if len(s.dropped) < maxDropped {
-			s.dropped = append(s.dropped, droppedShard{id, unread})
+			shard.id = id
+			s.dropped = append(s.dropped, shard)
 		}
 		s.mu.Unlock()
 		select {
@@ -125,6 +149,7 @@ func (s *Sweeps) handleDropped(ctx context.Context) {
 		s.dropped = nil
 		s.mu.Unlock()
 		for shards := range slices.Chunk(dropped, droppedAtOnce) {
+			s.releaseDuplicates(ctx, shards)
 			for _, sweep := range s.all {
 				if err := sweep.handleDropped(ctx, shards); ctx.Err() != nil {
 					return
@@ -143,13 +168,13 @@ func (s *sweep) handleDropped(ctx context.Context, shards []droppedShard) error 
 		return nil
 	}
 	files := make(map[layout.ShardID]disk.FileIdentity)
-	unread := make(map[layout.ShardID]bool)
+	told := make(map[layout.ShardID]droppedShard)
 	var ids []layout.ShardID
 	for _, shard := range shards {
 		// This must come before the question to the records: a file that gets the name later may be about to be
 		// recorded.
 		if file, err := s.disk.Identify(shard.id); err == nil {
-			files[shard.id], unread[shard.id], ids = file, shard.unread, append(ids, shard.id)
+			files[shard.id], told[shard.id], ids = file, shard, append(ids, shard.id)
 		}
 	}
 	garbage, err := s.findGarbage(ctx, ids)
@@ -160,8 +185,8 @@ func (s *sweep) handleDropped(ctx context.Context, shards []droppedShard) error 
 	defer s.mu.Unlock()
 	var faults []error
 	for _, shard := range garbage {
-		if !unread[shard.ShardID] {
-			s.addSuspect(shard, files[shard.ShardID])
+		if !told[shard.ShardID].unread {
+			s.addSuspect(shard, files[shard.ShardID], told[shard.ShardID].duplicates == "")
 		} else if err := s.disk.RemoveFile(shard.ShardID, files[shard.ShardID]); err != nil && !errors.Is(err, disk.ErrShardUnknown) {
 			faults = append(faults, err)
 		}
@@ -170,7 +195,7 @@ func (s *sweep) handleDropped(ctx context.Context, shards []droppedShard) error 
 }
 
 // addSuspect makes a shard a suspect, unless it is one. mu is held.
-func (s *sweep) addSuspect(shard unrecorded, file disk.FileIdentity) {
+func (s *sweep) addSuspect(shard unrecorded, file disk.FileIdentity, dropped bool) {
 	folder := shard.Extent[0]
 	if _, known := s.suspects[folder][shard.ShardID]; known || s.count >= maxSuspects {
 		return
@@ -178,7 +203,7 @@ func (s *sweep) addSuspect(shard unrecorded, file disk.FileIdentity) {
 	if s.suspects[folder] == nil {
 		s.suspects[folder] = make(map[layout.ShardID]suspect)
 	}
-	s.suspects[folder][shard.ShardID] = suspect{file: file, since: s.now(), era: shard.era}
+	s.suspects[folder][shard.ShardID] = suspect{file: file, since: s.now(), era: shard.era, dropped: dropped}
 	s.countSuspects(1, file.Bytes)
 }
 

@@ -15,7 +15,7 @@ func TestDroppedShards(t *testing.T) {
 	b := newSweepBench(t)
 	b.catalog.set(1, 4)
 	shard := func(extent byte, unread bool) droppedShard {
-		return droppedShard{disktest.NewShard(extent, 16, 40).ID(), unread}
+		return droppedShard{id: disktest.NewShard(extent, 16, 40).ID(), unread: unread}
 	}
 	shards := []droppedShard{shard(1, true), shard(2, true), shard(3, false), shard(4, false), shard(9, true)}
 	b.catalog.err = disk.ErrClosed

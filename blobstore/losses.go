@@ -1,0 +1,92 @@
+package blobstore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/atollregistry/atoll/blobstore/disk"
+	"github.com/atollregistry/atoll/blobstore/upkeep"
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// This file keeps, and takes in, what may help a lost blob.
+
+const (
+	// lossInterval is the least time between two looks at the losses, and lossRest how many times as long as a look the pause is.
+	lossInterval = time.Second
+	lossRest     = 19
+)
+
+// watchLosses tells the cache and the sweeps which blobs are lost, until ctx ends.
+func (s *Store) watchLosses(ctx context.Context) {
+	for pause := time.Duration(0); loop.Sleep(ctx, pause) == nil; {
+		began := time.Now()
+		if losses, err := s.cfg.Losses(); err == nil { // Otherwise what was kept stays so.
+			s.keepFor(losses)
+		}
+		pause = max(lossInterval, lossRest*time.Since(began))
+	}
+}
+
+func (s *Store) keepFor(losses []*proto.Loss) {
+	var digests []string
+	sizes := map[uint64]bool{}
+	for _, loss := range losses {
+		digests = append(digests, loss.GetDigest())
+		for _, size := range loss.GetSizes() {
+			sizes[size] = true
+		}
+	}
+	if s.cache != nil {
+		s.cache.Pin(digests)
+	}
+	s.sweeps.Keep(sizes)
+}
+
+// Caches reports whether this node's cache has any part of a blob.
+func (s *Store) Caches(digest string) bool {
+	if s.cache == nil {
+		return false
+	}
+	held, _ := s.cache.Held(digest)
+	return held > 0
+}
+
+// TakeShard copies a file to this node, where readers find it as they do any shard without a record. Errors: ErrChecksum if the file is
+// damaged, ErrNoSpace, ErrDisk.
+func (s *Store) TakeShard(ctx context.Context, shard disk.ForeignShard) error {
+	if err := s.disks.Take(shard); err != nil {
+		return fmt.Errorf("copy %s: %w", shard.Path, err)
+	}
+	return s.sweeps.Note(ctx, shard.ID)
+}
+
+// AdoptDisks puts the disks into service that belong to former members, with their shards. It must come before Run. Error: ErrDisk.
+func (s *Store) AdoptDisks(isFormerMember func(nodeID string) bool) (err error) {
+	s.adopted, err = s.disks.Adopt(s.cluster.Self(), isFormerMember)
+	return err
+}
+
+// claimShards has the shards of a former member recorded on this node, as far as its disks have them. The leader would plan that only
+// where they fit a second time. What fails here is left to it.
+func (s *Store) claimShards(ctx context.Context, former string) {
+	for after := []byte(nil); ctx.Err() == nil; {
+		extents, err := s.catalog.ExtentsOn(former, after, upkeep.MaxRepairTasks)
+		if err != nil || len(extents) == 0 {
+			return
+		}
+		var tasks []*proto.RepairTask
+		for _, extent := range extents {
+			after = extent.GetId()
+			number := slices.Index(extent.GetHolders(), former)
+			isHere := slices.ContainsFunc(s.disks.Serving(), func(d *disk.Disk) bool { return d.Has(after, uint32(number)) })
+			if isHere && !slices.Contains(extent.GetHolders(), s.cluster.Self()) {
+				tasks = append(tasks, &proto.RepairTask{Extent: extent, ShardNumber: uint32(number)})
+			}
+		}
+		_, _ = s.Repair(ctx, tasks)
+	}
+}
