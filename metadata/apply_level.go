@@ -29,6 +29,9 @@ const (
 // raise_level and those fields of InitCluster that begin a level. What is inside a listed field needs no entry of its own.
 // declareCommand adds the commands and their actions.
 var fieldLevels = map[protoreflect.FullName]uint32{
+	"atoll.v1.Command.refill_source":      LossLevel,
+	"atoll.v1.CHANGE_ACTION_IMAGE_BROKEN": LossLevel,
+
 	"atoll.v1.Node.maintenance_until_unix_ms": maintenanceLevel,
 
 	"atoll.v1.Settings.max_repositories":    sharesLevel,

@@ -45,6 +45,9 @@ func (c *commandTx) commitBlob(command *proto.CommitBlob) error {
 	if err != nil {
 		return err
 	}
+	if err := c.noteRefill(command.GetDigest()); err != nil {
+		return err
+	}
 	content := blobContent{
 		digest: command.GetDigest(), size: command.GetSize(), uploadID: command.GetUploadId(),
 		recorded: recorded, fresh: command.GetExtents(),
@@ -114,7 +117,11 @@ func (c *commandTx) commitAgain(command *proto.CommitBlob) error {
 }
 
 // linkCommitted links a blob. That of a standby only begins its grace, since the primary may have dropped the link meanwhile.
+// A refill leaves all links as they are.
 func (c *commandTx) linkCommitted(command *proto.CommitBlob) error {
+	if c.command.GetRefillSource() != "" {
+		return nil
+	}
 	if c.command.GetFromPrimary() {
 		return errors.Join(c.addReference(command.GetDigest()), c.dropReference(command.GetDigest(), c.now))
 	}
@@ -150,10 +157,7 @@ func (c *commandTx) storeBlob(content blobContent) error {
 			return err
 		}
 		if !lost {
-			if err := c.discardFresh(content.fresh); err != nil {
-				return err
-			}
-			return c.discardExtents(content.recorded)
+			return c.discardDuplicate(content.digest, content.fresh, content.recorded)
 		}
 		if err := c.dropExtents(record.GetExtentIds()); err != nil {
 			return err

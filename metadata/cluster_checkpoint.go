@@ -21,8 +21,7 @@ func (c *commandTx) checkpoint(command *proto.Checkpoint) error {
 	}
 	if command.GetPreviousIndex() != 0 && command.GetPreviousIndex() == c.At.CheckpointIndex &&
 		!bytes.Equal(command.GetPreviousHash(), c.At.CheckpointHash.Bytes()) {
-		return fmt.Errorf("%w: at log index %d this node has hash %x, the majority %x; "+
-			"this node's state must be replaced", ErrDiverged,
+		return fmt.Errorf("%w: at log index %d this node has hash %x, the majority %x", ErrDiverged,
 			c.At.CheckpointIndex, c.At.CheckpointHash.Bytes(), command.GetPreviousHash())
 	}
 	if err := c.correctClock(command.GetClockUnixMs()); err != nil {

@@ -234,11 +234,16 @@ func (c *commandTx) setLiveness(command *proto.SetLiveness) error {
 	return c.put(bucketNodes, keyOf(command.GetId()), node)
 }
 
-// isAvailable reports whether the node's shards count: it is neither removed nor down.
+// isAvailable is countsShards for the node with an id.
 func (v view) isAvailable(id string) (bool, error) {
 	var node proto.Node
 	found, err := v.Record(bucketNodes, keyOf(id), &node)
-	return found && node.GetState() != proto.NodeState_NODE_STATE_REMOVED && node.GetLiveness() != proto.Liveness_LIVENESS_DOWN, err
+	return found && countsShards(&node), err
+}
+
+// countsShards reports whether the node's shards count: it is neither removed nor down.
+func countsShards(node *proto.Node) bool {
+	return node.GetState() != proto.NodeState_NODE_STATE_REMOVED && node.GetLiveness() != proto.Liveness_LIVENESS_DOWN
 }
 
 // nodes returns all nodes, including removed ones, sorted by id.

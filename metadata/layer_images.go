@@ -172,20 +172,21 @@ func (l *layerStates) page(v view, repository string, keys span, images []Layere
 }
 
 // LocalTagsOf returns at most limit tags that point at a manifest, or at an index that lists it, from this node's state.
-func (s *Store) LocalTagsOf(repository, digest string, limit int) (tags []string, err error) {
-	err = s.machine.view(func(v view) error {
-		indexes, _, err := v.Suffixes(bucketManifestParents, span{Prefix: keyOf(repository, digest, "")}, maxNamingIndexes)
+func (s *Store) LocalTagsOf(repository, digest string, limit int) ([]string, error) {
+	return readLocal(s, func(v view) ([]string, error) { return v.tagsOf(repository, digest, limit) })
+}
+
+func (v view) tagsOf(repository, digest string, limit int) (tags []string, err error) {
+	indexes, _, err := v.Suffixes(bucketManifestParents, span{Prefix: keyOf(repository, digest, "")}, maxNamingIndexes)
+	if err != nil {
+		return nil, err
+	}
+	for _, named := range append([]string{digest}, indexes...) {
+		more, _, err := v.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, named, "")}, limit-len(tags))
 		if err != nil {
-			return err
+			return nil, err
 		}
-		for _, named := range append([]string{digest}, indexes...) {
-			more, _, err := v.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, named, "")}, limit-len(tags))
-			if err != nil {
-				return err
-			}
-			tags = append(tags, more...)
-		}
-		return nil
-	})
-	return tags, err
+		tags = append(tags, more...)
+	}
+	return tags, nil
 }

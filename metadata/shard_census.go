@@ -26,8 +26,14 @@ func (s *Store) Census(ctx context.Context, unhealthy func(nodeID string) bool) 
 // CountBlobs counts the blobs in this node's state. Shards on removed nodes are gone. It reads only extents with a shard
 // missing or on an unhealthy node, so it is quick while all is well. It does not hold up changes, so the numbers may be
 // slightly off: they are for people.
-func (s *Store) CountBlobs(ctx context.Context, unhealthy func(nodeID string) bool) (counts BlobCensus, err error) {
-	census := &census{bad: map[string]bool{"": true}, gone: map[string]bool{"": true}}
+func (s *Store) CountBlobs(ctx context.Context, unhealthy func(nodeID string) bool) (BlobCensus, error) {
+	return s.CountBlobsAndDisks(ctx, unhealthy, nil)
+}
+
+// CountBlobsAndDisks is CountBlobs for a cluster in which some nodes lack a disk. Their missing shards may be on that, so they are not
+// gone.
+func (s *Store) CountBlobsAndDisks(ctx context.Context, unhealthy func(nodeID string) bool, lacksDisk map[string]bool) (counts BlobCensus, err error) {
+	census := &census{lacksDisk: lacksDisk, bad: map[string]bool{"": true}, gone: map[string]bool{"": true}}
 	sources := []censusSource{{bucket: bucketDegraded}}
 	for _, node := range s.LocalNodes() {
 		if removed := node.GetState() == proto.NodeState_NODE_STATE_REMOVED; removed || unhealthy(node.GetId()) {
@@ -66,6 +72,7 @@ type censusSource struct {
 type census struct {
 	// bad are the holders whose shards count as missing, including the empty one. Those that are gone won't come back.
 	bad, gone map[string]bool
+	lacksDisk map[string]bool
 	counts    BlobCensus
 }
 
@@ -97,7 +104,7 @@ func (n *census) extent(v view, source censusSource, id []byte) error {
 		first = first && missing == 0
 		parity := int(record.GetExtent().GetLayout().GetParityShards())
 		unreadable = unreadable || missing > parity
-		gone = gone || missingShards(record.GetExtent(), n.gone) > parity
+		gone = gone || n.goneShards(record.GetExtent()) > parity
 	}
 	switch {
 	case gone:
@@ -108,6 +115,15 @@ func (n *census) extent(v view, source censusSource, id []byte) error {
 		n.counts.Degraded++
 	}
 	return nil
+}
+
+func (n *census) goneShards(extent *proto.Extent) (gone int) {
+	for number, holder := range extent.GetHolders() {
+		if n.gone[holder] || isDamaged(extent, number) && !n.lacksDisk[holder] {
+			gone++
+		}
+	}
+	return gone
 }
 
 // reason returns the holder under which an extent is counted: the empty one if a shard is damaged or on no

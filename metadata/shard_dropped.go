@@ -9,6 +9,8 @@ type DroppedExtent struct {
 	// name it, so its shards can be deleted at once: an extent is in one command only, and copies of that get
 	// the first answer.
 	Unread bool
+	// Duplicates is the digest of a blob that had its bytes already, according to the records. They may be wrong.
+	Duplicates string
 }
 
 // discardExtents is dropExtents for the extents of an upload that never became a blob's.
@@ -17,6 +19,19 @@ func (c *commandTx) discardExtents(ids [][]byte) error {
 	err := c.dropExtents(ids)
 	for i := range c.dropped[before:] {
 		c.dropped[before+i].Unread = true
+	}
+	return err
+}
+
+// discardDuplicate discards the extents of a blob that was pushed again.
+func (c *commandTx) discardDuplicate(digest string, fresh []*proto.Extent, recorded [][]byte) error {
+	before := len(c.dropped)
+	if err := c.discardFresh(fresh); err != nil {
+		return err
+	}
+	err := c.discardExtents(recorded)
+	for i := range c.dropped[before:] {
+		c.dropped[before+i].Duplicates = digest
 	}
 	return err
 }

@@ -178,6 +178,9 @@ func (r *recordsReader) readWanted() error {
 	return nil
 }
 
+// unfollowedAction tells of one site's shards, so standbys don't get it.
+const unfollowedAction = proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN
+
 func (r *recordsReader) readTrail() error {
 	r.answer.TrailPlace = r.query.GetTrailAfter()
 	if len(r.answer.GetTrailPlace()) == 0 && r.query.GetSharesPast() {
@@ -189,7 +192,9 @@ func (r *recordsReader) readTrail() error {
 			r.answer.MoreTrail = true
 			return errStop
 		}
-		r.answer.Trail = append(r.answer.Trail, change)
+		if change.GetAction() != unfollowedAction {
+			r.answer.Trail = append(r.answer.Trail, change)
+		}
 		r.answer.TrailPlace = bytes.Clone(key)
 		return nil
 	})

@@ -28,6 +28,7 @@ func describeFollowed() string {
 			collectFields(kind.Message.ProtoReflect().Descriptor(), lines, nil)
 		}
 	}
+	maps.DeleteFunc(lines, func(_ string, name protoreflect.FullName) bool { return name == actionName(unfollowedAction) })
 	return strings.Join(slices.Sorted(maps.Keys(lines)), "\n") + "\n"
 }
 

@@ -45,7 +45,7 @@ func (c *commandTx) checkRole(command *proto.Command) error {
 	switch {
 	case command.GetFromPrimary() && c.site.GetRole() != proto.SiteRole_SITE_ROLE_STANDBY:
 		return refuse(proto.Refusal_REFUSAL_CHANGED, "the cluster follows no primary")
-	case isPrimary(c.site) || command.GetFromPrimary() || kindOf(command).atStandby:
+	case isPrimary(c.site) || command.GetFromPrimary() || command.GetRefillSource() != "" || kindOf(command).atStandby:
 		return nil
 	}
 	return c.refuseAtStandby()

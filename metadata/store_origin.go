@@ -11,6 +11,7 @@ import (
 type writeOrigin struct {
 	backup, primary bool
 	upstream        *proto.Upstream
+	refillSource    string
 }
 
 // AsRestore returns a Store whose writes restore a backup. They are no events, and no quota refuses them.
@@ -26,10 +27,16 @@ func (s *Store) AsCacheOf(upstream *proto.Upstream) *Store {
 	return &Store{s.storeCore, writeOrigin{upstream: upstream}}
 }
 
+// AsRefill returns a Store whose uploads store lost blobs again, also at a standby. They link nothing, and bring no deleted blob back.
+func (s *Store) AsRefill(source string) *Store {
+	return &Store{s.storeCore, writeOrigin{refillSource: source}}
+}
+
 // stampOrigin says in a command who is behind it, as far as the level allows.
 func (s *Store) stampOrigin(ctx context.Context, command *proto.Command, level uint32) {
 	deprecated := deprecatedOptionsOf(ctx)
 	command.FromPrimary = s.origin.primary || deprecated.fromPrimary
+	command.RefillSource = s.origin.refillSource
 	if level >= changesLevel {
 		command.ClientRequest = ClientRequestOf(ctx)
 		command.Account = AccountOf(ctx)

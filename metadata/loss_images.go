@@ -1,0 +1,201 @@
+package metadata
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// Nobody can push a layer's digest, so losses are told in images. An image is broken while it needs a blob that is lost, unless that only
+// waits for nodes.
+
+const (
+	// maxAnnounced bounds the images that get an event for one blob, and maxBrokenTags the tags that are named for each.
+	maxAnnounced  = 100
+	maxBrokenTags = 20
+	// maxExaminedParts bounds the manifests that IsBroken looks at.
+	maxExaminedParts = 4096
+)
+
+// The details of a change about a broken image begin with one of these.
+const (
+	detailTag   = "tag "
+	detailTried = "tried "
+)
+
+// BrokenImage is a manifest that needs a lost blob.
+type BrokenImage struct {
+	Repository, Digest string
+	// Tags are the first that point at it, or at an index that lists it.
+	Tags []string
+}
+
+// Names returns what people pull it by: its tags, or else its digest.
+func (b BrokenImage) Names() (names []string) {
+	for _, tag := range b.Tags {
+		names = append(names, b.Repository+":"+tag)
+	}
+	if len(names) == 0 {
+		return []string{b.Repository + "@" + b.Digest}
+	}
+	return names
+}
+
+// imagesWith returns at most limit manifests that refer to a blob, or are stored in it.
+func (v view) imagesWith(blob string, limit int) (images []BrokenImage, err error) {
+	add := func(repository, manifest string) error {
+		if len(images) == limit {
+			return errStop
+		}
+		tags, err := v.tagsOf(repository, manifest, maxBrokenTags)
+		images = append(images, BrokenImage{repository, manifest, tags})
+		return err
+	}
+	err = v.Scan(bucketRepositoriesByBlob, span{Prefix: keyOf(blob, "")}, func(repository, _ []byte) error {
+		if len(images) == limit {
+			return errStop
+		}
+		return v.Scan(bucketBlobReferences, span{Prefix: keyOf(string(repository), blob, "")}, func(manifest, _ []byte) error {
+			return add(string(repository), string(manifest))
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	if level, err := v.Level(); err != nil || level < digestSearchLevel {
+		return images, err
+	}
+	err = v.Scan(bucketRepositoriesByManifest, span{Prefix: keyOf(blob, "")}, func(repository, _ []byte) error {
+		return add(string(repository), blob)
+	})
+	return images, err
+}
+
+// announceLoss records an event for each image. Whoever may pull reads it, so it names only the kinds of sources.
+func (c *commandTx) announceLoss(loss *proto.Loss) error {
+	images, err := c.imagesWith(loss.GetDigest(), maxAnnounced)
+	if err != nil {
+		return err
+	}
+	var sources []string
+	for _, tried := range loss.GetTried() {
+		sources = append(sources, detailTried+tried.GetSource())
+	}
+	sources = slices.Compact(sources)
+	for _, image := range images {
+		change := &proto.Change{
+			Action: proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN, Repository: image.Repository, NewDigest: image.Digest, Subject: loss.GetDigest(),
+		}
+		for _, tag := range image.Tags {
+			change.Details = append(change.Details, detailTag+tag)
+		}
+		change.Details = append(change.Details, sources...)
+		if err := c.recordChange(change); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// DetailsOfLoss returns the tags and the sources in a change about a broken image.
+func DetailsOfLoss(change *proto.Change) (tags, tried []string) {
+	for _, detail := range change.GetDetails() {
+		if tag, isTag := strings.CutPrefix(detail, detailTag); isTag {
+			tags = append(tags, tag)
+		} else {
+			tried = append(tried, strings.TrimPrefix(detail, detailTried))
+		}
+	}
+	return tags, tried
+}
+
+// ImagesWith returns at most limit images that need a blob, from this node's state. Errors: ErrCorrupt, ErrClosed.
+func (s *Store) ImagesWith(blob string, limit int) ([]BrokenImage, error) {
+	return readLocal(s, func(v view) ([]BrokenImage, error) { return v.imagesWith(blob, limit) })
+}
+
+// ImageNamesWith returns the Names of the first images that need a blob. Errors: ErrCorrupt, ErrClosed.
+func (s *Store) ImageNamesWith(blob string) (names []string, err error) {
+	images, err := s.ImagesWith(blob, maxAnnounced)
+	for _, image := range images {
+		names = append(names, image.Names()...)
+	}
+	return names[:min(len(names), maxAnnounced)], err
+}
+
+// DescribeTried returns a line for each source that has failed, for operators.
+func DescribeTried(tried []*proto.TriedSource) (lines []string) {
+	for _, source := range tried {
+		place := source.GetSource()
+		if source.GetNode() != "" {
+			place += " of node " + source.GetNode()
+		}
+		lines = append(lines, place+": "+source.GetFailure())
+	}
+	return lines
+}
+
+// IsBroken reports whether a manifest, or one that it lists, needs a blob that BreaksImages in this node's state. That costs
+// next to nothing while no shard is missing. Errors: ErrCorrupt, ErrClosed.
+func (s *Store) IsBroken(repository string, manifest *proto.Manifest) (bool, error) {
+	return readLocal(s, func(v view) (bool, error) {
+		if lacks, err := v.lacksShards(s.LocalNodes()); err != nil || !lacks {
+			return false, err
+		}
+		return v.isBroken(repository, manifest, map[string]bool{})
+	})
+}
+
+func (v view) lacksShards(nodes []*proto.Node) (lacks bool, err error) {
+	lacks, err = v.HasPrefix(bucketDegraded, nil)
+	for _, node := range nodes {
+		if !lacks && err == nil && !countsShards(node) {
+			lacks, err = v.Has(bucketShardUsage, keyOf(node.GetId()))
+		}
+	}
+	return lacks, err
+}
+
+// BreaksImages reports whether a blob is lost, and lacks a shard that no node brings back by answering. Errors: ErrCorrupt, ErrClosed.
+func (s *Store) BreaksImages(blob string) (bool, error) {
+	return readLocal(s, func(v view) (bool, error) { return v.breaksImages(blob) })
+}
+
+func (v view) breaksImages(blob string) (bool, error) {
+	_, lost, err := v.lostExtents(blob)
+	for _, extent := range lost {
+		for number, holder := range extent.GetHolders() {
+			node, err := findRecord[*proto.Node](v, bucketNodes, keyOf(holder))
+			if err != nil || node == nil || node.GetState() == proto.NodeState_NODE_STATE_REMOVED || isDamaged(extent, number) {
+				return err == nil, err
+			}
+		}
+	}
+	return false, err
+}
+
+func (v view) isBroken(repository string, manifest *proto.Manifest, seen map[string]bool) (bool, error) {
+	for _, blob := range append(blobsOf(manifest), manifest.GetDigest()) {
+		if breaks, err := v.breaksImages(blob); err != nil || breaks {
+			return breaks, err
+		}
+	}
+	for _, digest := range partsOf(manifest) {
+		if seen[digest] || len(seen) == maxExaminedParts {
+			continue
+		}
+		seen[digest] = true
+		part, err := findRecord[*proto.Manifest](v, bucketManifests, keyOf(repository, digest))
+		if err != nil {
+			return false, err
+		}
+		if part == nil {
+			continue
+		}
+		if broken, err := v.isBroken(repository, part, seen); err != nil || broken {
+			return broken, err
+		}
+	}
+	return false, nil
+}
