@@ -81,6 +81,8 @@ type Config struct {
 	Gates Gates
 	// IsBuildCache reports whether a manifest is a build cache that no runtime can start. Gates let who may push read those. It may be nil.
 	IsBuildCache func(ctx context.Context, repository string, manifest *proto.Manifest) (bool, error)
+	// IsBroken reports whether a manifest needs a blob that is lost. It may be nil.
+	IsBroken func(repository string, manifest *proto.Manifest) (bool, error)
 	// RequirePrimary refuses pushes and deletions at a standby; nil for never.
 	RequirePrimary func(context.Context) error
 	// Edges knows the edges; nil for none.

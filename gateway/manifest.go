@@ -29,6 +29,9 @@ func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return fmt.Errorf("look up manifest %s: %w", x.reference, err)
 	}
+	if err := g.hideBroken(x, manifest); err != nil {
+		return err
+	}
 	gated, err := g.checkGates(ctx, x, manifest, stale.Happened())
 	if err != nil {
 		return err

@@ -106,6 +106,22 @@ func (u *Upstreams) answerSize(ctx context.Context, q question) (*proto.Upstream
 	return &proto.UpstreamAnswer{Size: uint64(found.Size)}, u.observe(q.source, "check", err)
 }
 
+// OpenBlob opens a blob at the upstream of a cached repository, and stores nothing. Error: errors.ErrUnsupported for other repositories.
+func (u *Upstreams) OpenBlob(ctx context.Context, repository, digest string) (io.ReadCloser, error) {
+	if !u.Store.LocalPolicy().Cached(repository) {
+		return nil, errors.ErrUnsupported
+	}
+	s, err := u.sourceOf(repository)
+	if err == nil {
+		err = s.checkLimit()
+	}
+	if err != nil {
+		return nil, err
+	}
+	body, _, err := u.download(ctx, s, blobName{repository, digest})
+	return body, err
+}
+
 // download opens a blob at the upstream. Its body is verified.
 func (u *Upstreams) download(ctx context.Context, s *source, name blobName) (io.ReadCloser, uint64, error) {
 	found, body, err := s.remote(name.repository).Blobs().FetchReference(ctx, name.digest)

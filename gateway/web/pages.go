@@ -170,7 +170,7 @@ var done = map[string]string{
 	"webhook-test": "The endpoint took the test event.", "webhook-retry": "Retry started.", "webhook-discard": "Refused events discarded.",
 	"upstream-save": "Upstream saved.", "upstream-remove": "Upstream removed.",
 	"restore": "Restored.", "history": "History emptied.", "retention": "Retention started.", "setting": "Setting saved on all nodes.",
-	"verify": "Verification started.", "task": "Task ended.", "upload-cancel": "Done. These uploads are left.",
+	"verify": "Verification started.", "refill": "Refill started.", "task": "Task ended.", "upload-cancel": "Done. These uploads are left.",
 	"hold": "Upgrade held: the cluster stays at its level.", "resume": "Upgrade resumed.", "finish": "The next level has begun.",
 	"describe": "Description saved.", "tag": "Tag deleted.", "image": "Image deleted.", "repository": "Repository deleted.",
 	"logins": "All logins of this user have ended.", "disabled": "Account disabled.",

@@ -28,6 +28,8 @@ type taskFault struct {
 	Digest       string   `json:"digest"`
 	Repositories []string `json:"repositories"`
 	Error        string   `json:"error"`
+	Images       []string `json:"images"`
+	Tried        []string `json:"tried"`
 }
 
 type tasksView struct {
@@ -41,6 +43,9 @@ type tasksView struct {
 func (p *Pages) controlTasks(w http.ResponseWriter, r *http.Request) error {
 	if id := r.PostFormValue("end"); id != "" {
 		return backUnless(w, p.ask(r, http.MethodDelete, "/tasks/"+pathPart(id), nil, nil), "tasks", "task")
+	}
+	if r.PostFormValue("do") == "refill" {
+		return backUnless(w, p.ask(r, http.MethodPost, "/tasks/refill", nil, nil), "tasks", "refill")
 	}
 	return backUnless(w, p.ask(r, http.MethodPost, "/tasks/verify", nil, nil), "tasks", "verify")
 }

@@ -40,6 +40,7 @@ type Image struct {
 	Omitted int `json:"omitted,omitempty" doc:"How many more an index lists."`
 	// Verification is nil in a comparison.
 	Verification *Verification `json:"verification,omitempty" doc:"What the cluster has verified of its signatures and attestations."`
+	Broken       bool          `json:"broken,omitempty" doc:"A layer is lost, so pulls fail. Pushing the image again heals it."`
 	Refusal      *Refusal      `json:"refusal,omitempty" doc:"Why pulls of it are refused. Absent if it is served."`
 }
 
@@ -130,6 +131,7 @@ func (c *Contents) getImage(ctx context.Context, in *GetImageInput) (*Image, err
 	if err != nil {
 		return nil, err
 	}
+	image.Broken = c.isBroken(in.Repository, manifest)
 	image.Refusal = c.refusals(ctx, in.Repository, manifest)[image.Digest]
 	if image.Kind != string(artifact.Image) && !isIndex(image.MediaType) {
 		image.Artifact, err = c.newReader(in.Repository).artifact(ctx, image, in.Package)

@@ -32,3 +32,8 @@ func (c *Contents) refusals(ctx context.Context, repository string, manifests ..
 	}
 	return c.refuser.Refusals(ctx, repository, manifests)
 }
+
+func (c *Contents) isBroken(repository string, manifest *proto.Manifest) bool {
+	broken, _ := c.store.IsBroken(repository, manifest) // A damaged state ends the node.
+	return broken
+}

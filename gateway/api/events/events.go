@@ -18,7 +18,7 @@ import (
 type Event struct {
 	Cursor     string         `json:"cursor" doc:"The event's place in the feed. Pass it as after to get the events that follow."`
 	Time       time.Time      `json:"time"`
-	Action     string         `json:"action" doc:"repository_created, repository_deleted, manifest_pushed, manifest_deleted, manifest_expired, manifest_admitted, blob_mounted, layer_not_examined, tag_moved, tag_deleted, vulnerabilities_found, ban_added, ban_removed, exception_added, exception_removed, signer_changed or signer_deleted." example:"tag_moved"`
+	Action     string         `json:"action" doc:"repository_created, repository_deleted, manifest_pushed, manifest_deleted, manifest_expired, manifest_admitted, blob_mounted, layer_not_examined, tag_moved, tag_deleted, vulnerabilities_found, image_broken, ban_added, ban_removed, exception_added, exception_removed, signer_changed or signer_deleted." example:"tag_moved"`
 	Repository string         `json:"repository"`
 	Tag        string         `json:"tag,omitempty"`
 	OldDigest  string         `json:"old_digest,omitempty" doc:"What the tag pointed at, or the manifest that went. A new tag has none."`
@@ -27,6 +27,7 @@ type Event struct {
 	Cause      string         `json:"cause,omitempty" doc:"restore, retention, or repository for what went with its repository."`
 	Layer      *FailedLayer   `json:"layer,omitempty" doc:"With layer_not_examined."`
 	Findings   *NewFindings   `json:"findings,omitempty" doc:"With vulnerabilities_found: what is new in the image new_digest."`
+	Loss       *LostLayer     `json:"loss,omitempty" doc:"With image_broken: what the image new_digest lacks."`
 	Ruling     *ChangedRuling `json:"ruling,omitempty" doc:"The ban or exception that was added or removed."`
 	Signer     string         `json:"signer,omitempty" doc:"The name of the signer that was added, changed or deleted."`
 }
@@ -49,13 +50,13 @@ func findingsOf(f *proto.NewFindings) *NewFindings {
 
 // WithActions has a request say what must have happened.
 type WithActions struct {
-	Action []string `query:"action,explode" enum:"repository_created,repository_deleted,manifest_pushed,manifest_deleted,manifest_expired,manifest_admitted,blob_mounted,layer_not_examined,tag_moved,tag_deleted,vulnerabilities_found,ban_added,ban_removed,exception_added,exception_removed,signer_changed,signer_deleted" doc:"Only events with this action. There can be several. vulnerabilities_found, layer_not_examined and those of bans, exceptions and signers are sent only if they are named here."`
+	Action []string `query:"action,explode" enum:"repository_created,repository_deleted,manifest_pushed,manifest_deleted,manifest_expired,manifest_admitted,blob_mounted,layer_not_examined,tag_moved,tag_deleted,vulnerabilities_found,image_broken,ban_added,ban_removed,exception_added,exception_removed,signer_changed,signer_deleted" doc:"Only events with this action. There can be several. vulnerabilities_found, layer_not_examined, image_broken and those of bans, exceptions and signers are sent only if they are named here."`
 }
 
 func (w WithActions) wants(change metadata.RecordedChange) bool {
 	if len(w.Action) == 0 { // Readers of earlier releases expect only changes of content.
 		return metadata.TrustTopic(change.Change) == "" && change.GetAction() != proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND &&
-			change.GetAction() != proto.ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED
+			change.GetAction() != proto.ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED && change.GetAction() != proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN
 	}
 	return slices.Contains(w.Action, actionName(change.GetAction()))
 }
@@ -120,7 +121,7 @@ func (e *Events) eventOf(change metadata.RecordedChange) Event {
 		Cursor: formatCursor(e.store.ClusterID(), change.Place), Time: time.UnixMilli(change.GetTimeUnixMs()).UTC(), Action: actionName(change.GetAction()),
 		Repository: change.GetRepository(), Tag: change.GetTag(), OldDigest: change.GetOldDigest(), NewDigest: change.GetNewDigest(), Account: change.GetAccount(),
 		Cause: causeName(change.GetCause()), Findings: findingsOf(change.GetFindings()), Layer: failedLayerOf(change.Change),
-		Ruling: rulingOf(change.Change), Signer: signerOf(change.Change),
+		Ruling: rulingOf(change.Change), Signer: signerOf(change.Change), Loss: lostLayerOf(change.Change),
 	}
 }
 

@@ -3,6 +3,7 @@ package events
 import (
 	"strings"
 
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -17,4 +18,20 @@ func failedLayerOf(change *proto.Change) *FailedLayer {
 		return nil
 	}
 	return &FailedLayer{change.GetSubject(), strings.Join(change.GetDetails(), " ")}
+}
+
+// LostLayer is a blob that has too few shards, and of which no other copy was found.
+type LostLayer struct {
+	Digest string   `json:"digest"`
+	Tags   []string `json:"tags,omitempty" doc:"Some of the image's tags."`
+	Tried  []string `json:"tried,omitempty" doc:"The kinds of sources that were tried, such as caches or backups."`
+}
+
+func lostLayerOf(change *proto.Change) *LostLayer {
+	if change.GetAction() != proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN {
+		return nil
+	}
+	lost := &LostLayer{Digest: change.GetSubject()}
+	lost.Tags, lost.Tried = metadata.DetailsOfLoss(change)
+	return lost
 }

@@ -34,7 +34,7 @@ func TestSentence(t *testing.T) {
 }
 
 // commandsWithoutPage do what no page does, or answer what no form asks.
-var commandsWithoutPage = regexp.MustCompile(`'atoll (cluster |node )?(backup keygen|standby follow|standby rescue %q --force|ca status|config check|upgrade check|recover|refuse|rescue|restore --resume|continue|rebalance|certs|status|token create|login|robot rotate|user passwd|robot'|user'|%s'|$)`)
+var commandsWithoutPage = regexp.MustCompile(`'atoll (cluster |node )?(backup keygen|standby follow|standby rescue %q --force|ca status|config check|upgrade check|recover|refill --from|refuse|rescue|restore --resume|continue|rebalance|certs|status|token create|login|robot rotate|user passwd|robot'|user'|%s'|$)`)
 
 // TestPagesNameNoCommands reads what operators can be told, and looks for commands that have a page.
 func TestPagesNameNoCommands(t *testing.T) {
